@@ -42,7 +42,7 @@ setup: ## Install the Debian packages and the Go that are missing, and nothing e
 build: ## Build bin/muster (static, version stamped) and bin/kubectl
 	@mkdir -p bin
 	$(GO_BUILD) -o bin/muster ./cmd/muster
-	go build -ldflags '-s -w $(KUBECTL)' -o bin/kubectl ./integration/kubectl
+	go build -ldflags '-s -w $(KUBECTL)' -o bin/kubectl ./integration/cmd/kubectl
 
 images: build ## Build the images of deploy/examples into build/images
 	@scripts/images
@@ -87,29 +87,29 @@ test-package: build images ## Install the .deb on a Debian with systemd under QE
 
 test-databases: build ## Break what PostgreSQL and Redis run on while they are written to; needs root
 	@scripts/setup mmdebstrap && scripts/databases
-	go test -tags databases -count 1 -timeout 15m -v ./integration/databases
+	go test -tags databases -count 1 -timeout 15m -v ./integration/thirdparty/databases
 
 test-helm: build images ## Have Helm install, upgrade, roll back and remove a chart; needs root
 	GOWORK=off GOBIN=$(CURDIR)/build/helm go install -ldflags '-s -w' helm.sh/helm/v4/cmd/helm@v4.3.3
-	go test -tags helm -count 1 -timeout 5m -v ./integration/helm
+	go test -tags helm -count 1 -timeout 5m -v ./integration/thirdparty/helm
 
 test-login: build ## Have kubectl log in by kubelogin at an issuer that runs here; needs root or user namespaces
 	GOWORK=off GOBIN=$(CURDIR)/build/login go install -ldflags '-s -w' github.com/int128/kubelogin@v1.36.4
-	go test -tags login -c -o build/login/test ./integration/login
+	go test -tags login -c -o build/login/test ./integration/thirdparty/login
 	unshare --map-root-user --net sh -c 'ip link set lo up && build/login/test -test.v -test.timeout 5m'
 
 test-monitoring: build ## Have Debian's Prometheus read a cluster by the configuration of deploy/monitoring, and load the rules in RULES=DIR; needs root
 	scripts/debian-file prometheus usr/bin/prometheus && scripts/debian-file busybox-static bin/busybox
-	go test -tags monitoring -count 1 -v ./integration/monitoring -args $(if $(RULES),-rules '$(abspath $(RULES))')
+	go test -tags monitoring -count 1 -v ./integration/thirdparty/monitoring -args $(if $(RULES),-rules '$(abspath $(RULES))')
 
 test-operators: build images ## Run operators from their Go modules: they are built, so it takes long; needs root
-	go test -tags operators -p 1 -count 1 -timeout 60m -v ./integration/operators/...
+	go test -tags operators -p 1 -count 1 -timeout 60m -v ./integration/thirdparty/operators/...
 
 test-upgrade: build images ## Upgrade five machines from the released version under load, with broken versions and crashes; needs root
-	go test -tags years -count 1 -timeout 25m -v ./integration/upgrade
+	go test -tags years -count 1 -timeout 25m -v ./integration/e2e/upgrade
 
 test-rotate: build ## Replace the CA, the gossip key and the signing key of five machines under load; needs root
-	go test -tags years -ldflags '-s -w' -count 1 -timeout 20m -v ./integration/rotate
+	go test -tags years -ldflags '-s -w' -count 1 -timeout 20m -v ./integration/e2e/rotate
 
 test-frozen: ## Freeze the disk under a leader, and look that others go on; needs root and loop devices
 	go test -tags root,freeze -count 1 -timeout 5m -v -run Frozen ./services/apiserver/internal/crash
@@ -131,7 +131,7 @@ bench: build images ## Measure the main job; prints a table, writes build/bench/
 	go run ./integration/cmd/bench
 
 bench-install: build images ## Measure the way from the package to an answer, on new machines; ARGS='-rounds 1'; needs root
-	go test -tags root,bench -count 1 -timeout 15m -v -run TestSpeed ./integration/package -args $(ARGS)
+	go test -tags root,bench -count 1 -timeout 15m -v -run TestSpeed ./integration/e2e/package -args $(ARGS)
 
 bench-store: ## Measure the store beside etcd's; ARGS='-run put/members=3 -rounds 1', or -growth
 	@scripts/setup etcd-server
@@ -178,7 +178,7 @@ crash-points: ## Kill members at every point of internal/failpoint, and all of t
 
 lint: ## Vet, golangci-lint and buf lint
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo 'lint: gofmt these:'; gofmt -l $$(git ls-files '*.go'); exit 1; }
-	golangci=$$($(TOOL) -n golangci-lint); $$golangci run $(PACKAGES); $$golangci run --build-tags root $(ROOT_TESTS); $$golangci run --build-tags compose ./integration/compose; $$golangci run --build-tags root,freeze ./services/apiserver/internal/crash; $$golangci run --build-tags databases ./integration/databases; $$golangci run --build-tags helm ./integration/helm; $$golangci run --build-tags login ./integration/login; $$golangci run --build-tags operators ./integration/operators/...; $$golangci run --build-tags monitoring ./integration/monitoring; $$golangci run --build-tags years ./integration/upgrade ./integration/rotate
+	golangci=$$($(TOOL) -n golangci-lint); $$golangci run $(PACKAGES); $$golangci run --build-tags root $(ROOT_TESTS); $$golangci run --build-tags compose ./integration/compose; $$golangci run --build-tags root,freeze ./services/apiserver/internal/crash; $$golangci run --build-tags databases ./integration/thirdparty/databases; $$golangci run --build-tags helm ./integration/thirdparty/helm; $$golangci run --build-tags login ./integration/thirdparty/login; $$golangci run --build-tags operators ./integration/thirdparty/operators/...; $$golangci run --build-tags monitoring ./integration/thirdparty/monitoring; $$golangci run --build-tags years ./integration/e2e/upgrade ./integration/e2e/rotate
 	$(TOOL) buf lint
 
 proto: ## Generate Go from the protos, and the table of markers from k8s.io/api

@@ -1,4 +1,4 @@
-//go:build quota
+//go:build vm
 
 package volume_test
 

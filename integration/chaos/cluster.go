@@ -1,5 +1,5 @@
 // Package chaos has clients work on a cluster while it is broken in ways that a
-// seed determines, and gathers what they saw for package linear to judge. The
+// seed determines, and gathers what they saw for package linearizability to judge. The
 // cluster is given by an interface with three implementations: virtual, in one
 // process and in virtual time, processes and containers, real ones on this machine.
 package chaos

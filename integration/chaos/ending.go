@@ -8,7 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/integration/linear"
+	"github.com/musterhq/muster/integration/framework/linearizability"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -68,7 +68,7 @@ func (r *run) finish(ctx context.Context) (until uint64) {
 			continue
 		}
 		for _, namespace := range ranges {
-			w.request(linear.Request{List: namespace})
+			w.request(linearizability.Request{List: namespace})
 		}
 	}
 	if err := r.awaitWatchers(ctx, func(w *watcher) uint64 { return marks[w.watch.Range] }); err != nil {
@@ -80,14 +80,14 @@ func (r *run) finish(ctx context.Context) (until uint64) {
 // mark writes a key until that is acknowledged, and returns the revision.
 func (w *worker) mark(key string) uint64 {
 	for start := time.Now(); time.Since(start) < recoveryTime; {
-		for _, verb := range []linear.Verb{linear.Create, linear.Update} {
+		for _, verb := range []linearizability.Verb{linearizability.Create, linearizability.Update} {
 			w.left = 2
 			if err := w.move(); err != nil {
 				return 0
 			}
 			w.writes++
-			s := linear.Step{Verb: verb, Key: key, Value: fmt.Sprintf("%s.end.%d.%s", w.run.name, w.writes, key)}
-			if out := w.request(linear.Request{Steps: []linear.Step{s}}); out.Outcome == linear.Done {
+			s := linearizability.Step{Verb: verb, Key: key, Value: fmt.Sprintf("%s.end.%d.%s", w.run.name, w.writes, key)}
+			if out := w.request(linearizability.Request{Steps: []linearizability.Step{s}}); out.Outcome == linearizability.Done {
 				return out.Revisions[0]
 			}
 		}
@@ -111,7 +111,7 @@ func (r *run) awaitWatchers(ctx context.Context, to func(*watcher) uint64) error
 }
 
 func (r *run) result(out *Result, until uint64) {
-	out.History = linear.History{Operations: r.recorder.Operations(), Until: until, Exclusive: true}
+	out.History = linearizability.History{Operations: r.recorder.Operations(), Until: until, Exclusive: true}
 	for _, w := range r.watchers {
 		out.History.Watches = append(out.History.Watches, w.watch)
 	}

@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/musterhq/muster/integration/linear"
+	"github.com/musterhq/muster/integration/framework/linearizability"
 )
 
 // Judge checks a result: what went wrong, in words, and the report on the
 // history.
-func (out *Result) Judge(within time.Duration) ([]string, *linear.Report, error) {
-	report, err := linear.Check(&out.History, within)
+func (out *Result) Judge(within time.Duration) ([]string, *linearizability.Report, error) {
+	report, err := linearizability.Check(&out.History, within)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -22,7 +22,7 @@ func (out *Result) Judge(within time.Duration) ([]string, *linear.Report, error)
 
 // Save writes the history to DIR/NAME.json, which can be judged again, and a
 // page that shows the operations for which no order was found to DIR/NAME.html.
-func (out *Result) Save(dir, name string, report *linear.Report) error {
+func (out *Result) Save(dir, name string, report *linearizability.Report) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("save history: %w", err)
 	}

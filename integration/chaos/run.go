@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/musterhq/muster/integration/linear"
+	"github.com/musterhq/muster/integration/framework/linearizability"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -49,7 +49,7 @@ const ProgressInterval = 5 * time.Second
 
 // Result is what a run saw.
 type Result struct {
-	History linear.History
+	History linearizability.History
 	Stats
 	// Failures are promises broken that are not in the history: a member that
 	// did not come back, a watcher that did not come to the end.
@@ -62,7 +62,7 @@ type run struct {
 	options  Options
 	name     string
 	keys     []string
-	recorder linear.Recorder
+	recorder linearizability.Recorder
 	admin    *sdk.Client
 	watchers []*watcher
 	tally
@@ -154,7 +154,7 @@ func (r *run) all(ctx context.Context, result *Result) error {
 	var following, working errgroup.Group
 	for i := range 6 {
 		w := &watcher{run: r, rand: r.rand(1000 + uint64(i)), hops: i%3 != 0}
-		w.watch = linear.Watch{Name: fmt.Sprint("w", i), Range: ranges[i%len(ranges)]}
+		w.watch = linearizability.Watch{Name: fmt.Sprint("w", i), Range: ranges[i%len(ranges)]}
 		if i > 3 {
 			w.selector = label
 		}
@@ -241,5 +241,5 @@ func (r *run) progress(stop <-chan struct{}) error {
 func (r *run) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.options.Seed, stream)) }
 
 func (r *run) worker(i int) *worker {
-	return &worker{run: r, number: i, rand: r.rand(2000 + uint64(i)), known: map[string]linear.Item{}}
+	return &worker{run: r, number: i, rand: r.rand(2000 + uint64(i)), known: map[string]linearizability.Item{}}
 }

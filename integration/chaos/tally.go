@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/musterhq/muster/integration/linear"
+	"github.com/musterhq/muster/integration/framework/linearizability"
 )
 
 // tally counts while a run goes on.
@@ -35,23 +35,23 @@ func (t *tally) began(kind string) {
 	t.stats.Faults[kind]++
 }
 
-func (t *tally) count(r linear.Request, response linear.Response) {
+func (t *tally) count(r linearizability.Request, response linearizability.Response) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.stats.Operations++
 	switch response.Outcome {
-	case linear.Unknown:
+	case linearizability.Unknown:
 		t.stats.Unknown++
-	case linear.Refused:
+	case linearizability.Refused:
 		t.stats.Refused++
 	}
-	if len(r.Steps) > 0 && response.Outcome == linear.Done {
+	if len(r.Steps) > 0 && response.Outcome == linearizability.Done {
 		t.stats.Gap = max(t.stats.Gap, time.Since(t.last))
 		t.last = time.Now()
 	}
 }
 
-func (t *tally) sum(watches []linear.Watch) Stats {
+func (t *tally) sum(watches []linearizability.Watch) Stats {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.stats
@@ -59,11 +59,11 @@ func (t *tally) sum(watches []linear.Watch) Stats {
 	for _, w := range watches {
 		for _, r := range w.Records {
 			switch r.Kind {
-			case linear.Added, linear.Modified, linear.Deleted:
+			case linearizability.Added, linearizability.Modified, linearizability.Deleted:
 				s.Events++
-			case linear.Resume:
+			case linearizability.Resume:
 				s.Resumed++
-			case linear.Expired:
+			case linearizability.Expired:
 				s.Expired++
 			}
 		}

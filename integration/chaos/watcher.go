@@ -10,7 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/integration/linear"
+	"github.com/musterhq/muster/integration/framework/linearizability"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -26,7 +26,7 @@ type watcher struct {
 	position atomic.Uint64 // 0 until the present state was seen
 	client   atomic.Pointer[sdk.Client]
 	mu       sync.Mutex
-	watch    linear.Watch
+	watch    linearizability.Watch
 }
 
 // follow goes on until ctx ends.
@@ -62,10 +62,10 @@ func (w *watcher) visit(ctx context.Context) error {
 	}
 	if at := w.position.Load(); at != 0 {
 		o.ResourceVersion = strconv.FormatUint(at, 10)
-		w.note(linear.Record{Kind: linear.Resume, Revision: at, Server: server})
+		w.note(linearizability.Record{Kind: linearizability.Resume, Revision: at, Server: server})
 	} else {
 		o.SendInitialEvents = true
-		w.note(linear.Record{Kind: linear.Begin, Server: server})
+		w.note(linearizability.Record{Kind: linearizability.Begin, Server: server})
 	}
 	return w.receive(ctx, sdk.Watch[*corev1.ConfigMap](ctx, client, o))
 }
@@ -78,7 +78,7 @@ func (w *watcher) receive(ctx context.Context, events *sdk.Watcher[*corev1.Confi
 		case ctx.Err() != nil:
 			return nil
 		case sdk.IsExpired(err):
-			w.note(linear.Record{Kind: linear.Expired})
+			w.note(linearizability.Record{Kind: linearizability.Expired})
 			w.position.Store(0)
 			return nil
 		case err != nil && (sdk.IsRetryable(err) || sdk.OutcomeUnknown(err)):
@@ -95,30 +95,30 @@ func (w *watcher) receive(ctx context.Context, events *sdk.Watcher[*corev1.Confi
 	}
 }
 
-var kinds = map[sdk.EventType]linear.RecordKind{
-	sdk.Added: linear.Added, sdk.Modified: linear.Modified, sdk.Deleted: linear.Deleted,
+var kinds = map[sdk.EventType]linearizability.RecordKind{
+	sdk.Added: linearizability.Added, sdk.Modified: linearizability.Modified, sdk.Deleted: linearizability.Deleted,
 }
 
 func (w *watcher) event(e sdk.Event[*corev1.ConfigMap]) {
 	at := revision(e.ResourceVersion)
 	switch {
 	case e.Type == sdk.Bookmark && e.InitialEventsEnd:
-		w.note(linear.Record{Kind: linear.Synced, Revision: at})
+		w.note(linearizability.Record{Kind: linearizability.Synced, Revision: at})
 		w.position.Store(at)
 	case e.Type == sdk.Bookmark:
-		w.note(linear.Record{Kind: linear.Bookmark, Revision: at})
+		w.note(linearizability.Record{Kind: linearizability.Bookmark, Revision: at})
 		w.position.Store(max(at, w.position.Load()))
 	case w.position.Load() == 0:
-		w.note(linear.Record{Kind: linear.Initial, Item: itemOf(e.Object)})
+		w.note(linearizability.Record{Kind: linearizability.Initial, Item: itemOf(e.Object)})
 	default:
 		item := itemOf(e.Object)
 		item.Revision = at
-		w.note(linear.Record{Kind: kinds[e.Type], Item: item})
+		w.note(linearizability.Record{Kind: kinds[e.Type], Item: item})
 		w.position.Store(max(at, w.position.Load()))
 	}
 }
 
-func (w *watcher) note(r linear.Record) {
+func (w *watcher) note(r linearizability.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.watch.Records = append(w.watch.Records, r)

@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/integration/linear"
+	"github.com/musterhq/muster/integration/framework/linearizability"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -29,7 +29,7 @@ type worker struct {
 	client *sdk.Client
 	left   int // requests until it moves on
 	writes int
-	known  map[string]linear.Item // as last read or written
+	known  map[string]linearizability.Item // as last read or written
 }
 
 // work goes on until stop is closed.
@@ -75,40 +75,40 @@ func (w *worker) move() (err error) {
 }
 
 // choose draws a request.
-func (w *worker) choose() linear.Request {
+func (w *worker) choose() linearizability.Request {
 	key := w.key()
 	switch n := w.rand.IntN(100); {
 	case n < 30:
-		return linear.Request{Get: key}
+		return linearizability.Request{Get: key}
 	case n < 40:
-		return linear.Request{List: ranges[w.rand.IntN(len(ranges))]}
+		return linearizability.Request{List: ranges[w.rand.IntN(len(ranges))]}
 	case n < 85:
-		return linear.Request{Steps: []linear.Step{w.step(key)}}
+		return linearizability.Request{Steps: []linearizability.Step{w.step(key)}}
 	}
-	var steps []linear.Step
+	var steps []linearizability.Step
 	for _, i := range w.rand.Perm(len(w.run.keys))[:2+w.rand.IntN(2)] {
 		steps = append(steps, w.step(w.run.keys[i]))
 	}
-	return linear.Request{Steps: steps}
+	return linearizability.Request{Steps: steps}
 }
 
 func (w *worker) key() string { return w.run.keys[w.rand.IntN(len(w.run.keys))] }
 
 // step draws a change of a key: mostly one that may well succeed by what this
 // worker knows, which others change meanwhile.
-func (w *worker) step(key string) linear.Step {
-	s := linear.Step{Verb: linear.Create, Key: key}
+func (w *worker) step(key string) linearizability.Step {
+	s := linearizability.Step{Verb: linearizability.Create, Key: key}
 	known, there := w.known[key]
 	if there != (w.rand.IntN(8) == 0) {
-		s.Verb = linear.Update
+		s.Verb = linearizability.Update
 		if w.rand.IntN(3) == 0 {
-			s.Verb = linear.Delete
+			s.Verb = linearizability.Delete
 		}
 		if w.rand.IntN(2) == 0 {
 			s.If = known.Revision
 		}
 	}
-	if s.Verb != linear.Delete {
+	if s.Verb != linearizability.Delete {
 		w.writes++
 		s.Value = fmt.Sprintf("%s.%d.%d", w.run.name, w.number, w.writes)
 	}
@@ -116,7 +116,7 @@ func (w *worker) step(key string) linear.Step {
 }
 
 // request makes a request and takes down what became of it.
-func (w *worker) request(r linear.Request) linear.Response {
+func (w *worker) request(r linearizability.Request) linearizability.Response {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second+time.Duration(w.rand.Int64N(int64(4*time.Second))))
 	defer cancel()
 	call := w.run.recorder.Call()
@@ -127,13 +127,13 @@ func (w *worker) request(r linear.Request) linear.Response {
 	w.learn(r, response)
 	w.run.recorder.Return(w.number, call, r, response)
 	w.run.count(r, response)
-	if response.Outcome != linear.Done && w.rand.IntN(4) == 0 {
+	if response.Outcome != linearizability.Done && w.rand.IntN(4) == 0 {
 		w.left = 0
 	}
 	return response
 }
 
-func (w *worker) do(ctx context.Context, r linear.Request) (linear.Response, error) {
+func (w *worker) do(ctx context.Context, r linearizability.Request) (linearizability.Response, error) {
 	switch {
 	case r.Get != "":
 		return w.get(ctx, r.Get)
@@ -145,23 +145,23 @@ func (w *worker) do(ctx context.Context, r linear.Request) (linear.Response, err
 	return w.change(ctx, r.Steps[0])
 }
 
-func (w *worker) get(ctx context.Context, key string) (linear.Response, error) {
+func (w *worker) get(ctx context.Context, key string) (linearizability.Response, error) {
 	namespace, name, _ := strings.Cut(key, "/")
 	m, err := sdk.Get[*corev1.ConfigMap](ctx, w.client, namespace, name)
 	if apierrors.IsNotFound(err) {
-		return linear.Response{Outcome: linear.Done}, nil
+		return linearizability.Response{Outcome: linearizability.Done}, nil
 	} else if err != nil {
-		return linear.Response{}, err
+		return linearizability.Response{}, err
 	}
-	return linear.Response{Outcome: linear.Done, Items: []linear.Item{itemOf(m)}}, nil
+	return linearizability.Response{Outcome: linearizability.Done, Items: []linearizability.Item{itemOf(m)}}, nil
 }
 
-func (w *worker) list(ctx context.Context, namespace string) (linear.Response, error) {
+func (w *worker) list(ctx context.Context, namespace string) (linearizability.Response, error) {
 	page, err := sdk.List[*corev1.ConfigMap](ctx, w.client, sdk.ListOptions{Namespace: namespace})
 	if err != nil {
-		return linear.Response{}, err
+		return linearizability.Response{}, err
 	}
-	out := linear.Response{Outcome: linear.Done, Revision: revision(page.ResourceVersion)}
+	out := linearizability.Response{Outcome: linearizability.Done, Revision: revision(page.ResourceVersion)}
 	for _, m := range page.Items {
 		if ours(m) {
 			out.Items = append(out.Items, itemOf(m))
@@ -170,31 +170,31 @@ func (w *worker) list(ctx context.Context, namespace string) (linear.Response, e
 	return out, nil
 }
 
-func (w *worker) change(ctx context.Context, s linear.Step) (linear.Response, error) {
+func (w *worker) change(ctx context.Context, s linearizability.Step) (linearizability.Response, error) {
 	object := objectOf(s)
 	var err error
 	switch s.Verb {
-	case linear.Create:
+	case linearizability.Create:
 		object, err = sdk.Create(ctx, w.client, object)
-	case linear.Update:
+	case linearizability.Update:
 		object, err = sdk.Update(ctx, w.client, object)
 	default:
 		err = sdk.Delete[*corev1.ConfigMap](ctx, w.client, object.Namespace, object.Name, sdk.DeleteOptions{ResourceVersion: object.ResourceVersion})
 	}
-	if err != nil || s.Verb == linear.Delete {
-		return linear.Response{Outcome: linear.Done}, err
+	if err != nil || s.Verb == linearizability.Delete {
+		return linearizability.Response{Outcome: linearizability.Done}, err
 	}
-	return linear.Response{Outcome: linear.Done, Revisions: []uint64{revision(object.ResourceVersion)}}, nil
+	return linearizability.Response{Outcome: linearizability.Done, Revisions: []uint64{revision(object.ResourceVersion)}}, nil
 }
 
-func (w *worker) transact(ctx context.Context, steps []linear.Step) (linear.Response, error) {
+func (w *worker) transact(ctx context.Context, steps []linearizability.Step) (linearizability.Response, error) {
 	var operations []sdk.Operation
 	for _, s := range steps {
 		object := objectOf(s)
 		switch s.Verb {
-		case linear.Create:
+		case linearizability.Create:
 			operations = append(operations, sdk.CreateOp(object))
-		case linear.Update:
+		case linearizability.Update:
 			operations = append(operations, sdk.UpdateOp(object))
 		default:
 			operations = append(operations, sdk.DeleteOp[*corev1.ConfigMap](object.Namespace, object.Name, sdk.DeleteOptions{ResourceVersion: object.ResourceVersion}))
@@ -202,16 +202,16 @@ func (w *worker) transact(ctx context.Context, steps []linear.Step) (linear.Resp
 	}
 	stored, err := w.client.Transact(ctx, operations...)
 	if err != nil {
-		return linear.Response{}, err
+		return linearizability.Response{}, err
 	}
-	out := linear.Response{Outcome: linear.Done, Revisions: make([]uint64, len(steps))}
+	out := linearizability.Response{Outcome: linearizability.Done, Revisions: make([]uint64, len(steps))}
 	for i, a := range stored {
-		if steps[i].Verb == linear.Delete {
+		if steps[i].Verb == linearizability.Delete {
 			continue
 		}
 		object, err := sdk.Decode[*corev1.ConfigMap](a)
 		if err != nil {
-			return linear.Response{}, err
+			return linearizability.Response{}, err
 		}
 		out.Revisions[i] = revision(object.ResourceVersion)
 	}
@@ -219,15 +219,15 @@ func (w *worker) transact(ctx context.Context, steps []linear.Step) (linear.Resp
 }
 
 // learn keeps what a response tells of the keys, and forgets what it disproves.
-func (w *worker) learn(r linear.Request, response linear.Response) {
+func (w *worker) learn(r linearizability.Request, response linearizability.Response) {
 	for _, s := range r.Steps {
-		if response.Outcome != linear.Done || s.Verb == linear.Delete {
+		if response.Outcome != linearizability.Done || s.Verb == linearizability.Delete {
 			delete(w.known, s.Key)
 		}
 	}
 	for i, at := range response.Revisions {
 		if s := r.Steps[i]; at != 0 {
-			w.known[s.Key] = linear.Item{Key: s.Key, Value: s.Value, Revision: at}
+			w.known[s.Key] = linearizability.Item{Key: s.Key, Value: s.Value, Revision: at}
 		}
 	}
 	if r.Get != "" {
@@ -239,16 +239,16 @@ func (w *worker) learn(r linear.Request, response linear.Response) {
 }
 
 // failed is what an error says of a request's outcome, by what the SDK promises.
-func failed(err error) linear.Response {
-	out := linear.Response{Outcome: linear.Refused, Reason: string(apierrors.ReasonForError(err)), Error: err.Error()}
+func failed(err error) linearizability.Response {
+	out := linearizability.Response{Outcome: linearizability.Refused, Reason: string(apierrors.ReasonForError(err)), Error: err.Error()}
 	if sdk.OutcomeUnknown(err) {
-		out.Outcome = linear.Unknown
+		out.Outcome = linearizability.Unknown
 	}
 	out.At, _ = sdk.RefusedOperation(err)
 	return out
 }
 
-func objectOf(s linear.Step) *corev1.ConfigMap {
+func objectOf(s linearizability.Step) *corev1.ConfigMap {
 	namespace, name, _ := strings.Cut(s.Key, "/")
 	m := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{label: "true"}},
@@ -264,8 +264,8 @@ func objectOf(s linear.Step) *corev1.ConfigMap {
 // in every namespace.
 func ours(m *corev1.ConfigMap) bool { return m.Labels[label] != "" }
 
-func itemOf(m *corev1.ConfigMap) linear.Item {
-	return linear.Item{Key: m.Namespace + "/" + m.Name, Value: m.Data["v"], Revision: revision(m.ResourceVersion)}
+func itemOf(m *corev1.ConfigMap) linearizability.Item {
+	return linearizability.Item{Key: m.Namespace + "/" + m.Name, Value: m.Data["v"], Revision: revision(m.ResourceVersion)}
 }
 
 func revision(resourceVersion string) uint64 {

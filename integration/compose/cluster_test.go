@@ -1,4 +1,4 @@
-//go:build compose
+//go:build long
 
 package compose_test
 
@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/musterhq/muster/integration/harness"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 // member is a line of `muster members`.

@@ -1,4 +1,4 @@
-//go:build compose
+//go:build long
 
 package compose_test
 

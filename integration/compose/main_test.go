@@ -1,4 +1,4 @@
-//go:build compose
+//go:build long
 
 // Package compose_test runs the cluster of deploy/compose, breaks it as docker lets one
 // break it, and looks at what it leaves on the machine. `make compose-check` runs it.
@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/musterhq/muster/integration/harness"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 // slow stretches all limits of time, and ipvs asks for what a kernel without it cannot

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/integration/memnet"
+	"github.com/musterhq/muster/integration/framework/memnet"
 	"github.com/musterhq/muster/internal/balancer"
 	"github.com/musterhq/muster/internal/pki"
 	"github.com/musterhq/muster/sdk"

@@ -1,4 +1,4 @@
-//go:build root && !ipvs
+//go:build root && !vm
 
 // Needs Debian's nft, which the machine of the ipvs tests does not have.
 

@@ -1,4 +1,4 @@
-//go:build root && ipvs
+//go:build root && vm
 
 package ipvs_test
 

@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/musterhq/muster/integration/harness"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 const (

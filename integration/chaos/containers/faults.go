@@ -14,7 +14,7 @@ import (
 	"github.com/musterhq/muster/integration/chaos"
 	"github.com/musterhq/muster/integration/chaos/clock"
 	"github.com/musterhq/muster/integration/chaos/nft"
-	"github.com/musterhq/muster/integration/harness"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 // joinTime is how long a server may take to join.

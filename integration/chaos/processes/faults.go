@@ -15,7 +15,7 @@ import (
 
 	"github.com/musterhq/muster/integration/chaos"
 	"github.com/musterhq/muster/integration/chaos/clock"
-	"github.com/musterhq/muster/integration/harness"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 const (

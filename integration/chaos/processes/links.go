@@ -9,7 +9,7 @@ import (
 
 	"github.com/musterhq/muster/integration/chaos"
 	"github.com/musterhq/muster/integration/chaos/nft"
-	"github.com/musterhq/muster/integration/harness"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 // Shape implements chaos.Cluster. Each member's namespace gets all its rules in

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/chaos"
-	"github.com/musterhq/muster/integration/memnet"
+	"github.com/musterhq/muster/integration/framework/memnet"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"github.com/musterhq/muster/integration/bench/api"
 	"github.com/musterhq/muster/integration/bench/report"
-	"github.com/musterhq/muster/integration/harness"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 func main() {

@@ -17,7 +17,7 @@ import (
 	"github.com/musterhq/muster/integration/bench/store"
 	"github.com/musterhq/muster/integration/bench/store/etcd"
 	"github.com/musterhq/muster/integration/bench/store/muster"
-	"github.com/musterhq/muster/integration/harness"
+	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/timerslack"
 )
 

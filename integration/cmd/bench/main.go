@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/bench/report"
-	"github.com/musterhq/muster/integration/harness"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 func main() {

@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/musterhq/muster/integration/harness"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 // applyToRunning creates a pod with a cached image and returns how long it took

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/musterhq/muster/integration/harness"
-	"github.com/musterhq/muster/integration/linear"
+	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/integration/framework/linearizability"
 )
 
 const usage = `usage: chaos sim [-seeds N] [-seed X] | chaos run [-compose] [-duration D] [-seed X] | chaos address [-rounds N] | chaos check FILE`
@@ -65,11 +65,11 @@ func check(path string) error {
 		return fmt.Errorf("check history: %w", err)
 	}
 	defer func() { _ = file.Close() }()
-	history, err := linear.Read(file)
+	history, err := linearizability.Read(file)
 	if err != nil {
 		return err
 	}
-	report, err := linear.Check(history, judging)
+	report, err := linearizability.Check(history, judging)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/musterhq/muster/integration/conformance"
+	"github.com/musterhq/muster/integration/conformance/kubernetes"
 )
 
 func main() {

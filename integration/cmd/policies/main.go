@@ -19,7 +19,7 @@ import (
 
 func main() {
 	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: policies FILE, which integration/cyclonus has written")
+		fmt.Fprintln(os.Stderr, "usage: policies FILE, which integration/conformance/cyclonus has written")
 		os.Exit(2)
 	}
 	if err := run(os.Args[1], os.Stdout); err != nil {
@@ -28,7 +28,7 @@ func main() {
 	}
 }
 
-// step is one of integration/cyclonus.
+// step is one of integration/conformance/cyclonus.
 type step struct {
 	Case        string
 	Policies    []*networkingv1.NetworkPolicy

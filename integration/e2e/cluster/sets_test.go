@@ -1,0 +1,103 @@
+//go:build e2e
+
+package cluster_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+)
+
+// TestSets has the examples' DaemonSet and StatefulSet rolled out, forth and back, and their
+// pods replaced.
+func TestSets(t *testing.T) {
+	applyExamples(t, "sets")
+	t.Run("DaemonSet", func(t *testing.T) { t.Parallel(); testDaemonSet(t, set{t, "daemonset/load-daemonset"}) })
+	t.Run("StatefulSet", func(t *testing.T) { t.Parallel(); testStatefulSet(t, set{t, "statefulset/whoami-statefulset"}) })
+}
+
+// set is one of the examples, as kubectl names it.
+type set struct {
+	t    *testing.T
+	name string
+}
+
+func (s set) kubectl(args ...string) string {
+	s.t.Helper()
+	return kubectl(s.t, append([]string{"-n", "sets"}, args...)...)
+}
+
+func (s set) rolledOut() {
+	s.t.Helper()
+	s.kubectl("rollout", "status", s.name, "--timeout=60s")
+}
+
+// roll changes the set's template, and takes that back.
+func (s set) roll(check func()) {
+	s.t.Helper()
+	s.rolledOut()
+	check()
+	s.kubectl("set", "env", s.name, "ROUND=2")
+	s.rolledOut()
+	check()
+	s.kubectl("rollout", "undo", s.name)
+	s.rolledOut()
+}
+
+// testDaemonSet expects a pod on each node.
+func testDaemonSet(t *testing.T, s set) {
+	onBoth := func() {
+		t.Helper()
+		nodes := strings.Fields(s.kubectl("get", "pods", "-l", "app=load", "--field-selector=status.phase=Running", "-o", "jsonpath={.items[*].spec.nodeName}"))
+		if slices.Sort(nodes); !slices.Equal(nodes, []string{"node1", "node2"}) {
+			t.Errorf("pods run on %v", nodes)
+		}
+	}
+	s.roll(onBoth)
+	for _, pod := range strings.Fields(s.kubectl("get", "pods", "-l", "app=load", "-o", "name")) {
+		if out := s.kubectl("logs", pod); strings.Count(out, "/") < 1 {
+			t.Errorf("%s logged %q", pod, out)
+		}
+	}
+	s.kubectl("delete", "pod", "-l", "app=load")
+	if err := eventually(t, func() error {
+		if out := s.kubectl("get", s.name, "-o", "jsonpath={.status.numberAvailable} {.status.updatedNumberScheduled}"); out != "2 2" {
+			return errorf("available and updated: %s", out)
+		}
+		return nil
+	}); err != nil {
+		t.Error(err)
+	}
+	onBoth()
+}
+
+// testStatefulSet asks each pod by its own name for the page that it has in its volume.
+func testStatefulSet(t *testing.T, s set) {
+	pages := map[string]string{}
+	answer := func() {
+		t.Helper()
+		for _, pod := range []string{"whoami-statefulset-0", "whoami-statefulset-1"} {
+			if err := eventually(t, func() error {
+				out, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), "", "-n", "sets", "exec", "deploy/asker", "--", "wget", "-qO-", "http://"+pod+".whoami-headless:8000")
+				if err != nil || !strings.HasPrefix(out, "I'm "+pod+" since ") {
+					return errorf("%s answers %q: %v", pod, out, err)
+				}
+				if before := pages[pod]; before != "" && out != before {
+					t.Errorf("%s answers %q, and has lost %q", pod, out, before)
+				}
+				pages[pod] = out
+				return nil
+			}); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	s.kubectl("create", "deployment", "asker", "--image=busybox", "--", "sh", "-c", "trap exit TERM; sleep 600 & wait")
+	s.kubectl("rollout", "status", "deployment/asker", "--timeout=60s")
+	s.roll(answer)
+	s.kubectl("delete", "pod", "whoami-statefulset-0")
+	s.rolledOut()
+	answer()
+}

@@ -1,0 +1,186 @@
+//go:build e2e
+
+package cluster_test
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+)
+
+// TestStart makes a cluster of one machine by one command, with addresses of its own, and
+// has a second machine join it as a server and a node, too. Pods run on both and reach each
+// other's Services.
+func TestStart(t *testing.T) {
+	group := fmt.Sprintf("/muster-start%d", os.Getpid())
+	t.Cleanup(func() { removeCgroups(t, group) })
+	run := func(name string, host byte, chosen string, more ...string) (*machine, *process, string) {
+		m := newMachine(t, cluster, host)
+		dir, config := filepath.Join(m.dir, "d"), filepath.Join(m.dir, "muster.yaml")
+		settings := fmt.Sprintf("name: %s\nadvertise-address: %s\ndata-dir: %s\ncontainerd: %s\ncgroup-parent: %s/%s\n%s",
+			name, m.ip, dir, containerd(t, m), group, name, chosen)
+		if err := os.WriteFile(config, []byte(settings), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		systemd := listenAsSystemd(t, filepath.Join(m.dir, "notify"))
+		p := m.start(t, append([]string{"env", "NOTIFY_SOCKET=" + systemd.LocalAddr().String(), harness.Muster(), "start", "--config", config}, more...)...)
+		if err := isReady(systemd); err != nil {
+			t.Fatalf("%v\n%s", err, p.log())
+		}
+		return m, p, filepath.Join(dir, "server", "kubeconfig")
+	}
+	m, first, kubeconfig := run("one", 222, "pod-cidr: 172.20.0.0/16\nnode-cidr-mask-size: 26\nservice-cidr: 172.21.0.0/24\ncluster-domain: k8s.example\n")
+	c := &harness.Cluster{Name: "start", Dir: filepath.Dir(kubeconfig)}
+	kubectl := func(stdin string, args ...string) string {
+		t.Helper()
+		out, err := c.Kubectl(t.Context(), harness.OwnKubectl(), stdin, args...)
+		if err != nil {
+			t.Fatalf("%v\n%s", err, first.log())
+		}
+		return out
+	}
+	if err := c.LoadImages(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	kubectl("", "get", "node", "one") // since it is ready
+	images := func(args ...string) string {
+		t.Helper()
+		out, err := m.run(t, append([]string{harness.Muster(), "image"}, append(args, "--kubeconfig", kubeconfig)...)...)
+		if err != nil {
+			t.Error(err)
+		}
+		return out
+	}
+	if list := images("ls"); !strings.Contains(list, "docker.io/jwilder/whoami:latest") || !strings.Contains(list, "docker.io/library/busybox:latest") {
+		t.Errorf("image ls:\n%s", list)
+	}
+	runsPod := func(node string) {
+		t.Helper()
+		if err := eventually(t, func() error {
+			_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "node/"+node, "--timeout=10s")
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+		kubectl(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"on-`+node+`","labels":{"on":"`+node+`"}},"spec":{"nodeName":"`+node+`","terminationGracePeriodSeconds":1,`+
+			`"containers":[{"name":"c","image":"jwilder/whoami","ports":[{"containerPort":8000,"hostPort":8001}]}]}}`, "apply", "-f", "-")
+		kubectl("", "wait", "--for=condition=Ready", "pod/on-"+node, "--timeout=30s")
+	}
+	runsPod("one")
+	healthy := regexp.MustCompile(`(?s)server\s+one\s+serving\s+ok.*node\s+one\s+server\s+ok.*node\s+ok.*containerd\s+ok.*proxy\s+ok.*dns\s+ok`)
+	if out, err := m.run(t, harness.Muster(), "health", "--data-dir", filepath.Join(m.dir, "d")); err != nil || !healthy.MatchString(out) {
+		t.Errorf("health: %v\n%s", err, out)
+	}
+
+	kubectl("", "expose", "pod", "on-one", "--name=web", "--port=8000", "--type=LoadBalancer")
+	kubectl("", "wait", "--for=jsonpath={.status.loadBalancer.ingress[0].ip}="+m.ip, "service/web", "--timeout=30s")
+
+	_, second, _ := run("two", 223, "", "--join", token(t, c))
+	runsPod("two")
+	// It was told the addresses when it joined. The first node answers for the load balancer
+	// and for the pod's host port as well.
+	kubectl(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"asker"},"spec":{"nodeName":"two","restartPolicy":"Never",`+
+		`"containers":[{"name":"c","image":"busybox","command":["sh","-ec","for at in web.default.svc.k8s.example.:8000 `+m.ip+`:8000 `+m.ip+`:8001; do wget -qO- http://$at; done"]}]}}`, "apply", "-f", "-")
+	kubectl("", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/asker", "--timeout=30s")
+	keepsAddresses(t, m, kubeconfig, token(t, c))
+	images("rm", "busybox")
+	if list := images("ls"); strings.Contains(list, "busybox") || !strings.Contains(list, "whoami") {
+		t.Errorf("image ls without busybox:\n%s", list)
+	}
+	if out, err := m.run(t, harness.Muster(), "members", "--kubeconfig", kubeconfig); err != nil || !strings.Contains(out, "two") {
+		t.Errorf("members: %v\n%s", err, out)
+	}
+	kubectl("", "delete", "pods", "--all", "--timeout=30s")
+
+	// Without its server, the second machine is a node still.
+	if out, err := m.run(t, harness.Muster(), "members", "remove", "two", "--kubeconfig", kubeconfig); err != nil {
+		t.Errorf("members remove: %v\n%s", err, out)
+	}
+	second.says(t, "this machine is only a node from now on")
+	runsPod("two")
+	kubectl("", "delete", "pods", "--all", "--timeout=30s")
+}
+
+// keepsAddresses has the addresses of the first machine's cluster refused when they are
+// others, told to a machine that is to join, and carried over by a backup.
+func keepsAddresses(t *testing.T, m *machine, kubeconfig, token string) {
+	t.Helper()
+	further := filepath.Join(m.dir, "further")
+	m.refuses(t, []string{"server", "--data-dir", further, "--name", "three", "--advertise-address", m.ip, "--join", token, "--service-cidr", "10.96.0.0/12"},
+		"--service-cidr 10.96.0.0/12: the cluster was formed with 172.21.0.0/24")
+	if _, err := os.Stat(further); err == nil {
+		t.Error("the server that was refused has an identity")
+	}
+	// What else it finds about the machine is not of interest.
+	if out, _ := m.run(t, harness.Muster(), "doctor", "--data-dir", further, "--kubeconfig", kubeconfig); !strings.Contains(out, "pods (172.20.0.0/16) or services (172.21.0.0/24)") {
+		t.Errorf("doctor:\n%s", out)
+	}
+	m.refuses(t, []string{"server", "--data-dir", filepath.Dir(kubeconfig), "--name", "one", "--advertise-address", m.ip, "--pod-cidr", "172.30.0.0/16"},
+		"--pod-cidr 172.30.0.0/16: the cluster was formed with 172.20.0.0/16")
+	backup, restored := filepath.Join(m.dir, "a.snap"), filepath.Join(m.dir, "restored")
+	for _, args := range [][]string{
+		{"snapshot", "save", backup, "--kubeconfig", kubeconfig},
+		{"snapshot", "restore", backup, "--data-dir", restored, "--name", "one", "--advertise-address", m.ip},
+	} {
+		if out, err := m.run(t, append([]string{harness.Muster()}, args...)...); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+	m.refuses(t, []string{"server", "--data-dir", restored, "--name", "one", "--advertise-address", m.ip, "--cluster-domain", "cluster.local"},
+		"--cluster-domain cluster.local: the cluster was formed with k8s.example")
+}
+
+// listenAsSystemd receives what a service of Type=notify tells.
+func listenAsSystemd(t *testing.T, path string) *net.UnixConn {
+	t.Helper()
+	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = socket.Close() })
+	return socket
+}
+
+// isReady waits until a service is.
+func isReady(systemd *net.UnixConn) error {
+	if err := systemd.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+		return err
+	}
+	message := make([]byte, 100)
+	n, err := systemd.Read(message)
+	if err == nil && string(message[:n]) != "READY=1" {
+		err = fmt.Errorf("systemd was told %q before the service was ready", message[:n])
+	}
+	return err
+}
+
+// removeCgroups removes what a node has made for its pods, in each hierarchy.
+func removeCgroups(t *testing.T, group string) {
+	t.Helper()
+	var dirs []string
+	for _, pattern := range []string{"/sys/fs/cgroup" + group, "/sys/fs/cgroup/*" + group} {
+		found, _ := filepath.Glob(pattern)
+		dirs = append(dirs, found...)
+	}
+	for _, dir := range dirs {
+		var all []string
+		_ = filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
+			if err == nil && entry.IsDir() {
+				all = append([]string{path}, all...)
+			}
+			return nil
+		})
+		for _, path := range all {
+			if err := os.Remove(path); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}

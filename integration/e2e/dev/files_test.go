@@ -1,0 +1,76 @@
+//go:build e2e
+
+package dev_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+)
+
+// Two nodes would otherwise mix their pods' logs, and both with this machine's.
+func TestEachNodeHasItsOwnFiles(t *testing.T) {
+	c := up(t, "files", 1, 2)
+	on := func(member, script string) string {
+		t.Helper()
+		out, err := c.Exec(t.Context(), member, "sh", "-c", script)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.TrimSpace(out)
+	}
+	dirs := "/var/log /var/lib/kubelet /etc/cni /opt/cni /run"
+	on("node1", "for d in "+dirs+"; do touch $d/muster-test; done")
+	if out := on("node2", "for d in "+dirs+"; do ls $d; done"); strings.Contains(out, "muster-test") {
+		t.Errorf("node2 sees node1's files:\n%s", out)
+	}
+	for dir := range strings.FieldsSeq(dirs) {
+		if _, err := os.Stat(dir + "/muster-test"); err == nil {
+			t.Errorf("node1's %s is this machine's", dir)
+		}
+	}
+	if out := on("node1", "findmnt -n -o PROPAGATION --target /var/log"); out != "shared" {
+		t.Errorf("mounts are %s, not shared with containers", out)
+	}
+	agent := on("node1", "readlink /proc/self/ns/mnt")
+	for _, verb := range []string{"kill", "start"} {
+		for _, process := range []string{"node1/agent", "node1/containerd"} {
+			dev(t, c, verb, process)
+		}
+	}
+	if again := on("node1", "readlink /proc/self/ns/mnt"); again != agent {
+		t.Errorf("new processes of the node are in %s, what runs on is in %s", again, agent)
+	}
+	// After a power cut the disk is as it was, and /run is empty.
+	dev(t, c, "kill", "node1")
+	dev(t, c, "start", "node1")
+	if out := on("node1", "ls -d /var/log/muster-test /run/muster-test /run/systemd 2>/dev/null; true"); !strings.Contains(out, "/var/log/muster-test") || strings.Contains(out, "/run/muster-test") {
+		t.Errorf("after a power cut there is\n%s", out)
+	}
+}
+
+func dev(t *testing.T, c *harness.Cluster, verb, target string) {
+	t.Helper()
+	if _, err := c.Dev(t.Context(), verb, target); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A test's question must not reach the DNS servers of the machine that runs it.
+func TestNodesUseTheGivenNameServers(t *testing.T) {
+	c := up(t, "names", 1, 1)
+	want, err := os.ReadFile(filepath.Join(harness.Root(), "integration", "framework", "harness", "resolv.conf"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if out, err := c.Exec(t.Context(), "node1", "cat", "/etc/resolv.conf"); err != nil || out != string(want) {
+			t.Errorf("node1 has %q, %v", out, err)
+		}
+		dev(t, c, "kill", "node1")
+		dev(t, c, "start", "node1")
+	}
+}

@@ -1,0 +1,46 @@
+//go:build e2e
+
+package dev_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+)
+
+// A machine that is started anew has the cluster's files, and neither its processes nor
+// its network. `muster dev up` starts it again.
+func TestUpAfterAReboot(t *testing.T) {
+	c := up(t, "reboot", 1, 1)
+	runPod(t, c)
+	for _, pid := range processes(t, c) {
+		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var state struct{ Index int }
+	content, err := os.ReadFile(filepath.Join(c.Dir, "cluster.json"))
+	if err == nil {
+		err = json.Unmarshal(content, &state)
+	}
+	if err == nil {
+		_, err = harness.Run(t.Context(), "", "ip", "link", "delete", fmt.Sprintf("muster-dev%d", state.Index))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The kernel takes a moment to end what was killed; the cluster runs until then.
+	if err := harness.Eventually(t.Context(), time.Minute, func() error {
+		_, err := c.Dev(t.Context(), "up")
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	kubectl(t, c, "wait", "--for=jsonpath={.status.containerStatuses[0].restartCount}=1", "pod/sleeper", "--timeout=60s")
+}

@@ -1,0 +1,80 @@
+//go:build e2e
+
+package dev_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+)
+
+// All servers are lost, and the cluster is restored with its identity from a backup that one
+// of them made. The kubeconfig and the node go on without anybody's help, and a server of the old
+// cluster that comes back stops.
+func TestRestoredClusterKeepsItsIdentity(t *testing.T) {
+	const patience = 2 * time.Minute
+	c := up(t, "same", 3, 1)
+	kubectl(t, c, "create", "secret", "generic", "db", "--from-literal", "password=sesame")
+	if err := harness.Eventually(t.Context(), patience, func() error { // A server that has just begun names its place within seconds.
+		out, err := harness.Run(t.Context(), "", harness.Muster(), "backup", "now", "--kubeconfig", c.Kubeconfig())
+		if err == nil && !strings.Contains(out, "server1/backups: saved") {
+			err = errors.New(out)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	kubectl(t, c, "delete", "secret", "db")
+	identity := map[string][]string{}
+	for _, server := range []string{"server1", "server2", "server3"} {
+		out, err := c.Exec(t.Context(), server, "ip", "-4", "-brief", "address", "show", "eth0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ip, _, _ := strings.Cut(strings.Fields(out)[2], "/")
+		identity[server] = []string{"--name", server, "--advertise-address", ip, "--data-dir", filepath.Join(c.Dir, server)}
+		if _, err := c.Dev(t.Context(), "kill", server); err != nil {
+			t.Fatal(err)
+		}
+	}
+	old := filepath.Join(c.Dir, "server1.old")
+	if err := os.Rename(filepath.Join(c.Dir, "server1"), old); err != nil {
+		t.Fatal(err)
+	}
+	files, err := filepath.Glob(filepath.Join(old, "backups", "*.age"))
+	if err != nil || len(files) == 0 {
+		t.Fatal(files, err)
+	}
+	if _, err := c.Exec(t.Context(), "server1", append([]string{harness.Muster(), "snapshot", "restore", files[len(files)-1], "--keep-identity"}, identity["server1"]...)...); err != nil {
+		t.Fatal(err)
+	}
+	background(t, c, "server1", append([]string{"server"}, identity["server1"]...)...)
+
+	// The node tells of a pod that it is given, although it has no image for it.
+	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"new"},"spec":{"nodeName":"node1","containers":[{"name":"c","image":"none","imagePullPolicy":"Never"}]}}`
+	soon := func(stdin string, args ...string) { // The balancer may still try servers that are gone.
+		t.Helper()
+		if err := harness.Eventually(t.Context(), patience, func() error {
+			_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), stdin, args...)
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	soon(pod, "apply", "-f", "-")
+	soon("", "wait", "--for=jsonpath={.status.startTime}", "pod/new")
+	soon("", "wait", "--for=condition=Ready", "node/node1")
+
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if out, err := c.Exec(ctx, "server2", append([]string{harness.Muster(), "server"}, identity["server2"]...)...); err == nil || !strings.Contains(out, "whose data counts no more") {
+		t.Errorf("a server of the old cluster: %v\n%s", err, out)
+	}
+	soon("", "get", "secret", "db")
+}

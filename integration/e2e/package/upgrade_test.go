@@ -1,0 +1,151 @@
+//go:build e2e
+
+package package_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// machine is a directory in which dpkg installs the package and runs its scripts, with the
+// programs that they call.
+type machine struct{ root, tree string }
+
+// newMachine takes the package's files and its control files.
+func newMachine(t *testing.T, tree, control string) *machine {
+	t.Helper()
+	m := &machine{root: t.TempDir(), tree: tree}
+	run(t, "/", "sh", "-c", `cp -L --parents $(ldd /bin/sh /bin/readlink /bin/ln /bin/rm /bin/mv /bin/rmdir /bin/grep | grep -o '/[^ :]*' | sort -u) "$0"`, m.root)
+	if err := os.CopyFS(filepath.Join(tree, "DEBIAN"), os.DirFS(control)); err != nil {
+		t.Fatal(err)
+	}
+	for path, content := range map[string]string{
+		"var/lib/dpkg/status": "", "var/lib/dpkg/info/format": "1\n", "var/lib/dpkg/updates/.keep": "", "var/log/dpkg.log": "",
+		"dev/null": "", "proc/self/mountinfo": "", "var/lib/muster/server/state": "data",
+		// A systemd that refuses, as it does for a masked unit, must not keep dpkg from its work.
+		"run/systemd/system/x": "", "bin/systemctl": "#!/bin/sh\nexit 1\n",
+	} {
+		m.write(t, path, content)
+	}
+	if err := os.Chmod(filepath.Join(m.root, "bin/systemctl"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(filepath.Join(m.root, "var/lib/dpkg/updates/.keep")); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func (m *machine) write(t *testing.T, path, content string) {
+	t.Helper()
+	path = filepath.Join(m.root, path)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (m *machine) dpkg(t *testing.T, args ...string) string {
+	t.Helper()
+	return run(t, m.root, "dpkg", append([]string{"--root=" + m.root, "--force-depends"}, args...)...)
+}
+
+// install packs the files as another version, whose program is a word, and installs that.
+func (m *machine) install(t *testing.T, version string) {
+	t.Helper()
+	binary := one(t, filepath.Join(m.tree, "usr/libexec/muster/*/muster"))
+	dir, link := filepath.Join(m.tree, "usr/libexec/muster", version), filepath.Join(m.tree, "usr/bin/muster")
+	if filepath.Dir(binary) != dir {
+		if err := os.Rename(filepath.Dir(binary), dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	control := filepath.Join(m.tree, "DEBIAN/control")
+	changed := regexp.MustCompile(`(?m)^Version: .*$`).ReplaceAllString(read(t, control), "Version: "+version)
+	for path, content := range map[string]string{filepath.Join(dir, "muster"): "new " + version, control: changed} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run(t, m.tree, "ln", "-sfn", "/usr/libexec/muster/"+version+"/muster", link)
+	deb := filepath.Join(t.TempDir(), "muster.deb")
+	run(t, m.tree, "dpkg-deb", "-Znone", "--build", m.tree, deb)
+	m.dpkg(t, "--install", deb)
+}
+
+func (m *machine) expectVersions(t *testing.T, want ...string) {
+	t.Helper()
+	found, err := filepath.Glob(filepath.Join(m.root, "usr/libexec/muster/*/*"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, path := range found {
+		version := filepath.Base(filepath.Dir(path))
+		if got = append(got, version); filepath.Base(path) != "muster" || read(t, path) != "new "+version {
+			t.Errorf("%s is not the program of its version", path)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("versions %q are installed, want %q", got, want)
+	}
+}
+
+func (m *machine) hasData() bool {
+	_, err := os.Stat(filepath.Join(m.root, "var/lib/muster/server/state"))
+	return err == nil
+}
+
+func checkUpgrades(t *testing.T, tree, control string) {
+	m := newMachine(t, tree, control)
+	m.install(t, "1.0")
+	m.install(t, "1.1")
+	m.install(t, "1.2")
+	m.expectVersions(t, "1.1", "1.2")
+
+	// Somebody went back to 1.1; that is what the next upgrade has to keep.
+	run(t, m.root, "ln", "-sfn", "/usr/libexec/muster/1.1/muster", filepath.Join(m.root, "usr/bin/muster"))
+	m.install(t, "1.3")
+	m.expectVersions(t, "1.1", "1.3")
+	m.install(t, "1.3")
+	m.expectVersions(t, "1.1", "1.3")
+
+	m.dpkg(t, "--remove", "muster")
+	m.expectVersions(t)
+	if !m.hasData() {
+		t.Error("removing the package removed the data")
+	}
+	m.write(t, "proc/self/mountinfo", "9 1 8:1 /srv /var/lib/muster/agent/volume rw - ext4 /dev/sda rw\n")
+	if said := m.dpkg(t, "--purge", "muster"); !m.hasData() || !strings.Contains(said, "restart the machine") {
+		t.Errorf("purging went below a mount: %s", said)
+	}
+	m.install(t, "1.3")
+	m.write(t, "proc/self/mountinfo", "")
+	const volumes = "var/lib/muster/agent/agent/volumes/"
+	for _, path := range []string{volumes + "pvc-1/file", "var/lib/muster/agent/agent/pods/1/file", "var/lib/muster/agent/pki/ca.crt", "var/lib/muster/.hidden"} {
+		m.write(t, path, "data")
+	}
+	said := m.dpkg(t, "--purge", "muster")
+	left := strings.Fields(run(t, filepath.Join(m.root, "var/lib/muster"), "find", ".", "-type", "f"))
+	if !slices.Equal(left, []string{"./agent/agent/volumes/pvc-1/file"}) || !strings.Contains(said, "/"+strings.TrimSuffix(volumes, "/")) {
+		t.Errorf("purging left %q, want the data of persistent volumes alone: %s", left, said)
+	}
+	if err := os.Remove(filepath.Join(m.root, volumes, "pvc-1/file")); err != nil {
+		t.Fatal(err)
+	}
+	m.install(t, "1.3")
+	m.write(t, "proc/self/mountinfo", "9 1 8:1 / /var/lib/muster rw - ext4 /dev/sda rw\n")
+	disk := filepath.Join(m.root, "var/lib/muster") // which cannot be removed, only emptied
+	run(t, "/", "mount", "-t", "tmpfs", "disk", disk)
+	defer run(t, "/", "umount", disk)
+	m.write(t, "var/lib/muster/server/state", "data")
+	if said := m.dpkg(t, "--purge", "muster"); m.hasData() {
+		t.Errorf("purging left the data: %s", said)
+	}
+}

@@ -1,0 +1,126 @@
+//go:build long
+
+package upgrade_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/integration/framework/machines"
+	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/sdk"
+)
+
+// dial calls the servers as the administrator, from a node.
+func (c *cluster) dial() *sdk.Client {
+	admin, err := harness.Administrator(filepath.Join(c.servers[0].Dir, "var/lib/muster/server/kubeconfig"))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	config := sdk.Config{TLS: admin.PeerTLS(pki.IsServer, "h2"), Dialer: c.nodes[0].Dial}
+	for _, m := range c.servers {
+		config.Servers = append(config.Servers, m.Address+":6442")
+	}
+	client, err := sdk.Dial(config)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { _ = client.Close() })
+	return client
+}
+
+// load writes objects, and asks a Service from both nodes, each 20 times a second.
+// end expects no failure, and every write to be there.
+func (c *cluster) load(service string) (end func()) {
+	t, client := c.t, c.dial()
+	ctx, cancel := context.WithCancel(t.Context())
+	var group sync.WaitGroup
+	var writes, requests, failures atomic.Int64
+	repeat := func(count *atomic.Int64, do func(context.Context) error) {
+		group.Go(func() {
+			pace := time.NewTicker(50 * time.Millisecond)
+			defer pace.Stop()
+			for ; ctx.Err() == nil; <-pace.C {
+				call, done := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+				if err := do(call); err == nil {
+					count.Add(1)
+				} else if failures.Add(1) <= 10 {
+					t.Errorf("%s: %v", time.Now().Format(time.TimeOnly), err)
+				}
+				done()
+			}
+		})
+	}
+	written := 0
+	repeat(&writes, func(ctx context.Context) error {
+		written++
+		return c.write(ctx, client, fmt.Sprint("load-", written))
+	})
+	for _, node := range c.nodes {
+		repeat(&requests, func(ctx context.Context) error { return ask(ctx, node, service) })
+	}
+	t.Cleanup(group.Wait)
+	return func() {
+		cancel()
+		group.Wait()
+		var found int64
+		for _, err := range sdk.All[*corev1.ConfigMap](t.Context(), client, sdk.ListOptions{Namespace: "default", LabelSelector: "load"}) {
+			if found++; err != nil {
+				t.Fatal(err)
+			}
+		}
+		if t.Logf("%d writes, %d requests to the Service, %d failures", writes.Load(), requests.Load(), failures.Load()); found != writes.Load() || found == 0 {
+			t.Errorf("%d of the writes are there", found)
+		}
+	}
+}
+
+// write tries nothing again, but for the one write that was on its way to a server that crashed:
+// nobody can answer that, and the SDK leaves it to the caller to find out.
+func (c *cluster) write(ctx context.Context, client *sdk.Client, name string) error {
+	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"load": ""}}}
+	_, err := sdk.Create(ctx, client, object)
+	if !sdk.OutcomeUnknown(err) {
+		return err
+	}
+	if at := c.crashed.Swap(nil); at == nil || time.Since(*at) > 10*time.Second {
+		return err
+	}
+	c.t.Logf("a crash has cost the answer to %s, which is sent again", name)
+	if _, err = sdk.Create(ctx, client, object); apierrors.IsAlreadyExists(err) {
+		return nil
+	}
+	return err
+}
+
+// ask makes a request on a connection of its own.
+func ask(ctx context.Context, from *machines.Machine, service string) error {
+	transport := &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) }}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+service, nil)
+	if err != nil {
+		return err
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return fmt.Errorf("ask the Service from %s: %w", from.Name, err)
+	}
+	defer response.Body.Close()
+	if body, err := io.ReadAll(response.Body); err != nil || !strings.HasPrefix(string(body), "I'm hello-") {
+		return fmt.Errorf("the Service answers %s with %q: %w", from.Name, body, err)
+	}
+	return nil
+}
