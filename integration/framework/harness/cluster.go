@@ -5,7 +5,6 @@ package harness
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -63,6 +62,9 @@ func OwnNames() string {
 // UpBy is Up by another binary, which the cluster then runs.
 func UpBy(ctx context.Context, muster, name, dir string, servers, nodes int, flags ...string) (*Cluster, error) {
 	c := &Cluster{Name: name, Dir: dir}
+	if !isolated() {
+		return c, errNotIsolated
+	}
 	args := []string{"dev", "up", "--name", name, "--data-dir", dir, "--servers", fmt.Sprint(servers), "--nodes", fmt.Sprint(nodes)}
 	_, err := Run(ctx, "", muster, append(args, flags...)...)
 	return c, err
@@ -167,24 +169,3 @@ func Eventually(ctx context.Context, within time.Duration, f func() error) error
 	}
 }
 
-// RequireRoot says what is missing on this machine for real-process tests.
-func RequireRoot() error {
-	var missing []string
-	if os.Geteuid() != 0 {
-		missing = append(missing, "root")
-	}
-	for _, tool := range []string{"containerd", "runc", "ip", "nft", "curl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			missing = append(missing, tool)
-		}
-	}
-	for _, file := range []string{Muster(), OwnKubectl(), DebianKubectl()} {
-		if _, err := os.Stat(file); err != nil {
-			missing = append(missing, file)
-		}
-	}
-	if len(missing) > 0 {
-		return errors.New("missing " + strings.Join(missing, ", ") + ": run make setup build images debian-kubectl as root")
-	}
-	return nil
-}

@@ -1,0 +1,62 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+var errNotIsolated = errors.New("a test cluster must have no route to the outside: call harness.Main or harness.Isolate first")
+
+func isolated() bool { return os.Getenv("MUSTER_ISOLATED") != "" }
+
+// Isolate replaces this process with the same command under scripts/isolate, unless it already
+// runs there. The clusters that it then starts have no route to the outside, see no other
+// cluster, and end with it. Call it first: the program starts again from the beginning.
+func Isolate() error {
+	if err := RequireRoot(); err != nil || isolated() {
+		return err
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	script := filepath.Join(Root(), "scripts", "isolate")
+	return fmt.Errorf("run %s: %w", script, syscall.Exec(script, append([]string{script, self}, os.Args[1:]...), os.Environ()))
+}
+
+// Main is the TestMain of a package whose tests start clusters or machines.
+func Main(m *testing.M) {
+	if err := Isolate(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	os.Exit(m.Run())
+}
+
+// RequireRoot reports what this machine lacks for tests with real processes.
+func RequireRoot() error {
+	var missing []string
+	if os.Geteuid() != 0 {
+		missing = append(missing, "root")
+	}
+	for _, tool := range []string{"containerd", "runc", "ip", "nft", "curl"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			missing = append(missing, tool)
+		}
+	}
+	for _, file := range []string{Muster(), OwnKubectl()} {
+		if _, err := os.Stat(file); err != nil {
+			missing = append(missing, file)
+		}
+	}
+	if len(missing) > 0 {
+		return errors.New("missing " + strings.Join(missing, ", ") + ": run make setup images as root")
+	}
+	return nil
+}
