@@ -6,9 +6,15 @@ import (
 	"strings"
 )
 
-// Released builds the released version from the history, unless that was done
-// already, and returns the path of its binary.
-func Released(ctx context.Context) (string, error) {
-	out, err := Output(ctx, filepath.Join(Root(), "scripts", "released"))
+// The commits of Muster's releases.
+const (
+	FirstRelease  = "4b3ab64"
+	SecondRelease = "324d21b"
+)
+
+// Released returns the path of a release's binary, and builds it from the Git history if
+// necessary. It takes at most one commit; the default is FirstRelease.
+func Released(ctx context.Context, commit ...string) (string, error) {
+	out, err := Output(ctx, filepath.Join(Root(), "scripts", "released"), commit...)
 	return strings.TrimSpace(out), err
 }
