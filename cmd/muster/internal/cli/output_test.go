@@ -11,7 +11,7 @@ import (
 
 // What people see as a table, programs read.
 func TestOutput(t *testing.T) {
-	file := filepath.Join("..", "..", "..", "..", "integration", "e2e", "cluster", "testdata", "released", "1", "backup.snap")
+	file := filepath.Join("..", "..", "..", "..", "integration", "e2e", "released", "testdata", "1", "backup.snap")
 	type summary struct {
 		Revision  uint64 `json:"revision"`
 		Resources []struct {
