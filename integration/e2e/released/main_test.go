@@ -1,0 +1,117 @@
+//go:build e2e
+
+package released_test
+
+import (
+	"bytes"
+	"os/exec"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+// release is a released version of Muster.
+type release struct {
+	commit string
+	// level is the highest feature level that the release supports. Its stored data has the
+	// format of that number.
+	level int
+}
+
+var releases = []release{{harness.FirstRelease, 1}, {harness.SecondRelease, 2}}
+
+func (r release) binary(t *testing.T) string {
+	t.Helper()
+	path, err := harness.Released(t.Context(), r.commit)
+	if err != nil {
+		t.Fatalf("%v\nTests have no network: run scripts/released %s first.", err, r.commit)
+	}
+	return path
+}
+
+// run returns the standard output of a command that must succeed.
+func run(t *testing.T, name string, args ...string) string {
+	t.Helper()
+	out, err := harness.Output(t.Context(), name, args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// process is a command that runs in the background.
+type process struct {
+	cmd  *exec.Cmd
+	done chan struct{}
+
+	mu  sync.Mutex
+	out bytes.Buffer
+}
+
+// start runs a command until stop is called or the test ends.
+func start(t *testing.T, name string, args ...string) *process {
+	t.Helper()
+	p := &process{cmd: exec.Command(name, args...), done: make(chan struct{})}
+	p.cmd.Stdout, p.cmd.Stderr = p, p
+	if err := p.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		defer close(p.done)
+		_ = p.cmd.Wait() // The result is in cmd.ProcessState.
+	}()
+	t.Cleanup(func() {
+		_ = p.cmd.Process.Kill()
+		<-p.done
+		if t.Failed() {
+			t.Logf("output of %s:\n%s", p.cmd, p.output())
+		}
+	})
+	return p
+}
+
+func (p *process) Write(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.out.Write(b)
+}
+
+func (p *process) output() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.out.String()
+}
+
+func (p *process) exited() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// await waits until check returns nil. It fails immediately if the process exits.
+func (p *process) await(t *testing.T, check func() error) {
+	t.Helper()
+	poll.NoError(t, func() error {
+		if p.exited() {
+			t.Fatalf("%s: %s", p.cmd, p.cmd.ProcessState)
+		}
+		return check()
+	})
+}
+
+// stop sends SIGTERM and waits for the process to exit.
+func (p *process) stop(t *testing.T) {
+	t.Helper()
+	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatalf("stop %s: %v", p.cmd, err)
+	}
+	poll.True(t, p.cmd.String()+" exits", p.exited)
+}
