@@ -1,0 +1,155 @@
+//go:build e2e && long
+
+package released_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+)
+
+var servers = []string{"server1", "server2", "server3"}
+
+// cluster is a dev cluster of three servers and one node, whose binaries can be replaced.
+type cluster struct{ *harness.Cluster }
+
+func newCluster(t *testing.T, binary string) *cluster {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "") // t.TempDir is too long for the path of a Unix socket.
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	c, err := harness.UpBy(t.Context(), binary, "upgrade", filepath.Join(dir, "c"), len(servers), 1)
+	t.Cleanup(func() {
+		if err := c.Down(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.LoadImages(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return &cluster{c}
+}
+
+// member is an entry of the cluster's cluster.json.
+type member struct {
+	Name, IP  string
+	Processes []struct{ PID int }
+}
+
+func (c *cluster) member(t *testing.T, name string) member {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(c.Dir, "cluster.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var state struct{ Members []member }
+	if err := json.Unmarshal(content, &state); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range state.Members {
+		if m.Name == name {
+			return m
+		}
+	}
+	t.Fatalf("the cluster has no member %s", name)
+	return member{}
+}
+
+// serverFlag makes kubectl bypass the load balancer.
+func (c *cluster) serverFlag(t *testing.T, name string) string {
+	t.Helper()
+	return "--server=https://" + c.member(t, name).IP + ":6443"
+}
+
+func (c *cluster) kubectl(t *testing.T, args ...string) string {
+	t.Helper()
+	return run(t, harness.OwnKubectl(), append([]string{"--kubeconfig", c.Kubeconfig()}, args...)...)
+}
+
+// await repeats kubectl until it succeeds and its output contains want.
+func (c *cluster) await(t *testing.T, want string, args ...string) {
+	t.Helper()
+	poll.NoError(t, func() error {
+		out, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", args...)
+		if err == nil && !strings.Contains(out, want) {
+			return fmt.Errorf("kubectl %s printed %q, want %q", strings.Join(args, " "), out, want)
+		}
+		return err
+	})
+}
+
+// startArgs returns the arguments with which a binary starts itself as a member's process.
+func (c *cluster) startArgs(process string) []string {
+	return []string{"dev", "start", "--name", c.Name, "--data-dir", c.Dir, process}
+}
+
+// stopServer shuts a server down gracefully.
+func (c *cluster) stopServer(t *testing.T, name string) {
+	t.Helper()
+	pid := c.member(t, name).Processes[0].PID
+	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	poll.True(t, name+" exits", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
+}
+
+func (c *cluster) startServer(t *testing.T, name, binary string) {
+	t.Helper()
+	run(t, binary, c.startArgs(name)...)
+	c.await(t, "ok", c.serverFlag(t, name), "get", "--raw", "/readyz")
+}
+
+func (c *cluster) replaceAgent(t *testing.T, binary string) {
+	t.Helper()
+	if _, err := c.Dev(t.Context(), "kill", "node1/agent"); err != nil {
+		t.Fatal(err)
+	}
+	run(t, binary, c.startArgs("node1/agent")...)
+	c.await(t, "True", "get", "node", "node1", "-o", `jsonpath={.status.conditions[?(@.type=="Ready")].status}`)
+}
+
+// awaitSameState waits until all servers run the version under test and report the same state hash.
+func (c *cluster) awaitSameState(t *testing.T) {
+	t.Helper()
+	version := run(t, harness.Muster(), "--version")
+	poll.NoError(t, func() error {
+		out, err := harness.Output(t.Context(), harness.Muster(), "members", "--kubeconfig", c.Kubeconfig(), "-o", "json")
+		if err != nil {
+			return err
+		}
+		var response clusterv1.ListMembersResponse
+		if err := protojson.Unmarshal([]byte(out), &response); err != nil {
+			return err
+		}
+		members := response.GetMembers()
+		if len(members) != len(servers) {
+			return fmt.Errorf("want %d servers:\n%s", len(servers), out)
+		}
+		for _, m := range members {
+			if !strings.HasSuffix(version, " "+m.GetVersion()+"\n") {
+				return fmt.Errorf("%s does not run %s:\n%s", m.GetId(), strings.TrimSpace(version), out)
+			}
+			if m.StateHash == nil || m.GetStateHash() != members[0].GetStateHash() {
+				return fmt.Errorf("the state hashes differ:\n%s", out)
+			}
+		}
+		return nil
+	})
+}
