@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // slow stretches all limits of time, and ipvs asks for what a kernel without it cannot
@@ -90,10 +91,14 @@ func curl(url string) []string {
 	return []string{"curl", "-sS", "--max-time", fmt.Sprint(patience(5 * time.Second).Seconds()), url}
 }
 
-// eventually waits for up to half a minute, and ends the test when that was not enough.
+// eventually is poll.NoError, with a longer limit on an emulated machine.
 func eventually(t *testing.T, f func() error) {
 	t.Helper()
-	if err := harness.Eventually(t.Context(), patience(30*time.Second), f); err != nil {
-		t.Fatal(err)
+	var err error
+	for range *slow {
+		if err = poll.Until(t.Context(), f); err == nil {
+			return
+		}
 	}
+	t.Fatal(err)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/fullstorydev/grpcurl"
 	"github.com/jhump/protoreflect/grpcreflect"
@@ -15,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/integration/framework/loopback"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const objectService = "muster.api.v1.ObjectService"
@@ -30,7 +30,7 @@ type curl struct {
 
 func newCurl(t *testing.T, s *loopback.Server) *curl {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	t.Cleanup(cancel)
 	files := s.Files()
 	tls, err := grpcurl.ClientTLSConfig(false, files.CA, files.Cert, files.Key)

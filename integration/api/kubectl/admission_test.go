@@ -32,7 +32,7 @@ func testAdmission(t *testing.T, c *cluster) {
 		{Args: "delete limitrange small", Want: `deleted`},
 
 		{Args: "create quota small --hard=requests.cpu=1,limits.cpu=2,pods=1,configmaps=2,services.nodeports=0", Want: `created`},
-		{Args: "get quota small -o jsonpath={.status.used.pods}", Want: `^0$`, Retry: patience},
+		{Args: "get quota small -o jsonpath={.status.used.pods}", Want: `^0$`, Poll: true},
 		{Args: "run a --image=nginx", Fails: true, Want: `^Error from server \(Forbidden\): pods "a" is forbidden: failed quota: small: must specify limits.cpu for: a; requests.cpu for: a\n$`},
 		{Args: `run a --image=nginx --overrides={"spec":{"containers":[{"name":"a","image":"nginx","resources":{"limits":{"cpu":"3"}}}]}}`, Fails: true, Want: `^Error from server \(Forbidden\): pods "a" is forbidden: exceeded quota: small, requested: limits.cpu=3,requests.cpu=3, used: limits.cpu=0,requests.cpu=0, limited: limits.cpu=2,requests.cpu=1\n$`},
 		{Args: "create service nodeport n --tcp=80", Fails: true, Want: `services "n" is forbidden: exceeded quota: small, requested: services.nodeports=1, used: services.nodeports=0, limited: services.nodeports=0\n$`},
@@ -60,8 +60,8 @@ func testAdmission(t *testing.T, c *cluster) {
 		{Args: "delete namespace $NS-ends --wait=false", Want: `deleted`},
 		{Args: "get namespace $NS-ends", Want: `\n$NS-ends  Terminating  \d+s\n`},
 		{Args: "-n $NS-ends create configmap a --from-literal=a=1", Fails: true, Want: `configmaps "a" is forbidden: unable to create new content in namespace $NS-ends because it is being terminated\n$`},
-		{Args: "get namespace $NS-ends -o jsonpath={.status.conditions[?(@.type==\"NamespaceFinalizersRemaining\")].message}", Want: `^Some content in the namespace has finalizers remaining: example.com/held in 1 resource instances$`, Retry: patience},
+		{Args: "get namespace $NS-ends -o jsonpath={.status.conditions[?(@.type==\"NamespaceFinalizersRemaining\")].message}", Want: `^Some content in the namespace has finalizers remaining: example.com/held in 1 resource instances$`, Poll: true},
 		{Args: `-n $NS-ends patch cm held --type=merge -p {"metadata":{"finalizers":null}}`, Want: `patched`},
-		{Args: "get namespace $NS-ends", Fails: true, Want: `NotFound`, Retry: patience},
+		{Args: "get namespace $NS-ends", Fails: true, Want: `NotFound`, Poll: true},
 	})
 }

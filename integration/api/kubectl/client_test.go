@@ -45,7 +45,7 @@ func testClient(t *testing.T, c *cluster) {
 		{Args: "get pods --request-timeout=1ns", Fails: true, Want: `Client.Timeout|deadline exceeded|request canceled`},
 
 		{Args: "apply -f -", Stdin: talker, Want: `created`},
-		{Args: "get pod talker", Want: `\ntalker  0/1  Completed  0  \d+s\n`, Retry: patience},
+		{Args: "get pod talker", Want: `\ntalker  0/1  Completed  0  \d+s\n`, Poll: true},
 		{Args: "logs talker", Want: `^hello\n$`},
 		{Args: "logs talker -c other", Fails: true, Want: `^error: container other is not valid for pod talker( out of: main)?\n$`},
 		{Args: "logs talker --previous", Fails: true, Want: `^Error from server \(BadRequest\): previous terminated container "main" in pod "talker" not found\n$`},
@@ -54,7 +54,7 @@ func testClient(t *testing.T, c *cluster) {
 		{Args: "port-forward pod/talker 8080", Fails: true, Want: `^error: unable to forward port because pod is not running. Current status=Succeeded\n$`},
 		{Args: "cp talker:/nothing $DIR/nothing", Fails: true, Want: `cannot exec into a container in a completed pod`},
 		{Args: "run runs --image=nginx", Want: `created`},
-		{Args: "wait --for=condition=Ready pod/runs --timeout=60s", Want: `condition met`},
+		{Args: "wait --for=condition=Ready pod/runs", Want: `condition met`},
 		{Args: "exec runs -- print inside", Want: `^inside\n$`},
 		{Args: "exec runs -- exit 3", Fails: true, Want: `^command terminated with exit code 3\n$`},
 		{Args: "debug runs --image=busybox --container=look -- sleep 1", New: true, Want: ``},

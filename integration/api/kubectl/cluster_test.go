@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
@@ -21,11 +20,11 @@ import (
 
 	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/agent/runtime/fake"
-	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/integration/framework/memnet"
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager"
 	"github.com/musterhq/muster/services/scheduler"
@@ -64,7 +63,7 @@ func start(t *testing.T) *cluster {
 			t.Errorf("the cluster ended: %v", err)
 		}
 	})
-	if err := harness.Eventually(ctx, time.Minute, func() error { return c.nodesReady(ctx) }); err != nil {
+	if err := poll.Until(ctx, func() error { return c.nodesReady(ctx) }); err != nil {
 		t.Fatal(err)
 	}
 	return c

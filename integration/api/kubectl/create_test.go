@@ -71,7 +71,7 @@ func testCreate(t *testing.T, c *cluster) {
 		{Args: "create clusterrole $NS-all --aggregation-rule=app=$NS", Want: `created`},
 		{Args: "create clusterrolebinding $NS --clusterrole=$NS --user=jane", Want: `^clusterrolebinding.rbac.authorization.k8s.io/$NS created\n$`},
 		{Args: "create quota small --hard=pods=2,configmaps=20,count/deployments.apps=2", Want: `^resourcequota/small created\n$`},
-		{Args: "get quota small", Want: `\nsmall  (\d+s  )?configmaps: 4/20, count/deployments.apps: 2/2, pods: \d/2  (\d+s)?\n`, Retry: patience},
+		{Args: "get quota small", Want: `\nsmall  (\d+s  )?configmaps: 4/20, count/deployments.apps: 2/2, pods: \d/2  (\d+s)?\n`, Poll: true},
 		{Args: "create deployment third --image=nginx", Fails: true, Want: `deployments.apps "third" is forbidden: exceeded quota: small, requested: count/deployments.apps=1, used: count/deployments.apps=2, limited: count/deployments.apps=2`},
 		{Args: "create poddisruptionbudget guard --selector=app=web --min-available=1", Want: `^poddisruptionbudget.policy/guard created\n$`, Old: `no matches for kind "PodDisruptionBudget" in version "policy/v1beta1"`, OldFails: true},
 		{Args: "create priorityclass $NS --value=7 --description=high", Want: `^priorityclass.scheduling.k8s.io/$NS created\n$`},

@@ -51,7 +51,7 @@ func testFlags(t *testing.T, c *cluster) {
 		{Args: "expose service headless --port=81 --type=NodePort --name=again", Want: `^service/again exposed\n$`},
 		{Args: "expose deployment web --name=none", Fails: true, Want: `^error: couldn't find port via --port flag or introspection\n`},
 		{Args: "rollout status deployment web --watch=false", Want: `deployment "web" successfully rolled out|Waiting for deployment`},
-		{Args: "delete cm a b c --wait=true --timeout=10s", Want: `(?s)"a" deleted.*"b" deleted.*"c" deleted`},
+		{Args: "delete cm a b c --wait=true", Want: `(?s)"a" deleted.*"b" deleted.*"c" deleted`},
 		{Args: "api-resources --sort-by=kind --no-headers -o name --api-group=policy", Want: `^poddisruptionbudgets.policy\n$`},
 		{Args: "api-resources --api-group=none.example.com --no-headers", Want: `^$`},
 		{Args: "cluster-info dump --namespaces=$NS --output-directory=$DIR/dump", Want: `^Cluster info dumped to $DIR/dump\n$`},

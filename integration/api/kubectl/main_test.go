@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,9 +20,6 @@ import (
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/sdk"
 )
-
-// patience is how long a step waits for controllers.
-const patience = 20 * time.Second
 
 // TestKubectl runs all tests on one cluster, each in namespaces of its own:
 // -run 'TestKubectl/get/own' is one with one kubectl.

@@ -132,7 +132,7 @@ func nodeGone(ctx context.Context, b *bed) ([]Figure, error) {
 	}, metav1.CreateOptions{}); err != nil {
 		return nil, err
 	}
-	if err := harness.Eventually(ctx, time.Minute, func() error {
+	if err := load.Until(ctx, time.Minute, func() error {
 		p, err := pods.Get(ctx, "victim", metav1.GetOptions{})
 		if err == nil && p.Status.Phase != corev1.PodRunning {
 			err = fmt.Errorf("pod is %s", p.Status.Phase)
@@ -149,11 +149,11 @@ func nodeGone(ctx context.Context, b *bed) ([]Figure, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		defer func() { unknown = time.Since(begin) }()
-		return harness.Eventually(ctx, 2*time.Minute, func() error { return b.isUnknown(ctx, clients[0], "node1") })
+		return load.Until(ctx, 2*time.Minute, func() error { return b.isUnknown(ctx, clients[0], "node1") })
 	})
 	group.Go(func() error {
 		defer func() { deleted = time.Since(begin) }()
-		return harness.Eventually(ctx, 10*time.Minute, func() error {
+		return load.Until(ctx, 10*time.Minute, func() error {
 			p, err := pods.Get(ctx, "victim", metav1.GetOptions{})
 			if apierrors.IsNotFound(err) || err == nil && p.DeletionTimestamp != nil {
 				return nil

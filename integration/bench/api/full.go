@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/integration/bench/load"
 )
 
 const (
@@ -39,7 +39,7 @@ func full(ctx context.Context, b *bed, client kubernetes.Interface) ([]Figure, e
 	if _, err := b.dev.Dev(ctx, "start", leader); err != nil {
 		return nil, err
 	}
-	err = harness.Eventually(ctx, restartTime, func() error { return b.bind(ctx, client, 1) })
+	err = load.Until(ctx, restartTime, func() error { return b.bind(ctx, client, 1) })
 	return append(figures,
 		Figure{Suffix: "/bind", Unit: "pods/s", Value: mostPods / bound.Seconds()},
 		Figure{Suffix: "/restart", Unit: "s", Value: time.Since(begin).Seconds()},

@@ -15,10 +15,8 @@ import (
 	"github.com/musterhq/muster/integration/chaos/clock"
 	"github.com/musterhq/muster/integration/chaos/nft"
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
-
-// joinTime is how long a server may take to join.
-const joinTime = 45 * time.Second
 
 func (c *Cluster) note(member string, down bool) {
 	c.mu.Lock()
@@ -160,7 +158,7 @@ func (c *Cluster) Replace(ctx context.Context, member string) error {
 	if err := c.Kill(ctx, member); err != nil {
 		return err
 	}
-	if err := harness.Eventually(ctx, joinTime, func() error { // it may have led
+	if err := poll.Until(ctx, func() error { // it may have led
 		_, err := c.compose.Muster(ctx, "members", "remove", member)
 		if err != nil && strings.Contains(err.Error(), "is no member") {
 			return nil // the answer was lost
@@ -183,7 +181,7 @@ func (c *Cluster) join(ctx context.Context, member string) error {
 		return err
 	}
 	var token string
-	if err := harness.Eventually(ctx, joinTime, func() (err error) { // another leads since the old server was killed
+	if err := poll.Until(ctx, func() (err error) { // another leads since the old server was killed
 		token, err = harness.Output(ctx, harness.Muster(), "token", "create", "--role", "server", "--kubeconfig", c.compose.Kubeconfig())
 		return err
 	}); err != nil {
@@ -193,7 +191,7 @@ func (c *Cluster) join(ctx context.Context, member string) error {
 	_, err := c.docker(ctx, "run", "--detach", "--name", joiner, "--network", network, "--ip", c.address[member].String(), "--volume", volume+":/var/lib/muster",
 		"muster/control-plane", "apiserver", "--name", member, "--join", strings.TrimSpace(token))
 	if err == nil {
-		err = harness.Eventually(ctx, joinTime, func() error { return chaos.Belongs(ctx, c, member) })
+		err = poll.Until(ctx, func() error { return chaos.Belongs(ctx, c, member) })
 	}
 	_, stopped := c.docker(ctx, "stop", "--time", "30", joiner)
 	if err != nil {

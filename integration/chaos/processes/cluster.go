@@ -47,7 +47,7 @@ func Up(ctx context.Context, name, dir string, servers int) (*Cluster, error) {
 // UpWithPool is Up with nodes, and load balancers that have addresses of their own. It has time on
 // a busy machine.
 func UpWithPool(ctx context.Context, name, dir string, servers, nodes int) (*Cluster, error) {
-	return up(ctx, name, dir, servers, nodes, "--pool", "--timeout=5m")
+	return up(ctx, name, dir, servers, nodes, "--pool")
 }
 
 func up(ctx context.Context, name, dir string, servers, nodes int, flags ...string) (*Cluster, error) {

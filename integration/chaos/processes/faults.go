@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/integration/chaos"
 	"github.com/musterhq/muster/integration/chaos/clock"
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const (
@@ -23,8 +24,6 @@ const (
 	endTime = 30 * time.Second
 	// hiddenTime is how long a start is watched of a server that nobody can ask.
 	hiddenTime = 3 * time.Second
-	// joinTime is how long a server may take to join.
-	joinTime = 45 * time.Second
 )
 
 // do runs a command of `muster dev` to its end, also when ctx ends meanwhile.
@@ -115,7 +114,7 @@ func (c *Cluster) Stop(ctx context.Context, member string) error {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		return fmt.Errorf("stop %s: %w", member, err)
 	}
-	return harness.Eventually(context.WithoutCancel(ctx), endTime, func() error {
+	return poll.Until(context.WithoutCancel(ctx), func() error {
 		if runs(pid) {
 			return fmt.Errorf("stop %s: process %d does not end", member, pid)
 		}
@@ -168,7 +167,7 @@ func (c *Cluster) Replace(ctx context.Context, member string) error {
 	if err := c.Kill(ctx, member); err != nil {
 		return err
 	}
-	if err := harness.Eventually(ctx, joinTime, func() error { // it may have led
+	if err := poll.Until(ctx, func() error { // it may have led
 		_, err := harness.Run(ctx, "", harness.Muster(), "members", "remove", member, "--kubeconfig", c.dev.Kubeconfig())
 		if err != nil && strings.Contains(err.Error(), "is no member") {
 			return nil // the answer was lost
@@ -191,7 +190,7 @@ func (c *Cluster) Replace(ctx context.Context, member string) error {
 // ends it: from then on it is started as before.
 func (c *Cluster) join(ctx context.Context, member, dir string) error {
 	var token string
-	if err := harness.Eventually(ctx, joinTime, func() (err error) { // another leads since the old server was killed
+	if err := poll.Until(ctx, func() (err error) { // another leads since the old server was killed
 		token, err = harness.Output(ctx, harness.Muster(), "token", "create", "--role", "server", "--kubeconfig", c.dev.Kubeconfig())
 		return err
 	}); err != nil {
@@ -205,7 +204,7 @@ func (c *Cluster) join(ctx context.Context, member, dir string) error {
 	if err := server.Start(); err != nil {
 		return err
 	}
-	joined := harness.Eventually(ctx, joinTime, func() error { return chaos.Belongs(ctx, c, member) })
+	joined := poll.Until(ctx, func() error { return chaos.Belongs(ctx, c, member) })
 	_ = server.Process.Signal(syscall.SIGTERM)
 	late := time.AfterFunc(endTime, func() { _ = server.Process.Kill() })
 	defer late.Stop()

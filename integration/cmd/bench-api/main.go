@@ -46,7 +46,7 @@ func run(ctx context.Context) error {
 	if len(cases) == 0 {
 		return fmt.Errorf("no case matches -run %s", expression)
 	}
-	if err := harness.RequireRoot(); err != nil {
+	if err := harness.Isolate(); err != nil {
 		return err
 	}
 	rows, err := api.Run(ctx, cases, o)

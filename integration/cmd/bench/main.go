@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/musterhq/muster/integration/bench/load"
 	"github.com/musterhq/muster/integration/bench/report"
 	"github.com/musterhq/muster/integration/framework/harness"
 )
@@ -30,7 +31,7 @@ func main() {
 }
 
 func run(ctx context.Context, clusters, pods int) error {
-	if err := harness.RequireRoot(); err != nil {
+	if err := harness.Isolate(); err != nil {
 		return err
 	}
 	var ready, answered, running []time.Duration
@@ -101,7 +102,7 @@ func answersByName(ctx context.Context, c *harness.Cluster) error {
 	const ask = `set -e
 ip=$(busybox nslookup whoami-clusterip.default.svc.cluster.local 10.96.0.10 | sed -n 's/^Address[ 0-9]*: *\(10\.[0-9.]*\)$/\1/p' | tail -n 1)
 curl -sS --max-time 1 "http://$ip:8080"`
-	return harness.Eventually(ctx, 30*time.Second, func() error {
+	return load.Until(ctx, 30*time.Second, func() error {
 		out, err := c.Exec(ctx, "node1", "sh", "-c", ask)
 		if err == nil && !strings.HasPrefix(out, "I'm ") {
 			return fmt.Errorf("answered %q", out)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/integration/chaos/address"
 	"github.com/musterhq/muster/integration/chaos/processes"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 // loseOwners breaks the nodes that answer for a load balancer's address, one way after the other.
@@ -22,8 +23,8 @@ func loseOwners(ctx context.Context, args []string) (err error) {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if os.Geteuid() != 0 {
-		return errors.New("real processes in namespaces of their own need root: run it with sudo")
+	if err := harness.Isolate(); err != nil {
+		return err
 	}
 	dir, err := os.MkdirTemp("", "muster-chaos-")
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/integration/chaos/clock"
 	"github.com/musterhq/muster/integration/chaos/containers"
 	"github.com/musterhq/muster/integration/chaos/processes"
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 // roundLength is how long clients work before what they saw is judged, with the
@@ -50,8 +51,8 @@ func run(ctx context.Context, args []string) (err error) {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if os.Geteuid() != 0 {
-		return errors.New("real processes in namespaces of their own need root: run it with sudo")
+	if err := harness.Isolate(); err != nil {
+		return err
 	}
 	if *seed == 0 {
 		*seed = uint64(rand.Uint32()) + 1

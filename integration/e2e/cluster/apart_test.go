@@ -3,6 +3,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/join"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // apart is a cluster of one `muster apiserver`, on a machine of its own.
@@ -28,15 +30,13 @@ func (a *apart) kubectl(t *testing.T, args ...string) (string, error) {
 // becomes waits until kubectl's answer holds the words.
 func (a *apart) becomes(t *testing.T, words string, args ...string) {
 	t.Helper()
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		out, err := a.kubectl(t, args...)
 		if err == nil && !strings.Contains(out, words) {
-			err = errorf("kubectl %v says\n%s\nnot %q", args, out, words)
+			err = fmt.Errorf("kubectl %v says\n%s\nnot %q", args, out, words)
 		}
 		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 }
 
 // TestRolesApart runs the parts of a server as processes of their own: an apiserver
@@ -73,26 +73,24 @@ func TestRolesApart(t *testing.T) {
 	a.becomes(t, "one@"+m.ip+":6446", "get", "lease", "-n", "kube-system", "kube-controller-manager", "-o", "wide")
 
 	// The scheduler joins, and starts again when its certificate is nearly over.
-	_, _ = m.run(t, append([]string{"timeout", "1"}, muster("scheduler", "--join-file", filepath.Join(tokens, "scheduler", "token"))...)...)
+	joining := m.start(t, muster("scheduler", "--join-file", filepath.Join(tokens, "scheduler", "token"))...)
+	a.becomes(t, "one@"+m.ip+":6445", "get", "lease", "-n", "kube-system", "-o", "wide")
+	joining.end(t)
 	renewed := nearlyOver(t, filepath.Join(m.dir, "server"), filepath.Join(m.dir, "scheduler"), "scheduler")
 	m.start(t, muster("scheduler")...)
-	if err := eventually(t, renewed); err != nil {
-		t.Error(err)
-	}
+	poll.NoError(t, renewed)
 	a.becomes(t, "no nodes available", "get", "events")
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		pod, err := a.kubectl(t, "get", "pods", "-o", "jsonpath={.items[0].metadata.name}")
 		if err != nil {
 			return err
 		}
 		out, err := m.run(t, harness.Muster(), "explain", "pod", pod, "--kubeconfig", a.kubeconfig)
 		if err == nil && !strings.Contains(out, "no nodes available") {
-			err = errorf("the scheduler explains\n%s", out)
+			err = fmt.Errorf("the scheduler explains\n%s", out)
 		}
 		return err
-	}); err != nil {
-		t.Error(err)
-	}
+	})
 	for _, name := range []string{"scheduler", "controller-manager"} {
 		if out, err := m.run(t, harness.Muster(), "health", "--data-dir", filepath.Join(m.dir, name)); err != nil || out != "serving\n" {
 			t.Errorf("health of the %s: %v\n%s", name, err, out)
@@ -131,7 +129,7 @@ func nearlyOver(t *testing.T, server, dir, name string) (renewed func() error) {
 	return func() error {
 		pair, err := join.LoadPair(dir, name)
 		if err == nil && time.Until(pair.Leaf().NotAfter) < 24*time.Hour {
-			err = errorf("the certificate of %s ends at %v", pair.Identity().User, pair.Leaf().NotAfter)
+			err = fmt.Errorf("the certificate of %s ends at %v", pair.Identity().User, pair.Leaf().NotAfter)
 		}
 		return err
 	}

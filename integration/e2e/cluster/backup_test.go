@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // loadName names the configmaps that are written during a backup, in their order.
@@ -45,7 +46,7 @@ func underLoad(t *testing.T, c *harness.Cluster) (acknowledged *atomic.Int64, st
 // goes on beside it with its other two.
 func TestBackup(t *testing.T) {
 	t.Parallel()
-	c := ownCluster(t, "bak", 3, 0)
+	c := harness.NewCluster(t, 3, 0)
 	muster := func(args ...string) string {
 		t.Helper()
 		out, err := harness.Run(t.Context(), "", harness.Muster(), args...)
@@ -73,28 +74,24 @@ func TestBackup(t *testing.T) {
 
 	// Save.
 	acknowledged, stop := underLoad(t, c)
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		if n := acknowledged.Load(); n < 10 {
-			return errorf("%d are written", n)
+			return fmt.Errorf("%d are written", n)
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 	dir := t.TempDir()
 	file := filepath.Join(dir, "a.snap")
 	name, address := followerOf(t, muster("members", "--kubeconfig", c.Kubeconfig()))
 	before := acknowledged.Load()
 	saved := muster("snapshot", "save", file, "--kubeconfig", c.Kubeconfig(), "--server", address)
 	after := acknowledged.Load() + 1 // one may have been on its way
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		if n := acknowledged.Load(); n < after+3 {
-			return errorf("%d are written", n)
+			return fmt.Errorf("%d are written", n)
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 	stop()
 	old := get(c.Kubeconfig())
 

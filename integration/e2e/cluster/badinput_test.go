@@ -5,6 +5,9 @@ package cluster_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // Each manifest is one a stranger could write; each answer is Kubernetes' own.
@@ -127,6 +130,7 @@ func TestTakenNodePortIsRefused(t *testing.T) {
 }
 
 func TestMissingImageBacksOff(t *testing.T) {
+	t.Parallel()
 	if _, err := apply(t, `
 apiVersion: v1
 kind: Pod
@@ -136,24 +140,12 @@ spec: {containers: [{name: c, image: "docker.io/library/does-not-exist:1"}]}
 		t.Fatal(err)
 	}
 	defer kubectl(t, "delete", "pod", "no-image", "--now")
-	seen := map[string]bool{}
-	err := eventually(t, func() error {
-		out := kubectl(t, "get", "pod", "no-image", "--no-headers")
-		for _, word := range []string{"ErrImagePull", "ImagePullBackOff"} {
-			seen[word] = seen[word] || strings.Contains(out, word)
-		}
-		if !seen["ErrImagePull"] || !seen["ImagePullBackOff"] {
-			return errorf("seen %v, now %s", seen, out)
-		}
-		return nil
+	// Each reason is in the status only for a moment, so the test watches.
+	watch, seen := start(t, harness.OwnKubectl(), "--kubeconfig", cluster.Kubeconfig(), "get", "pod", "no-image", "--watch")
+	defer stop(watch)
+	poll.NoError(t, func() error { return contains(seen.String(), "ErrImagePull", "ImagePullBackOff") })
+	poll.NoError(t, func() error {
+		return contains(kubectl(t, "describe", "pod", "no-image"),
+			`Failed to pull image "docker.io/library/does-not-exist:1"`, `Back-off pulling image "docker.io/library/does-not-exist:1"`)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	events := kubectl(t, "describe", "pod", "no-image")
-	for _, want := range []string{`Failed to pull image "docker.io/library/does-not-exist:1"`, `Back-off pulling image "docker.io/library/does-not-exist:1"`} {
-		if !strings.Contains(events, want) {
-			t.Errorf("describe does not say %q:\n%s", want, events)
-		}
-	}
 }

@@ -31,6 +31,7 @@ spec:
 
 // TestJobsEnd runs the example's Job to its end, and one that cannot succeed.
 func TestJobsEnd(t *testing.T) {
+	t.Parallel()
 	const namespace = "batch"
 	kubectl(t, "create", "namespace", namespace)
 	t.Cleanup(func() { deleteNamespace(t, namespace) })
@@ -42,8 +43,8 @@ func TestJobsEnd(t *testing.T) {
 	if out, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), picky, "-n", namespace, "apply", "-f", "-"); err != nil {
 		t.Fatal(err, out)
 	}
-	in("wait", "--for=condition=Complete", "job/parts-job", "--timeout=60s")
-	in("wait", "--for=condition=Failed", "job/picky", "--timeout=60s")
+	in("wait", "--for=condition=Complete", "job/parts-job")
+	in("wait", "--for=condition=Failed", "job/picky")
 
 	logs := strings.Split(strings.TrimSpace(in("logs", "-l", "job-name=parts-job")), "\n")
 	slices.Sort(logs)
@@ -54,7 +55,7 @@ func TestJobsEnd(t *testing.T) {
 	if got := in("get", "job", "picky", "-o", status); got != "0,2 1 1 FailedIndexes FailedIndexes" {
 		t.Errorf("the job that fails at index 1: %s", got)
 	}
-	in("delete", "job", "--all", "--cascade=foreground", "--timeout=30s")
+	in("delete", "job", "--all", "--cascade=foreground")
 	if pods := in("get", "pods", "-o", "name"); pods != "" {
 		t.Errorf("deleted jobs leave %s", pods)
 	}

@@ -23,6 +23,7 @@ var asNobody = []string{"setpriv", "--reuid=65534", "--regid=65534", "--clear-gr
 // TestByHand forms a cluster as the README tells: init to look first, then a
 // server, which needs no root, and kubectl beside it.
 func TestByHand(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t, nil, 240)
 	for _, path := range []string{m.dir} {
 		if err := os.Chown(path, 65534, 65534); err != nil {
@@ -53,6 +54,7 @@ func TestByHand(t *testing.T) {
 }
 
 func TestWithoutRoot(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t, nil, 241)
 	for _, c := range []struct {
 		args []string
@@ -69,6 +71,7 @@ func TestWithoutRoot(t *testing.T) {
 
 // TestTypos shows that a slip of the finger is answered with the right word.
 func TestTypos(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ typed, want string }{
 		{"sever", "did you mean `muster server`?"},
 		{"dev upp", "did you mean `muster dev up`?"},

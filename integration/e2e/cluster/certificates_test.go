@@ -10,6 +10,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"fmt"
 	"math/big"
 	"strings"
 	"testing"
@@ -19,6 +20,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // certified prints its key, its certificate and the authority that it trusts.
@@ -109,6 +112,7 @@ func (s *signer) answer(ctx context.Context, namespace string) (int, error) {
 
 // TestPodCertificate has a signer give a pod a certificate, by which another pod could know it.
 func TestPodCertificate(t *testing.T) {
+	t.Parallel()
 	s := newSigner(t)
 	bundle := &certificatesv1.ClusterTrustBundle{ObjectMeta: metav1.ObjectMeta{Name: "example.com:e2e:one"}, Spec: certificatesv1.ClusterTrustBundleSpec{
 		SignerName: "example.com/e2e", TrustBundle: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.ca.Raw})),
@@ -126,23 +130,19 @@ func TestPodCertificate(t *testing.T) {
 	if _, err := apply(t, certified); err != nil {
 		t.Fatal(err)
 	}
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		n, err := s.answer(t.Context(), "certified")
 		if n == 0 && err == nil {
-			err = errorf("nobody asked for a certificate")
+			err = fmt.Errorf("nobody asked for a certificate")
 		}
 		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if err := eventually(t, func() error {
+	})
+	poll.NoError(t, func() error {
 		if phase := kubectl(t, "-n", "certified", "get", "pod", "web", "-o", "jsonpath={.status.phase}"); phase != "Succeeded" {
-			return errorf("the pod is %s", phase)
+			return fmt.Errorf("the pod is %s", phase)
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 	printed := kubectl(t, "-n", "certified", "logs", "web")
 	pair, err := tls.X509KeyPair([]byte(printed), []byte(printed))
 	if err != nil {

@@ -17,15 +17,15 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
-// writers keep creating ConfigMaps and remember what was acknowledged, and when.
+// writers keep creating ConfigMaps and remember what was acknowledged.
 type writers struct {
 	client    *kubernetes.Clientset
 	namespace string
 	mu        sync.Mutex
 	names     []string
-	times     []time.Time
 }
 
 func newWriters(t *testing.T, namespace string) *writers {
@@ -68,7 +68,7 @@ func (w *writers) write(ctx context.Context, name string) {
 		_, err := w.client.CoreV1().ConfigMaps(w.namespace).Create(ctx, object, metav1.CreateOptions{})
 		if err == nil || apierrors.IsAlreadyExists(err) {
 			w.mu.Lock()
-			w.names, w.times = append(w.names, name), append(w.times, time.Now())
+			w.names = append(w.names, name)
 			w.mu.Unlock()
 			return
 		}
@@ -80,15 +80,6 @@ func (w *writers) acknowledged() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.names)
-}
-
-// gap returns the longest time between two acknowledgements.
-func (w *writers) gap() time.Duration {
-	var longest time.Duration
-	for i := 1; i < len(w.times); i++ {
-		longest = max(longest, w.times[i].Sub(w.times[i-1]))
-	}
-	return longest
 }
 
 // lost returns the acknowledged names that are not there.
@@ -112,6 +103,7 @@ func (w *writers) lost(t *testing.T) []string {
 }
 
 func TestLeaderKilledWhileWritesRun(t *testing.T) {
+	t.Cleanup(func() { awaitHealthy(t) })
 	w := newWriters(t, "leader")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -129,7 +121,7 @@ func TestLeaderKilledWhileWritesRun(t *testing.T) {
 	waitWrites(t, w, w.acknowledged()+200)
 	cancel()
 	<-done
-	t.Logf("%d writes acknowledged, longest gap %v", len(w.names), w.gap())
+	t.Logf("%d writes acknowledged", len(w.names))
 	if lost := w.lost(t); len(lost) > 0 {
 		t.Errorf("%d acknowledged writes lost: %v", len(lost), lost)
 	}
@@ -137,47 +129,48 @@ func TestLeaderKilledWhileWritesRun(t *testing.T) {
 
 func waitWrites(t *testing.T, w *writers, n int) {
 	t.Helper()
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		if got := w.acknowledged(); got < n {
-			return errorf("%d of %d writes acknowledged", got, n)
+			return fmt.Errorf("%d of %d writes acknowledged", got, n)
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 }
 
-// leader returns the name of the server that leads.
-func leader(t *testing.T) string {
+// leader waits until the cluster has a leader, and returns its name.
+func leader(t *testing.T) (name string) {
 	t.Helper()
-	out, err := harness.Run(t.Context(), "", harness.Muster(), "members", "--kubeconfig", cluster.Kubeconfig())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(out) {
-		if strings.Contains(line, "leader") {
-			return strings.Fields(line)[0]
+	poll.NoError(t, func() error {
+		out, err := harness.Run(t.Context(), "", harness.Muster(), "members", "--kubeconfig", cluster.Kubeconfig())
+		for line := range strings.Lines(out) {
+			if fields := strings.Fields(line); len(fields) > 1 && fields[1] == "leader" {
+				name = fields[0]
+				return err
+			}
 		}
-	}
-	t.Fatalf("nobody leads:\n%s", out)
-	return ""
+		return fmt.Errorf("no leader:\n%s", out)
+	})
+	return name
 }
 
 func TestAgentKilledItsPodsRunOnAndAreAdopted(t *testing.T) {
+	t.Cleanup(func() { awaitHealthy(t) })
 	applyExamples(t, "agent")
 	before := identities(t, "agent")
+	ip := kubectl(t, "-n", "agent", "get", "service", "whoami-clusterip", "-o", "jsonpath={.spec.clusterIP}")
+	pods := podsOf(t, "agent")
+	awaitAnswers(t, "node1", ip+":8080", pods)
 	if _, err := cluster.Dev(t.Context(), "kill", "node1/agent"); err != nil {
 		t.Fatal(err)
 	}
-	ip := kubectl(t, "-n", "agent", "get", "service", "whoami-clusterip", "-o", "jsonpath={.spec.clusterIP}")
-	answers(t, "node1", ip+":8080", podsOf(t, "agent"))
+	answers(t, "node1", ip+":8080", pods)
 	if _, err := cluster.Dev(t.Context(), "start", "node1/agent"); err != nil {
 		t.Fatal(err)
 	}
-	kubectl(t, "wait", "--for=condition=Ready", "node/node1", "--timeout=30s")
+	kubectl(t, "wait", "--for=condition=Ready", "node/node1")
 	// A write to a pod shows that the new agent has taken the pods over.
 	kubectl(t, "-n", "agent", "scale", "deployment/whoami-deployment", "--replicas=5")
-	kubectl(t, "-n", "agent", "rollout", "status", "deployment/whoami-deployment", "--timeout=60s")
+	kubectl(t, "-n", "agent", "rollout", "status", "deployment/whoami-deployment")
 	after := identities(t, "agent")
 	for id := range before {
 		if !after[id] {

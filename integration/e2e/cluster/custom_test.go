@@ -10,6 +10,7 @@ import (
 // TestCustomResources has the objects of a defined kind end with what owns them, and with their
 // definition.
 func TestCustomResources(t *testing.T) {
+	t.Parallel()
 	if _, err := apply(t, `
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -39,11 +40,11 @@ metadata: {name: cargo, ownerReferences: [{apiVersion: example.com/v1, kind: Shi
 		t.Fatal(err)
 	}
 	kubectl(t, "delete", "ship", "first")
-	kubectl(t, "wait", "--for=delete", "configmap/cargo", "--timeout=30s")
+	kubectl(t, "wait", "--for=delete", "configmap/cargo")
 	kubectl(t, "delete", "crd", "ships.example.com", "--wait=false")
 	if out := kubectl(t, "get", "ships", "-o", "name"); !strings.Contains(out, "second") {
 		t.Errorf("an object with a finalizer is gone: %q", out)
 	}
 	kubectl(t, "patch", "ship", "second", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
-	kubectl(t, "wait", "--for=delete", "crd/ships.example.com", "--timeout=30s")
+	kubectl(t, "wait", "--for=delete", "crd/ships.example.com")
 }

@@ -4,6 +4,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -12,12 +13,14 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestDamagedServersRefuseToStart stops one server of three, damages what it
 // keeps, and starts it again by the command that a user would type.
 func TestDamagedServersRefuseToStart(t *testing.T) {
-	c := ownCluster(t, "dmg", 3, 0)
+	t.Parallel()
+	c := harness.NewCluster(t, 3, 0)
 	run := func(args ...string) string {
 		t.Helper()
 		out, err := c.Kubectl(contextOf(t), harness.OwnKubectl(), "", args...)
@@ -107,7 +110,7 @@ func TestDamagedServersRefuseToStart(t *testing.T) {
 	if _, err := c.Dev(t.Context(), "start", "server2"); err != nil {
 		t.Fatal(err)
 	}
-	if err := eventually(t, func() error {
+	if err := poll.Until(t.Context(), func() error {
 		_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "--server", "https://"+addressOf(t, c, 12)+":6443", "get", "configmap", "kept")
 		return err
 	}); err != nil {
@@ -142,7 +145,7 @@ func replace(t *testing.T, c *harness.Cluster, name, dir string) {
 		t.Fatal(err)
 	}
 	m := &machine{namespace: "muster-" + c.Name + "." + name}
-	m.start(t, harness.Muster(), "server", "--name", name, "--advertise-address", addressOf(t, c, 12), "--data-dir", dir, "--join", token(t, c, "--role", "server")).
+	m.start(t, harness.Muster(), "server", "--name", name, "--advertise-address", addressOf(t, c, 12), "--data-dir", dir, "--join", c.Token(t, "--role", "server")).
 		says(t, "server is ready")
 	if out, err := members(); err != nil || strings.Count(out, ":6443") != 3 {
 		t.Errorf("members: %v\n%s", err, out)
@@ -190,7 +193,7 @@ func remove(patterns ...string) error {
 	for _, pattern := range patterns {
 		paths, err := filepath.Glob(pattern)
 		if err != nil || len(paths) == 0 {
-			return errorf("%s: %v %w", pattern, err, fs.ErrNotExist)
+			return fmt.Errorf("%s: %v %w", pattern, err, fs.ErrNotExist)
 		}
 		for _, path := range paths {
 			if err := os.RemoveAll(path); err != nil {
@@ -205,7 +208,7 @@ func remove(patterns ...string) error {
 func flip(dir string) error {
 	paths, err := filepath.Glob(filepath.Join(dir, "raft/log/*.wal"))
 	if err != nil || len(paths) == 0 {
-		return errorf("no segments: %v", err)
+		return fmt.Errorf("no segments: %v", err)
 	}
 	file, err := os.OpenFile(paths[0], os.O_RDWR, 0)
 	if err != nil {

@@ -1,3 +1,3 @@
-// Package cluster has tests of a whole cluster on this machine, which need root. They use it as people
-// do: with kubectl, curl, kill and a pulled cable.
+// Package cluster has the end-to-end tests that share one `muster dev` cluster, and those that
+// start servers next to it. The tests use kubectl and curl, kill processes and cut links.
 package cluster

@@ -14,6 +14,7 @@ import (
 
 // A server that was given a key file says so, and does not start without it.
 func TestEncryptionKeyFile(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t, nil, 239)
 	dir, key := filepath.Join(m.dir, "server"), filepath.Join(m.dir, "muster.key")
 	if err := os.WriteFile(key, []byte(rand.Text()+rand.Text()), 0o600); err != nil {

@@ -4,11 +4,11 @@ package cluster_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // greedy has a pod that writes more than it may.
@@ -31,6 +31,7 @@ spec:
 
 // TestPodThatWritesTooMuch is evicted by its node and replaced by its Deployment.
 func TestPodThatWritesTooMuch(t *testing.T) {
+	t.Parallel()
 	kubectl(t, "create", "namespace", "eviction")
 	t.Cleanup(func() { deleteNamespace(t, "eviction") })
 	if _, err := apply(t, greedy); err != nil {
@@ -38,9 +39,9 @@ func TestPodThatWritesTooMuch(t *testing.T) {
 	}
 	in := func(args ...string) string { return kubectl(t, append([]string{"-n", "eviction"}, args...)...) }
 	const failed = "--field-selector=status.phase=Failed"
-	if err := harness.Eventually(context.Background(), time.Minute, func() error { // The node looks every ten seconds.
+	if err := poll.Until(context.Background(), func() error { // The node looks every ten seconds.
 		if in("get", "pods", failed, "-o", "name") == "" {
-			return errorf("no pod has failed")
+			return fmt.Errorf("no pod has failed")
 		}
 		return nil
 	}); err != nil {
@@ -50,12 +51,10 @@ func TestPodThatWritesTooMuch(t *testing.T) {
 	if got := in("get", "pods", failed, "-o", "jsonpath={.items[0].status.reason} {.items[0].status.message}"); got != words {
 		t.Errorf("the pod is told %q, want %q", got, words)
 	}
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		if pods := strings.Fields(in("get", "pods", "--field-selector=status.phase!=Failed", "-o", "name")); len(pods) != 1 {
-			return errorf("%v take its place", pods)
+			return fmt.Errorf("%v take its place", pods)
 		}
 		return nil
-	}); err != nil {
-		t.Error(err)
-	}
+	})
 }

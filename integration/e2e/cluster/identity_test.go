@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -25,6 +26,7 @@ import (
 	"github.com/musterhq/muster/internal/gossip"
 	"github.com/musterhq/muster/internal/join"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func write(t *testing.T, path, content string) {
@@ -116,6 +118,7 @@ func issue(t *testing.T, ca *pki.CA, id pki.Identity, life time.Duration) *pki.K
 }
 
 func TestWhoIsUnknownIsUnauthorized(t *testing.T) {
+	t.Parallel()
 	ours, err := pki.LoadCA(serverPKI())
 	if err != nil {
 		t.Fatal(err)
@@ -150,6 +153,7 @@ func TestWhoIsUnknownIsUnauthorized(t *testing.T) {
 
 // TestWhoIsNobodyIsForbidden asks without credentials for what is not everybody's.
 func TestWhoIsNobodyIsForbidden(t *testing.T) {
+	t.Parallel()
 	got := newCaller(t, nil).status(t, "GET", "/api/v1/pods", "", "", "")
 	const want = `pods is forbidden: User "system:anonymous" cannot list resource "pods" in API group "" at the cluster scope`
 	if got.Code != 403 || got.Reason != metav1.StatusReasonForbidden || got.Message != want {
@@ -159,6 +163,7 @@ func TestWhoIsNobodyIsForbidden(t *testing.T) {
 
 // TestABearerTokenIsItsUser shows who a token lets in, and as whom.
 func TestABearerTokenIsItsUser(t *testing.T) {
+	t.Parallel()
 	token := func(args ...string) string {
 		out, err := harness.Output(t.Context(), harness.Muster(), append([]string{"token", "user", "--kubeconfig", cluster.Kubeconfig()}, args...)...)
 		if err != nil {
@@ -179,6 +184,7 @@ func TestABearerTokenIsItsUser(t *testing.T) {
 
 // TestANodeWritesOnlyItsOwn tries what a stolen node certificate would.
 func TestANodeWritesOnlyItsOwn(t *testing.T) {
+	t.Parallel()
 	pair, err := join.LoadPair(filepath.Join(cluster.Dir, "node1"), "node")
 	if err != nil {
 		t.Fatal(err)
@@ -198,7 +204,7 @@ stringData: {a: b}
 	}
 	t.Cleanup(func() {
 		for _, object := range []string{"pod/of-node2", "secret/not-for-node1"} {
-			if _, err := cluster.Kubectl(contextOf(t), harness.OwnKubectl(), "", "delete", object, "--timeout=30s"); err != nil {
+			if _, err := cluster.Kubectl(contextOf(t), harness.OwnKubectl(), "", "delete", object); err != nil {
 				t.Error(err)
 			}
 		}
@@ -237,6 +243,7 @@ stringData: {a: b}
 
 // TestForeignAgents starts agents with identities that are not theirs.
 func TestForeignAgents(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t, cluster, 211)
 	stolen := filepath.Join(m.dir, "stolen")
 	membership, err := join.LoadMembership(filepath.Join(cluster.Dir, "node1"))
@@ -281,6 +288,7 @@ func save(t *testing.T, dir string, membership join.Membership, pair *pki.KeyPai
 // TestGossipNeedsTheKey joins the servers' pool from this machine: with the
 // cluster's key that works, with another it does not.
 func TestGossipNeedsTheKey(t *testing.T) {
+	t.Parallel()
 	membership, err := join.LoadMembership(filepath.Join(cluster.Dir, "node1"))
 	if err != nil {
 		t.Fatal(err)
@@ -304,17 +312,19 @@ func TestGossipNeedsTheKey(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		return harness.Eventually(t.Context(), within, func() error {
+		bounded, stop := context.WithTimeout(t.Context(), within)
+		defer stop()
+		return poll.Until(bounded, func() error {
 			members, _ := pool.Members()
 			for _, m := range members {
 				if m.Role == gossip.Server {
 					return nil
 				}
 			}
-			return errorf("it sees no server: %v", members)
+			return fmt.Errorf("it sees no server: %v", members)
 		})
 	}
-	if err := sees("friend", "7951", membership.GossipKey, 20*time.Second); err != nil {
+	if err := sees("friend", "7951", membership.GossipKey, poll.Limit); err != nil {
 		t.Error(err)
 	}
 	if err := sees("stranger", "7952", bytes.Repeat([]byte{7}, 32), 5*time.Second); err == nil {

@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/kubeconfig"
 )
@@ -68,7 +69,7 @@ func BenchmarkNewRoute(b *testing.B) {
 
 // untilRouted asks for a host every half millisecond until it is answered with 200.
 func untilRouted(ctx context.Context, address, host string) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, poll.Limit)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(address, "80"), nil)
 	if err != nil {

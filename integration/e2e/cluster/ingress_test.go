@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -22,6 +23,7 @@ import (
 	"k8s.io/client-go/util/cert"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const siteHost = "site.example.com"
@@ -37,7 +39,7 @@ func visit(t *testing.T, address string, roots *x509.CertPool, keepAlive bool) v
 		},
 	}
 	t.Cleanup(transport.CloseIdleConnections)
-	return visitor{&http.Client{Transport: transport, Timeout: 20 * time.Second}}
+	return visitor{&http.Client{Transport: transport, Timeout: poll.Limit}}
 }
 
 // get returns what the backend says, and the address that the request came from.
@@ -56,7 +58,7 @@ func (v visitor) get(ctx context.Context) (body, from string, err error) {
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
 	if err == nil && !strings.HasPrefix(string(text), "I'm site-") {
-		err = errorf("answered %s: %q", response.Status, text)
+		err = fmt.Errorf("answered %s: %q", response.Status, text)
 	}
 	return string(text), from, err
 }
@@ -77,10 +79,8 @@ func applySite(t *testing.T) *x509.CertPool {
 			}
 		}
 		deleteNamespace(t, "site")
-		// The tests after this one count pods, and want port 80.
-		if err := harness.Eventually(contextOf(t), 90*time.Second, proxiesGone); err != nil {
-			t.Error(err)
-		}
+		// The proxies are removed with the last route.
+		poll.NoError(t, proxiesGone)
 	})
 	kubectl(t, "-n", "site", "create", "secret", "tls", "site-tls", "--cert", crt, "--key", keyFile)
 	kubectl(t, "-n", "site", "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples", "ingress"))
@@ -92,18 +92,19 @@ func applySite(t *testing.T) *x509.CertPool {
 func proxiesGone() error {
 	out, err := cluster.Kubectl(context.Background(), harness.OwnKubectl(), "", "get", "namespace", "muster-ingress", "--ignore-not-found")
 	if err == nil && out != "" {
-		return errorf("left: %s", out)
+		return fmt.Errorf("left: %s", out)
 	}
 	return err
 }
 
 func TestIngress(t *testing.T) {
+	t.Parallel()
 	roots := applySite(t)
-	kubectl(t, "-n", "site", "rollout", "status", "deployment/site", "--timeout=90s")
+	kubectl(t, "-n", "site", "rollout", "status", "deployment/site")
 	var addresses []string
-	if err := harness.Eventually(t.Context(), 90*time.Second, func() error {
+	poll.NoError(t, func() error {
 		if addresses = strings.Fields(kubectl(t, "-n", "site", "get", "ingress", "site", "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}")); len(addresses) != 2 {
-			return errorf("the Ingress is at %v, and there are two nodes", addresses)
+			return fmt.Errorf("the Ingress is at %v, and there are two nodes", addresses)
 		}
 		for _, address := range addresses {
 			body, from, err := visit(t, address, roots, false).get(t.Context())
@@ -111,33 +112,29 @@ func TestIngress(t *testing.T) {
 				return err
 			}
 			if !strings.Contains(body, "X-Forwarded-For: "+from+"\r\n") {
-				return errorf("the backend does not see the client %s: %s", from, body)
+				return fmt.Errorf("the backend does not see the client %s: %s", from, body)
 			}
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 
 	stop := keepVisiting(t, visit(t, addresses[0], roots, true), visit(t, addresses[1], roots, true), visit(t, addresses[0], roots, false))
 	for _, rolled := range [][2]string{{"site", "deployment/site"}, {"muster-ingress", "daemonset/proxy"}} {
 		before := strings.Fields(kubectl(t, "-n", rolled[0], "get", "pods", "-o", "name"))
 		kubectl(t, "-n", rolled[0], "rollout", "restart", rolled[1])
-		kubectl(t, append([]string{"-n", rolled[0], "wait", "--for=delete", "--timeout=90s"}, before...)...)
+		kubectl(t, append([]string{"-n", rolled[0], "wait", "--for=delete"}, before...)...)
 	}
 	stop()
 
 	kubectl(t, "-n", "site", "delete", "ingress", "site")
-	if err := harness.Eventually(t.Context(), 90*time.Second, func() error {
+	poll.NoError(t, func() error {
 		for _, address := range addresses {
 			if conn, err := net.DialTimeout("tcp", net.JoinHostPort(address, "443"), time.Second); err == nil {
-				return errors.Join(errorf("%s still takes connections", address), conn.Close())
+				return errors.Join(fmt.Errorf("%s still takes connections", address), conn.Close())
 			}
 		}
 		return nil
-	}); err != nil {
-		t.Error(err)
-	}
+	})
 }
 
 // keepVisiting has each visitor ask up to a hundred times a second until stop is called. No

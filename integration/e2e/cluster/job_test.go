@@ -3,6 +3,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // applyExamples applies the user's own manifests as they stand and waits until
@@ -19,19 +21,22 @@ func applyExamples(t *testing.T, namespace string) {
 	kubectl(t, "create", "namespace", namespace)
 	t.Cleanup(func() { deleteNamespace(t, namespace) })
 	kubectl(t, "-n", namespace, "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples"))
-	kubectl(t, "-n", namespace, "rollout", "status", "deployment/whoami-deployment", "--timeout=60s")
-	kubectl(t, "-n", namespace, "wait", "--for=condition=Ready", "pod", "-l", "!job-name", "--timeout=60s")
+	kubectl(t, "-n", namespace, "rollout", "status", "deployment/whoami-deployment")
+	kubectl(t, "-n", namespace, "wait", "--for=condition=Ready", "pod", "-l", "!job-name")
 }
+
+// maxTime is poll.Limit for curl.
+var maxTime = fmt.Sprint(poll.Limit.Seconds())
 
 // whoami asks an address from a member and returns the name that answered.
 func whoami(t *testing.T, member, address string) (string, error) {
-	out, err := cluster.Exec(contextOf(t), member, "curl", "-sS", "--max-time", "2", address)
+	out, err := cluster.Exec(contextOf(t), member, "curl", "-sS", "--max-time", maxTime, address)
 	if err != nil {
 		return "", err
 	}
 	name, found := strings.CutPrefix(strings.TrimSpace(out), "I'm ")
 	if !found {
-		return "", errorf("%s answered %q", address, out)
+		return "", fmt.Errorf("%s answered %q", address, out)
 	}
 	return name, nil
 }
@@ -59,6 +64,18 @@ func answers(t *testing.T, member, address string, pods []string) {
 	t.Fatalf("%s from %s: %v never answered", address, member, left)
 }
 
+// awaitAnswers waits until every pod has answered: the proxies learn of endpoints a moment after
+// the pods are ready.
+func awaitAnswers(t *testing.T, member, address string, pods []string) {
+	t.Helper()
+	var seen string
+	poll.NoError(t, func() error {
+		name, err := whoami(t, member, address)
+		seen += name + " "
+		return errors.Join(err, contains(seen, pods...))
+	})
+}
+
 // podsOf returns the names of the whoami pods.
 func podsOf(t *testing.T, namespace string) []string {
 	t.Helper()
@@ -74,6 +91,7 @@ func TestServiceBalancesOverPodsOnBothNodes(t *testing.T) {
 	}
 	ip := kubectl(t, "-n", "job", "get", "service", "whoami-clusterip", "-o", "jsonpath={.spec.clusterIP}")
 	for _, node := range []string{"node1", "node2"} {
+		awaitAnswers(t, node, ip+":8080", pods)
 		answers(t, node, ip+":8080", pods)
 		address := kubectl(t, "get", "node", node, "-o", `jsonpath={.status.addresses[?(@.type=="InternalIP")].address}`)
 		answers(t, "server1", address+":30000", pods) // from outside the nodes
@@ -107,7 +125,7 @@ func TestPodsResolveAndReachServices(t *testing.T) {
 	if out, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), manifest, "-n", "names", "apply", "-f", "-"); err != nil {
 		t.Fatal(err, out)
 	}
-	kubectl(t, "-n", "names", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/asker", "--timeout=30s")
+	kubectl(t, "-n", "names", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/asker")
 	logs := kubectl(t, "-n", "names", "logs", "asker")
 	if n := len(regexp.MustCompile(`I'm (`+strings.Join(pods, "|")+`)\n`).FindAllString(logs, -1)); n != 3 {
 		t.Errorf("%d of 3 answers in\n%s", n, logs)
@@ -132,6 +150,7 @@ spec:
 `
 
 func TestPlacementIsExplained(t *testing.T) {
+	t.Parallel()
 	if _, err := apply(t, `
 apiVersion: v1
 kind: Pod
@@ -143,15 +162,13 @@ spec:
 	}
 	defer kubectl(t, "delete", "pod", "too-big", "--now")
 	want := "0/2 nodes are available: 2 Insufficient cpu."
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		out := kubectl(t, "describe", "pod", "too-big")
 		if strings.Count(out, want) == 0 || !strings.Contains(out, "FailedScheduling") {
-			return errorf("describe says\n%s", out)
+			return fmt.Errorf("describe says\n%s", out)
 		}
 		return nil
-	}); err != nil {
-		t.Error(err)
-	}
+	})
 	out, err := harness.Run(t.Context(), "", harness.Muster(), "explain", "pod", "too-big", "--kubeconfig", cluster.Kubeconfig())
 	if err != nil || strings.Count(out, "Insufficient cpu") < 2 {
 		t.Errorf("muster explain: %v\n%s", err, out)

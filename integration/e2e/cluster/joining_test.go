@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // forged changes one field of a token.
@@ -33,7 +34,7 @@ func forged(t *testing.T, token, field string, value any) string {
 
 func TestWrongTokensAreRefused(t *testing.T) {
 	m := newMachine(t, cluster, 210)
-	good := token(t, cluster)
+	good := cluster.Token(t)
 	server := func(token string) []string {
 		return []string{"server", "--name", "stranger", "--advertise-address", m.ip, "--data-dir", filepath.Join(m.dir, "s"), "--join", token}
 	}
@@ -51,27 +52,20 @@ func TestWrongTokensAreRefused(t *testing.T) {
 		{"unknown", server(forged(t, good, "i", "nobody")), []string{"the join token is wrong", "muster token create"}},
 		{"wrong secret", agent("stranger", forged(t, good, "s", "guessed")), []string{"the join token is wrong", "muster token create"}},
 		{"wrong pin", server(forged(t, good, "p", "sha256:"+strings.Repeat("0", 64))), []string{"not of the cluster that the token was made for"}},
-		{"a node's for a server", server(token(t, cluster, "--role", "node")), []string{"does not let in a server"}},
-		{"a server's for a node", agent("stranger", token(t, cluster, "--role", "server")), []string{"does not let in a node"}},
+		{"a node's for a server", server(cluster.Token(t, "--role", "node")), []string{"does not let in a server"}},
+		{"a server's for a node", agent("stranger", cluster.Token(t, "--role", "server")), []string{"does not let in a node"}},
 		{"a server's name is taken", []string{"server", "--name", "server1", "--advertise-address", m.ip, "--data-dir", filepath.Join(m.dir, "s"), "--join", good}, []string{`server "server1" is a member already`, "--name"}},
 		{"a node's name is taken", agent("node1", good), []string{`node "node1" is in the cluster and alive`, "--name"}},
 		{"a bad name", agent("Bad_Name", good), []string{`name "Bad_Name": a lowercase RFC 1123 subdomain`}},
 	}
 	// Whoever makes a token clears those away that are over, so this one comes last.
-	short := token(t, cluster, "--ttl", "1s")
+	short := cluster.Token(t, "--ttl", "1s")
 	expired := time.Now().Add(2 * time.Second)
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) { m.refuses(t, c.args, c.want...) })
 	}
 	t.Run("expired", func(t *testing.T) {
-		if err := eventually(t, func() error {
-			if time.Now().Before(expired) {
-				return errorf("not yet")
-			}
-			return nil
-		}); err != nil {
-			t.Fatal(err)
-		}
+		poll.True(t, "the token has expired", func() bool { return time.Now().After(expired) })
 		m.refuses(t, server(short), "the join token expired at", "muster token create")
 	})
 	if left, _ := filepath.Glob(filepath.Join(m.dir, "*")); len(left) > 0 {
@@ -86,12 +80,12 @@ func TestWrongTokensAreRefused(t *testing.T) {
 // alone what it was told, and a further node, which runs a pod.
 func TestMachinesJoin(t *testing.T) {
 	t.Parallel()
-	c := ownCluster(t, "join", 1, 1)
+	c := harness.NewCluster(t, 1, 1)
 	if err := c.LoadImages(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	serverMachine, nodeMachine := newMachine(t, c, 220), newMachine(t, c, 221)
-	word := token(t, c, "--ttl", "1h")
+	word := c.Token(t, "--ttl", "1h")
 	args := []string{"server", "--name", "further", "--advertise-address", serverMachine.ip, "--data-dir", filepath.Join(serverMachine.dir, "s")}
 	further := serverMachine.start(t, append([]string{harness.Muster()}, append(args, "--join", word)...)...)
 	further.says(t, "server is ready")
@@ -103,12 +97,19 @@ func TestMachinesJoin(t *testing.T) {
 		t.Errorf("the further server does not serve: %v\n%s", err, out)
 	}
 
+	t.Run("without containerd", func(t *testing.T) {
+		m := newMachine(t, c, 222)
+		socket := filepath.Join(m.dir, "none.sock")
+		m.start(t, harness.Muster(), "agent", "--name", "bare", "--node-ip", m.ip, "--data-dir", filepath.Join(m.dir, "a"), "--containerd", socket, "--join", word).
+			says(t, "containerd does not answer at "+socket+": is it running?")
+	})
+
 	socket := containerd(t, nodeMachine)
 	agent := nodeMachine.start(t, harness.Muster(), "agent", "--name", "further", "--node-ip", nodeMachine.ip,
 		"--data-dir", filepath.Join(nodeMachine.dir, "a"), "--containerd", socket, "--join", word,
 		"--cgroup-parent", "/muster-dev/"+c.Name+"/further")
-	if err := eventually(t, func() error {
-		_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "node/further", "--timeout=10s")
+	if err := poll.Until(t.Context(), func() error {
+		_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "node/further")
 		return err
 	}); err != nil {
 		t.Fatalf("%v\n%s", err, agent.log())
@@ -117,11 +118,11 @@ func TestMachinesJoin(t *testing.T) {
 	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), pod, "apply", "-f", "-"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "pod/there", "--timeout=30s"); err != nil {
+	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "pod/there"); err != nil {
 		described, _ := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "describe", "pod", "there")
 		t.Fatalf("%v\n%s\n%s", err, described, agent.log())
 	}
-	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "delete", "pod", "there", "--timeout=30s"); err != nil {
+	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "delete", "pod", "there"); err != nil {
 		t.Error(err)
 	}
 
@@ -137,7 +138,7 @@ func TestMachinesJoin(t *testing.T) {
 	}
 
 	// A token of another cluster was not meant for this directory.
-	serverMachine.refuses(t, append(args, "--join", token(t, cluster)), "another cluster than the token's", "choose another --data-dir")
+	serverMachine.refuses(t, append(args, "--join", cluster.Token(t)), "another cluster than the token's", "choose another --data-dir")
 }
 
 // containerd runs one for a machine and returns its socket.
@@ -156,13 +157,4 @@ disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.snapshotter.v1.a
 `)
 	m.start(t, "containerd", "--config", config).says(t, "containerd successfully booted")
 	return socket
-}
-
-func TestAgentSaysThatContainerdIsMissing(t *testing.T) {
-	t.Parallel()
-	c := ownCluster(t, "noc", 1, 0)
-	m := newMachine(t, c, 222)
-	m.start(t, harness.Muster(), "agent", "--name", "bare", "--node-ip", m.ip, "--data-dir", filepath.Join(m.dir, "a"),
-		"--containerd", filepath.Join(m.dir, "none.sock"), "--join", token(t, c)).
-		says(t, "containerd does not answer at "+filepath.Join(m.dir, "none.sock")+": is it running?")
 }

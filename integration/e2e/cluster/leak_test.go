@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package cluster_test
 
@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // rounds of applying, changing and deleting the examples.
@@ -24,7 +25,7 @@ func TestNothingLeaksOverTwentyRounds(t *testing.T) {
 	for i := range rounds {
 		round(t, fmt.Sprintf("leak-%d", i))
 	}
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		var grown []string
 		for what, n := range count(t) {
 			if n > before[what]+slack(what) {
@@ -32,12 +33,10 @@ func TestNothingLeaksOverTwentyRounds(t *testing.T) {
 			}
 		}
 		if len(grown) > 0 {
-			return errorf("grew over %d rounds: %s", rounds, strings.Join(grown, ", "))
+			return fmt.Errorf("grew over %d rounds: %s", rounds, strings.Join(grown, ", "))
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 	t.Logf("before %v, after %v", before, count(t))
 }
 
@@ -58,9 +57,9 @@ func round(t *testing.T, namespace string) {
 	kubectl(t, "create", "namespace", namespace)
 	// Node ports are cluster-wide: the examples own 30000.
 	kubectl(t, "-n", namespace, "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples"))
-	kubectl(t, "-n", namespace, "rollout", "status", "deployment/whoami-deployment", "--timeout=60s")
+	kubectl(t, "-n", namespace, "rollout", "status", "deployment/whoami-deployment")
 	kubectl(t, "-n", namespace, "set", "env", "deployment/whoami-deployment", "ROUND="+namespace)
-	kubectl(t, "-n", namespace, "rollout", "status", "deployment/whoami-deployment", "--timeout=60s")
+	kubectl(t, "-n", namespace, "rollout", "status", "deployment/whoami-deployment")
 	deleteNamespace(t, namespace)
 }
 
@@ -108,16 +107,14 @@ func vitals(t *testing.T, process string) (goroutines, fds int) {
 	if err := syscall.Kill(pidOf(t, member, name), syscall.SIGUSR1); err != nil {
 		t.Fatal(err)
 	}
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		now := vitalsIn(t, log)
 		if len(now) == len(before) {
-			return errorf("%s has not answered", process)
+			return fmt.Errorf("%s has not answered", process)
 		}
 		goroutines, fds = now[len(now)-1][0], now[len(now)-1][1]
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 	return goroutines, fds
 }
 

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestKubectlOnANodeOutlivesAServer writes ~/.kube/config on a node and loses a server. No
 // call fails or waits for the dead one.
 func TestKubectlOnANodeOutlivesAServer(t *testing.T) {
+	t.Cleanup(func() { awaitHealthy(t) })
 	home := t.TempDir()
 	onNode := func(command ...string) string {
 		t.Helper()
@@ -36,12 +38,13 @@ func TestKubectlOnANodeOutlivesAServer(t *testing.T) {
 		}
 	}()
 	for range 4 { // more than there are servers
-		onNode(harness.OwnKubectl(), "--request-timeout", "10s", "get", "node", "node1")
+		onNode(harness.OwnKubectl(), "--request-timeout", poll.Limit.String(), "get", "node", "node1")
 	}
 }
 
 // TestOnePortIsEnough calls the cluster by nothing but a balancer before port 6443.
 func TestOnePortIsEnough(t *testing.T) {
+	t.Parallel()
 	_, port, _ := strings.Cut(kubectl(t, "config", "view", "-o", "jsonpath={.clusters[0].cluster.server}"), "127.0.0.1:")
 	config := filepath.Join(t.TempDir(), "config")
 	muster := func(args ...string) string {

@@ -3,7 +3,6 @@
 package cluster_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,12 +11,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // machine is a further one beside a dev cluster, or one all alone: a network
@@ -29,12 +28,7 @@ type machine struct {
 // newMachine makes one, plugged into the cluster's bridge unless that is nil.
 func newMachine(t *testing.T, c *harness.Cluster, host byte) *machine {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "m") // sockets' paths are short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	m := &machine{namespace: fmt.Sprintf("mt%d-%d", os.Getpid(), host), ip: "10.90.0.1", dir: dir}
+	m := &machine{namespace: fmt.Sprint("machine", host), ip: "10.90.0.1", dir: harness.ShortTempDir(t)}
 	ip(t, "netns", "add", m.namespace)
 	t.Cleanup(func() { ip(t, "netns", "del", m.namespace) })
 	in := func(args ...string) { ip(t, append([]string{"-n", m.namespace}, args...)...) }
@@ -45,7 +39,7 @@ func newMachine(t *testing.T, c *harness.Cluster, host byte) *machine {
 	} else {
 		index := indexOf(t, c)
 		m.ip = netip.AddrFrom4([4]byte{10, 89, index, host}).String()
-		outside := m.namespace // a name that no other run on this machine takes
+		outside := m.namespace
 		ip(t, "link", "add", outside, "type", "veth", "peer", "name", "eth0", "netns", m.namespace)
 		ip(t, "link", "set", outside, "master", fmt.Sprintf("muster-dev%d", index), "up")
 		// The kernel keeps the namespace, and the cable with it, as long as it tries to deliver
@@ -82,14 +76,14 @@ func (m *machine) inside(command []string) []string {
 	return append([]string{"--net=/run/netns/" + m.namespace, "--"}, command...)
 }
 
-// run runs a command on the machine to its end, within 15 seconds.
+// run runs a command on the machine to its end.
 func (m *machine) run(t *testing.T, command ...string) (string, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(contextOf(t), 15*time.Second)
+	ctx, cancel := context.WithTimeout(contextOf(t), poll.Limit)
 	defer cancel()
 	out, err := harness.Run(ctx, "", "nsenter", m.inside(command)...)
 	if ctx.Err() != nil {
-		t.Errorf("%v did not end within 15 s", command)
+		t.Errorf("%v did not end", command)
 	}
 	return out, err
 }
@@ -116,47 +110,34 @@ func refusal(t *testing.T, out string, err error, want ...string) {
 // process is one that a machine runs in the background.
 type process struct {
 	cmd *exec.Cmd
-	mu  sync.Mutex
-	out bytes.Buffer
+	out harness.Buffer
 }
 
-func (p *process) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.out.Write(b)
-}
-
-func (p *process) log() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.out.String()
-}
+func (p *process) log() string { return p.out.String() }
 
 // says waits until the process has said something.
 func (p *process) says(t *testing.T, words string) {
 	t.Helper()
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		if log := p.log(); !strings.Contains(log, words) {
-			return errorf("it does not say %q:\n%s", words, log)
+			return fmt.Errorf("it does not say %q:\n%s", words, log)
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 }
 
 // start runs a command until the test ends.
 func (m *machine) start(t *testing.T, command ...string) *process {
 	t.Helper()
 	p := &process{cmd: exec.Command("nsenter", m.inside(command)...)}
-	p.cmd.Stdout, p.cmd.Stderr = p, p
+	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.out
 	p.cmd.WaitDelay = 5 * time.Second
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		_ = p.cmd.Process.Signal(syscall.SIGTERM)
-		hard := time.AfterFunc(10*time.Second, func() { _ = p.cmd.Process.Kill() })
+		hard := time.AfterFunc(poll.Limit, func() { _ = p.cmd.Process.Kill() })
 		err := p.cmd.Wait()
 		if !hard.Stop() {
 			t.Errorf("%v did not end on SIGTERM:\n%s", command, p.log())
@@ -165,41 +146,4 @@ func (m *machine) start(t *testing.T, command ...string) *process {
 		}
 	})
 	return p
-}
-
-// ownCluster starts a cluster for what is disruptive.
-func ownCluster(t *testing.T, name string, servers, nodes int) *harness.Cluster {
-	t.Helper()
-	return ownClusterBy(t, harness.Muster(), name, servers, nodes, harness.OwnNames())
-}
-
-// ownClusterBy is ownCluster of another version of muster.
-func ownClusterBy(t *testing.T, muster, name string, servers, nodes int, flags ...string) *harness.Cluster {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "m")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	c, err := harness.UpBy(t.Context(), muster, fmt.Sprintf("%s%d", name, os.Getpid()), filepath.Join(dir, "c"), servers, nodes, flags...)
-	t.Cleanup(func() {
-		if err := c.Down(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
-// token makes a join token.
-func token(t *testing.T, c *harness.Cluster, args ...string) string {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), harness.Muster(), append([]string{"token", "create", "--kubeconfig", c.Kubeconfig()}, args...)...)
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.TrimSpace(string(out))
 }

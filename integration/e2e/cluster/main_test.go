@@ -8,43 +8,41 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
-// cluster is shared by the tests of this package: 3 servers, 2 nodes. A test
-// leaves it as it found it. Some tests with clusters or machines of their own run side by
-// side, after the others: they mostly wait for processes to start and end.
+// cluster is shared by the tests of this package: 3 servers and 2 nodes. A test leaves the cluster
+// as it found it. Tests that inject faults, or that need the examples' node port, run one at a
+// time. All others call t.Parallel, and run after those.
 var cluster *harness.Cluster
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) (code int) {
-	if err := harness.RequireRoot(); err != nil {
+	if err := harness.Isolate(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	dir, err := os.MkdirTemp("", "muster-e2e-")
+	dir, err := os.MkdirTemp("", "m")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
+	ctx := context.Background()
 	before, err := harness.Footprint()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	defer func() {
-		if err := settled(before); err != nil {
+		if err := poll.Until(ctx, before.Restored); err != nil {
 			fmt.Fprintln(os.Stderr, "the cluster left something behind:", err)
 			code = 1
 		}
 	}()
-	cluster, err = harness.Up(ctx, fmt.Sprintf("e2e%d", os.Getpid()), filepath.Join(dir, "cluster"), 3, 2)
+	cluster, err = harness.Up(ctx, "shared", filepath.Join(dir, "cluster"), 3, 2)
 	defer func() {
 		if err := cluster.Down(context.Background()); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -59,15 +57,4 @@ func run(m *testing.M) (code int) {
 		return 1
 	}
 	return m.Run()
-}
-
-// settled waits until the machine is as it was.
-func settled(before harness.Print) error {
-	return harness.Eventually(context.Background(), 10*time.Second, func() error {
-		now, err := harness.Footprint()
-		if err != nil {
-			return err
-		}
-		return now.Since(before)
-	})
 }

@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // now is the time as the members' logs have it.
@@ -43,6 +44,12 @@ func (s *strict) note(err error) {
 	s.written++
 }
 
+func (s *strict) count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.written
+}
+
 // viaClientGo creates ConfigMaps, over one connection as long as that lasts.
 func (s *strict) viaClientGo(ctx context.Context, t *testing.T, c *harness.Cluster, worker int) {
 	config, err := clientcmd.BuildConfigFromFlags("", c.Kubeconfig())
@@ -50,7 +57,7 @@ func (s *strict) viaClientGo(ctx context.Context, t *testing.T, c *harness.Clust
 		t.Error(err)
 		return
 	}
-	config.QPS, config.Timeout = -1, 10*time.Second
+	config.QPS, config.Timeout = -1, poll.Limit
 	// Every client has a transport of its own.
 	config.Dial = (&net.Dialer{}).DialContext
 	client, err := kubernetes.NewForConfig(config)
@@ -97,17 +104,15 @@ func endServer(t *testing.T, c *harness.Cluster, name string) {
 		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
-		if err := eventually(t, func() error {
+		poll.NoError(t, func() error {
 			stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 			// Its first thread is a zombie while others are still ending.
 			threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 			if err == nil && (!strings.Contains(string(stat), ") Z ") || len(threads) > 1) {
-				return errorf("%s runs: %s", name, stat)
+				return fmt.Errorf("%s runs: %s", name, stat)
 			}
 			return nil
-		}); err != nil {
-			t.Fatal(err)
-		}
+		})
 	}
 }
 
@@ -117,17 +122,16 @@ func startServer(t *testing.T, c *harness.Cluster, host byte) {
 	if out, err := c.Dev(t.Context(), "start", fmt.Sprintf("server%d", host-10)); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "--server", "https://"+addressOf(t, c, host)+":6443", "get", "--raw", "/readyz")
 		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 }
 
 // Every server is restarted, one after the other. No client sees an error.
 func TestRollingRestartFailsNoWrite(t *testing.T) {
-	c := ownCluster(t, "roll", 3, 0)
+	t.Parallel()
+	c := harness.NewCluster(t, 3, 0)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	s := &strict{}
@@ -143,6 +147,8 @@ func TestRollingRestartFailsNoWrite(t *testing.T) {
 			endServer(t, c, server)
 			t.Logf("%s: %s has ended", now(), server)
 			startServer(t, c, host)
+			before := s.count()
+			poll.True(t, "writes continue", func() bool { return s.count() >= before+20 })
 		}
 	}
 	cancel()
@@ -152,18 +158,15 @@ func TestRollingRestartFailsNoWrite(t *testing.T) {
 		log, err := os.ReadFile(filepath.Join(c.Dir, "logs", "balancer.log"))
 		t.Errorf("%d of %d writes failed: %v\nThe balancer: %v\n%s", len(s.errs), s.written, s.errs[:min(5, len(s.errs))], err, log)
 	}
-	if s.written < 100 {
-		t.Errorf("only %d writes", s.written)
-	}
 }
 
 // Two of three servers are lost. The third goes on alone, and the others, should
 // they come back, do not.
 func TestRecoverFromALostMajority(t *testing.T) {
 	t.Parallel()
-	c := ownCluster(t, "lost", 3, 0)
+	c := harness.NewCluster(t, 3, 0)
 	kubectl := func(args ...string) (string, error) {
-		return c.Kubectl(t.Context(), harness.OwnKubectl(), "", append([]string{"--request-timeout=10s"}, args...)...)
+		return c.Kubectl(t.Context(), harness.OwnKubectl(), "", args...)
 	}
 	dev := func(verb, member string) {
 		t.Helper()
@@ -212,7 +215,7 @@ func TestRecoverFromALostMajority(t *testing.T) {
 	// With a new directory and a token it joins.
 	machine3 := &machine{namespace: "muster-" + c.Name + ".server3"}
 	server3 := machine3.start(t, harness.Muster(), "server", "--name", "server3", "--advertise-address", addressOf(t, c, 13),
-		"--data-dir", filepath.Join(t.TempDir(), "server3"), "--join", token(t, c, "--role", "server"))
+		"--data-dir", filepath.Join(t.TempDir(), "server3"), "--join", c.Token(t, "--role", "server"))
 	server3.says(t, "server is ready")
 	members, err := harness.Run(t.Context(), "", harness.Muster(), "members", "--kubeconfig", c.Kubeconfig())
 	if err != nil || strings.Count(members, "healthy") != 2 || strings.Contains(members, "server2") || leaderOf(t, members) != "server1" {

@@ -4,19 +4,24 @@ package cluster_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func TestNodeLostItsEndpointsLeaveAndRequestsSucceed(t *testing.T) {
+	t.Cleanup(func() { awaitHealthy(t) })
 	applyExamples(t, "node")
 	ip := kubectl(t, "-n", "node", "get", "service", "whoami-clusterip", "-o", "jsonpath={.spec.clusterIP}")
 	onNode2 := strings.Fields(kubectl(t, "-n", "node", "get", "pods", "-l", "app=whoami", "--field-selector=spec.nodeName=node2", "-o", "jsonpath={.items[*].status.podIP}"))
 	if len(onNode2) == 0 {
 		t.Fatal("no pod on node2")
 	}
+	awaitAnswers(t, "node1", ip+":8080", podsOf(t, "node"))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	requests := askOn(ctx, 4, ip+":8080")
@@ -25,28 +30,24 @@ func TestNodeLostItsEndpointsLeaveAndRequestsSucceed(t *testing.T) {
 		if _, err := cluster.Dev(contextOf(t), "start", "node2"); err != nil {
 			t.Error(err)
 		}
-		kubectl(t, "wait", "--for=condition=Ready", "node/node2", "--timeout=60s")
+		kubectl(t, "wait", "--for=condition=Ready", "node/node2")
 	}()
 	start := time.Now()
 	if _, err := cluster.Dev(t.Context(), "kill", "node2"); err != nil {
 		t.Fatal(err)
 	}
 	awaitEndpointsGone(t, "node", onNode2)
-	took := time.Since(start)
-	t.Logf("endpoints left after %v", took)
-	// No measure of speed: after ten seconds the endpoints leave even if only the agent is down.
-	if took >= 10*time.Second {
-		t.Errorf("the lost node's endpoints left after %v", took)
+	// Endpoints also leave when only the agent is down, but much later, and with Ready False.
+	if ready := kubectl(t, "get", "node", "node2", "-o", `jsonpath={.status.conditions[?(@.type=="Ready")].status}`); ready != "Unknown" {
+		t.Errorf("the lost node has Ready %s, want Unknown", ready)
 	}
 	requests.await(t, requests.count()+50)
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		if out := kubectl(t, "-n", "node", "get", "deployment", "whoami-deployment", "-o", "jsonpath={.spec.replicas} {.status.readyReplicas}"); !same(strings.Fields(out)) {
-			return errorf("pods wanted and ready: %s", out)
+			return fmt.Errorf("pods wanted and ready: %s", out)
 		}
 		return nil
-	}); err != nil {
-		t.Error(err)
-	}
+	})
 	t.Logf("its pods run elsewhere after %v", time.Since(start))
 	cancel()
 	requests.check(t, start)
@@ -58,18 +59,16 @@ func same(two []string) bool { return len(two) == 2 && two[0] == two[1] }
 // the whoami Service.
 func awaitEndpointsGone(t *testing.T, namespace string, addresses []string) {
 	t.Helper()
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		ready := kubectl(t, "-n", namespace, "get", "endpointslices", "-l", "kubernetes.io/service-name=whoami-clusterip", "-o",
 			`jsonpath={.items[*].endpoints[?(@.conditions.ready==true)].addresses[0]}`)
 		for _, address := range addresses {
 			if strings.Contains(" "+ready+" ", " "+address+" ") {
-				return errorf("%s is ready", address)
+				return fmt.Errorf("%s is ready", address)
 			}
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 }
 
 // requests are those of clients on node1 that ask an address all the time, each
@@ -92,9 +91,9 @@ func askOn(ctx context.Context, clients int, address string) *requests {
 			for ctx.Err() == nil {
 				begun := time.Now()
 				// Of its own context: a request under way is not to be cut by the test's end.
-				out, err := cluster.Exec(context.WithoutCancel(ctx), "node1", "curl", "-sS", "--max-time", "10", address)
+				out, err := cluster.Exec(context.WithoutCancel(ctx), "node1", "curl", "-sS", "--max-time", maxTime, address)
 				if err == nil && !strings.HasPrefix(out, "I'm ") {
-					err = errorf("answered %q", out)
+					err = fmt.Errorf("answered %q", out)
 				}
 				r.mu.Lock()
 				r.done = append(r.done, request{begun, time.Now(), err})
@@ -113,14 +112,12 @@ func (r *requests) count() int {
 
 func (r *requests) await(t *testing.T, n int) {
 	t.Helper()
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		if got := r.count(); got < n {
-			return errorf("%d of %d requests ended", got, n)
+			return fmt.Errorf("%d of %d requests ended", got, n)
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 }
 
 // check wants that every request succeeded, but for those that the fault found

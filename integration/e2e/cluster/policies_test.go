@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // guarded has whoami with a probe on every node, and a client that the example lets in
@@ -59,6 +60,7 @@ spec: {podSelector: {matchLabels: {prisoner: "true"}}, policyTypes: [Egress]}
 `
 
 func TestNetworkPolicies(t *testing.T) {
+	t.Parallel()
 	kubectl(t, "create", "namespace", "guarded")
 	t.Cleanup(func() { deleteNamespace(t, "guarded") })
 	in := func(manifest string, args ...string) string {
@@ -70,8 +72,8 @@ func TestNetworkPolicies(t *testing.T) {
 		return out
 	}
 	in(guarded, "apply", "-f", "-")
-	in("", "rollout", "status", "daemonset/whoami", "--timeout=60s")
-	in("", "wait", "--for=condition=Ready", "pod/friend", "pod/stranger", "--timeout=60s")
+	in("", "rollout", "status", "daemonset/whoami")
+	in("", "wait", "--for=condition=Ready", "pod/friend", "pod/stranger")
 	addresses := strings.Fields(in("", "get", "pods", "-l", "app=whoami", "-o", "jsonpath={.items[*].status.podIP}"))
 	if len(addresses) != 2 {
 		t.Fatalf("whoami is at %v, want a pod on each node", addresses)
@@ -80,49 +82,41 @@ func TestNetworkPolicies(t *testing.T) {
 		_, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), "", "-n", "guarded", "exec", client, "--", "timeout", "2", "wget", "-qO-", "http://"+address)
 		return err
 	}
+	reaches := func(client, address string) {
+		t.Helper()
+		poll.NoError(t, func() error { return asks(client, address) })
+	}
 	for _, a := range addresses {
-		if err := asks("stranger", a+":8000"); err != nil {
-			t.Fatal(err)
-		}
+		reaches("stranger", a+":8000")
 	}
 	warned := in("", "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples", "network-policy"))
 	if strings.Contains(warned, "does not act") {
 		t.Errorf("policies have an effect, and yet: %s", warned)
 	}
 	for _, a := range addresses {
-		if err := eventually(t, func() error {
+		poll.NoError(t, func() error {
 			if asks("stranger", a+":8000") == nil {
-				return errorf("%s answers a stranger", a)
+				return fmt.Errorf("%s answers a stranger", a)
 			}
 			return nil
-		}); err != nil {
-			t.Error(err)
-		}
-		if err := asks("friend", a+":8000"); err != nil {
-			t.Errorf("a friend is refused: %v", err)
-		}
+		})
+		reaches("friend", a+":8000")
 	}
-	if err := asks("friend", "whoami"); err != nil {
-		t.Errorf("a friend is refused by the Service: %v", err)
-	}
+	reaches("friend", "whoami")
 	// Who looks at the pod is told.
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		if events := in("", "get", "events", "--field-selector", "reason=NetworkPolicy"); !strings.Contains(events, "default-deny") {
-			return errorf("no event tells of refused connections: %s", events)
+			return fmt.Errorf("no event tells of refused connections: %s", events)
 		}
 		return nil
-	}); err != nil {
-		t.Error(err)
-	}
+	})
 	// The nodes' own probes go on.
-	if ready := in("", "get", "daemonset", "whoami", "-o", "jsonpath={.status.numberReady}"); ready != "2" {
-		t.Errorf("%s pods are ready, want 2", ready)
-	}
+	in("", "wait", "--for=jsonpath={.status.numberReady}=2", "daemonset/whoami")
 	// A pod that begins right after a policy was made never gets out.
 	var pods strings.Builder
 	for i := range 6 {
 		pods.WriteString("---" + fmt.Sprintf(prisoner, i, addresses[i%2]+":8000"))
 	}
 	in(prison+pods.String(), "apply", "-f", "-")
-	in("", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod", "-l", "prisoner", "--timeout=60s")
+	in("", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod", "-l", "prisoner")
 }

@@ -3,13 +3,17 @@
 package cluster_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestNodeGetsAnotherAddress changes node2's address, as a DHCP server may, and
 // changes it back. Its pods run on, and are reached from the other node.
 func TestNodeGetsAnotherAddress(t *testing.T) {
+	t.Cleanup(func() { awaitHealthy(t) })
 	applyExamples(t, "moved")
 	pods := func() string {
 		return kubectl(t, "-n", "moved", "get", "pods", "-l", "app=whoami", "--field-selector=spec.nodeName=node2", "-o",
@@ -26,17 +30,15 @@ func TestNodeGetsAnotherAddress(t *testing.T) {
 	defer readdress(t, moved, old)
 	for _, change := range [][2]string{{old, moved}, {moved, old}} {
 		readdress(t, change[0], change[1])
-		if err := eventually(t, func() error {
+		poll.NoError(t, func() error {
 			if got := kubectl(t, "get", "node", "node2", "-o", "jsonpath={.status.addresses[0].address}"); got != change[1] {
-				return errorf("the Node has address %s, want %s", got, change[1])
+				return fmt.Errorf("the Node has address %s, want %s", got, change[1])
 			}
 			_, err := whoami(t, "node1", "http://"+podIP+":8000/")
 			return err
-		}); err != nil {
-			t.Error(err)
-		}
+		})
 	}
-	kubectl(t, "wait", "--for=condition=Ready", "node/node2", "--timeout=60s")
+	kubectl(t, "wait", "--for=condition=Ready", "node/node2")
 	if after := pods(); after != before {
 		t.Errorf("pods of node2 were\n%sand are\n%s", before, after)
 	}

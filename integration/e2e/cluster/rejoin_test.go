@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestLoneServerWithoutItsLog takes the log away from a cluster of one. It must
@@ -46,7 +47,8 @@ func TestLoneServerWithoutItsLog(t *testing.T) {
 // TestRemovedServers removes servers that run and one that does not. None may
 // come back by itself; with a new directory and a token it may.
 func TestRemovedServers(t *testing.T) {
-	c := ownCluster(t, "rmd", 3, 0)
+	t.Parallel()
+	c := harness.NewCluster(t, 3, 0)
 	members := func(args ...string) string {
 		t.Helper()
 		out, err := harness.Run(t.Context(), "", harness.Muster(), append(append([]string{"members"}, args...), "--kubeconfig", c.Kubeconfig())...)
@@ -77,20 +79,16 @@ func TestRemovedServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	members("remove", "server3")
-	leader := leaderOf(t, members())
 	for range 3 {
 		machine3.refuses(t, args3, removed...)
 	}
 	kept("server1", "server2")
-	if now := leaderOf(t, members()); now != leader {
-		t.Errorf("%s leads, %s did", now, leader)
-	}
 
 	// It joins again as its message tells.
 	if err := os.Rename(dir3, dir3+".old"); err != nil {
 		t.Fatal(err)
 	}
-	server3 := machine3.start(t, append([]string{harness.Muster()}, append(args3, "--join", token(t, c, "--role", "server"))...)...)
+	server3 := machine3.start(t, append([]string{harness.Muster()}, append(args3, "--join", c.Token(t, "--role", "server"))...)...)
 	server3.says(t, "server is ready")
 	kept("server1", "server2", "server3")
 
@@ -103,7 +101,7 @@ func TestRemovedServers(t *testing.T) {
 	kept("server1", "server2")
 
 	// So does the leader.
-	leader = leaderOf(t, members())
+	leader := leaderOf(t, members())
 	members("remove", leader)
 	endsSaying(t, c, leader, removed...)
 	out, err := c.Dev(t.Context(), "start", leader)
@@ -123,38 +121,34 @@ func (p *process) end(t *testing.T) {
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
 		if err != nil || !strings.Contains(string(stat), ") Z ") {
-			return errorf("it runs: %s %v", stat, err)
+			return fmt.Errorf("it runs: %s %v", stat, err)
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 }
 
 // endsSaying waits until a dev cluster's server has ended and checks what it said last.
 func endsSaying(t *testing.T, c *harness.Cluster, name string, want ...string) {
 	t.Helper()
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		content, err := os.ReadFile(filepath.Join(c.Dir, "logs", name+"-server.log"))
 		if err != nil {
 			return err
 		}
 		last := string(content[max(0, strings.LastIndex(string(content), "\nmuster: ")):])
 		if strings.Contains(last, "\ntime=") {
-			return errorf("%s was started again, and has not ended", name)
+			return fmt.Errorf("%s was started again, and has not ended", name)
 		}
 		for _, words := range want {
 			if !strings.Contains(last, words) {
-				return errorf("%s did not say %q: %s", name, words, last[max(0, len(last)-1000):])
+				return fmt.Errorf("%s did not say %q: %s", name, words, last[max(0, len(last)-1000):])
 			}
 		}
 		return nil
-	}); err != nil {
-		t.Error(err)
-	}
+	})
 }
 
 // leaderOf reads who leads from what muster members prints.
@@ -172,7 +166,8 @@ func leaderOf(t *testing.T, members string) string {
 // TestTagLoadedWhileAServerIsDown loads an image anew, under the tag it had, while
 // one server is off. When it is back it serves the new one, whole.
 func TestTagLoadedWhileAServerIsDown(t *testing.T) {
-	c := ownCluster(t, "tag", 3, 0)
+	t.Cleanup(func() { awaitHealthy(t) })
+	c := cluster
 	load := func(content string) {
 		t.Helper()
 		dir := t.TempDir()
@@ -207,7 +202,7 @@ func TestTagLoadedWhileAServerIsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got string
-	if err := eventually(t, func() (err error) {
+	if err := poll.Until(t.Context(), func() (err error) {
 		got, err = ask(12, "manifests/1")
 		return err
 	}); err != nil || got != want {

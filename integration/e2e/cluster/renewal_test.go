@@ -4,6 +4,7 @@ package cluster_test
 
 import (
 	"crypto/tls"
+	"fmt"
 	"path/filepath"
 	"testing"
 	"time"
@@ -11,13 +12,14 @@ import (
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/join"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestCertificatesAreRenewed gives running members certificates that are nearly
 // over, and the server's scheduler one that expired while it was off.
 func TestCertificatesAreRenewed(t *testing.T) {
 	t.Parallel()
-	c := ownCluster(t, "new", 1, 1)
+	c := harness.NewCluster(t, 1, 1)
 	for _, target := range []string{"server1", "node1/agent"} {
 		if _, err := c.Dev(t.Context(), "kill", target); err != nil {
 			t.Fatal(err)
@@ -55,18 +57,16 @@ func TestCertificatesAreRenewed(t *testing.T) {
 		}
 	}
 	for _, p := range pairs {
-		if err := eventually(t, func() error {
+		poll.NoError(t, func() error {
 			pair, err := join.LoadPair(p.dir, p.name)
 			if err != nil {
 				return err
 			}
 			if left := time.Until(pair.Leaf().NotAfter); left < 300*24*time.Hour || pair.Leaf().SerialNumber.String() == old[p.name] {
-				return errorf("%s has %v left", p.name, left)
+				return fmt.Errorf("%s has %v left", p.name, left)
 			}
 			return nil
-		}); err != nil {
-			t.Error(err)
-		}
+		})
 	}
 	// The running server shows the new certificate, and all work with theirs.
 	conn, err := tls.Dial("tcp", addressOf(t, c, 11)+":6443", &tls.Config{InsecureSkipVerify: true})
@@ -77,12 +77,10 @@ func TestCertificatesAreRenewed(t *testing.T) {
 	if left := time.Until(conn.ConnectionState().PeerCertificates[0].NotAfter); left < 300*24*time.Hour {
 		t.Errorf("the running server's certificate has %v left", left)
 	}
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "node/node1", "--timeout=5s")
 		return err
-	}); err != nil {
-		t.Error(err)
-	}
+	})
 }
 
 func addresses(pair *pki.KeyPair) []string {

@@ -3,11 +3,13 @@
 package cluster_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestSets has the examples' DaemonSet and StatefulSet rolled out, forth and back, and their
@@ -31,7 +33,7 @@ func (s set) kubectl(args ...string) string {
 
 func (s set) rolledOut() {
 	s.t.Helper()
-	s.kubectl("rollout", "status", s.name, "--timeout=60s")
+	s.kubectl("rollout", "status", s.name)
 }
 
 // roll changes the set's template, and takes that back.
@@ -50,26 +52,25 @@ func (s set) roll(check func()) {
 func testDaemonSet(t *testing.T, s set) {
 	onBoth := func() {
 		t.Helper()
-		nodes := strings.Fields(s.kubectl("get", "pods", "-l", "app=load", "--field-selector=status.phase=Running", "-o", "jsonpath={.items[*].spec.nodeName}"))
-		if slices.Sort(nodes); !slices.Equal(nodes, []string{"node1", "node2"}) {
-			t.Errorf("pods run on %v", nodes)
-		}
+		poll.NoError(t, func() error {
+			nodes := strings.Fields(s.kubectl("get", "pods", "-l", "app=load", "--field-selector=status.phase=Running", "-o", "jsonpath={.items[*].spec.nodeName}"))
+			if slices.Sort(nodes); !slices.Equal(nodes, []string{"node1", "node2"}) {
+				return fmt.Errorf("pods run on %v", nodes)
+			}
+			return nil
+		})
 	}
 	s.roll(onBoth)
 	for _, pod := range strings.Fields(s.kubectl("get", "pods", "-l", "app=load", "-o", "name")) {
-		if out := s.kubectl("logs", pod); strings.Count(out, "/") < 1 {
-			t.Errorf("%s logged %q", pod, out)
-		}
+		poll.NoError(t, func() error { return contains(s.kubectl("logs", pod), "/") })
 	}
 	s.kubectl("delete", "pod", "-l", "app=load")
-	if err := eventually(t, func() error {
+	poll.NoError(t, func() error {
 		if out := s.kubectl("get", s.name, "-o", "jsonpath={.status.numberAvailable} {.status.updatedNumberScheduled}"); out != "2 2" {
-			return errorf("available and updated: %s", out)
+			return fmt.Errorf("available and updated: %s", out)
 		}
 		return nil
-	}); err != nil {
-		t.Error(err)
-	}
+	})
 	onBoth()
 }
 
@@ -79,23 +80,21 @@ func testStatefulSet(t *testing.T, s set) {
 	answer := func() {
 		t.Helper()
 		for _, pod := range []string{"whoami-statefulset-0", "whoami-statefulset-1"} {
-			if err := eventually(t, func() error {
+			poll.NoError(t, func() error {
 				out, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), "", "-n", "sets", "exec", "deploy/asker", "--", "wget", "-qO-", "http://"+pod+".whoami-headless:8000")
 				if err != nil || !strings.HasPrefix(out, "I'm "+pod+" since ") {
-					return errorf("%s answers %q: %v", pod, out, err)
+					return fmt.Errorf("%s answers %q: %v", pod, out, err)
 				}
 				if before := pages[pod]; before != "" && out != before {
 					t.Errorf("%s answers %q, and has lost %q", pod, out, before)
 				}
 				pages[pod] = out
 				return nil
-			}); err != nil {
-				t.Error(err)
-			}
+			})
 		}
 	}
 	s.kubectl("create", "deployment", "asker", "--image=busybox", "--", "sh", "-c", "trap exit TERM; sleep 600 & wait")
-	s.kubectl("rollout", "status", "deployment/asker", "--timeout=60s")
+	s.kubectl("rollout", "status", "deployment/asker")
 	s.roll(answer)
 	s.kubectl("delete", "pod", "whoami-statefulset-0")
 	s.rolledOut()

@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestStart makes a cluster of one machine by one command, with addresses of its own, and
 // has a second machine join it as a server and a node, too. Pods run on both and reach each
 // other's Services.
 func TestStart(t *testing.T) {
+	t.Parallel()
 	group := fmt.Sprintf("/muster-start%d", os.Getpid())
 	t.Cleanup(func() { removeCgroups(t, group) })
 	run := func(name string, host byte, chosen string, more ...string) (*machine, *process, string) {
@@ -36,7 +38,7 @@ func TestStart(t *testing.T) {
 		}
 		return m, p, filepath.Join(dir, "server", "kubeconfig")
 	}
-	m, first, kubeconfig := run("one", 222, "pod-cidr: 172.20.0.0/16\nnode-cidr-mask-size: 26\nservice-cidr: 172.21.0.0/24\ncluster-domain: k8s.example\n")
+	m, first, kubeconfig := run("one", 224, "pod-cidr: 172.20.0.0/16\nnode-cidr-mask-size: 26\nservice-cidr: 172.21.0.0/24\ncluster-domain: k8s.example\n")
 	c := &harness.Cluster{Name: "start", Dir: filepath.Dir(kubeconfig)}
 	kubectl := func(stdin string, args ...string) string {
 		t.Helper()
@@ -63,15 +65,13 @@ func TestStart(t *testing.T) {
 	}
 	runsPod := func(node string) {
 		t.Helper()
-		if err := eventually(t, func() error {
-			_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "node/"+node, "--timeout=10s")
+		poll.NoError(t, func() error {
+			_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "node/"+node)
 			return err
-		}); err != nil {
-			t.Fatal(err)
-		}
+		})
 		kubectl(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"on-`+node+`","labels":{"on":"`+node+`"}},"spec":{"nodeName":"`+node+`","terminationGracePeriodSeconds":1,`+
 			`"containers":[{"name":"c","image":"jwilder/whoami","ports":[{"containerPort":8000,"hostPort":8001}]}]}}`, "apply", "-f", "-")
-		kubectl("", "wait", "--for=condition=Ready", "pod/on-"+node, "--timeout=30s")
+		kubectl("", "wait", "--for=condition=Ready", "pod/on-"+node)
 	}
 	runsPod("one")
 	healthy := regexp.MustCompile(`(?s)server\s+one\s+serving\s+ok.*node\s+one\s+server\s+ok.*node\s+ok.*containerd\s+ok.*proxy\s+ok.*dns\s+ok`)
@@ -80,16 +80,16 @@ func TestStart(t *testing.T) {
 	}
 
 	kubectl("", "expose", "pod", "on-one", "--name=web", "--port=8000", "--type=LoadBalancer")
-	kubectl("", "wait", "--for=jsonpath={.status.loadBalancer.ingress[0].ip}="+m.ip, "service/web", "--timeout=30s")
+	kubectl("", "wait", "--for=jsonpath={.status.loadBalancer.ingress[0].ip}="+m.ip, "service/web")
 
-	_, second, _ := run("two", 223, "", "--join", token(t, c))
+	_, second, _ := run("two", 223, "", "--join", c.Token(t))
 	runsPod("two")
 	// It was told the addresses when it joined. The first node answers for the load balancer
 	// and for the pod's host port as well.
 	kubectl(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"asker"},"spec":{"nodeName":"two","restartPolicy":"Never",`+
-		`"containers":[{"name":"c","image":"busybox","command":["sh","-ec","for at in web.default.svc.k8s.example.:8000 `+m.ip+`:8000 `+m.ip+`:8001; do wget -qO- http://$at; done"]}]}}`, "apply", "-f", "-")
-	kubectl("", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/asker", "--timeout=30s")
-	keepsAddresses(t, m, kubeconfig, token(t, c))
+		`"containers":[{"name":"c","image":"busybox","command":["sh","-ec","for at in web.default.svc.k8s.example.:8000 `+m.ip+`:8000 `+m.ip+`:8001; do until wget -qO- http://$at; do sleep 0.1; done; done"]}]}}`, "apply", "-f", "-")
+	kubectl("", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/asker")
+	keepsAddresses(t, m, kubeconfig, c.Token(t))
 	images("rm", "busybox")
 	if list := images("ls"); strings.Contains(list, "busybox") || !strings.Contains(list, "whoami") {
 		t.Errorf("image ls without busybox:\n%s", list)
@@ -97,7 +97,7 @@ func TestStart(t *testing.T) {
 	if out, err := m.run(t, harness.Muster(), "members", "--kubeconfig", kubeconfig); err != nil || !strings.Contains(out, "two") {
 		t.Errorf("members: %v\n%s", err, out)
 	}
-	kubectl("", "delete", "pods", "--all", "--timeout=30s")
+	kubectl("", "delete", "pods", "--all")
 
 	// Without its server, the second machine is a node still.
 	if out, err := m.run(t, harness.Muster(), "members", "remove", "two", "--kubeconfig", kubeconfig); err != nil {
@@ -105,7 +105,7 @@ func TestStart(t *testing.T) {
 	}
 	second.says(t, "this machine is only a node from now on")
 	runsPod("two")
-	kubectl("", "delete", "pods", "--all", "--timeout=30s")
+	kubectl("", "delete", "pods", "--all")
 }
 
 // keepsAddresses has the addresses of the first machine's cluster refused when they are
@@ -150,7 +150,7 @@ func listenAsSystemd(t *testing.T, path string) *net.UnixConn {
 
 // isReady waits until a service is.
 func isReady(systemd *net.UnixConn) error {
-	if err := systemd.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+	if err := systemd.SetReadDeadline(time.Now().Add(poll.Limit)); err != nil {
 		return err
 	}
 	message := make([]byte, 100)

@@ -14,11 +14,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // streamed is a pod that serves its own file and waits to be talked to.
@@ -48,91 +47,86 @@ spec: {selector: {app: web}, ports: [{name: http, port: 80, targetPort: 8080}]}
 var streamSteps = []harness.Step{
 	{Args: "create namespace NS", Want: `created`},
 	{Args: "-n NS apply -f -", Stdin: streamed, Want: `pod/web created`},
-	{Args: "-n NS wait --for=condition=Ready pod/web --timeout=60s", Want: `condition met`},
+	{Args: "-n NS wait --for=condition=Ready pod/web", Want: `condition met`},
+	{Args: "-n NS logs web -c main", Want: `^up\n$`, Poll: true},
 	{Args: "-n NS exec web -c main -- echo hello", Want: `^hello\n$`},
 	{Args: "-n NS exec -i web -c main -- sh -c 'cat; echo out; echo err >&2'", Stdin: "in\n", Want: `^(in\nout\nerr|in\nerr\nout|err\nin\nout)\n$`},
 	{Args: "-n NS exec web -c main -- sh -c 'exit 42'", Fails: true, Want: `command terminated with exit code 42`},
 	{Args: "-n NS exec web -c main -- nope", Fails: true, Want: `Internal error occurred: error executing command in container: failed to exec in container: failed to start exec "\S+": .*exec: "nope": executable file not found in \$PATH`},
 	{Args: "-n NS run talk -i --rm --restart=Never --image=busybox --image-pull-policy=IfNotPresent -- cat", Stdin: "piped\n", Want: `piped\n`},
-	{Args: "-n NS get pod talk", Fails: true, Want: `not found`, Retry: 20 * time.Second},
+	{Args: "-n NS get pod talk", Fails: true, Want: `not found`, Poll: true},
 	{Args: "-n NS run fails -i --rm --restart=Never --image=busybox --image-pull-policy=IfNotPresent -- sh -c 'read x; exit 5'", Stdin: "x\n", Fails: true, Want: `terminated \(Error\)`},
-	{Args: "-n NS logs web -c main", Want: `^up\n$`},
 	{Args: "-n NS logs web -c first", Want: `^prepared\n$`},
-	{Args: "-n NS logs web --all-containers", Want: `^(prepared\n|up\n|beside\n){3}$`},
+	{Args: "-n NS logs web --all-containers", Want: `^(prepared\n|up\n|beside\n){3}$`, Poll: true},
 	{Args: "-n NS logs web -c none", Fails: true, Want: `container none is not valid for pod web`},
 	{Args: "-n NS logs web -c main --limit-bytes=2", Want: `^up$`},
 	{Args: "-n NS logs web -c main --since=1h --timestamps", Want: `^\d{4}-\S+ up\n$`},
 	{Args: "get --raw /api/v1/namespaces/NS/pods/web:8080/proxy/", Want: `^served\n$`},
-	{Args: "get --raw /api/v1/namespaces/NS/services/http:web:http/proxy/index.html", Want: `^served\n$`, Retry: 20 * time.Second},
+	{Args: "get --raw /api/v1/namespaces/NS/services/http:web:http/proxy/index.html", Want: `^served\n$`, Poll: true},
 	{Args: "get --raw /api/v1/namespaces/NS/services/web:81/proxy/", Fails: true, Want: `no service port 81 found for service "web"`},
 }
 
 // debugSteps are what kubectl can do since 1.25.
 var debugSteps = []harness.Step{
 	{Args: "-n NS debug web --image=busybox --image-pull-policy=IfNotPresent --target=main -c look -- sh -c 'ps; cat /proc/1/root/w/index.html; sleep 1000'", Want: ``},
-	{Args: "-n NS logs web -c look", Want: `(?s)httpd.*served`, Retry: 30 * time.Second},
+	{Args: "-n NS logs web -c look", Want: `(?s)httpd.*served`, Poll: true},
 	{Args: "-n NS debug web --copy-to=copy --image=busybox --image-pull-policy=IfNotPresent -c look -- sleep 1000", Want: ``},
-	{Args: "-n NS wait --for=condition=Ready pod/copy --timeout=60s", Want: `condition met`},
+	{Args: "-n NS wait --for=condition=Ready pod/copy", Want: `condition met`},
 	{Args: "-n NS exec copy -c look -- sh -c 'ps; kill -9 1; (sleep 0.1 &); sleep 0.5; grep -l ^State:.Z /proc/[0-9]*/status'", Fails: true, Want: `(?s) 1 65535 +/muster reap\n.*httpd`},
 }
 
 func TestStreams(t *testing.T) {
+	t.Parallel()
 	for name, binary := range map[string]string{"debian": harness.DebianKubectl(), "own": harness.OwnKubectl()} {
 		t.Run(name, func(t *testing.T) {
-			t.Setenv("HOME", t.TempDir())
-			t.Setenv("KUBECONFIG", cluster.Kubeconfig())
+			t.Parallel()
 			namespace := "streams-" + name
+			k := newKubectl(t, binary, namespace, "")
 			defer deleteNamespace(t, namespace)
 			for _, s := range streamSteps {
-				do(t, binary, namespace, s)
+				k.Do(t, s)
 			}
-			terminals(t, binary, namespace)
+			terminal(t, k, "-n "+namespace+" exec -it web -c main -- sh")
+			terminal(t, k, "-n "+namespace+" run shell -it --rm --restart=Never --image=busybox --image-pull-policy=IfNotPresent -- sh")
 			copies(t, binary, namespace)
 			forwards(t, binary, namespace)
-			if name == "own" {
+			if !k.Old {
 				for _, s := range debugSteps {
-					do(t, binary, namespace, s)
+					k.Do(t, s)
 				}
-				survives(t, binary, namespace)
 			}
 		})
 	}
 }
 
-// terminal runs kubectl in a terminal of 100 by 30 and types.
-func terminal(t *testing.T, typed string, command ...string) (string, error) {
+// terminal runs a kubectl command that opens a shell in a terminal of 100 by 30, and types into it.
+func terminal(t *testing.T, k harness.Kubectl, command string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "script", "-qefc", "stty rows 30 cols 100; exec "+strings.Join(command, " "), "/dev/null")
+	cmd := exec.CommandContext(t.Context(), "script", "-qefc", "stty rows 30 cols 100; exec "+k.Path+" "+command, "/dev/null")
+	var out harness.Buffer
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Environ(), k.Env...), &out, &out
 	in, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
+	// Input can be lost before kubectl has attached, and the size arrives apart from it.
+	typeUntil := func(line string, want ...string) {
+		t.Helper()
+		poll.NoError(t, func() error {
+			_, err := io.WriteString(in, line+"\n")
+			return errors.Join(err, contains(out.String(), want...))
+		})
+	}
+	typeUntil("", "/ # ")
+	typeUntil("echo $((6*7)); tty; stty size", "42\r\n", "/dev/pts/0\r\n", "30 100")
+	if _, err := io.WriteString(in, "exit 7\n"); err != nil {
 		t.Fatal(err)
 	}
-	go func() {
-		for line := range strings.Lines(typed) {
-			<-time.After(3 * time.Second)
-			_, _ = io.WriteString(in, line)
-		}
-	}()
-	err = cmd.Wait()
-	return out.String(), err
-}
-
-func terminals(t *testing.T, binary, namespace string) {
-	t.Helper()
-	for _, command := range []string{
-		"exec -it web -c main -- sh",
-		"run shell -it --rm --restart=Never --image=busybox --image-pull-policy=IfNotPresent -- sh",
-	} {
-		out, err := terminal(t, "echo $((6*7)); tty; stty size\nexit 7\n", append([]string{binary, "-n", namespace}, strings.Fields(command)...)...)
-		var code *exec.ExitError
-		if !errors.As(err, &code) || code.ExitCode() != 7 || !regexp.MustCompile(`(?s)42\r\n.*/dev/pts/0\r\n.*30 100`).MatchString(out) {
-			t.Errorf("%s: %v\n%s", command, err, out)
-		}
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != 7 {
+		t.Errorf("%s: %v, want exit status 7\n%s", command, err, out.String())
 	}
 }
 
@@ -156,28 +150,10 @@ func copies(t *testing.T, binary, namespace string) {
 	}
 }
 
-// pipe is what a process writes, while it runs.
-type pipe struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (p *pipe) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.text.Write(b)
-}
-
-func (p *pipe) String() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.text.String()
-}
-
 // start runs kubectl beside the test.
-func start(t *testing.T, binary string, args ...string) (*exec.Cmd, *pipe) {
+func start(t *testing.T, binary string, args ...string) (*exec.Cmd, *harness.Buffer) {
 	t.Helper()
-	cmd, out := exec.CommandContext(t.Context(), binary, args...), &pipe{}
+	cmd, out := exec.CommandContext(t.Context(), binary, args...), &harness.Buffer{}
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -192,13 +168,13 @@ func stop(cmd *exec.Cmd) {
 
 func forwards(t *testing.T, binary, namespace string) {
 	t.Helper()
-	cmd, out := start(t, binary, "-n", namespace, "port-forward", "pod/web", ":8080", ":9999")
+	cmd, out := start(t, binary, "--kubeconfig", cluster.Kubeconfig(), "-n", namespace, "port-forward", "pod/web", ":8080", ":9999")
 	defer stop(cmd)
 	var ports [][]string
-	err := eventually(t, func() error {
+	err := poll.Until(t.Context(), func() error {
 		ports = regexp.MustCompile(`Forwarding from 127\.0\.0\.1:(\d+) -> (\d+)`).FindAllStringSubmatch(out.String(), -1)
 		if len(ports) != 2 {
-			return errorf("printed %q", out)
+			return fmt.Errorf("printed %q", out)
 		}
 		return nil
 	})
@@ -220,9 +196,9 @@ func forwards(t *testing.T, binary, namespace string) {
 		response.Body.Close()
 		t.Error("a port where nobody listens answered")
 	}
-	err = eventually(t, func() error {
+	err = poll.Until(t.Context(), func() error {
 		if !regexp.MustCompile(`error forwarding port 9999 to pod .*connect: connection refused`).MatchString(out.String()) {
-			return errorf("printed %s", out)
+			return fmt.Errorf("printed %s", out)
 		}
 		return nil
 	})
@@ -231,29 +207,34 @@ func forwards(t *testing.T, binary, namespace string) {
 	}
 }
 
-// survives kills the node's agent and kubectl while commands run: nothing of them
-// stays, and the pod is as it was.
-func survives(t *testing.T, binary, namespace string) {
-	t.Helper()
+// TestExecEndsWithItsClientOrAgent kills kubectl and the node's agent while commands run. No process
+// of the commands remains, and the pod keeps running.
+func TestExecEndsWithItsClientOrAgent(t *testing.T) {
+	const namespace = "exec"
+	binary := harness.OwnKubectl()
+	k := newKubectl(t, binary, namespace, "")
+	t.Cleanup(func() { awaitHealthy(t) })
+	defer deleteNamespace(t, namespace)
+	for _, s := range streamSteps[:3] { // These start the pod.
+		k.Do(t, s)
+	}
 	node := strings.TrimSpace(kubectl(t, "-n", namespace, "get", "pod", "web", "-o", "jsonpath={.spec.nodeName}"))
 	sleeps := func() string {
 		out, _ := cluster.Kubectl(t.Context(), binary, "", "-n", namespace, "exec", "web", "-c", "main", "--", "sh", "-c", "ps | grep -c '[s]leep 4[0-9]*2' || true")
 		return strings.TrimSpace(out)
 	}
 	begin := func(seconds string) *exec.Cmd {
-		cmd, out := start(t, binary, "-n", namespace, "exec", "web", "-c", "main", "--", "sh", "-c", "echo on; sleep "+seconds)
-		if err := eventually(t, func() error {
+		cmd, out := start(t, binary, "--kubeconfig", cluster.Kubeconfig(), "-n", namespace, "exec", "web", "-c", "main", "--", "sh", "-c", "echo on; sleep "+seconds)
+		poll.NoError(t, func() error {
 			if !strings.Contains(out.String(), "on") {
-				return errorf("printed %q", out)
+				return fmt.Errorf("printed %q", out)
 			}
 			return nil
-		}); err != nil {
-			t.Fatal(err)
-		}
+		})
 		return cmd
 	}
 	gone := func(what string) {
-		if err := eventually(t, func() error {
+		if err := poll.Until(t.Context(), func() error {
 			if n := sleeps(); n != "0" {
 				return fmt.Errorf("%q commands are left", n)
 			}
@@ -273,5 +254,5 @@ func survives(t *testing.T, binary, namespace string) {
 		t.Fatalf("start %s: %v\n%s", node, err, out)
 	}
 	gone("the agent was killed")
-	do(t, binary, namespace, harness.Step{Args: "-n NS get pod web", Want: `web\s+2/2\s+Running\s+0`})
+	k.Do(t, harness.Step{Args: "-n NS get pod web", Want: `web\s+2/2\s+Running\s+0`, Poll: true})
 }

@@ -4,14 +4,14 @@ package cluster_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
-
-var errorf = fmt.Errorf
 
 // kubectl runs our own kubectl and ends the test when it fails.
 func kubectl(t *testing.T, args ...string) string {
@@ -29,7 +29,7 @@ func deleteNamespace(t *testing.T, namespace string) {
 	t.Helper()
 	for _, args := range [][]string{
 		{"-n", namespace, "delete", "pod", "myapp-pod", "--grace-period=1", "--ignore-not-found", "--wait=false"},
-		{"delete", "namespace", namespace, "--timeout=90s"},
+		{"delete", "namespace", namespace},
 	} {
 		if _, err := cluster.Kubectl(contextOf(t), harness.OwnKubectl(), "", args...); err != nil {
 			t.Error(err)
@@ -43,16 +43,47 @@ func apply(t *testing.T, manifest string) (string, error) {
 	return cluster.Kubectl(t.Context(), harness.OwnKubectl(), manifest, "apply", "-f", "-")
 }
 
-// eventually waits for up to half a minute.
-func eventually(t *testing.T, f func() error) error {
-	t.Helper()
-	return harness.Eventually(t.Context(), 30*time.Second, f)
-}
-
 // contextOf is the test's context, or a fresh one while the test cleans up.
 func contextOf(t *testing.T) context.Context {
 	if t.Context().Err() != nil {
 		return context.Background()
 	}
 	return t.Context()
+}
+
+// contains returns an error that names each wanted string that the text lacks.
+func contains(text string, wanted ...string) error {
+	var errs []error
+	for _, want := range wanted {
+		if !strings.Contains(text, want) {
+			errs = append(errs, fmt.Errorf("%q is missing in\n%.3000s", want, text))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// dev runs `muster dev VERB TARGET` on the shared cluster.
+func dev(t *testing.T, verb, target string) {
+	t.Helper()
+	if _, err := cluster.Dev(contextOf(t), verb, target); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// awaitHealthy waits until the shared cluster has recovered from a fault, so that the next test
+// does not feel it.
+func awaitHealthy(t *testing.T) {
+	t.Helper()
+	poll.NoError(t, func() error {
+		members, err := harness.Run(contextOf(t), "", harness.Muster(), "members", "--kubeconfig", cluster.Kubeconfig())
+		if err != nil || strings.Count(members, " healthy") != 3 {
+			return fmt.Errorf("not all servers are healthy: %w\n%s", err, members)
+		}
+		nodes, err := cluster.Kubectl(contextOf(t), harness.OwnKubectl(), "", "get", "nodes", "-o",
+			`jsonpath={.items[*].status.conditions[?(@.type=="Ready")].status}{.items[*].spec.taints}`)
+		if err != nil || nodes != "True True" {
+			return fmt.Errorf("not all nodes are ready: %w\n%s", err, nodes)
+		}
+		return nil
+	})
 }

@@ -3,8 +3,11 @@
 package cluster_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // volumePods print what they find in their volumes.
@@ -63,15 +66,16 @@ spec:
 `
 
 func TestVolumes(t *testing.T) {
+	t.Parallel()
 	kubectl(t, "create", "namespace", "volumes")
 	t.Cleanup(func() { deleteNamespace(t, "volumes") })
 	if _, err := apply(t, strings.ReplaceAll(volumePods, "metadata: {", "metadata: {namespace: volumes, ")); err != nil {
 		t.Fatal(err)
 	}
 	for pod, want := range map[string]string{"nested": "hiddenonetwo token\n", "shared": "memory\ndisk\n"} {
-		if err := eventually(t, func() error {
+		if err := poll.Until(t.Context(), func() error {
 			if phase := kubectl(t, "-n", "volumes", "get", "pod", pod, "-o", "jsonpath={.status.phase}"); phase != "Succeeded" && phase != "Failed" {
-				return errorf("pod %s is %s", pod, phase)
+				return fmt.Errorf("pod %s is %s", pod, phase)
 			}
 			return nil
 		}); err != nil {

@@ -3,24 +3,20 @@
 package crash_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/failpoint"
+	"github.com/musterhq/muster/internal/poll"
 )
-
-// endTimeout bounds a command that is to end.
-const endTimeout = 30 * time.Second
 
 const address = "10.90.0.1"
 
@@ -34,9 +30,6 @@ type machine struct {
 
 func newMachine(t *testing.T) *machine {
 	t.Helper()
-	if err := harness.RequireRoot(); err != nil {
-		t.Fatal(err)
-	}
 	m := &machine{t: t, namespace: fmt.Sprintf("crash%d", os.Getpid()), dir: t.TempDir(), hit: map[string]bool{}}
 	m.ip("netns", "add", m.namespace)
 	t.Cleanup(func() { m.ip("netns", "del", m.namespace) })
@@ -64,7 +57,7 @@ func (m *machine) command(ctx context.Context, armed string, args ...string) *ex
 
 // muster runs a command to its end.
 func (m *machine) muster(args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(m.t.Context(), endTimeout)
+	ctx, cancel := context.WithTimeout(m.t.Context(), poll.Limit)
 	defer cancel()
 	out, err := m.command(ctx, "", args...).CombinedOutput()
 	return string(out), err
@@ -80,7 +73,7 @@ func (m *machine) must(args ...string) {
 // dies runs a command that ends at a point.
 func (m *machine) dies(point string, args ...string) {
 	m.t.Helper()
-	ctx, cancel := context.WithTimeout(m.t.Context(), endTimeout)
+	ctx, cancel := context.WithTimeout(m.t.Context(), poll.Limit)
 	defer cancel()
 	cmd := m.command(ctx, point, args...)
 	out, _ := cmd.CombinedOutput()
@@ -94,7 +87,7 @@ func (m *machine) dies(point string, args ...string) {
 // runs starts a server, waits until it serves, and ends it when use returns.
 func (m *machine) runs(dir string, use func()) {
 	m.t.Helper()
-	var log buffer
+	var log harness.Buffer
 	cmd := m.command(context.Background(), "", "server", "--name", "s", "--advertise-address", address, "--data-dir", dir)
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {
@@ -102,38 +95,20 @@ func (m *machine) runs(dir string, use func()) {
 	}
 	defer func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
-		late := time.AfterFunc(endTimeout, func() { _ = cmd.Process.Kill() })
+		late := time.AfterFunc(poll.Limit, func() { _ = cmd.Process.Kill() })
 		defer late.Stop()
 		_ = cmd.Wait() // a server that could not end is not what this is about
 	}()
-	if err := harness.Eventually(m.t.Context(), endTimeout, func() error {
+	poll.NoError(m.t, func() error {
 		if said := log.String(); !strings.Contains(said, "server is ready") {
 			return fmt.Errorf("the server of %s is not ready:\n%s", dir, said)
 		}
 		return nil
-	}); err != nil {
-		m.t.Fatal(err)
-	}
+	})
 	use()
 }
 
-// buffer is what a process says.
-type buffer struct {
-	mu  sync.Mutex
-	out bytes.Buffer
-}
-
-func (b *buffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.out.Write(p)
-}
-
-func (b *buffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.out.String()
-}
+func TestMain(m *testing.M) { harness.Main(m) }
 
 // The command is ended at each of its points, and then what it did is done again.
 func TestCommandsThatEndInTheMiddle(t *testing.T) {
@@ -220,20 +195,7 @@ func (m *machine) restore(file string) {
 
 // recovery ends the recovery from a lost majority. The server can be started then.
 func (m *machine) recovery() {
-	short, err := os.MkdirTemp("", "m") // sockets' paths are short
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	m.t.Cleanup(func() { _ = os.RemoveAll(short) })
-	c, err := harness.Up(m.t.Context(), fmt.Sprintf("crash%d", os.Getpid()), filepath.Join(short, "c"), 3, 0)
-	m.t.Cleanup(func() {
-		if err := c.Down(context.Background()); err != nil {
-			m.t.Error(err)
-		}
-	})
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	c := harness.NewCluster(m.t, 3, 0)
 	dev := func(verb, member string) {
 		m.t.Helper()
 		if out, err := c.Dev(m.t.Context(), verb, member); err != nil {
@@ -254,7 +216,7 @@ func (m *machine) recovery() {
 			m.t.Errorf("after %s: %v\n%s", p.Name, err, out)
 		}
 		dev("start", "server1")
-		if err := harness.Eventually(m.t.Context(), endTimeout, func() error {
+		if err := poll.Until(m.t.Context(), func() error {
 			_, err := harness.Run(m.t.Context(), "", harness.Muster(), "members", "--kubeconfig", c.Kubeconfig())
 			return err
 		}); err != nil {

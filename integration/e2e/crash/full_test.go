@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // A user whose cluster's disk is full is told so, and what to do; reads and a watch
@@ -31,7 +32,7 @@ func TestFullDiskByKubectl(t *testing.T) {
 	defer func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) }()
 	dir := filepath.Join(disk, "server")
 	kubectl := func(args ...string) (string, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), endTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 		defer cancel()
 		all := append([]string{"--net=/run/netns/" + m.namespace, "--", harness.OwnKubectl(), "--kubeconfig", filepath.Join(dir, "kubeconfig")}, args...)
 		out, err := exec.CommandContext(ctx, "nsenter", all...).CombinedOutput()
@@ -46,15 +47,13 @@ func TestFullDiskByKubectl(t *testing.T) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		refused := ""
-		if err := harness.Eventually(t.Context(), endTimeout, func() error {
+		poll.NoError(t, func() error {
 			refused, _ = kubectl("create", "configmap", "refused"+strconv.Itoa(rand.Int()))
 			if !strings.Contains(refused, "disk is full") {
 				return fmt.Errorf("a write is not refused for want of room: %s", refused)
 			}
 			return nil
-		}); err != nil {
-			t.Fatal(err)
-		}
+		})
 		t.Log(refused)
 		if !strings.Contains(refused, "free space there") {
 			t.Errorf("it does not say what to do: %s", refused)
@@ -62,20 +61,19 @@ func TestFullDiskByKubectl(t *testing.T) {
 		if out, err := kubectl("get", "configmap", "before"); err != nil {
 			t.Errorf("get: %v\n%s", err, out)
 		}
-		if out, err := kubectl("get", "configmap", "before", "--watch", "--request-timeout=2s"); !strings.Contains(out, "before") {
-			t.Errorf("watch: %v\n%s", err, out)
-		}
+		poll.True(t, "a watch shows the ConfigMap", func() bool {
+			out, _ := kubectl("get", "configmap", "before", "--watch", "--request-timeout=2s", "-o", "name")
+			return strings.Contains(out, "configmap/before")
+		})
 		if out, err := m.muster("members", "--kubeconfig", filepath.Join(dir, "kubeconfig")); err != nil || !strings.Contains(out, "disk-full") {
 			t.Errorf("members: %v\n%s", err, out)
 		}
 		if err := os.Remove(ballast); err != nil {
 			t.Fatal(err)
 		}
-		if err := harness.Eventually(t.Context(), endTimeout, func() error {
+		poll.NoError(t, func() error {
 			_, err := kubectl("create", "configmap", "after")
 			return err
-		}); err != nil {
-			t.Error(err)
-		}
+		})
 	})
 }

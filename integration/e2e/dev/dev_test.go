@@ -16,22 +16,8 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
-
-// up starts a cluster and removes it when the test ends. Its directory is short,
-// as sockets' paths must be.
-func up(t *testing.T, name string, servers, nodes int, flags ...string) *harness.Cluster {
-	t.Helper()
-	if err := harness.RequireRoot(); err != nil {
-		t.Fatal(err)
-	}
-	dir, err := os.MkdirTemp("", "md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return harness.ForTest(t, fmt.Sprintf("%s%d", name, os.Getpid()), filepath.Join(dir, "c"), servers, nodes, flags...)
-}
 
 func kubectl(t *testing.T, c *harness.Cluster, args ...string) string {
 	t.Helper()
@@ -72,8 +58,10 @@ func runPod(t *testing.T, c *harness.Cluster) {
 		t.Fatal(err)
 	}
 	kubectl(t, c, "run", "sleeper", "--image", "busybox", "--command", "--", "sleep", "3600")
-	kubectl(t, c, "wait", "--for=condition=Ready", "pod/sleeper", "--timeout=60s")
+	kubectl(t, c, "wait", "--for=condition=Ready", "pod/sleeper")
 }
+
+func TestMain(m *testing.M) { harness.Main(m) }
 
 func TestDownLeavesNothingWhateverHappened(t *testing.T) {
 	for name, harm := range map[string]func(t *testing.T, c *harness.Cluster){
@@ -101,21 +89,13 @@ func TestDownLeavesNothingWhateverHappened(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := up(t, "down", 1, 1)
+			c := harness.NewCluster(t, 1, 1)
 			runPod(t, c)
 			harm(t, c)
 			if err := c.Down(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if err := harness.Eventually(t.Context(), 10*time.Second, func() error {
-				after, err := harness.Footprint()
-				if err != nil {
-					return err
-				}
-				return after.Since(before)
-			}); err != nil {
-				t.Errorf("left behind: %v", err)
-			}
+			poll.NoError(t, before.Restored)
 			if _, err := os.Stat(c.Dir); !os.IsNotExist(err) {
 				t.Errorf("the directory is still there: %v", err)
 			}
@@ -124,7 +104,7 @@ func TestDownLeavesNothingWhateverHappened(t *testing.T) {
 }
 
 func TestClustersSideBySide(t *testing.T) {
-	a, b := up(t, "a", 1, 1), up(t, "b", 1, 1, "--pool")
+	a, b := harness.NewCluster(t, 1, 1), harness.NewCluster(t, 1, 1, "--pool")
 	kubectl(t, a, "create", "namespace", "only-in-a")
 	if out := kubectl(t, b, "get", "namespaces"); strings.Contains(out, "only-in-a") {
 		t.Errorf("two clusters share state:\n%s", out)
@@ -146,32 +126,33 @@ func askExample(t *testing.T, c *harness.Cluster) {
 	for _, example := range []string{"whoami-deployment", "whoami-loadbalancer"} {
 		kubectl(t, c, "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples", example+".yaml"))
 	}
-	kubectl(t, c, "rollout", "status", "deployment/whoami-deployment", "--timeout=60s")
+	kubectl(t, c, "rollout", "status", "deployment/whoami-deployment")
 	address := kubectl(t, c, "get", "service", "whoami-loadbalancer", "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}")
 	if !strings.HasPrefix(address, "10.89.") || !strings.HasSuffix(address, ".200") {
 		t.Fatalf("the load balancer has %q, want the first address of the pool", address)
 	}
 	client := http.Client{Timeout: time.Second}
-	if err := harness.Eventually(t.Context(), 10*time.Second, func() error {
+	poll.NoError(t, func() error {
 		answer, err := client.Get("http://" + address)
 		if err != nil {
 			return err
 		}
 		return answer.Body.Close()
-	}); err != nil {
-		t.Error(err)
-	}
+	})
 }
 
 func TestKubectlSurvivesTheLossOfAnyServer(t *testing.T) {
-	c := up(t, "loss", 3, 0)
+	c := harness.NewCluster(t, 3, 0)
 	for i := 1; i <= 3; i++ {
 		server := fmt.Sprintf("server%d", i)
 		if _, err := c.Dev(t.Context(), "kill", server); err != nil {
 			t.Fatal(err)
 		}
-		if err := harness.Eventually(t.Context(), 5*time.Second, func() error {
-			_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "create", "configmap", server, "--request-timeout=2s")
+		if err := poll.Until(t.Context(), func() error {
+			_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "create", "configmap", server)
+			if err != nil && strings.Contains(err.Error(), "already exists") {
+				return nil // An earlier attempt was stored, and only its response was lost.
+			}
 			return err
 		}); err != nil {
 			t.Errorf("without %s: %v", server, err)
@@ -179,15 +160,13 @@ func TestKubectlSurvivesTheLossOfAnyServer(t *testing.T) {
 		if _, err := c.Dev(t.Context(), "start", server); err != nil {
 			t.Fatal(err)
 		}
-		if err := harness.Eventually(t.Context(), 20*time.Second, func() error {
+		poll.NoError(t, func() error {
 			out, err := c.Dev(t.Context(), "status")
 			if err == nil && strings.Count(out, "yes") != 3 {
 				err = fmt.Errorf("not all servers are ready:\n%s", out)
 			}
 			return err
-		}); err != nil {
-			t.Fatal(err)
-		}
+		})
 	}
 	out := kubectl(t, c, "get", "configmaps", "-o", "name")
 	for i := 1; i <= 3; i++ {

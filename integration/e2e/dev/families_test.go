@@ -3,14 +3,13 @@
 package dev_test
 
 import (
-	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const ofIPv6 = `
@@ -41,43 +40,29 @@ spec:
 
 // A cluster whose machines, pods and services have IPv6 alone does what others do.
 func TestIPv6Alone(t *testing.T) {
-	if err := harness.RequireRoot(); err != nil {
-		t.Fatal(err)
-	}
-	dir, err := os.MkdirTemp("", "md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	c, err := harness.UpBy(t.Context(), harness.Muster(), fmt.Sprintf("six%d", os.Getpid()), filepath.Join(dir, "c"), 1, 2,
-		harness.OwnNames(), "--pod-cidr", "fd00:10:244::/56")
-	t.Cleanup(func() {
-		if err := c.Down(context.WithoutCancel(t.Context())); err != nil {
-			t.Error(err)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := harness.NewCluster(t, 1, 2, "--pod-cidr", "fd00:10:244::/56")
 	if err := c.LoadImages(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), ofIPv6, "apply", "-f", "-"); err != nil {
 		t.Fatal(err)
 	}
-	kubectl(t, c, "wait", "--for=condition=Ready", "pod", "--all", "--timeout=60s")
+	kubectl(t, c, "wait", "--for=condition=Ready", "pod", "--all")
 	node2 := kubectl(t, c, "get", "node", "node2", "-o", "jsonpath={.status.addresses[0].address}")
-	curl := []string{"curl", "-gsS", "--max-time", "5", "--retry", "3", "--retry-all-errors"}
+	curl := []string{"curl", "-gsS", "--max-time", "5"}
 	for _, a := range []struct{ from, url, want string }{
 		{"node1", "http://[fd00:10:96::77]", "I'm web"},
 		{"server1", "http://[" + node2 + "]:30080", "I'm web"},
 		{"server1", "http://[" + node2 + "]:8080", "I'm web"},
 		{"node1", "https://[fd00:10:96::1]/livez", "ok"},
 	} {
-		out, err := c.Exec(t.Context(), a.from, append(curl, "--cacert", filepath.Join(c.Dir, "server1/pki/ca.crt"), a.url)...)
-		if err != nil || !strings.HasPrefix(out, a.want) {
-			t.Errorf("%s asked %s: %v, %q; want %q", a.from, a.url, err, out, a.want)
-		}
+		poll.NoError(t, func() error {
+			out, err := c.Exec(t.Context(), a.from, append(curl, "--cacert", filepath.Join(c.Dir, "server1/pki/ca.crt"), a.url)...)
+			if err == nil && !strings.HasPrefix(out, a.want) {
+				err = fmt.Errorf("%s requested %s: got %q, want %q", a.from, a.url, out, a.want)
+			}
+			return err
+		})
 	}
 	if out := kubectl(t, c, "exec", "shell", "--", "nslookup", "web.default.svc.cluster.local."); !strings.Contains(out, "Address: fd00:10:96::77") {
 		t.Errorf("a pod's DNS says\n%s", out)

@@ -4,7 +4,6 @@ package dev_test
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,7 +12,7 @@ import (
 
 // Two nodes would otherwise mix their pods' logs, and both with this machine's.
 func TestEachNodeHasItsOwnFiles(t *testing.T) {
-	c := up(t, "files", 1, 2)
+	c := harness.NewCluster(t, 1, 2)
 	on := func(member, script string) string {
 		t.Helper()
 		out, err := c.Exec(t.Context(), member, "sh", "-c", script)
@@ -22,6 +21,7 @@ func TestEachNodeHasItsOwnFiles(t *testing.T) {
 		}
 		return strings.TrimSpace(out)
 	}
+	checkResolvConf(t, c)
 	dirs := "/var/log /var/lib/kubelet /etc/cni /opt/cni /run"
 	on("node1", "for d in "+dirs+"; do touch $d/muster-test; done")
 	if out := on("node2", "for d in "+dirs+"; do ls $d; done"); strings.Contains(out, "muster-test") {
@@ -47,6 +47,7 @@ func TestEachNodeHasItsOwnFiles(t *testing.T) {
 	// After a power cut the disk is as it was, and /run is empty.
 	dev(t, c, "kill", "node1")
 	dev(t, c, "start", "node1")
+	checkResolvConf(t, c)
 	if out := on("node1", "ls -d /var/log/muster-test /run/muster-test /run/systemd 2>/dev/null; true"); !strings.Contains(out, "/var/log/muster-test") || strings.Contains(out, "/run/muster-test") {
 		t.Errorf("after a power cut there is\n%s", out)
 	}
@@ -59,18 +60,14 @@ func dev(t *testing.T, c *harness.Cluster, verb, target string) {
 	}
 }
 
-// A test's question must not reach the DNS servers of the machine that runs it.
-func TestNodesUseTheGivenNameServers(t *testing.T) {
-	c := up(t, "names", 1, 1)
-	want, err := os.ReadFile(filepath.Join(harness.Root(), "integration", "framework", "harness", "resolv.conf"))
+// checkResolvConf checks that node1 has the file given by --resolv-conf, not this machine's.
+func checkResolvConf(t *testing.T, c *harness.Cluster) {
+	t.Helper()
+	want, err := os.ReadFile(strings.TrimPrefix(harness.OwnNames(), "--resolv-conf="))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 {
-		if out, err := c.Exec(t.Context(), "node1", "cat", "/etc/resolv.conf"); err != nil || out != string(want) {
-			t.Errorf("node1 has %q, %v", out, err)
-		}
-		dev(t, c, "kill", "node1")
-		dev(t, c, "start", "node1")
+	if out, err := c.Exec(t.Context(), "node1", "cat", "/etc/resolv.conf"); err != nil || out != string(want) {
+		t.Errorf("node1 has %q, %v", out, err)
 	}
 }

@@ -9,15 +9,15 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // A machine that is started anew has the cluster's files, and neither its processes nor
 // its network. `muster dev up` starts it again.
 func TestUpAfterAReboot(t *testing.T) {
-	c := up(t, "reboot", 1, 1)
+	c := harness.NewCluster(t, 1, 1)
 	runPod(t, c)
 	for _, pid := range processes(t, c) {
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
@@ -36,11 +36,9 @@ func TestUpAfterAReboot(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The kernel takes a moment to end what was killed; the cluster runs until then.
-	if err := harness.Eventually(t.Context(), time.Minute, func() error {
+	poll.NoError(t, func() error {
 		_, err := c.Dev(t.Context(), "up")
 		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
-	kubectl(t, c, "wait", "--for=jsonpath={.status.containerStatuses[0].restartCount}=1", "pod/sleeper", "--timeout=60s")
+	})
+	kubectl(t, c, "wait", "--for=jsonpath={.status.containerStatuses[0].restartCount}=1", "pod/sleeper")
 }

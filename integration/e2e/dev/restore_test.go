@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // running are two pods behind a Service, and one on the first node that asks the Service
@@ -23,14 +23,14 @@ const running = `{"apiVersion":"v1","kind":"List","items":[
 // The disk of the only server is lost, and the cluster restored from a backup by the
 // steps that the command prints. The pods run on, with their addresses and connections.
 func TestRestoredClusterKeepsItsPods(t *testing.T) {
-	c := up(t, "back", 1, 2)
+	c := harness.NewCluster(t, 1, 2)
 	if err := c.LoadImages(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), running, "apply", "-f", "-"); err != nil {
 		t.Fatal(err)
 	}
-	kubectl(t, c, "wait", "--for=condition=Ready", "pods", "--all", "--timeout=60s")
+	kubectl(t, c, "wait", "--for=condition=Ready", "pods", "--all")
 	const pods = `jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.status.podIP} {.status.containerStatuses[0].containerID} {.status.containerStatuses[0].restartCount}{"\n"}{end}`
 	before := kubectl(t, c, "get", "pods", "-o", pods)
 	ip := strings.Fields(kubectl(t, c, "get", "endpointslices", "kubernetes", "-o", "jsonpath={.endpoints[0].addresses[0]}"))[0]
@@ -49,13 +49,11 @@ func TestRestoredClusterKeepsItsPods(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	background(t, c, "server1", append([]string{"server"}, identity...)...)
-	if err := harness.Eventually(t.Context(), 30*time.Second, func() error {
+	poll.NoError(t, func() error {
 		_, err := restored.Kubectl(t.Context(), harness.OwnKubectl(), "", "get", "nodes")
 		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
-	word := token(t, restored, "--role", "node")
+	})
+	word := restored.Token(t, "--role", "node")
 	for _, node := range []string{"node1", "node2"} {
 		if _, err := c.Dev(t.Context(), "kill", node+"/agent"); err != nil {
 			t.Fatal(err)
@@ -63,8 +61,8 @@ func TestRestoredClusterKeepsItsPods(t *testing.T) {
 		background(t, c, node, "agent", "--join", word, "--name", node, "--data-dir", filepath.Join(c.Dir, node),
 			"--containerd", filepath.Join(c.Dir, node, "containerd", "containerd.sock"), "--cgroup-parent", "/muster-dev/"+c.Name+"/"+node)
 	}
-	kubectl(t, restored, "wait", "--for=condition=Ready", "nodes", "--all", "--timeout=60s")
-	kubectl(t, restored, "wait", "--for=condition=Ready", "pods", "--all", "--timeout=60s")
+	kubectl(t, restored, "wait", "--for=condition=Ready", "nodes", "--all")
+	kubectl(t, restored, "wait", "--for=condition=Ready", "pods", "--all")
 
 	if after := kubectl(t, restored, "get", "pods", "-o", pods); after != before {
 		t.Errorf("the pods are\n%s\nand were\n%s", after, before)
@@ -73,7 +71,7 @@ func TestRestoredClusterKeepsItsPods(t *testing.T) {
 		t.Errorf("the Service's name leads to\n%s", found)
 	}
 	kubectl(t, restored, "run", "new", "--image", "jwilder/whoami", "--image-pull-policy", "Never")
-	kubectl(t, restored, "wait", "--for=condition=Ready", "pod/new", "--timeout=60s")
+	kubectl(t, restored, "wait", "--for=condition=Ready", "pod/new")
 	if address := kubectl(t, restored, "get", "pod", "new", "-o", "jsonpath={.status.podIP}"); address == "" || strings.Contains(before, " "+address+" ") {
 		t.Errorf("a new pod has the address %q of an old one", address)
 	}

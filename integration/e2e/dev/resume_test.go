@@ -9,27 +9,24 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // All servers are lost, and the cluster is restored with its identity from a backup that one
 // of them made. The kubeconfig and the node go on without anybody's help, and a server of the old
 // cluster that comes back stops.
 func TestRestoredClusterKeepsItsIdentity(t *testing.T) {
-	const patience = 2 * time.Minute
-	c := up(t, "same", 3, 1)
+	c := harness.NewCluster(t, 3, 1)
 	kubectl(t, c, "create", "secret", "generic", "db", "--from-literal", "password=sesame")
-	if err := harness.Eventually(t.Context(), patience, func() error { // A server that has just begun names its place within seconds.
+	poll.NoError(t, func() error { // A server that has just begun names its place within seconds.
 		out, err := harness.Run(t.Context(), "", harness.Muster(), "backup", "now", "--kubeconfig", c.Kubeconfig())
 		if err == nil && !strings.Contains(out, "server1/backups: saved") {
 			err = errors.New(out)
 		}
 		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 	kubectl(t, c, "delete", "secret", "db")
 	identity := map[string][]string{}
 	for _, server := range []string{"server1", "server2", "server3"} {
@@ -60,18 +57,16 @@ func TestRestoredClusterKeepsItsIdentity(t *testing.T) {
 	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"new"},"spec":{"nodeName":"node1","containers":[{"name":"c","image":"none","imagePullPolicy":"Never"}]}}`
 	soon := func(stdin string, args ...string) { // The balancer may still try servers that are gone.
 		t.Helper()
-		if err := harness.Eventually(t.Context(), patience, func() error {
+		poll.NoError(t, func() error {
 			_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), stdin, args...)
 			return err
-		}); err != nil {
-			t.Fatal(err)
-		}
+		})
 	}
 	soon(pod, "apply", "-f", "-")
 	soon("", "wait", "--for=jsonpath={.status.startTime}", "pod/new")
 	soon("", "wait", "--for=condition=Ready", "node/node1")
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	if out, err := c.Exec(ctx, "server2", append([]string{harness.Muster(), "server"}, identity["server2"]...)...); err == nil || !strings.Contains(out, "whose data counts no more") {
 		t.Errorf("a server of the old cluster: %v\n%s", err, out)

@@ -1,19 +1,16 @@
-//go:build e2e
+//go:build long
 
 // Package install_test takes Muster from a Git repository, as somebody does who has no
 // checkout.
 package install_test
 
 import (
-	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
 )
@@ -29,12 +26,7 @@ type outside struct {
 
 func newOutside(t *testing.T) *outside {
 	t.Helper()
-	// A short path: sockets of the cluster lie below it.
-	dir, err := os.MkdirTemp("", "mi")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := harness.ShortTempDir(t)
 	o := &outside{dir: dir}
 	o.commit = strings.TrimSpace(o.run(t, harness.Root(), "git", "rev-parse", "HEAD"))
 	cache := strings.TrimSpace(o.run(t, dir, "go", "env", "GOMODCACHE"))
@@ -60,10 +52,9 @@ func (o *outside) run(t *testing.T, dir, name string, args ...string) string {
 	return string(out)
 }
 
+func TestMain(m *testing.M) { harness.Main(m) }
+
 func TestFromGit(t *testing.T) {
-	if err := harness.RequireRoot(); err != nil {
-		t.Fatal(err)
-	}
 	o := newOutside(t)
 	o.run(t, o.dir, "go", "install", module+"/cmd/muster@"+o.commit)
 	muster := filepath.Join(o.dir, "muster")
@@ -71,17 +62,7 @@ func TestFromGit(t *testing.T) {
 		t.Errorf("muster version: %q, want it to name commit %s", v, o.commit[:12])
 	}
 
-	cluster, err := harness.UpBy(t.Context(), muster, fmt.Sprintf("git%d", os.Getpid()), filepath.Join(o.dir, "c"), 1, 1, harness.OwnNames())
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		if err := cluster.Down(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	cluster := harness.NewClusterOf(t, muster, 1, 1, harness.OwnNames())
 	if err := cluster.LoadImages(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +75,7 @@ func TestFromGit(t *testing.T) {
 		return out
 	}
 	kubectl("apply", "-f", filepath.Join(harness.Root(), "deploy", "examples"))
-	kubectl("rollout", "status", "deployment/whoami-deployment", "--timeout=1m")
+	kubectl("rollout", "status", "deployment/whoami-deployment")
 
 	program := filepath.Join(o.dir, "program")
 	if err := os.CopyFS(program, os.DirFS("testdata")); err != nil {

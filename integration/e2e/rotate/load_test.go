@@ -18,6 +18,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/sdk"
 	sdkconfig "github.com/musterhq/muster/sdk/kubeconfig"
 )
@@ -33,7 +35,7 @@ const (
 func TestMain(m *testing.M) {
 	program := os.Getenv("ROTATE_PROGRAM")
 	if program == "" {
-		os.Exit(m.Run())
+		harness.Main(m)
 	}
 	call, err := inPod(program)
 	if err != nil {
@@ -92,7 +94,7 @@ func repeat(ctx context.Context, every time.Duration, call func(context.Context)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), poll.Limit)
 		note(call(bounded))
 		cancel()
 		select {

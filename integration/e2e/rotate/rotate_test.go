@@ -28,6 +28,7 @@ import (
 
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/join"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const image = "example.test/rotate:1"
@@ -40,10 +41,7 @@ type cluster struct {
 
 // TestRotateUnderLoad replaces all three keys on three servers and two nodes.
 func TestRotateUnderLoad(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Fatal("a cluster of real processes needs root")
-	}
-	c := &cluster{T: t, dev: harness.ForTest(t, "rotate", "/var/lib/muster-dev/rotate", 3, 2)}
+	c := &cluster{T: t, dev: harness.NewCluster(t, 3, 2)}
 	c.muster("members", "raise-level")
 	c.furnish()
 	stop := c.load(c.config())
@@ -188,7 +186,7 @@ func (c *cluster) muster(args ...string) string {
 
 func (c *cluster) eventually(what string, holds func() error) {
 	c.Helper()
-	if err := harness.Eventually(c.Context(), 3*time.Minute, holds); err != nil {
+	if err := poll.Until(c.Context(), holds); err != nil {
 		c.Fatalf("%s: %v", what, err)
 	}
 }

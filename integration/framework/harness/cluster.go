@@ -76,12 +76,8 @@ func (c *Cluster) LoadImages(ctx context.Context) error {
 	if err != nil || len(archives) == 0 {
 		return fmt.Errorf("no image archives in build/images (make images): %w", err)
 	}
-	for _, a := range archives {
-		if _, err := Run(ctx, "", Muster(), "image", "load", "--kubeconfig", c.Kubeconfig(), a); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err = Run(ctx, "", Muster(), append([]string{"image", "load", "--kubeconfig", c.Kubeconfig()}, archives...)...)
+	return err
 }
 
 // Kubeconfig is the admin's.
@@ -100,7 +96,7 @@ func (c *Cluster) Exec(ctx context.Context, member string, command ...string) (s
 
 // Kubectl runs a kubectl against the cluster.
 func (c *Cluster) Kubectl(ctx context.Context, binary, stdin string, args ...string) (string, error) {
-	return Run(ctx, stdin, binary, append([]string{"--kubeconfig", c.Kubeconfig()}, args...)...)
+	return Run(ctx, stdin, binary, append([]string{"--kubeconfig", c.Kubeconfig()}, withTimeout(args)...)...)
 }
 
 // Down ends the cluster.
@@ -168,4 +164,3 @@ func Eventually(ctx context.Context, within time.Duration, f func() error) error
 		}
 	}
 }
-

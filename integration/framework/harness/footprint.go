@@ -15,7 +15,8 @@ import (
 type Print map[string][]string
 
 // Footprint lists it: mounts, pinned and named network namespaces, links,
-// cgroups, nftables tables and Muster's processes.
+// cgroups, nftables tables and Muster's processes. Under Isolate, it sees only those of this test
+// binary.
 func Footprint() (Print, error) {
 	p := Print{}
 	var errs []error
@@ -38,6 +39,15 @@ func Footprint() (Print, error) {
 		p[source.kind] = list
 	}
 	return p, errors.Join(errs...)
+}
+
+// Restored returns an error that names everything that is there now and is not in p.
+func (p Print) Restored() error {
+	now, err := Footprint()
+	if err != nil {
+		return err
+	}
+	return now.Since(p)
 }
 
 // Since returns an error that names everything in p that was not in before.

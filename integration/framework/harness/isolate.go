@@ -30,9 +30,19 @@ func Isolate() error {
 	return fmt.Errorf("run %s: %w", script, syscall.Exec(script, append([]string{script, self}, os.Args[1:]...), os.Environ()))
 }
 
-// Main is the TestMain of a package whose tests start clusters or machines.
-func Main(m *testing.M) {
-	if err := Isolate(); err != nil {
+// Main is the TestMain of a package whose tests start clusters or machines. It first builds the
+// third-party programs that the tests need, while the module proxy can still be reached.
+func Main(m *testing.M, programs ...Programs) {
+	var err error
+	for _, p := range programs {
+		if err == nil && !isolated() {
+			err = p.install()
+		}
+	}
+	if err == nil {
+		err = Isolate()
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // Step is one call of kubectl and what it must print.
@@ -26,8 +27,8 @@ type Step struct {
 	// Fails is for a call that must end with an error; OldFails where it must by such
 	// a kubectl alone.
 	Fails, OldFails bool
-	// Retry is for how long the call is repeated until it is as wanted.
-	Retry time.Duration
+	// Poll repeats the call until its outcome is the wanted one, for what controllers do later.
+	Poll bool
 }
 
 // Kubectl is a binary of kubectl and how it is called.
@@ -67,9 +68,10 @@ func (k Kubectl) Try(t *testing.T, s Step) error {
 	attempt := func() error {
 		return k.attempt(t, names.Replace(s.Args), names.Replace(s.Stdin), want, s.Fails || k.Old && s.OldFails)
 	}
-	err = attempt()
-	if err != nil && s.Retry > 0 {
-		err = Eventually(t.Context(), s.Retry, attempt)
+	if s.Poll {
+		err = poll.Until(t.Context(), attempt)
+	} else {
+		err = attempt()
 	}
 	if err != nil {
 		return fmt.Errorf("kubectl %s: %w", s.Args, err)
@@ -89,7 +91,7 @@ func (k Kubectl) Output(t *testing.T, args ...string) string {
 
 // Command is a call that was not made yet; it ends with the test.
 func (k Kubectl) Command(t *testing.T, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(t.Context(), k.Path, slices.Concat(k.Args, args)...)
+	cmd := exec.CommandContext(t.Context(), k.Path, slices.Concat(k.Args, withTimeout(args))...)
 	cmd.Env = append(cmd.Environ(), k.Env...)
 	return cmd
 }
@@ -121,3 +123,18 @@ func split(s string) []string {
 	}
 	return words
 }
+
+// withTimeout gives poll.Limit to a kubectl command that waits, unless the command has a timeout.
+// By default, wait gives up after 30 seconds and the other commands never do.
+func withTimeout(args []string) []string {
+	verb := args
+	for len(verb) > 1 && slices.Contains([]string{"-n", "--server"}, verb[0]) {
+		verb = verb[2:]
+	}
+	if !waits.MatchString(strings.Join(verb, " ")) || slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--timeout") }) {
+		return args
+	}
+	return append(slices.Clone(args), "--timeout="+poll.Limit.String())
+}
+
+var waits = regexp.MustCompile(`^(wait|delete|drain|rollout status) `)
