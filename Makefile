@@ -18,9 +18,11 @@ TOOL       := GOWORK=off go tool -modfile=scripts/tools.mod
 INPLACE    := $(foreach p,muster/store muster/api muster/cluster/v1/replica.proto,--path proto/$p)
 GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/openapi ./services/apiserver/internal/descriptors ./cmd/muster/internal/gatewayapi
 GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/openapi/markers.txt; echo services/apiserver/internal/descriptors/kubernetes.binpb.gz; echo cmd/muster/internal/gatewayapi/standard.yaml.gz; } | sort
-PACKAGES   := ./... ./integration/...
-# Packages whose tests need root, containerd or the kernel; those with the build tag.
-ROOT_TESTS  = $(shell grep -rlE --include='*_test.go' '^//go:build root' agent cmd internal services sdk integration | xargs -r -n1 dirname | sort -u | sed 's|^|./|')
+# Two packages at a time. Their tests mostly wait, so more of them run than there are cores.
+E2E        := -p 2 -parallel 4 -count 1
+# Packages whose goroutines share state.
+CONCURRENT := sdk internal services/scheduler services/ingress agent/pod agent/proxy agent/dns agent/probe agent/logs agent/stream \
+	$(addprefix services/apiserver/internal/,replica state objects rest rpc fairness)
 export KUBECONFIG := $(DATA_DIR)/kubeconfig
 # Where make setup puts Go when the machine has none that is new enough.
 export PATH := $(CURDIR)/build/go/bin:$(PATH)
@@ -30,11 +32,11 @@ export GOFLAGS := $(strip $(GOFLAGS) -buildvcs=false -trimpath)
 export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build images package up down check fuzz test-root test-vm test-package test-power test-databases test-helm test-login test-monitoring test-operators test-upgrade test-rotate test-frozen test-compose-vm test race bench bench-install bench-store bench-api bench-ingress conformance conformance-sample cyclonus gateway-conformance chaos-sim chaos chaos-compose crash-points compose-setup compose-up compose-down compose-check lint proto check-generated debian-kubectl
+.PHONY: $(shell sed -nE 's/^([a-z][a-z0-9-]*):( .*)?$$/\1/p' $(MAKEFILE_LIST))
 
 help: ## List the targets
 	@echo 'make up and make test are all that is needed to begin. The targets:'
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 setup: ## Install the Debian packages and the Go that are missing, and nothing else
 	@scripts/setup
@@ -67,64 +69,72 @@ compose-down: ## Remove those containers and all of them
 	@deploy/compose/down
 
 compose-check: compose-setup build images ## Test that cluster: up, break it, down, nothing left; needs root
-	cd integration && go test -tags compose -count 1 -timeout 15m -v ./compose
+	@deploy/compose/images base
+	@scripts/go-test $@ long integration/compose -- -tags long -exec $(CURDIR)/scripts/isolate -count 1 -timeout 15m
 
-# Clusters in virtual time take longest, so they begin early.
-check: ## Unit tests and clusters in virtual time; no root needed
-	go test -timeout 5m ./agent/... ./integration/sim $(PACKAGES)
+test: ## The unit tests and, as root, the quick start on a real cluster
+	@scripts/test
 
-test-root: build images debian-kubectl ## Tests with real processes, containerd and the kernel; needs root
-	OCI_CONFORMANCE=$$($(TOOL) -n conformance) go test -tags root -p 1 -count 1 -timeout 25m $(ROOT_TESTS)
+test-unit: ## Unit tests and clusters in virtual time; needs only Go
+	@scripts/go-test $@ - integration/sim integration . -- -timeout 15m $(ARGS)
 
-test-vm: build images ## IPVS and the main job on Debian's kernel, under QEMU
+test-quickstart: images ## The README's quick start on a real cluster; needs root
+	@scripts/go-test $@ e2e integration/e2e/quickstart -- -tags e2e -count 1 $(ARGS)
+
+test-kernel: images ## Packages against the kernel and containerd, each in its own namespaces; needs root
+	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal services -- -tags root -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 15m $(ARGS)
+
+test-e2e: images debian-kubectl ## End-to-end tests: real clusters, released data, the manual under systemd; needs root
+	@scripts/go-test $@ e2e integration/e2e/cluster integration/e2e/manual integration/e2e integration/api -- -tags e2e -skip '^TestQuickStart$$' $(E2E) -timeout 25m $(ARGS)
+
+test-long: setup ## Upgrades, key rotation, crash points, random seeds and the race detector; needs root
+	@scripts/stages test-e2e-long test-kernel-long crash-points test-random race
+
+test-e2e-long: images debian-kubectl
+	@scripts/released 4b3ab64 >/dev/null && scripts/released 324d21b >/dev/null && $(TOOL) -n nfpm >/dev/null
+	@scripts/go-test $@ long integration/e2e/upgrade integration/e2e -- -tags e2e,long $(E2E) -timeout 40m $(ARGS)
+
+test-kernel-long:
+	@scripts/go-test $@ long agent cmd internal sdk services -- -tags root,long -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 20m $(ARGS)
+
+crash-points: ## Kill members at every point of internal/failpoint, and all of them at once
+	@scripts/go-test $@ - services/apiserver/internal/crash -- -count 1 -timeout 20m -args -every
+
+test-random:
+	@MUSTER_TEST_SEED=random scripts/go-test $@ - integration/sim integration . -- -count 1 -timeout 25m $(ARGS)
+
+race: ## The concurrent packages with the race detector
+	@command -v gcc >/dev/null || scripts/setup gcc libc6-dev
+	@CGO_ENABLED=1 scripts/go-test $@ - $(CONCURRENT) -- -race -count 1 -timeout 30m $(ARGS)
+
+test-vm: setup images ## IPVS, cgroup v2, project quotas and the quick start on Debian's kernel, under QEMU
 	scripts/test-vm
 
-test-power: ## Cut the power of a machine in QEMU that runs a cluster, and look what is left
+test-all: setup ## Every test target, including QEMU and third-party suites; takes hours, needs root
+	@scripts/stages lint check-generated check-compatibility test test-kernel test-e2e test-long chaos-sim chaos fuzz \
+		test-vm test-power test-package compose-check chaos-compose test-compose-vm \
+		test-databases test-helm test-login test-monitoring test-operators conformance gateway-conformance cyclonus
+
+test-power: ## Cut the power of a machine in QEMU that runs a cluster, and check what remains
 	scripts/test-vm power
 
-test-package: build images ## Install the .deb on a Debian with systemd under QEMU, use it, upgrade and remove it
+test-package: images ## Install the .deb on a Debian with systemd under QEMU, use it, upgrade and remove it
 	@scripts/setup mmdebstrap && scripts/test-package
 
-test-databases: build ## Break what PostgreSQL and Redis run on while they are written to; needs root
-	@scripts/setup mmdebstrap && scripts/databases
-	go test -tags databases -count 1 -timeout 15m -v ./integration/thirdparty/databases
-
-test-helm: build images ## Have Helm install, upgrade, roll back and remove a chart; needs root
-	GOWORK=off GOBIN=$(CURDIR)/build/helm go install -ldflags '-s -w' helm.sh/helm/v4/cmd/helm@v4.3.3
-	go test -tags helm -count 1 -timeout 5m -v ./integration/thirdparty/helm
-
-test-login: build ## Have kubectl log in by kubelogin at an issuer that runs here; needs root or user namespaces
-	GOWORK=off GOBIN=$(CURDIR)/build/login go install -ldflags '-s -w' github.com/int128/kubelogin@v1.36.4
-	go test -tags login -c -o build/login/test ./integration/thirdparty/login
-	unshare --map-root-user --net sh -c 'ip link set lo up && build/login/test -test.v -test.timeout 5m'
-
-test-monitoring: build ## Have Debian's Prometheus read a cluster by the configuration of deploy/monitoring, and load the rules in RULES=DIR; needs root
-	scripts/debian-file prometheus usr/bin/prometheus && scripts/debian-file busybox-static bin/busybox
-	go test -tags monitoring -count 1 -v ./integration/thirdparty/monitoring -args $(if $(RULES),-rules '$(abspath $(RULES))')
-
-test-operators: build images ## Run operators from their Go modules: they are built, so it takes long; needs root
-	go test -tags operators -p 1 -count 1 -timeout 60m -v ./integration/thirdparty/operators/...
-
-test-upgrade: build images ## Upgrade five machines from the released version under load, with broken versions and crashes; needs root
-	go test -tags years -count 1 -timeout 25m -v ./integration/e2e/upgrade
-
-test-rotate: build ## Replace the CA, the gossip key and the signing key of five machines under load; needs root
-	go test -tags years -ldflags '-s -w' -count 1 -timeout 20m -v ./integration/e2e/rotate
-
-test-frozen: ## Freeze the disk under a leader, and look that others go on; needs root and loop devices
-	go test -tags root,freeze -count 1 -timeout 5m -v -run Frozen ./services/apiserver/internal/crash
-
-test-compose-vm: build images ## The cluster of containers on Debian's kernel, cgroup v2 and IPVS, under QEMU; takes long
+test-compose-vm: images ## The cluster of containers on Debian's kernel, cgroup v2 and IPVS, under QEMU; takes long
 	@scripts/setup mmdebstrap && deploy/compose/images base
 	scripts/vm-compose
 
-test: ## All tests; what this machine cannot run is named (with CI=true that is a failure)
-	@scripts/test
+test-databases test-helm test-login test-monitoring test-operators: test-%: images
+	@scripts/go-test $@ long integration/thirdparty/$* -- -tags long -p 1 -count 1 -timeout 60m $(ARGS)
+test-databases: database-images ## Kill what PostgreSQL and Redis run on while clients write; needs root
+test-helm: ## Install, upgrade, roll back and remove a chart with Helm; needs root
+test-login: ## Log in with kubelogin at a local OIDC issuer; needs root
+test-monitoring: debian-prometheus ## Scrape a cluster with Debian's Prometheus, and load the rules in RULES=DIR; needs root
+test-monitoring: ARGS += $(if $(RULES),-args -rules '$(abspath $(RULES))')
+test-operators: ## Build and run third-party operators; takes long, needs root
 
-race: ## Unit tests with the race detector
-	CGO_ENABLED=1 go test -race -timeout 15m $(PACKAGES)
-
-fuzz: ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patch for some (make check runs the seeds)
+fuzz: ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patch for some (make test runs the seeds)
 	@scripts/fuzz $(or $(DURATION),30s) "$(ONLY)"
 
 bench: build images ## Measure the main job; prints a table, writes build/bench/*.json
@@ -153,6 +163,7 @@ chaos: build ## The same with real processes for DURATION=10m, then lose owners 
 	@go run ./integration/cmd/chaos address
 
 chaos-compose: compose-setup build ## The same with the containers of make compose-up
+	@deploy/compose/images base
 	@go run ./integration/cmd/chaos run -compose -duration $(or $(DURATION),10m) -seed $(or $(SEED),0)
 
 conformance: NAME = conformance
@@ -161,7 +172,7 @@ conformance: build ## Run Kubernetes' conformance suite: FOCUS='\[sig-cli\]', AR
 	@scripts/conformance $(NAME) $(DATA_DIR) -focus '$(FOCUS)' $(ARGS)
 
 conformance-sample: NAME = conformance
-conformance-sample: build ## Run the part of it that CI runs, in some minutes
+conformance-sample: build ## Run a sample of it, which takes some minutes
 	@scripts/setup mmdebstrap
 	@scripts/conformance $(NAME) $(DATA_DIR) -sample
 
@@ -173,13 +184,11 @@ gateway-conformance: NAME = gateway
 gateway-conformance: build ## Run Gateway API's conformance suite; ARGS='-test.run /HTTPRouteCORS' for a part; needs root
 	@scripts/gateway-conformance $(NAME) $(DATA_DIR) $(ARGS)
 
-crash-points: ## Kill members at every point of internal/failpoint, and all of them at once
-	go test -count 1 -timeout 15m -v ./services/apiserver/internal/crash -args -every
+lint: ## Lint and type-check every Go file, and the protos
+	@scripts/lint
 
-lint: ## Vet, golangci-lint and buf lint
-	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo 'lint: gofmt these:'; gofmt -l $$(git ls-files '*.go'); exit 1; }
-	golangci=$$($(TOOL) -n golangci-lint); $$golangci run $(PACKAGES); $$golangci run --build-tags root $(ROOT_TESTS); $$golangci run --build-tags compose ./integration/compose; $$golangci run --build-tags root,freeze ./services/apiserver/internal/crash; $$golangci run --build-tags databases ./integration/thirdparty/databases; $$golangci run --build-tags helm ./integration/thirdparty/helm; $$golangci run --build-tags login ./integration/thirdparty/login; $$golangci run --build-tags operators ./integration/thirdparty/operators/...; $$golangci run --build-tags monitoring ./integration/thirdparty/monitoring; $$golangci run --build-tags years ./integration/e2e/upgrade ./integration/e2e/rotate
-	$(TOOL) buf lint
+check-compatibility: ## Fail if the SDK, protos, commands or flags break programs written for the release
+	@scripts/check-compatibility
 
 proto: ## Generate Go from the protos, and the table of markers from k8s.io/api
 	$(GENERATE)
@@ -195,3 +204,9 @@ check-generated: ## Fail when what is generated is not what the sources say
 
 debian-kubectl:
 	@scripts/debian-file kubernetes-client usr/bin/kubectl
+
+debian-prometheus:
+	@scripts/debian-file prometheus usr/bin/prometheus && scripts/debian-file busybox-static bin/busybox
+
+database-images: build
+	@scripts/setup mmdebstrap && scripts/databases

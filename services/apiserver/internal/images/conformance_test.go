@@ -15,7 +15,7 @@ import (
 func TestConformance(t *testing.T) {
 	program := os.Getenv("OCI_CONFORMANCE")
 	if program == "" {
-		t.Skip("OCI_CONFORMANCE does not name the suite: make test-root does")
+		t.Skip("OCI_CONFORMANCE does not name the suite: make test-kernel does")
 	}
 	plain := httptest.NewServer(asUser(admin, start(t, t.TempDir()).Config.Handler))
 	t.Cleanup(plain.Close)
