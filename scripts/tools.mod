@@ -8,7 +8,6 @@ tool (
 	github.com/goreleaser/nfpm/v2/cmd/nfpm
 	github.com/opencontainers/distribution-spec/conformance
 	github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto
-	golang.org/x/exp/cmd/apidiff
 	google.golang.org/grpc/cmd/protoc-gen-go-grpc
 	google.golang.org/protobuf/cmd/protoc-gen-go
 	gotest.tools/gotestsum
