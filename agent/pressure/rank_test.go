@@ -1,7 +1,6 @@
 package pressure_test
 
 import (
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pressure"
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 func candidate(name string, priority int32, used, requested int64) pressure.Candidate {
@@ -40,8 +40,7 @@ func TestRank(t *testing.T) {
 // are alike in this no one goes before a less important one. The order does not depend on
 // the one before.
 func TestRankIsFair(t *testing.T) {
-	seed := rand.Uint64()
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := randtest.New(t)
 	for range 500 {
 		var all []pressure.Candidate
 		for i := range random.IntN(8) {
@@ -53,14 +52,14 @@ func TestRankIsFair(t *testing.T) {
 			overA, overB := a.Used > a.Requested, b.Used > b.Requested
 			if !overA && overB || overA == overB && (*a.Pod.Spec.Priority > *b.Pod.Spec.Priority ||
 				*a.Pod.Spec.Priority == *b.Pod.Spec.Priority && a.Used-a.Requested < b.Used-b.Requested) {
-				t.Fatalf("seed %d: %+v goes before %+v", seed, a, b)
+				t.Fatalf("%+v goes before %+v", a, b)
 			}
 		}
 		again := slices.Clone(all)
 		random.Shuffle(len(again), func(i, j int) { again[i], again[j] = again[j], again[i] })
 		pressure.Rank(again)
 		if !slices.Equal(all, again) {
-			t.Fatalf("seed %d: %v and %v", seed, all, again)
+			t.Fatalf("%v and %v", all, again)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package pressure
 
 import (
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // A shortage is over once there is as much more as is asked for, and its condition goes some
@@ -61,8 +61,7 @@ func TestJudge(t *testing.T) {
 // Whatever comes, a node that is short of something says so, and one that was not for the
 // transition period does not.
 func TestJudgeHistories(t *testing.T) {
-	seed := rand.Uint64()
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := randtest.New(t)
 	thresholds, err := Settings{MinimumReclaim: map[string]string{"memory.available": "100Mi"}}.Thresholds()
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +77,7 @@ func TestJudgeHistories(t *testing.T) {
 		}
 		short, plenty := left < 100<<20, left >= 200<<20
 		if short && len(due) == 0 || plenty && len(due) > 0 || state.Memory != (now.Sub(last) < time.Minute) || state.Disk || state.PIDs {
-			t.Fatalf("seed %d: %d MiB left %v after the last shortage: %+v, evicts for %v", seed, left>>20, now.Sub(last), state, due)
+			t.Fatalf("%d MiB left %v after the last shortage: %+v, evicts for %v", left>>20, now.Sub(last), state, due)
 		}
 	}
 }

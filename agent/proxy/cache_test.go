@@ -14,12 +14,13 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/musterhq/muster/agent/proxy"
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // TestCacheEqualsFreshComputation changes a small cluster at random. The cache must give what a
 // fresh computation gives, sorted, and must not touch what it gave before.
 func TestCacheEqualsFreshComputation(t *testing.T) {
-	for seed := range uint64(20) {
+	for _, seed := range randtest.Seeds(t, 20) {
 		d := dice{rand.New(rand.NewPCG(seed, 0))}
 		services, endpoints, node := map[string]*corev1.Service{}, map[int]*discoveryv1.EndpointSlice{}, d.options()
 		var cache proxy.Cache

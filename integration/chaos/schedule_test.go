@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -28,7 +29,7 @@ func TestPlanIsThatOfItsSeed(t *testing.T) {
 }
 
 func TestPlanHasOnlyWhatIsAllowed(t *testing.T) {
-	for seed := range uint64(20) {
+	for _, seed := range randtest.Seeds(t, 20) {
 		for _, f := range plan(rand.New(rand.NewPCG(seed, 1)), time.Minute, func(kind string) bool { return kind == "kill" }) {
 			if f.kind != "kill" {
 				t.Fatal(f)
@@ -40,7 +41,7 @@ func TestPlanHasOnlyWhatIsAllowed(t *testing.T) {
 // Every schedule ends with all members running and all links whole, and no
 // member is killed that is down or started that is up.
 func TestSchedulesEndMended(t *testing.T) {
-	for seed := range uint64(50) {
+	for _, seed := range randtest.Seeds(t, 50) {
 		synctest.Test(t, func(t *testing.T) {
 			c := &members{t: t, names: []string{"a", "b", "c"}, state: map[string]string{}}
 			b := newBreaker(c, leads("b"), func(string, ...any) {}, func(string) {})

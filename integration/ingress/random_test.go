@@ -3,11 +3,11 @@ package ingress_test
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/controllermanager/ingress/annotations"
 	"github.com/musterhq/muster/services/controllermanager/ingress/offline"
 )
@@ -19,7 +19,7 @@ func TestProxyTakesAllThatIsTranslated(t *testing.T) {
 	for _, s := range scenes() {
 		notes = append(notes, regexp.MustCompile(`~([a-z-]+): (?:'([^']*)'|([^,}]*))`).FindAllStringSubmatch(strings.Join(s.manifests, "\n"), -1)...)
 	}
-	random := rand.New(rand.NewPCG(1, 2))
+	random := randtest.New(t)
 	mangled := func(text string) string {
 		odd := []string{"", "", "", "\r\n", "\x00", "$", "$1", "\"", ";", " ", "(", "\\Q", "%", "..", "é", ":", "*", "-", "_", "99999999999999999999"}
 		i := random.IntN(len(text) + 1)

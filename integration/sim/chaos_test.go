@@ -1,45 +1,26 @@
 package sim_test
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/musterhq/muster/integration/sim"
-)
-
-var (
-	seeds = flag.Int("sim.seeds", 0, "how many random schedules of faults to try; 0 tries the three that everybody tries")
-	seed  = flag.Uint64("sim.seed", 0, "try this schedule only")
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // rounds is how many faults a schedule has.
 const rounds = 6
 
 func TestRandomFaults(t *testing.T) {
-	if *seed != 0 {
-		randomFaults(t, *seed)
-		return
-	}
-	if *seeds == 0 { // a red run is to be the fault of the change, not of the day
-		for seed := range uint64(3) {
-			randomFaults(t, seed+1)
-		}
-	}
-	for range *seeds {
-		randomFaults(t, rand.Uint64())
+	for _, seed := range randtest.Seeds(t, randtest.Iterations(1, 5)) {
+		randomFaults(t, seed)
 	}
 }
 
 func randomFaults(t *testing.T, seed uint64) {
 	t.Run(fmt.Sprint(seed), func(t *testing.T) {
-		t.Cleanup(func() {
-			if t.Failed() {
-				t.Logf("try it again with -sim.seed=%d", seed)
-			}
-		})
 		simulate(t, 3, 3, func(t *testing.T, c *sim.Cluster) {
 			s := &schedule{t: t, c: c, rand: rand.New(rand.NewPCG(seed, 0)), writers: c.Write(2, 250*time.Millisecond)}
 			sim.Create(c, sim.Deployment("web", 6))

@@ -3,7 +3,6 @@ package sim_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/integration/sim"
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -40,7 +40,7 @@ func announced(c *sim.Cluster) (address netip.Addr, owner *sim.Node) {
 		return fmt.Errorf("nobody answers at %v", s.Status.LoadBalancer.Ingress)
 	})
 	// Nothing of the beginning is left, and the fault comes at any moment of what goes on in turn.
-	time.Sleep(10*time.Second + rand.N(time.Second))
+	time.Sleep(10*time.Second + time.Duration(randtest.New(t).IntN(1000))*time.Millisecond)
 	return address, owner
 }
 

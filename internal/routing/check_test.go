@@ -2,13 +2,13 @@ package routing_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/url"
 	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/internal/routing"
 )
 
@@ -49,7 +49,7 @@ func TestCheckOf(t *testing.T) {
 }
 
 func TestThePathOfACheckStaysAPath(t *testing.T) {
-	random, parts := rand.New(rand.NewPCG(1, 2)), []string{"/", "a", "?", "%", "41", " ", "\r\n", "#", "é", "\x00", ":"}
+	random, parts := randtest.New(t), []string{"/", "a", "?", "%", "41", " ", "\r\n", "#", "é", "\x00", ":"}
 	for range 5000 {
 		path := "/"
 		for range random.IntN(6) {

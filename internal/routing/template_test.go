@@ -1,12 +1,12 @@
 package routing_test
 
 import (
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/internal/routing"
 )
 
@@ -25,7 +25,7 @@ var expansions = map[string]string{
 // Templates that are put one behind the other expand to what each does: nothing in a request is
 // taken for a variable.
 func TestTemplatesExpand(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := randtest.New(t)
 	for first, begins := range expansions {
 		for second, ends := range expansions {
 			between := string("-/.:}"[random.IntN(5)])

@@ -4,15 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // TestPartsChange replaces parts that share elements, and wants the sets to hold what the
 // parts have together.
 func TestPartsChange(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := randtest.New(t)
 	all := make([]*Part, 12)
 	for i := range all {
 		all[i] = &Part{}

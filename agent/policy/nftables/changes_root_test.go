@@ -6,19 +6,17 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/policy/nftables"
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // The kernel takes every change of the rules as one: ranges of addresses and ports that grow,
 // shrink, part and overlap. Otherwise the table would be written anew, and a warning logged.
 func TestRandomChanges(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := randtest.New(t)
 	r := newRig(t)
 	var log bytes.Buffer
 	r.node.Do(t, func() (err error) {
@@ -38,7 +36,7 @@ func TestRandomChanges(t *testing.T) {
 		r.enforce(policies...)
 	}
 	if log.Len() > 0 {
-		t.Errorf("seed %d: %s", seed, log.String())
+		t.Error(log.String())
 	}
 	r.refused("client", "web", "web")
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // What random schemas name, and what random requests are.
@@ -94,9 +95,7 @@ func TestFlowSchemasMatchAsInKubernetes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := randtest.New(t)
 	api := client.FlowcontrolV1()
 	for _, name := range []string{"one", "two"} {
 		if _, err := api.PriorityLevelConfigurations().Create(ctx, &flowcontrolv1.PriorityLevelConfiguration{

@@ -3,7 +3,6 @@ package crd_test
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -17,10 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"pgregory.net/rapid"
 	kjson "sigs.k8s.io/json"
-)
 
-// The flag still overrides this: it is read later.
-var _ = flag.Set("rapid.seed", "1")
+	"github.com/musterhq/muster/internal/randtest"
+)
 
 func pathOf(version string) string { return "/apis/example.com/" + version + "/things" }
 
@@ -247,10 +245,10 @@ func (r *trial) schema(before *props) *props {
 
 // TestObjectsObeyTheirSchema has random objects of random schemas made and changed in two versions,
 // also after the schemas have become others. These are the same each time; to search for more:
-// go test -run Obey ./integration/api/crd -rapid.seed=0 -rapid.checks=1000
+// MUSTER_TEST_SEED=random go test -run Obey ./integration/api/crd -rapid.checks=1000
 func TestObjectsObeyTheirSchema(t *testing.T) {
 	c := newClient(t)
-	rapid.Check(t, func(t *rapid.T) {
+	randtest.Check(t, func(t *rapid.T) {
 		defer c.do(http.MethodDelete, pathOf("v1")+"/a", nil)
 		r := &trial{T: t, client: c}
 		var schema *props

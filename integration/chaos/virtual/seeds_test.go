@@ -14,10 +14,11 @@ import (
 
 	"github.com/musterhq/muster/integration/chaos"
 	"github.com/musterhq/muster/integration/chaos/virtual"
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 var (
-	seed    = flag.Uint64("chaos.seed", 0, "run this seed only; 0 runs the few that everybody runs")
+	seed    = flag.Uint64("chaos.seed", 0, "run this seed only; 0 takes seeds from MUSTER_TEST_SEED")
 	length  = flag.Duration("chaos.length", 0, "virtual time of a run; 0 is 20 s for a seed that is named, 4 s else")
 	logging = flag.Bool("chaos.log", false, "print what the servers log")
 	within  = flag.String("chaos.dir", "/dev/shm", "directory for the servers' data, better in memory: it is not a disk that is tried")
@@ -28,7 +29,7 @@ var (
 const judging = 2 * time.Minute
 
 func TestSeeds(t *testing.T) {
-	seeds, each := []uint64{1, 2, 3}, 4*time.Second
+	seeds, each := randtest.Seeds(t, randtest.Iterations(1, 3)), 4*time.Second
 	if *seed != 0 {
 		seeds, each = []uint64{*seed}, 20*time.Second
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/framework/linearizability"
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // history is built in the order in which things happen: each operation returns
@@ -160,7 +161,7 @@ func TestHistoryIsReadAsItWasWritten(t *testing.T) {
 // A right history of a thousand operations, a tenth of them without an answer,
 // is judged at once; one with a single stale read in it is refused.
 func TestLongHistories(t *testing.T) {
-	for seed := range uint64(5) {
+	for _, seed := range randtest.Seeds(t, 5) {
 		h, reads := random(rand.New(rand.NewPCG(seed, 1)), 1000)
 		judge(t, &h.History, "")
 		late := reads[len(reads)-1]

@@ -10,13 +10,15 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	"k8s.io/utils/ptr"
 	"pgregory.net/rapid"
+
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // TestEachTimeHasOneJob lets leaders with old caches and clocks that differ decide at
 // random, while jobs end, are deleted, and the CronJob is suspended and resumed. No time has two jobs,
 // no policy is broken, and in the end the status tells what runs.
 func TestEachTimeHasOneJob(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		s := newSim(t, time.Date(2026, 3, 28, 23, 0, 0, 0, time.UTC), batchv1.CronJobSpec{
 			Schedule: rapid.SampledFrom([]string{"* * * * *", "*/5 * * * *", "0 * * * *", "@every 3m"}).Draw(rt, "schedule"),
 			ConcurrencyPolicy: rapid.SampledFrom([]batchv1.ConcurrencyPolicy{

@@ -7,13 +7,15 @@ import (
 	"github.com/robfig/cron/v3"
 	batchv1 "k8s.io/api/batch/v1"
 	"pgregory.net/rapid"
+
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // TestDueFindsTheLastTime compares with going through all times one by one, where clocks
 // change by an hour, by half an hour and at midnight.
 func TestDueFindsTheLastTime(t *testing.T) {
 	begin := time.Date(2012, 1, 2, 0, 0, 0, 0, time.UTC)
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		spec := &batchv1.CronJobSpec{
 			Schedule: rapid.SampledFrom([]string{"* * * * *", "*/7 * * * *", "0 * * * *", "30 2 * * *", "0 0 * * *", "30 6-16/4 * * 1-5",
 				"* 3 * * *", "*/20 1,2 * * 0", "0 12 1 * *", "* * * 1 *", "0 0 29 2 *", "@every 47m"}).Draw(rt, "schedule"),

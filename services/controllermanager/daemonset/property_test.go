@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/controllermanager/daemonset"
 )
 
@@ -61,7 +62,7 @@ func target(pod *corev1.Pod) string {
 // allowed to; nodes never have two pods that stay, but for those of a surge within its
 // limit; and when all is quiet every node has the pod that it should.
 func TestRolloutIsSafe(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		zero, limit := intstr.FromInt32(0), limitFrom(rt)
 		surge := rapid.Bool().Draw(rt, "surge")
 		strategy := rolling(zero, limit)

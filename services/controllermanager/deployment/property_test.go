@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/controllermanager/deployment"
 )
 
@@ -51,7 +52,7 @@ func (w *world) sums() (asked, available int32) {
 // and statuses lag at random. There are never more pods asked for than the surge
 // allows, never fewer available than promised, and it always comes to an end.
 func TestRolloutIsSafe(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		n := rapid.Int32Range(1, 20).Draw(rt, "replicas")
 		surge, unavailable := fencepost(rt, "surge"), fencepost(rt, "unavailable")
 		w := &world{sim: newSim(t, n, surge, unavailable), actual: map[string]actual{}}

@@ -2,7 +2,6 @@ package front_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/internal/routing"
 	"github.com/musterhq/muster/services/controllermanager/front"
 )
@@ -61,7 +61,7 @@ func TestPortsOfFronts(t *testing.T) {
 }
 
 func TestPortsStayAndRest(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := randtest.New(t)
 	o, owners := observed(), map[int32]string{}
 	o.Ledger.Last = 29900 // so that it goes round
 	for round := range 300 {

@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/controllermanager/job"
 )
 
@@ -25,7 +26,7 @@ type history struct {
 // change, and the job be resized, suspended and resumed, at random. There are never more pods
 // than asked for, the status counts what really happened, and the job ends when it should.
 func TestEachCompletionCountsOnce(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		indexed := rapid.Bool().Draw(rt, "indexed")
 		completions, parallelism := rapid.Int32Range(1, 12).Draw(rt, "completions"), rapid.Int32Range(1, 6).Draw(rt, "parallelism")
 		spec := fmt.Sprintf("{completions: %d, parallelism: %d, backoffLimit: 1000, podReplacementPolicy: %s", completions, parallelism,
@@ -157,7 +158,7 @@ func (h *history) check(rt *rapid.T) {
 
 // TestIndexes holds the sets of indexes against plain lists.
 func TestIndexes(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		list := rapid.SliceOfDistinct(rapid.IntRange(0, 20), rapid.ID[int]).Draw(rt, "indexes")
 		text := ""
 		for _, i := range list {

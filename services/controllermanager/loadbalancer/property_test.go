@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/ports"
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/controllermanager/loadbalancer"
 )
 
@@ -16,7 +17,7 @@ import (
 // of a node has one service, who had it keeps it while it wants it, nobody waits for a port
 // that is free, and what another balancer wrote is as it was.
 func TestProperties(t *testing.T) {
-	for seed := range uint64(200) {
+	for _, seed := range randtest.Seeds(t, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := &history{t: t, rand: rand.New(rand.NewPCG(seed, 0)), cluster: newCluster(3), foreign: map[*corev1.Service]bool{}}
 			for range 40 {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/internal/storage"
 	"github.com/musterhq/muster/services/controllermanager/persistentvolume"
 	"github.com/musterhq/muster/services/controllermanager/persistentvolumeclaim"
@@ -197,7 +198,7 @@ func (s *sim) check() {
 // any order: no volume is bound to two claims, none that is to be retained is deleted, nor
 // one that a claim has. When all is quiet no claim waits that a volume fits.
 func TestDataStaysWithItsClaim(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		s := &sim{rt: rt, claims: map[string]*corev1.PersistentVolumeClaim{}, volumes: map[string]*corev1.PersistentVolume{},
 			seenClaims: map[string]*corev1.PersistentVolumeClaim{}, seenVolumes: map[string]*corev1.PersistentVolume{}}
 		for range rapid.IntRange(1, 100).Draw(rt, "steps") {

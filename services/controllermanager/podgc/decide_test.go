@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/controllermanager/podgc"
 )
 
@@ -62,7 +63,7 @@ func TestAbandoned(t *testing.T) {
 // TestSuperfluous lets random pods end: as many as the threshold stay, and none that stays
 // would have to go before one that goes.
 func TestSuperfluous(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		var ended []*corev1.Pod
 		for i := range rapid.IntRange(0, 30).Draw(rt, "pods") {
 			p := pod("n", corev1.PodFailed)

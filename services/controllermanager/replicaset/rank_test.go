@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/controllermanager/replicaset"
 )
 
@@ -28,7 +29,7 @@ func loss(p *corev1.Pod, related map[string]int) []int {
 // TestCheapestPodsGo scales sets of random pods down: no pod goes that is worth more than
 // one that stays.
 func TestCheapestPodsGo(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		var pods []*corev1.Pod
 		for i := range rapid.IntRange(1, 20).Draw(rt, "pods") {
 			state := rapid.SampledFrom([]edit{unassigned, waiting, notReady, func(p *corev1.Pod) { notReady(p); p.Status.Phase = corev1.PodUnknown }, func(*corev1.Pod) {}}).Draw(rt, "state")

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/controllermanager/statefulset"
 )
 
@@ -21,7 +22,7 @@ import (
 // more pods unavailable than it may; a set that keeps order does so; and when all is quiet it
 // has the pods that it should.
 func TestHistoriesAreSafe(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		s := newSim(t, rapid.IntRange(0, 5).Draw(rt, "replicas"))
 		spec := &s.set.Spec
 		s.change(t, map[string]string{"claims": "data"})

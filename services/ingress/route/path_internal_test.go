@@ -1,10 +1,11 @@
 package route
 
 import (
-	"math/rand/v2"
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // checkTarget holds a path that is taken against what backends may make of it.
@@ -33,7 +34,7 @@ func checkTarget(t *testing.T, raw string) bool {
 
 func TestAPathHasOneForm(t *testing.T) {
 	bits := strings.Fields(`/ / / . .. a % %2 %2e %2E %2f %2F %25 %5c %3B %3f %00 %0a %32 e f \ ; ? # é | ` + "\xff")
-	random, taken := rand.New(rand.NewPCG(1, 2)), 0
+	random, taken := randtest.New(t), 0
 	for range 20000 {
 		raw := "/"
 		for range random.IntN(8) {

@@ -3,12 +3,13 @@ package upstream
 import (
 	"bufio"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 var answers = []string{
@@ -47,7 +48,7 @@ func agree(t *testing.T, u *usual, text string) bool {
 func TestUsualAnswersAreReadAsNetHTTPReadsThem(t *testing.T) {
 	bits := []string{"", "\r", "\n", "\r\n", " ", "\t", ":", "0", "4", "+", "-", "\x00", "é", "close", "Connection: close\r\n",
 		"Transfer-Encoding: chunked\r\n", "Content-Length: 1\r\n", "Pragma: no-cache\r\n", "Trailer: X\r\n"}
-	random, u, taken := rand.New(rand.NewPCG(1, 2)), &usual{}, 0
+	random, u, taken := randtest.New(t), &usual{}, 0
 	for i := range 20000 {
 		text := []byte(answers[i%len(answers)])
 		for range 1 + random.IntN(2) {

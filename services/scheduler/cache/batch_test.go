@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/scheduler/cache"
 	"github.com/musterhq/muster/services/scheduler/core"
 )
@@ -19,7 +20,7 @@ import (
 func TestBatch(t *testing.T) {
 	apart := &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
 		TopologyKey: corev1.LabelHostname, LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "a"}}}}}}
-	rapid.Check(t, func(t *rapid.T) {
+	randtest.Check(t, func(t *rapid.T) {
 		together, alone := cache.New(nil), cache.New(nil)
 		for i := range rapid.IntRange(1, 6).Draw(t, "nodes") {
 			n := node(fmt.Sprint("n", i))

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/scheduler/cache"
 	"github.com/musterhq/muster/services/scheduler/core"
 )
@@ -137,7 +138,7 @@ func TestRoomForAll(t *testing.T) {
 func TestTogether(t *testing.T) {
 	apart := &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
 		TopologyKey: corev1.LabelHostname, LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "new"}}}}}}
-	rapid.Check(t, func(t *rapid.T) {
+	randtest.Check(t, func(t *rapid.T) {
 		c := cache.New(nil)
 		c.SetGroup(whole)
 		for i := range rapid.IntRange(1, 5).Draw(t, "nodes") {

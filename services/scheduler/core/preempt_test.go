@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/scheduler/core"
 )
 
@@ -139,7 +140,7 @@ func TestPreemptAnywhere(t *testing.T) {
 		{requests("cpu", "1")}, {requests("cpu", "2"), app("w")}, {app("w"), apart("zone")}, {app("w"), even("zone", 1)},
 		{hostPort("", 80)}, {app("w"), even("kubernetes.io/hostname", 1), requests("cpu", "1")}, {apart("kubernetes.io/hostname")},
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	randtest.Check(t, func(t *rapid.T) {
 		var nodes []*core.Node
 		pods := map[*core.Node][]*core.Pod{}
 		for i := range rapid.IntRange(1, 5).Draw(t, "nodes") {

@@ -8,13 +8,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/scheduler/core"
 )
 
 // TestSeries places random pods of a few sorts on random nodes, each alone and as one of a
 // series, while others end: they go to the same nodes, and are refused for the same reasons.
 func TestSeries(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	randtest.Check(t, func(t *rapid.T) {
 		var specs []func() *core.Node
 		for i := range rapid.IntRange(1, 12).Draw(t, "nodes") {
 			cpu := fmt.Sprint(rapid.IntRange(1, 6).Draw(t, "cpu"))

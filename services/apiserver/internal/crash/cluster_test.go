@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // readyTimeout is how long a member may take to serve after it was started.
@@ -28,13 +30,15 @@ type cluster struct {
 	members []*process
 	count   int // of members that there ever were
 	history *history
+	random  *rand.Rand
 }
 
 // newCluster makes a cluster of some members, which run and vote. Each is prepared
 // before it is first started.
 func newCluster(t testing.TB, members int, prepare ...func(*process)) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), history: newHistory()}
-	c.net = fmt.Sprintf("127.%d.%d.", 64+rand.IntN(64), rand.IntN(256))
+	c := &cluster{t: t, dir: t.TempDir(), history: newHistory(), random: randtest.New(t)}
+	// The process ID keeps concurrent test runs apart.
+	c.net = fmt.Sprintf("127.%d.%d.", 64+os.Getpid()>>8%64, os.Getpid()%256)
 	t.Cleanup(c.end)
 	for range members {
 		p := c.add()
@@ -126,7 +130,7 @@ func (c *cluster) leader() (leader, follower *process) {
 	c.t.Helper()
 	c.eventually("there is a leader", func() bool {
 		leader, follower = nil, nil
-		a, err := c.members[rand.IntN(len(c.members))].tell(order{Do: "status"})
+		a, err := c.members[c.random.IntN(len(c.members))].tell(order{Do: "status"})
 		if err != nil || a.Leader == "" {
 			return false
 		}

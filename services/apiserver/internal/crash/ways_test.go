@@ -2,7 +2,6 @@ package crash_test
 
 import (
 	"errors"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -128,13 +127,13 @@ func starterDies(c *cluster, point string) {
 // againDies has a member end that starts after it ended at its work.
 func againDies(c *cluster, point string) {
 	leader, p := c.leader()
-	if rand.IntN(2) == 0 {
+	if c.random.IntN(2) == 0 {
 		p = leader
 	}
 	work := append(failpoint.Points("replica/log/"), failpoint.Points("replica/apply/")...)
 	work = append(work, failpoint.Points("replica/cut/")...)
 	work = append(work, failpoint.Points("replica/snapshot/")...)
-	first := work[rand.IntN(len(work))].Name
+	first := work[c.random.IntN(len(work))].Name
 	switch first {
 	case "replica/snapshot/part-synced":
 		first = "replica/snapshot/ended" // the state is too small for that
@@ -255,7 +254,7 @@ func disownerDies(c *cluster, point string) {
 
 // founderDies has a member end that forms a cluster.
 func founderDies(c *cluster, point string) {
-	alone := &cluster{t: c.t, dir: filepath.Join(c.dir, "founder"+strconv.Itoa(c.count)), net: c.net, history: newHistory()}
+	alone := &cluster{t: c.t, dir: filepath.Join(c.dir, "founder"+strconv.Itoa(c.count)), net: c.net, history: newHistory(), random: c.random}
 	if err := os.Mkdir(alone.dir, 0o700); err != nil {
 		c.t.Fatal(err)
 	}
@@ -344,7 +343,7 @@ func recovererDies(c *cluster, point string) {
 		c.t.Fatalf("recovery, again, after %s: %v\n%s", point, p.cmd.ProcessState, p.said())
 	}
 	p.config.Backup = ""
-	alone := &cluster{t: c.t, dir: c.dir, members: []*process{p}, history: c.history}
+	alone := &cluster{t: c.t, dir: c.dir, members: []*process{p}, history: c.history, random: c.random}
 	p.start(c.t, "")
 	alone.ready(p)
 	if err := c.history.judge(c.must(p.tell(order{Do: "dump"})).Values); err != nil {

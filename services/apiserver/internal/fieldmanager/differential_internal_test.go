@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/randfill"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/catalog"
 )
@@ -98,7 +99,7 @@ func TestWalk(t *testing.T) {
 	for _, k := range kinds {
 		t.Run(k.GVK.Kind, func(t *testing.T) {
 			walked := 0
-			for seed := range uint64(seeds) {
+			for _, seed := range randtest.Seeds(t, seeds) {
 				walked += walkOnce(t, p, k, seed, none)
 			}
 			// Lists of random items often have two of one key.

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/musterhq/muster/internal/quota"
+	"github.com/musterhq/muster/internal/randtest"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -136,7 +137,7 @@ func asking(name, cpu string) *corev1.Pod {
 // What is used of a quota equals what is there at every revision, and is never more
 // than allowed, whatever many clients do at once.
 func TestQuotaIsExact(t *testing.T) {
-	for seed := range uint64(5) {
+	for _, seed := range randtest.Seeds(t, 5) {
 		synctest.Test(t, func(t *testing.T) {
 			s, c := overCounted(t, time.Millisecond)
 			create(t, s, "Pod", asking("before", "100m"))

@@ -2,7 +2,6 @@ package replica_test
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -11,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/replica"
 )
 
@@ -72,19 +72,10 @@ func TestRemovalOfALeaderThatIsCutOff(t *testing.T) {
 	})
 }
 
-var (
-	votesSeed  = flag.Uint64("votes.seed", 0, "first seed of the random changes of members; 0 runs the few that everybody runs")
-	votesSeeds = flag.Uint64("votes.seeds", 1, "how many")
-)
-
 // Members are added, removed, given votes and cut off at random. No term has two
 // leaders, and any majority of the voters elects one that has all that was acknowledged.
 func TestRandomChangesOfMembers(t *testing.T) {
-	first, last := *votesSeed, *votesSeed+*votesSeeds
-	if first == 0 {
-		first, last = 1, 6
-	}
-	for seed := first; seed < last; seed++ {
+	for _, seed := range randtest.Seeds(t, randtest.Iterations(5, 20)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { changeAtRandom(t, rand.New(rand.NewPCG(seed, 0))) })
 		})

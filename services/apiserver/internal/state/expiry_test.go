@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/state"
 )
@@ -149,7 +150,7 @@ func drawExpiry(t *rapid.T) *storev1.Transaction {
 // Members that apply one log hold one state, as the model says, whatever
 // snapshots they were restored from on the way.
 func TestMembersExpireTheSame(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	randtest.Check(t, func(t *rapid.T) {
 		model, one, other := expiryModel{}, state.New(), state.New()
 		for i := range rapid.IntRange(1, 30).Draw(t, "commands") {
 			cmd := command()

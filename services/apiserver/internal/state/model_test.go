@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/state"
 )
@@ -95,7 +96,7 @@ func drawTransaction(t *rapid.T, revision uint64) *storev1.Transaction {
 }
 
 func TestAgainstModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	randtest.Check(t, func(t *rapid.T) {
 		s := state.New()
 		m := &model{entries: map[state.Key]modelEntry{}, results: map[string]*storev1.Result{}}
 		for i := range rapid.IntRange(1, 20).Draw(t, "commands") {

@@ -2,18 +2,18 @@ package state
 
 import (
 	"encoding/binary"
-	"math/rand/v2"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/musterhq/muster/internal/randtest"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 )
 
 // Ids come and go as a map has them, however full the table is.
 func TestSlots(t *testing.T) {
 	const ids, steps = 500, 20_000
-	r := rand.New(rand.NewPCG(1, 2))
+	r := randtest.New(t)
 	ring := make([]outcome, ids)
 	for i := range ring {
 		binary.BigEndian.PutUint64(ring[i].id[8:], uint64(i))

@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/state"
 )
@@ -20,7 +21,7 @@ import (
 // Every revision can be read, also one that was never the last of a command: as
 // if each change had been a command of its own.
 func TestViewAtAnyRevision(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	randtest.Check(t, func(t *rapid.T) {
 		grouped, single := state.New(), state.New()
 		then := map[uint64]state.View{}
 		for i := range rapid.IntRange(1, 8).Draw(t, "commands") {

@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/state"
 )
 
@@ -267,7 +268,7 @@ func selects(c [3]string, e state.Event) bool {
 // TestProgressNeverClaimsTooMuch interleaves writes, deliveries and questions
 // for progress at random.
 func TestProgressNeverClaimsTooMuch(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	randtest.Check(t, func(t *rapid.T) {
 		s := state.NewWithLimits(state.Limits{Events: 20, Bytes: 1 << 20})
 		c := [3]string{"pods", rapid.SampledFrom([]string{"", "a"}).Draw(t, "namespace"), rapid.SampledFrom([]string{"", "n=1"}).Draw(t, "index")}
 		w := watch(t, s, c[0], c[1], c[2], 0)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"math/rand"
 	"reflect"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/randfill"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/catalog"
 	"github.com/musterhq/muster/services/apiserver/internal/transcode"
@@ -89,7 +89,7 @@ func TestAllKinds(t *testing.T) {
 			if _, err := transcode.Of(reflect.TypeOf(k.New()).Elem()); err != nil {
 				t.Fatal(err)
 			}
-			seed := rand.Int63()
+			seed := int64(randtest.Seed(t))
 			for i := range int64(30) {
 				obj := k.New()
 				filler(seed + i).Fill(obj)

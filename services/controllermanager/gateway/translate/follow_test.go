@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/internal/routing"
 	"github.com/musterhq/muster/services/controllermanager/gateway/translate"
 )
@@ -101,7 +102,7 @@ func updatesOf(t *translate.Translation) map[string]translate.Object {
 func TestFollowingEqualsTranslatingEverything(t *testing.T) {
 	const seeds, rounds = 8, 250
 	var followed int
-	for seed := range uint64(seeds) {
+	for _, seed := range randtest.Seeds(t, seeds) {
 		w, r := newWorld(t), rand.New(rand.NewPCG(seed, 0))
 		standing, served := w.translate(), map[string]*routing.Piece{}
 		var changed []string

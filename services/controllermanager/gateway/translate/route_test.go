@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/internal/routing"
 )
 
@@ -196,7 +197,7 @@ func TestBackendTLSPolicies(t *testing.T) {
 // Whatever is written as an expression, it is refused or stays the name of a method.
 func TestExpressionStaysInItsPlace(t *testing.T) {
 	w := newWorld(t)
-	rapid.Check(t, func(t *rapid.T) {
+	randtest.Check(t, func(t *rapid.T) {
 		written := strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{"(", ")", "|", ")|(", "a", ".*", `\Q`, `\`, "[", "]"}), 1, 4).Draw(t, "parts"), "")
 		for _, r := range w.route("GRPCRoute", "{matches: [{method: {type: RegularExpression, service: ours, method: '"+written+"'}}]}") {
 			if matches, err := regexp.MatchString(r.Match.Path.Value, "/theirs/a"); matches || err != nil {

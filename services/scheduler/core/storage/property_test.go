@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 	"pgregory.net/rapid"
 
+	"github.com/musterhq/muster/internal/randtest"
 	local "github.com/musterhq/muster/internal/storage"
 	"github.com/musterhq/muster/services/scheduler/core/storage"
 )
@@ -175,7 +176,7 @@ func (s *sim) check() {
 // bound to two claims, and no disk is promised more than it has. In the end nothing that was
 // given up is still held.
 func TestNoVolumeAndNoRoomIsGivenTwice(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	randtest.Check(t, func(rt *rapid.T) {
 		s := newSim(rt)
 		for range rapid.IntRange(1, 80).Draw(rt, "steps") {
 			s.step(rapid.SampledFrom([]string{"claim", "volume", "pod", "pod", "hear", "hear", "land"}).Draw(rt, "step"))

@@ -10,6 +10,7 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/custom"
 )
@@ -70,7 +71,7 @@ func fields(r *rand.Rand, depth int) map[string]any {
 // decoded object is.
 func TestObjectsKeepTheirFields(t *testing.T) {
 	k := anything(t)
-	for seed := range uint64(300) {
+	for _, seed := range randtest.Seeds(t, 300) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		obj := k.New().(*custom.Object)
 		obj.Name, obj.Labels, obj.Fields = "a", map[string]string{"b": "c"}, fields(r, 4)
