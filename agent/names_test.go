@@ -2,10 +2,10 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"testing"
-	"time"
 
 	"github.com/miekg/dns"
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	agentdns "github.com/musterhq/muster/agent/dns"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -75,19 +76,18 @@ func TestNamesFollowTheConfigMap(t *testing.T) {
 // awaitName waits until the server gives the address for db.example, and the rest holds.
 func awaitName(t *testing.T, server, want string, holds func() bool) {
 	t.Helper()
-	got := ""
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); <-time.After(10 * time.Millisecond) {
+	poll.NoError(t, func() error {
 		reply, err := dns.Exchange(new(dns.Msg).SetQuestion("db.example.", dns.TypeA), server)
 		if err != nil {
-			continue
+			return err
 		}
-		got = ""
+		got := ""
 		if len(reply.Answer) > 0 {
 			got = reply.Answer[0].(*dns.A).A.String()
 		}
-		if got == want && holds() {
-			return
+		if got != want || !holds() {
+			return fmt.Errorf("db.example is %q, want %q", got, want)
 		}
-	}
-	t.Fatalf("db.example is %q, want %q", got, want)
+		return nil
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/poll"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -92,7 +93,7 @@ func TestServersAreVerifiedEachByItsOwnName(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	first, err := sdk.List[*corev1.Pod](ctx, c, sdk.ListOptions{})
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/agent/announce"
 	"github.com/musterhq/muster/agent/network/nettest"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // announcing is the address for which this process answers, in the namespace that it was
@@ -36,15 +37,15 @@ func TestMain(m *testing.M) {
 // answerFor answers until the process is killed.
 func answerFor(address netip.Addr) error {
 	wire := new(announce.Networks)
-	for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+	// A new interface can use its IPv6 address only after duplicate address detection.
+	if err := poll.Until(context.Background(), func() error {
 		troubles, err := wire.Answer([]netip.Addr{address}, time.Now().Add(time.Hour))
-		if err = errors.Join(err, wire.Tell(address)); err == nil && len(troubles) == 0 {
-			break
+		if len(troubles) > 0 {
+			err = errors.Join(err, fmt.Errorf("troubles: %v", troubles))
 		}
-		// A new device uses its own IPv6 address after a moment.
-		if time.Since(begin) > 10*time.Second {
-			return fmt.Errorf("troubles: %v, error: %w", troubles, err)
-		}
+		return errors.Join(err, wire.Tell(address))
+	}); err != nil {
+		return err
 	}
 	fmt.Println("answers")
 	select {}
@@ -101,12 +102,12 @@ func TestClientFollowsTheAddress(t *testing.T) {
 				t.Fatalf("%s answers, and nobody said that it has the address", who)
 			}
 			kill := announceIn(t, one, address)
-			if who := ask(10 * time.Second); who != one.Name {
+			if who := ask(poll.Limit); who != one.Name {
 				t.Fatalf("%q answers, want %s", who, one.Name)
 			}
 			kill()
 			announceIn(t, two, address)
-			if who := ask(10 * time.Second); who != two.Name {
+			if who := ask(poll.Limit); who != two.Name {
 				t.Fatalf("%q answers, want %s", who, two.Name)
 			}
 		})
@@ -145,10 +146,12 @@ func TestAnotherMachineHasTheAddress(t *testing.T) {
 	one.Do(t, func() error {
 		wire := &announce.Networks{Looking: 100 * time.Millisecond}
 		var troubles []announce.Trouble
-		var err error
-		for begin := time.Now(); err == nil && len(troubles) == 0 && time.Since(begin) < 10*time.Second; time.Sleep(10 * time.Millisecond) {
-			troubles, err = wire.Answer([]netip.Addr{address}, time.Now().Add(time.Hour))
-		}
+		err := poll.Until(t.Context(), func() (err error) {
+			if troubles, err = wire.Answer([]netip.Addr{address}, time.Now().Add(time.Hour)); err == nil && len(troubles) == 0 {
+				return errors.New("no address conflict is reported")
+			}
+			return err
+		})
 		if len(troubles) != 1 || troubles[0].Address != address || troubles[0].Rival == "" {
 			t.Errorf("what keeps clients from the address: %v", troubles)
 		}

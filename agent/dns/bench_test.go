@@ -20,6 +20,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	agentdns "github.com/musterhq/muster/agent/dns"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -166,7 +167,7 @@ func askSome(server string, names []string, from, count int) error {
 		if _, err := conn.Write(packed); err != nil {
 			return err
 		}
-		if err := conn.SetReadDeadline(time.Now().Add(5 * time.Second)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(poll.Limit)); err != nil {
 			return err
 		}
 		if size, err := conn.Read(answer); err != nil || size < 12 || answer[0] != packed[0] || answer[1] != packed[1] {

@@ -153,9 +153,13 @@ func TestSilentUpstream(t *testing.T) {
 			t.Errorf("%s is %q", name, got)
 		}
 	}
+	// The marker is queued behind every query.
+	if _, err := silent.WriteTo([]byte{0}, silent.LocalAddr()); err != nil {
+		t.Fatal(err)
+	}
 	asked := 0
-	for ; silent.SetReadDeadline(time.Now().Add(time.Millisecond)) == nil; asked++ {
-		if _, _, err := silent.ReadFrom(make([]byte, 512)); err != nil {
+	for ; ; asked++ {
+		if n, _, err := silent.ReadFrom(make([]byte, 512)); err != nil || n == 1 {
 			break
 		}
 	}

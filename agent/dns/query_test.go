@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	agentdns "github.com/musterhq/muster/agent/dns"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestReplyHasTheNameAsAsked wants the letters back as they came: some resolvers mix upper
@@ -52,7 +53,7 @@ func exchangeRaw(t *testing.T, server string, sent []byte, wanted bool) *dns.Msg
 	var first *dns.Msg
 	for second := false; !second || wanted && first == nil; {
 		in := make([]byte, 1500)
-		if err := conn.SetReadDeadline(time.Now().Add(5 * time.Second)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(poll.Limit)); err != nil {
 			t.Fatal(err)
 		}
 		n, err := conn.Read(in)

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/miekg/dns"
 	agentdns "github.com/musterhq/muster/agent/dns"
+	"github.com/musterhq/muster/internal/poll"
 	"go.uber.org/goleak"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -173,7 +173,7 @@ func ask(t *testing.T, network, server, name string, qtype uint16) *dns.Msg {
 	t.Helper()
 	query := new(dns.Msg)
 	query.SetQuestion(name, qtype)
-	client := dns.Client{Net: network, Timeout: 5 * time.Second}
+	client := dns.Client{Net: network, Timeout: poll.Limit}
 	reply, _, err := client.Exchange(query, server)
 	if err != nil {
 		t.Fatalf("%s %s: %v", name, dns.TypeToString[qtype], err)

@@ -51,7 +51,7 @@ func TestBuiltinIsMadeOnceByEachAgent(t *testing.T) {
 func TestArchiveHasTheBinaryAndTheRoots(t *testing.T) {
 	var archive bytes.Buffer
 	if err := image.WriteArchive(&archive, os.Args[0], []byte("roots")); err != nil && strings.Contains(err.Error(), "CGO_ENABLED=0") {
-		t.Skip("this test's own binary is not static")
+		t.Skip("the test binary is not static: run with CGO_ENABLED=0")
 	} else if err != nil {
 		t.Fatal(err)
 	}

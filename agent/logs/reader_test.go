@@ -210,7 +210,7 @@ func TestTailOfALongLog(t *testing.T) {
 	}
 	defer f.Close()
 	if err := f.Truncate(1 << 42); err != nil {
-		t.Skip("no sparse files here: ", err)
+		t.Skip("set TMPDIR to a file system with sparse files of 4 TiB: ", err)
 	}
 	if _, err := f.Seek(0, io.SeekEnd); err != nil {
 		t.Fatal(err)

@@ -122,7 +122,7 @@ func TestLogsThatTheReleasedVersionLeftAreFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := unix.Setxattr(dir, "user.test", nil, 0); err != nil {
-		t.Skipf("%s has no attributes: %v", dir, err)
+		t.Skipf("set TMPDIR to a file system with extended attributes: %v", err)
 	}
 	put(t, s.Path(p, "main", 0))
 	put(t, dir+"/var/log/pods/ns_web_u2/main/0.log") // another's

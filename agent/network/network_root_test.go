@@ -20,6 +20,7 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/nettest"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/vishvananda/netlink"
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
@@ -86,7 +87,7 @@ const port = 8080
 // reach makes a request and wants the answer to have come from pod to address.
 func reach(t *testing.T, from *nettest.Namespace, to, client netip.Addr) {
 	t.Helper()
-	answer, err := from.Ask("tcp", netip.AddrPortFrom(to, port), 3*time.Second)
+	answer, err := from.Ask("tcp", netip.AddrPortFrom(to, port), poll.Limit)
 	if err != nil {
 		t.Fatalf("from %s to %s: %v", from.Name, to, err)
 	}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -162,7 +163,7 @@ func TestProberCondemns(t *testing.T) {
 	}
 	for kind, c := range tests {
 		t.Run(kind, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 			defer cancel()
 			var kinds []string
 			changed := 0

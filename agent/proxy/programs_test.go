@@ -36,8 +36,10 @@ func TestProgramsOfEitherFamily(t *testing.T) {
 		{"tcp4", "0.0.0.0:0", "0.0.0.0"}, {"tcp6", "[::1]:0", "::1"}, {"tcp6", "[::]:0", "::"}, {"tcp", ":0", ""},
 	} {
 		listener, err := net.Listen(tc.network, tc.address)
-		if err != nil {
-			t.Skipf("this machine has no IPv6: %v", err)
+		if err != nil && tc.network == "tcp6" {
+			t.Skipf("enable IPv6 on the loopback interface: %v", err)
+		} else if err != nil {
+			t.Fatal(err)
 		}
 		want, _ := netip.ParseAddr(tc.want)
 		at := netip.AddrPortFrom(want, netip.MustParseAddrPort(listener.Addr().String()).Port())

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -14,6 +13,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/routing"
 	gateways "github.com/musterhq/muster/services/controllermanager/gateway/translate"
 )
@@ -38,21 +38,10 @@ var healthScenes = []scene{
 		defer server.Stop()
 		state.Shutdown()
 		w.rig.SetEndpoints("default", "checked", map[string][]netip.AddrPort{"http": {netip.MustParseAddrPort(listener.Addr().String())}})
-		w.until("it is out", func() bool { return w.get("http://a.test/").StatusCode == http.StatusServiceUnavailable })
+		poll.True(w, "it is out", func() bool { return w.get("http://a.test/").StatusCode == http.StatusServiceUnavailable })
 		state.Resume()
-		w.until("it refuses a GET itself", func() bool { return w.get("http://a.test/").StatusCode/100 == 4 })
+		poll.True(w, "it refuses a GET itself", func() bool { return w.get("http://a.test/").StatusCode/100 == 4 })
 	}},
-}
-
-func (w *world) until(what string, holds func() bool) {
-	w.Helper()
-	for limit := time.After(time.Minute); !holds(); {
-		select {
-		case <-limit:
-			w.Fatalf("it never happened that %s", what)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
 }
 
 // followsChecks gives the Service checked a second endpoint that is ill, and then recovers.
@@ -64,9 +53,9 @@ func (w *world) followsChecks() {
 		}
 		w.endpoint("checked", 1).ServeHTTP(out, r)
 	}))
-	w.until("it is out", func() bool { return w.spread(4, "http://a.test/")["checked/0"] == 4 })
+	poll.True(w, "it is out", func() bool { return w.spread(4, "http://a.test/")["checked/0"] == 4 })
 	well.Store(true)
-	w.until("it is in", func() bool { return w.spread(4, "http://a.test/")["checked/1"] == 2 })
+	poll.True(w, "it is in", func() bool { return w.spread(4, "http://a.test/")["checked/1"] == 2 })
 }
 
 func TestHealthChecksOfAGateway(t *testing.T) {

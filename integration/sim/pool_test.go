@@ -21,7 +21,7 @@ const takeover = 5 * time.Second
 
 // announced makes a service with an address of the pool, and returns the address with the node
 // that answers for it.
-func announced(c *sim.Cluster) (address netip.Addr, owner *sim.Node) {
+func announced(t *testing.T, c *sim.Cluster) (address netip.Addr, owner *sim.Node) {
 	service := sim.Service("web")
 	service.Spec.Type = corev1.ServiceTypeLoadBalancer
 	sim.Create(c, service)
@@ -80,7 +80,7 @@ func TestAddressMovesWhenItsNodeIsLost(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			simulate(t, 3, 3, func(t *testing.T, c *sim.Cluster) {
-				address, owner := announced(c)
+				address, owner := announced(t, c)
 				begin := time.Now()
 				test.lose(c, owner)
 				var taken, silent time.Duration
@@ -140,7 +140,7 @@ func TestAddressesWithoutServers(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			simulate(t, 3, test.nodes, func(t *testing.T, c *sim.Cluster) {
-				address, owner := announced(c)
+				address, owner := announced(t, c)
 				for _, s := range c.Servers {
 					s.Kill()
 				}

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/musterhq/muster/internal/gossip"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -59,7 +60,7 @@ func start(t *testing.T, role gossip.Role, name, listen string, key []byte, seed
 // await waits until the pool says what want says of the member.
 func (m *member) await(t *testing.T, name string, want gossip.State) {
 	t.Helper()
-	deadline := time.After(20 * time.Second)
+	deadline := time.After(poll.Limit)
 	for {
 		members, changed := m.pool.Members()
 		for _, other := range members {

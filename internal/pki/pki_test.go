@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/internal/failpoint"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func newCA(t *testing.T) *pki.CA {
@@ -58,8 +59,7 @@ func handshake(t *testing.T, server, client *tls.Config) (serverErr, clientErr e
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	deadline := time.Now().Add(5 * time.Second)
-	_ = conn.SetDeadline(deadline)
+	_ = conn.SetDeadline(time.Now().Add(poll.Limit))
 	_, clientErr = tls.Client(conn, client).Read(make([]byte, 1))
 	return <-served, clientErr
 }

@@ -4,11 +4,11 @@ import (
 	"runtime"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -74,16 +74,17 @@ func TestSharedObjectsAreCollected(t *testing.T) {
 	}
 	runtime.KeepAlive(pod)
 	pod = nil
-	for {
+	poll.True(t, "the pod is collected", func() bool {
 		runtime.GC()
 		select {
 		case <-collected:
-			if next := (&corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "u", ResourceVersion: "1"}}); shared.Object(next) != sdk.AnyObject(next) {
-				t.Error("another one after it was collected")
-			}
-			return
-		case <-time.After(time.Millisecond):
+			return true
+		default:
+			return false
 		}
+	})
+	if next := (&corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "u", ResourceVersion: "1"}}); shared.Object(next) != sdk.AnyObject(next) {
+		t.Error("another one after it was collected")
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func as(user string, groups ...string) func(*rest.Config) {
@@ -38,7 +39,7 @@ func bindRole(t *testing.T, admin *kubernetes.Clientset, namespace, role string,
 // TestRoles has users do what roles say, and be told what they lack.
 func TestRoles(t *testing.T) {
 	server := startServer(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	admin := server.client(t, pki.AdminIdentity())
 	ann := server.client(t, pki.AdminIdentity(), as("ann", "dev"))
@@ -77,7 +78,7 @@ func TestRoles(t *testing.T) {
 // TestEscalation has a user try to give what the user does not have.
 func TestEscalation(t *testing.T) {
 	server := startServer(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	admin := server.client(t, pki.AdminIdentity())
 	bindRole(t, admin, "default", "admin", rbacv1.Subject{Kind: "User", Name: "ann"})
@@ -128,7 +129,7 @@ func TestEscalation(t *testing.T) {
 // TestServiceAccountTokens asks for tokens and uses them until they are none any more.
 func TestServiceAccountTokens(t *testing.T) {
 	server := startServer(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	admin := server.client(t, pki.AdminIdentity())
 	accounts := admin.CoreV1().ServiceAccounts("default")
@@ -215,7 +216,7 @@ func TestServiceAccountTokens(t *testing.T) {
 // TestReviews asks what users may do.
 func TestReviews(t *testing.T) {
 	server := startServer(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	admin := server.client(t, pki.AdminIdentity())
 	bindRole(t, admin, "default", "view", rbacv1.Subject{Kind: "User", Name: "ann"})
@@ -269,7 +270,7 @@ func TestReviews(t *testing.T) {
 // TestImpersonation acts in others' names.
 func TestImpersonation(t *testing.T) {
 	server := startServer(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	admin := server.client(t, pki.AdminIdentity())
 	whoami := func(change func(*rest.Config)) (authenticationv1.UserInfo, error) {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,6 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func sleeper(name string) *corev1.Pod {
@@ -47,7 +47,7 @@ func TestAdmission(t *testing.T) {
 	server := startServer(t)
 	warnings := &heard{}
 	client := server.client(t, pki.AdminIdentity(), protobuf, func(c *rest.Config) { c.WarningHandler = warnings })
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 
 	// A pod right behind its namespace.
@@ -98,7 +98,7 @@ func TestQuota(t *testing.T) {
 	const callers, each, allowed = 64, 4, 100
 	server := startServer(t)
 	client := server.client(t, pki.AdminIdentity(), protobuf, func(c *rest.Config) { c.QPS = -1 })
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: corev1.ResourceQuotaSpec{
 		Hard: corev1.ResourceList{"pods": *resource.NewQuantity(allowed, resource.DecimalSI)}}}

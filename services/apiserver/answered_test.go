@@ -4,11 +4,11 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/stats"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/poll"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -39,12 +39,13 @@ func TestSharedCallsAreToldOf(t *testing.T) {
 		}
 	})
 	made := int64(0)
-	for ; made < 3 || alone.Load() == made; made++ { // until a call was none of its own
+	poll.True(t, "a call shares a stream", func() bool {
 		if _, err := sdk.Get[*corev1.Namespace](ctx, c, "", "default"); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Millisecond)
-	}
+		made++
+		return made >= 3 && alone.Load() != made
+	})
 	if told.Load() != made {
 		t.Errorf("told of %d calls, want %d, of which %d were RPCs", told.Load(), made, alone.Load())
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -23,6 +22,7 @@ import (
 	"k8s.io/client-go/util/csaupgrade"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func webConfiguration() *appsac.DeploymentApplyConfiguration {
@@ -54,7 +54,7 @@ func applied(manager string) metav1.ApplyOptions { return metav1.ApplyOptions{Fi
 
 // TestApply applies as controllers do, by client-go's typed configurations.
 func TestApply(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	clients := startServer(t).client(t, pki.AdminIdentity())
 	api := clients.AppsV1().Deployments("default")
@@ -157,7 +157,7 @@ func applyScale(ctx context.Context, t *testing.T, clients kubernetes.Interface)
 
 // TestUpdatesAreTracked has other writes than apply name who made them.
 func TestUpdatesAreTracked(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	api := startServer(t).client(t, pki.AdminIdentity()).CoreV1().ConfigMaps("default")
 	obj, err := api.Create(ctx, &corev1.ConfigMap{
@@ -197,7 +197,7 @@ func TestUpdatesAreTracked(t *testing.T) {
 
 // TestUpgrade turns what kubectl applied on its side into what the server applied.
 func TestUpgrade(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	api := startServer(t).client(t, pki.AdminIdentity()).CoreV1().ConfigMaps("default")
 	configuration := coreac.ConfigMap("a", "default").WithData(map[string]string{"a": "1"})
@@ -227,7 +227,7 @@ func TestUpgrade(t *testing.T) {
 // TestApplyOtherStrategy changes the strategy by applying a configuration without the
 // defaults that the former one brought.
 func TestApplyOtherStrategy(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	api := startServer(t).client(t, pki.AdminIdentity()).AppsV1().Deployments("default")
 	for _, strategy := range []appsv1.DeploymentStrategyType{"RollingUpdate", "Recreate", "Recreate", "RollingUpdate"} {

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func newDeployment(name string) *appsv1.Deployment {
@@ -37,7 +38,7 @@ func TestVerbs(t *testing.T) {
 	server := startServer(t)
 	for name, change := range map[string][]func(*rest.Config){"json": nil, "protobuf": {protobuf}} {
 		t.Run(name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+			ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 			defer cancel()
 			api := server.client(t, pki.AdminIdentity(), change...).AppsV1().Deployments("default")
 			created, err := api.Create(ctx, newDeployment("web-"+name), metav1.CreateOptions{})
@@ -96,7 +97,7 @@ func TestVerbs(t *testing.T) {
 
 func TestPodLife(t *testing.T) {
 	server := startServer(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	client := server.client(t, pki.AdminIdentity(), protobuf)
 	pods := client.CoreV1().Pods("default")
@@ -143,7 +144,7 @@ func next(t *testing.T, w watch.Interface) watch.Event {
 	select {
 	case e := <-w.ResultChan():
 		return e
-	case <-time.After(10 * time.Second):
+	case <-time.After(poll.Limit):
 		t.Fatal("no event")
 	}
 	return watch.Event{}
@@ -151,7 +152,7 @@ func next(t *testing.T, w watch.Interface) watch.Event {
 
 func TestServiceAddresses(t *testing.T) {
 	server := startServer(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	services := server.client(t, pki.AdminIdentity()).CoreV1().Services("default")
 	api, err := services.Get(ctx, "kubernetes", metav1.GetOptions{})

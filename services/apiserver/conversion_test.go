@@ -9,13 +9,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // newConverter is a conversion webhook that gives objects the version asked for and, to version
@@ -95,7 +95,7 @@ func TestConversionWebhook(t *testing.T) {
 			t.Errorf("%s: %s, %v; want %s", path, got, err, want)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	for how, want := range map[string]string{
 		"rename": `conversion webhook for example.com/v1, Kind=Book returned invalid object: must have the same name: a != other`,

@@ -1,7 +1,6 @@
 package apiserver_test
 
 import (
-	"context"
 	"crypto/rand"
 	"path/filepath"
 	"slices"
@@ -11,9 +10,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver"
 	"github.com/musterhq/muster/services/apiserver/internal/stolen"
 )
@@ -40,21 +39,18 @@ func filesWithSecret(t *testing.T, level uint32) (kinds []string) {
 	secrets := server.client(t, pki.AdminIdentity()).CoreV1().Secrets("default")
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "db-"}, Data: map[string][]byte{"password": []byte(value)}}
 	seen := map[string]bool{}
-	err := wait.PollUntilContextTimeout(t.Context(), 10*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-		if _, err := secrets.Create(ctx, secret, metav1.CreateOptions{}); err != nil {
-			return false, err
+	poll.True(t, "five snapshots were taken", func() bool {
+		if _, err := secrets.Create(t.Context(), secret, metav1.CreateOptions{}); err != nil {
+			t.Fatal(err)
 		}
-		snapshots, err := filepath.Glob(filepath.Join(dir, "raft", "snapshots", "*"))
+		snapshots, _ := filepath.Glob(filepath.Join(dir, "raft", "snapshots", "*")) // The pattern is valid.
 		for _, path := range snapshots {
 			if !strings.HasSuffix(path, ".tmp") {
 				seen[path] = true
 			}
 		}
-		return len(seen) > 4, err // two were there, one was under way, and two are kept
+		return len(seen) > 4 // two were there, one was under way, and two are kept
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, path := range stolen.Search(t, dir, value) {
 		kinds = append(kinds, filepath.Ext(path))
 	}

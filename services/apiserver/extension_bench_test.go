@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver"
 )
 
@@ -73,9 +73,7 @@ func BenchmarkExtensions(b *testing.B) {
 		_ = response.Body.Close()
 		return response.StatusCode == http.StatusOK
 	}
-	for !served() {
-		time.Sleep(10 * time.Millisecond)
-	}
+	poll.True(b, "the CRD is served", served)
 
 	types := map[string]string{maps: `"apiVersion":"v1","kind":"ConfigMap"`, customs: `"apiVersion":"example.com/v1","kind":"Ship"`}
 	var made atomic.Int64

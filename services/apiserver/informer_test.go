@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -20,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestInformer runs client-go's own list-watch, which lists by watching.
@@ -39,7 +39,7 @@ func TestInformer(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer factory.Shutdown()
 	defer cancel()
 	factory.Start(ctx.Done())
@@ -62,7 +62,7 @@ func TestInformer(t *testing.T) {
 // TestStrangers gets in with no certificate, and with one of another authority.
 func TestStrangers(t *testing.T) {
 	server := startServer(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	anonymous := server.client(t, pki.AdminIdentity(), func(c *rest.Config) { c.CertData, c.KeyData = nil, nil })
 	if _, err := anonymous.CoreV1().Pods("default").List(ctx, metav1.ListOptions{}); !apierrors.IsForbidden(err) {
@@ -95,7 +95,7 @@ func TestHealthOverGRPC(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	// It serves once it is ready, and tells those who watch before it goes.
 	stream, err := healthv1.NewHealthClient(conn).Watch(ctx, &healthv1.HealthCheckRequest{})

@@ -18,10 +18,10 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
@@ -50,24 +50,13 @@ func (s *testServer) grpcBy(t *testing.T, token string) *sdk.Client {
 	return client
 }
 
-func soon(t *testing.T, what string, try func() error) {
-	t.Helper()
-	var last error
-	if wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
-		last = try()
-		return last == nil, nil
-	}) != nil {
-		t.Fatalf("%s: %v", what, last)
-	}
-}
-
 func TestLoginAtEveryDoor(t *testing.T) {
 	issuer, file := logintest.New(t), filepath.Join(t.TempDir(), "login.yaml")
 	logintest.Write(t, file, logintest.Head+"jwt:\n"+issuer.Entry("team:"))
 	s := startServer(t, func(c *apiserver.Config) { c.AuthenticationFile = file })
 	token, ctx := issuer.Token(logintest.Claims{"groups": "dev"}), t.Context()
 	admin, alice := s.client(t, pki.AdminIdentity()), s.client(t, pki.AdminIdentity(), showing(token))
-	soon(t, "whoami", func() error {
+	poll.NoError(t, func() error {
 		self, err := alice.AuthenticationV1().SelfSubjectReviews().Create(ctx, &authenticationv1.SelfSubjectReview{}, metav1.CreateOptions{})
 		if who := self.Status.UserInfo; fmt.Sprint(who.Username, who.Groups) != "team:alice[team:dev system:authenticated]" {
 			return errors.Join(err, fmt.Errorf("is %v", who))
@@ -89,7 +78,7 @@ func TestLoginAtEveryDoor(t *testing.T) {
 	}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "over gRPC", func() error { _, err := sdk.Get[*corev1.Namespace](ctx, client, "", "default"); return err })
+	poll.NoError(t, func() error { _, err := sdk.Get[*corev1.Namespace](ctx, client, "", "default"); return err })
 }
 
 func TestAnonymousPaths(t *testing.T) {
@@ -109,7 +98,7 @@ func TestAnonymousPaths(t *testing.T) {
 
 func TestRevokingEndsWhatRuns(t *testing.T) {
 	s := startServer(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	admin := s.grpcBy(t, "").Conn()
 	made, err := clusterv1.NewClusterServiceClient(admin).CreateUserToken(ctx, &clusterv1.CreateUserTokenRequest{User: "alice", Groups: []string{pki.GroupAdmins}})

@@ -3,7 +3,6 @@ package apiserver_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -11,13 +10,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestPolicies sees through client-go what a user's policies do, from the first request on.
 func TestPolicies(t *testing.T) {
 	server := startServer(t)
 	client := server.client(t, pki.AdminIdentity(), protobuf)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	match := &admissionregistrationv1.MatchResources{ResourceRules: []admissionregistrationv1.NamedRuleWithOperations{{
 		RuleWithOperations: admissionregistrationv1.RuleWithOperations{
@@ -61,16 +61,13 @@ func TestPolicies(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for { // until its expressions were checked against the types of objects
+	poll.True(t, "the policy is type-checked", func() bool {
 		small, err := policies.ValidatingAdmissionPolicies().Get(ctx, "small", metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if small.Status.TypeChecking != nil {
-			break
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return small.Status.TypeChecking != nil
+	})
 
 	maps := client.CoreV1().ConfigMaps("default")
 	cm, err := maps.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Data: map[string]string{"a": "1"}}, metav1.CreateOptions{})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -14,6 +13,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -40,7 +40,7 @@ func addResizable(ctx context.Context, t *testing.T, client kubernetes.Interface
 // TestResize takes a pod through every way of resizing that clients have.
 func TestResize(t *testing.T) {
 	server := startServer(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	client := server.client(t, pki.AdminIdentity(), protobuf)
 	pods := client.CoreV1().Pods("sizes")
@@ -105,7 +105,7 @@ func force(kind types.PatchType) *bool {
 // TestResizeIsHeldToTheRules of the namespace and of the node.
 func TestResizeIsHeldToTheRules(t *testing.T) {
 	server := startServer(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	client := server.client(t, pki.AdminIdentity(), protobuf)
 	addResizable(ctx, t, client)

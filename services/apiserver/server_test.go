@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver"
 )
 
@@ -81,7 +82,7 @@ func startServer(t testing.TB, change ...func(*apiserver.Config)) *testServer {
 			t.Errorf("run: %v", err)
 		}
 	})
-	ready, stop := context.WithTimeout(ctx, 20*time.Second)
+	ready, stop := context.WithTimeout(ctx, poll.Limit)
 	defer stop()
 	if err := server.WaitReady(ready); err != nil {
 		t.Fatalf("wait ready: %v", err)

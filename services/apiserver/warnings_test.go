@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
@@ -15,6 +14,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver"
 )
@@ -36,7 +36,7 @@ func (h *hearing) check(t *testing.T, how string, want ...string) {
 // Who creates what nothing acts on is told so, by both doors, and once.
 func TestIdleObjectsAreWarnedOf(t *testing.T) {
 	server := startServer(t, func(c *apiserver.Config) { c.ActedOn = []string{"services", "pods"} })
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	const idle = "stores NetworkPolicy objects and does not act on them"
 	policy := func(name string) *networkingv1.NetworkPolicy {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	admissionv1 "k8s.io/api/admission/v1"
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
@@ -22,6 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // reviewer is a webhook's program. Each path answers in its way.
@@ -127,7 +127,7 @@ func TestWebhooks(t *testing.T) {
 	server, program := startServer(t), newReviewer(t)
 	var told hearing
 	client := server.client(t, pki.AdminIdentity(), func(c *rest.Config) { c.WarningHandler = &told })
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	maps := client.CoreV1().ConfigMaps("default")
 	mutating := func(name, path string, again admissionregistrationv1.ReinvocationPolicyType) admissionregistrationv1.MutatingWebhook {

@@ -5,11 +5,11 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/agent/logs/losses"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func TestReportsReachTheAgentsLog(t *testing.T) {
@@ -22,9 +22,7 @@ func TestReportsReachTheAgentsLog(t *testing.T) {
 	out, in := io.Pipe()
 	done := make(chan error, 1)
 	go func() { done <- losses.Listen(ctx, pipe, slog.New(slog.NewTextHandler(in, nil))) }()
-	for losses.Send(pipe, report) != nil {
-		runtime.Gosched() // until it listens
-	}
+	poll.NoError(t, func() error { return losses.Send(pipe, report) })
 	said := make([]byte, 1024)
 	n, err := out.Read(said)
 	if text := string(said[:n]); err != nil || !strings.Contains(text, "log=/var/log/pods/a/0.log lines=7 bytes=70") {

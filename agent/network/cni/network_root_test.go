@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/musterhq/muster/agent/network/cni"
 	"github.com/musterhq/muster/agent/network/nettest"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // reference are the plugins of the specification's authors.
@@ -171,7 +171,7 @@ func comeAndGo(t *testing.T, plugins string) {
 	}
 	reaches := func(from *nettest.Namespace, to netip.AddrPort) {
 		t.Helper()
-		conn, err := from.Dial("tcp", to, 5*time.Second)
+		conn, err := from.Dial("tcp", to, poll.Limit)
 		if err != nil {
 			t.Errorf("%s does not reach %s: %v", from.Name, to, err)
 			return
@@ -206,13 +206,12 @@ func comeAndGo(t *testing.T, plugins string) {
 	for _, uid := range []string{"web", "client", "client"} {
 		m.detach(uid)
 	}
-	left := m.left()
-	for deadline := time.Now().Add(10 * time.Second); len(left) > 0 && time.Now().Before(deadline); left = m.left() {
-		time.Sleep(10 * time.Millisecond) // The kernel takes a namespace's devices away in its own time.
-	}
-	if len(left) > 0 {
-		t.Errorf("left when no pod is: %q", left)
-	}
+	poll.NoError(t, func() error { // The kernel removes a namespace's interfaces asynchronously.
+		if left := m.left(); len(left) > 0 {
+			return fmt.Errorf("left after the last pod: %q", left)
+		}
+		return nil
+	})
 }
 
 // What the plugins did before one of them fails, or before the agent ends, is taken back.
@@ -249,12 +248,8 @@ func halfAnAttachment(t *testing.T, plugins string) {
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	go func() {
-		for ctx.Err() == nil {
-			if _, err := os.Stat(reached); err == nil {
-				end()
-			}
-			time.Sleep(time.Millisecond)
-		}
+		defer end()
+		_ = poll.Until(ctx, func() error { _, err := os.Stat(reached); return err })
 	}()
 	if _, err := m.attach(ctx, "pod", pod); err == nil {
 		t.Fatal("attached by a plugin that never ended")

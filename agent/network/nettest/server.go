@@ -114,8 +114,8 @@ type Answer struct {
 	Client netip.AddrPort
 }
 
-// Ask makes one request from the namespace. UDP is sent a second and third time
-// when no answer comes, as its clients do.
+// Ask makes one request from the namespace. A UDP request is resent until
+// the timeout, as real clients do.
 func (n *Namespace) Ask(network string, to netip.AddrPort, timeout time.Duration) (Answer, error) {
 	conn, err := n.Dial(network, to, timeout)
 	if err != nil {
@@ -133,7 +133,7 @@ func Exchange(conn net.Conn, timeout time.Duration) (Answer, error) {
 	for {
 		read := deadline
 		if udp {
-			read = time.Now().Add(timeout / 3)
+			read = time.Now().Add(min(timeout/3, time.Second))
 			if _, err := conn.Write([]byte("?\n")); err != nil {
 				return Answer{}, err
 			}

@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/policy/nftables"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const (
@@ -86,7 +87,7 @@ func TestConnectionsEnd(t *testing.T) {
 	r := newRig(t)
 	r.enforce(`{` + ofWeb + `, ingress: [{}]}`)
 	open := func(from, to string) (net.Conn, *bufio.Reader) {
-		conn, err := r.from(from).Dial("tcp4", r.at[to], patience)
+		conn, err := r.from(from).Dial("tcp4", r.at[to], poll.Limit)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,7 +99,7 @@ func TestConnectionsEnd(t *testing.T) {
 		return conn, lines
 	}
 	echo := func(conn net.Conn, lines *bufio.Reader) error {
-		_ = conn.SetDeadline(time.Now().Add(patience))
+		_ = conn.SetDeadline(time.Now().Add(poll.Limit))
 		if _, err := fmt.Fprintln(conn, "hello"); err != nil {
 			return err
 		}
@@ -133,7 +134,7 @@ func TestRepliesAreOfTheirClient(t *testing.T) {
 		return err
 	})
 	defer server.Close()
-	client, err := r.pods["client"].Dial("udp4", at, patience)
+	client, err := r.pods["client"].Dial("udp4", at, poll.Limit)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,18 +151,16 @@ func TestRepliesAreOfTheirClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := nftables.Refusal{From: r.addressOf("client"), To: at, Protocol: corev1.ProtocolUDP}
-	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
-		var refused []nftables.Refusal
+	var refused []nftables.Refusal
+	poll.True(t, "a packet is rejected", func() bool {
 		r.node.Do(t, func() (err error) {
 			refused, err = r.applier.Refused()
 			return err
 		})
-		if len(refused) == 1 && refused[0] == want {
-			return
-		}
-		if len(refused) > 0 || time.Now().After(end) {
-			t.Fatalf("refused were %v, want %v", refused, want)
-		}
+		return len(refused) > 0
+	})
+	if len(refused) != 1 || refused[0] != want {
+		t.Errorf("refused were %v, want %v", refused, want)
 	}
 }
 
@@ -258,18 +257,37 @@ func TestOneChange(t *testing.T) {
 		many[netip.AddrFrom4([4]byte{10, 244, byte(10 + i>>8), byte(i)})] = class
 	}
 	rules.Peers = many
-	took := map[string]time.Duration{}
-	for _, step := range []string{"first", "one more"} {
-		if step == "one more" {
-			rules.Peers[r.addressOf("remote")] = class
+	r.node.Do(t, func() error { return r.applier.Sync(rules) })
+
+	monitor := kernel.NewMonitor()
+	var commits chan *kernel.MonitorEvents
+	r.node.Do(t, func() (err error) {
+		commits, err = new(kernel.Conn).AddGenerationalMonitor(monitor)
+		return err
+	})
+	defer func() {
+		_ = monitor.Close()
+		for range commits {
 		}
-		start := time.Now()
-		r.node.Do(t, func() error { return r.applier.Sync(rules) })
-		took[step] = time.Since(start)
+	}()
+	rules.Peers[r.addressOf("remote")] = class
+	r.node.Do(t, func() error {
+		conn, marker := new(kernel.Conn), &kernel.Table{Name: "marker", Family: kernel.TableFamilyIPv4}
+		conn.AddTable(marker) // Its transaction ends the count.
+		return errors.Join(r.applier.Sync(rules), conn.Flush())
+	})
+	transactions, changes := 0, 0
+	for commit := range commits {
+		if commit.GeneratedBy.Error != nil { // Thousands of changes overflow the socket.
+			t.Fatal(commit.GeneratedBy.Error)
+		}
+		if table, ok := commit.Changes[0].Data.(*kernel.Table); ok && table.Name == "marker" {
+			break
+		}
+		transactions, changes = transactions+1, changes+len(commit.Changes)
 	}
-	t.Logf("10,000 peers: %v", took)
-	if took["one more"] > took["first"] {
-		t.Errorf("one more pod took %s, all took %s", took["one more"], took["first"])
+	if transactions != 1 || changes > 4 {
+		t.Errorf("%d transactions with %d changes, want 1 with at most 4", transactions, changes)
 	}
 	r.reaches("remote", "web")
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/policy"
 	"github.com/musterhq/muster/agent/policy/nftables"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // A node forwards between a client and a pod by IPv6.
@@ -58,7 +59,7 @@ func TestIPv6(t *testing.T) {
 		}
 		return err
 	}
-	if err := connect(patience); err != nil {
+	if err := connect(poll.Limit); err != nil {
 		t.Fatal(err)
 	}
 	rules := func(ports ...policy.Ports) policy.Rules {
@@ -82,7 +83,7 @@ func TestIPv6(t *testing.T) {
 		}
 		return errors.Join(err, applier.Sync(rules(policy.Ports{Protocol: corev1.ProtocolTCP, First: 8000, Last: 9000})))
 	})
-	if err := connect(patience); err != nil {
+	if err := connect(poll.Limit); err != nil {
 		t.Errorf("an allowed connection: %v", err)
 	}
 }

@@ -22,10 +22,10 @@ import (
 	"github.com/musterhq/muster/agent/policy"
 	"github.com/musterhq/muster/agent/policy/nftables"
 	"github.com/musterhq/muster/agent/proxy"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const (
-	patience = 3 * time.Second
 	// silence is how long nobody answers where a packet is dropped. Refused is the proof.
 	silence = 300 * time.Millisecond
 	port    = 8080
@@ -186,7 +186,7 @@ var networks = map[string]corev1.Protocol{"tcp4": corev1.ProtocolTCP, "udp4": co
 func (r *rig) reaches(from, to string) (client netip.Addr) {
 	r.Helper()
 	for network := range networks {
-		answer, err := r.from(from).Ask(network, r.at[to], patience)
+		answer, err := r.from(from).Ask(network, r.at[to], poll.Limit)
 		if err != nil {
 			r.Errorf("%s from %s to %s: %v", network, from, to, err)
 		}

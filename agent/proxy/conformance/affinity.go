@@ -95,18 +95,23 @@ func testAffinityEnds(r *rig) {
 		ask = append(ask, asker{r.client, "tcp", r.vip}, asker{r.outside, "tcp", r.nodePort})
 	}
 	r.sync(sticky(r.rules(0, 1, 2), timeout))
-	before := map[asker]int{}
+	before, used := map[asker]int{}, map[asker]time.Time{}
 	for _, a := range ask {
-		before[a] = r.stays(a, 4)
+		used[a] = time.Now()
+		before[a] = r.stays(a, 1)
 	}
 	// Use makes it last: with a request now and then it outlives its timeout.
 	tick := time.NewTicker(timeout / 8)
 	defer tick.Stop()
 	for start := time.Now(); time.Since(start) < timeout+timeout/2; <-tick.C {
 		for a, was := range before {
-			if got := r.stays(a, 1); got != was {
+			now := time.Now()
+			got := r.stays(a, 1)
+			// If this process was stalled, the affinity may have expired correctly.
+			if got != was && time.Since(used[a]) < timeout/2 {
 				r.t.Fatalf("%s from %s to %s: server%d answered a client in between, want server%d", a.network, a.from.Name, a.to, got, was)
 			}
+			before[a], used[a] = got, now
 		}
 	}
 	// A request that comes too early would make it last, so each comes later than

@@ -5,10 +5,10 @@ package conformance
 import (
 	"fmt"
 	"net/netip"
-	"time"
 
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/internal/netlist"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -23,12 +23,11 @@ func testAttemptsFollow(r *rig) {
 		from *nettest.Namespace
 		to   netip.AddrPort
 	}{{r.client, r.vip}, {r.node, r.vip}, {r.outside, r.nodePort}}
-	begin := time.Now()
 	results := make(chan error)
 	for _, c := range clients {
 		go func() {
 			// TCP sends the SYN again after 1, 3 and 7 seconds.
-			answer, err := c.from.Ask("tcp", c.to, 10*time.Second)
+			answer, err := c.from.Ask("tcp", c.to, poll.Limit)
 			if err == nil && answer.Server != "server0" {
 				err = fmt.Errorf("%s answered, want server0", answer.Server)
 			}
@@ -45,7 +44,6 @@ func testAttemptsFollow(r *rig) {
 			r.t.Error(err)
 		}
 	}
-	r.t.Logf("all answered %s after the first attempt", time.Since(begin))
 }
 
 // loseRoutes makes a pod silent: it can send no answers.
@@ -65,9 +63,8 @@ func loseRoutes() error {
 // awaitAttempts returns when n connections wait for a first answer.
 func (r *rig) awaitAttempts(n int) {
 	r.t.Helper()
-	waiting := 0
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		waiting = 0
+	poll.True(r.t, fmt.Sprint(n, " connections are in SYN_SENT"), func() bool {
+		waiting := 0
 		r.node.Do(r.t, func() error {
 			family := netlink.InetFamily(unix.AF_INET)
 			if r.suite.IPv6 {
@@ -82,9 +79,6 @@ func (r *rig) awaitAttempts(n int) {
 			}
 			return err
 		})
-		if waiting >= n {
-			return
-		}
-	}
-	r.t.Fatalf("%d connections wait for an answer, want %d", waiting, n)
+		return waiting >= n
+	})
 }

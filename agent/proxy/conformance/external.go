@@ -52,7 +52,7 @@ func testExternal(r *rig) {
 			}
 		}
 		r.ask(r.outside, network, netip.AddrPortFrom(r.nodeIP, 2222))
-		if answer, err := r.client.Ask(network, netip.AddrPortFrom(r.givenAddress.Addr(), 2222), patience/10); err == nil {
+		if answer, err := r.client.Ask(network, netip.AddrPortFrom(r.givenAddress.Addr(), 2222), silence); err == nil {
 			r.t.Errorf("%s: %s answered at a balancer's address and a port that no service has", network, answer.Server)
 		}
 	}

@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/network/nettest"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // echo sends a line on an open connection and wants it back.
 func (r *rig) echo(conn net.Conn, lines *bufio.Reader, text string) {
 	r.t.Helper()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(poll.Limit)); err != nil {
 		r.t.Fatal(err)
 	}
 	if _, err := fmt.Fprintln(conn, text); err != nil {
@@ -30,7 +31,7 @@ func (r *rig) echo(conn net.Conn, lines *bufio.Reader, text string) {
 
 func testDraining(r *rig) {
 	r.sync(r.rules(0))
-	conn, err := r.client.Dial("tcp", r.vip, patience)
+	conn, err := r.client.Dial("tcp", r.vip, poll.Limit)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -53,14 +54,14 @@ func testDraining(r *rig) {
 
 func testUDPFollows(r *rig) {
 	r.sync(r.rules(0))
-	conn, err := r.client.Dial("udp", r.vip, patience)
+	conn, err := r.client.Dial("udp", r.vip, poll.Limit)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
 	for _, server := range []int{0, 1, 2, 0} {
 		r.sync(r.rules(server))
-		answer, err := nettest.Exchange(conn, patience)
+		answer, err := nettest.Exchange(conn, poll.Limit)
 		if err != nil || answer.Server != fmt.Sprintf("server%d", server) {
 			r.t.Errorf("the same socket got %q, %v; want server%d", answer.Server, err, server)
 		}
@@ -70,18 +71,18 @@ func testUDPFollows(r *rig) {
 		drained.Services[i].Draining = r.endpoints[:1]
 	}
 	r.sync(drained)
-	if answer, err := nettest.Exchange(conn, patience); err != nil || answer.Server != "server0" {
+	if answer, err := nettest.Exchange(conn, poll.Limit); err != nil || answer.Server != "server0" {
 		r.t.Errorf("the same socket got %q, %v; want server0, which still serves", answer.Server, err)
 	}
 	if got := r.ask(r.client, "udp", r.vip).Server; got != "server1" {
 		r.t.Errorf("%s answered a new socket, want server1", got)
 	}
 	r.sync(r.rules())
-	if answer, err := nettest.Exchange(conn, patience); err == nil {
+	if answer, err := nettest.Exchange(conn, 10*silence); err == nil {
 		r.t.Errorf("%s answered though the service has no endpoint", answer.Server)
 	}
 	r.sync(r.rules(1))
-	if answer, err := nettest.Exchange(conn, patience); err != nil || answer.Server != "server1" {
+	if answer, err := nettest.Exchange(conn, poll.Limit); err != nil || answer.Server != "server1" {
 		r.t.Errorf("the same socket got %q, %v after a time without endpoints; want server1", answer.Server, err)
 	}
 }
@@ -109,7 +110,7 @@ func testAdopt(r *rig) {
 	both := r.rules(0, 1)
 	both.Services = append(both.Services, gone.Services...)
 	r.sync(both)
-	conn, err := r.client.Dial("tcp", r.vip, patience)
+	conn, err := r.client.Dial("tcp", r.vip, poll.Limit)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -75,7 +75,7 @@ func testInternalLocal(r *rig) {
 	r.sync(rules)
 	for _, network := range networks {
 		r.ignored(r.client, network, r.vip)
-		if answer, err := r.node.Ask(network, r.vip, patience/10); err == nil {
+		if answer, err := r.node.Ask(network, r.vip, silence); err == nil {
 			r.t.Errorf("%s from the node: answered by %s, want nothing", network, answer.Server)
 		}
 	}
@@ -85,7 +85,7 @@ func testInternalLocal(r *rig) {
 // a program of the node itself that its packet did not leave.
 func (r *rig) ignored(from *nettest.Namespace, network string, to netip.AddrPort) {
 	r.t.Helper()
-	answer, err := from.Ask(network, to, patience/10)
+	answer, err := from.Ask(network, to, silence)
 	if err == nil {
 		r.t.Errorf("%s from %s to %s: answered by %s, want nothing", network, from.Name, to, answer.Server)
 	} else if late, ok := errors.AsType[net.Error](err); (!ok || !late.Timeout()) && (from != r.node || !errors.Is(err, os.ErrPermission)) {

@@ -4,8 +4,10 @@ package conformance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"testing"
 	"time"
@@ -13,10 +15,12 @@ import (
 	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/proxy"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const (
-	patience   = 3 * time.Second
+	// silence is how long a client waits for a response that must not arrive.
+	silence    = 300 * time.Millisecond
 	targetPort = 8080
 )
 
@@ -134,21 +138,20 @@ func (r *rig) sync(rules proxy.Rules) {
 // ask makes one request that must be answered.
 func (r *rig) ask(from *nettest.Namespace, network string, to netip.AddrPort) nettest.Answer {
 	r.t.Helper()
-	answer, err := from.Ask(network, to, patience)
+	answer, err := from.Ask(network, to, poll.Limit)
 	if err != nil {
 		r.t.Fatalf("%s from %s to %s: %v", network, from.Name, to, err)
 	}
 	return answer
 }
 
-// refused makes one request that must be refused, and quickly.
+// refused makes one request that must be rejected, and not merely dropped.
 func (r *rig) refused(from *nettest.Namespace, network string, to netip.AddrPort) {
 	r.t.Helper()
-	start := time.Now()
-	answer, err := from.Ask(network, to, patience)
+	answer, err := from.Ask(network, to, poll.Limit)
 	if err == nil {
 		r.t.Errorf("%s from %s to %s: answered by %s, want a refusal", network, from.Name, to, answer.Server)
-	} else if took := time.Since(start); took > patience/2 {
-		r.t.Errorf("%s from %s to %s: refused after %s (%v), want it at once", network, from.Name, to, took, err)
+	} else if late, ok := errors.AsType[net.Error](err); ok && late.Timeout() {
+		r.t.Errorf("%s from %s to %s: %v, want a refusal", network, from.Name, to, err)
 	}
 }

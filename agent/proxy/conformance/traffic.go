@@ -7,10 +7,11 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
-	"time"
+	"sync/atomic"
 
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/proxy"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // spread makes requests and wants an answer from each of the servers.
@@ -173,8 +174,8 @@ func testHostPorts(r *rig) {
 
 func testEndpointsChange(r *rig) {
 	r.sync(r.rules(0, 1, 2))
-	stop, results := make(chan struct{}), make(chan error)
-	requests := 0
+	stop, results := make(chan struct{}), make(chan error, 1)
+	var requests atomic.Int64
 	go func() {
 		defer close(results)
 		for {
@@ -183,24 +184,21 @@ func testEndpointsChange(r *rig) {
 				return
 			default:
 			}
-			_, err := r.client.Ask("tcp", r.vip, patience)
-			requests++
+			_, err := r.client.Ask("tcp", r.vip, poll.Limit)
+			requests.Add(1)
 			if err != nil {
 				results <- err
 				return
 			}
 		}
 	}()
-	end := time.Now().Add(2 * time.Second)
-	changes := 0
-	for ; time.Now().Before(end); changes++ {
+	for changes := 0; len(results) == 0 && (changes < 50 || requests.Load() < 200); changes++ {
 		r.sync(r.rules([][]int{{0, 1}, {0, 1, 2}, {1}, {1, 2}, {0, 1, 2}}[changes%5]...))
 	}
 	close(stop)
 	for err := range results {
-		r.t.Errorf("a request was lost after %d: %v", requests, err)
+		r.t.Errorf("a request was lost after %d: %v", requests.Load(), err)
 	}
-	r.t.Logf("%d requests during %d changes, none lost", requests, changes)
 	r.sync(r.rules(0, 2))
 	r.spread(r.client, "tcp", r.vip, 2)
 }

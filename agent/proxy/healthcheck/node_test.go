@@ -3,43 +3,35 @@ package healthcheck_test
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"log/slog"
 	"net/http"
 	"strconv"
 	"sync/atomic"
-	"syscall"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/proxy/healthcheck"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // get asks a server that may only be starting.
 func get(t *testing.T, address string) (status int, body string) {
 	t.Helper()
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	for t.Context().Err() == nil {
-		answer, err := client.Get("http://" + address)
-		if errors.Is(err, syscall.ECONNREFUSED) {
-			time.Sleep(time.Millisecond)
-			continue
-		}
+	poll.NoError(t, func() error {
+		response, err := client.Get("http://" + address)
 		if err != nil {
-			t.Fatal(err)
+			return err
 		}
-		text, err := io.ReadAll(answer.Body)
-		_ = answer.Body.Close()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return answer.StatusCode, string(text)
-	}
-	return 0, ""
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		status, body = response.StatusCode, string(text)
+		return err
+	})
+	return status, body
 }
 
 func TestNodeAnswers(t *testing.T) {

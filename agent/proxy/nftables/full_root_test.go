@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/proxy"
 	"github.com/musterhq/muster/agent/proxy/nftables"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -56,7 +57,7 @@ func TestFullMemory(t *testing.T) {
 	})
 	seen := map[string]int{}
 	for range 20 {
-		answer, err := node.Ask("tcp4", netip.AddrPortFrom(rules.Services[0].ClusterIP, 80), 3*time.Second)
+		answer, err := node.Ask("tcp4", netip.AddrPortFrom(rules.Services[0].ClusterIP, 80), poll.Limit)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // Harness is a fresh runtime with one image imported, which holds the programs
@@ -26,6 +28,13 @@ type Harness struct {
 
 // Run runs the suite; start is called once for each part.
 func Run(t *testing.T, start func(t *testing.T) Harness) {
+	run(t, start, func(t *testing.T, part func(*testing.T)) { part(t) })
+}
+
+// RunInVirtualTime runs each part in a synctest bubble, for a runtime without real processes.
+func RunInVirtualTime(t *testing.T, start func(t *testing.T) Harness) { run(t, start, synctest.Test) }
+
+func run(t *testing.T, start func(t *testing.T) Harness, wrap func(*testing.T, func(*testing.T))) {
 	parts := map[string]func(t *testing.T, s *suite){
 		"sandbox is made once and removed whole":    sandboxOnce,
 		"a runtime that is not there is refused":    noHandler,
@@ -57,9 +66,11 @@ func Run(t *testing.T, start func(t *testing.T) Harness) {
 	}
 	for name, part := range parts {
 		t.Run(strings.ReplaceAll(name, " ", "_"), func(t *testing.T) {
-			s := &suite{Harness: start(t), t: t, dir: t.TempDir()}
-			s.watch()
-			part(t, s)
+			wrap(t, func(t *testing.T) {
+				s := &suite{Harness: start(t), t: t, dir: t.TempDir()}
+				s.watch()
+				part(t, s)
+			})
 		})
 	}
 }
@@ -125,7 +136,7 @@ func (s *suite) start(cfg runtime.ContainerConfig) runtime.Container {
 // exited waits for the container's exit event and returns what it became.
 func (s *suite) exited(id string) runtime.Container {
 	s.t.Helper()
-	deadline := time.After(30 * time.Second)
+	deadline := time.After(poll.Limit)
 	for {
 		select {
 		case e := <-s.events:

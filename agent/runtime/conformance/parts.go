@@ -4,12 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func sandboxOnce(t *testing.T, s *suite) {
@@ -67,9 +72,8 @@ func stopBySignal(t *testing.T, s *suite) {
 	if c.State != runtime.Running || c.Pid == 0 || c.Hash != "h1" {
 		t.Fatalf("started as %+v", c)
 	}
-	// The program needs a moment before it handles signals.
-	s.awaitReady()
-	if err := s.Runtime.Stop(t.Context(), uid, c.ID, 20*time.Second); err != nil {
+	s.awaitReady(c)
+	if err := s.Runtime.Stop(t.Context(), uid, c.ID, poll.Limit); err != nil {
 		t.Fatal(err)
 	}
 	if got := s.container(c.ID); got.State != runtime.Exited || got.ExitCode != 143 {
@@ -81,19 +85,49 @@ func stopBySignal(t *testing.T, s *suite) {
 	s.removeSandbox()
 }
 
-// awaitReady gives "serve" the time to install its handler; it prints nothing.
-func (s *suite) awaitReady() {
+func (s *suite) awaitReady(c runtime.Container) {
 	if s.HostFiles {
-		time.Sleep(300 * time.Millisecond)
+		AwaitSignalHandler(s.t, c)
 	}
+}
+
+// AwaitSignalHandler waits until the shell script of a real container traps or ignores SIGTERM.
+func AwaitSignalHandler(t *testing.T, c runtime.Container) {
+	t.Helper()
+	poll.True(t, "the container handles SIGTERM", func() bool {
+		// Until it executes the script, the process is runc, which has its own handlers.
+		if command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", c.Pid)); !strings.HasPrefix(string(command), "/bin/sh") {
+			return false
+		}
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.Pid))
+		_, masks, _ := strings.Cut(string(status), "SigIgn:")
+		var ignored, caught uint64
+		_, _ = fmt.Sscanf(masks, "%x\nSigCgt: %x", &ignored, &caught)
+		return (ignored|caught)&(1<<(syscall.SIGTERM-1)) != 0
+	})
+}
+
+// awaitSleep waits until "sleep SECONDS" runs in a container.
+func (s *suite) awaitSleep(seconds string) {
+	if !s.HostFiles {
+		synctest.Wait()
+		return
+	}
+	poll.True(s.t, "sleep runs", func() bool {
+		paths, _ := filepath.Glob("/proc/*/cmdline") // The pattern is valid.
+		return slices.ContainsFunc(paths, func(path string) bool {
+			command, _ := os.ReadFile(path)
+			return string(command) == "sleep\x00"+seconds+"\x00"
+		})
+	})
 }
 
 func halt(t *testing.T, s *suite) {
 	s.sandbox()
 	c := s.start(s.config(0, "serve"))
-	s.awaitReady()
+	s.awaitReady(c)
 	for range 2 {
-		if err := s.Runtime.Halt(t.Context(), uid, c.ID, 20*time.Second); err != nil {
+		if err := s.Runtime.Halt(t.Context(), uid, c.ID, poll.Limit); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -109,7 +143,7 @@ func halt(t *testing.T, s *suite) {
 func stopByForce(t *testing.T, s *suite) {
 	s.sandbox()
 	c := s.start(s.config(0, "ignore-term"))
-	s.awaitReady()
+	s.awaitReady(c)
 	begin := time.Now()
 	if err := s.Runtime.Stop(t.Context(), uid, c.ID, time.Second); err != nil {
 		t.Fatal(err)
@@ -265,7 +299,7 @@ func pullMissing(t *testing.T, s *suite) {
 func execBeside(t *testing.T, s *suite) {
 	s.sandbox()
 	c := s.start(s.config(0, "serve"))
-	s.awaitReady()
+	s.awaitReady(c)
 	for _, tc := range []struct {
 		command []string
 		output  string
@@ -274,12 +308,12 @@ func execBeside(t *testing.T, s *suite) {
 		{[]string{"print", "hello", "there"}, "hello there\n", 0},
 		{[]string{"exit", "3"}, "", 3},
 	} {
-		output, code, err := s.Runtime.Exec(t.Context(), uid, c.ID, tc.command, time.Minute)
+		output, code, err := s.Runtime.Exec(t.Context(), uid, c.ID, tc.command, poll.Limit)
 		if string(output) != tc.output || code != tc.code || err != nil {
 			t.Errorf("%q: %q, code %d, %v", tc.command, output, code, err)
 		}
 	}
-	if _, _, err := s.Runtime.Exec(t.Context(), uid, c.ID, []string{"no-such-program"}, time.Minute); err == nil || !strings.Contains(err.Error(), "executable file not found in $PATH") {
+	if _, _, err := s.Runtime.Exec(t.Context(), uid, c.ID, []string{"no-such-program"}, poll.Limit); err == nil || !strings.Contains(err.Error(), "executable file not found in $PATH") {
 		t.Errorf("a missing program: %v", err)
 	}
 	if _, _, err := s.Runtime.Exec(t.Context(), uid, c.ID, []string{"sleep", "300"}, time.Second); !errors.Is(err, runtime.ErrTimeout) {
@@ -295,20 +329,20 @@ func execBeside(t *testing.T, s *suite) {
 	}
 	killed := make(chan error, 1)
 	go func() {
-		_, code, err := s.Runtime.Exec(t.Context(), uid, c.ID, []string{"sleep", "300"}, time.Hour)
+		_, code, err := s.Runtime.Exec(t.Context(), uid, c.ID, []string{"sleep", "301"}, time.Hour)
 		if err == nil && code != 137 {
 			err = fmt.Errorf("exit code %d", code)
 		}
 		killed <- err
 	}()
-	time.Sleep(time.Second)
-	if err := s.Runtime.Stop(t.Context(), uid, c.ID, 20*time.Second); err != nil {
+	s.awaitSleep("301")
+	if err := s.Runtime.Stop(t.Context(), uid, c.ID, poll.Limit); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-killed; err != nil {
 		t.Errorf("a program whose container ends: %v", err)
 	}
-	if _, _, err := s.Runtime.Exec(t.Context(), uid, c.ID, []string{"exit", "0"}, time.Minute); !errors.Is(err, runtime.ErrNotFound) {
+	if _, _, err := s.Runtime.Exec(t.Context(), uid, c.ID, []string{"exit", "0"}, poll.Limit); !errors.Is(err, runtime.ErrNotFound) {
 		t.Errorf("in an exited container: %v", err)
 	}
 	s.removeSandbox()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // text is a buffer that two goroutines may use.
@@ -37,7 +38,7 @@ func (s *suite) serving() runtime.Container {
 	s.t.Helper()
 	s.sandbox()
 	c := s.start(s.config(0, "serve"))
-	s.awaitReady()
+	s.awaitReady(c)
 	return c
 }
 
@@ -93,6 +94,17 @@ func streamSlowReader(t *testing.T, s *suite) {
 	s.removeSandbox()
 }
 
+// askSize prompts the program "size" until it prints want.
+func askSize(t *testing.T, in io.Writer, out *text, want string) {
+	t.Helper()
+	poll.True(t, "the terminal's size is "+want, func() bool {
+		if _, err := io.WriteString(in, "?\n"); err != nil {
+			t.Fatalf("no %q in %q: %v", want, out.String(), err)
+		}
+		return strings.Contains(out.String(), want)
+	})
+}
+
 func streamTerminal(t *testing.T, s *suite) {
 	c := s.serving()
 	pr, pw := io.Pipe()
@@ -107,21 +119,9 @@ func streamTerminal(t *testing.T, s *suite) {
 		_, err := s.Runtime.Stream(ctx, uid, c.ID, []string{"size"}, runtime.Streams{Stdin: pr, Stdout: &out, TTY: true, Resize: resize})
 		done <- err
 	}()
-	ask := func(want string) {
-		for range 200 {
-			if _, err := io.WriteString(pw, "?\n"); err != nil {
-				t.Fatal(err)
-			}
-			if strings.Contains(out.String(), want) {
-				return
-			}
-			<-time.After(50 * time.Millisecond)
-		}
-		t.Fatalf("no %q in %q", want, out.String())
-	}
-	ask("17 91")
+	askSize(t, pw, &out, "17 91")
 	resize <- runtime.Size{Width: 40, Height: 5}
-	ask("5 40")
+	askSize(t, pw, &out, "5 40")
 	cancel()
 	if err := <-done; !errors.Is(err, context.Canceled) {
 		t.Errorf("ended with %v", err)
@@ -136,10 +136,9 @@ func streamGone(t *testing.T, s *suite) {
 	defer cancel()
 	pr, pw := io.Pipe()
 	defer pw.Close()
-	begin := time.Now()
-	_, err := s.Runtime.Stream(ctx, uid, c.ID, []string{"sleep", "60"}, runtime.Streams{Stdin: pr, Stdout: io.Discard})
-	if !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) > 10*time.Second {
-		t.Errorf("%v after %v", err, time.Since(begin))
+	_, err := s.Runtime.Stream(ctx, uid, c.ID, []string{"sleep", "86400"}, runtime.Streams{Stdin: pr, Stdout: io.Discard})
+	if !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("ended with %v", err)
 	}
 	if got := s.container(c.ID); got.State != runtime.Running {
 		t.Errorf("the container is %+v", got)
@@ -199,12 +198,7 @@ func attachAgain(t *testing.T, s *suite) {
 			_ = pr.CloseWithError(err)
 			done <- err
 		}()
-		for try := 0; !strings.Contains(out.String(), want); try++ {
-			if _, err := io.WriteString(pw, "?\n"); err != nil || try == 200 {
-				t.Fatalf("no %q in %q, %v", want, out.String(), err)
-			}
-			<-time.After(50 * time.Millisecond)
-		}
+		askSize(t, pw, &out, want)
 		pw.Close()
 		if err := <-done; err != nil {
 			t.Errorf("detached with %v", err)

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/agent/logs"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/containerd"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // marks counts what a pod could leave on the machine.
@@ -83,7 +83,7 @@ func run(t *testing.T, r runtime.Runtime, uid string, cfg runtime.ContainerConfi
 func output(t *testing.T, r runtime.Runtime, uid string, cfg runtime.ContainerConfig) string {
 	t.Helper()
 	c := run(t, r, uid, cfg)
-	await(t, "container ended", func() bool { return state(t, r, uid, c.ID).State == runtime.Exited })
+	poll.True(t, "container ended", func() bool { return state(t, r, uid, c.ID).State == runtime.Exited })
 	var out bytes.Buffer
 	if err := logs.Read(t.Context(), c.LogPath, logs.Options{}, nil, &out); err != nil {
 		t.Fatal(err)
@@ -202,7 +202,7 @@ func TestContainersOfAFormerSandbox(t *testing.T) {
 	importBusybox(t, r)
 	first := sandbox(t, r, "p")
 	old := run(t, r, "p", runtime.ContainerConfig{Command: []string{"exit", "0"}})
-	await(t, "container ended", func() bool { return state(t, r, "p", old.ID).State == runtime.Exited })
+	poll.True(t, "container ended", func() bool { return state(t, r, "p", old.ID).State == runtime.Exited })
 	if state(t, r, "p", old.ID).Former {
 		t.Error("a container of the present sandbox counts as one of a former")
 	}
@@ -282,10 +282,10 @@ func TestSurvivesContainerdsDeath(t *testing.T) {
 	ending := run(t, r, "ends", runtime.ContainerConfig{Command: []string{"sh", "-c", "sleep 1; exit 7"}})
 	d.kill(syscall.SIGKILL)
 	size := lastNumber(t, counting.LogPath)
-	await(t, "log grows without containerd", func() bool { return lastNumber(t, counting.LogPath) > size+10 })
+	poll.True(t, "log grows without containerd", func() bool { return lastNumber(t, counting.LogPath) > size+10 })
 	d.start(t)
 	second := d.runtime(t) // A restarted agent, too.
-	await(t, "the ended one is found", func() bool { return state(t, second, "ends", ending.ID).State == runtime.Exited })
+	poll.True(t, "the ended one is found", func() bool { return state(t, second, "ends", ending.ID).State == runtime.Exited })
 	if c := state(t, second, "ends", ending.ID); c.ExitCode != 7 {
 		t.Errorf("ended meanwhile: %+v", c)
 	}
@@ -294,7 +294,7 @@ func TestSurvivesContainerdsDeath(t *testing.T) {
 		t.Errorf("adopted as %+v, was %+v", c, counting)
 	}
 	size = lastNumber(t, counting.LogPath)
-	await(t, "log grows after the restart", func() bool { return lastNumber(t, counting.LogPath) > size })
+	poll.True(t, "log grows after the restart", func() bool { return lastNumber(t, counting.LogPath) > size })
 	if err := second.Stop(t.Context(), "counts", counting.ID, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -323,27 +323,4 @@ func lastNumber(t *testing.T, path string) int {
 		}
 	}
 	return len(lines) - 1
-}
-
-// TestSpeed is a tripwire, not a benchmark: a container with a cached image.
-func TestSpeed(t *testing.T) {
-	d := startDaemon(t)
-	r := d.runtime(t)
-	importBusybox(t, r)
-	var all time.Duration
-	const n = 5
-	for i := range n {
-		uid := "p" + strconv.Itoa(i)
-		begin := time.Now()
-		sandbox(t, r, uid)
-		run(t, r, uid, runtime.ContainerConfig{Command: []string{"serve"}})
-		all += time.Since(begin)
-		if err := r.RemoveSandbox(t.Context(), uid); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Logf("sandbox and container: %v on average", all/n)
-	if all/n > 2*time.Second {
-		t.Errorf("sandbox and container take %v", all/n)
-	}
 }

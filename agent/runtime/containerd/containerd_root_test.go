@@ -18,7 +18,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
@@ -32,6 +31,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/conformance"
 	"github.com/musterhq/muster/agent/runtime/containerd"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestMain makes the test binary the log writer as well.
@@ -138,21 +138,11 @@ func (d *daemon) runtime(t *testing.T, mirrors ...containerd.Mirror) *containerd
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.Close() })
-	await(t, "containerd answers", func() bool {
+	poll.True(t, "containerd answers", func() bool {
 		_, err := r.Version(t.Context())
 		return err == nil
 	})
 	return r
-}
-
-func await(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !ok(); {
-		if time.Now().After(deadline) {
-			t.Fatalf("still not so after 30s: %s", what)
-		}
-		<-time.After(20 * time.Millisecond)
-	}
 }
 
 // programs are those that package fake describes, as scripts for busybox.

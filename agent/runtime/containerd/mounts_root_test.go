@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/tree"
 )
 
@@ -124,7 +125,7 @@ func TestMountPropagation(t *testing.T) {
 	both := start(1, "rshared", "busybox mount -t tmpfs none /host/up && echo x >/host/up/x; "+waits)
 	toContainer := start(2, "rslave", waits)
 	none := start(3, "", waits)
-	await(t, "the host sees the container's mount", func() bool {
+	poll.True(t, "the host sees the container's mount", func() bool {
 		_, err := os.Stat(filepath.Join(host, "up/x"))
 		return err == nil
 	})
@@ -135,7 +136,7 @@ func TestMountPropagation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []runtime.Container{both, toContainer} {
-		await(t, "the containers see the host's mount", func() bool { return state(t, r, "propagation", c.ID).ExitCode == 3 })
+		poll.True(t, "the containers see the host's mount", func() bool { return state(t, r, "propagation", c.ID).ExitCode == 3 })
 	}
 	if s := state(t, r, "propagation", none.ID); s.State != runtime.Running {
 		t.Errorf("a container without propagation sees the host's mounts: %+v", s)

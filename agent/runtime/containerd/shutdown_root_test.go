@@ -9,27 +9,37 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/runtime/conformance"
+	"github.com/musterhq/muster/internal/poll"
 )
 
-// TestEnd ends what listens to a signal and what does not, each with its time.
+// End lets a container exit on SIGTERM, and kills one that outlasts the grace period.
 func TestEnd(t *testing.T) {
-	d := startDaemon(t)
-	r := d.runtime(t)
+	r := startDaemon(t).runtime(t)
 	importBusybox(t, r)
-	ids := map[string]string{}
-	for _, uid := range []string{"serve", "ignore-term"} {
-		sandbox(t, r, uid)
-		ids[uid] = run(t, r, uid, runtime.ContainerConfig{Command: []string{uid}}).ID
-	}
-	if err := r.End(t.Context(), time.Second); err != nil {
-		t.Fatal(err)
-	}
-	for uid, want := range map[string]int{"serve": 143, "ignore-term": 137} {
-		if c := state(t, r, uid, ids[uid]); c.State != runtime.Exited || c.ExitCode != want {
-			t.Errorf("%s: %+v, want exit code %d", uid, c, want)
+	tests := []struct {
+		program string
+		grace   time.Duration
+		want    int
+	}{{"serve", poll.Limit, 143}, {"ignore-term", 100 * time.Millisecond, 137}}
+	for _, test := range tests {
+		uids, ids := []string{test.program + "-1", test.program + "-2"}, map[string]string{}
+		for _, uid := range uids {
+			sandbox(t, r, uid)
+			c := run(t, r, uid, runtime.ContainerConfig{Command: []string{test.program}})
+			conformance.AwaitSignalHandler(t, c)
+			ids[uid] = c.ID
 		}
-		if err := r.RemoveSandbox(t.Context(), uid); err != nil {
-			t.Error(err)
+		if err := r.End(t.Context(), test.grace); err != nil {
+			t.Fatal(err)
+		}
+		for _, uid := range uids {
+			if c := state(t, r, uid, ids[uid]); c.State != runtime.Exited || c.ExitCode != test.want {
+				t.Errorf("%s: %+v, want exit code %d", uid, c, test.want)
+			}
+			if err := r.RemoveSandbox(t.Context(), uid); err != nil {
+				t.Error(err)
+			}
 		}
 	}
 }
@@ -56,7 +66,7 @@ func TestPurge(t *testing.T) {
 			t.Errorf("purging a frozen pod: %v", err)
 		}
 	}
-	if err := r.Purge(t.Context(), d.dir, time.Second); err != nil {
+	if err := r.Purge(t.Context(), d.dir, poll.Limit); err != nil {
 		t.Error(err)
 	}
 	if pods, err := r.Pods(t.Context()); err != nil || len(pods) > 0 {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/containerd"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // sleeper runs a command whose child sleeps for a time that no other does.
@@ -30,7 +31,7 @@ func sleeper(ctx context.Context, t *testing.T, r *containerd.Runtime, id string
 		}
 		done <- err
 	}()
-	await(t, "the command runs", func() bool { return running() || len(done) > 0 })
+	poll.True(t, "the command runs", func() bool { return running() || len(done) > 0 })
 	if !running() {
 		t.Fatal(<-done)
 	}

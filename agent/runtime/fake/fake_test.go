@@ -13,7 +13,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestConformance(t *testing.T) {
-	conformance.Run(t, func(t *testing.T) conformance.Harness {
+	conformance.RunInVirtualTime(t, func(t *testing.T) conformance.Harness {
 		r := fake.New()
 		if _, err := r.ImportImages(t.Context(), strings.NewReader("busybox")); err != nil {
 			t.Fatal(err)

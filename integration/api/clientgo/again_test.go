@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"slices"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestAgain writes an object of every kind a second time, in each way in which people
@@ -32,7 +32,7 @@ func TestAgain(t *testing.T) {
 		}
 		t.Run(r.gvr.GroupResource().String()+"."+r.gvr.Version, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 			defer cancel()
 			sample := prepared(ctx, t, clients, samples[r.gvk], r.Namespaced)
 			fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(sample)

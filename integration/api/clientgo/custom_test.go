@@ -3,7 +3,6 @@ package clientgo_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const ships = `
@@ -45,7 +45,7 @@ func parse(t *testing.T, text string) *unstructured.Unstructured {
 // one that was defined just before.
 func TestCustomResources(t *testing.T) {
 	config := loopback.Start(t).Config(pki.AdminIdentity())
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	client := dynamic.NewForConfigOrDie(config)
 	definitions := client.Resource(schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"})
@@ -70,13 +70,7 @@ func TestCustomResources(t *testing.T) {
 	if masts, _, _ := unstructured.NestedInt64(made.Object, "spec", "masts"); masts != 3 {
 		t.Errorf("made %v", made.Object)
 	}
-	for len(listed(t, informed.Lister())) == 0 {
-		select {
-		case <-ctx.Done():
-			t.Fatal("the informer does not hear of the object")
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
+	poll.True(t, "the informer has the object", func() bool { return len(listed(t, informed.Lister())) > 0 })
 }
 
 func listed(t *testing.T, lister cache.GenericLister) []runtime.Object {

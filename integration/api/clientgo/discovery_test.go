@@ -24,6 +24,7 @@ import (
 
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestDiscovery has the aggregated form say what the old one does, and the caches
@@ -127,7 +128,7 @@ func TestScale(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	t.Cleanup(cancel)
 	samples := samples(t)
 	for _, r := range served(t, clients) {

@@ -3,7 +3,6 @@ package clientgo_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -24,6 +23,7 @@ import (
 
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // untyped are clients that know no Go type of any kind.
@@ -51,7 +51,7 @@ func TestUntyped(t *testing.T) {
 		}
 		t.Run(r.gvr.GroupResource().String()+"."+r.gvr.Version, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 			defer cancel()
 			u.live(ctx, t, r, prepared(ctx, t, clients, samples[r.gvk], r.Namespaced))
 		})

@@ -1,18 +1,16 @@
 package clientgo_test
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apiserver/pkg/authentication/user"
 	apirequest "k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/apiserver/pkg/util/flowcontrol"
@@ -24,6 +22,7 @@ import (
 
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/randtest"
 )
 
@@ -113,23 +112,12 @@ func TestFlowSchemasMatchAsInKubernetes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	poll := func(what string, done func(context.Context) (bool, error)) {
-		t.Helper()
-		if err := wait.PollUntilContextTimeout(ctx, 10*time.Millisecond, 30*time.Second, true, done); err != nil {
-			t.Fatalf("%s: %v", what, err)
-		}
-	}
-	poll("all schemas have a status", func(ctx context.Context) (bool, error) {
+	poll.True(t, "all schemas have a status", func() bool {
 		list, err := api.FlowSchemas().List(ctx, metav1.ListOptions{})
-		if err != nil || len(list.Items) <= random {
-			return false, err
+		if err != nil {
+			t.Fatal(err)
 		}
-		for _, s := range list.Items {
-			if len(s.Status.Conditions) == 0 {
-				return false, nil
-			}
-		}
-		return true, nil
+		return len(list.Items) > random && !slices.ContainsFunc(list.Items, func(s flowcontrolv1.FlowSchema) bool { return len(s.Status.Conditions) == 0 })
 	})
 
 	factory := informers.NewSharedInformerFactory(client, 0)
@@ -149,10 +137,10 @@ func TestFlowSchemasMatchAsInKubernetes(t *testing.T) {
 		}, func() fcrequest.WorkEstimate { return fcrequest.WorkEstimate{InitialSeats: 1} }, func(bool) {}, func() {})
 		return schema, level
 	}
-	poll("the reference knows the schemas", func(context.Context) (bool, error) {
+	poll.True(t, "the reference knows the schemas", func() bool {
 		request, _ := http.NewRequestWithContext(ctx, "GET", config.Host+"/x", nil)
 		schema, _ := chosen(request, &user.DefaultInfo{Name: "admin", Groups: []string{user.SystemPrivilegedGroup}})
-		return schema != "", nil
+		return schema != ""
 	})
 
 	seen := map[string]bool{}

@@ -3,13 +3,13 @@ package clientgo_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const (
@@ -48,7 +48,7 @@ func TestTyped(t *testing.T) {
 }
 
 func everyKind(t *testing.T, config *rest.Config) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	t.Cleanup(cancel)
 	clients := kubernetes.NewForConfigOrDie(config)
 	samples := samples(t)

@@ -3,9 +3,9 @@ package process_test
 import (
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/integration/bench/process"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestUsage looks at a process that works, and has memory, until it is ended.
@@ -18,11 +18,7 @@ func TestUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Kill()
-	for begin := time.Now(); p.Used() == 0; {
-		if time.Since(begin) > 10*time.Second {
-			t.Fatal("it works and uses no processor time")
-		}
-	}
+	poll.True(t, "the process has used CPU time", func() bool { return p.Used() > 0 })
 	if bytes, err := p.Resident(); err != nil || bytes < 100<<10 || bytes > 100<<20 {
 		t.Errorf("%d bytes resident, %v", bytes, err)
 	}

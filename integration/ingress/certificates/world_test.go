@@ -21,8 +21,8 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/routing"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
@@ -197,12 +197,8 @@ func (w *world) retry(name string) {
 
 func (w *world) until(what string, check func() error) {
 	w.Helper()
-	var last error
-	if wait.PollUntilContextTimeout(w.Context(), 20*time.Millisecond, 100*time.Second, true, func(context.Context) (bool, error) {
-		last = check()
-		return last == nil, nil
-	}) != nil {
-		w.Fatalf("waiting for %s: %v; events: %q", what, last, w.events(""))
+	if err := poll.Until(w.Context(), check); err != nil {
+		w.Fatalf("waiting for %s: %v; events: %q", what, err, w.events(""))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/networking"
+	"github.com/musterhq/muster/internal/poll"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/replica"
@@ -212,7 +213,7 @@ func TestRestore(t *testing.T) {
 	}
 	for round := range uint64(3) {
 		r, stop := start(t, replica.Config{ID: "s", ClusterID: "new", Dir: filepath.Join(dir, "raft"), Listener: listener})
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 		defer cancel()
 		view, err := r.Read(ctx)
 		if err != nil {

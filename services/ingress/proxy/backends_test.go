@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/routing"
 	"github.com/musterhq/muster/services/ingress/proxy"
 	"github.com/musterhq/muster/services/ingress/proxy/proxytest"
@@ -262,9 +263,9 @@ func TestAnEndpointThatFailsItsCheckGetsNoRequests(t *testing.T) {
 	rig.Set("p", plain(to("/", "a", func(r *routing.Route) {
 		r.Backends[0].Check = &routing.Check{Path: "/health", Interval: 5 * time.Millisecond}
 	})))
-	eventually(t, "it is out", func() bool { return tally(t, client, 4)["steady"] == 4 })
+	poll.True(t, "it is out", func() bool { return tally(t, client, 4)["steady"] == 4 })
 	well.Store(true)
-	eventually(t, "it is in", func() bool { return tally(t, client, 4)["shaky"] == 2 })
+	poll.True(t, "it is in", func() bool { return tally(t, client, 4)["shaky"] == 2 })
 }
 
 func TestAnEndpointStaysOutWhenItsCheckChanges(t *testing.T) {
@@ -276,15 +277,15 @@ func TestAnEndpointStaysOutWhenItsCheckChanges(t *testing.T) {
 	}))
 	check := func(path string, interval time.Duration) {
 		rig.Set("p", plain(to("/", "a", func(r *routing.Route) {
-			r.Backends[0].Check = &routing.Check{Path: path, Interval: interval, Timeout: patience}
+			r.Backends[0].Check = &routing.Check{Path: path, Interval: interval, Timeout: poll.Limit}
 		})))
 	}
 	check("/ill", time.Millisecond)
-	eventually(t, "it is out", func() bool { return get(t, client, "http://a/").StatusCode == 503 })
+	poll.True(t, "it is out", func() bool { return get(t, client, "http://a/").StatusCode == 503 })
 	check("/ill", time.Hour)
 	equal(t, "after the change", get(t, client, "http://a/").StatusCode, 503)
 	check("/well", time.Hour)
-	eventually(t, "it is in", func() bool { return get(t, client, "http://a/").StatusCode == 200 })
+	poll.True(t, "it is in", func() bool { return get(t, client, "http://a/").StatusCode == 200 })
 }
 
 func TestMirrorsGetCopiesAndHoldNobodyUp(t *testing.T) {

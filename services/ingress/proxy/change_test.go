@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/routing"
 	"github.com/musterhq/muster/services/ingress/proxy"
 	"github.com/musterhq/muster/services/ingress/proxy/proxytest"
@@ -108,7 +109,7 @@ func TestNoRequestFailsWhenAnEndpointEndsBeforeThatIsKnown(t *testing.T) {
 }
 
 func TestRequestsUnderWayOutlastTheEnd(t *testing.T) {
-	rig := proxytest.New(t, func(c *proxy.Config) { c.Drain = patience })
+	rig := proxytest.New(t, func(c *proxy.Config) { c.Drain = poll.Limit })
 	asked, release := make(chan struct{}), make(chan struct{})
 	rig.Service("ns", "a", "", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		asked <- struct{}{}
@@ -127,7 +128,7 @@ func TestRequestsUnderWayOutlastTheEnd(t *testing.T) {
 		within(t, asked)
 	}
 	all.Go(rig.Stop)
-	eventually(t, "the port is closed", func() bool { return !rig.Addr(front, proxy.Port{Number: 443}).IsValid() })
+	poll.True(t, "the port is closed", func() bool { return !rig.Addr(front, proxy.Port{Number: 443}).IsValid() })
 	close(release)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/routing"
 	"github.com/musterhq/muster/services/ingress/proxy/proxytest"
 )
@@ -20,9 +21,6 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const front = "front"
-
-// patience is for what must happen. No test waits so long unless it fails.
-const patience = time.Minute
 
 func piece(sites ...routing.Site) *routing.Piece {
 	return &routing.Piece{Front: routing.Front{Name: front}, Sites: sites}
@@ -133,7 +131,7 @@ func dial(t *testing.T, rig *proxytest.Rig, network, port string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(poll.Limit))
 	return c
 }
 
@@ -154,23 +152,12 @@ func equal[T comparable](t *testing.T, what string, got, want T) {
 	}
 }
 
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for limit := time.After(patience); !holds(); {
-		select {
-		case <-limit:
-			t.Fatalf("it never happened that %s", what)
-		case <-time.After(2 * time.Millisecond):
-		}
-	}
-}
-
 func within[T any](t *testing.T, c <-chan T) T {
 	t.Helper()
 	select {
 	case v := <-c:
 		return v
-	case <-time.After(patience):
+	case <-time.After(poll.Limit):
 		t.Fatal("nothing came")
 		panic("unreachable")
 	}

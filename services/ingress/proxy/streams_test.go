@@ -22,6 +22,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	grpcstatus "google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/routing"
 	"github.com/musterhq/muster/services/ingress/proxy"
 	"github.com/musterhq/muster/services/ingress/proxy/proxytest"
@@ -200,7 +201,7 @@ func TestAnUpgradedConnectionThatRestsIsClosed(t *testing.T) {
 	})
 	rig.Set("p", plain(to("/", "a", func(r *routing.Route) { r.Timeouts.Read = 20 * time.Millisecond })))
 	// On a busy machine the time may be over before the switch.
-	eventually(t, "a connection is switched and closed", func() bool {
+	poll.True(t, "a connection is switched and closed", func() bool {
 		a, rest := raw(t, rig, "GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n")
 		if a.StatusCode != http.StatusSwitchingProtocols {
 			return false

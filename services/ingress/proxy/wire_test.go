@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/routing"
 	"github.com/musterhq/muster/services/ingress/proxy"
 	"github.com/musterhq/muster/services/ingress/proxy/proxytest"
@@ -244,5 +245,5 @@ func TestConnectionsAreLimited(t *testing.T) {
 	equal(t, "the first is served", served(first), true)
 	equal(t, "the second is served", served(dial(t, rig, "tcp", "80")), false)
 	first.Close()
-	eventually(t, "there is room again", func() bool { return served(dial(t, rig, "tcp", "80")) })
+	poll.True(t, "there is room again", func() bool { return served(dial(t, rig, "tcp", "80")) })
 }

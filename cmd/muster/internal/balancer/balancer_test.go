@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/musterhq/muster/cmd/muster/internal/balancer"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -45,7 +47,7 @@ func unstarted(t *testing.T, name string) *httptest.Server {
 func client(t *testing.T) *http.Client {
 	t.Helper()
 	return &http.Client{
-		Timeout:   10 * time.Second,
+		Timeout:   poll.Limit,
 		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},
 	}
 }
@@ -58,25 +60,6 @@ func ask(c *http.Client, address string) (string, error) {
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	return string(body), err
-}
-
-func eventually(t *testing.T, f func() error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatal(err)
-		case <-ticker.C:
-		}
-	}
 }
 
 // balanced runs a balancer before the servers until end is called, or the test is
@@ -119,7 +102,7 @@ func TestBalancer(t *testing.T) {
 	address, cancel := balanced(t, a, b)
 	c := client(t)
 	for _, want := range []string{"a", "b"} {
-		eventually(t, func() error {
+		poll.NoError(t, func() error {
 			got, err := ask(c, address)
 			if err == nil && got != want {
 				err = fmt.Errorf("%s answered, not %s", got, want)
@@ -196,7 +179,7 @@ func TestBalancerCutsOffWhoIsSilent(t *testing.T) {
 			s.StartTLS()
 			address, _ := balanced(t, s)
 			c := client(t)
-			eventually(t, func() error {
+			poll.NoError(t, func() error {
 				_, err := ask(c, address)
 				return err
 			})
@@ -218,7 +201,7 @@ func TestBalancerCutsOffWhoIsSilent(t *testing.T) {
 			}
 			patience := 500 * time.Millisecond // it has looked again
 			if tt.cut {
-				patience = 30 * time.Second
+				patience = poll.Limit
 			}
 			select {
 			case err := <-ended:
@@ -255,7 +238,7 @@ func TestBalancerCutsOffWhoIsPaused(t *testing.T) {
 	s.StartTLS()
 	address, _ := balanced(t, s)
 	c := client(t)
-	eventually(t, func() error {
+	poll.NoError(t, func() error {
 		_, err := ask(c, address)
 		return err
 	})
@@ -265,8 +248,8 @@ func TestBalancerCutsOffWhoIsPaused(t *testing.T) {
 	}
 	defer response.Body.Close()
 	paused.Store(true)
-	if _, err := io.ReadAll(response.Body); err == nil {
-		t.Error("the answer ended well")
+	if _, err := io.ReadAll(response.Body); err == nil || os.IsTimeout(err) {
+		t.Errorf("the response was not cut off: %v", err)
 	}
 }
 
@@ -285,7 +268,7 @@ func TestBalancerSaysAgainWhatNobodyHeard(t *testing.T) {
 	address, _ := balanced(t, a, b)
 	c := client(t)
 	for _, want := range []string{"a", "b"} {
-		eventually(t, func() error {
+		poll.NoError(t, func() error {
 			got, err := ask(c, address)
 			if err == nil && got != want {
 				err = fmt.Errorf("%s answered, not %s", got, want)

@@ -2,10 +2,12 @@ package cli_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -22,6 +24,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/kubeconfig"
 )
@@ -74,6 +77,40 @@ func (w *told) Write(p []byte) (int, error) {
 	return w.Buffer.Write(p)
 }
 
+// expiring is a context whose deadline passes when done is closed.
+type expiring struct {
+	context.Context
+	done chan struct{}
+}
+
+func (c expiring) Done() <-chan struct{} { return c.done }
+
+func (c expiring) Err() error {
+	select {
+	case <-c.done:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}
+
+// timesOut runs muster apply with a deadline that passes when the command prints progress, and
+// requires an error that contains all of want.
+func timesOut(t *testing.T, progress string, want []string, args ...string) {
+	t.Helper()
+	ctx := expiring{context.Background(), make(chan struct{})}
+	command := cli.Command()
+	command.SetArgs(append([]string{"apply", "--timeout", poll.Limit.String()}, args...))
+	command.SetOut(io.Discard)
+	command.SetErr(&told{text: progress, then: func() { close(ctx.done) }})
+	err := command.ExecuteContext(ctx)
+	for _, w := range want {
+		if err == nil || !strings.Contains(err.Error(), w) {
+			t.Errorf("muster apply %s: %v\nwant: %s", strings.Join(args, " "), err, w)
+		}
+	}
+}
+
 // An operator's directory is applied in one go: the resource before its definition and its
 // namespace, and while the webhook that is asked about it still starts.
 func TestApplyWaitsForWhatOthersNeed(t *testing.T) {
@@ -105,8 +142,8 @@ func TestApplyWaitsForWhatOthersNeed(t *testing.T) {
 
 	// It does not wait for ever, and says what for.
 	starts.Store(false)
-	refused(t, []string{"the time was up when 0 of 1 objects were applied", "toy.example.com/bear in namespace play (", "failed calling webhook"},
-		"--timeout", "1s", "-f", manifests(t, "%s", strings.Replace(toy, "3", "4", 1)))
+	timesOut(t, "Waiting to apply toy.example.com/bear", []string{"the time was up when 0 of 1 objects were applied", "toy.example.com/bear in namespace play (", "failed calling webhook"},
+		"-f", manifests(t, "%s", strings.Replace(toy, "3", "4", 1)))
 }
 
 // client is one of the server that KUBECONFIG names.
@@ -156,7 +193,8 @@ func TestApplyAtomicWaitsForDeletions(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := manifests(t, held, "")
-	refused(t, []string{"nothing was applied: configmap/held in namespace default (", "is being deleted, which waits for example.com/a"}, "--atomic", "--timeout", "500ms", "-f", file)
+	refused(t, []string{"muster: "}, "--atomic", "--timeout", "10ms", "-f", file) // The flag ends the command at any step.
+	timesOut(t, "is being deleted", []string{"nothing was applied: configmap/held in namespace default (", "is being deleted, which waits for example.com/a"}, "--atomic", "-f", file)
 	release := func() {
 		_, err := sdk.Patch[*corev1.ConfigMap](t.Context(), c, "default", "held", "", types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))
 		if err != nil {
@@ -309,7 +347,7 @@ func TestApplyWaitsForWaves(t *testing.T) {
 	refused(t, []string{"field is immutable", "delete the object and apply it again"}, "--wait", "-f", manifests(t, hooked, "", "2"))
 
 	// Without a controller a Deployment has no pods.
-	refused(t, []string{"1 of 1 objects were not ready when the time was up", "deployment.apps/web in namespace play: "}, "--wait", "--timeout", "1s",
+	timesOut(t, "Waiting for deployment.apps/web", []string{"1 of 1 objects were not ready when the time was up", "deployment.apps/web in namespace play: "}, "--wait",
 		"-f", manifests(t, "%s", namespace+"---\n"+strings.Split(strings.Replace(fmt.Sprintf(shop, "1", ""), "namespace: shop", "namespace: play", 1), "---")[0]))
 }
 
@@ -330,7 +368,7 @@ func TestApplyWaitsForJobsThatVanish(t *testing.T) {
 	var out bytes.Buffer
 	errs := &told{text: "Waiting for job.batch/a in namespace default: Completed: 0/1", then: vanish}
 	file := manifests(t, "{apiVersion: batch/v1, kind: Job, metadata: {name: a}, spec: {ttlSecondsAfterFinished: 0, template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}}")
-	if code := cli.Main([]string{"apply", "--wait", "--timeout", "20s", "-f", file}, &out, errs); code != 0 || !strings.HasSuffix(out.String(), "job.batch/a in namespace default ready\n") {
+	if code := cli.Main([]string{"apply", "--wait", "--timeout", poll.Limit.String(), "-f", file}, &out, errs); code != 0 || !strings.HasSuffix(out.String(), "job.batch/a in namespace default ready\n") {
 		t.Errorf("code %d\n%s%s", code, &out, errs)
 	}
 }

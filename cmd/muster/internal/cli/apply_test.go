@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/kubeconfig"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver"
 )
 
@@ -59,7 +60,7 @@ func startServer(t *testing.T, change ...func(*apiserver.Config)) {
 			t.Errorf("run: %v", err)
 		}
 	})
-	ready, stop := context.WithTimeout(ctx, 20*time.Second)
+	ready, stop := context.WithTimeout(ctx, poll.Limit)
 	defer stop()
 	if err := server.WaitReady(ready); err != nil {
 		t.Fatal(err)

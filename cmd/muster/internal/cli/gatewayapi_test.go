@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -14,9 +15,9 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/routing"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/kubeconfig"
@@ -84,41 +85,39 @@ func installGatewayAPI(t *testing.T) string {
 // untilServed waits until the stored pieces, in a proxy, give a request for the shop this status.
 func untilServed(t *testing.T, client *sdk.Client, want int) {
 	t.Helper()
-	rig, got := proxytest.New(t), 0
+	rig := proxytest.New(t)
 	rig.Service("default", "shop", "web", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "open") }))
-	err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-		stored, err := sdk.List[*corev1.Secret](ctx, client, sdk.ListOptions{Namespace: routing.Namespace, LabelSelector: routing.AuthorLabel})
-		if err != nil || len(stored.Items) == 0 {
-			return want == 0, err
+	poll.True(t, fmt.Sprint("the status is ", want), func() bool {
+		stored, err := sdk.List[*corev1.Secret](t.Context(), client, sdk.ListOptions{Namespace: routing.Namespace, LabelSelector: routing.AuthorLabel})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(stored.Items) == 0 {
+			return want == 0
 		}
 		for _, s := range stored.Items {
 			piece, err := routing.Read(s)
 			if err != nil {
-				return false, err
+				t.Fatal(err)
 			}
 			rig.Set(s.Name, piece)
 		}
-		answer, err := rig.Client(routing.GatewayFront("default", "door"), nil).Get("http://shop.example.com/")
+		response, err := rig.Client(routing.GatewayFront("default", "door"), nil).Get("http://shop.example.com/")
 		if err != nil {
-			return false, err
+			t.Fatal(err)
 		}
-		got = answer.StatusCode
-		return got == want, answer.Body.Close()
+		defer response.Body.Close()
+		return response.StatusCode == want
 	})
-	if err != nil {
-		t.Fatalf("the status is %d; want %d: %v", got, want, err)
-	}
 }
 
 // untilClassIs waits for the class's condition Accepted, which is written after a round's pieces.
 func untilClassIs(t *testing.T, client *sdk.Client, want metav1.ConditionStatus) {
 	t.Helper()
-	if err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-		class, err := sdk.Get[*gatewayv1.GatewayClass](ctx, client, "", "muster")
-		return err == nil && meta.IsStatusConditionPresentAndEqual(class.Status.Conditions, "Accepted", want), nil
-	}); err != nil {
-		t.Fatalf("Accepted of the class is not %s: %v", want, err)
-	}
+	poll.True(t, "the class's condition Accepted is "+string(want), func() bool {
+		class, err := sdk.Get[*gatewayv1.GatewayClass](t.Context(), client, "", "muster")
+		return err == nil && meta.IsStatusConditionPresentAndEqual(class.Status.Conditions, "Accepted", want)
+	})
 }
 
 func pieceIDs(t *testing.T, client *sdk.Client) (out []string) {
@@ -164,17 +163,15 @@ func TestGatewaysBeginAndEndWithTheirDefinitions(t *testing.T) {
 // untilExplained waits until `muster explain` says all of this, and nothing of what begins with "!".
 func untilExplained(t *testing.T, kind, name string, want ...string) {
 	t.Helper()
-	var out string
-	if err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
+	poll.NoError(t, func() error {
 		_, stdout, stderr := run("explain", kind, name)
-		out = stdout + stderr
-		return !slices.ContainsFunc(want, func(w string) bool {
-			text, not := strings.CutPrefix(w, "!")
-			return strings.Contains(out, text) == not
-		}), nil
-	}); err != nil {
-		t.Fatalf("%s\nwant %q", out, want)
-	}
+		for _, w := range want {
+			if text, not := strings.CutPrefix(w, "!"); strings.Contains(stdout+stderr, text) == not {
+				return fmt.Errorf("%s\nwant %q", stdout+stderr, want)
+			}
+		}
+		return nil
+	})
 }
 
 func TestMistypedClassAndParentAreNamed(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // `muster dev up` may be run by a script that holds a lock or reads a pipe: the cluster
@@ -39,7 +41,7 @@ func TestProcessesDoNotInheritTheCallersFiles(t *testing.T) {
 	}()
 	select {
 	case <-ended:
-	case <-time.After(10 * time.Second):
+	case <-time.After(poll.Limit):
 		t.Error("a process that was started holds the caller's pipe")
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/kubeconfig"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -56,7 +57,7 @@ func TestACallFindsTheServerThatIsUpgraded(t *testing.T) {
 	first, err := sdk.Dial(kubeconfig.Access{GRPC: servers[:1], KeyPair: admin}.Client())
 	check(err)
 	defer first.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	list := func(client *sdk.Client) error {
 		_, err := credentialv1.NewCredentialServiceClient(client.Conn()).ListTokens(ctx, &credentialv1.ListTokensRequest{})

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // Who asks a machine that goes down is neither refused nor connected, as when it is gone.
@@ -30,7 +32,7 @@ func TestSilentPortAnswersNobody(t *testing.T) {
 		}
 	}
 	end()
-	if _, err := net.DialTimeout("tcp", address, time.Second); !errors.Is(err, syscall.ECONNREFUSED) {
+	if _, err := net.DialTimeout("tcp", address, poll.Limit); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("afterwards: %v", err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/agents"
 )
 
@@ -81,7 +82,7 @@ func TestLogs(t *testing.T) {
 	t.Setenv("HTTPS_PROXY", "http://127.0.0.1:1")
 	address := strings.Replace(serve(t, ca, func(tls.ConnectionState) {}), "127.0.0.1", "0.0.0.0", 1)
 	client := agents.New(pair(t, ca, pki.ServerIdentity("s1")), nil)
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	var got string
 	read := func(data []byte) error { got += string(data); return nil }

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -22,6 +21,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
 	"github.com/musterhq/muster/services/apiserver/internal/backend"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -126,19 +126,16 @@ func aggregator(t *testing.T, pond *pond, lost func(api, reason string)) (*aggre
 func TestClear(t *testing.T) {
 	pond := &pond{animals: map[string][]string{"frogs": {"a", "b", "kept"}, "newts": {"c", "d"}, "ripples": {"e"}}}
 	a, _ := aggregator(t, pond, nil)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	var running sync.WaitGroup
 	running.Go(func() { _ = a.Run(ctx) })
 	defer running.Wait()
 	defer cancel()
 	var got aggregation.Cleared
-	for got = a.Clear(ctx, "old"); len(got.Undiscovered) != 1; got = a.Clear(ctx, "old") {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatalf("the API does not become available: %+v", got)
-		}
-	}
+	poll.True(t, "one API is available", func() bool {
+		got = a.Clear(ctx, "old")
+		return len(got.Undiscovered) == 1
+	})
 	want := aggregation.Cleared{
 		Undiscovered: []string{"lake.example/v1"},
 		Remains:      []aggregation.Remains{{Resource: "frogs.pond.example", Count: 1, Finalizers: map[string]int64{"pond.example/keep": 1}}},

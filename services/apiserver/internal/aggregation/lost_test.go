@@ -4,12 +4,12 @@ import (
 	"context"
 	"sync"
 	"testing"
-	"time"
 
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
@@ -18,18 +18,12 @@ import (
 func TestLost(t *testing.T) {
 	told := make(chan string, 10)
 	a, s := aggregator(t, &pond{}, func(api, reason string) { told <- api + " " + reason })
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	var running sync.WaitGroup
 	running.Go(func() { _ = a.Run(ctx) })
 	defer running.Wait()
 	defer cancel()
-	for !a.Remote()["v1.pond.example"].Available {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatal("the API does not become available")
-		}
-	}
+	poll.True(t, "the API is available", func() bool { return a.Remote()["v1.pond.example"].Available })
 	k, _ := s.Kinds().ByKind(discoveryv1.SchemeGroupVersion.WithKind("EndpointSlice"))
 	if _, err := s.Delete(objectstest.As(pki.AdminIdentity()), objects.Target{Kind: k, Namespace: "default", Name: "pond"}, metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/internal/join"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/state"
@@ -83,20 +84,14 @@ func TestKeepFreshRenewsAtTheServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	ended := make(chan error, 1)
 	go func() {
 		ended <- join.KeepFresh(ctx, slog.New(slog.DiscardHandler), pair,
 			join.Servers{Addresses: func() []string { return []string{freeAddress(t), f.address} }, KeyPair: pair})
 	}()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for time.Until(pair.Leaf().NotAfter) < pki.CertificateLife/2 && ctx.Err() == nil {
-		<-tick.C
-	}
-	if ctx.Err() != nil {
-		t.Errorf("the certificate still ends at %v", pair.Leaf().NotAfter)
-	}
+	poll.True(t, "the certificate is renewed", func() bool { return time.Until(pair.Leaf().NotAfter) > pki.CertificateLife/2 })
 	cancel()
 	if err := <-ended; err != nil {
 		t.Error(err)

@@ -22,6 +22,7 @@ import (
 	"github.com/musterhq/muster/internal/gossip"
 	"github.com/musterhq/muster/internal/join"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/serve"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -319,10 +320,10 @@ func TestJoinRefuses(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+			ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 			defer cancel()
 			_, err := join.Join(ctx, test.request)
-			if err == nil || !strings.Contains(err.Error(), test.want) {
+			if err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("%v, want %q", err, test.want)
 			}
 		})

@@ -8,19 +8,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/randtest"
 )
 
-// readyTimeout is how long a member may take to serve after it was started.
-const readyTimeout = 30 * time.Second
-
 // segmentSize has segments of the log be full, and be removed, all the time.
 const segmentSize = 1 << 20
-
-// pollPause lies between two looks at something that is waited for.
-const pollPause = 10 * time.Millisecond
 
 // cluster is members on this machine, each at an address of its own.
 type cluster struct {
@@ -97,24 +91,17 @@ func (c *cluster) must(a answer, err error) answer {
 	return a
 }
 
-// eventually waits until something holds.
-func (c *cluster) eventually(what string, holds func() bool) {
+// awaitWrites waits until the load has started n more writes.
+func (c *cluster) awaitWrites(n int) {
 	c.t.Helper()
-	for end := time.Now().Add(readyTimeout); !holds(); {
-		if time.Now().After(end) {
-			c.t.Fatalf("%s: not within %v", what, readyTimeout)
-		}
-		poll()
-	}
+	before := c.history.next.Load()
+	poll.True(c.t, "the load is writing", func() bool { return int(c.history.next.Load()-before) >= n })
 }
-
-// poll waits for another process, of which nobody else tells.
-func poll() { <-time.After(pollPause) }
 
 // ready waits until a member answers reads.
 func (c *cluster) ready(p *process) {
 	c.t.Helper()
-	c.eventually(p.config.ID+" is ready", func() bool {
+	poll.True(c.t, p.config.ID+" is ready", func() bool {
 		select {
 		case <-p.ended:
 			c.t.Fatalf("%s ended: %v\n%s", p.config.ID, p.cmd.ProcessState, p.said())
@@ -128,7 +115,7 @@ func (c *cluster) ready(p *process) {
 // leader returns who leads, and a member that does not.
 func (c *cluster) leader() (leader, follower *process) {
 	c.t.Helper()
-	c.eventually("there is a leader", func() bool {
+	poll.True(c.t, "there is a leader", func() bool {
 		leader, follower = nil, nil
 		a, err := c.members[c.random.IntN(len(c.members))].tell(order{Do: "status"})
 		if err != nil || a.Leader == "" {

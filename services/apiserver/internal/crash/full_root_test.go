@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // diskSize is what the disk of a member holds, in bytes: a few segments.
@@ -70,7 +72,7 @@ func (c *cluster) relieve(p *process) {
 // goesOn checks that writes by a member succeed.
 func (c *cluster) goesOn(p *process) {
 	c.t.Helper()
-	c.eventually("writes by "+p.config.ID+" go on", func() bool { return c.history.write(p) == nil })
+	poll.True(c.t, "writes by "+p.config.ID+" go on", func() bool { return c.history.write(p) == nil })
 	for range 20 {
 		if err := c.history.write(p); err != nil {
 			c.t.Errorf("a write by %s failed: %v", p.config.ID, err)
@@ -83,7 +85,7 @@ func (c *cluster) goesOn(p *process) {
 func (c *cluster) refuses(p *process, on ...*process) {
 	c.t.Helper()
 	var err error
-	c.eventually(p.config.ID+" refuses writes", func() bool {
+	poll.True(c.t, p.config.ID+" refuses writes", func() bool {
 		err = c.history.write(p)
 		return err != nil && strings.Contains(err.Error(), "disk is full")
 	})
@@ -108,7 +110,7 @@ func TestDisksFill(t *testing.T) {
 	first, _ := c.leader()
 	c.stuff(first, tight)
 	var second *process
-	c.eventually("leadership moves to a member with room", func() bool {
+	poll.True(c.t, "leadership moves to a member with room", func() bool {
 		second, _ = c.leader()
 		return second != first
 	})

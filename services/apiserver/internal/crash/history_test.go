@@ -5,6 +5,9 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // keysPerWrite is how many keys a transaction writes.
@@ -64,7 +67,7 @@ func (c *cluster) load() (stop func()) {
 				default:
 				}
 				if c.history.write(p) != nil {
-					poll()
+					time.Sleep(10 * time.Millisecond) // Back off while the member is down.
 				}
 			}
 		})
@@ -90,7 +93,7 @@ func (c *cluster) check() {
 func (c *cluster) settled() map[string]string {
 	c.t.Helper()
 	var dumps []answer
-	c.eventually("all members hold entries as far", func() bool {
+	poll.True(c.t, "all members hold entries as far", func() bool {
 		dumps = nil
 		for _, p := range c.members {
 			c.ready(p)
@@ -158,7 +161,7 @@ func (c *cluster) tidy() {
 			}
 			keys, numbers = append(keys, keysOf(n)...), append(numbers, n)
 		}
-		c.eventually("what was written is removed", func() bool {
+		poll.True(c.t, "what was written is removed", func() bool {
 			_, err := c.members[0].tell(order{Do: "delete", Keys: keys})
 			return err == nil
 		})

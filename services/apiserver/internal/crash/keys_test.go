@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"testing"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/stolen"
 )
 
@@ -13,7 +14,7 @@ import (
 func rekeyerDies(c *cluster, point string) {
 	leader, p := c.leader()
 	keyOf := func(m *process) (key string) {
-		c.eventually(m.config.ID+" has one key", func() bool {
+		poll.True(c.t, m.config.ID+" has one key", func() bool {
 			key = c.must(m.tell(order{Do: "status"})).Key
 			return key != ""
 		})
@@ -62,7 +63,7 @@ func TestCrashWhileClearDataIsRemoved(t *testing.T) {
 				t.Fatal(err)
 			}
 			p.start(t, "")
-			c.eventually("all is encrypted", func() bool { return c.must(p.tell(order{Do: "status"})).Key != "" })
+			poll.True(c.t, "all is encrypted", func() bool { return c.must(p.tell(order{Do: "status"})).Key != "" })
 			c.ready(p)
 			got := c.must(p.tell(order{Do: "dump"})).Values["secret"]
 			if found := stolen.Search(t, p.config.Dir, password); got != password || len(found) > 0 {

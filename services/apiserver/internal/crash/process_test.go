@@ -14,11 +14,8 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/failpoint"
+	"github.com/musterhq/muster/internal/poll"
 )
-
-// deathTimeout is how long a process may take to reach the point at which it is to
-// end.
-const deathTimeout = 40 * time.Second
 
 var errEnded = errors.New("the member's process ended")
 
@@ -136,8 +133,8 @@ func (p *process) dies(point string) error {
 	name, _, _ := strings.Cut(point, ":")
 	select {
 	case <-p.ended:
-	case <-time.After(deathTimeout):
-		return fmt.Errorf("%s did not come to %s (%s) within %v", p.config.ID, point, failpoint.What(name), deathTimeout)
+	case <-time.After(poll.Limit):
+		return fmt.Errorf("%s did not come to %s (%s) within %v", p.config.ID, point, failpoint.What(name), poll.Limit)
 	}
 	status := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
 	if said := p.said(); !status.Signaled() || status.Signal() != syscall.SIGKILL || !strings.HasSuffix(said, failpoint.Said(name)) {

@@ -2,7 +2,6 @@ package crash_test
 
 import (
 	"testing"
-	"time"
 )
 
 // All members are killed at once while they are written to, again and again.
@@ -14,7 +13,7 @@ func TestAllMembersKilledAtOnce(t *testing.T) {
 	}
 	for range rounds {
 		stop := c.load()
-		<-time.After(200 * time.Millisecond) // writes, and a snapshot now and then
+		c.awaitWrites(200) // enough for a snapshot
 		for _, p := range c.members {
 			_ = p.cmd.Process.Kill()
 		}

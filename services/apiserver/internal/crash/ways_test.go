@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/failpoint"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // dies waits for a member's end at a point, and notes that the point was hit.
@@ -106,7 +107,7 @@ func fillerDies(c *cluster, point string) {
 		_, _ = c.members[n%3].tell(order{Do: "fill", Keys: []string{"b" + strconv.Itoa(n%24)}})
 	})
 	for i := range 24 {
-		c.eventually("the ballast is gone", func() bool {
+		poll.True(c.t, "the ballast is gone", func() bool {
 			_, err := c.members[0].tell(order{Do: "delete", Keys: []string{"b" + strconv.Itoa(i)}})
 			return err == nil
 		})
@@ -117,7 +118,7 @@ func fillerDies(c *cluster, point string) {
 func starterDies(c *cluster, point string) {
 	_, p := c.leader()
 	stop := c.load()
-	c.eventually("there is a snapshot", func() bool { return snapshotted(p) > 0 })
+	poll.True(c.t, "there is a snapshot", func() bool { return snapshotted(p) > 0 })
 	p.kill()
 	p.start(c.t, point)
 	c.dies(p, point)
@@ -141,7 +142,7 @@ func againDies(c *cluster, point string) {
 		first = "replica/log/append" // who follows does not come there
 	}
 	stop := c.load()
-	c.eventually("there is a snapshot", func() bool { return snapshotted(p) > 0 })
+	poll.True(c.t, "there is a snapshot", func() bool { return snapshotted(p) > 0 })
 	c.arm(p, first)
 	c.dies(p, first)
 	p.start(c.t, point)
@@ -182,10 +183,10 @@ func rotatorDies(c *cluster, point string) {
 func receiverDies(c *cluster, point string) {
 	_, p := c.leader()
 	stop := c.load()
-	c.eventually("there is a snapshot", func() bool { return snapshotted(p) > 0 })
+	poll.True(c.t, "there is a snapshot", func() bool { return snapshotted(p) > 0 })
 	at := c.must(p.tell(order{Do: "status"})).Index
 	p.kill()
-	c.eventually("the others cut their logs", func() bool {
+	poll.True(c.t, "the others cut their logs", func() bool {
 		for _, other := range c.members {
 			if other != p && snapshotted(other) < at+400 {
 				return false
@@ -212,7 +213,7 @@ func disownerDies(c *cluster, point string) {
 	for range 20 {
 		leader, _ := c.leader()
 		stop := c.load()
-		poll() // something is under way
+		c.awaitWrites(10)
 		var others []*process
 		for _, p := range c.members {
 			if p != leader {
@@ -230,7 +231,7 @@ func disownerDies(c *cluster, point string) {
 			c.ready(p)
 		}
 		leader.start(c.t, point)
-		c.eventually("the old leader serves or ends", func() bool {
+		poll.True(c.t, "the old leader serves or ends", func() bool {
 			_, err := leader.tell(order{Do: "dump"})
 			select {
 			case <-leader.ended:
@@ -312,7 +313,7 @@ func (c *cluster) change(point string, o order) {
 		<-told
 		stop()
 	}
-	c.eventually(o.Do+" "+o.To, func() bool {
+	poll.True(c.t, o.Do+" "+o.To, func() bool {
 		_, err := follower.tell(o)
 		return err == nil
 	})
@@ -321,7 +322,7 @@ func (c *cluster) change(point string, o order) {
 // recovererDies ends a command that recovers a member from the loss of the others.
 func recovererDies(c *cluster, point string) {
 	stop := c.load()
-	<-time.After(100 * time.Millisecond) // a few writes
+	c.awaitWrites(50)
 	stop()
 	c.settled()
 	p := c.members[0]

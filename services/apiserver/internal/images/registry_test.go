@@ -11,10 +11,8 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -23,6 +21,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
 	"github.com/musterhq/muster/internal/access"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/images"
 	"github.com/musterhq/muster/services/apiserver/internal/state"
 )
@@ -163,9 +162,7 @@ func TestPushedImagesOutliveTheirServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	parts := len(layers) + 2 // configuration and manifest
-	for deadline := time.Now().Add(time.Minute); second.files(t) < parts && time.Now().Before(deadline); {
-		runtime.Gosched()
-	}
+	poll.True(t, "the image is replicated", func() bool { return second.files(t) >= parts })
 	first.Close()
 	second.pulls(t, image)
 }

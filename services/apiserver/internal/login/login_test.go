@@ -9,11 +9,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/login"
 	"github.com/musterhq/muster/services/apiserver/internal/login/logintest"
@@ -60,13 +59,12 @@ func (f fixture) who(ctx context.Context, token string) string {
 
 func (f fixture) await(want string, got func() string) {
 	f.t.Helper()
-	var last string
-	if wait.PollUntilContextTimeout(f.t.Context(), 20*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
-		last = got()
-		return strings.Contains(last, want), nil
-	}) != nil {
-		f.t.Fatalf("%s, want %s", last, want)
-	}
+	poll.NoError(f.t, func() error {
+		if last := got(); !strings.Contains(last, want) {
+			return fmt.Errorf("%s, want %s", last, want)
+		}
+		return nil
+	})
 }
 
 func (f fixture) becomes(token, want string) {

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
@@ -49,7 +49,7 @@ func TestWatchForNetworkPolicies(t *testing.T) {
 	report(func(status *corev1.PodStatus) {
 		status.Phase, status.PodIP, status.PodIPs = corev1.PodRunning, "10.244.1.2", []corev1.PodIP{{IP: "10.244.1.2"}}
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	var got []string
 	for len(got) < 2 {

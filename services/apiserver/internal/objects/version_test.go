@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
@@ -15,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/codec"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -122,7 +122,7 @@ func TestVersionsOfAList(t *testing.T) {
 			t.Errorf("%s in protobuf: %+v, %v", target.Kind.GVK, obj, err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(admin, 5*time.Second)
+	ctx, cancel := context.WithTimeout(admin, poll.Limit)
 	defer cancel()
 	w, err := s.Watch(ctx, v1, objects.WatchOptions{ResourceVersion: "0"})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/codec"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -23,7 +24,7 @@ import (
 // script collects what a watch says until n events came.
 func script(t *testing.T, w *objects.Watcher, n int) []string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	var out []string
 	for len(out) < n {

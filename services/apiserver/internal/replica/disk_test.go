@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/replica"
 	"github.com/musterhq/muster/services/apiserver/internal/state"
 )
@@ -39,7 +40,7 @@ func fill(t testing.TB, dir string, writes int, timing replica.Timing) {
 		m.write(t, put(fmt.Sprintf("pod-%04d", i), strings.Repeat("v", 100)))
 	}
 	if timing.SnapshotThreshold > 0 {
-		waitFor(t, "snapshot", func() bool {
+		poll.True(t, "snapshot", func() bool {
 			written, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*[0-9]", "state.snap"))
 			return len(written) > 0
 		})
@@ -209,7 +210,7 @@ func TestFlippedByteInTheLog(t *testing.T) {
 		case err != nil:
 			t.Errorf("byte %d of %d: refused with %v", at, used, err)
 		default:
-			waitFor(t, "replay", func() bool { return r.IsLeader() && config.Store.View().Revision() >= 20 })
+			poll.True(t, "replay", func() bool { return r.IsLeader() && config.Store.View().Revision() >= 20 })
 			if n := config.Store.View().Count("pods", ""); n != 20 {
 				t.Errorf("byte %d of %d: opened with %d of 20 entries", at, used, n)
 			}
@@ -218,16 +219,6 @@ func TestFlippedByteInTheLog(t *testing.T) {
 	}
 	if refused < used/29/2 {
 		t.Errorf("only %d of %d flipped bytes were found", refused, used/29)
-	}
-}
-
-func waitFor(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !ok(); {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within 10 s", what)
-		}
-		<-time.After(time.Millisecond)
 	}
 }
 
@@ -289,7 +280,7 @@ func TestDamageWhileRunning(t *testing.T) {
 	joiner := onDisk(t, t.TempDir())
 	joiner.ID, joiner.Bootstrap = "m2", false
 	j := run(t, joiner)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	go func() { _ = m.AddVoter(ctx, "m2", joiner.Listener.Addr().String()) }()
 	select {

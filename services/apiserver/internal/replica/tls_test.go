@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // TestThreeMembersOverTLS is the real thing: certificates, loopback, disks, a
@@ -40,7 +41,7 @@ func TestThreeMembersOverTLS(t *testing.T) {
 	for i := range 3 {
 		c.members = append(c.members, start(i))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	for i, m := range c.members[1:] {
 		if err := c.members[0].AddVoter(ctx, m.id, addresses[i+1]); err != nil {
@@ -98,7 +99,7 @@ func accepted(address string, config *tls.Config) bool {
 		return false
 	}
 	defer conn.Close()
-	_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+	_ = conn.SetReadDeadline(time.Now().Add(poll.Limit))
 	_, err = conn.Read(make([]byte, 1))
 	return err == nil
 }

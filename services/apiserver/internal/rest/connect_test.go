@@ -24,6 +24,7 @@ import (
 
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/internal/stream"
 )
 
@@ -273,7 +274,7 @@ func TestExecEndsWithItsClient(t *testing.T) {
 			go func() { _ = client.StreamWithContext(t.Context(), options) }()
 			select {
 			case <-d.agent.ended:
-			case <-time.After(20 * time.Second):
+			case <-time.After(poll.Limit):
 				t.Errorf("%s %s: the command runs on", name, path)
 			}
 		}

@@ -24,6 +24,7 @@ import (
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
 	"github.com/musterhq/muster/services/apiserver/internal/backend"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
@@ -151,18 +152,15 @@ func openWithExtension(t *testing.T, spec func(*apiregistrationv1.APIServiceSpec
 // condition waits until somebody has said whether the API is available.
 func (d *door) condition(t *testing.T) apiregistrationv1.APIServiceCondition {
 	t.Helper()
-	for t.Context().Err() == nil {
+	var api apiregistrationv1.APIService
+	poll.True(t, "the APIService has a condition", func() bool {
 		_, body := d.call(t, "GET", "/apis/apiregistration.k8s.io/v1/apiservices/v1.a.example", "")
-		var api apiregistrationv1.APIService
 		if err := json.Unmarshal([]byte(body), &api); err != nil {
 			t.Fatal(err)
 		}
-		if len(api.Status.Conditions) > 0 {
-			return api.Status.Conditions[0]
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	return apiregistrationv1.APIServiceCondition{}
+		return len(api.Status.Conditions) > 0
+	})
+	return api.Status.Conditions[0]
 }
 
 func TestOtherServersAnswer(t *testing.T) {
@@ -242,9 +240,10 @@ func TestOtherServersAreDiscovered(t *testing.T) {
 	if _, body := d.call(t, "GET", "/apis/a.example", ""); !strings.Contains(body, `"preferredVersion":{"groupVersion":"a.example/v1","version":"v1"}`) {
 		t.Errorf("the group is %s", body)
 	}
-	for !strings.Contains(body, "hash=A") {
+	poll.True(t, "the OpenAPI index lists the aggregated API", func() bool {
 		_, body = d.call(t, "GET", "/openapi/v3", "")
-	}
+		return strings.Contains(body, "hash=A")
+	})
 	_, body = d.call(t, "GET", "/openapi/v2", "")
 	var doc struct {
 		Paths map[string]map[string]json.RawMessage

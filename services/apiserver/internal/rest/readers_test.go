@@ -2,23 +2,25 @@ package rest_test
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"runtime"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -27,51 +29,66 @@ import (
 
 const (
 	configMaps = "/api/v1/namespaces/default/configmaps"
-	half       = 500 * time.Millisecond
+	stallLimit = 30 * time.Second
 )
 
-// impatient is a door, over TLS and HTTP/2 or plain, that cuts clients off after
-// a while, to some large config maps.
+// pipes is a listener in memory, so that tests run in virtual time.
+type pipes chan net.Conn
+
+func (p pipes) Accept() (net.Conn, error) {
+	if conn, ok := <-p; ok {
+		return conn, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (p pipes) Close() error   { close(p); return nil }
+func (p pipes) Addr() net.Addr { return &net.TCPAddr{} }
+
+func (p pipes) dial() net.Conn {
+	client, server := net.Pipe()
+	p <- server
+	return client
+}
+
+// impatient is a server with large ConfigMaps that disconnects clients after stallLimit. It
+// must be used in a synctest bubble.
 type impatient struct {
-	*httptest.Server
+	pipes
+	client  *http.Client
 	objects *objects.Service
 	kind    objects.Target
 	gate    *fairness.Gate
-	closed  chan struct{} // a value for each connection that the server ended
+	closed  atomic.Int64 // connections
 }
 
-func newImpatient(t *testing.T, http2 bool, large int, stall time.Duration) *impatient {
+func newImpatient(t *testing.T, http2 bool, large int) *impatient {
 	t.Helper()
 	service, _ := objectstest.New(t)
 	k, _ := service.Kinds().ByKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-	d := &impatient{objects: service, kind: objects.Target{Kind: k, Namespace: "default"}, gate: fairness.New(fairness.DefaultLimits()), closed: make(chan struct{}, 1000)}
+	d := &impatient{objects: service, kind: objects.Target{Kind: k, Namespace: "default"}, gate: fairness.New(fairness.DefaultLimits()), pipes: make(pipes)}
 	for i := range large {
 		d.create(t, fmt.Sprintf("large-%d", i), 1_000_000)
 	}
 	handler, err := rest.New(rest.Config{
-		Objects: service, Authenticator: byHeader{}, Agents: &agent{}, Gate: d.gate, StallLimit: stall, Logger: slog.New(slog.DiscardHandler),
+		Objects: service, Authenticator: byHeader{}, Agents: &agent{}, Gate: d.gate, StallLimit: stallLimit, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Server = httptest.NewUnstartedServer(handler)
-	d.EnableHTTP2 = http2
-	d.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
-	d.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+	var protocols http.Protocols
+	protocols.SetHTTP1(!http2)
+	protocols.SetUnencryptedHTTP2(http2)
+	server := &http.Server{Handler: handler, Protocols: &protocols, ConnState: func(_ net.Conn, state http.ConnState) {
 		if state == http.StateClosed {
-			select {
-			case d.closed <- struct{}{}:
-			default: // nobody counts as many
-			}
+			d.closed.Add(1)
 		}
-	}
-	if http2 {
-		d.StartTLS()
-	} else {
-		d.Start()
-	}
-	t.Cleanup(d.Close)
-	t.Cleanup(d.CloseClientConnections)
+	}}
+	go func() { _ = server.Serve(d.pipes) }()
+	t.Cleanup(func() { _ = server.Close() })
+	d.client = &http.Client{Transport: &http.Transport{
+		Protocols: &protocols, DialContext: func(context.Context, string, string) (net.Conn, error) { return d.dial(), nil },
+	}}
 	return d
 }
 
@@ -85,12 +102,12 @@ func (d *impatient) create(t *testing.T, name string, size int) {
 
 func (d *impatient) get(t *testing.T, path string) *http.Response {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), "GET", d.URL+path, nil)
+	request, err := http.NewRequestWithContext(t.Context(), "GET", "http://server"+path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	request.Header.Set("Accept-Encoding", "identity")
-	response, err := d.Client().Do(request)
+	response, err := d.client.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,13 +123,12 @@ func (d *impatient) taken() (sum int64) {
 	return sum
 }
 
-// settled waits until nobody holds a seat.
-func (d *impatient) settled(t *testing.T) {
+// noSeatsAfter lets virtual time pass, and requires that no seat is held then.
+func (d *impatient) noSeatsAfter(t *testing.T, wait time.Duration) {
 	t.Helper()
-	for begun := time.Now(); d.taken() > 0; runtime.Gosched() {
-		if time.Since(begun) > 5*time.Second {
-			t.Fatal("seats are still held")
-		}
+	time.Sleep(wait)
+	if synctest.Wait(); d.taken() > 0 {
+		t.Fatalf("%d seats are still held", d.taken())
 	}
 }
 
@@ -123,150 +139,129 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// Twenty clients ask for 100 MB each and read none of it: the server holds for each
-// what one object of them takes (a megabyte, decoded and encoded), serves others meanwhile, and cuts them off.
+// Twenty clients request 30 MB each and read nothing. The server buffers about one object for
+// each, serves other clients, takes the seats back after a second, and disconnects at the limit.
 func TestClientsThatNeverRead(t *testing.T) {
-	d := newImpatient(t, false, 100, half)
-	before := heap()
-	for range 20 {
-		conn, err := net.Dial("tcp", d.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		d := newImpatient(t, false, 30)
+		before := heap()
+		for range 20 {
+			conn := d.dial()
+			defer conn.Close()
+			if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\n\r\n", configMaps); err != nil {
+				t.Fatal(err)
+			}
 		}
-		defer conn.Close()
-		if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\n\r\n", configMaps); err != nil {
-			t.Fatal(err)
+		if synctest.Wait(); d.taken() == 0 {
+			t.Error("the stalled requests hold no seats")
 		}
-	}
-	for range 10 { // while they stall
 		if response := d.get(t, "/api/v1/namespaces/default"); response.StatusCode != 200 {
 			t.Errorf("another client: %s", response.Status)
 		}
-	}
-	if grown := int64(heap()) - int64(before); grown > 20*4<<20 {
-		t.Errorf("the heap grew by %d MB", grown>>20)
-	}
-	d.settled(t)
-	for range 20 {
-		select {
-		case <-d.closed:
-		case <-time.After(10 * time.Second):
-			t.Fatal("a connection is kept")
+		if grown := int64(heap()) - int64(before); grown > 20*4<<20 {
+			t.Errorf("the heap grew by %d MB", grown>>20)
 		}
-	}
+		if d.noSeatsAfter(t, time.Second); d.closed.Load() != 0 {
+			t.Errorf("%d connections were closed before the limit", d.closed.Load())
+		}
+		if d.noSeatsAfter(t, stallLimit-time.Second); d.closed.Load() != 20 {
+			t.Errorf("%d of 20 connections were closed at the limit", d.closed.Load())
+		}
+	})
 }
 
-// On HTTP/2 only the stream ends whose answer is not read.
+// With HTTP/2, only the stream that is not read ends.
 func TestStreamThatIsNeverRead(t *testing.T) {
-	d := newImpatient(t, true, 30, half)
-	stuck := d.get(t, configMaps)
-	d.settled(t)
-	if next := d.get(t, "/api/v1/namespaces/default"); next.StatusCode != 200 || next.ProtoMajor != 2 {
-		t.Errorf("the next stream: %s", next.Status)
-	}
-	time.Sleep(600 * time.Millisecond)
-	if n, err := io.Copy(io.Discard, stuck.Body); err == nil || n > 20<<20 {
-		t.Errorf("%d bytes were read, %v", n, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		d := newImpatient(t, true, 10)
+		stuck := d.get(t, configMaps)
+		d.noSeatsAfter(t, time.Second)
+		d.noSeatsAfter(t, stallLimit-time.Second)
+		if n, err := io.Copy(io.Discard, stuck.Body); err == nil {
+			t.Errorf("all %d bytes were read", n)
+		}
+		if next := d.get(t, "/api/v1/namespaces/default"); next.StatusCode != 200 || next.ProtoMajor != 2 || d.closed.Load() != 0 {
+			t.Errorf("the next stream: %s %s, %d connections closed", next.Proto, next.Status, d.closed.Load())
+		}
+	})
 }
 
-// Who reads slowly, but does, gets all of it.
+// A slow client gets the whole response, even if that takes longer than the limit.
 func TestSlowReader(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
-		d := newImpatient(t, http2, 20, half)
-		response, total := d.get(t, configMaps), 0
-		part := make([]byte, 1<<20)
-		for begun := time.Now(); ; {
-			n, err := io.ReadFull(response.Body, part)
-			total += n
-			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) && total > 20_000_000 {
-				break
+		synctest.Test(t, func(t *testing.T) {
+			response := newImpatient(t, http2, 10).get(t, configMaps)
+			var total, n int64
+			var err error
+			for ; err == nil; total += n {
+				time.Sleep(stallLimit / 3)
+				n, err = io.CopyN(io.Discard, response.Body, 1<<20)
 			}
-			if err != nil {
-				t.Fatalf("after %v and %d bytes: %v", time.Since(begun), total, err)
+			if !errors.Is(err, io.EOF) || total < 10_000_000 {
+				t.Errorf("HTTP/2 %v: %v after %d bytes", http2, err, total)
 			}
-			time.Sleep(40 * time.Millisecond)
-		}
-		if total < 20_000_000 {
-			t.Errorf("%d bytes", total)
-		}
+		})
 	}
 }
 
-// A watch that is not read is cut off, too; one that is idle is not.
+// A watch that is not read is disconnected, and an idle watch is not.
 func TestWatchThatIsNeverRead(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
-		d := newImpatient(t, http2, 0, half)
-		stuck, idle := d.get(t, configMaps+"?watch=1"), d.get(t, configMaps+"?watch=1&fieldSelector=metadata.name%3Dlast")
-		for i := range 30 {
-			d.create(t, fmt.Sprintf("event-%d", i), 1_000_000)
-		}
-		time.Sleep(1200 * time.Millisecond)
-		if n, err := io.Copy(io.Discard, stuck.Body); err == nil || n > 20<<20 {
-			t.Errorf("HTTP/2 %v: %d bytes were read, %v", http2, n, err)
-		}
-		d.create(t, "last", 10)
-		if line, err := bufio.NewReader(idle.Body).ReadString('\n'); err != nil || !strings.Contains(line, `"name":"last"`) {
-			t.Errorf("HTTP/2 %v: the idle watch got %q, %v", http2, line, err)
-		}
-	}
-}
-
-// Who begins a request and does not go on is told so.
-func TestBodyThatDoesNotCome(t *testing.T) {
-	d := newImpatient(t, false, 0, half)
-	conn, err := net.Dial("tcp", d.Listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n{", configMaps)
-	_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second))
-	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	if text, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusGatewayTimeout || !strings.Contains(string(text), `"reason":"Timeout"`) {
-		t.Errorf("%s %s", response.Status, text)
-	}
-	d.settled(t)
-}
-
-// Ten thousand watches of one client cost some tens of kilobytes each, hold no seat,
-// and are all told.
-func TestTenThousandWatches(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes some seconds")
-	}
-	const watches, perConn = 10_000, 200
-	d := newImpatient(t, true, 0, 0)
-	before := heap()
-	roots := d.Client().Transport.(*http.Transport).TLSClientConfig
-	var told sync.WaitGroup
-	for range watches / perConn {
-		transport := &http.Transport{TLSClientConfig: roots.Clone(), ForceAttemptHTTP2: true}
-		t.Cleanup(transport.CloseIdleConnections)
-		for range perConn {
-			request, _ := http.NewRequestWithContext(t.Context(), "GET", d.URL+configMaps+"?watch=1", nil)
-			response, err := transport.RoundTrip(request)
-			if err != nil {
-				t.Fatal(err)
+		synctest.Test(t, func(t *testing.T) {
+			d := newImpatient(t, http2, 0)
+			stuck, idle := d.get(t, configMaps+"?watch=1"), d.get(t, configMaps+"?watch=1&fieldSelector=metadata.name%3Dlast")
+			for i := range 10 {
+				d.create(t, fmt.Sprintf("event-%d", i), 1_000_000)
 			}
-			told.Go(func() {
-				defer response.Body.Close()
-				if line, err := bufio.NewReaderSize(response.Body, 1<<10).ReadString('\n'); err != nil || !strings.Contains(line, `"name":"news"`) {
-					t.Errorf("%q, %v", line, err)
-				}
-			})
+			d.noSeatsAfter(t, stallLimit+time.Second)
+			if n, err := io.CopyN(io.Discard, stuck.Body, 10_000_000); err == nil || errors.Is(err, io.EOF) {
+				t.Errorf("HTTP/2 %v: %d bytes were read, %v", http2, n, err)
+			}
+			d.create(t, "last", 10)
+			if line, err := bufio.NewReader(idle.Body).ReadString('\n'); err != nil || !strings.Contains(line, `"name":"last"`) {
+				t.Errorf("HTTP/2 %v: the idle watch got %q, %v", http2, line, err)
+			}
+		})
+	}
+}
+
+// A client that stops sending its request body gets a timeout at the limit.
+func TestBodyThatDoesNotCome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newImpatient(t, false, 0)
+		conn, begin := d.dial(), time.Now()
+		defer conn.Close()
+		fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n{", configMaps)
+		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	each := (int64(heap()) - int64(before)) / watches
-	t.Logf("%d bytes of heap for a watch, its client included; seats: %d", each, d.taken())
-	if each > 50<<10 {
-		t.Errorf("a watch takes %d bytes", each)
-	}
-	d.settled(t)
-	d.create(t, "news", 10)
-	told.Wait()
+		defer response.Body.Close()
+		text, _ := io.ReadAll(response.Body)
+		if response.StatusCode != http.StatusGatewayTimeout || !strings.Contains(string(text), `"reason":"Timeout"`) || time.Since(begin) != stallLimit {
+			t.Errorf("after %v: %s %s", time.Since(begin), response.Status, text)
+		}
+		d.noSeatsAfter(t, time.Second)
+	})
+}
+
+// A watch costs some tens of kilobytes and holds no seat, and every watch gets the event.
+func TestManyWatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newImpatient(t, true, 0)
+		watches, before := make([]io.Reader, randtest.Iterations(1000, 10_000)), heap()
+		for i := range watches {
+			watches[i] = d.get(t, configMaps+"?watch=1").Body
+		}
+		d.noSeatsAfter(t, 0)
+		if each := (int64(heap()) - int64(before)) / int64(len(watches)); each > 50<<10 {
+			t.Errorf("a watch takes %d bytes, including its client", each)
+		}
+		d.create(t, "news", 10)
+		for _, watch := range watches {
+			if line, err := bufio.NewReader(watch).ReadString('\n'); err != nil || !strings.Contains(line, `"name":"news"`) {
+				t.Fatalf("%q, %v", line, err)
+			}
+		}
+	})
 }

@@ -2,17 +2,21 @@ package rest_test
 
 import (
 	"bufio"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"k8s.io/streaming/pkg/httpstream/spdy"
+
+	"github.com/musterhq/muster/internal/poll"
 )
 
 const (
@@ -59,7 +63,7 @@ func FuzzUpgrade(f *testing.F) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+		_ = conn.SetDeadline(time.Now().Add(poll.Limit))
 		if _, err := fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\n%s\r\n\r\n", upgrade.request, upgrade.headers); err != nil {
 			t.Fatal(err)
 		}
@@ -91,10 +95,14 @@ func spdyFrames(f *testing.F) []byte {
 	go func() {
 		_, _ = conn.CreateStream(http.Header{"Streamtype": {"stdin"}, "Port": {"7"}, "Requestid": {"0"}})
 	}()
-	_ = server.SetReadDeadline(time.Now().Add(half))
-	frames, _ := io.ReadAll(server) // until the client waits for an answer
-	if !strings.HasPrefix(string(frames), "\x80\x03") {
-		f.Fatalf("%q", frames)
+	// The client sends one control frame, whose header ends with the length of its payload.
+	header := make([]byte, 8)
+	if _, err := io.ReadFull(server, header); err != nil || !strings.HasPrefix(string(header), "\x80\x03") {
+		f.Fatalf("%q, %v", header, err)
+	}
+	frames := slices.Concat(header, make([]byte, binary.BigEndian.Uint32(header[4:])&0xffffff))
+	if _, err := io.ReadFull(server, frames[len(header):]); err != nil {
+		f.Fatal(err)
 	}
 	return frames
 }

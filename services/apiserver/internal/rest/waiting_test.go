@@ -9,8 +9,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/admission/webhook"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/callout"
@@ -34,7 +34,7 @@ func TestHangingWebhook(t *testing.T) {
 	}
 	d := openOver(t, objectstest.NewReplica(), func(c *rest.Config) {
 		c.Objects, _ = objectstest.NewWith(t, objectstest.NewReplica(), hook)
-		c.Gate = fairness.New(fairness.Limits{Seats: 1, Queue: 1, Wait: time.Second})
+		c.Gate = fairness.New(fairness.Limits{Seats: 1, Queue: 1, Wait: poll.Limit})
 	})
 	bundle, err := json.Marshal(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: program.Certificate().Raw}))
 	if err != nil {

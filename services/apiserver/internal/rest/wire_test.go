@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
@@ -54,7 +55,7 @@ func TestOddHTTP(t *testing.T) {
 					_ = conn.(*net.TCPConn).CloseWrite()
 				}
 			}()
-			_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+			_ = conn.SetReadDeadline(time.Now().Add(poll.Limit))
 			response, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: strings.Fields(test.request)[0]})
 			if err != nil {
 				t.Fatal(err)

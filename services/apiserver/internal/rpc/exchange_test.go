@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"reflect"
-	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -21,6 +20,7 @@ import (
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
+	"github.com/musterhq/muster/internal/poll"
 	sdkexchange "github.com/musterhq/muster/sdk/exchange"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
@@ -269,11 +269,10 @@ func TestAnswersSpareWhatWasSent(t *testing.T) {
 	caller := sdkexchange.NewCaller(client)
 	t.Cleanup(caller.Close)
 	sent := configMapWith("a", "changed")
-	for {
-		answer, err := caller.Do(t.Context(), doing(updating(sent)), time.Minute)
+	poll.True(t, "the caller has a stream", func() bool {
+		answer, err := caller.Do(t.Context(), doing(updating(sent)), poll.Limit)
 		if errors.Is(err, sdkexchange.ErrNoStream) {
-			runtime.Gosched()
-			continue
+			return false
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -286,6 +285,6 @@ func TestAnswersSpareWhatWasSent(t *testing.T) {
 		if len(answer.Parts[1]) == 0 || !reflect.DeepEqual(got, want) || got.Data["key"] != "changed" || got.UID == "" || got.ResourceVersion == "" {
 			t.Errorf("the answer holds %v, stored is %v", got, want)
 		}
-		return
-	}
+		return true
+	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
@@ -15,6 +14,7 @@ import (
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 	"github.com/musterhq/muster/services/apiserver/internal/rpc"
@@ -52,7 +52,7 @@ func FuzzExchange(f *testing.F) {
 		}
 		service, _ := objectstest.New(t)
 		door := rpc.New(service, fairness.New(fairness.DefaultLimits()), nil)
-		ctx, cancel := context.WithTimeout(objectstest.As(pki.AdminIdentity()), 5*time.Second)
+		ctx, cancel := context.WithTimeout(objectstest.As(pki.AdminIdentity()), poll.Limit)
 		defer cancel()
 		var mu sync.Mutex
 		answers := 0

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 )
 
@@ -18,13 +19,9 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// Ten thousand watches of one client cost some tens of kilobytes each, leave room for
-// others, and are all told.
-func TestTenThousandWatches(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes some seconds")
-	}
-	const watches = 10_000
+// A watch costs some tens of kilobytes and holds no seat, and every watch gets the event.
+func TestManyWatches(t *testing.T) {
+	watches := randtest.Iterations(1000, 10_000)
 	client := dial(t)
 	before := heap()
 	var told sync.WaitGroup
@@ -42,7 +39,7 @@ func TestTenThousandWatches(t *testing.T) {
 			}
 		})
 	}
-	each := (int64(heap()) - int64(before)) / watches
+	each := (int64(heap()) - int64(before)) / int64(watches)
 	t.Logf("%d bytes of heap for a watch, its client included", each)
 	if each > 50<<10 {
 		t.Errorf("a watch takes %d bytes", each)
