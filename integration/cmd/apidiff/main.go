@@ -10,6 +10,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"go/types"
 	"os"
 	"regexp"
 	"slices"
@@ -36,25 +37,30 @@ func run(args []string) error {
 	if len(args) < 3 {
 		return errors.New("usage: apidiff OLD_DIR NEW_DIR PATTERN [PATTERN...]")
 	}
-	before, err := load(args[0], args[2:])
-	if err != nil {
-		return err
+	messages, err := compare(args[0], args[1], args[2:])
+	for _, message := range messages {
+		fmt.Println(message)
 	}
-	after, err := load(args[1], args[2:])
+	return err
+}
+
+func compare(oldDir, newDir string, patterns []string) ([]string, error) {
+	before, err := load(oldDir, patterns)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var messages []string
+	after, err := load(newDir, patterns)
+	if err != nil {
+		return nil, err
+	}
+	messages := constraintChanges(before, after)
 	for _, change := range apidiff.ModuleChanges(before, after).Changes {
 		if !change.Compatible && !newRPC.MatchString(change.Message) {
 			messages = append(messages, change.Message)
 		}
 	}
 	slices.Sort(messages)
-	for _, message := range messages {
-		fmt.Println(message)
-	}
-	return nil
+	return messages, nil
 }
 
 func load(dir string, patterns []string) (*apidiff.Module, error) {
@@ -72,4 +78,36 @@ func load(dir string, patterns []string) (*apidiff.Module, error) {
 		}
 	}
 	return module, nil
+}
+
+// constraintChanges reports generic functions whose type parameters changed, which package
+// apidiff does not compare.
+func constraintChanges(before, after *apidiff.Module) []string {
+	var messages []string
+	current := constraints(after)
+	for name, old := range constraints(before) {
+		if now, ok := current[name]; ok && now != old {
+			messages = append(messages, fmt.Sprintf("%s: type constraints changed from [%s] to [%s]", name, old, now))
+		}
+	}
+	return messages
+}
+
+// constraints returns the type constraints of each exported function, by qualified name.
+func constraints(module *apidiff.Module) map[string]string {
+	byName := map[string]string{}
+	for _, p := range module.Packages {
+		for _, name := range p.Scope().Names() {
+			function, ok := p.Scope().Lookup(name).(*types.Func)
+			if !ok || !function.Exported() {
+				continue
+			}
+			var list []string
+			for param := range function.Signature().TypeParams().TypeParams() {
+				list = append(list, types.TypeString(param.Constraint(), types.RelativeTo(p)))
+			}
+			byName["."+strings.TrimPrefix(p.Path(), modulePath)+"."+name] = strings.Join(list, ", ")
+		}
+	}
+	return byName
 }
