@@ -38,7 +38,7 @@ type ContainerConfig struct {
 	ProcessesOf string
 	// StopSignal such as "SIGUSR1"; empty means the image's, else SIGTERM.
 	StopSignal string
-	// OOMScoreAdj is raised to the agent's own where the machine forbids less.
+	// OOMScoreAdj is raised to the runtime's own where the machine forbids less.
 	OOMScoreAdj int
 	// Seccomp is the path of a file with a filter in the words of the OCI's runtime
 	// specification, or SeccompUnconfined. Empty is the default filter.

@@ -119,13 +119,3 @@ func oomKilled(path string) bool {
 	}
 	return false
 }
-
-// ownOOMScoreAdj is the least that a container can have when the agent lacks
-// CAP_SYS_RESOURCE.
-func ownOOMScoreAdj() (int, error) {
-	b, err := os.ReadFile("/proc/self/oom_score_adj")
-	if err != nil {
-		return 0, fmt.Errorf("read own oom_score_adj: %w", err)
-	}
-	return strconv.Atoi(strings.TrimSpace(string(b)))
-}

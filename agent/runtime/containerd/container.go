@@ -65,7 +65,7 @@ func (r *Runtime) create(ctx context.Context, s sandboxRecord, id string, c runt
 	if err := mountMemory(c.Mounts); err != nil {
 		return nil, err
 	}
-	specOpts, err := r.specOpts(s, id, c, img)
+	specOpts, err := r.specOpts(ctx, s, id, c, img)
 	if err != nil {
 		return nil, err
 	}

@@ -88,11 +88,12 @@ func (r *Runtime) reaperSpec(s sandboxRecord, root string) []oci.SpecOpts {
 		oci.WithMounts([]specs.Mount{{Destination: program, Source: r.cfg.Reaper[0], Type: "bind", Options: []string{"bind", "ro"}}}),
 		oci.WithUIDGID(nobody, nobody), oci.WithCapabilities(nil), oci.WithNoNewPrivileges, seccomp.WithDefaultProfile(),
 		oci.WithCgroup(reaperCgroup(s)),
-		func(_ context.Context, _ oci.Client, _ *containers.Container, spec *oci.Spec) error {
-			score, err := allowedOOMScoreAdj(reaperScore)
+		func(ctx context.Context, _ oci.Client, _ *containers.Container, spec *oci.Spec) error {
+			d, err := inspectDaemon(ctx, r.cfg.Address)
 			if err != nil {
 				return err
 			}
+			score := d.allowedOOMScoreAdj(reaperScore)
 			spec.Process.OOMScoreAdj, spec.Process.Rlimits, spec.Root.Readonly = &score, nil, true
 			spec.Linux.Namespaces = append(r.sandboxNamespaces(s), specs.LinuxNamespace{Type: specs.PIDNamespace})
 			return nil

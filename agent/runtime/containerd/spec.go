@@ -13,7 +13,6 @@ import (
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/contrib/seccomp"
 	"github.com/containerd/containerd/v2/core/containers"
-	"github.com/containerd/containerd/v2/pkg/cap"
 	"github.com/containerd/containerd/v2/pkg/oci"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
@@ -22,7 +21,11 @@ import (
 )
 
 // specOpts says how containerd's default specification becomes this container's.
-func (r *Runtime) specOpts(s sandboxRecord, id string, c runtime.ContainerConfig, img client.Image) ([]oci.SpecOpts, error) {
+func (r *Runtime) specOpts(ctx context.Context, s sandboxRecord, id string, c runtime.ContainerConfig, img client.Image) ([]oci.SpecOpts, error) {
+	d, err := inspectDaemon(ctx, r.cfg.Address)
+	if err != nil {
+		return nil, err
+	}
 	opts := []oci.SpecOpts{
 		oci.WithoutRunMount,
 		withoutRlimits,
@@ -45,17 +48,14 @@ func (r *Runtime) specOpts(s sandboxRecord, id string, c runtime.ContainerConfig
 		opts = append(opts, oci.WithRootFSReadonly())
 	}
 	opts = append(opts, userOpts(c.User)...)
-	opts = append(opts, privilegeOpts(c)...)
+	opts = append(opts, privilegeOpts(c, d.capabilities)...)
 	confinement, err := appArmorOpts(c)
 	if err != nil {
 		return nil, err
 	}
 	opts = append(opts, confinement...)
 	opts = append(opts, withLimits(containerResources(s.CgroupPath, c.Resources)), withHugePages(c.HugePages))
-	adj, err := allowedOOMScoreAdj(c.OOMScoreAdj)
-	if err != nil {
-		return nil, err
-	}
+	adj := d.allowedOOMScoreAdj(c.OOMScoreAdj)
 	return append(opts, func(_ context.Context, _ oci.Client, _ *containers.Container, spec *oci.Spec) error {
 		spec.Process.OOMScoreAdj = &adj
 		return nil
@@ -228,15 +228,15 @@ func withExtraGroup(gid uint32) oci.SpecOpts {
 	}
 }
 
-func privilegeOpts(c runtime.ContainerConfig) []oci.SpecOpts {
+func privilegeOpts(c runtime.ContainerConfig, allCaps []string) []oci.SpecOpts {
 	if c.Privileged {
 		return []oci.SpecOpts{
-			oci.WithAllCurrentCapabilities, oci.WithMaskedPaths(nil), oci.WithReadonlyPaths(nil),
+			oci.WithCapabilities(allCaps), oci.WithMaskedPaths(nil), oci.WithReadonlyPaths(nil),
 			oci.WithWriteableSysfs, oci.WithWriteableCgroupfs, oci.WithApparmorProfile(""),
 			oci.WithSeccompUnconfined, oci.WithNewPrivileges, oci.WithHostDevices, oci.WithAllDevicesAllowed,
 		}
 	}
-	opts := []oci.SpecOpts{oci.WithDefaultUnixDevices, capabilityOpts(c.AddCaps, c.DropCaps)}
+	opts := []oci.SpecOpts{oci.WithDefaultUnixDevices, capabilityOpts(c.AddCaps, c.DropCaps, allCaps)}
 	if !c.NoNewPrivs {
 		opts = append(opts, oci.WithNewPrivileges)
 	}
@@ -254,11 +254,11 @@ func privilegeOpts(c runtime.ContainerConfig) []oci.SpecOpts {
 	return opts
 }
 
-func capabilityOpts(add, drop []string) oci.SpecOpts {
+func capabilityOpts(add, drop, allCaps []string) oci.SpecOpts {
 	var opts []oci.SpecOpts
 	for _, name := range add {
 		if name == "ALL" {
-			opts = append(opts, oci.WithAllCurrentCapabilities)
+			opts = append(opts, oci.WithCapabilities(allCaps))
 		}
 	}
 	for _, name := range drop {
@@ -285,19 +285,4 @@ func withLimits(res *specs.LinuxResources) oci.SpecOpts {
 		s.Linux.Resources.CPU, s.Linux.Resources.Memory, s.Linux.Resources.Pids = res.CPU, res.Memory, res.Pids
 		return nil
 	}
-}
-
-// allowedOOMScoreAdj raises a score that the kernel would refuse.
-func allowedOOMScoreAdj(want int) (int, error) {
-	current, err := cap.Current()
-	if err != nil {
-		return 0, fmt.Errorf("read own capabilities: %w", err)
-	}
-	for _, name := range current {
-		if name == "CAP_SYS_RESOURCE" {
-			return want, nil
-		}
-	}
-	own, err := ownOOMScoreAdj()
-	return max(want, own), err
 }

@@ -1,0 +1,91 @@
+package containerd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/containerd/containerd/v2/pkg/cap"
+	"golang.org/x/sys/unix"
+)
+
+// daemon is what containers can inherit from containerd, whose shims start them. The agent's own
+// privileges do not matter: its systemd unit drops capabilities that a container may need.
+type daemon struct {
+	// capabilities are those of a privileged container, as in containerd's CRI plugin. runc fails
+	// if it is asked for more.
+	capabilities []string
+	oomScoreAdj  int
+}
+
+// inspectDaemon reads the privileges of the process that listens on containerd's socket. If that
+// process is hidden, as in another PID namespace, the agent's own are the best estimate.
+func inspectDaemon(ctx context.Context, socket string) (daemon, error) {
+	pid, err := listenerPID(ctx, strings.TrimPrefix(socket, "unix://"))
+	if err != nil {
+		return daemon{}, fmt.Errorf("find containerd's process: %w", err)
+	}
+	d, err := readDaemon(filepath.Join("/proc", strconv.Itoa(pid)))
+	if errors.Is(err, fs.ErrNotExist) {
+		d, err = readDaemon("/proc/self")
+	}
+	if err != nil {
+		return daemon{}, fmt.Errorf("read containerd's privileges: %w", err)
+	}
+	return d, nil
+}
+
+// listenerPID returns 0 for a process outside this PID namespace.
+func listenerPID(ctx context.Context, socket string) (int, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	raw, err := conn.(*net.UnixConn).SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	var peer *unix.Ucred
+	var peerErr error
+	err = raw.Control(func(fd uintptr) { peer, peerErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	if err := errors.Join(err, peerErr); err != nil {
+		return 0, err
+	}
+	return int(peer.Pid), nil
+}
+
+func readDaemon(procDir string) (daemon, error) {
+	status, err := os.ReadFile(filepath.Join(procDir, "status"))
+	if err != nil {
+		return daemon{}, err
+	}
+	sets, err := cap.ParseProcPIDStatus(bytes.NewReader(status))
+	if err != nil {
+		return daemon{}, err
+	}
+	score, err := os.ReadFile(filepath.Join(procDir, "oom_score_adj"))
+	if err != nil {
+		return daemon{}, err
+	}
+	var d daemon
+	d.capabilities, _ = cap.FromBitmap(sets[cap.Effective]) // The others have no name to give to runc.
+	d.oomScoreAdj, err = strconv.Atoi(strings.TrimSpace(string(score)))
+	return d, err
+}
+
+// allowedOOMScoreAdj raises a score that the kernel would reject.
+func (d daemon) allowedOOMScoreAdj(want int) int {
+	if slices.Contains(d.capabilities, "CAP_SYS_RESOURCE") {
+		return want
+	}
+	return max(want, d.oomScoreAdj)
+}
