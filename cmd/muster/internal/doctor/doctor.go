@@ -43,6 +43,7 @@ type Machine struct {
 	Kernel     Reading[Kernel]
 	Cgroups    Reading[Cgroups]
 	Containerd Reading[string] // its version
+	Unit       Reading[Unit]
 	Sockets    Reading[[]Socket]
 	Firewalls  Reading[[]Firewall]
 	Drops      Reading[[]network.Drop]
@@ -75,6 +76,7 @@ func Examine(ctx context.Context, m Machine) []Finding {
 		{"kernel", on(m.Kernel, judgeKernel)},
 		{"cgroups", on(m.Cgroups, judgeCgroups)},
 		{"containerd", on(m.Containerd, judgeContainerd)},
+		{"systemd unit", on(m.Unit, judgeUnit)},
 		{"ports", on(m.Sockets, judgePorts)},
 		{"firewall", on(m.Firewalls, judgeFirewalls)},
 		{"forwarding", on(m.Drops, judgeDrops)},

@@ -45,7 +45,7 @@ func This(c Config) Machine {
 	}
 	m.Waiting = readWaiting(layout.Layout{Root: "/"})
 	if here.node {
-		m.DNS = readDNS(here.plan.APIName() + ".")
+		m.DNS, m.Unit = readDNS(here.plan.APIName()+"."), readUnit()
 	}
 	joined := here.KeyPair != nil
 	if joined {
