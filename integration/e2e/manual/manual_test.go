@@ -4,7 +4,6 @@ package manual_test
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/machines"
 	"github.com/musterhq/muster/internal/page"
+	"github.com/musterhq/muster/internal/poll"
 )
 
 // order is that of the pages: each goes on with the cluster that the one before has left.
@@ -29,33 +29,30 @@ var addresses = map[string]string{"first": "10.0.0.1", "second": "10.0.0.2", "th
 // accidents are what sections are about. Each happens before the commands of its section.
 var accidents = map[string]func(*testing.T, *reader){
 	"certificates": func(t *testing.T, r *reader) {
-		r.run(t, "fourth", "systemctl stop muster-agent")
+		r.machines["fourth"].Must(t, "systemctl stop muster-agent")
 		r.machines["fourth"].ExpireNode(t, r.machines["first"])
 	},
 	"a-changed-address": func(t *testing.T, r *reader) {
-		r.run(t, "second", "ip addr del 10.0.0.2/24 dev eth0; ip addr add 10.0.0.12/24 dev eth0; ip route add default via 10.0.0.254")
+		r.machines["second"].Must(t, "ip addr del 10.0.0.2/24 dev eth0; ip addr add 10.0.0.12/24 dev eth0; ip route add default via 10.0.0.254")
 	},
 	"a-lost-server": func(t *testing.T, r *reader) {
-		r.run(t, "third", "systemctl stop muster; rm -rf /var/lib/muster/server; sed -i /^join/d /etc/muster/muster.yaml")
+		r.machines["third"].Must(t, "systemctl stop muster; rm -rf /var/lib/muster/server; sed -i /^join/d /etc/muster/muster.yaml")
 	},
 	"a-lost-majority": func(t *testing.T, r *reader) {
-		r.run(t, "first", "systemctl stop muster")
-		r.run(t, "second", "systemctl stop muster")
+		r.machines["first"].Must(t, "systemctl stop muster")
+		r.machines["second"].Must(t, "systemctl stop muster")
 	},
 }
 
 // TestManual does what the pages say, on machines of their own.
 func TestManual(t *testing.T) {
-	if err := harness.RequireRoot(); err != nil {
-		t.Fatal(err)
-	}
 	passages := read(t)
 	site := machines.New(t)
 	r := &reader{machines: map[string]*machines.Machine{}}
 	for name, address := range addresses {
 		m := site.Boot(t, name, address)
 		r.machines[name] = m
-		lay(t, filepath.Join(m.Dir, "home"))
+		m.Must(t, "ln -s "+harness.Root()+"/build/images/{whoami,busybox}.tar .")
 	}
 	section := ""
 	for _, p := range passages {
@@ -103,45 +100,19 @@ func read(t *testing.T) []passage {
 	return append(out, end...)
 }
 
-// lay puts into the directory in which the commands run what they name.
-func lay(t *testing.T, home string) {
-	t.Helper()
-	for _, image := range []string{"whoami.tar", "busybox.tar"} {
-		if err := os.Symlink(filepath.Join(harness.Root(), "build", "images", image), filepath.Join(home, image)); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 // reader types the commands.
 type reader struct {
 	machines map[string]*machines.Machine
 	// token is the last one that a command printed, for TOKEN in later ones.
-	token    string
-	mistakes int
-}
-
-// run does what no page says.
-func (r *reader) run(t *testing.T, machine, script string) {
-	t.Helper()
-	if out, err := r.machines[machine].Run(t.Context(), "", script); err != nil {
-		t.Fatalf("%s on %s: %v\n%s", script, machine, err, out)
-	}
+	token string
 }
 
 // looks are commands that can be given again until they show what is to come.
-var looks = regexp.MustCompile(`^(kubectl (get|describe|logs|auth)|muster (members$|health|doctor|explain|image ls)|curl)`)
-
-const (
-	patience = 20 * time.Second
-	limit    = time.Minute // for one command
-	// mistakes is how many commands may fail before the rest is given up.
-	mistakes = 5
-)
+var looks = regexp.MustCompile(`^(kubectl (get|describe|logs|auth|top|wait|exec)|muster (members$|health|doctor|explain|image ls)|curl)`)
 
 // What a command exports holds for those after it, as in the reader's shell.
 const (
-	before = "cd ~; [ ! -e .session ] || . ./.session\n"
+	before = "[ ! -e .session ] || . ./.session\n"
 	after  = "\nstatus=$?; export -p >~/.session; exit $status"
 )
 
@@ -151,27 +122,24 @@ func (r *reader) take(t *testing.T, name string, step manual.Step) {
 	if m == nil {
 		t.Fatalf("%s:%d: there is no machine %s", name, step.Line, step.Machine)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
 	begin := time.Now()
 	var out string
 	try := func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
+		defer cancel()
 		var err error
-		if out, err = m.Run(ctx, "", before+strings.ReplaceAll(step.Command, "TOKEN", r.token)+after); err != nil {
+		if out, err = m.Run(ctx, before+strings.ReplaceAll(step.Command, "TOKEN", r.token)+after); err != nil {
 			return err
 		}
 		return step.Check(out)
 	}
 	err := try()
 	if err != nil && looks.MatchString(step.Command) {
-		err = harness.Eventually(ctx, patience, try)
+		err = poll.Until(t.Context(), try)
 	}
 	t.Logf("%s:%d %s# %s (%v)\n%s", name, step.Line, step.Machine, step.Command, time.Since(begin).Round(10*time.Millisecond), out)
 	if err != nil {
-		t.Errorf("%s:%d: %s: %v", name, step.Line, step.Command, err)
-		if r.mistakes++; r.mistakes > mistakes {
-			t.Fatal("too many commands failed")
-		}
+		t.Fatalf("%s:%d: %s: %v", name, step.Line, step.Command, err)
 	}
 	if strings.HasPrefix(step.Command, "muster token") {
 		lines := strings.Split(strings.TrimSpace(out), "\n")

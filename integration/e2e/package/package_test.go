@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 // Package package_test builds the packages and looks at what they would install.
 package package_test
@@ -19,7 +19,7 @@ import (
 	"github.com/musterhq/muster/integration/framework/harness"
 )
 
-func run(t *testing.T, dir, name string, args ...string) string {
+func run(t testing.TB, dir, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	cmd.Dir = dir
@@ -132,6 +132,9 @@ func checkUnits(t *testing.T, root string) {
 			t.Errorf("%s does not start muster with its configuration", unit)
 			continue
 		}
+		if read(t, path) != read(t, filepath.Join(harness.Root(), "deploy/package", unit+".service")) {
+			t.Errorf("the package's %s.service is not the one that other tests run", unit)
+		}
 		checkSettings(t, unit, read(t, path))
 		settings := read(t, filepath.Join(root, command[2]))
 		if unit == "muster" { // which has every flag that the examples in the file name
@@ -145,9 +148,6 @@ func checkUnits(t *testing.T, root string) {
 		said, err := exec.CommandContext(t.Context(), binary, command[1], "--config", wrong).CombinedOutput()
 		if err == nil || !strings.Contains(string(said), "did you mean `log-level`?") {
 			t.Errorf("muster %s read its configuration: %v %s", command[1], err, said)
-		}
-		if _, err := exec.LookPath("systemd-analyze"); err != nil {
-			continue
 		}
 		// The programs and units of others are looked for on this machine, which may lack them.
 		report, _ := exec.CommandContext(t.Context(), "systemd-analyze", "verify", "--man=no", "--recursive-errors=no", path).CombinedOutput()

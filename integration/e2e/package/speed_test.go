@@ -3,7 +3,6 @@
 package package_test
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,24 +14,18 @@ import (
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-var rounds = flag.Int("rounds", 5, "machines to install on, one after the other")
-
 // goal is how long it may take from the package to the answer.
 const goal = time.Minute
 
 // steps are what a user does on a new machine.
 var steps = []struct{ name, script string }{
-	{"install", `dpkg-deb --extract muster.deb /`},
+	{"install", `mkdir /var/lib/dpkg; dpkg --force-depends --install muster.deb`},
 	{"start", `systemctl start muster`},
 	{"image-load", `muster image load images/*.tar`},
 	{"apply", `kubectl apply -f examples/`},
 	{"answer", `
 service=$(kubectl get service whoami-clusterip -o jsonpath='{.spec.clusterIP}')
-for try in {1..600}; do
-	! curl -sS -m 1 "http://$service:8080" 2>/dev/null || exit 0
-	sleep 0.05
-done
-kubectl get pods -o wide; exit 1`},
+until curl -s -m 1 "http://$service:8080"; do sleep 0.05; done`},
 }
 
 // rest is how long an idle machine is watched, after as long for it to settle.
@@ -46,33 +39,31 @@ sleep %[1]v; before=$(used); sleep %[1]v
 for pid in $(pgrep -x muster); do cat "/proc/$pid/smaps_rollup"; done | awk '/^Pss:/ { n += $2 } END { print n }'
 echo $(($(used) - before))`
 
-// TestSpeed measures the way from the built package to the answer of deploy/examples, on a
+// BenchmarkInstall measures the way from the built package to the answer of deploy/examples, on a
 // new machine each time. (make bench-install)
-func TestSpeed(t *testing.T) {
-	out := t.TempDir()
-	run(t, harness.Root(), "make", "--no-print-directory", "package", "ARCH=amd64", "OUT="+out)
-	run(t, out, "sh", "-c", `ln -s muster_*_amd64.deb muster.deb; ln -s "$0/build/images" "$0/deploy/examples" .`, harness.Root())
+func BenchmarkInstall(b *testing.B) {
+	out := b.TempDir()
+	run(b, harness.Root(), "make", "--no-print-directory", "package", "ARCH=amd64", "OUT="+out)
+	run(b, out, "sh", "-c", `ln -s muster_*_amd64.deb muster.deb; ln -s "$0/build/images" "$0/deploy/examples" .`, harness.Root())
 	took := map[string][]time.Duration{}
-	var rows []report.Row
-	site := machines.New(t)
-	for round := range *rounds {
-		t.Run(fmt.Sprint(round), func(t *testing.T) {
-			machine := site.Boot(t, fmt.Sprint("machine", round), "10.0.0.1")
-			begin := time.Now()
-			for _, step := range steps {
-				start := time.Now()
-				said, err := machine.Run(t.Context(), "", "export KUBECONFIG=/var/lib/muster/server/kubeconfig; cd "+out+"\n"+step.script)
-				if err != nil {
-					t.Fatalf("%s: %v\n%s", step.name, err, said)
-				}
-				took[step.name] = append(took[step.name], time.Since(start))
-			}
-			took["all"] = append(took["all"], time.Since(begin))
-			if round == *rounds-1 {
-				rows = append(rows, atRest(t, machine)...)
-			}
-		})
+	site := machines.New(b)
+	var machine *machines.Machine
+	for b.Loop() {
+		b.StopTimer()
+		if machine != nil {
+			machine.Crash(b)
+		}
+		machine = site.BootBare(b, "first", "10.0.0.1")
+		b.StartTimer()
+		begin := time.Now()
+		for _, step := range steps {
+			start := time.Now()
+			machine.Must(b, machines.Admin+"cd "+out+"\n"+step.script)
+			took[step.name] = append(took[step.name], time.Since(start))
+		}
+		took["all"] = append(took["all"], time.Since(begin))
 	}
+	rows := atRest(b, machine)
 	for _, step := range steps {
 		rows = append(rows, report.New("install/"+step.name+"/p50", report.Quantile(took[step.name], 0.5), "ms", 0))
 	}
@@ -80,20 +71,17 @@ func TestSpeed(t *testing.T) {
 		rows = append(rows, report.New(fmt.Sprintf("install/all/p%g", 100*quantile), report.Quantile(took["all"], quantile), "ms", float64(goal.Milliseconds())))
 	}
 	if err := report.Write(os.Stdout, filepath.Join(harness.Root(), "build", "bench"), "install", rows); err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
 }
 
 // atRest measures a machine that runs the examples and is asked nothing.
-func atRest(t *testing.T, machine *machines.Machine) []report.Row {
-	t.Helper()
-	said, err := machine.Run(t.Context(), "", fmt.Sprintf(idle, rest.Seconds()))
+func atRest(b *testing.B, machine *machines.Machine) []report.Row {
+	b.Helper()
+	out := machine.Must(b, fmt.Sprintf(idle, rest.Seconds()))
 	var memory, ticks float64
-	if err == nil {
-		_, err = fmt.Sscan(said, &memory, &ticks)
-	}
-	if err != nil {
-		t.Fatalf("measure an idle machine: %v\n%s", err, said)
+	if _, err := fmt.Sscan(out, &memory, &ticks); err != nil {
+		b.Fatalf("measure an idle machine: %v\n%s", err, out)
 	}
 	return []report.Row{
 		report.New("idle/memory", memory/1024, "MiB", 150),

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package package_test
 
@@ -21,8 +21,7 @@ var common = map[string]string{
 
 // nodes are settings that keep pods running and give them what they need.
 var nodes = map[string]string{
-	"KillMode":           "process",     // pods and their log writers stay
-	"RestrictNamespaces": "ipc net uts", // a pod's sandbox
+	"KillMode": "process", // pods and their log writers stay
 }
 
 // forbidden to nodes. The first ones give a service mounts of its own, where containerd
@@ -34,6 +33,8 @@ var forbidden = []string{
 	"ProtectHostname",  // a pod has its name
 	"RestrictSUIDSGID", // volumes of a pod with an fsGroup
 	"UMask",            // containers of any user read their files
+	// CNI plugins inherit these.
+	"DevicePolicy", "MemoryDenyWriteExecute", "RestrictAddressFamilies", "RestrictNamespaces",
 }
 
 // needed are capabilities that a node cannot do without: what reads the namespaces of

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package systemd_test
 
@@ -9,45 +9,33 @@ import (
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-// TestFirstMistakes makes those of the first day with the second machine. The log says what
-// to do, and doing so helps.
+// TestFirstMistakes makes a newcomer's mistakes while adding a machine. The log must say what to
+// do, and doing so must help.
 func TestFirstMistakes(t *testing.T) {
+	t.Parallel()
 	site := machines.New(t)
 	first, second, third := site.Boot(t, "first", "10.0.0.1"), site.Boot(t, "second", "10.0.0.2"), site.Boot(t, "third", "10.0.0.3")
-	run := func(m *machines.Machine, script string, want ...string) string {
+	first.Must(t, "systemctl enable --now muster")
+	addToken := first.JoinScript(t)
+	rejected := func(reason string) {
 		t.Helper()
-		out, err := m.Run(t.Context(), "", script)
-		if err != nil {
-			t.Fatalf("%s: %s: %v\n%s", m.Name, script, err, out)
-		}
-		for _, words := range want {
-			if !strings.Contains(out, words) {
-				t.Errorf("%s: %s does not say %q:\n%s", m.Name, script, words, out)
-			}
-		}
-		return out
+		second.Must(t, "systemctl --no-block start muster")
+		second.Wait(t, "journalctl --unit=muster", reason)
+		second.Must(t, "systemctl stop muster")
 	}
-	run(first, "systemctl enable --now muster")
-	token := strings.TrimSpace(run(first, "muster token create 2>/dev/null"))
-	add := "echo 'join: " + token + "' >>/etc/muster/muster.yaml; "
-	// The service tries again and again; its log says why.
-	refused := func(m *machines.Machine, why string) {
-		t.Helper()
-		run(m, "systemctl start muster; timeout 20 bash -c 'until grep -F \"$0\" /var/log/services/muster.log; do sleep 0.1; done' '"+why+"' && systemctl stop muster")
-	}
-	run(third, add+"systemctl enable --now muster-agent")
+	third.Must(t, addToken+"systemctl enable --now muster-agent")
 
-	// Two machines have one name. The second is no member afterwards.
-	run(second, "hostname third; "+add)
-	refused(second, `node "third" is in the cluster and alive: choose another --name`)
-	if out := run(first, "muster members"); strings.Contains(out, "third") {
+	// Two machines have the same name. The second must not become a member.
+	second.Must(t, addToken+"hostname third")
+	rejected(`node "third" is in the cluster and alive: choose another --name`)
+	if out := first.Must(t, "muster members"); strings.Contains(out, "third") {
 		t.Errorf("a server without a node has joined:\n%s", out)
 	}
 
-	// The token was forgotten, so the machine is a cluster of its own.
-	run(second, "hostname second; sed -i /^join/d /etc/muster/muster.yaml; systemctl enable --now muster")
-	run(second, "systemctl stop muster; "+add)
-	refused(second, "run `muster uninstall` first")
-	run(second, "muster uninstall --yes", "still has a token")
-	run(second, "systemctl enable --now muster && muster members || tail /var/log/services/muster.log", "first ", "second ")
+	// The token was forgotten, so the machine formed a separate cluster.
+	second.Must(t, "hostname second; sed -i /^join/d /etc/muster/muster.yaml; systemctl enable --now muster")
+	second.Must(t, addToken+"systemctl stop muster")
+	rejected("run `muster uninstall` first")
+	second.Must(t, "muster uninstall --yes", "still has a token")
+	second.Must(t, "systemctl enable --now muster; muster members", "first ", "second ")
 }

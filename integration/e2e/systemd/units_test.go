@@ -1,96 +1,78 @@
 //go:build e2e
 
+// Package systemd_test runs Muster under the package's systemd units.
 package systemd_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-// TestMachine starts Muster as its package does, on machines that share nothing but a
-// network.
+var loadBusybox = "muster image load " + harness.Root() + "/build/images/busybox.tar"
+
+// TestMachine takes one machine through what happens to it over the years.
 func TestMachine(t *testing.T) {
-	site := machines.New(t)
-	first, second := site.Boot(t, "first", "10.0.0.1"), site.Boot(t, "second", "10.0.0.2")
-	for _, step := range []struct {
-		at           *machines.Machine
-		script, want string
-	}{
-		{first, "systemctl start muster && muster members", "first "},
-		{second, "hostname; ls /var/lib", "second\ncontainerd\n"},
-		{second, "systemctl is-active muster || true", "inactive"},
-		{first, "pkill -KILL -f '^/usr/bin/muster start' && sleep 3 && muster health", "serving"},
-		// A host that is renamed keeps its server, its node and their pods.
-		{first, "hostname renamed && systemctl restart muster && muster members | grep '^first ' && hostname first && " + nodes, "\nnode/first\n"},
-		{first, "systemctl stop muster; pgrep -c -f '^/usr/bin/muster start' || true", "0\n"},
-	} {
-		if out, err := step.at.Run(t.Context(), "", step.script); err != nil || !strings.Contains(out, step.want) {
-			t.Errorf("%s: %s: %v\n%s", step.at.Name, step.script, err, out)
+	t.Parallel()
+	m := machines.New(t).Boot(t, "first", "10.0.0.1")
+	m.Must(t, "systemctl enable --now muster; muster members; "+loadBusybox, "first ")
+	m.Apply(t, terminating)
+	m.Wait(t, containers, "2 RUNNING")
+
+	t.Run("systemd restarts a killed service", func(t *testing.T) {
+		m.Must(t, "systemctl kill --kill-whom=main --signal=KILL muster")
+		m.Wait(t, "systemctl show --property=NRestarts,ActiveState muster; muster health", "NRestarts=1", "ActiveState=active", "serving")
+	})
+	t.Run("pods outlive the service", func(t *testing.T) {
+		m.Must(t, "systemctl stop muster; test ! -e /var/lib/out/log; "+containers, "2 RUNNING")
+	})
+	t.Run("a renamed host with an expired certificate keeps its identity", func(t *testing.T) {
+		m.ExpireNode(t, m)
+		m.Must(t, "hostname renamed; systemctl start muster; muster members", "\nfirst ")
+		if nodes := m.Must(t, machines.Admin+"kubectl get nodes -o name"); nodes != "node/first\n" {
+			t.Errorf("nodes: %s", nodes)
 		}
-	}
-	// A machine that was off for a year.
-	first.ExpireNode(t, first)
-	if out, err := first.Run(t.Context(), "", "systemctl start muster && "+nodes); err != nil || out != "node/first\n" {
-		t.Errorf("with an expired certificate: %v\n%s", err, out)
-	}
-	// Another network, as a laptop finds it.
-	if out, err := first.Run(t.Context(), "", elsewhere); err != nil {
-		t.Errorf("with another address: %v\n%s", err, out)
-	}
+	})
+	t.Run("a shutdown terminates pods by priority", func(t *testing.T) {
+		m.Wait(t, machines.Admin+"kubectl exec web -- true; kubectl -n kube-system exec vital -- true")
+		m.Shutdown(t)
+		m.PowerOn(t)
+		m.Must(t, "xargs </var/lib/out/log", "hook web vital\n")
+		m.Wait(t, containers, "2 RUNNING")
+	})
+	t.Run("pods start again after a power cut", func(t *testing.T) {
+		m.Crash(t)
+		m.PowerOn(t)
+		m.Wait(t, containers, "2 RUNNING")
+	})
+	t.Run("the API follows a changed address", func(t *testing.T) {
+		m.Must(t, "ip addr del 10.0.0.1/24 dev eth0; ip addr add 10.0.0.7/24 dev eth0; ip route add default via 10.0.0.254")
+		m.Wait(t, machines.Admin+"kubectl get endpoints kubernetes", "10.0.0.7:")
+	})
 }
 
-// ending are pods that write down in which order they end. The second one waits for a second.
-const ending = `apiVersion: v1
+// containers counts the containers in each state.
+const containers = "ctr --namespace muster tasks ls | awk 'NR > 1 {print $3}' | sort | uniq -c"
+
+// terminating are pods that log the order in which they terminate. The pod with the lower
+// priority is slower, so it comes first only if the agent waits for it.
+const terminating = `apiVersion: v1
 kind: Pod
-metadata: {name: vital, namespace: kube-system, labels: {ends: noted}}
+metadata: {name: vital, namespace: kube-system}
 spec:
   priorityClassName: system-cluster-critical
   volumes: [{name: out, hostPath: {path: /var/lib/out, type: DirectoryOrCreate}}]
   containers:
-  - {name: c, image: busybox, imagePullPolicy: Never, volumeMounts: [{name: out, mountPath: /out}],
-     command: [sh, -c, "trap 'echo vital >>/out/ends; exit' TERM; while :; do sleep 0.1; done"]}
+  - {name: c, image: "busybox:latest", volumeMounts: [{name: out, mountPath: /out}],
+     command: [sh, -c, "trap 'echo vital >>/out/log; exit' TERM; sleep 1d & wait"]}
 ---
 apiVersion: v1
 kind: Pod
-metadata: {name: web, labels: {ends: noted}}
+metadata: {name: web}
 spec:
   volumes: [{name: out, hostPath: {path: /var/lib/out, type: DirectoryOrCreate}}]
   containers:
-  - {name: c, image: busybox, imagePullPolicy: Never, volumeMounts: [{name: out, mountPath: /out}],
-     lifecycle: {preStop: {exec: {command: [sh, -c, "echo hook >>/out/ends"]}}},
-     command: [sh, -c, "trap 'sleep 1; echo web >>/out/ends; exit' TERM; while :; do sleep 0.1; done"]}
-`
-
-// TestPodsEndWithTheMachine ends pods in time and by priority when the machine goes down, and
-// only then. They begin anew with it.
-func TestPodsEndWithTheMachine(t *testing.T) {
-	one := machines.New(t).Boot(t, "one", "10.0.0.1")
-	const tasks = "; ctr --namespace muster tasks ls | awk 'NR > 1 {print $3}'"
-	for _, step := range []struct{ script, want string }{
-		{"systemctl start muster && muster image load " + harness.Root() + "/build/images/busybox.tar", ""},
-		{"export KUBECONFIG=/var/lib/muster/server/kubeconfig\nkubectl apply -f - <<'END'\n" + ending + "END\nkubectl wait --for condition=Ready pod -A -l ends=noted --timeout=60s", "pod/web condition met"},
-		{"touch /run/stopping; systemctl stop muster" + tasks, "STOPPED"},
-		{"tr '\\n' ' ' </var/lib/out/ends", "hook web vital "},
-		{"rm /run/stopping; systemctl start muster; timeout 60 bash -c 'until ctr --namespace muster tasks ls | grep RUNNING; do sleep 0.2; done'", "RUNNING"},
-		{"systemctl stop muster" + tasks, "RUNNING"},
-	} {
-		if out, err := one.Run(t.Context(), "", step.script); err != nil || !strings.Contains(out, step.want) {
-			t.Fatalf("%s: %v\n%s", step.script, err, out)
-		}
-	}
-}
-
-const nodes = "kubectl --kubeconfig /var/lib/muster/server/kubeconfig get nodes -o name"
-
-// elsewhere gives the machine another address, and waits until pods find the API there.
-const elsewhere = `ip addr del 10.0.0.1/24 dev eth0 && ip addr add 10.0.0.7/24 dev eth0 && ip route add default via 10.0.0.254
-for _ in {1..40}; do
-	sleep 0.5
-	at=$(kubectl --kubeconfig /var/lib/muster/server/kubeconfig get endpoints kubernetes -o jsonpath={.subsets[*].addresses[*].ip})
-	[ "$at" != 10.0.0.7 ] || exit 0
-done
-muster members
-exit 1`
+  - {name: c, image: "busybox:latest", volumeMounts: [{name: out, mountPath: /out}],
+     lifecycle: {preStop: {exec: {command: [sh, -c, "echo hook >>/out/log"]}}},
+     command: [sh, -c, "trap 'sleep 1; echo web >>/out/log; exit' TERM; sleep 1d & wait"]}`

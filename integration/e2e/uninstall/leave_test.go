@@ -1,13 +1,12 @@
-//go:build e2e
+//go:build long
 
 package uninstall_test
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
@@ -33,43 +32,57 @@ spec:
 
 // TestLeave has a machine leave a cluster that lives on, and join it again.
 func TestLeave(t *testing.T) {
+	t.Parallel()
 	site := machines.New(t)
 	first, second := site.Boot(t, "first", "10.0.0.1"), site.Boot(t, "second", "10.0.0.2")
-	run(t, second, others)
+	second.Must(t, others)
 	before := print(t, second)
-	run(t, first, "systemctl start muster")
+	first.Must(t, "systemctl start muster")
 	fails(t, first, "muster leave --yes", "only member that votes", "muster uninstall")
 	join := func() {
 		t.Helper()
-		token := strings.TrimSpace(run(t, first, "muster token create 2>/dev/null"))
-		run(t, second, "echo 'join: "+token+"' >/etc/muster/muster.yaml; systemctl enable --now muster")
-		run(t, first, "kubectl --kubeconfig /var/lib/muster/server/kubeconfig wait --for=condition=Ready node/second --timeout=30s")
+		second.Must(t, first.JoinScript(t)+"systemctl enable --now muster")
+		first.Wait(t, machines.Admin+"kubectl wait --for=condition=Ready node/second")
 	}
 	join()
 
-	if err := os.WriteFile(filepath.Join(first.Dir, "home", "budget.yaml"), []byte(budget), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run(t, first, "export KUBECONFIG=/var/lib/muster/server/kubeconfig; kubectl apply -f ~/budget.yaml; kubectl cordon first; kubectl label node second node-role.kubernetes.io/web=")
+	first.Apply(t, budget)
+	first.Must(t, machines.Admin+"kubectl cordon first; kubectl label node second node-role.kubernetes.io/web=")
 	startPods(t, first) // on the second
-	if err := os.WriteFile(filepath.Join(first.Dir, "home", "daemon.yaml"), []byte(daemon), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run(t, first, "export KUBECONFIG=/var/lib/muster/server/kubeconfig; kubectl apply -f ~/daemon.yaml; kubectl rollout status daemonset/daemon --timeout=60s")
-	plan := run(t, second, "muster leave --dry-run")
-	says(t, plan, "start on other nodes: default/web-", "No other node takes pods now", "Server second does not vote", "delete Node second")
+	first.Apply(t, daemon)
+	first.Must(t, machines.Admin+"kubectl rollout status daemonset/daemon")
+	second.Must(t, "muster leave --dry-run", "start on other nodes: default/web-", "No other node takes pods now", "Server second does not vote", "delete Node second")
 	fails(t, second, "muster leave --yes --timeout 3s", "pods are still on node second", "disruption budget", "kubectl uncordon second")
 
-	run(t, first, "kubectl --kubeconfig /var/lib/muster/server/kubeconfig uncordon first")
-	if log := run(t, second, "muster leave --yes"); strings.Contains(log, "default/daemon-") {
+	first.Must(t, machines.Admin+"kubectl uncordon first")
+	if log := second.Must(t, "muster leave --yes", "has ended here", "Done."); strings.Contains(log, "default/daemon-") {
 		t.Errorf("the pod of a DaemonSet was moved:\n%s", log)
-	} else {
-		says(t, log, "has ended here", "Done.")
 	}
 	same(t, before, print(t, second))
-	left := run(t, first, "export KUBECONFIG=/var/lib/muster/server/kubeconfig; muster members; kubectl get nodes; kubectl rollout status deployment/web --timeout=30s")
+	left := first.Must(t, machines.Admin+"muster members; kubectl get nodes; kubectl rollout status deployment/web")
 	if strings.Contains(left, "second") {
 		t.Errorf("the cluster still knows the machine:\n%s", left)
 	}
 	join()
+}
+
+// TestPackageRemoval runs the package's scripts as a removal, a new installation and a purge do.
+func TestPackageRemoval(t *testing.T) {
+	t.Parallel()
+	one := machines.New(t).Boot(t, "one", "10.0.0.1")
+	one.Must(t, others)
+	before := print(t, one)
+	scripts := harness.Root() + "/deploy/package"
+	one.Must(t, "systemctl enable --now muster")
+	startPods(t, one)
+	one.Must(t, scripts+"/preremove remove")
+	for line := range print(t, one) {
+		if !before[line] && !strings.HasPrefix(line, "/var/lib/muster") {
+			t.Errorf("left when the package was removed: %s", line)
+		}
+	}
+	one.Must(t, "systemctl enable --now muster")
+	one.Wait(t, request)
+	one.Must(t, scripts+"/preremove remove; "+scripts+"/postremove purge")
+	same(t, before, print(t, one))
 }

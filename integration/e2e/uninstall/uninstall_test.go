@@ -5,9 +5,6 @@
 package uninstall_test
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -15,33 +12,10 @@ import (
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-// run runs a script on a machine and ends the test when it fails.
-func run(t *testing.T, m *machines.Machine, script string) string {
-	t.Helper()
-	out, err := m.Run(t.Context(), "", "set -eo pipefail\n"+script)
-	if err != nil {
-		t.Fatalf("%s: %s: %v\n%s", m.Name, script, err, out)
-	}
-	return out
-}
-
 // fails expects an error that says all of want.
 func fails(t *testing.T, m *machines.Machine, script string, want ...string) {
 	t.Helper()
-	out, err := m.Run(t.Context(), "", script)
-	if err == nil {
-		t.Errorf("%s succeeded:\n%s", script, out)
-	}
-	says(t, out, want...)
-}
-
-func says(t *testing.T, out string, want ...string) {
-	t.Helper()
-	for _, words := range want {
-		if !strings.Contains(out, words) {
-			t.Errorf("it does not say %q:\n%s", words, out)
-		}
-	}
+	m.Must(t, "! "+script, want...)
 }
 
 // footprint is what a node changes on a machine. The lines of one that was never there and
@@ -49,19 +23,18 @@ func says(t *testing.T, out string, want ...string) {
 const footprint = `
 ip -o link | sed 's/^[0-9]*: //; s/qlen.*//' ; ip -4 route show table all; ip -4 -o addr | sed 's/^[0-9]*: //'
 nft list ruleset
-# Elsewhere, and in /run/netns, other tests come and go.
-awk '$5 ~ "^/(var|run|etc|sys)/" && $5 !~ "^/run/netns" {print "mount", $5}' /proc/self/mountinfo
-find /sys/fs/cgroup -type d \( -path '*muster*' -o -path '*pod*' \)
+awk '$5 ~ "^/(var|run|etc|sys)/" {print "mount", $5}' /proc/self/mountinfo
+find /sys/fs/cgroup -type d \( -path '*muster*' -o -path '*pod*' \) -not -path '*/system.slice/*'
 ctr namespaces ls -q | sed 's/^/containerd: /'
 for n in net.ipv4.conf.all.rp_filter net.ipv4.conf.all.send_redirects; do echo $n $(cat /proc/sys/${n//.//}); done
-find /var/log /var/lib /run -xdev -not -path '/var/log/services*' -not -path '/run/services*' -not -path '*/containerd*'
+find /var/log /var/lib /run -xdev -not -path '/var/log/journal*' -not -path '/run/systemd*' -not -path '/run/log*' -not -path '/run/mount*' -not -path '*/containerd*'
 pgrep -a -f 'muster|shim' | grep -v pgrep | cut -d' ' -f2- || true
 `
 
 func print(t *testing.T, m *machines.Machine) map[string]bool {
 	t.Helper()
 	lines := map[string]bool{}
-	for line := range strings.Lines(run(t, m, footprint)) {
+	for line := range strings.Lines(m.Must(t, footprint)) {
 		lines[strings.TrimSpace(line)] = true
 	}
 	return lines
@@ -122,65 +95,43 @@ spec: {type: NodePort, selector: {app: web}, ports: [{port: 80, targetPort: 8000
 
 func startPods(t *testing.T, m *machines.Machine) {
 	t.Helper()
-	manifest := filepath.Join(m.Dir, "home", "pods.yaml")
-	if err := os.WriteFile(manifest, []byte(pods), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run(t, m, fmt.Sprintf(`export KUBECONFIG=/var/lib/muster/server/kubeconfig
-muster image load %s/build/images/whoami.tar
-kubectl apply -f %s
-kubectl rollout status deployment/web --timeout=60s
-curl --fail --silent --max-time 5 http://127.0.0.1:30080/ || curl --fail --silent --max-time 5 http://%s:30080/`, harness.Root(), manifest, m.Address))
+	m.Must(t, "muster image load "+harness.Root()+"/build/images/whoami.tar")
+	m.Apply(t, pods)
+	m.Must(t, machines.Admin+"kubectl rollout status deployment/web")
+	m.Wait(t, request)
 }
+
+// request calls the Service of startPods.
+const request = "curl --fail -sS --max-time 5 http://10.0.0.1:30080/"
 
 // TestUninstall takes back all that a node made, whatever became of its agent and of
 // containerd, and nothing of the user's.
 func TestUninstall(t *testing.T) {
 	one := machines.New(t).Boot(t, "one", "10.0.0.1")
-	run(t, one, others)
+	one.Must(t, others)
 	before := print(t, one)
 
 	t.Run("service", func(t *testing.T) {
-		run(t, one, "systemctl enable --now muster")
+		one.Must(t, "systemctl enable --now muster")
 		startPods(t, one)
-		plan := run(t, one, "muster uninstall --dry-run")
-		says(t, plan, "only server of its cluster", "default/web-", "muster.service", "/var/lib/muster")
+		one.Must(t, "muster uninstall --dry-run", "only server of its cluster", "default/web-", "muster.service", "/var/lib/muster")
 		fails(t, one, "muster uninstall </dev/null", "--yes")
-		run(t, one, "muster uninstall --yes")
+		one.Must(t, "muster uninstall --yes")
 		same(t, before, print(t, one))
-		says(t, run(t, one, "muster uninstall --yes"), "Nothing of Muster")
+		one.Must(t, "muster uninstall --yes", "Nothing of Muster")
 	})
 	t.Run("killed", func(t *testing.T) {
-		run(t, one, "muster start >/var/log/services/by-hand 2>&1 & until muster health >/dev/null 2>&1; do sleep 0.2; done")
+		one.Must(t, "muster start >log 2>&1 & echo $! >pid")
+		one.Wait(t, "muster health")
 		startPods(t, one)
 		fails(t, one, "muster uninstall --yes", "end it first")
-		run(t, one, `pkill -KILL -f '^muster start'
+		one.Must(t, `kill -KILL $(<pid); while [ -e /proc/$(<pid) ]; do sleep 0.1; done
 systemctl stop containerd
 echo backup >/var/lib/muster/server/monday.snap`)
 		fails(t, one, "muster uninstall --yes", "containerd does not answer", "run this command again")
-		run(t, one, "systemctl start containerd")
-		says(t, run(t, one, "muster uninstall --yes"), "monday.snap")
-		run(t, one, "rm /var/lib/muster/server/monday.snap; rmdir -p /var/lib/muster/server || true")
+		one.Must(t, "systemctl start containerd")
+		one.Must(t, "muster uninstall --yes", "monday.snap")
+		one.Must(t, "rm /var/lib/muster/server/monday.snap; rmdir -p /var/lib/muster/server || true")
 		same(t, before, print(t, one))
 	})
-}
-
-// TestPackageRemoval runs what the package does when it is removed, installed again, and
-// purged.
-func TestPackageRemoval(t *testing.T) {
-	one := machines.New(t).Boot(t, "one", "10.0.0.1")
-	run(t, one, others)
-	before := print(t, one)
-	scripts := filepath.Join(harness.Root(), "deploy", "package")
-	run(t, one, "systemctl enable --now muster")
-	startPods(t, one)
-	run(t, one, scripts+"/preremove remove")
-	for line := range print(t, one) {
-		if !before[line] && !strings.HasPrefix(line, "/var/lib/muster") {
-			t.Errorf("left when the package was removed: %s", line)
-		}
-	}
-	run(t, one, "systemctl enable --now muster; export KUBECONFIG=/var/lib/muster/server/kubeconfig; "+
-		"until curl --fail --silent --max-time 1 http://10.0.0.1:30080/; do sleep 0.2; done; "+scripts+"/preremove remove; "+scripts+"/postremove purge")
-	same(t, before, print(t, one))
 }

@@ -3,7 +3,6 @@
 package upgrade_test
 
 import (
-	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -16,21 +15,18 @@ import (
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-const (
-	released = "4b3ab64"
-	patience = 5 * time.Minute
-)
+const released = harness.FirstRelease
 
 // cluster is of three servers and two nodes. Its commands are the new program's.
 type cluster struct {
 	t                   *testing.T
 	servers, nodes, all []*machines.Machine
-	// crashed is when a machine last did, until a write has lost its answer by that.
-	crashed atomic.Pointer[time.Time]
+	// crashed is set by a crash, until a write has lost its response.
+	crashed atomic.Bool
 }
 
-// newCluster starts the released version as one would have: copied to /usr/bin, with flags in its
-// units, since it reads no configuration file.
+// newCluster starts the first release as its users did: copied to /usr/bin, with custom units,
+// because it neither reads a configuration file nor notifies systemd.
 func newCluster(t *testing.T) *cluster {
 	old, err := harness.Released(t.Context())
 	if err != nil {
@@ -38,15 +34,15 @@ func newCluster(t *testing.T) *cluster {
 	}
 	site, c := machines.New(t), &cluster{t: t}
 	for i, name := range []string{"first", "second", "third", "fourth", "fifth"} {
-		c.all = append(c.all, site.Boot(t, name, fmt.Sprint("10.0.0.", i+1)))
+		c.all = append(c.all, site.BootBare(t, name, fmt.Sprint("10.0.0.", i+1)))
 	}
 	c.servers, c.nodes = c.all[:3], c.all[3:]
-	t.Cleanup(c.showLogs)
 	join := ""
 	for i, m := range c.all {
 		role := map[bool]string{true: "server", false: "agent"}[i < len(c.servers)]
-		c.run(m, fmt.Sprintf(`cp --remove-destination %s /usr/bin/muster
-sed -i 's|--config .*|%s|' /usr/lib/systemd/system/muster-%s.service && systemctl --no-block start muster-%[3]s`, old, join, role))
+		m.Must(t, fmt.Sprintf(`cp %s /usr/bin/muster
+sed 's|--config .*|%s|; /^Type=notify/d' %s/deploy/package/muster-%s.service >/etc/systemd/system/muster-%[4]s.service
+systemctl enable --now muster-%[4]s`, old, join, harness.Root(), role))
 		if role == "server" {
 			c.await(m, "muster health")
 		}
@@ -63,15 +59,14 @@ sed -i 's|--config .*|%s|' /usr/lib/systemd/system/muster-%s.service && systemct
 // script has `new` be the new program, and everybody the administrator.
 func (c *cluster) script(text string) string {
 	return fmt.Sprintf("set -o pipefail; new() { %s \"$@\"; }; [ ! -e %s ] || export KUBECONFIG=%[2]s\n%s",
-		harness.Muster(), filepath.Join(c.servers[0].Dir, "home/admin"), text)
+		harness.Muster(), c.servers[0].Path("/root/admin"), text)
 }
 
-// run expects a script to succeed, and to print the words.
+// run expects a script to succeed, and to print the words. It is not bounded by poll.Limit, because
+// one command may upgrade every machine. The upgrade has timeouts of its own.
 func (c *cluster) run(m *machines.Machine, script string, want ...string) string {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
-	defer cancel()
-	out, err := m.Run(ctx, "", c.script(script))
+	out, err := m.Run(c.t.Context(), c.script(script))
 	if len(want) > 0 {
 		c.t.Logf("%s %s# %s\n%s", time.Now().Format(time.TimeOnly), m.Name, script, out)
 	}
@@ -82,14 +77,14 @@ func (c *cluster) run(m *machines.Machine, script string, want ...string) string
 }
 
 func (c *cluster) crash(m *machines.Machine) {
-	c.crashed.Store(new(time.Now()))
+	c.crashed.Store(true)
 	m.Crash(c.t)
 }
 
 // await runs a script until it succeeds.
 func (c *cluster) await(m *machines.Machine, script string) {
 	c.t.Helper()
-	c.run(m, "until { "+script+"; } >/dev/null 2>&1; do sleep 0.5; done")
+	m.Wait(c.t, c.script(script))
 }
 
 // expect looks at the link and at the process of each machine.
@@ -97,17 +92,7 @@ func (c *cluster) expect(version string, all ...*machines.Machine) {
 	c.t.Helper()
 	for _, m := range all {
 		c.run(m, fmt.Sprintf(`want=/usr/libexec/muster/%s/muster; ls -l /usr/bin/muster; [ "$(readlink /usr/bin/muster)" = $want ] &&
-cmp $want /proc/$(cat /run/services/muster-{server,agent}.pid 2>/dev/null)/exe`, version))
-	}
-}
-
-func (c *cluster) showLogs() {
-	if !c.t.Failed() {
-		return
-	}
-	for _, m := range c.all {
-		out, _ := m.Run(context.Background(), "", "tail -n 15 /var/log/services/muster*.log /usr/libexec/muster/upgrader.json | cut -c -300")
-		c.t.Logf("%s:\n%s", m.Name, out)
+cmp $want /proc/$(systemctl show --property=MainPID --value muster-{server,agent} | sort -n | tail -n 1)/exe`, version))
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,12 +20,13 @@ import (
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/machines"
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 	"github.com/musterhq/muster/sdk"
 )
 
 // dial calls the servers as the administrator, from a node.
 func (c *cluster) dial() *sdk.Client {
-	admin, err := harness.Administrator(filepath.Join(c.servers[0].Dir, "var/lib/muster/server/kubeconfig"))
+	admin, err := harness.Administrator(c.servers[0].Path("/var/lib/muster/server/kubeconfig"))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func (c *cluster) load(service string) (end func()) {
 			pace := time.NewTicker(50 * time.Millisecond)
 			defer pace.Stop()
 			for ; ctx.Err() == nil; <-pace.C {
-				call, done := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+				call, done := context.WithTimeout(context.WithoutCancel(ctx), poll.Limit)
 				if err := do(call); err == nil {
 					count.Add(1)
 				} else if failures.Add(1) <= 10 {
@@ -96,7 +96,7 @@ func (c *cluster) write(ctx context.Context, client *sdk.Client, name string) er
 	if !sdk.OutcomeUnknown(err) {
 		return err
 	}
-	if at := c.crashed.Swap(nil); at == nil || time.Since(*at) > 10*time.Second {
+	if !c.crashed.Swap(false) {
 		return err
 	}
 	c.t.Logf("a crash has cost the answer to %s, which is sent again", name)

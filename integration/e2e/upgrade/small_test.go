@@ -11,17 +11,18 @@ import (
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-// TestUpgradeOfASmallCluster has one server, with a node beside it, and a version that fails on the
-// other node only. The units are the package's.
+// TestUpgradeOfASmallCluster has one server with a node, and a version that fails only on the
+// other node. The binary and the units were copied to the machines, without the package.
 func TestUpgradeOfASmallCluster(t *testing.T) {
+	t.Parallel()
 	site := machines.New(t)
-	first, second := site.Boot(t, "first", "10.0.0.1"), site.Boot(t, "second", "10.0.0.2")
-	c := &cluster{t: t, servers: []*machines.Machine{first}, all: []*machines.Machine{first, second}}
-	t.Cleanup(c.showLogs)
-	copied := "cp --remove-destination " + harness.Muster() + " /usr/bin/muster && "
-	c.run(first, copied+"systemctl start muster && muster upgrade prepare", "[muster.service]")
-	token := strings.TrimSpace(c.run(first, "muster token create 2>/dev/null"))
-	c.run(second, copied+"echo 'join: "+token+"' >>/etc/muster/muster.yaml && systemctl start muster-agent && muster upgrade prepare", "[muster-agent.service]")
+	first, second := site.BootBare(t, "first", "10.0.0.1"), site.BootBare(t, "second", "10.0.0.2")
+	c := &cluster{t: t, servers: []*machines.Machine{first}}
+	for _, m := range []*machines.Machine{first, second} {
+		m.Must(t, fmt.Sprintf("cp %s /usr/bin; cd %s/deploy/package; cp *.service /etc/systemd/system; install -Dt /etc/muster muster.yaml", harness.Muster(), harness.Root()))
+	}
+	first.Must(t, "systemctl start muster; muster upgrade prepare", "[muster.service]")
+	second.Must(t, first.JoinScript(t)+"systemctl start muster-agent; muster upgrade prepare", "[muster-agent.service]")
 	c.await(first, `[ "$(muster upgrade status | grep -v 'no upgrader' | grep -c yes)" = 2 ]`)
 
 	const bring = "install -D %s /usr/libexec/muster/9.0.1/muster"
@@ -34,4 +35,35 @@ func TestUpgradeOfASmallCluster(t *testing.T) {
 	c.expect("9.0.1", second)
 	c.run(first, "muster upgrade rollback", "in this order: second, first", "is done")
 	c.run(first, "muster uninstall --yes && ! systemctl is-active muster-upgrade", "inactive")
+}
+
+// TestUpgradeOfTheUnits upgrades a machine with the package of the second release, whose units
+// break some features. Both ways to upgrade must end with units that do not.
+func TestUpgradeOfTheUnits(t *testing.T) {
+	t.Parallel()
+	old, err := harness.Released(t.Context(), harness.SecondRelease)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const doctor, current = "muster doctor || true", "muster.service does not restrict"
+	m := machines.New(t).BootBare(t, "first", "10.0.0.1")
+	oldSource := machines.Release(t, harness.SecondRelease)
+	m.Install(t, old, oldSource)
+	m.Must(t, "systemctl enable --now muster")
+	version := strings.TrimPrefix(strings.Fields(m.Must(t, harness.Muster()+" version"))[1], "v")
+	m.Wait(t, "muster upgrade status >status; grep yes status | grep -v 'no upgrader'")
+
+	// The old command and the old upgrader replace only the binary.
+	m.Must(t, "muster upgrade "+version+" --from "+harness.Muster(), "is done")
+	m.Must(t, doctor, "outdated sandbox", "sed -i ")
+	// The package of the version in use replaces the units, but restarts nothing.
+	m.Install(t, harness.Muster(), harness.Root())
+	m.Must(t, doctor, "outdated sandbox", "  systemctl daemon-reload && systemctl restart muster\n")
+
+	m.Must(t, "muster upgrade rollback", "is done")
+	m.Must(t, "cp "+oldSource+"/deploy/package/*.service /usr/lib/systemd/system; systemctl daemon-reload; systemctl restart muster")
+	// The package alone is enough: the old upgrader restarts the service under the new unit.
+	m.Install(t, harness.Muster(), harness.Root())
+	m.Wait(t, "muster upgrade status", "is healthy with "+version)
+	m.Wait(t, doctor, current)
 }

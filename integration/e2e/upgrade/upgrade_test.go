@@ -14,10 +14,9 @@ import (
 const (
 	// pods prints what would change if a pod or a container started again.
 	pods = "kubectl get pods -o jsonpath='{.items[*].status.containerStatuses[*].containerID}'"
-	// trying succeeds while a server runs the version on trial. Its restart is over then: one in
-	// flight would outlive Crash, and start the server a second time.
+	// trying succeeds while a server runs the version on trial.
 	trying = `grep '"starts":1' /usr/libexec/muster/upgrader.json && readlink /usr/bin/muster | grep -v ` + released +
-		` && systemctl is-active muster-server && [ /proc/$(</run/services/muster-server.pid)/exe -ef /usr/bin/muster ]`
+		` && systemctl is-active muster-server && [ /proc/$(systemctl show --property=MainPID --value muster-server)/exe -ef /usr/bin/muster ]`
 )
 
 // TestUpgrade has no write fail and no request to a Service get lost, whatever happens to the upgrade.
@@ -55,7 +54,7 @@ kubectl rollout status deployment hello`)
 
 	// After a day the version in use becomes the upgrader.
 	c.run(c.nodes[0], "! [ /usr/libexec/muster/upgrader -ef /usr/bin/muster ] && touch -h -d '2 days ago' /usr/bin/muster")
-	c.await(c.nodes[0], "[ /proc/$(</run/services/muster-upgrade.pid)/exe -ef /usr/bin/muster ]")
+	c.await(c.nodes[0], "[ /proc/$(systemctl show --property=MainPID --value muster-upgrade)/exe -ef /usr/bin/muster ]")
 }
 
 // refusals are of what must not reach a machine's link.
@@ -83,7 +82,7 @@ func (c *cluster) brokenVersions() {
 	c.run(first, "new upgrade 9.0.2 --timeout 20s --only second --wait=false --from "+broken(c.t, "9.0.2"))
 	c.await(second, trying)
 	c.crash(second)
-	second.Recover(c.t, "muster-server muster-upgrade")
+	second.PowerOn(c.t)
 	c.await(first, "new upgrade status | grep 'has stopped'")
 	c.run(first, "new upgrade status", "second: version 9.0.2 failed (not healthy after 20s", "went back to "+released+".")
 	c.expect(released, c.all...)
@@ -93,11 +92,14 @@ func (c *cluster) brokenVersions() {
 // byPackage does on all machines at once what dpkg would, with the package's scripts.
 func (c *cluster) byPackage(version string) {
 	for i := range c.all {
-		c.run(c.all[len(c.all)-1-i], fmt.Sprintf(`cd %s/deploy/package && sh preinstall && new=/usr/libexec/muster/%s/muster &&
-install -D %s $new && ln -sfn $new /usr/bin/muster && sh postinstall`, harness.Root(), version, harness.Muster()), "when the cluster can spare it")
+		if out := c.all[len(c.all)-1-i].Install(c.t, harness.Muster(), harness.Root()); !strings.Contains(out, "when the cluster can spare it") {
+			c.t.Fatalf("the package did not leave the restart to the upgrader:\n%s", out)
+		}
 	}
 	c.await(c.servers[0], "new upgrade status | grep 'fifth .* servers come first'")
-	c.await(c.servers[0], `[ "$(new upgrade status | grep -c 'is healthy with `+version+`')" = 5 ]`)
+	for i := range c.all {
+		c.await(c.servers[0], fmt.Sprintf(`[ "$(new upgrade status | grep -c 'is healthy with %s')" -gt %d ]`, version, i))
+	}
 	c.expect(version, c.all...)
 }
 
@@ -112,14 +114,14 @@ func (c *cluster) withCrashes(version string) {
 	c.await(first, trying)
 	c.crash(first)
 	c.run(second, "new upgrade status", "is running", "the turn of first")
-	first.Recover(c.t, "muster-server muster-upgrade")
+	first.PowerOn(c.t)
 	c.await(second, "new upgrade status | grep '3 of 5 machines are done'")
 	c.expect(version, c.servers...)
 	c.crash(first)
 	c.run(second, "! muster upgrade confirm", "the upgrade is running")
 	c.await(second, "muster upgrade status | grep 'is done'")
 	c.expect(version, c.nodes...)
-	first.Recover(c.t, "muster-server muster-upgrade")
+	first.PowerOn(c.t)
 	c.await(first, "muster health")
 	c.run(second, "muster upgrade status", "is done")
 }

@@ -1,7 +1,6 @@
 package machines
 
 import (
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -9,15 +8,14 @@ import (
 	"github.com/musterhq/muster/internal/pki"
 )
 
-// ExpireNode gives the machine's node a certificate that is over, by the authority that a
-// server of the cluster has.
+// ExpireNode gives the machine's node an expired certificate, signed by the CA of a server.
 func (m *Machine) ExpireNode(t *testing.T, server *Machine) {
 	t.Helper()
-	ca, err := pki.LoadCA(join.PKIDir(filepath.Join(server.Dir, "var/lib/muster/server")))
+	ca, err := pki.LoadCA(join.PKIDir(server.Path("/var/lib/muster/server")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	pair, err := join.LoadPair(filepath.Join(m.Dir, "var/lib/muster/agent"), "node")
+	pair, err := join.LoadPair(m.Path("/var/lib/muster/agent"), "node")
 	if err != nil {
 		t.Fatal(err)
 	}

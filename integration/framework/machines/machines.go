@@ -1,150 +1,195 @@
-// Package machines boots machines on this one, for what a user does to a whole machine:
-// install, start a service, lose a disk, uninstall. Each has this machine's programs, and
-// files, processes, cgroups and a network of its own.
+// Package machines boots machines with real systemd, to test Muster as it is installed.
 //
-// Their addresses are the same in every test, and nothing leads out of their network.
+// A machine runs the host's kernel and programs in dedicated namespaces, and has a disk that
+// outlasts a reboot. Each site is a separate network without a route to the outside, so parallel
+// tests can use the same addresses.
 package machines
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/integration/framework/harness"
-	"github.com/musterhq/muster/internal/cgroup"
+	"github.com/musterhq/muster/internal/poll"
 )
 
-// Site is a network with machines.
+// Site is a network segment with machines.
 type Site struct {
-	dir, group string
-	// namespace of the switch, by name
-	namespace string
-	systemctl string
+	// netns names the network namespace of the bridge.
+	netns string
 }
 
-// Machine is one of a site.
+// Machine is a machine of a site. It sees the repository and the temporary directory of the test
+// at their usual paths, read-only.
 type Machine struct {
 	Name, Address string
-	// Dir is what the machine has of its own: var/lib, var/log and home.
-	Dir string
-	// pid of the machine's first process, as seen from here.
-	pid int
+
+	site *Site
+	dir  string
+	// pid is systemd's process ID as the test sees it, or 0 while the machine is off.
+	pid atomic.Int64
+	// off is closed when all processes of the latest boot have exited.
+	off chan struct{}
 }
 
-// New makes a site that lasts until the test ends.
-func New(t *testing.T) *Site {
+var sites atomic.Int64
+
+// New creates a site that lasts until the test ends. The test's package must use harness.Main.
+func New(t testing.TB) *Site {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "m") // sockets' paths are short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	name := fmt.Sprintf("site%d", os.Getpid())
-	s := &Site{dir: dir, group: "muster-" + name, namespace: name, systemctl: filepath.Join(dir, "systemctl")}
-	do(t, "go", "build", "-C", harness.Root()+"/integration", "-o", s.systemctl, "./framework/machines/systemctl")
-	do(t, "ip", "netns", "add", name)
-	t.Cleanup(func() { do(t, "ip", "netns", "del", name) })
-	do(t, "ip", "-n", name, "link", "add", "br0", "type", "bridge")
-	do(t, "ip", "-n", name, "link", "set", "br0", "up")
-	t.Cleanup(func() {
-		if err := errors.Join(cgroup.Kill(s.group), cgroup.Remove(s.group)); err != nil {
-			t.Error(err)
-		}
-	})
+	s := &Site{netns: fmt.Sprint("site", sites.Add(1))}
+	ip(t, "netns", "add", s.netns)
+	t.Cleanup(func() { ip(t, "netns", "del", s.netns) })
+	ip(t, "-n", s.netns, "link", "add", "br0", "up", "type", "bridge")
 	return s
 }
 
-func do(t *testing.T, name string, args ...string) {
+func ip(t testing.TB, args ...string) {
 	t.Helper()
-	if _, err := harness.Run(context.Background(), "", name, args...); err != nil {
+	if _, err := harness.Run(context.Background(), "", "ip", args...); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// Boot boots a machine, which runs until the test ends. Its containerd runs.
-func (s *Site) Boot(t *testing.T, name, address string) *Machine {
+// Boot boots a new machine on which Muster is installed, but not started.
+func (s *Site) Boot(t testing.TB, name, address string) *Machine {
 	t.Helper()
-	m := &Machine{Name: name, Address: address, Dir: filepath.Join(s.dir, name)}
-	for _, own := range []string{"over", "var/lib", "var/log", "home", "tmp"} {
-		if err := os.MkdirAll(filepath.Join(m.Dir, own), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cmd := exec.Command(filepath.Join(harness.Root(), "integration", "framework", "machines", "boot"), m.Dir, s.group+"/"+name, s.namespace, name, address)
-	var said strings.Builder
-	cmd.Stdout, cmd.Stderr = &said, &said
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // takes all of the machine with it
-		_ = cmd.Wait()
-	})
-	if err := harness.Eventually(t.Context(), 10*time.Second, func() error { return m.findFirst(cmd.Process.Pid) }); err != nil {
-		t.Fatalf("%v\n%s", err, said.String())
-	}
-	m.install(t, s)
+	m := s.BootBare(t, name, address)
+	m.Install(t, harness.Muster(), harness.Root())
 	return m
 }
 
-// findFirst returns an error until the machine has booted.
-func (m *Machine) findFirst(parent int) error {
-	if _, err := os.Stat(filepath.Join(m.Dir, "booted")); err != nil {
-		return err
-	}
-	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", parent, parent))
-	if err == nil {
-		_, err = fmt.Sscan(string(children), &m.pid)
-	}
-	return err
-}
-
-// containerdConfig leaves out what is not needed and may be missing.
-const containerdConfig = `version = 2
-disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.tracing", "io.containerd.tracing.processor.v1.otlp", "io.containerd.snapshotter.v1.aufs", "io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.devmapper", "io.containerd.snapshotter.v1.zfs"]
-[plugins."io.containerd.internal.v1.opt"]
-  path = "/var/lib/containerd/opt"
-`
-
-// install puts in place what the packages of Muster and containerd would.
-func (m *Machine) install(t *testing.T, s *Site) {
+// BootBare boots a new machine with containerd and kubectl, but without Muster. The machine runs
+// until the test ends, and its journal is logged if the test fails.
+func (s *Site) BootBare(t testing.TB, name, address string) *Machine {
 	t.Helper()
-	deploy := filepath.Join(harness.Root(), "deploy", "package")
-	script := fmt.Sprintf(`set -e
-mkdir -p /etc/containerd /etc/muster /usr/lib/systemd/system /run/systemd/system
-cat >/etc/containerd/config.toml
-cp %[1]s/*.service /usr/lib/systemd/system
-cp %[1]s/muster.yaml /etc/muster
-cp %[2]s/integration/framework/harness/resolv.conf /etc/resolv.conf.own && mv /etc/resolv.conf.own /etc/resolv.conf
-ln -sf %[3]s /usr/bin/systemctl
-ln -sf %[4]s /usr/bin/muster
-ln -sf %[5]s /usr/bin/kubectl
-systemctl start containerd`, deploy, harness.Root(), s.systemctl, harness.Muster(), harness.OwnKubectl())
-	if out, err := m.Run(t.Context(), containerdConfig, script); err != nil {
-		t.Fatalf("%s: %v\n%s", m.Name, err, out)
+	m := &Machine{Name: name, Address: address, site: s, dir: t.TempDir()}
+	t.Cleanup(func() {
+		if t.Failed() {
+			out, _ := exec.Command("journalctl", "--directory", m.Path("/var/log/journal"), "--unit=muster*", "--lines=60").CombinedOutput()
+			t.Logf("journal of %s:\n%s", m.Name, out)
+		}
+		m.Crash(t)
+	})
+	m.PowerOn(t)
+	m.Must(t, "ln -s "+harness.OwnKubectl()+" /usr/bin/kubectl; systemctl start containerd")
+	return m
+}
+
+// Install installs a binary as the package does, with the units and scripts of a source tree. It
+// returns the output of the scripts.
+func (m *Machine) Install(t testing.TB, binary, source string) string {
+	t.Helper()
+	return m.Must(t, fmt.Sprintf(`cd %[2]s/deploy/package
+sh preinstall
+version=$(%[1]s version | awk '{sub(/^v/, "", $2); print $2}')
+install -D %[1]s /usr/libexec/muster/$version/muster
+ln -sfn /usr/libexec/muster/$version/muster /usr/bin/muster
+install -m 644 *.service ../../cmd/muster/internal/upgrade/upgrader/*.service /usr/lib/systemd/system
+[ -e /etc/muster/muster.yaml ] || install -D -m 600 muster.yaml /etc/muster/muster.yaml
+sh postinstall`, binary, source))
+}
+
+// Release returns the parts of a released source tree that Install needs.
+func Release(t testing.TB, commit string) (source string) {
+	t.Helper()
+	source = t.TempDir()
+	const extract = `git -C "$0" archive "$1" deploy/package cmd/muster/internal/upgrade/upgrader | tar -x -C "$2"`
+	if _, err := harness.Run(t.Context(), "", "bash", "-o", "pipefail", "-c", extract, harness.Root(), commit, source); err != nil {
+		t.Fatal(err)
+	}
+	return source
+}
+
+// Path returns the path at which the test finds a file of the machine. Files below /usr and /etc
+// have no such path.
+func (m *Machine) Path(file string) string { return filepath.Join(m.dir, "disk", file) }
+
+// PowerOn boots a machine that is off. It does not wait for the enabled services.
+func (m *Machine) PowerOn(t testing.TB) {
+	t.Helper()
+	bridge, err := os.Open(filepath.Join("/run/netns", m.site.netns))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer bridge.Close()
+	cmd := exec.Command(filepath.Join(harness.Root(), "scripts/isolate"), "--init", "unshare", "--uts",
+		filepath.Join(harness.Root(), "integration/framework/machines/boot"), m.dir, m.Name, m.Address, os.TempDir(), harness.Root())
+	var console strings.Builder
+	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = &console, &console, []*os.File{bridge}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	off := make(chan struct{})
+	m.off = off
+	go func() {
+		defer close(off)
+		_ = cmd.Wait() // A power cut is an error.
+	}()
+	poll.NoError(t, func() error {
+		if m.isOff() {
+			t.Fatalf("%s did not boot:\n%s", m.Name, console.String())
+		}
+		pid := child(child(cmd.Process.Pid)) // isolate starts unshare, which starts PID 1.
+		_, err := os.Stat(fmt.Sprintf("/proc/%d/root/run/systemd/private", pid))
+		if err == nil {
+			m.pid.Store(int64(pid))
+		}
+		return err
+	})
+	m.Wait(t, "systemctl is-active basic.target")
+}
+
+// child returns the first child of a process, or 0.
+func child(parent int) (pid int) {
+	children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", parent))
+	_, _ = fmt.Sscan(string(children), &pid)
+	return pid
+}
+
+func (m *Machine) isOff() bool {
+	select {
+	case <-m.off:
+		return true
+	default:
+		return false
 	}
 }
 
-// enterCgroup comes before each script: nsenter leaves it outside.
-const enterCgroup = "for root in /sys/fs/cgroup{,/*}; do [ ! -e $root/machine ] || echo $$ >$root/machine/cgroup.procs; done\n"
-
-// Run runs a script of bash on the machine, as root in a home of its own, and returns what
-// it prints.
-func (m *Machine) Run(ctx context.Context, stdin, script string) (string, error) {
-	cmd := exec.CommandContext(ctx, "nsenter", "--target", fmt.Sprint(m.pid), "--all", "--wdns=/", "bash", "-c", enterCgroup+script)
-	cmd.Env = []string{"HOME=" + filepath.Join(m.Dir, "home"), "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8", "TMPDIR=" + filepath.Join(m.Dir, "tmp")}
-	var out strings.Builder
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &out
-	cmd.WaitDelay = time.Second
-	err := cmd.Run()
-	if errors.Is(err, exec.ErrWaitDelay) {
-		err = nil // something goes on in the background
+// Crash cuts the power: all processes die, and their peers see no connection close. Unlike a real
+// power cut, it does not lose writes that were not synced.
+func (m *Machine) Crash(t testing.TB) {
+	t.Helper()
+	pid := m.pid.Swap(0)
+	if pid == 0 {
+		return
 	}
-	return out.String(), err
+	m.disconnect()
+	if init, err := os.FindProcess(int(pid)); err == nil && !m.isOff() {
+		_ = init.Kill() // It may have exited meanwhile.
+	}
+	poll.True(t, m.Name+" is off", m.isOff)
+}
+
+// Shutdown powers the machine off through systemd.
+func (m *Machine) Shutdown(t testing.TB) {
+	t.Helper()
+	out, err := m.Run(t.Context(), "systemctl --no-block poweroff")
+	if err != nil { // The shutdown can kill the command.
+		t.Logf("%s: systemctl poweroff: %v\n%s", m.Name, err, out)
+	}
+	poll.True(t, m.Name+" is off", m.isOff)
+	m.pid.Store(0)
+	m.disconnect()
+}
+
+// disconnect deletes the machine's link, unless the kernel already did so with its namespace.
+func (m *Machine) disconnect() {
+	_ = exec.Command("ip", "-n", m.site.netns, "link", "del", m.Name).Run()
 }

@@ -1,0 +1,11 @@
+//go:build e2e
+
+package manual_test
+
+import (
+	"testing"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
