@@ -13,6 +13,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/musterhq/muster/integration/sim"
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 )
@@ -26,6 +27,10 @@ func simulate(t *testing.T, servers, nodes int, scenario func(t *testing.T, c *s
 		t.Logf("%v of virtual time", time.Since(start))
 	})
 }
+
+// anyServers is the number of servers for a scenario in which no server fails. Raft heartbeats
+// take most of the CPU time of an idle cluster, so the default is one.
+func anyServers() int { return randtest.Iterations(1, 3) }
 
 func TestMainJob(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, c *sim.Cluster) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/sim"
+	"github.com/musterhq/muster/internal/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver"
 )
@@ -24,7 +25,7 @@ func TestRollingUpgradeRaisesTheLevel(t *testing.T) {
 			}
 			return response
 		}
-		w := c.WriteStrictly(2, 100*time.Millisecond) // for minutes
+		w := c.WriteStrictly(2, time.Duration(randtest.Iterations(1000, 100))*time.Millisecond) // for minutes
 		for _, s := range c.Servers {
 			time.Sleep(2 * sim.RaiseLevelAfter)
 			if level := list().GetLevel(); level != 1 {

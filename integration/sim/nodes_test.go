@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/integration/sim"
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 var errNotYet = errors.New("not yet")
@@ -52,7 +53,7 @@ func TestAgentRestartAdoptsPods(t *testing.T) {
 		{"killed for a minute", (*sim.Node).Kill, time.Minute},
 	} {
 		t.Run(how.name, func(t *testing.T) {
-			simulate(t, 3, 2, func(t *testing.T, c *sim.Cluster) {
+			simulate(t, anyServers(), 2, func(t *testing.T, c *sim.Cluster) {
 				sim.Create(c, sim.Deployment("web", 4))
 				sim.Create(c, sim.Service("web"))
 				c.Settled(10 * time.Second)
@@ -149,7 +150,7 @@ func TestNodeThatIsAwayForFiveSecondsKeepsItsPods(t *testing.T) {
 
 // Pods that tolerate a loss for longer than the server's default are left alone.
 func TestNodeCutOffForAMinuteKeepsItsPods(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, c *sim.Cluster) {
+	simulate(t, anyServers(), 2, func(t *testing.T, c *sim.Cluster) {
 		web := sim.Deployment("web", 4)
 		web.Spec.Template.Spec.Tolerations = []corev1.Toleration{{
 			Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: ptr.To[int64](120),
@@ -180,12 +181,13 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func TestFiftyNodesRunFiveHundredPods(t *testing.T) {
-	simulate(t, 3, 50, func(t *testing.T, c *sim.Cluster) {
+func TestManyNodesRunTenPodsEach(t *testing.T) {
+	nodes := randtest.Iterations(15, 50)
+	simulate(t, 3, nodes, func(t *testing.T, c *sim.Cluster) {
 		start := time.Now()
 		for i := range 5 {
 			name := fmt.Sprintf("web%d", i)
-			sim.Create(c, sim.Deployment(name, 100))
+			sim.Create(c, sim.Deployment(name, int32(2*nodes)))
 			sim.Create(c, sim.Service(name))
 		}
 		c.Settled(time.Minute)

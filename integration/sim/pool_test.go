@@ -59,27 +59,27 @@ func TestAddressMovesWhenItsNodeIsLost(t *testing.T) {
 	var leader *sim.Server
 	for _, test := range []struct {
 		name       string
-		within     time.Duration // another node answers, and the lost one does not
+		servers    int
 		lose, mend func(*sim.Cluster, *sim.Node)
 	}{
-		{"its machine led the cluster", takeover, func(c *sim.Cluster, n *sim.Node) {
+		{"its machine led the cluster", 3, func(c *sim.Cluster, n *sim.Node) {
 			leader = c.Holder("kube-controller-manager")
 			leader.Kill()
 			n.PowerOff()
 		}, func(_ *sim.Cluster, n *sim.Node) { leader.Start(); n.PowerOn() }},
-		{"the agent is killed", takeover, func(_ *sim.Cluster, n *sim.Node) { n.Kill() }, func(_ *sim.Cluster, n *sim.Node) { n.Start() }},
-		{"the agent is stopped", takeover, func(_ *sim.Cluster, n *sim.Node) { n.Stop() }, func(_ *sim.Cluster, n *sim.Node) { n.Start() }},
-		{"the agent hangs", takeover, func(_ *sim.Cluster, n *sim.Node) { n.Hang() }, func(_ *sim.Cluster, n *sim.Node) { n.Heal() }},
-		{"its cable is cut", takeover, func(_ *sim.Cluster, n *sim.Node) { n.Cut() }, func(_ *sim.Cluster, n *sim.Node) { n.Heal() }},
-		{"the power is cut", takeover, func(_ *sim.Cluster, n *sim.Node) { n.PowerOff() }, func(_ *sim.Cluster, n *sim.Node) { n.PowerOn() }},
-		{"it reaches the other nodes, and no server", takeover, func(c *sim.Cluster, n *sim.Node) {
+		{"the agent is killed", anyServers(), func(_ *sim.Cluster, n *sim.Node) { n.Kill() }, func(_ *sim.Cluster, n *sim.Node) { n.Start() }},
+		{"the agent is stopped", anyServers(), func(_ *sim.Cluster, n *sim.Node) { n.Stop() }, func(_ *sim.Cluster, n *sim.Node) { n.Start() }},
+		{"the agent hangs", anyServers(), func(_ *sim.Cluster, n *sim.Node) { n.Hang() }, func(_ *sim.Cluster, n *sim.Node) { n.Heal() }},
+		{"its cable is cut", anyServers(), func(_ *sim.Cluster, n *sim.Node) { n.Cut() }, func(_ *sim.Cluster, n *sim.Node) { n.Heal() }},
+		{"the power is cut", anyServers(), func(_ *sim.Cluster, n *sim.Node) { n.PowerOff() }, func(_ *sim.Cluster, n *sim.Node) { n.PowerOn() }},
+		{"it reaches the other nodes, and no server", anyServers(), func(c *sim.Cluster, n *sim.Node) {
 			for _, s := range c.Servers {
 				c.Net.Part(n.Host, s.Host)
 			}
 		}, func(_ *sim.Cluster, n *sim.Node) { n.Heal() }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			simulate(t, 3, 3, func(t *testing.T, c *sim.Cluster) {
+			simulate(t, test.servers, 3, func(t *testing.T, c *sim.Cluster) {
 				address, owner := announced(t, c)
 				begin := time.Now()
 				test.lose(c, owner)
@@ -90,7 +90,7 @@ func TestAddressMovesWhenItsNodeIsLost(t *testing.T) {
 						taken = since
 					} else if silent == 0 && !slices.Contains(on, owner) {
 						silent = since
-					} else if since > test.within {
+					} else if since > takeover {
 						t.Fatalf("after %v it is answered by %v; another node did after %v, the lost one stopped after %v", since, names(on), taken, silent)
 					}
 					time.Sleep(10 * time.Millisecond)

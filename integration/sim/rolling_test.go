@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/sim"
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // All servers are restarted, one after the other, the leader among them, while
@@ -12,7 +13,8 @@ import (
 func TestRollingRestartFailsNoWrite(t *testing.T) {
 	simulate(t, 3, 0, func(t *testing.T, c *sim.Cluster) {
 		w := c.WriteStrictly(4, 10*time.Millisecond)
-		for range 2 {
+		rounds := randtest.Iterations(1, 2)
+		for range rounds {
 			for _, s := range c.Servers {
 				time.Sleep(500 * time.Millisecond)
 				s.Stop()
@@ -26,7 +28,7 @@ func TestRollingRestartFailsNoWrite(t *testing.T) {
 		if len(errs) > 0 {
 			t.Errorf("%d writes failed: %v", len(errs), errs[:min(5, len(errs))])
 		}
-		if written < 500 {
+		if written < 250*rounds {
 			t.Errorf("only %d writes", written)
 		}
 		if longest > longestGap {

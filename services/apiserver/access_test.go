@@ -38,6 +38,7 @@ func bindRole(t *testing.T, admin *kubernetes.Clientset, namespace, role string,
 
 // TestRoles has users do what roles say, and be told what they lack.
 func TestRoles(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
@@ -77,6 +78,7 @@ func TestRoles(t *testing.T) {
 
 // TestEscalation has a user try to give what the user does not have.
 func TestEscalation(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
@@ -128,6 +130,7 @@ func TestEscalation(t *testing.T) {
 
 // TestServiceAccountTokens asks for tokens and uses them until they are none any more.
 func TestServiceAccountTokens(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
@@ -215,6 +218,7 @@ func TestServiceAccountTokens(t *testing.T) {
 
 // TestReviews asks what users may do.
 func TestReviews(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
@@ -269,6 +273,7 @@ func TestReviews(t *testing.T) {
 
 // TestImpersonation acts in others' names.
 func TestImpersonation(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
@@ -317,6 +322,7 @@ func TestImpersonation(t *testing.T) {
 
 // TestPaths asks for what is no object, with and without credentials.
 func TestPaths(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	pair := newKeyPair(t, server.authority, pki.Identity{User: "eve"})
 	for _, test := range []struct {

@@ -44,6 +44,7 @@ func (h *heard) HandleWarningHeader(_ int, _, text string) {
 
 // TestAdmission sees through client-go what admission does to pods.
 func TestAdmission(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	warnings := &heard{}
 	client := server.client(t, pki.AdminIdentity(), protobuf, func(c *rest.Config) { c.WarningHandler = warnings })
@@ -95,6 +96,7 @@ func TestAdmission(t *testing.T) {
 
 // TestQuota lets 64 callers race for 100 pods.
 func TestQuota(t *testing.T) {
+	t.Parallel()
 	const callers, each, allowed = 64, 4, 100
 	server := startServer(t)
 	client := server.client(t, pki.AdminIdentity(), protobuf, func(c *rest.Config) { c.QPS = -1 })

@@ -28,6 +28,7 @@ func (*gets) HandleConn(context.Context, stats.ConnStats)                       
 
 // A client tells of each call once, also of those that share an RPC.
 func TestSharedCallsAreToldOf(t *testing.T) {
+	t.Parallel()
 	var alone gets
 	var told atomic.Int64
 	ctx, c := sdkContext(t), startServer(t).sdkClient(t, func(c *sdk.Config) {

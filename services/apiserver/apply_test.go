@@ -54,6 +54,7 @@ func applied(manager string) metav1.ApplyOptions { return metav1.ApplyOptions{Fi
 
 // TestApply applies as controllers do, by client-go's typed configurations.
 func TestApply(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	clients := startServer(t).client(t, pki.AdminIdentity())
@@ -157,6 +158,7 @@ func applyScale(ctx context.Context, t *testing.T, clients kubernetes.Interface)
 
 // TestUpdatesAreTracked has other writes than apply name who made them.
 func TestUpdatesAreTracked(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	api := startServer(t).client(t, pki.AdminIdentity()).CoreV1().ConfigMaps("default")
@@ -197,6 +199,7 @@ func TestUpdatesAreTracked(t *testing.T) {
 
 // TestUpgrade turns what kubectl applied on its side into what the server applied.
 func TestUpgrade(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	api := startServer(t).client(t, pki.AdminIdentity()).CoreV1().ConfigMaps("default")
@@ -227,6 +230,7 @@ func TestUpgrade(t *testing.T) {
 // TestApplyOtherStrategy changes the strategy by applying a configuration without the
 // defaults that the former one brought.
 func TestApplyOtherStrategy(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
 	api := startServer(t).client(t, pki.AdminIdentity()).AppsV1().Deployments("default")

@@ -35,6 +35,7 @@ func newDeployment(name string) *appsv1.Deployment {
 
 // TestVerbs drives every verb by client-go, in both encodings.
 func TestVerbs(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	for name, change := range map[string][]func(*rest.Config){"json": nil, "protobuf": {protobuf}} {
 		t.Run(name, func(t *testing.T) {
@@ -96,6 +97,7 @@ func TestVerbs(t *testing.T) {
 }
 
 func TestPodLife(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
@@ -151,6 +153,7 @@ func next(t *testing.T, w watch.Interface) watch.Event {
 }
 
 func TestServiceAddresses(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()

@@ -68,6 +68,7 @@ func newConverter(t *testing.T, mode *atomic.Value) *httptest.Server {
 
 // Objects are converted by a webhook, whose answers Kubernetes' rules judge.
 func TestConversionWebhook(t *testing.T) {
+	t.Parallel()
 	var mode atomic.Value
 	mode.Store("")
 	server, program := startServer(t), newConverter(t, &mode)

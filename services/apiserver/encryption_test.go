@@ -20,6 +20,7 @@ import (
 // A Secret's value is in no file of a server. At feature level 1 the same search finds it, in
 // the log and in a snapshot.
 func TestStolenDisk(t *testing.T) {
+	t.Parallel()
 	if found := filesWithSecret(t, 1); !slices.Contains(found, ".wal") || !slices.Contains(found, ".snap") {
 		t.Errorf("at level 1 the value is found only in %v", found)
 	}

@@ -2,111 +2,91 @@ package apiserver_test
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
-	"slices"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"k8s.io/client-go/rest"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/poll"
 )
 
-// A greedy client asks for all it can, a thousand lists at a time. Ten modest ones
-// are served meanwhile, and who is refused is told when to come again.
+// A client that floods its priority level gets 429 with Retry-After, while other clients of
+// that level are served. The latency of those clients is tested in virtual time, in package
+// fairness.
 func TestGreedyClient(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes some seconds")
-	}
 	server := startServer(t)
-	connect := func(name string) *http.Client {
-		config := server.restConfig(t, pki.Identity{User: name, Groups: []string{pki.GroupAdmins}})
-		client, err := rest.HTTPClientFor(config)
+	// request returns the status of the response and its Retry-After header.
+	type request func(method, path, body string) (int, string)
+	connect := func(id pki.Identity) request {
+		client, err := rest.HTTPClientFor(server.restConfig(t, id))
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(client.CloseIdleConnections)
-		return client
-	}
-	base := "https://" + server.rest
-	admin := connect("admin")
-	for i := range 300 {
-		body := fmt.Sprintf(`{"metadata":{"name":"cm-%d"},"data":{"x":%q}}`, i, strings.Repeat("x", 1000))
-		response, err := admin.Post(base+"/api/v1/namespaces/default/configmaps", "application/json", strings.NewReader(body))
-		if err != nil || response.StatusCode != http.StatusCreated {
-			t.Fatal(response, err)
+		return func(method, path, body string) (int, string) {
+			r, _ := http.NewRequestWithContext(t.Context(), method, "https://"+server.rest+path, strings.NewReader(body))
+			r.Header.Set("Content-Type", "application/json")
+			response, err := client.Do(r)
+			if err != nil {
+				t.Error(err)
+				return 0, ""
+			}
+			defer response.Body.Close()
+			_, _ = io.Copy(io.Discard, response.Body)
+			return response.StatusCode, response.Header.Get("Retry-After")
 		}
-		_ = response.Body.Close()
 	}
-	warm := func(client *http.Client) *http.Client { // so that all requests share a connection
-		response, err := client.Get(base + "/version")
-		if err != nil {
-			t.Fatal(err)
+	const flowControl, configMaps = "/apis/flowcontrol.apiserver.k8s.io/v1/", "/api/v1/namespaces/default/configmaps"
+	admin := connect(pki.AdminIdentity())
+	for path, body := range map[string]string{
+		configMaps: `{"metadata": {"name": "large"}, "data": {"x": "` + strings.Repeat("x", 500_000) + `"}}`,
+		"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings": `{"metadata": {"name": "tenants"}, "subjects": [{"kind": "Group", "name": "tenants"}],
+			"roleRef": {"kind": "ClusterRole", "name": "cluster-admin"}}`,
+		flowControl + "prioritylevelconfigurations": `{"metadata": {"name": "small"}, "spec": {"type": "Limited", "limited": {
+			"nominalConcurrencyShares": 1, "borrowingLimitPercent": 0,
+			"limitResponse": {"type": "Queue", "queuing": {"queues": 8, "handSize": 1, "queueLengthLimit": 2}}}}}`,
+		flowControl + "flowschemas": `{"metadata": {"name": "small"}, "spec": {"matchingPrecedence": 2,
+			"priorityLevelConfiguration": {"name": "small"}, "distinguisherMethod": {"type": "ByUser"},
+			"rules": [{"subjects": [{"kind": "Group", "group": {"name": "tenants"}}],
+			"resourceRules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "namespaces": ["*"]}]}]}}`,
+	} {
+		if code, _ := admin("POST", path, body); code != http.StatusCreated {
+			t.Fatalf("POST %s: status %d", path, code)
 		}
-		_ = response.Body.Close()
-		return client
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var all, modest sync.WaitGroup
-	var refused, served atomic.Int64
-	for range 4 {
-		greedy := warm(connect("greedy"))
-		for range 250 {
-			all.Go(func() {
-				for ctx.Err() == nil {
-					request, _ := http.NewRequestWithContext(ctx, "GET", base+"/api/v1/configmaps", nil)
-					response, err := greedy.Do(request)
-					if err != nil {
-						continue
-					}
-					_, _ = io.Copy(io.Discard, response.Body)
-					_ = response.Body.Close()
+
+	groups := []string{"tenants"}
+	greedy, modest := connect(pki.Identity{User: "greedy", Groups: groups}), connect(pki.Identity{User: "modest", Groups: groups})
+	greedy("GET", "/version", "") // The flood shares this connection.
+	ctx, stop := context.WithCancel(t.Context())
+	var flood sync.WaitGroup
+	defer flood.Wait()
+	defer stop()
+	var served, rejected atomic.Int64
+	for range 30 + runtime.GOMAXPROCS(0) { // The level's seats grow with the CPUs.
+		flood.Go(func() {
+			for ctx.Err() == nil {
+				switch code, retryAfter := greedy("GET", configMaps, ""); {
+				case code == http.StatusOK:
 					served.Add(1)
-					if response.StatusCode == http.StatusTooManyRequests {
-						refused.Add(1)
-						if response.Header.Get("Retry-After") == "" {
-							t.Errorf("refused without an hour: %v", response.Header)
-						}
-					}
-				}
-			})
-		}
-	}
-	took := make([][]time.Duration, 10)
-	begun := time.Now()
-	for i := range took {
-		client := warm(connect(fmt.Sprint("modest-", i)))
-		modest.Go(func() {
-			for range 10 {
-				begun := time.Now()
-				response, err := client.Get(base + "/api/v1/namespaces/default/configmaps/cm-1")
-				if err != nil {
-					t.Error(err)
+				case code == http.StatusTooManyRequests && retryAfter != "":
+					rejected.Add(1)
+				default:
+					t.Errorf("greedy client: status %d, Retry-After %q", code, retryAfter)
 					return
 				}
-				_ = response.Body.Close()
-				if response.StatusCode != http.StatusOK {
-					t.Errorf("a modest client: %s", response.Status)
-				}
-				took[i] = append(took[i], time.Since(begun))
 			}
 		})
 	}
-	modest.Wait()
-	elapsed := time.Since(begun)
-	cancel()
-	all.Wait()
-	times := slices.Concat(took...)
-	slices.Sort(times)
-	// A thousand requests at a time that are served at some rate take so long each.
-	each := elapsed * 1000 / time.Duration(max(served.Load(), 1))
-	t.Logf("modest gets: p50 %v, max %v; greedy lists: %d, %d of them refused, %v each", times[len(times)/2], times[len(times)-1], served.Load(), refused.Load(), each)
-	if times[len(times)/2] > each/4 {
-		t.Errorf("half of the modest requests took longer than %v", times[len(times)/2])
+	poll.True(t, "the greedy client gets both 200 and 429", func() bool { return t.Failed() || served.Load() > 0 && rejected.Load() > 0 })
+	for range 30 {
+		if code, _ := modest("GET", configMaps+"/large", ""); code != http.StatusOK {
+			t.Fatalf("modest client: status %d", code)
+		}
 	}
 }

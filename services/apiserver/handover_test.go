@@ -14,6 +14,7 @@ import (
 
 // Behind a load balancer or a tunnel, the port of REST is often the only one.
 func TestGRPCOnTheKubernetesPort(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	c := s.sdkClient(t, func(cfg *sdk.Config) {
 		cfg.Servers = []string{s.rest}
@@ -26,6 +27,7 @@ func TestGRPCOnTheKubernetesPort(t *testing.T) {
 
 // Kubernetes' clients get the protocols that they had.
 func TestRESTSpeaksBothHTTPs(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	for major, h2 := range map[int]bool{1: false, 2: true} {
 		client := &http.Client{Transport: &http.Transport{
@@ -46,6 +48,7 @@ func TestRESTSpeaksBothHTTPs(t *testing.T) {
 // The HTTP server takes any certificate and verifies it for each request, so a client of
 // gRPC must be verified when it is handed over.
 func TestGRPCOnTheKubernetesPortKnowsItsClients(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	other, err := pki.NewCA("other")
 	if err != nil {

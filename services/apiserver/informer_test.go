@@ -24,6 +24,7 @@ import (
 
 // TestInformer runs client-go's own list-watch, which lists by watching.
 func TestInformer(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	client := server.client(t, pki.AdminIdentity(), protobuf)
 	factory := informers.NewSharedInformerFactory(client, 0)
@@ -61,6 +62,7 @@ func TestInformer(t *testing.T) {
 
 // TestStrangers gets in with no certificate, and with one of another authority.
 func TestStrangers(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
@@ -88,6 +90,7 @@ func TestStrangers(t *testing.T) {
 }
 
 func TestHealthOverGRPC(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	pair := newKeyPair(t, server.authority, pki.AdminIdentity())
 	conn, err := grpc.NewClient(server.grpc, grpc.WithTransportCredentials(credentials.NewTLS(pair.ClientTLS("localhost", "h2"))))
@@ -121,6 +124,7 @@ func TestHealthOverGRPC(t *testing.T) {
 
 // TestProbes needs no credentials.
 func TestProbes(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	pair := newKeyPair(t, server.authority, pki.AdminIdentity())
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pair.Pool(), MinVersion: tls.VersionTLS12}}}

@@ -51,6 +51,7 @@ func (s *testServer) grpcBy(t *testing.T, token string) *sdk.Client {
 }
 
 func TestLoginAtEveryDoor(t *testing.T) {
+	t.Parallel()
 	issuer, file := logintest.New(t), filepath.Join(t.TempDir(), "login.yaml")
 	logintest.Write(t, file, logintest.Head+"jwt:\n"+issuer.Entry("team:"))
 	s := startServer(t, func(c *apiserver.Config) { c.AuthenticationFile = file })
@@ -82,6 +83,7 @@ func TestLoginAtEveryDoor(t *testing.T) {
 }
 
 func TestAnonymousPaths(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "login.yaml")
 	logintest.Write(t, file, logintest.Head+"anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}]}")
 	s := startServer(t, func(c *apiserver.Config) { c.AuthenticationFile = file })
@@ -97,6 +99,7 @@ func TestAnonymousPaths(t *testing.T) {
 }
 
 func TestRevokingEndsWhatRuns(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()
@@ -136,6 +139,7 @@ func TestRevokingEndsWhatRuns(t *testing.T) {
 }
 
 func TestKubectlIsWarnedOfItsCertificate(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	for age, want := range map[int]string{200: "", 300: "your client certificate expires in 6"} {
 		var pair *pki.KeyPair

@@ -12,6 +12,7 @@ import (
 
 // What alerts and dashboards about API servers are made of is at /metrics.
 func TestMetrics(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	client, err := kubernetes.NewForConfig(server.restConfig(t, pki.AdminIdentity()))
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 // TestReportedStatusKeepsMetadata has a node report a pod's status with the metadata that
 // its agent knows, which is older than what a user has changed.
 func TestReportedStatusKeepsMetadata(t *testing.T) {
+	t.Parallel()
 	ctx, server := sdkContext(t), startServer(t)
 	users := server.client(t, pki.AdminIdentity()).CoreV1().Pods("default")
 	nodes := server.client(t, pki.NodeIdentity("n1")).CoreV1().Pods("default")

@@ -15,6 +15,7 @@ import (
 
 // TestPolicies sees through client-go what a user's policies do, from the first request on.
 func TestPolicies(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	client := server.client(t, pki.AdminIdentity(), protobuf)
 	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)

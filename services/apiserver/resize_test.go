@@ -39,6 +39,7 @@ func addResizable(ctx context.Context, t *testing.T, client kubernetes.Interface
 
 // TestResize takes a pod through every way of resizing that clients have.
 func TestResize(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
@@ -104,6 +105,7 @@ func force(kind types.PatchType) *bool {
 
 // TestResizeIsHeldToTheRules of the namespace and of the node.
 func TestResizeIsHeldToTheRules(t *testing.T) {
+	t.Parallel()
 	server := startServer(t)
 	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()

@@ -47,6 +47,7 @@ func inDefault(name string) metav1.ObjectMeta {
 
 // What has functions of its own in the SDK does with a real server what it says.
 func TestSDKSubresources(t *testing.T) {
+	t.Parallel()
 	ctx, c := sdkContext(t), startServer(t).sdkClient(t)
 	web := newDeployment("web")
 	web.Namespace = "default"
@@ -92,6 +93,7 @@ func TestSDKSubresources(t *testing.T) {
 
 // Writes take their options; what cannot be is refused in Kubernetes' words.
 func TestSDKWrites(t *testing.T) {
+	t.Parallel()
 	ctx, c := sdkContext(t), startServer(t).sdkClient(t)
 	made, err := sdk.Create(ctx, c, &corev1.ConfigMap{ObjectMeta: inDefault("a")}, sdk.DryRun())
 	if err != nil || made.UID == "" {
@@ -130,6 +132,7 @@ func TestSDKWrites(t *testing.T) {
 
 // Lists are of one revision, page by page, also while others write.
 func TestSDKPages(t *testing.T) {
+	t.Parallel()
 	ctx, c := sdkContext(t), startServer(t).sdkClient(t)
 	var tx sdk.Transaction
 	for i := range 50 {
@@ -163,6 +166,7 @@ func TestSDKPages(t *testing.T) {
 
 // A client may act as somebody else, and may then do what that one may.
 func TestSDKImpersonates(t *testing.T) {
+	t.Parallel()
 	ctx, server := sdkContext(t), startServer(t)
 	c := server.sdkClient(t, func(cfg *sdk.Config) {
 		cfg.Impersonate = sdk.Impersonate{User: "jane", Groups: []string{"system:authenticated", "readers"}}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/connrotation"
 
 	"github.com/musterhq/muster/internal/pki"
 	"github.com/musterhq/muster/internal/poll"
@@ -94,8 +95,11 @@ func startServer(t testing.TB, change ...func(*apiserver.Config)) *testServer {
 func (s *testServer) restConfig(t testing.TB, id pki.Identity) *rest.Config {
 	t.Helper()
 	pair := newKeyPair(t, s.authority, id)
+	// An open HTTP/2 connection would delay the server's shutdown by a second.
+	dialer := connrotation.NewDialer(new(net.Dialer).DialContext)
+	t.Cleanup(dialer.CloseAll)
 	return &rest.Config{
-		Host: "https://" + s.rest, QPS: -1,
+		Host: "https://" + s.rest, QPS: -1, Dial: dialer.DialContext,
 		TLSClientConfig: rest.TLSClientConfig{
 			CAData: s.authority.CertificatePEM(), CertData: pair.CertificatePEM(), KeyData: pair.KeyPEM(),
 		},
@@ -108,12 +112,7 @@ func (s *testServer) client(t testing.TB, id pki.Identity, change ...func(*rest.
 	for _, f := range change {
 		f(config)
 	}
-	http, err := rest.HTTPClientFor(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(http.CloseIdleConnections)
-	client, err := kubernetes.NewForConfigAndClient(config, http)
+	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		t.Fatal(err)
 	}

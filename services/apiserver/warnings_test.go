@@ -35,6 +35,7 @@ func (h *hearing) check(t *testing.T, how string, want ...string) {
 
 // Who creates what nothing acts on is told so, by both doors, and once.
 func TestIdleObjectsAreWarnedOf(t *testing.T) {
+	t.Parallel()
 	server := startServer(t, func(c *apiserver.Config) { c.ActedOn = []string{"services", "pods"} })
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 	defer cancel()

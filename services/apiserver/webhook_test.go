@@ -124,6 +124,7 @@ func judge(t testing.TB, client *kubernetes.Clientset, name string, with admissi
 }
 
 func TestWebhooks(t *testing.T) {
+	t.Parallel()
 	server, program := startServer(t), newReviewer(t)
 	var told hearing
 	client := server.client(t, pki.AdminIdentity(), func(c *rest.Config) { c.WarningHandler = &told })
@@ -207,6 +208,7 @@ func TestWebhooks(t *testing.T) {
 // A webhook that does not answer as it should refuses requests or is ignored, as its failure
 // policy says, and leads the server nowhere.
 func TestWebhooksThatFail(t *testing.T) {
+	t.Parallel()
 	server, program := startServer(t), newReviewer(t)
 	client := server.client(t, pki.AdminIdentity())
 	maps := client.CoreV1().ConfigMaps("default")

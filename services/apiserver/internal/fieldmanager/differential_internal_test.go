@@ -96,6 +96,7 @@ func entriesOf(obj registry.Object) string {
 // random changes by random managers.
 func TestWalk(t *testing.T) {
 	p, kinds := newPair(t)
+	seeds := randtest.Iterations(3, 15) // per kind
 	for _, k := range kinds {
 		t.Run(k.GVK.Kind, func(t *testing.T) {
 			walked := 0
@@ -168,10 +169,7 @@ func sentFields(r *rand.Rand, live registry.Object, others []metav1.ManagedField
 	return slices.Clone(others)
 }
 
-const (
-	seeds = 5 // per kind
-	steps = 6 // per seed
-)
+const steps = 6 // per seed
 
 // walkOnce makes an object, changes it, and returns how often the walk could do.
 func walkOnce(t *testing.T, p pair, k *registry.Kind, seed uint64, sent func(*rand.Rand, registry.Object) []metav1.ManagedFieldsEntry) (walked int) {
