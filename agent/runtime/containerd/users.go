@@ -72,7 +72,7 @@ func enterOwned(flags int, firstUser uint32) (*exec.Cmd, error) {
 		UidMappings: ids, GidMappings: ids, GidMappingsEnableSetgroups: true,
 	}
 	if err := child.Start(); err != nil {
-		return nil, fmt.Errorf("make a user namespace (does this kernel allow them? see /proc/sys/user/max_user_namespaces): %w", err)
+		return nil, fmt.Errorf("make a user namespace (does this kernel allow them? see /proc/sys/user/max_user_namespaces; does the systemd unit? run `muster doctor`): %w", err)
 	}
 	for kind, flag := range namespaceFlags {
 		if kind == "user" || flags&flag == 0 {
