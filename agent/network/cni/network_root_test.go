@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,9 +24,6 @@ import (
 	"github.com/musterhq/muster/internal/poll"
 )
 
-// reference are the plugins of the specification's authors.
-const reference = "github.com/containernetworking/plugins/plugins/%s@v1.10.0"
-
 // bridged is a network of the reference plugins. The last one is for what follows them.
 const bridged = `{"cniVersion": "1.1.0", "name": "pods", "plugins": [
 	{"type": "bridge", "bridge": "cni0", "isGateway": true, "hairpinMode": true, "capabilities": {"ipRanges": true},
@@ -42,17 +38,18 @@ type machine struct {
 	net *cni.Network
 }
 
-// install builds the reference plugins, and returns the directory that has them.
-func install(t *testing.T) string {
+// referencePlugins returns the directory with the reference plugins. The test cannot download
+// them itself, because it runs without a route to the outside.
+func referencePlugins(t *testing.T) string {
 	t.Helper()
-	dir, args := t.TempDir(), []string{"install"}
-	for _, name := range []string{"main/bridge", "ipam/host-local", "meta/portmap"} {
-		args = append(args, fmt.Sprintf(reference, name))
+	dir, err := filepath.Abs("../../../build/cni")
+	if err != nil {
+		t.Fatal(err)
 	}
-	c := exec.Command("go", args...)
-	c.Env = append(os.Environ(), "GOWORK=off", "GOBIN="+dir)
-	if out, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("go install: %v\n%s", err, out)
+	for _, name := range []string{"bridge", "host-local", "portmap"} {
+		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+			t.Fatalf("%v: make test-kernel builds the reference plugins", err)
+		}
 	}
 	return dir
 }
@@ -156,7 +153,7 @@ func (m *machine) left() []string {
 }
 
 func TestReferencePlugins(t *testing.T) {
-	plugins := install(t)
+	plugins := referencePlugins(t)
 	t.Run("pods come and go", func(t *testing.T) { comeAndGo(t, plugins) })
 	t.Run("half an attachment", func(t *testing.T) { halfAnAttachment(t, plugins) })
 }
