@@ -28,6 +28,7 @@ const (
 
 // Who is judged is the client as it is, and the pod behind a service.
 func TestIngress(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	if seen := r.reaches("client", "service"); seen != r.addressOf("client") {
 		t.Errorf("without policies web sees %s, want the client's address", seen)
@@ -65,6 +66,7 @@ func TestIngress(t *testing.T) {
 }
 
 func TestEgress(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.enforce(`{` + ofClient + `, policyTypes: [Egress]}`)
 	r.reaches("web", "client")
@@ -84,6 +86,7 @@ func TestEgress(t *testing.T) {
 
 // A connection that is no longer allowed ends at both ends; others go on.
 func TestConnectionsEnd(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.enforce(`{` + ofWeb + `, ingress: [{}]}`)
 	open := func(from, to string) (net.Conn, *bufio.Reader) {
@@ -126,6 +129,7 @@ func TestConnectionsEnd(t *testing.T) {
 
 // What a server sends by UDP to a client that is no longer allowed is refused to the client.
 func TestRepliesAreOfTheirClient(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	at := netip.AddrPortFrom(r.addressOf("web"), 9090)
 	var server net.PacketConn
@@ -166,6 +170,7 @@ func TestRepliesAreOfTheirClient(t *testing.T) {
 
 // However many pings are refused, other connections are remembered.
 func TestPings(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.enforce(`{` + ofWeb + `}`)
 	r.pods["client"].Do(t, func() error {
@@ -189,6 +194,7 @@ func TestPings(t *testing.T) {
 
 // A new agent takes over the rules, and removes them where there are no policies any more.
 func TestRestart(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	denied := []string{`{` + ofWeb + `, ingress: [{from: [{podSelector: {matchLabels: {pod: remote}}}]}]}`}
 	r.enforce(denied...)
@@ -249,6 +255,7 @@ func tables(r *rig) (n int) {
 
 // One pod more among thousands is one transaction with a few elements.
 func TestOneChange(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	rules := r.rules(`{`+ofWeb+`, ingress: [{from: [{podSelector: {}}]}]}`, `{`+ofClient+`, egress: [{to: [{ipBlock: {cidr: 0.0.0.0/0}}]}]}`)
 	many := map[netip.Addr]int{}

@@ -56,6 +56,9 @@ func Run(t *testing.T, suite Suite) {
 		{"Cleanup", testCleanup},
 		{"Thousand", testThousand},
 	} {
-		t.Run(test.name, func(t *testing.T) { test.run(newRig(t, suite)) })
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel() // Each rig has its own network namespaces.
+			test.run(newRig(t, suite))
+		})
 	}
 }
