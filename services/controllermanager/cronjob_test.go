@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -69,7 +70,8 @@ func TestCronJobOutlivesItsLeaders(t *testing.T) {
 			}
 			return nil
 		})
-		for i := range 12 {
+		leaders := randtest.Iterations(4, 12)
+		for i := range leaders {
 			leader, stop := w.manage(fmt.Sprint("leader", i))
 			w.within(time.Minute, "a leader", leader.Leading)
 			// Some end at the full minute, when the next job is due.
@@ -84,7 +86,7 @@ func TestCronJobOutlivesItsLeaders(t *testing.T) {
 			return at != nil && !at.Time.Before(last)
 		})
 		jobs := list[*batchv1.Job](w)
-		if want := int(last.Sub(begin.Truncate(time.Minute)) / time.Minute); len(jobs) < want-12 || len(jobs) > want+1 {
+		if want := int(last.Sub(begin.Truncate(time.Minute)) / time.Minute); len(jobs) < want-leaders || len(jobs) > want+1 {
 			t.Errorf("%d jobs in %d minutes", len(jobs), want)
 		}
 		for _, job := range jobs {

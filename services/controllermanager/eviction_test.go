@@ -7,6 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // tolerant is a pod on n1 that tolerates a taint of that key for so many seconds.
@@ -105,7 +107,7 @@ func TestLatePodIsTolerated(t *testing.T) {
 		defer stop()
 		w.node(1)
 		taint(w, "k")
-		time.Sleep(time.Hour)
+		time.Sleep(time.Duration(randtest.Iterations(3, 60)) * time.Minute)
 		create(w, tolerant("p", "k", 60))
 		time.Sleep(50 * time.Second)
 		if leaves(w, "p")() {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/connrotation"
 
 	"github.com/musterhq/muster/internal/pki"
 	"github.com/musterhq/muster/internal/poll"
@@ -92,7 +93,10 @@ func (s *Server) KeyPair(id pki.Identity) *pki.KeyPair {
 // credentials where that is empty. It never waits before it asks.
 func (s *Server) Config(id pki.Identity) *rest.Config {
 	s.t.Helper()
-	config := &rest.Config{Host: "https://" + s.REST, QPS: -1, TLSClientConfig: rest.TLSClientConfig{CAData: s.authority.CertificatePEM()}}
+	// An open HTTP/2 connection would delay the server's shutdown by a second.
+	dialer := connrotation.NewDialer(new(net.Dialer).DialContext)
+	s.t.Cleanup(dialer.CloseAll)
+	config := &rest.Config{Host: "https://" + s.REST, QPS: -1, Dial: dialer.DialContext, TLSClientConfig: rest.TLSClientConfig{CAData: s.authority.CertificatePEM()}}
 	if id.User != "" {
 		pair := s.KeyPair(id)
 		config.CertData, config.KeyData = pair.CertificatePEM(), pair.KeyPEM()

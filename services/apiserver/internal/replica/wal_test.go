@@ -16,6 +16,8 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/musterhq/muster/internal/randtest"
 )
 
 // smallSegments makes segments hold a few entries.
@@ -112,7 +114,7 @@ func (t *logTest) crash() {
 
 func TestLogTruncated(t *testing.T) {
 	smallSegments(t)
-	for entries := 1; entries <= 14; entries++ {
+	for entries := 1; entries <= randtest.Iterations(9, 14); entries++ {
 		for kept := 1; kept < entries; kept++ {
 			t.Run(fmt.Sprintf("%d of %d", kept, entries), func(t *testing.T) {
 				lt := newLogTest(t)
@@ -138,7 +140,7 @@ func TestLogSealed(t *testing.T) {
 	for entries := 1; entries <= 14; entries++ {
 		for name, stop := range map[string]func(*logTest){"closed": (*logTest).reopen, "crashed": (*logTest).crash} {
 			t.Run(fmt.Sprintf("%d %s", entries, name), func(t *testing.T) {
-				for range 5 {
+				for range randtest.Iterations(2, 5) {
 					lt := newLogTest(t)
 					lt.append(entries)
 					stop(lt)

@@ -79,6 +79,10 @@ func TestMalformedRequests(t *testing.T) {
 		bomb += pair[:1] + ": &" + pair[:1] + " [" + strings.Repeat("*"+pair[1:]+",", 8) + "*" + pair[1:] + "]\n"
 	}
 
+	// The cases share a server until one of them changes its state.
+	var replica *objectstest.Replica
+	var d *door
+	var before uint64
 	for _, test := range []struct {
 		name, method, path, body string
 		headers                  []string
@@ -242,11 +246,13 @@ func TestMalformedRequests(t *testing.T) {
 		{"old watch with another name", "GET", "/api/v1/watch/namespaces/default/configmaps/a?fieldSelector=metadata.name%3Db", "", nil, 400, badRequest,
 			"fieldSelector metadata.name doesn't match requested name"},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			replica := objectstest.NewReplica()
-			d := openOver(t, replica)
+		if replica == nil || replica.Store().View().Revision() != before {
+			replica = objectstest.NewReplica()
+			d = openOver(t, replica)
 			d.call(t, "POST", cms, cm)
-			before := replica.Store().View().Revision()
+			before = replica.Store().View().Revision()
+		}
+		t.Run(test.name, func(t *testing.T) {
 			response, body := d.call(t, test.method, test.path, test.body, test.headers...)
 			if response.StatusCode != test.code {
 				t.Fatalf("%d, want %d: %.500s", response.StatusCode, test.code, body)

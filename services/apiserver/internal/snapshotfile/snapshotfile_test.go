@@ -10,6 +10,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/musterhq/muster/internal/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/snapshotfile"
 )
 
@@ -89,7 +90,7 @@ func small(t testing.TB) (file, stream []byte) {
 func TestEveryFlippedByteIsFound(t *testing.T) {
 	file, stream := small(t)
 	for at := range file {
-		for _, bits := range []byte{0x01, 0x80, 0xff} {
+		for _, bits := range []byte{0x01, 0x80, 0xff}[:randtest.Iterations(1, 3)] {
 			file[at] ^= bits
 			got, err := readAll(bytes.NewReader(file))
 			if !errors.Is(err, snapshotfile.ErrDamaged) || !strings.Contains(err.Error(), "block at offset ") {

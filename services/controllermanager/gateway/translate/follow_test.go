@@ -100,7 +100,7 @@ func updatesOf(t *translate.Translation) map[string]translate.Object {
 }
 
 func TestFollowingEqualsTranslatingEverything(t *testing.T) {
-	const seeds, rounds = 8, 250
+	seeds, rounds := randtest.Iterations(2, 8), 250
 	var followed int
 	for _, seed := range randtest.Seeds(t, seeds) {
 		w, r := newWorld(t), rand.New(rand.NewPCG(seed, 0))
