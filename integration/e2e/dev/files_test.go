@@ -32,7 +32,7 @@ func TestEachNodeHasItsOwnFiles(t *testing.T) {
 			t.Errorf("node1's %s is this machine's", dir)
 		}
 	}
-	if out := on("node1", "findmnt -n -o PROPAGATION --target /var/log"); out != "shared" {
+	if out := on("node1", "findmnt -n -o PROPAGATION --target /var/log"); !strings.HasPrefix(out, "shared") {
 		t.Errorf("mounts are %s, not shared with containers", out)
 	}
 	agent := on("node1", "readlink /proc/self/ns/mnt")
