@@ -84,14 +84,14 @@ test-quickstart: images ## The README's quick start on a real cluster; needs roo
 test-kernel: images ## Packages against the kernel and containerd, each in its own namespaces; needs root
 	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal services -- -tags root -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 15m $(ARGS)
 
-test-e2e: images debian-kubectl ## End-to-end tests: real clusters, released data, the manual under systemd; needs root
+test-e2e: images debian-kubectl released ## End-to-end tests: real clusters, released data, the manual under systemd; needs root
 	@scripts/go-test $@ e2e integration/e2e/cluster integration/e2e/manual integration/e2e integration/api -- -tags e2e -skip '^TestQuickStart$$' $(E2E) -timeout 25m $(ARGS)
 
 test-long: setup ## Upgrades, key rotation, crash points, random seeds and the race detector; needs root
 	@scripts/stages test-e2e-long test-kernel-long crash-points test-random race
 
-test-e2e-long: images debian-kubectl
-	@scripts/released 4b3ab64 >/dev/null && scripts/released 324d21b >/dev/null && $(TOOL) -n nfpm >/dev/null
+test-e2e-long: images debian-kubectl released
+	@$(TOOL) -n nfpm >/dev/null
 	@scripts/go-test $@ long integration/e2e/upgrade integration/e2e -- -tags e2e,long $(E2E) -timeout 40m $(ARGS)
 
 test-kernel-long:
@@ -210,3 +210,6 @@ debian-prometheus:
 
 database-images: build
 	@scripts/setup mmdebstrap && scripts/databases
+
+released:
+	@scripts/released 4b3ab64 >/dev/null && scripts/released 324d21b >/dev/null
