@@ -44,7 +44,6 @@ func TestGreedyClient(t *testing.T) {
 	const flowControl, configMaps = "/apis/flowcontrol.apiserver.k8s.io/v1/", "/api/v1/namespaces/default/configmaps"
 	admin := connect(pki.AdminIdentity())
 	for path, body := range map[string]string{
-		configMaps: `{"metadata": {"name": "large"}, "data": {"x": "` + strings.Repeat("x", 500_000) + `"}}`,
 		"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings": `{"metadata": {"name": "tenants"}, "subjects": [{"kind": "Group", "name": "tenants"}],
 			"roleRef": {"kind": "ClusterRole", "name": "cluster-admin"}}`,
 		flowControl + "prioritylevelconfigurations": `{"metadata": {"name": "small"}, "spec": {"type": "Limited", "limited": {
@@ -69,10 +68,10 @@ func TestGreedyClient(t *testing.T) {
 	defer stop()
 	var served, rejected atomic.Int64
 	for range 30 + runtime.GOMAXPROCS(0) { // The level's seats grow with the CPUs.
-		flood.Go(func() {
+		flood.Go(func() { // A write keeps its seat while it waits for Raft, so the queue fills.
 			for ctx.Err() == nil {
-				switch code, retryAfter := greedy("GET", configMaps, ""); {
-				case code == http.StatusOK:
+				switch code, retryAfter := greedy("POST", configMaps, `{"metadata": {"generateName": "flood-"}}`); {
+				case code == http.StatusCreated:
 					served.Add(1)
 				case code == http.StatusTooManyRequests && retryAfter != "":
 					rejected.Add(1)
@@ -83,9 +82,9 @@ func TestGreedyClient(t *testing.T) {
 			}
 		})
 	}
-	poll.True(t, "the greedy client gets both 200 and 429", func() bool { return t.Failed() || served.Load() > 0 && rejected.Load() > 0 })
-	for range 30 {
-		if code, _ := modest("GET", configMaps+"/large", ""); code != http.StatusOK {
+	poll.True(t, "the greedy client gets both 201 and 429", func() bool { return t.Failed() || served.Load() > 0 && rejected.Load() > 0 })
+	for range 100 {
+		if code, _ := modest("GET", configMaps+"?limit=1", ""); code != http.StatusOK {
 			t.Fatalf("modest client: status %d", code)
 		}
 	}
