@@ -134,14 +134,15 @@ func (u *upgrader) watch(ctx context.Context, version string, timeout time.Durat
 	for {
 		pids, dead, err := u.look(ctx, version)
 		now := time.Now()
-		if !dead {
+		// systemd restarts a service that crashes, so a process counts only once it is seen twice.
+		if !dead && pids == before {
 			alive = now
 		}
 		if err == nil && !well.IsZero() && pids != before {
 			err = errors.New("it ends and starts again")
 		}
 		switch before = pids; {
-		case err != nil && now.Sub(alive) >= deadFor:
+		case dead && now.Sub(alive) >= deadFor:
 			return err
 		case err != nil && now.Sub(begun) >= timeout:
 			return fmt.Errorf("not healthy after %s: %w", timeout, err)
@@ -162,15 +163,15 @@ func (u *upgrader) watch(ctx context.Context, version string, timeout time.Durat
 func (u *upgrader) look(ctx context.Context, version string) (pids string, dead bool, err error) {
 	for _, service := range u.record.Services {
 		pid, runs, err := u.machine.process(ctx, service, u.Layout.Binary(version))
+		pids += fmt.Sprint(pid, " ")
 		switch {
 		case err != nil:
 			return "", false, err
 		case pid == 0:
 			return "", true, fmt.Errorf("%s does not stay up; `journalctl -u %[1]s` says why", service)
 		case !runs:
-			return "", false, fmt.Errorf("%s runs another program; its unit must start %s", service, u.Layout.Link())
+			return pids, false, fmt.Errorf("%s runs another program; its unit must start %s", service, u.Layout.Link())
 		}
-		pids += fmt.Sprint(pid, " ")
 	}
 	return pids, false, u.machine.healthy(ctx)
 }
