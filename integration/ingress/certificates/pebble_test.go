@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -45,11 +46,18 @@ type pebble struct {
 	unknown []string
 }
 
+// TestMain configures Pebble, because parallel tests cannot call t.Setenv.
+func TestMain(m *testing.M) {
+	for name, value := range map[string]string{"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "PEBBLE_AUTHZREUSE": "100"} {
+		if err := os.Setenv(name, value); err != nil {
+			panic(err)
+		}
+	}
+	m.Run()
+}
+
 // newPebble starts one that looks for challenges at a port of loopback.
 func newPebble(t *testing.T, port int, needsAccount bool) *pebble {
-	t.Setenv("PEBBLE_VA_NOSLEEP", "1")
-	t.Setenv("PEBBLE_WFE_NONCEREJECT", "0")
-	t.Setenv("PEBBLE_AUTHZREUSE", "100")
 	quiet, store, p := log.New(io.Discard, "", 0), db.NewMemoryStore(), &pebble{roots: x509.NewCertPool()}
 	if err := store.AddExternalAccountKeyByID(accountID, accountKey); err != nil {
 		t.Fatal(err)

@@ -52,6 +52,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, needsAccount bool) *world {
+	t.Parallel() // The tests mostly wait for the controller to poll Pebble.
 	w := &world{T: t, cluster: sdktest.New(t), proxy: proxytest.New(t)}
 	w.client = w.cluster.Client(t)
 	w.proxy.Open(&routing.Piece{Front: routing.Front{Name: front}, Sites: []routing.Site{{Port: 80}, {Port: 443}}})
