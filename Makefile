@@ -21,8 +21,7 @@ GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/ope
 # Two packages at a time. Their tests mostly wait, so more of them run than there are cores.
 E2E        := -p 2 -parallel 4 -count 1
 # Packages whose goroutines share state.
-CONCURRENT := sdk internal services/scheduler services/ingress agent/pod agent/proxy agent/dns agent/probe agent/logs agent/stream \
-	$(addprefix services/apiserver/internal/,replica state objects rest rpc fairness)
+CONCURRENT := services sdk internal agent cmd/muster/internal/balancer
 export KUBECONFIG := $(DATA_DIR)/kubeconfig
 # Where make setup puts Go when the machine has none that is new enough.
 export PATH := $(CURDIR)/build/go/bin:$(PATH)
@@ -76,12 +75,12 @@ test: ## The unit tests and, as root, the quick start on a real cluster
 	@scripts/test
 
 test-unit: ## Unit tests and clusters in virtual time; needs only Go
-	@scripts/go-test $@ - integration/sim integration . -- -timeout 15m $(ARGS)
+	@GOGC=400 scripts/go-test $@ - integration/sim integration . -- -timeout 15m $(ARGS)
 
 test-quickstart: images ## The README's quick start on a real cluster; needs root
 	@scripts/go-test $@ e2e integration/e2e/quickstart -- -tags e2e -count 1 $(ARGS)
 
-test-kernel: images ## Packages against the kernel and containerd, each in its own namespaces; needs root
+test-kernel: images cni-plugins ## Packages against the kernel and containerd, each in its own namespaces; needs root
 	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal services -- -tags root -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 15m $(ARGS)
 
 test-e2e: images debian-kubectl released ## End-to-end tests: real clusters, released data, the manual under systemd; needs root
@@ -213,3 +212,6 @@ database-images: build
 
 released:
 	@scripts/released 4b3ab64 >/dev/null && scripts/released 324d21b >/dev/null
+
+cni-plugins:
+	@GOWORK=off GOBIN=$(CURDIR)/build/cni go install github.com/containernetworking/plugins/plugins/{main/bridge,ipam/host-local,meta/portmap}@v1.10.0

@@ -1,3 +1,5 @@
+//go:build root
+
 package images_test
 
 import (
@@ -15,7 +17,7 @@ import (
 func TestConformance(t *testing.T) {
 	program := os.Getenv("OCI_CONFORMANCE")
 	if program == "" {
-		t.Skip("OCI_CONFORMANCE does not name the suite: make test-kernel does")
+		t.Fatal("OCI_CONFORMANCE is not set: run the test with make test-kernel")
 	}
 	plain := httptest.NewServer(asUser(admin, start(t, t.TempDir()).Config.Handler))
 	t.Cleanup(plain.Close)

@@ -1,3 +1,5 @@
+//go:build root
+
 package kernel_test
 
 import (
@@ -11,7 +13,7 @@ import (
 func TestOwn(t *testing.T) {
 	own := kernel.Own()
 	if own == "" {
-		t.Skip("this process is in no cgroup of its own")
+		t.Fatal("this process is in the root cgroup: run the test with make test-kernel")
 	}
 	if used, err := kernel.Usage(own); !strings.HasPrefix(own, "/") || err != nil || used.Memory <= 0 {
 		t.Errorf("%s: %+v, %v", own, used, err)
