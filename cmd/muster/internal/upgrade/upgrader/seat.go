@@ -2,6 +2,7 @@ package upgrader
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -178,14 +179,24 @@ func (s *serverSeat) claim(ctx context.Context, r board.Report) error {
 	return s.stepDown(ctx, members)
 }
 
+// stepDown transfers the leadership to a healthy voter. It names the voter, because a server of the
+// first release repeats a forwarded request, and without a name that returns the leadership.
 func (s *serverSeat) stepDown(ctx context.Context, members []*clusterv1.Member) error {
-	if !find(members, s.server).GetLeader() || !slices.ContainsFunc(members, func(m *clusterv1.Member) bool { return m.GetVoter() && !m.GetLeader() }) {
+	if !find(members, s.server).GetLeader() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if _, err := clusterv1.NewClusterServiceClient(s.client.Conn()).TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{}); err != nil {
-		return fmt.Errorf("hand the leadership over: %w", err)
+	var errs []error
+	for _, m := range members {
+		if !m.GetVoter() || m.GetId() == s.server || m.GetState() != clusterv1.MemberState_MEMBER_STATE_HEALTHY {
+			continue
+		}
+		_, err := clusterv1.NewClusterServiceClient(s.client.Conn()).TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{Id: m.GetId()})
+		if err == nil {
+			return nil
+		}
+		errs = append(errs, fmt.Errorf("hand the leadership over: %w", err))
 	}
-	return nil
+	return errors.Join(errs...)
 }
