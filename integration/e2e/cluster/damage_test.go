@@ -4,6 +4,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -193,7 +194,7 @@ func remove(patterns ...string) error {
 	for _, pattern := range patterns {
 		paths, err := filepath.Glob(pattern)
 		if err != nil || len(paths) == 0 {
-			return fmt.Errorf("%s: %v %w", pattern, err, fs.ErrNotExist)
+			return errors.Join(err, fmt.Errorf("%s: %w", pattern, fs.ErrNotExist))
 		}
 		for _, path := range paths {
 			if err := os.RemoveAll(path); err != nil {
@@ -208,7 +209,7 @@ func remove(patterns ...string) error {
 func flip(dir string) error {
 	paths, err := filepath.Glob(filepath.Join(dir, "raft/log/*.wal"))
 	if err != nil || len(paths) == 0 {
-		return fmt.Errorf("no segments: %v", err)
+		return errors.Join(err, errors.New("no segments"))
 	}
 	file, err := os.OpenFile(paths[0], os.O_RDWR, 0)
 	if err != nil {

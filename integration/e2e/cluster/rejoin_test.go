@@ -3,6 +3,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -124,7 +125,7 @@ func (p *process) end(t *testing.T) {
 	poll.NoError(t, func() error {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
 		if err != nil || !strings.Contains(string(stat), ") Z ") {
-			return fmt.Errorf("it runs: %s %v", stat, err)
+			return errors.Join(err, fmt.Errorf("the process still runs: %s", stat))
 		}
 		return nil
 	})

@@ -77,12 +77,12 @@ func awaitHealthy(t *testing.T) {
 	poll.NoError(t, func() error {
 		members, err := harness.Run(contextOf(t), "", harness.Muster(), "members", "--kubeconfig", cluster.Kubeconfig())
 		if err != nil || strings.Count(members, " healthy") != 3 {
-			return fmt.Errorf("not all servers are healthy: %w\n%s", err, members)
+			return errors.Join(err, fmt.Errorf("not all servers are healthy:\n%s", members))
 		}
 		nodes, err := cluster.Kubectl(contextOf(t), harness.OwnKubectl(), "", "get", "nodes", "-o",
 			`jsonpath={.items[*].status.conditions[?(@.type=="Ready")].status}{.items[*].spec.taints}`)
 		if err != nil || nodes != "True True" {
-			return fmt.Errorf("not all nodes are ready: %w\n%s", err, nodes)
+			return errors.Join(err, fmt.Errorf("not all nodes are ready: %s", nodes))
 		}
 		return nil
 	})
