@@ -15,5 +15,8 @@ linters:
       - {linters: [staticcheck], path: services/apiserver/, text: ST1005}
       # A test that waits for an end does not care how it ended.
       - {linters: [errcheck], path: _test\.go, text: Error return value is not checked}
+issues:
+  max-same-issues: 0
+  max-issues-per-linter: 0
 formatters:
   enable: [gofmt]

@@ -3,6 +3,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -83,7 +84,7 @@ func testStatefulSet(t *testing.T, s set) {
 			poll.NoError(t, func() error {
 				out, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), "", "-n", "sets", "exec", "deploy/asker", "--", "wget", "-qO-", "http://"+pod+".whoami-headless:8000")
 				if err != nil || !strings.HasPrefix(out, "I'm "+pod+" since ") {
-					return fmt.Errorf("%s answers %q: %v", pod, out, err)
+					return errors.Join(err, fmt.Errorf("%s answers %q", pod, out))
 				}
 				if before := pages[pod]; before != "" && out != before {
 					t.Errorf("%s answers %q, and has lost %q", pod, out, before)
