@@ -18,10 +18,13 @@ TOOL       := GOWORK=off go tool -modfile=scripts/tools.mod
 INPLACE    := $(foreach p,muster/store muster/api muster/cluster/v1/replica.proto,--path proto/$p)
 GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/openapi ./services/apiserver/internal/descriptors ./cmd/muster/internal/gatewayapi
 GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/openapi/markers.txt; echo services/apiserver/internal/descriptors/kubernetes.binpb.gz; echo cmd/muster/internal/gatewayapi/standard.yaml.gz; } | sort
+# The slowest packages come first, so that they do not run alone at the end.
+PACKAGES   := ./integration/sim ./cmd/muster/internal/cli ./integration/... ./...
 # Two packages at a time. Their tests mostly wait, so more of them run than there are cores.
 E2E        := -p 2 -parallel 4 -count 1
 # Packages whose goroutines share state.
-CONCURRENT := services sdk internal agent cmd/muster/internal/balancer
+CONCURRENT := ./sdk/... ./agent ./agent/{pod,proxy,dns,probe,logs,stream} ./internal/{gossip,serve} ./cmd/muster/internal/balancer \
+	./services/{apiserver,controllermanager} ./services/{scheduler,ingress}/... ./services/apiserver/internal/{replica,state,objects,rest,rpc,fairness}/...
 export KUBECONFIG := $(DATA_DIR)/kubeconfig
 # Where make setup puts Go when the machine has none that is new enough.
 export PATH := $(CURDIR)/build/go/bin:$(PATH)
@@ -75,7 +78,7 @@ test: ## The unit tests and, as root, the quick start on a real cluster
 	@scripts/test
 
 test-unit: ## Unit tests and clusters in virtual time; needs only Go
-	@GOGC=400 scripts/go-test $@ - integration/sim integration . -- -timeout 15m $(ARGS)
+	@GOGC=400 scripts/go-test $@ - $(PACKAGES) -- -timeout 15m $(ARGS)
 
 test-quickstart: images ## The README's quick start on a real cluster; needs root
 	@scripts/go-test $@ e2e integration/e2e/quickstart -- -tags e2e -count 1 $(ARGS)
@@ -97,10 +100,10 @@ test-kernel-long:
 	@scripts/go-test $@ long agent cmd internal sdk services -- -tags root,long -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 20m $(ARGS)
 
 crash-points: ## Kill members at every point of internal/failpoint, and all of them at once
-	@scripts/go-test $@ - services/apiserver/internal/crash -- -count 1 -timeout 20m -args -every
+	@scripts/go-test $@ - ./services/apiserver/internal/crash -- -count 1 -timeout 20m -args -every
 
 test-random:
-	@MUSTER_TEST_SEED=random scripts/go-test $@ - integration/sim integration . -- -count 1 -timeout 25m $(ARGS)
+	@MUSTER_TEST_SEED=random scripts/go-test $@ - $(PACKAGES) -- -count 1 -timeout 25m $(ARGS)
 
 race: ## The concurrent packages with the race detector
 	@command -v gcc >/dev/null || scripts/setup gcc libc6-dev
@@ -139,8 +142,9 @@ fuzz: ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patch for som
 bench: build images ## Measure the main job; prints a table, writes build/bench/*.json
 	go run ./integration/cmd/bench
 
-bench-install: build images ## Measure the way from the package to an answer, on new machines; ARGS='-rounds 1'; needs root
-	go test -tags root,bench -count 1 -timeout 15m -v -run TestSpeed ./integration/e2e/package -args $(ARGS)
+bench-install: images ## Measure the time from the package to a response, on new machines; ARGS='-benchtime 1x'; needs root
+	@$(TOOL) -n nfpm >/dev/null
+	go test -tags e2e,long -run '^$$' -bench Install -benchtime 5x -timeout 15m ./integration/e2e/package $(ARGS)
 
 bench-store: ## Measure the store beside etcd's; ARGS='-run put/members=3 -rounds 1', or -growth
 	@scripts/setup etcd-server

@@ -144,23 +144,3 @@ func output(cmd *exec.Cmd) (string, error) {
 	}
 	return string(out), nil
 }
-
-// Eventually calls f until it returns nil or the time is over, and returns f's
-// last error.
-func Eventually(ctx context.Context, within time.Duration, f func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := f()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("not within %v: %w", within, err)
-		}
-	}
-}

@@ -9,21 +9,6 @@ import (
 	"testing"
 )
 
-// ForTest is Up for a test, at whose end the cluster is removed. More flags are those of dev up.
-func ForTest(t testing.TB, name, dir string, servers, nodes int, flags ...string) *Cluster {
-	t.Helper()
-	c, err := UpBy(t.Context(), Muster(), name, dir, servers, nodes, append(flags, OwnNames())...)
-	t.Cleanup(func() {
-		if err := c.Down(context.WithoutCancel(t.Context())); err != nil {
-			t.Error(err)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
 // NewCluster starts a dedicated cluster, and removes it when the test ends. The flags are those of
 // `muster dev up`.
 func NewCluster(t testing.TB, servers, nodes int, flags ...string) *Cluster {
