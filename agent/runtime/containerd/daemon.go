@@ -24,6 +24,8 @@ type daemon struct {
 	// if it is asked for more.
 	capabilities []string
 	oomScoreAdj  int
+	// inUserNamespace is true in an unprivileged LXC container, for example.
+	inUserNamespace bool
 }
 
 // inspectDaemon reads the privileges of the process that listens on containerd's socket. If that
@@ -76,15 +78,20 @@ func readDaemon(procDir string) (daemon, error) {
 	if err != nil {
 		return daemon{}, err
 	}
-	var d daemon
+	uidMap, err := os.ReadFile(filepath.Join(procDir, "uid_map"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // A kernel without user namespaces has no such file.
+		return daemon{}, err
+	}
+	d := daemon{inUserNamespace: err == nil && !slices.Equal(strings.Fields(string(uidMap)), []string{"0", "0", "4294967295"})}
 	d.capabilities, _ = cap.FromBitmap(sets[cap.Effective]) // The others have no name to give to runc.
 	d.oomScoreAdj, err = strconv.Atoi(strings.TrimSpace(string(score)))
 	return d, err
 }
 
-// allowedOOMScoreAdj raises a score that the kernel would reject.
+// allowedOOMScoreAdj raises a score that the kernel would reject. Only CAP_SYS_RESOURCE in the
+// initial user namespace permits any score.
 func (d daemon) allowedOOMScoreAdj(want int) int {
-	if slices.Contains(d.capabilities, "CAP_SYS_RESOURCE") {
+	if slices.Contains(d.capabilities, "CAP_SYS_RESOURCE") && !d.inUserNamespace {
 		return want
 	}
 	return max(want, d.oomScoreAdj)
