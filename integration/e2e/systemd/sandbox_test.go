@@ -117,3 +117,18 @@ func TestDoctorUpdatesAnOutdatedUnit(t *testing.T) {
 diff <(settings /usr/lib/systemd/system/muster.service) <(settings %s/deploy/package/%s.service)`, harness.Root(), unit))
 	}
 }
+
+// TestDoctorFindsHarmfulDropIns hardens a copy of the unit that has another name.
+func TestDoctorFindsHarmfulDropIns(t *testing.T) {
+	t.Parallel()
+	m := machines.New(t).Boot(t, "first", "10.0.0.1")
+	m.Must(t, "cd /etc/systemd/system; cp /usr/lib/systemd/system/muster.service copy.service; mkdir copy.service.d")
+	for _, c := range []struct{ setting, want string }{
+		{"", "copy.service does not restrict"},
+		{"RestrictNamespaces=~user", "RestrictNamespaces denies user"},
+		{"PrivateTmp=yes", "separate mount namespace"},
+	} {
+		m.Must(t, fmt.Sprintf(`printf '[Service]\n%s\n' >/etc/systemd/system/copy.service.d/hardening.conf
+systemctl daemon-reload; systemctl restart copy; muster doctor || true`, c.setting), c.want)
+	}
+}
