@@ -42,6 +42,11 @@ func mkdir(t *testing.T, elem ...string) string {
 // with mountPropagation can leave there.
 func TestRemoveKeepsWhatIsMounted(t *testing.T) {
 	dir := t.TempDir()
+	// Below a shared mount, the tmpfs on deep/sub would also cover kept/sub.
+	mount(t, dir, dir, "", 0)
+	if err := unix.Mount("", dir, "", unix.MS_PRIVATE, ""); err != nil {
+		t.Fatal(err)
+	}
 	gone, kept := mkdir(t, dir, "gone"), mkdir(t, dir, "kept")
 	write(t, filepath.Join(kept, "file"))
 	write(t, filepath.Join(kept, "sub/file"))

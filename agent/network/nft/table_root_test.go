@@ -167,7 +167,7 @@ func TestWhatOthersDoIsRepaired(t *testing.T) {
 	}
 }
 
-func TestDelete(t *testing.T) {
+func TestDeleteTable(t *testing.T) {
 	inNamespace(t, func() error {
 		table, err := open()
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/musterhq/muster/internal/poll"
@@ -22,16 +23,21 @@ type cluster struct {
 	dir     string
 	net     string // the first three bytes of the members' addresses
 	members []*process
+	port    int32
 	count   int // of members that there ever were
 	history *history
 	random  *rand.Rand
 }
 
+// clusters counts the clusters of this process.
+var clusters atomic.Int32
+
 // newCluster makes a cluster of some members, which run and vote. Each is prepared
 // before it is first started.
 func newCluster(t testing.TB, members int, prepare ...func(*process)) *cluster {
 	c := &cluster{t: t, dir: t.TempDir(), history: newHistory(), random: randtest.New(t)}
-	// The process ID keeps concurrent test runs apart.
+	// The process ID keeps concurrent test runs apart, and the port the clusters of one run.
+	c.port = 6444 + clusters.Add(1)
 	c.net = fmt.Sprintf("127.%d.%d.", 64+os.Getpid()>>8%64, os.Getpid()%256)
 	t.Cleanup(c.end)
 	for range members {
@@ -54,7 +60,7 @@ func (c *cluster) add() *process {
 	c.count++
 	id := "m" + strconv.Itoa(c.count)
 	p := &process{log: filepath.Join(c.dir, id+".log"), config: memberConfig{
-		ID: id, Dir: filepath.Join(c.dir, id), Address: fmt.Sprintf("%s%d:6444", c.net, c.count), Bootstrap: c.count == 1,
+		ID: id, Dir: filepath.Join(c.dir, id), Address: fmt.Sprintf("%s%d:%d", c.net, c.count, c.port), Bootstrap: c.count == 1,
 		Segment: segmentSize,
 	}}
 	c.members = append(c.members, p)

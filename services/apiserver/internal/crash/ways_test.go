@@ -2,6 +2,7 @@ package crash_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -261,7 +262,7 @@ func founderDies(c *cluster, point string) {
 	}
 	c.count++
 	p := alone.add()
-	p.config.Address = c.net + strconv.Itoa(100+c.count) + ":6444"
+	p.config.Address = fmt.Sprintf("%s%d:%d", c.net, 100+c.count, c.port)
 	p.start(c.t, point)
 	alone.dies(p, point)
 	p.start(c.t, "")
