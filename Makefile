@@ -64,14 +64,18 @@ down: ## Remove that cluster and all of it
 compose-setup:
 	@scripts/setup $$(deploy/compose/engine packages)
 
+# Tests have no route to this machine's engine or to the outside, so they start an engine.
+compose-engine: compose-setup
+	@command -v dockerd >/dev/null || scripts/setup docker.io
+	@deploy/compose/images base
+
 compose-up: compose-setup build images ## The same as containers, with docker: 3 apiservers, 2 + 2 others, 3 nodes
 	@deploy/compose/up
 
 compose-down: ## Remove those containers and all of them
 	@deploy/compose/down
 
-compose-check: compose-setup build images ## Test that cluster: up, break it, down, nothing left; needs root
-	@deploy/compose/images base
+compose-check: compose-engine build images ## Test that cluster: up, break it, down, nothing left; needs root
 	@scripts/go-test $@ long integration/compose -- -tags long -exec $(CURDIR)/scripts/isolate -count 1 -timeout 15m
 
 test: ## The unit tests and, as root, the quick start on a real cluster
@@ -80,14 +84,14 @@ test: ## The unit tests and, as root, the quick start on a real cluster
 test-unit: ## Unit tests and clusters in virtual time; needs only Go
 	@GOGC=400 scripts/go-test $@ - $(PACKAGES) -- -timeout 15m $(ARGS)
 
-test-quickstart: images ## The README's quick start on a real cluster; needs root
+test-quickstart: setup images ## The README's quick start on a real cluster; needs root
 	@scripts/go-test $@ e2e integration/e2e/quickstart -- -tags e2e -count 1 $(ARGS)
 
-test-kernel: images cni-plugins ## Packages against the kernel and containerd, each in its own namespaces; needs root
-	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal services -- -tags root -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 15m $(ARGS)
+test-kernel: setup images cni-plugins ## Packages against the kernel and containerd, each in its own namespaces; needs root
+	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal sdk services integration -- -tags root -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 15m $(ARGS)
 
-test-e2e: images debian-kubectl released ## End-to-end tests: real clusters, released data, the manual under systemd; needs root
-	@scripts/go-test $@ e2e integration/e2e/cluster integration/e2e/manual integration/e2e integration/api -- -tags e2e -skip '^TestQuickStart$$' $(E2E) -timeout 25m $(ARGS)
+test-e2e: setup images debian-kubectl released ## End-to-end tests: real clusters, released data, the manual under systemd; needs root
+	@scripts/go-test $@ e2e integration/e2e/cluster integration/e2e/manual integration -- -tags e2e -skip '^TestQuickStart' $(E2E) -timeout 25m $(ARGS)
 
 test-long: setup ## Upgrades, key rotation, crash points, random seeds and the race detector; needs root
 	@scripts/stages test-e2e-long test-kernel-long crash-points test-random race
@@ -97,7 +101,7 @@ test-e2e-long: images debian-kubectl released
 	@scripts/go-test $@ long integration/e2e/upgrade integration/e2e -- -tags e2e,long $(E2E) -timeout 40m $(ARGS)
 
 test-kernel-long:
-	@scripts/go-test $@ long agent cmd internal sdk services -- -tags root,long -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 20m $(ARGS)
+	@scripts/go-test $@ long agent cmd internal sdk services integration/{sim,api,chaos,ingress} -- -tags root,long -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 20m $(ARGS)
 
 crash-points: ## Kill members at every point of internal/failpoint, and all of them at once
 	@scripts/go-test $@ - ./services/apiserver/internal/crash -- -count 1 -timeout 20m -args -every
@@ -165,27 +169,22 @@ chaos: build ## The same with real processes for DURATION=10m, then lose owners 
 	@go run ./integration/cmd/chaos run -duration $(or $(DURATION),10m) -seed $(or $(SEED),0)
 	@go run ./integration/cmd/chaos address
 
-chaos-compose: compose-setup build ## The same with the containers of make compose-up
-	@deploy/compose/images base
+chaos-compose: compose-engine build ## The same with the containers of make compose-up
 	@go run ./integration/cmd/chaos run -compose -duration $(or $(DURATION),10m) -seed $(or $(SEED),0)
 
-conformance: NAME = conformance
 conformance: build ## Run Kubernetes' conformance suite: FOCUS='\[sig-cli\]', ARGS='-timeout 1h'; needs root, takes long
 	@scripts/setup mmdebstrap
-	@scripts/conformance $(NAME) $(DATA_DIR) -focus '$(FOCUS)' $(ARGS)
+	@scripts/conformance -focus '$(FOCUS)' $(ARGS)
 
-conformance-sample: NAME = conformance
-conformance-sample: build ## Run a sample of it, which takes some minutes
+conformance-sample: build ## Run a sample of its specs
 	@scripts/setup mmdebstrap
-	@scripts/conformance $(NAME) $(DATA_DIR) -sample
+	@scripts/conformance -sample
 
-cyclonus: NAME = cyclonus
 cyclonus: build ## Run Cyclonus' cases of NetworkPolicies; ARGS=-sample for a few
-	@scripts/cyclonus $(NAME) $(DATA_DIR) $(ARGS)
+	@scripts/cyclonus $(ARGS)
 
-gateway-conformance: NAME = gateway
 gateway-conformance: build ## Run Gateway API's conformance suite; ARGS='-test.run /HTTPRouteCORS' for a part; needs root
-	@scripts/gateway-conformance $(NAME) $(DATA_DIR) $(ARGS)
+	@scripts/gateway-conformance $(ARGS)
 
 lint: ## Lint and type-check every Go file, and the protos
 	@scripts/lint

@@ -56,8 +56,8 @@ func TestQuickStart(t *testing.T) {
 	poll.NoError(t, before.Restored)
 }
 
-// TestNoRouteOut checks that the namespace of a test has no interface that leads outside.
-func TestNoRouteOut(t *testing.T) {
+// TestQuickStartHasNoRouteOut checks that the namespace of a test has no interface that leads outside.
+func TestQuickStartHasNoRouteOut(t *testing.T) {
 	for _, family := range []string{"-4", "-6"} {
 		if routes, err := harness.Output(t.Context(), "ip", family, "route", "show", "default"); err != nil || routes != "" {
 			t.Errorf("default routes: %q, %v; want none", routes, err)

@@ -62,8 +62,8 @@ func OwnNames() string {
 // UpBy is Up by another binary, which the cluster then runs.
 func UpBy(ctx context.Context, muster, name, dir string, servers, nodes int, flags ...string) (*Cluster, error) {
 	c := &Cluster{Name: name, Dir: dir}
-	if !isolated() {
-		return c, errNotIsolated
+	if err := RequireIsolation(); err != nil {
+		return c, err
 	}
 	args := []string{"dev", "up", "--name", name, "--data-dir", dir, "--servers", fmt.Sprint(servers), "--nodes", fmt.Sprint(nodes)}
 	_, err := Run(ctx, "", muster, append(args, flags...)...)

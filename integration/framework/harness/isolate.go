@@ -11,7 +11,13 @@ import (
 	"testing"
 )
 
-var errNotIsolated = errors.New("a test cluster must have no route to the outside: call harness.Main or harness.Isolate first")
+// RequireIsolation returns an error unless this process runs under scripts/isolate.
+func RequireIsolation() error {
+	if !isolated() {
+		return errors.New("a test cluster must have no route to the outside: call harness.Main or harness.Isolate first")
+	}
+	return nil
+}
 
 func isolated() bool { return os.Getenv("MUSTER_ISOLATED") != "" }
 
@@ -19,7 +25,7 @@ func isolated() bool { return os.Getenv("MUSTER_ISOLATED") != "" }
 // runs there. The clusters that it then starts have no route to the outside, see no other
 // cluster, and end with it. Call it first: the program starts again from the beginning.
 func Isolate() error {
-	if err := RequireRoot(); err != nil || isolated() {
+	if err := requireRoot(); err != nil || isolated() {
 		return err
 	}
 	self, err := os.Executable()
@@ -49,8 +55,8 @@ func Main(m *testing.M, programs ...Programs) {
 	os.Exit(m.Run())
 }
 
-// RequireRoot reports what this machine lacks for tests with real processes.
-func RequireRoot() error {
+// requireRoot reports what this machine lacks for tests with real processes.
+func requireRoot() error {
 	var missing []string
 	if os.Geteuid() != 0 {
 		missing = append(missing, "root")

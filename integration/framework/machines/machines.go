@@ -43,6 +43,9 @@ var sites atomic.Int64
 // New creates a site that lasts until the test ends. The test's package must use harness.Main.
 func New(t testing.TB) *Site {
 	t.Helper()
+	if err := harness.RequireIsolation(); err != nil {
+		t.Fatal(err)
+	}
 	s := &Site{netns: fmt.Sprint("site", sites.Add(1))}
 	ip(t, "netns", "add", s.netns)
 	t.Cleanup(func() { ip(t, "netns", "del", s.netns) })
