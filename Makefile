@@ -94,7 +94,7 @@ test-e2e: setup images debian-kubectl released ## End-to-end tests: real cluster
 	@scripts/go-test $@ e2e integration/e2e/cluster integration/e2e/manual integration -- -tags e2e -skip '^TestQuickStart' $(E2E) -timeout 25m $(ARGS)
 
 test-long: setup ## Upgrades, key rotation, crash points, random seeds and the race detector; needs root
-	@scripts/stages test-e2e-long test-kernel-long crash-points test-random race
+	@scripts/stages race test-random crash-points test-kernel-long test-e2e-long
 
 test-e2e-long: images debian-kubectl released
 	@$(TOOL) -n nfpm >/dev/null

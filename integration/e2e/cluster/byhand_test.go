@@ -87,3 +87,32 @@ func TestTypos(t *testing.T) {
 		refusal(t, out, err, c.want, "--help")
 	}
 }
+
+// TestLoneServerWithoutItsLog takes the log away from a cluster of one. It must
+// neither wait for others that never were nor begin with an empty log.
+func TestLoneServerWithoutItsLog(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, nil, 242)
+	dir := filepath.Join(m.dir, "s")
+	args := []string{"server", "--name", "alone", "--advertise-address", m.ip, "--data-dir", dir}
+	server := m.start(t, append([]string{harness.Muster()}, args...)...)
+	server.says(t, "server is ready")
+	server.end(t)
+	raft := filepath.Join(dir, "raft")
+	if err := os.Rename(raft, raft+".lost"); err != nil {
+		t.Fatal(err)
+	}
+	m.refuses(t, args, "the log of this server is gone", raft, "restore", "backup")
+	if err := os.Mkdir(raft, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	m.refuses(t, args, "the log of this server is gone", raft)
+	if err := os.Remove(raft); err != nil {
+		t.Fatal(err)
+	}
+	// Restored, it is as before.
+	if err := os.Rename(raft+".lost", raft); err != nil {
+		t.Fatal(err)
+	}
+	m.start(t, append([]string{harness.Muster()}, args...)...).says(t, "server is ready")
+}

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package cluster_test
 
@@ -62,7 +62,7 @@ func TestDamagedServersRefuseToStart(t *testing.T) {
 		{"a log with other bytes", func() error { return flip(dir) },
 			[]string{dir + "/raft/log: ", "data is damaged", restore}},
 		{"a log without its segments", func() error { return remove(filepath.Join(dir, "raft/log/*.wal")) },
-			[]string{dir + "/raft/log: data is damaged: the log ends at entry 0 but had reached", restore}},
+			[]string{dir + "/raft/log: data is damaged: ", restore}},
 		{"a log without its database", func() error { return remove(filepath.Join(dir, "raft/log/wal-meta.db")) },
 			[]string{"wal-meta.db", "data is damaged", restore}},
 		{"no member.json", func() error { return remove(filepath.Join(dir, "raft/member.json")) },

@@ -5,6 +5,7 @@ package cluster_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -146,4 +147,19 @@ func (m *machine) start(t *testing.T, command ...string) *process {
 		}
 	})
 	return p
+}
+
+// end ends a process in order.
+func (p *process) end(t *testing.T) {
+	t.Helper()
+	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	poll.NoError(t, func() error {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
+		if err != nil || !strings.Contains(string(stat), ") Z ") {
+			return errors.Join(err, fmt.Errorf("the process still runs: %s", stat))
+		}
+		return nil
+	})
 }

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package cluster_test
 
@@ -183,4 +183,87 @@ func removeCgroups(t *testing.T, group string) {
 			}
 		}
 	}
+}
+
+// TestMachinesJoin lets in, by one token, a further server, which then serves
+// alone what it was told, and a further node, which runs a pod.
+func TestMachinesJoin(t *testing.T) {
+	t.Parallel()
+	c := harness.NewCluster(t, 1, 1)
+	if err := c.LoadImages(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	serverMachine, nodeMachine := newMachine(t, c, 220), newMachine(t, c, 221)
+	word := c.Token(t, "--ttl", "1h")
+	args := []string{"server", "--name", "further", "--advertise-address", serverMachine.ip, "--data-dir", filepath.Join(serverMachine.dir, "s")}
+	further := serverMachine.start(t, append([]string{harness.Muster()}, append(args, "--join", word)...)...)
+	further.says(t, "server is ready")
+	out, err := harness.Run(t.Context(), "", harness.Muster(), "members", "--kubeconfig", c.Kubeconfig())
+	if err != nil || !strings.Contains(out, serverMachine.ip+":6443") || !strings.Contains(out, "further waits for a third") {
+		t.Errorf("members: %v\n%s", err, out)
+	}
+	if out, err := harness.Run(t.Context(), "", harness.OwnKubectl(), "--kubeconfig", c.Kubeconfig(), "--server", "https://"+serverMachine.ip+":6443", "get", "nodes"); err != nil || !strings.Contains(out, "node1") {
+		t.Errorf("the further server does not serve: %v\n%s", err, out)
+	}
+
+	t.Run("without containerd", func(t *testing.T) {
+		m := newMachine(t, c, 222)
+		socket := filepath.Join(m.dir, "none.sock")
+		m.start(t, harness.Muster(), "agent", "--name", "bare", "--node-ip", m.ip, "--data-dir", filepath.Join(m.dir, "a"), "--containerd", socket, "--join", word).
+			says(t, "containerd does not answer at "+socket+": is it running?")
+	})
+
+	socket := containerd(t, nodeMachine)
+	agent := nodeMachine.start(t, harness.Muster(), "agent", "--name", "further", "--node-ip", nodeMachine.ip,
+		"--data-dir", filepath.Join(nodeMachine.dir, "a"), "--containerd", socket, "--join", word,
+		"--cgroup-parent", "/muster-dev/"+c.Name+"/further")
+	if err := poll.Until(t.Context(), func() error {
+		_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "node/further")
+		return err
+	}); err != nil {
+		t.Fatalf("%v\n%s", err, agent.log())
+	}
+	pod := `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"there"},"spec":{"nodeName":"further","terminationGracePeriodSeconds":1,"containers":[{"name":"c","image":"jwilder/whoami"}]}}`
+	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), pod, "apply", "-f", "-"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "pod/there"); err != nil {
+		described, _ := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "describe", "pod", "there")
+		t.Fatalf("%v\n%s\n%s", err, described, agent.log())
+	}
+	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "delete", "pod", "there"); err != nil {
+		t.Error(err)
+	}
+
+	// It takes the place of the first, which ends.
+	out, err = harness.Run(t.Context(), "", harness.Muster(), "members", "replace", "server1", "further", "--kubeconfig", c.Kubeconfig())
+	if err != nil || !strings.Contains(out, "server server1 is no member any more\nNow 1 server votes") {
+		t.Errorf("replace: %v\n%s", err, out)
+	}
+	endsSaying(t, c, "server1", "this server was removed from the cluster")
+	out, err = harness.Run(t.Context(), "", harness.OwnKubectl(), "--kubeconfig", c.Kubeconfig(), "--server", "https://"+serverMachine.ip+":6443", "create", "configmap", "after")
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+
+	// A token of another cluster was not meant for this directory.
+	serverMachine.refuses(t, append(args, "--join", cluster.Token(t)), "another cluster than the token's", "choose another --data-dir")
+}
+
+// containerd runs one for a machine and returns its socket.
+func containerd(t *testing.T, m *machine) string {
+	t.Helper()
+	socket := filepath.Join(m.dir, "c.sock")
+	config := filepath.Join(m.dir, "config.toml")
+	write(t, config, `version = 2
+root = "`+filepath.Join(m.dir, "root")+`"
+state = "`+filepath.Join(m.dir, "state")+`"
+disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.snapshotter.v1.aufs", "io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.devmapper", "io.containerd.snapshotter.v1.zfs"]
+[grpc]
+  address = "`+socket+`"
+[plugins."io.containerd.internal.v1.opt"]
+  path = "`+filepath.Join(m.dir, "opt")+`"
+`)
+	m.start(t, "containerd", "--config", config).says(t, "containerd successfully booted")
+	return socket
 }

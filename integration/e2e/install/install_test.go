@@ -86,7 +86,7 @@ func TestFromGit(t *testing.T) {
 	}
 	o.run(t, program, "go", "mod", "init", "example.com/pods")
 	o.run(t, program, "go", "get", module+"/sdk@"+o.commit)
-	o.run(t, program, "go", "mod", "tidy")
+	o.run(t, program, "go", "get", ".")
 	o.env = append(o.env, "KUBECONFIG="+cluster.Kubeconfig())
 	pods := o.run(t, program, "go", "run", ".")
 	if n := len(regexp.MustCompile(`(?m)^default whoami-deployment-\S+ Running$`).FindAllString(pods, -1)); n != 3 {

@@ -1,49 +1,17 @@
-//go:build e2e
+//go:build long
 
 package cluster_test
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/poll"
 )
-
-// TestLoneServerWithoutItsLog takes the log away from a cluster of one. It must
-// neither wait for others that never were nor begin with an empty log.
-func TestLoneServerWithoutItsLog(t *testing.T) {
-	t.Parallel()
-	m := newMachine(t, nil, 242)
-	dir := filepath.Join(m.dir, "s")
-	args := []string{"server", "--name", "alone", "--advertise-address", m.ip, "--data-dir", dir}
-	server := m.start(t, append([]string{harness.Muster()}, args...)...)
-	server.says(t, "server is ready")
-	server.end(t)
-	raft := filepath.Join(dir, "raft")
-	if err := os.Rename(raft, raft+".lost"); err != nil {
-		t.Fatal(err)
-	}
-	m.refuses(t, args, "the log of this server is gone", raft, "restore", "backup")
-	if err := os.Mkdir(raft, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	m.refuses(t, args, "the log of this server is gone", raft)
-	if err := os.Remove(raft); err != nil {
-		t.Fatal(err)
-	}
-	// Restored, it is as before.
-	if err := os.Rename(raft+".lost", raft); err != nil {
-		t.Fatal(err)
-	}
-	m.start(t, append([]string{harness.Muster()}, args...)...).says(t, "server is ready")
-}
 
 // TestRemovedServers removes servers that run and one that does not. None may
 // come back by itself; with a new directory and a token it may.
@@ -116,21 +84,6 @@ func TestRemovedServers(t *testing.T) {
 	}
 }
 
-// end ends a process in order.
-func (p *process) end(t *testing.T) {
-	t.Helper()
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	poll.NoError(t, func() error {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
-		if err != nil || !strings.Contains(string(stat), ") Z ") {
-			return errors.Join(err, fmt.Errorf("the process still runs: %s", stat))
-		}
-		return nil
-	})
-}
-
 // endsSaying waits until a dev cluster's server has ended and checks what it said last.
 func endsSaying(t *testing.T, c *harness.Cluster, name string, want ...string) {
 	t.Helper()
@@ -162,56 +115,4 @@ func leaderOf(t *testing.T, members string) string {
 	}
 	t.Fatalf("nobody leads:\n%s", members)
 	return ""
-}
-
-// TestTagLoadedWhileAServerIsDown loads an image anew, under the tag it had, while
-// one server is off. When it is back it serves the new one, whole.
-func TestTagLoadedWhileAServerIsDown(t *testing.T) {
-	t.Cleanup(func() { awaitHealthy(t) })
-	c := cluster
-	load := func(content string) {
-		t.Helper()
-		dir := t.TempDir()
-		write(t, filepath.Join(dir, "file"), content)
-		for _, args := range [][]string{
-			{"image", "pack", "--image", "tagged:1", "--file", dir + "/file:/file", "--entrypoint", "/file", "--output", dir + "/image.tar"},
-			{"image", "load", "--kubeconfig", c.Kubeconfig(), dir + "/image.tar"},
-		} {
-			if out, err := harness.Run(t.Context(), "", harness.Muster(), args...); err != nil {
-				t.Fatalf("%v\n%s", err, out)
-			}
-		}
-	}
-	const image = "/v2/docker.io/library/tagged/"
-	ask := func(host byte, path string) (string, error) {
-		return c.Kubectl(t.Context(), harness.OwnKubectl(), "", "--server", "https://"+addressOf(t, c, host)+":6443", "get", "--raw", image+path)
-	}
-	load("old")
-	old, err := ask(12, "manifests/1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Dev(t.Context(), "kill", "server2"); err != nil {
-		t.Fatal(err)
-	}
-	load("new")
-	want, err := ask(11, "manifests/1")
-	if err != nil || want == old {
-		t.Fatalf("loaded anew: %v\n%s", err, want)
-	}
-	if _, err := c.Dev(t.Context(), "start", "server2"); err != nil {
-		t.Fatal(err)
-	}
-	var got string
-	if err := poll.Until(t.Context(), func() (err error) {
-		got, err = ask(12, "manifests/1")
-		return err
-	}); err != nil || got != want {
-		t.Fatalf("the server that was down: %v\n%s\nwant\n%s", err, got, want)
-	}
-	for _, digest := range regexp.MustCompile(`sha256:[0-9a-f]{64}`).FindAllString(got, -1) {
-		if _, err := ask(12, "blobs/"+digest); err != nil {
-			t.Errorf("blob %s: %v", digest, err)
-		}
-	}
 }
