@@ -120,15 +120,25 @@ func (o *orders) raise(to *storev1.Raise) error {
 	}
 }
 
-// prove has this member, which leads anew, apply an entry of its own term: then it has
-// applied all that was committed before. In a new cluster that entry raises the level to
-// the highest one, before anything is stored. (That nothing is applied yet does not make a
-// cluster new: its log may be about to be.)
+// prove has a new leader apply an entry of its own term: then it has applied all that was
+// committed before. In a new cluster that entry raises the level to the highest one.
 func (r *Replica) prove(ctx context.Context) bool {
-	members, view := r.Members(), r.config.Store.View()
-	supported := r.config.Store.Supports()
-	if r.unwritten && view.Index() == 0 && len(members) == 1 && members[0].ID == r.config.ID && supported > view.Level() {
-		return r.orders.raise(&storev1.Raise{Level: supported, Version: r.config.Version}) == nil
+	if r.forming() {
+		return r.orders.raise(&storev1.Raise{Level: r.config.Store.Supports(), Version: r.config.Version}) == nil
 	}
 	return r.orders.prove(ctx)
+}
+
+// forming reports whether this member is a new cluster that has yet to raise its level. Nothing may
+// be stored before that. (That nothing is applied yet does not make a cluster new: its log may be
+// about to be.)
+func (r *Replica) forming() bool {
+	if !r.unwritten {
+		return false
+	}
+	if view := r.config.Store.View(); view.Index() != 0 || view.Level() >= r.config.Store.Supports() {
+		return false
+	}
+	members := r.Members()
+	return len(members) == 1 && members[0].ID == r.config.ID
 }

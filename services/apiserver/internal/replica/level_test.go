@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/internal/pki"
+	"github.com/musterhq/muster/internal/randtest"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/replica"
 	"github.com/musterhq/muster/services/apiserver/internal/state"
@@ -327,5 +329,25 @@ func stopsAsTooOld(t *testing.T, m *member, what string) {
 	case <-time.After(time.Minute):
 		t.Error("the older version goes on")
 		_ = m.halt()
+	}
+}
+
+// A write that arrives while the first leader is elected must not get into the log before the entry
+// that sets the level. The race is narrow, so the test starts many clusters.
+func TestNewClusterHasTheHighestLevelDespiteEarlyWrites(t *testing.T) {
+	const quick = 5 * time.Millisecond
+	for range randtest.Iterations(200, 1000) {
+		c := &cluster{t: t, network: newNetwork(), timing: replica.Timing{Heartbeat: quick, Election: quick, Lease: quick}}
+		c.start(0, true)
+		m := c.members[0]
+		for !m.IsLeader() {
+			runtime.Gosched()
+		}
+		m.write(t, put("x", "early"))
+		level := m.Store().View().Level()
+		c.stop()
+		if level != state.LevelMax {
+			t.Fatalf("the new cluster has feature level %d, want %d", level, state.LevelMax)
+		}
 	}
 }

@@ -152,6 +152,9 @@ func (q *proposals) try(b *batch) {
 		q.land(b)
 	case leads && r.room.refusal() != nil:
 		q.tried(b, nil, r.room.refusal())
+	case leads && r.forming() && !r.leaders.ready():
+		b.changed = r.leaders.change()
+		q.tried(b, nil, errNotLeader)
 	case leads:
 		b.changed = r.leaders.change()
 		r.orders.place(b.command(time.Now()), func(results []*storev1.Result, _ uint64, err error) { q.tried(b, results, err) })
