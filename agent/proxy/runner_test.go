@@ -5,25 +5,30 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/musterhq/muster/agent/proxy"
 	"go.uber.org/goleak"
+
+	"github.com/musterhq/muster/agent/proxy"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // recorder is an Applier that notes when it was called.
 type recorder struct {
+	mu    sync.Mutex
 	times []time.Duration
 	start time.Time
 	fail  atomic.Bool
 }
 
 func (r *recorder) Sync(context.Context, proxy.Rules) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.times = append(r.times, time.Since(r.start))
 	if r.fail.Load() {
 		return errors.New("no")
@@ -93,9 +98,11 @@ func TestRunnerRetries(t *testing.T) {
 				t.Error("synced without success")
 			default:
 			}
+			r.mu.Lock()
 			if n := len(r.times); n < 10 || n > 20 {
 				t.Errorf("%d attempts in a minute: %v", n, r.times)
 			}
+			r.mu.Unlock()
 			r.fail.Store(false)
 			time.Sleep(11 * time.Second)
 			<-runner.Synced()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -22,6 +23,7 @@ import (
 type oracle struct {
 	answer string
 	asked  atomic.Int32
+	mu     sync.Mutex
 	seen   []string // what was checked, in order
 }
 
@@ -51,6 +53,8 @@ func (o *oracle) Admit(_ context.Context, r *admission.Request) error {
 
 func (o *oracle) Check(_ context.Context, r *admission.Request) error {
 	if cm, ok := r.Object.(*corev1.ConfigMap); ok {
+		o.mu.Lock()
+		defer o.mu.Unlock()
 		o.seen = append(o.seen, string(r.Operation)+" "+cm.Labels["answer"])
 	}
 	return nil

@@ -65,6 +65,7 @@ func extension(t *testing.T, ca *pki.CA) (port string) {
 		case <-ended:
 		case <-r.Context().Done():
 		}
+		panic(http.ErrAbortHandler) // Returning would send a 200, which can overtake the timeout.
 	})
 	mux.HandleFunc(things+"/endless", func(w http.ResponseWriter, r *http.Request) {
 		for r.Context().Err() == nil {

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -14,9 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
 
-	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
-
 	"github.com/musterhq/muster/internal/pki"
+	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -30,7 +31,7 @@ func TestAudit(t *testing.T) {
 	policy := &auditv1.Policy{OmitStages: []auditv1.Stage{auditv1.StageRequestReceived}, Rules: []auditv1.PolicyRule{{Level: auditv1.LevelRequestResponse}}}
 	logger := slog.New(slog.DiscardHandler)
 	service := rpc.New(objects, fairness.New(fairness.DefaultLimits()), nil)
-	service.WriteDown(audit.New(policy, &log, objects.Authorizer(), logger))
+	service.WriteDown(audit.New(policy, &lockedWriter{to: &log}, objects.Authorizer(), logger))
 	admin, eve := objectstest.As(pki.AdminIdentity()), objectstest.As(pki.Identity{User: "eve"})
 
 	value, err := (&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "c"}, Data: map[string]string{"a": "1"}}).Marshal()
@@ -91,4 +92,16 @@ func TestAuditOfNewKinds(t *testing.T) {
 	if !strings.Contains(log.String(), `"objectRef":{"resource":"books","namespace":"default","name":"bear","apiGroup":"example.com"}`) {
 		t.Errorf("written down: %s", &log)
 	}
+}
+
+// lockedWriter takes writes from any goroutine, as the audit log requires.
+type lockedWriter struct {
+	mu sync.Mutex
+	to io.Writer
+}
+
+func (w *lockedWriter) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.to.Write(p)
 }
