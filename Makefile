@@ -20,6 +20,7 @@ GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.in
 GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/openapi/markers.txt; echo services/apiserver/internal/descriptors/kubernetes.binpb.gz; echo cmd/muster/internal/gatewayapi/standard.yaml.gz; } | sort
 # The slowest packages come first, so that they do not run alone at the end.
 PACKAGES   := ./integration/sim ./cmd/muster/internal/cli ./integration/... ./...
+RANDOMIZED  = $(shell go list -f '{{.ImportPath}} {{.Deps}} {{.TestImports}} {{.XTestImports}}' $(PACKAGES) | awk '/internal\/randtest/ {print $$1}')
 # Two packages at a time. Their tests mostly wait, so more of them run than there are cores.
 E2E        := -p 2 -parallel 4 -count 1
 # Packages whose goroutines share state.
@@ -94,7 +95,7 @@ test-e2e: setup images debian-kubectl released ## End-to-end tests: real cluster
 	@scripts/go-test $@ e2e integration/e2e/cluster integration/e2e/manual integration -- -tags e2e -skip '^TestQuickStart' $(E2E) -timeout 25m $(ARGS)
 
 test-long: setup ## Upgrades, key rotation, crash points, random seeds and the race detector; needs root
-	@scripts/stages race test-random crash-points test-kernel-long test-e2e-long
+	@scripts/stages test-random crash-points test-kernel-long test-e2e-long race
 
 test-e2e-long: images debian-kubectl released
 	@$(TOOL) -n nfpm >/dev/null
@@ -107,7 +108,7 @@ crash-points: ## Kill members at every point of internal/failpoint, and all of t
 	@scripts/go-test $@ - ./services/apiserver/internal/crash -- -count 1 -timeout 20m -args -every
 
 test-random:
-	@MUSTER_TEST_SEED=random scripts/go-test $@ - $(PACKAGES) -- -count 1 -timeout 25m $(ARGS)
+	@MUSTER_TEST_SEED=random scripts/go-test $@ - $(RANDOMIZED) -- -count 1 -timeout 25m $(ARGS)
 
 race: ## The concurrent packages with the race detector
 	@command -v gcc >/dev/null || scripts/setup gcc libc6-dev

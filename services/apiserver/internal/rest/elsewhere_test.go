@@ -70,9 +70,10 @@ func extension(t *testing.T, ca *pki.CA) (port string) {
 	mux.HandleFunc(things+"/endless", func(w http.ResponseWriter, r *http.Request) {
 		for r.Context().Err() == nil {
 			if _, err := w.Write(make([]byte, 64<<10)); err != nil {
-				return
+				break
 			}
 		}
+		panic(http.ErrAbortHandler) // Returning would complete the response.
 	})
 	mux.HandleFunc(things+"/ws/console", func(w http.ResponseWriter, r *http.Request) {
 		conn, err := (&websocket.Upgrader{Subprotocols: []string{"plain"}}).Upgrade(w, r, nil)
@@ -273,13 +274,17 @@ func TestOtherServersHarmNobody(t *testing.T) {
 			t.Errorf("the namespace: %d %s", response.StatusCode, body)
 		}
 	}
-	response, err := d.Client().Get(d.URL + things + "/endless?timeout=100ms")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	if _, err := io.Copy(io.Discard, response.Body); err == nil {
-		t.Error("an answer that was cut off seems to be whole")
+	// A timeout before the response has begun gives a 504, so the timeout grows until it comes later.
+	for timeout, status := 100*time.Millisecond, http.StatusGatewayTimeout; status == http.StatusGatewayTimeout && timeout < poll.Limit; timeout *= 2 {
+		response, err := d.Client().Get(d.URL + things + "/endless?timeout=" + timeout.String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = io.Copy(io.Discard, response.Body)
+		response.Body.Close()
+		if status = response.StatusCode; status != http.StatusGatewayTimeout && err == nil {
+			t.Errorf("a response that was cut off seems to be whole: %s", response.Status)
+		}
 	}
 	asked.Wait()
 }
