@@ -1,0 +1,91 @@
+package cmdline
+
+import (
+	"errors"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const day = 24 * time.Hour
+
+// Duration is a flag value like time.Duration that also accepts days, such as 2d or 1d12h. It is never negative.
+type Duration time.Duration
+
+// Set implements pflag.Value.
+func (d *Duration) Set(text string) error {
+	invalid := errors.New("use a duration such as 90s, 15m, 6h or 2d")
+	var total time.Duration
+	if count, rest, ok := strings.Cut(text, "d"); ok {
+		days, err := strconv.ParseFloat(count, 64)
+		if inRange := days >= 0 && days < float64(math.MaxInt64/day); err != nil || !inRange {
+			return invalid
+		}
+		if total, text = time.Duration(days*float64(day)), rest; rest == "" {
+			text = "0"
+		}
+	}
+	rest, err := time.ParseDuration(text)
+	if err != nil || rest < 0 || total+rest < 0 {
+		return invalid
+	}
+	*d = Duration(total + rest)
+	return nil
+}
+
+// String implements pflag.Value.
+func (d *Duration) String() string {
+	value := time.Duration(*d)
+	switch {
+	case value == 0:
+		return "0"
+	case value%day == 0:
+		return strconv.FormatInt(int64(value/day), 10) + "d"
+	}
+	return value.String()
+}
+
+// Type implements pflag.Value.
+func (*Duration) Type() string { return "duration" }
+
+// TimeFormats describes the values of a Time, for the help of flags.
+const TimeFormats = "a duration before now, such as 15m or 2d, or a time, such as 2026-01-31T08:00:00Z or \"2026-01-31 08:00\" (local time)"
+
+// Time is a flag value for a point in time, such as --since or --until. See TimeFormats. To give the flag a
+// default, call Set before you add the flag.
+type Time struct {
+	text string
+	ago  Duration
+	at   time.Time
+}
+
+// Set implements pflag.Value.
+func (t *Time) Set(text string) error {
+	parsed := Time{text: text}
+	err := parsed.ago.Set(text)
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+		if err != nil {
+			parsed.at, err = time.ParseInLocation(layout, text, time.Local)
+		}
+	}
+	if err != nil {
+		return errors.New("use " + TimeFormats)
+	}
+	*t = parsed
+	return nil
+}
+
+// String implements pflag.Value. It returns the value as the user wrote it, or "" if the flag is not set.
+func (t *Time) String() string { return t.text }
+
+// Type implements pflag.Value.
+func (*Time) Type() string { return "time" }
+
+// At returns the selected time, or the zero time if the flag is not set.
+func (t *Time) At(now time.Time) time.Time {
+	if t.text == "" || !t.at.IsZero() {
+		return t.at
+	}
+	return now.Add(-time.Duration(t.ago))
+}
