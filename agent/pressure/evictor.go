@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -40,11 +41,20 @@ type Images interface {
 	RemoveUnused(ctx context.Context) error
 }
 
+// History is data in the node's data directory that is worth less than any pod: the log archive and the
+// metrics history.
+type History interface {
+	// Release deletes the stored data. It is called every ten seconds for as long as the disk is short.
+	Release() error
+}
+
 // Evictor evicts pods one at a time while the node is under pressure.
 type Evictor struct {
 	Monitor *Monitor
 	Pods    Pods
 	Images  Images
+	// Histories are released in this order, if removing dead containers and unused images was not enough.
+	Histories []History
 	// Notify records an event on the Node.
 	Notify func(eventType, reason, message string)
 	Logger *slog.Logger
@@ -79,6 +89,7 @@ func (e *Evictor) reclaim(ctx context.Context) (err error) {
 		if err := e.reclaimDisk(ctx, signal); err != nil { // Continue: pods may still have to be evicted.
 			e.Logger.Warn("removing dead containers and unused images failed", "error", err)
 		}
+		e.releaseHistories(ctx)
 	}
 	select {
 	case <-ctx.Done():
@@ -100,6 +111,20 @@ func (e *Evictor) reclaimDisk(ctx context.Context, signal Signal) error {
 		return err
 	}
 	return e.Images.RemoveUnused(ctx)
+}
+
+// releaseHistories releases one history after another while the data directory's filesystem is short.
+func (e *Evictor) releaseHistories(ctx context.Context) {
+	for _, history := range e.Histories {
+		_, due, observed, err := e.Monitor.sample(ctx)
+		ofDataDir := func(t Threshold) bool { return t.Signal.onDisk() && (observed.OneDisk || !t.Signal.ofImages()) }
+		if err != nil || !slices.ContainsFunc(due, ofDataDir) {
+			return // The caller samples again, and reports the error.
+		}
+		if err := history.Release(); err != nil {
+			e.Logger.Warn("deleting archived logs or metrics to free disk space failed", "signal", due[0].Signal, "error", err)
+		}
+	}
 }
 
 // evict evicts the first pod in Kubernetes' eviction order.
