@@ -257,7 +257,11 @@ type Transaction struct {
 	// was applied recently is not applied again; its first result is returned.
 	Id []byte `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// expire deletes expired entries. A transaction that sets it has no operations.
-	Expire        *Expire `protobuf:"bytes,3,opt,name=expire,proto3" json:"expire,omitempty"`
+	Expire *Expire `protobuf:"bytes,3,opt,name=expire,proto3" json:"expire,omitempty"`
+	// authors name who requested the operations, ordered by first_operation. There are several if
+	// independent requests share the transaction. They do not affect the state, and are set from
+	// feature level 3 on.
+	Authors       []*Author `protobuf:"bytes,4,rep,name=authors,proto3" json:"authors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -313,6 +317,95 @@ func (x *Transaction) GetExpire() *Expire {
 	return nil
 }
 
+func (x *Transaction) GetAuthors() []*Author {
+	if x != nil {
+		return x.Authors
+	}
+	return nil
+}
+
+// Author is who requested the operations from first_operation up to those of the next author.
+type Author struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// user is the name under which the request was authorized.
+	User string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	// impersonator is the user who impersonated user, if any.
+	Impersonator string `protobuf:"bytes,2,opt,name=impersonator,proto3" json:"impersonator,omitempty"`
+	// client is the field manager or the name in the user agent, if known.
+	Client string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
+	// component is set if the user is a built-in controller, the scheduler, a node or a server.
+	Component bool `protobuf:"varint,4,opt,name=component,proto3" json:"component,omitempty"`
+	// first_operation is the index of the request's first operation.
+	FirstOperation uint32 `protobuf:"varint,5,opt,name=first_operation,json=firstOperation,proto3" json:"first_operation,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Author) Reset() {
+	*x = Author{}
+	mi := &file_muster_store_v1_command_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Author) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Author) ProtoMessage() {}
+
+func (x *Author) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_store_v1_command_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Author.ProtoReflect.Descriptor instead.
+func (*Author) Descriptor() ([]byte, []int) {
+	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Author) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Author) GetImpersonator() string {
+	if x != nil {
+		return x.Impersonator
+	}
+	return ""
+}
+
+func (x *Author) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *Author) GetComponent() bool {
+	if x != nil {
+		return x.Component
+	}
+	return false
+}
+
+func (x *Author) GetFirstOperation() uint32 {
+	if x != nil {
+		return x.FirstOperation
+	}
+	return 0
+}
+
 // Expire deletes expired entries, oldest first. The proposer supplies the time, but expiry is
 // evaluated when the command is applied, so an entry that was rewritten in the meantime is kept.
 type Expire struct {
@@ -327,7 +420,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_muster_store_v1_command_proto_msgTypes[3]
+	mi := &file_muster_store_v1_command_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -339,7 +432,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_store_v1_command_proto_msgTypes[3]
+	mi := &file_muster_store_v1_command_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -352,7 +445,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{3}
+	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Expire) GetUntilUnix() int64 {
@@ -384,7 +477,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_muster_store_v1_command_proto_msgTypes[4]
+	mi := &file_muster_store_v1_command_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -396,7 +489,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_store_v1_command_proto_msgTypes[4]
+	mi := &file_muster_store_v1_command_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -409,7 +502,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{4}
+	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Key) GetResource() string {
@@ -457,7 +550,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_muster_store_v1_command_proto_msgTypes[5]
+	mi := &file_muster_store_v1_command_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -469,7 +562,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_store_v1_command_proto_msgTypes[5]
+	mi := &file_muster_store_v1_command_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -482,7 +575,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{5}
+	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Operation) GetKey() *Key {
@@ -555,7 +648,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_muster_store_v1_command_proto_msgTypes[6]
+	mi := &file_muster_store_v1_command_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +660,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_store_v1_command_proto_msgTypes[6]
+	mi := &file_muster_store_v1_command_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +673,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{6}
+	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Entry) GetKey() *Key {
@@ -650,7 +743,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_muster_store_v1_command_proto_msgTypes[7]
+	mi := &file_muster_store_v1_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -662,7 +755,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_store_v1_command_proto_msgTypes[7]
+	mi := &file_muster_store_v1_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -675,7 +768,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{7}
+	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SnapshotHeader) GetFormat() uint32 {
@@ -740,7 +833,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_muster_store_v1_command_proto_msgTypes[8]
+	mi := &file_muster_store_v1_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -752,7 +845,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_store_v1_command_proto_msgTypes[8]
+	mi := &file_muster_store_v1_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -765,7 +858,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{8}
+	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Outcome) GetId() []byte {
@@ -801,7 +894,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_muster_store_v1_command_proto_msgTypes[9]
+	mi := &file_muster_store_v1_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +906,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_store_v1_command_proto_msgTypes[9]
+	mi := &file_muster_store_v1_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +919,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{9}
+	return file_muster_store_v1_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Result) GetRevision() uint64 {
@@ -867,13 +960,20 @@ const file_muster_store_v1_command_proto_rawDesc = "" +
 	"\x0etime_unix_nano\x18\x02 \x01(\x03R\ftimeUnixNano\"7\n" +
 	"\x05Raise\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\x8a\x01\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xbd\x01\n" +
 	"\vTransaction\x12:\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x1a.muster.store.v1.OperationR\n" +
 	"operations\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12/\n" +
-	"\x06expire\x18\x03 \x01(\v2\x17.muster.store.v1.ExpireR\x06expire\"=\n" +
+	"\x06expire\x18\x03 \x01(\v2\x17.muster.store.v1.ExpireR\x06expire\x121\n" +
+	"\aauthors\x18\x04 \x03(\v2\x17.muster.store.v1.AuthorR\aauthors\"\x9f\x01\n" +
+	"\x06Author\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\"\n" +
+	"\fimpersonator\x18\x02 \x01(\tR\fimpersonator\x12\x16\n" +
+	"\x06client\x18\x03 \x01(\tR\x06client\x12\x1c\n" +
+	"\tcomponent\x18\x04 \x01(\bR\tcomponent\x12'\n" +
+	"\x0ffirst_operation\x18\x05 \x01(\rR\x0efirstOperation\"=\n" +
 	"\x06Expire\x12\x1d\n" +
 	"\n" +
 	"until_unix\x18\x01 \x01(\x03R\tuntilUnix\x12\x14\n" +
@@ -937,35 +1037,37 @@ func file_muster_store_v1_command_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_store_v1_command_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_muster_store_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_muster_store_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_muster_store_v1_command_proto_goTypes = []any{
 	(Precondition)(0),      // 0: muster.store.v1.Precondition
 	(Action)(0),            // 1: muster.store.v1.Action
 	(*Command)(nil),        // 2: muster.store.v1.Command
 	(*Raise)(nil),          // 3: muster.store.v1.Raise
 	(*Transaction)(nil),    // 4: muster.store.v1.Transaction
-	(*Expire)(nil),         // 5: muster.store.v1.Expire
-	(*Key)(nil),            // 6: muster.store.v1.Key
-	(*Operation)(nil),      // 7: muster.store.v1.Operation
-	(*Entry)(nil),          // 8: muster.store.v1.Entry
-	(*SnapshotHeader)(nil), // 9: muster.store.v1.SnapshotHeader
-	(*Outcome)(nil),        // 10: muster.store.v1.Outcome
-	(*Result)(nil),         // 11: muster.store.v1.Result
+	(*Author)(nil),         // 5: muster.store.v1.Author
+	(*Expire)(nil),         // 6: muster.store.v1.Expire
+	(*Key)(nil),            // 7: muster.store.v1.Key
+	(*Operation)(nil),      // 8: muster.store.v1.Operation
+	(*Entry)(nil),          // 9: muster.store.v1.Entry
+	(*SnapshotHeader)(nil), // 10: muster.store.v1.SnapshotHeader
+	(*Outcome)(nil),        // 11: muster.store.v1.Outcome
+	(*Result)(nil),         // 12: muster.store.v1.Result
 }
 var file_muster_store_v1_command_proto_depIdxs = []int32{
 	4,  // 0: muster.store.v1.Command.transactions:type_name -> muster.store.v1.Transaction
-	7,  // 1: muster.store.v1.Transaction.operations:type_name -> muster.store.v1.Operation
-	5,  // 2: muster.store.v1.Transaction.expire:type_name -> muster.store.v1.Expire
-	6,  // 3: muster.store.v1.Operation.key:type_name -> muster.store.v1.Key
-	0,  // 4: muster.store.v1.Operation.precondition:type_name -> muster.store.v1.Precondition
-	1,  // 5: muster.store.v1.Operation.action:type_name -> muster.store.v1.Action
-	6,  // 6: muster.store.v1.Entry.key:type_name -> muster.store.v1.Key
-	11, // 7: muster.store.v1.Outcome.result:type_name -> muster.store.v1.Result
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	8,  // 1: muster.store.v1.Transaction.operations:type_name -> muster.store.v1.Operation
+	6,  // 2: muster.store.v1.Transaction.expire:type_name -> muster.store.v1.Expire
+	5,  // 3: muster.store.v1.Transaction.authors:type_name -> muster.store.v1.Author
+	7,  // 4: muster.store.v1.Operation.key:type_name -> muster.store.v1.Key
+	0,  // 5: muster.store.v1.Operation.precondition:type_name -> muster.store.v1.Precondition
+	1,  // 6: muster.store.v1.Operation.action:type_name -> muster.store.v1.Action
+	7,  // 7: muster.store.v1.Entry.key:type_name -> muster.store.v1.Key
+	12, // 8: muster.store.v1.Outcome.result:type_name -> muster.store.v1.Result
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_muster_store_v1_command_proto_init() }
@@ -979,7 +1081,7 @@ func file_muster_store_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_store_v1_command_proto_rawDesc), len(file_muster_store_v1_command_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
