@@ -1,0 +1,176 @@
+package timeseries
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+)
+
+// clockReadings is for how many flushes a step of the clock into the future must last before history expires.
+const clockReadings = int(time.Hour / flushInterval)
+
+// compact deletes expired segments, downsamples old segments and merges recent segments.
+func (s *Store) compact(ctx context.Context, wall time.Time) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.clock = append(s.clock[max(0, len(s.clock)-clockReadings):], wall.UnixMilli())
+	now := slices.Min(s.clock)
+	expired := now - s.config.DownsampledRetention.Milliseconds()
+	errs := []error{s.replace(nil, func(g *segment) bool { return g.maxt < expired })}
+	for _, inputs := range planMerges(s.segments, levelDownsampled, now-s.config.Retention.Milliseconds()) {
+		errs = append(errs, s.merge(ctx, inputs, levelDownsampled))
+	}
+	for _, inputs := range planMerges(s.segments, levelMerged, wall.UnixMilli()) {
+		errs = append(errs, s.merge(ctx, inputs, levelMerged))
+	}
+	return errors.Join(errs...)
+}
+
+// planMerges returns the segments of each window that has ended before a time and is not yet merged to a level.
+func planMerges(segments []*segment, level int, before int64) [][]*segment {
+	var plans [][]*segment
+	for _, g := range segments {
+		if g.unreadable || g.level > level || (g.window(level)+1)*windowLength(level) > before {
+			continue
+		}
+		i := slices.IndexFunc(plans, func(inputs []*segment) bool { return inputs[0].window(level) == g.window(level) })
+		if i < 0 {
+			i, plans = len(plans), append(plans, nil)
+		}
+		plans[i] = append(plans[i], g)
+	}
+	// The last input names the output, so it must be of a lower level.
+	return slices.DeleteFunc(plans, func(inputs []*segment) bool { return inputs[len(inputs)-1].level == level })
+}
+
+// merge replaces segments by one segment. It holds one series in memory at a time.
+func (s *Store) merge(ctx context.Context, inputs []*segment, level int) error {
+	if s.checkSpace(totalSize(inputs)) != nil {
+		return nil // The inputs stay readable, and trim reports a full disk.
+	}
+	m := merger{store: s}
+	defer m.close()
+	merged, err := writeSegment(s.config.Dir, inputs[len(inputs)-1].order, level, func(w *segmentWriter) error {
+		for _, g := range inputs {
+			// The output belongs to the inputs' window, even if it lacks their last samples.
+			w.mint, w.maxt = min(w.mint, g.mint), max(w.maxt, g.maxt)
+			if err := m.open(g); err != nil {
+				return err
+			}
+		}
+		return m.copyTo(ctx, w)
+	})
+	if err != nil {
+		return fmt.Errorf("merge segments: %w", err)
+	}
+	return s.replace(merged, func(g *segment) bool { return slices.Contains(inputs, g) })
+}
+
+// merger reads sorted segments in parallel.
+type merger struct {
+	store   *Store
+	cursors []*cursor // in the order of writing
+	samples []sample
+}
+
+type cursor struct {
+	*segmentReader
+	current record
+	done    bool
+	damaged bool
+}
+
+func (m *merger) open(g *segment) error {
+	r, err := g.open()
+	c := &cursor{segmentReader: r, current: record{next: headerSize}}
+	if err != nil {
+		return m.tolerate(c, err)
+	}
+	m.cursors = append(m.cursors, c)
+	return m.advance(c)
+}
+
+func (m *merger) close() {
+	for _, c := range m.cursors {
+		_ = c.file.Close()
+	}
+}
+
+// tolerate skips damaged data, which would otherwise block the merge permanently.
+func (m *merger) tolerate(c *cursor, err error) error {
+	if !errors.Is(err, errDamaged) {
+		return err
+	}
+	if !c.damaged {
+		m.store.config.Logger.Warn("metrics history file is damaged; some samples are lost", "file", c.path, "err", err)
+	}
+	c.damaged = true
+	return nil
+}
+
+func (m *merger) advance(c *cursor) (err error) {
+	if c.done = c.current.next >= c.recordsEnd; !c.done {
+		c.current, err = c.record(c.current.next)
+		c.done = err != nil
+	}
+	return m.tolerate(c, err)
+}
+
+func (m *merger) copyTo(ctx context.Context, w *segmentWriter) error {
+	for ctx.Err() == nil {
+		s, err := m.next()
+		if s == nil {
+			return err
+		}
+		samples := m.samples[:0]
+		for _, c := range s.chunks {
+			if samples, err = c.decode(samples); err != nil {
+				return err
+			}
+		}
+		m.samples = samples
+		if w.level == levelDownsampled {
+			samples = downsample(samples, isCounter(s.labels))
+		}
+		if s.chunks = encode(samples); len(s.chunks) > 0 {
+			w.add(s)
+		}
+	}
+	return ctx.Err()
+}
+
+// next returns the next series with its chunks from all inputs, or nil at the end.
+func (m *merger) next() (*series, error) {
+	var s *series
+	for _, c := range m.cursors {
+		if !c.done && (s == nil || labels.Compare(c.current.labels, s.labels) < 0) {
+			s = &series{labels: c.current.labels}
+		}
+	}
+	for _, c := range m.cursors {
+		for !c.done && labels.Equal(c.current.labels, s.labels) {
+			chunks, err := c.chunks(c.current, math.MinInt64, math.MaxInt64)
+			if err := errors.Join(m.tolerate(c, err), m.advance(c)); err != nil {
+				return nil, err
+			}
+			for _, later := range chunks {
+				s.chunks = overlay(s.chunks, later)
+			}
+		}
+	}
+	return s, nil
+}
+
+func encode(samples []sample) []chunk {
+	var e encoder
+	for _, s := range samples {
+		e.append(s.t, s.v)
+	}
+	e.close()
+	return e.chunks
+}

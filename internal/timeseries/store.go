@@ -1,0 +1,255 @@
+// Package timeseries stores the metrics history of one node or server, and serves it to Prometheus' query
+// engine, locally and over gRPC. DESIGN.md describes the files and the guarantees.
+package timeseries
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// flushInterval bounds the samples that a crash loses.
+	flushInterval = 5 * time.Minute
+	// spaceInterval is how often the file system's free space is checked.
+	spaceInterval = time.Minute
+)
+
+// ErrLimit is wrapped by the errors of commits and queries that exceed a limit.
+var ErrLimit = errors.New("metrics history limit exceeded")
+
+// Config configures a Store. Only Dir is required; zero selects the default of every other field.
+type Config struct {
+	// Dir is the store's dedicated directory. Open creates it.
+	Dir string
+	// MaxBytes limits the size of the files. The default is 512 MiB.
+	MaxBytes int64
+	// MinFreeBytes is the free space below which the store deletes its files and writes no more. The default
+	// is 256 MiB.
+	MinFreeBytes int64
+	// Retention is how long every sample is kept, at least. The default is two days.
+	Retention time.Duration
+	// DownsampledRetention is how long downsampled history is kept. The default is thirty days.
+	DownsampledRetention time.Duration
+	// MaxSeries limits the active series. The default is 50,000.
+	MaxSeries int
+	// MaxNamespaceSeries limits the active series of one namespace. The default is 10,000.
+	MaxNamespaceSeries int
+	// Logger receives the failures of Open and Run.
+	Logger *slog.Logger
+}
+
+// Store is a storage.Queryable of float samples. It is safe for concurrent use.
+type Store struct {
+	config Config
+	head   *head
+	free   func() (int64, error) // the file system's free bytes
+
+	// writing serializes flushes, merges and deletions. Its holder may read segments without mu.
+	writing sync.Mutex
+	order   uint64  // of the last segment written
+	clock   []int64 // the latest readings of the wall clock
+	failing bool    // the last flush failed
+
+	// mu is read-locked while a query reads files. It is locked before the head's mutex.
+	mu       sync.RWMutex
+	segments []*segment // in the order of writing
+}
+
+// Open loads the history in a directory. It deletes damaged files, and ignores files of a newer format.
+func Open(config Config) (*Store, error) {
+	config.MaxBytes = cmp.Or(config.MaxBytes, 512<<20)
+	config.MinFreeBytes = cmp.Or(config.MinFreeBytes, 256<<20)
+	config.Retention = cmp.Or(config.Retention, 48*time.Hour)
+	config.DownsampledRetention = cmp.Or(config.DownsampledRetention, 30*24*time.Hour)
+	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
+	s := &Store{
+		config: config,
+		head:   newHead(cmp.Or(config.MaxSeries, 50_000), cmp.Or(config.MaxNamespaceSeries, 10_000)),
+		free:   func() (int64, error) { return freeBytes(config.Dir) },
+	}
+	if err := s.load(); err != nil {
+		return nil, fmt.Errorf("open metrics history: %w", err)
+	}
+	return s, nil
+}
+
+func (s *Store) load() error {
+	if err := os.MkdirAll(s.config.Dir, 0o700); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(s.config.Dir)
+	if err != nil {
+		return err
+	}
+	// A file that cannot be deleted here is overwritten or deleted later.
+	_ = os.Remove(filepath.Join(s.config.Dir, temporaryName))
+	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) != segmentSuffix {
+			continue
+		}
+		g, err := loadSegment(filepath.Join(s.config.Dir, entry.Name()))
+		s.order = max(s.order, g.order)
+		if errors.Is(err, errDamaged) {
+			s.config.Logger.Warn("metrics history file is damaged and is deleted", "file", g.path, "err", err)
+			_ = os.Remove(g.path)
+			continue
+		}
+		if err != nil {
+			s.config.Logger.Warn("metrics history file cannot be read and is ignored", "file", g.path, "err", err)
+			g.unreadable = true
+		}
+		s.segments = append(s.segments, g)
+	}
+	// A crash may have left the inputs of a finished merge.
+	all := slices.Clone(s.segments)
+	if err := s.replace(nil, func(g *segment) bool { return slices.ContainsFunc(all, g.mergedInto) }); err != nil {
+		s.config.Logger.Warn("metrics history cleanup failed", "dir", s.config.Dir, "err", err)
+	}
+	if n := len(s.segments); n > 0 {
+		s.clock = []int64{s.segments[n-1].maxt}
+	}
+	return nil
+}
+
+// Run writes samples to disk, downsamples them and enforces the limits. When ctx ends, Run writes the remaining
+// samples and returns. It logs failures and always returns nil, because history must not stop its process.
+func (s *Store) Run(ctx context.Context) error {
+	ticker := time.NewTicker(spaceInterval)
+	defer ticker.Stop()
+	for tick := 1; ; tick++ {
+		select {
+		case <-ctx.Done():
+			s.flush()
+			return nil
+		case <-ticker.C:
+		}
+		var err error
+		if tick%int(flushInterval/spaceInterval) == 0 {
+			s.flush()
+			err = s.compact(ctx, time.Now())
+		}
+		if err = errors.Join(err, s.trim()); err != nil && ctx.Err() == nil {
+			s.config.Logger.Warn("metrics history cleanup failed", "dir", s.config.Dir, "err", err)
+		}
+	}
+}
+
+// Release deletes the history on disk. Recording continues.
+func (s *Store) Release() error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	return s.replace(nil, func(*segment) bool { return true })
+}
+
+// flush moves the samples in memory to a new segment.
+func (s *Store) flush() {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	list := s.head.cut()
+	var g *segment
+	var err error
+	if len(list) > 0 {
+		g, err = s.write(list)
+		if err != nil && !s.failing {
+			s.config.Logger.Warn("metrics history write failed; only recent samples are kept", "dir", s.config.Dir, "err", err)
+		}
+		s.failing = err != nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if g != nil {
+		s.segments = append(s.segments, g)
+	}
+	s.head.finishFlush(err == nil)
+}
+
+func (s *Store) write(list []*series) (*segment, error) {
+	if err := s.checkSpace(0); err != nil {
+		return nil, err
+	}
+	sortSeries(list)
+	s.order++
+	return writeSegment(s.config.Dir, s.order, levelFlushed, func(w *segmentWriter) error {
+		for _, one := range list {
+			w.add(one)
+		}
+		return nil
+	})
+}
+
+// replace adds a segment, if not nil, and deletes the segments that drop selects, visiting the oldest first.
+func (s *Store) replace(added *segment, drop func(*segment) bool) error {
+	var kept, dropped []*segment
+	for _, g := range s.segments {
+		if drop(g) {
+			dropped = append(dropped, g)
+		} else {
+			kept = append(kept, g)
+		}
+	}
+	if added != nil {
+		kept = append(kept, added)
+	} else if len(dropped) == 0 {
+		return nil // without waiting for queries
+	}
+	slices.SortStableFunc(kept, func(a, b *segment) int { return cmp.Compare(a.order, b.order) })
+	s.mu.Lock()
+	s.segments = kept
+	s.mu.Unlock()
+	var errs []error
+	for _, g := range dropped {
+		if err := os.Remove(g.path); !errors.Is(err, os.ErrNotExist) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// trim deletes the oldest segments until both MaxBytes and MinFreeBytes are met.
+func (s *Store) trim() error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	excess := totalSize(s.segments) - s.config.MaxBytes
+	if free, err := s.free(); err == nil && free < s.config.MinFreeBytes && len(s.segments) > 0 {
+		s.config.Logger.Warn("disk is nearly full; the oldest metrics history is deleted", "dir", s.config.Dir, "freeBytes", free)
+		// The extra sixteenth leaves space for the next flush.
+		excess = max(excess, s.config.MinFreeBytes+s.config.MinFreeBytes/16-free)
+	}
+	return s.replace(nil, func(g *segment) bool {
+		drop := excess > 0
+		excess -= g.size
+		return drop
+	})
+}
+
+// checkSpace returns an error if writing the given bytes would leave less than MinFreeBytes. If the free space is
+// unknown, the write itself reports the problem.
+func (s *Store) checkSpace(bytes int64) error {
+	if free, err := s.free(); err == nil && free-bytes < s.config.MinFreeBytes {
+		return fmt.Errorf("the disk has %d MiB free, and %d MiB are reserved for other data", free>>20, s.config.MinFreeBytes>>20)
+	}
+	return nil
+}
+
+func freeBytes(dir string) (int64, error) {
+	var stat unix.Statfs_t
+	err := unix.Statfs(dir, &stat)
+	return int64(stat.Bavail * uint64(stat.Bsize)), err
+}
+
+func totalSize(segments []*segment) (bytes int64) {
+	for _, g := range segments {
+		bytes += g.size
+	}
+	return bytes
+}
