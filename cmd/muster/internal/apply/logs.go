@@ -4,13 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
-
-	"k8s.io/client-go/rest"
 
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 )
@@ -27,11 +24,7 @@ func TailLogs(access kubeconfig.Access) func(ctx context.Context, namespace, pod
 	return func(ctx context.Context, namespace, pod, container string, previous bool) []string {
 		ctx, cancel := context.WithTimeout(ctx, tailTimeout)
 		defer cancel()
-		config, err := restConfig(ctx, access)
-		if err != nil {
-			return nil
-		}
-		client, err := rest.HTTPClientFor(config)
+		client, err := access.HTTPClient(ctx)
 		if err != nil {
 			return nil
 		}
@@ -53,27 +46,4 @@ func TailLogs(access kubeconfig.Access) func(ctx context.Context, namespace, pod
 		}
 		return strings.Split(strings.TrimRight(string(text), "\n"), "\n")
 	}
-}
-
-// restConfig returns the client-go configuration for access.
-func restConfig(ctx context.Context, access kubeconfig.Access) (*rest.Config, error) {
-	out := &rest.Config{
-		Host: access.Server,
-		Impersonate: rest.ImpersonationConfig{
-			UserName: access.Impersonate.User, UID: access.Impersonate.UID, Groups: access.Impersonate.Groups, Extra: access.Impersonate.Extra,
-		},
-	}
-	if access.Dial != nil {
-		out.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return access.Dial(ctx, address) }
-	}
-	if access.ByToken != nil {
-		var err error
-		out.TLSClientConfig = rest.TLSClientConfig{ServerName: access.ServerName, CAData: access.CA}
-		out.BearerToken, err = access.ByToken.Token(ctx)
-		return out, err
-	}
-	out.TLSClientConfig = rest.TLSClientConfig{
-		ServerName: access.ServerName, CAData: access.KeyPair.CAPEM(), CertData: access.KeyPair.CertificatePEM(), KeyData: access.KeyPair.KeyPEM(),
-	}
-	return out, nil
 }

@@ -1,0 +1,33 @@
+package kubeconfig
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+
+	"k8s.io/client-go/rest"
+)
+
+// HTTPClient returns a client for requests to a.Server as a's user. A user with a bearer token logs in first.
+func (a Access) HTTPClient(ctx context.Context) (*http.Client, error) {
+	config := &rest.Config{
+		Host:            a.Server,
+		TLSClientConfig: rest.TLSClientConfig{ServerName: a.ServerName, CAData: a.CA},
+		Impersonate: rest.ImpersonationConfig{
+			UserName: a.Impersonate.User, UID: a.Impersonate.UID, Groups: a.Impersonate.Groups, Extra: a.Impersonate.Extra,
+		},
+	}
+	if a.Dial != nil {
+		config.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return a.Dial(ctx, address) }
+	}
+	if a.ByToken == nil {
+		config.CAData, config.CertData, config.KeyData = a.KeyPair.CAPEM(), a.KeyPair.CertificatePEM(), a.KeyPair.KeyPEM()
+		return rest.HTTPClientFor(config)
+	}
+	var err error
+	if config.BearerToken, err = a.ByToken.Token(ctx); err != nil {
+		return nil, fmt.Errorf("log in: %w", err)
+	}
+	return rest.HTTPClientFor(config)
+}
