@@ -24,6 +24,9 @@ rules:
 - apiGroups: [""]
   resources: [nodes/metrics]
   verbs: [get]
+- apiGroups: [metrics.muster.io]
+  resources: [series]
+  verbs: [get]
 - nonResourceURLs: [/metrics]
   verbs: [get]
 ---

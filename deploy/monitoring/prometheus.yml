@@ -3,6 +3,8 @@
 global:
   scrape_interval: 30s
 
+rule_files: [alerts.yml]
+
 scrape_configs:
 - job_name: apiserver
   scheme: https
@@ -74,3 +76,27 @@ scrape_configs:
   relabel_configs:
   - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: metrics, action: keep}
   - {source_labels: [__meta_kubernetes_pod_node_name], target_label: node}
+
+# The last two jobs replace kube-state-metrics and node-exporter with the latest samples of Muster's
+# metrics history. Without the samples' timestamps, the series of a deleted object end immediately.
+- job_name: muster-state
+  metrics_path: /prometheus/federate
+  params:
+    match[]: ['{__name__=~"kube_.+|muster_(node|route)_.+|muster_workload_(cpu|memory|network)_.+"}']
+  honor_labels: true
+  honor_timestamps: false
+  scheme: https
+  authorization: *token
+  tls_config: *cluster
+  static_configs: &api
+  - targets: [kubernetes.default.svc:443]
+
+- job_name: muster-machines
+  metrics_path: /prometheus/federate
+  params:
+    match[]: ['{__name__=~"node_.+"}']
+  honor_labels: true
+  scheme: https
+  authorization: *token
+  tls_config: *cluster
+  static_configs: *api
