@@ -58,13 +58,13 @@ func downsample(samples []sample, counter bool) []sample {
 	return kept
 }
 
-// fillStep returns the distance of the samples that fill adds for a range selector, or for an instant selector
-// if the range is 0. Every range of a minute or more then has enough samples for rate.
+// fillStep returns the greatest distance of filled samples for a range selector, or for an instant selector if the
+// range is 0. rate extrapolates wrongly from a few samples at uneven distances, so a range gets twenty.
 func fillStep(selectorRange int64) int64 {
 	if selectorRange == 0 {
 		return minute
 	}
-	return min(max(selectorRange/4, 15*second), resolution)
+	return min(max(selectorRange/20, 15*second), resolution)
 }
 
 // fill appends samples between two downsampled samples. It interpolates a counter, and repeats a gauge.
@@ -73,8 +73,9 @@ func fill(samples []sample, from, to sample, step int64, counter bool) []sample 
 		return samples
 	}
 	slope := (to.v - from.v) / float64(to.t-from.t)
-	for t := from.t + step; t < to.t; t += step {
-		v := from.v
+	parts := (to.t - from.t + step - 1) / step
+	for i := int64(1); i < parts; i++ {
+		t, v := from.t+(to.t-from.t)*i/parts, from.v
 		if counter && slope > 0 && !math.IsInf(slope, 0) {
 			v = min(v+slope*float64(t-from.t), to.v)
 		}

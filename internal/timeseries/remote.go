@@ -70,7 +70,7 @@ func (r remote) selectSeries(ctx context.Context, sel *selector) (*seriesSet, er
 func (s *seriesSet) receive(part *seriesv1.Series, sel *selector, budget *budget) error {
 	bytes := 0
 	if !part.GetContinued() {
-		if len(part.GetLabels())%2 != 0 {
+		if len(part.GetLabels())%2 != 0 || slices.ContainsFunc(part.GetLabels(), func(text string) bool { return len(text) > maxLabelBytes }) {
 			return errInvalidSeries
 		}
 		l := labels.FromStrings(part.GetLabels()...)
