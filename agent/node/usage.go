@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/runtime/cgroupstats"
 )
 
 // clockTick is the unit of /proc/stat. USER_HZ is 100 on every architecture; see proc(5).
@@ -43,7 +44,9 @@ func Usage() (used runtime.Usage, started time.Time, err error) {
 	used.Memory = sizes["MemTotal"] - sizes["MemFree"]
 	used.WorkingSet = used.Memory - sizes["Inactive(file)"]
 	used.Anonymous, used.Cache, used.Mapped, used.Swap = sizes["AnonPages"], sizes["Cached"], sizes["Mapped"], sizes["SwapTotal"]-sizes["SwapFree"]
-	used.CPUPressure, used.MemoryPressure, used.DiskPressure = pressure("cpu"), pressure("memory"), pressure("io")
+	used.CPUPressure = cgroupstats.Pressure("/proc/pressure/cpu")
+	used.MemoryPressure = cgroupstats.Pressure("/proc/pressure/memory")
+	used.DiskPressure = cgroupstats.Pressure("/proc/pressure/io")
 	for name, into := range map[string]*uint64{"pgfault": &used.PageFaults, "pgmajfault": &used.MajorPageFaults} {
 		if n, err := numberIn("/proc/vmstat", name); err == nil { // Not every kernel reports these.
 			*into = uint64(n)

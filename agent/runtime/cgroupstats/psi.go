@@ -1,4 +1,4 @@
-package node
+package cgroupstats
 
 import (
 	"fmt"
@@ -9,10 +9,10 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 )
 
-// pressure reads the host's pressure stall information (PSI) for cpu, memory or io. It is zero if the kernel
-// has no PSI.
-func pressure(resource string) runtime.Pressure {
-	content, err := os.ReadFile("/proc/pressure/" + resource)
+// Pressure reads a file of pressure stall information (PSI), of a cgroup or of the host. The result is zero if
+// the kernel has no PSI.
+func Pressure(file string) runtime.Pressure {
+	content, err := os.ReadFile(file)
 	if err != nil {
 		return runtime.Pressure{}
 	}
