@@ -198,10 +198,10 @@ func TestMetricsAndTheLog(t *testing.T) {
 	// A request is counted before the last of its answer is sent.
 	rig.Set("p", plain(to("/changed", "a")))
 	got := series(t, registry)
-	for _, name := range []string{"requests_total 200 Ingress a ns", "requests_total 500 Ingress a ns", "errors_total Ingress a ns backend"} {
+	for _, name := range []string{"requests_total 200 Ingress a ns a", "requests_total 500 Ingress a ns a", "errors_total Ingress a ns backend a"} {
 		equal(t, name, got[name], 1)
 	}
-	equal(t, "latencies", got["request_duration_seconds Ingress a ns"], 2)
+	equal(t, "latencies", got["request_duration_seconds Ingress a ns a"], 2)
 	equal(t, "the route that is gone has series", strings.Contains(fmt.Sprint(got), "none"), false)
 
 	rig.Stop()

@@ -59,6 +59,7 @@ type backend struct {
 	*upstream.Backend
 	spec    *ingressconfig.Backend
 	mirrors []*mirror
+	meter   *traffic.Meter // nil for the fallback
 }
 
 // New always returns a route. After an error, the route returns 500. The route retains spec.
@@ -75,7 +76,9 @@ func New(spec *ingressconfig.Route, shared *Shared) (*Route, error) {
 	r.mirrors = r.useFilters(&spec.Filters)
 	for i := range spec.Backends {
 		b := &spec.Backends[i]
-		r.backends = append(r.backends, &backend{r.use(b), b, r.useFilters(&b.Filters)})
+		meter, release := shared.Meters.UseBackend(spec.Source, b.Service)
+		r.releases = append(r.releases, release)
+		r.backends = append(r.backends, &backend{r.use(b), b, r.useFilters(&b.Filters), meter})
 		r.shares.Add(b.Weight)
 	}
 	if f := spec.Fallback; f != nil {
@@ -191,6 +194,9 @@ func (r *Route) admitted(w http.ResponseWriter, request *http.Request) {
 	}
 	if copies := r.copies(x, r.mirrors); copies != nil {
 		defer copies()
+	}
+	if b != nil { // A request counts for the chosen backend even if the fallback serves it.
+		x.record.Meter = b.meter
 	}
 	b = r.fallbackFor(x, b)
 	if x.backend = b; b == nil {

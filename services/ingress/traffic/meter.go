@@ -33,7 +33,7 @@ const (
 var bounds = [...]float64{.001, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 60}
 
 func describe(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("muster_ingress_"+name, help, append([]string{"kind", "namespace", "name"}, labels...), nil)
+	return prometheus.NewDesc("muster_ingress_"+name, help, append([]string{"kind", "namespace", "name", "service"}, labels...), nil)
 }
 
 var (
@@ -48,13 +48,20 @@ var (
 // object. The zero value is ready to use.
 type Meters struct {
 	mu     sync.Mutex
-	meters map[ingressconfig.Source]*Meter
+	meters map[subject]*Meter
 }
 
-// Meter counts for one object.
+// subject is a routing object and one of its backend Services. service is empty for streams, and for requests
+// that are not assigned to a Service.
+type subject struct {
+	source  ingressconfig.Source
+	service string
+}
+
+// Meter counts for one subject.
 type Meter struct {
-	source ingressconfig.Source
-	users  int // under the lock of Meters
+	subject
+	users int // under the lock of Meters
 
 	mu      sync.Mutex
 	codes   map[int]uint64
@@ -67,21 +74,27 @@ type Meter struct {
 
 // Use returns an object's meter. Its series exist until every user has called release.
 func (ms *Meters) Use(source ingressconfig.Source) (m *Meter, release func()) {
+	return ms.UseBackend(source, "")
+}
+
+// UseBackend is Use for the requests that an object routes to one Service.
+func (ms *Meters) UseBackend(source ingressconfig.Source, service string) (m *Meter, release func()) {
+	key := subject{source, service}
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	if ms.meters == nil {
-		ms.meters = map[ingressconfig.Source]*Meter{}
+		ms.meters = map[subject]*Meter{}
 	}
-	if m = ms.meters[source]; m == nil {
-		m = &Meter{source: source}
-		ms.meters[source] = m
+	if m = ms.meters[key]; m == nil {
+		m = &Meter{subject: key}
+		ms.meters[key] = m
 	}
 	m.users++
 	return m, func() {
 		ms.mu.Lock()
 		defer ms.mu.Unlock()
 		if m.users--; m.users == 0 {
-			delete(ms.meters, m.source)
+			delete(ms.meters, key)
 		}
 	}
 }
@@ -134,7 +147,7 @@ func (m *Meter) read() (all []prometheus.Metric) {
 	if m.codes == nil {
 		return nil
 	}
-	labels := []string{m.source.Kind, m.source.Namespace, m.source.Name}
+	labels := []string{m.source.Kind, m.source.Namespace, m.source.Name, m.service}
 	counter := func(d *prometheus.Desc, n uint64, more ...string) {
 		all = append(all, prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), slices.Concat(labels, more)...))
 	}
