@@ -28,12 +28,7 @@ func (a *Agent) newStats() *stats.Stats {
 	a.pods.OnChange(func(_, _ *corev1.Pod) { changes.Add(1) })
 	return stats.New(stats.Config{
 		Node: a.cfg.NodeName, DataDir: a.cfg.DataDir, Runtime: a.cfg.Runtime, Pod: a.pods.Get, Changes: changes.Load, Parts: parts,
-		Volumes: func(podUID string) []persistent.Usage {
-			if volumes := a.volumes.Load(); volumes != nil {
-				return volumes.Usage(podUID)
-			}
-			return nil
-		},
+		Volumes: a.volumeUsage,
 		Disk: func(ctx context.Context, p *corev1.Pod) (pod.Disk, error) {
 			manager := a.manager.Load()
 			if manager == nil {
@@ -44,6 +39,13 @@ func (a *Agent) newStats() *stats.Stats {
 		},
 		Logger: a.cfg.Logger.With("component", "stats"),
 	})
+}
+
+func (a *Agent) volumeUsage(podUID string) []persistent.Usage {
+	if volumes := a.volumes.Load(); volumes != nil {
+		return volumes.Usage(podUID)
+	}
+	return nil
 }
 
 // Usage returns the resource usage of the node and its pods.

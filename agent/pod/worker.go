@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,8 @@ type worker struct {
 	finished atomic.Bool
 	// signers has the IDs of the keys that signed the tokens in the pod's volumes.
 	signers atomic.Pointer[[]string]
+	// observed is the runtime's last response, for Snapshots.
+	observed atomic.Pointer[runtime.Pod]
 
 	mu          sync.Mutex // guards what follows
 	spec        *corev1.Pod
@@ -83,6 +86,7 @@ func newWorker(m *Manager, uid, name string) *worker {
 		probes:     probes{running: map[string]*runningProbe{}},
 		references: newReferences(m.cfg.API),
 	}
+	w.status = newStatusWriter(w.cfg.API, w.log)
 	w.certificates = podcertificate.New(certificateAPI{w}, w.event, w.log)
 	return w
 }
@@ -135,7 +139,6 @@ func (w *worker) markGone() {
 }
 
 func (w *worker) run(ctx context.Context) {
-	w.status = newStatusWriter(w.cfg.API, w.log)
 	writerCtx, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { w.status.run(writerCtx) })
@@ -227,6 +230,7 @@ func (w *worker) refresh(ctx context.Context) error {
 	default:
 		w.state, w.found = state, true
 	}
+	w.observed.Store(&runtime.Pod{Sandbox: w.state.Sandbox, Containers: slices.Clone(w.state.Containers)})
 	w.addMissing()
 	return w.addPendingRestarts()
 }

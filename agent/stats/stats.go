@@ -1,6 +1,6 @@
 // Package stats collects the resource usage of the node and its pods for /stats/summary, /metrics/resource
-// and /metrics/cadvisor. It measures on demand and caches little, so an unmonitored node spends nothing on
-// it.
+// and /metrics/cadvisor. It measures on demand and caches little. Package metricshistory samples a part
+// of the same values periodically.
 package stats
 
 import (

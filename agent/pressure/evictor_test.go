@@ -1,0 +1,82 @@
+package pressure_test
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/agent/pod"
+	"github.com/musterhq/muster/agent/pressure"
+)
+
+// shortNode lacks a resource until the step named enough has been taken.
+type shortNode struct {
+	signal pressure.Signal
+	enough string
+	steps  []string
+}
+
+func (n *shortNode) take(step string) error {
+	n.steps = append(n.steps, step)
+	return nil
+}
+
+func (n *shortNode) observe(context.Context) (pressure.Observations, error) {
+	o := pressure.Observation{Capacity: 100 << 30}
+	if len(n.steps) > 0 && n.steps[len(n.steps)-1] == n.enough {
+		o.Available = o.Capacity
+	}
+	return pressure.Observations{Signals: map[pressure.Signal]pressure.Observation{n.signal: o}}, nil
+}
+
+func (n *shortNode) Evictable() []*corev1.Pod                          { return []*corev1.Pod{{}} }
+func (n *shortNode) Evict(context.Context, string, pod.Eviction) error { return n.take("pod") }
+func (n *shortNode) RemoveDeadContainers(context.Context)              { _ = n.take("containers") }
+func (n *shortNode) RemoveUnused(context.Context) error                { return n.take("images") }
+func (n *shortNode) Measure(context.Context, *corev1.Pod, bool) (pod.Used, error) {
+	return pod.Used{}, nil
+}
+
+type history struct {
+	node *shortNode
+	name string
+}
+
+func (h history) Release() error { return h.node.take(h.name) }
+
+func TestHistoriesAreReleasedBeforePodsAndOnlyIfThatHelps(t *testing.T) {
+	for _, c := range []struct {
+		signal       pressure.Signal
+		enough, want string
+	}{
+		{pressure.NodeDisk, "containers", "containers"},
+		{pressure.NodeDisk, "logs", "containers logs"},
+		{pressure.NodeDisk, "metrics", "containers logs metrics"},
+		{pressure.NodeDisk, "pod", "containers logs metrics pod"},
+		{pressure.ImageDisk, "pod", "containers images pod"},
+		{pressure.Memory, "pod", "pod"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := &shortNode{signal: c.signal, enough: c.enough}
+			monitor, err := pressure.NewMonitor(pressure.Settings{}, n.observe)
+			if err != nil {
+				t.Fatal(err)
+			}
+			e := pressure.Evictor{
+				Monitor: monitor, Pods: n, Images: n, Histories: []pressure.History{history{n, "logs"}, history{n, "metrics"}},
+				Notify: func(_, _, _ string) {}, Logger: slog.New(slog.DiscardHandler),
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+			defer cancel()
+			_ = e.Run(ctx)
+			if got := strings.Join(n.steps, " "); got != c.want {
+				t.Errorf("%+v: got %s", c, got)
+			}
+		})
+	}
+}
