@@ -26,7 +26,7 @@ test-vm: setup images ## IPVS, cgroup v2, project quotas and the quick start on 
 test-all: setup ## Every test target, including QEMU and third-party suites; takes hours, needs root
 	@scripts/stages lint check-generated check-compatibility test test-kernel test-e2e test-long chaos-sim chaos fuzz \
 		test-vm test-power test-package compose-check chaos-compose test-compose-vm \
-		test-databases test-helm test-login test-monitoring test-operators test-plugins test-differential conformance gateway-conformance cyclonus
+		test-databases test-helm test-login test-monitoring test-operators test-plugins test-promql test-differential conformance gateway-conformance cyclonus
 
 test-power: ## Cut the power of a machine in QEMU that runs a cluster, and check what remains
 	scripts/test-vm power
@@ -43,10 +43,13 @@ test-databases test-helm test-login test-monitoring test-operators test-plugins:
 test-databases: database-images ## Kill the nodes of PostgreSQL, Patroni and Redis while clients write; needs root
 test-helm: ## Install, upgrade, roll back and remove a chart with Helm; needs root
 test-login: ## Log in with kubelogin at a local OIDC issuer; needs root
-test-monitoring: debian-prometheus ## Scrape a cluster with Debian's Prometheus, and load the rules in RULES=DIR; needs root
+test-monitoring: debian-prometheus ## Compare the metrics history with Debian's Prometheus, and evaluate all panels, alerts and the rules in RULES=DIR; needs root
 test-monitoring: ARGS += $(if $(RULES),-args -rules '$(abspath $(RULES))')
 test-operators: ## Build and run third-party operators; slow, needs root
 test-plugins: ## Build and run third-party CSI drivers, a device plugin, csi-sanity and crictl; slow, needs root
+
+test-promql: ## Run Prometheus' PromQL test suite against the metrics history store
+	GOWORK=off go -C integration/conformance/promql test -count 1 . $(ARGS)
 
 fuzz: ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patch selects targets (make test runs the seeds)
 	@scripts/fuzz $(or $(DURATION),30s) "$(ONLY)"
@@ -95,7 +98,7 @@ gateway-conformance: build ## Run Gateway API's conformance suite; ARGS='-test.r
 	@scripts/gateway-conformance $(ARGS)
 
 debian-prometheus:
-	@scripts/debian-file prometheus usr/bin/prometheus && scripts/debian-file busybox-static bin/busybox
+	@scripts/debian-file prometheus usr/bin/prometheus && scripts/debian-file prometheus usr/bin/promtool && scripts/debian-file busybox-static bin/busybox
 
 database-images: build
 	@scripts/setup mmdebstrap && scripts/databases
