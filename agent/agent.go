@@ -27,6 +27,7 @@ import (
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/timeseries"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/events"
 	"github.com/musterhq/muster/sdk/informer"
@@ -54,6 +55,8 @@ type Agent struct {
 	manager atomic.Pointer[pod.Manager]
 	stats   *stats.Stats
 	probes  *prometheus.Registry
+	// history is nil if the metrics history is disabled or could not be opened.
+	history *timeseries.Store
 	// imagesChanged is signalled after an image was pulled or removed.
 	imagesChanged chan struct{}
 }
@@ -92,6 +95,7 @@ func New(cfg Config) (*Agent, error) {
 	a.cfg.Runtime = imageWatcher{cfg.Runtime, a.imagesChanged}
 	a.network = a.newNetwork()
 	a.stats = a.newStats()
+	a.history = a.openHistory(cfg.MetricsHistoryBytes)
 	a.cfg.Metrics.MustRegister(collector{a})
 	a.countTerminations()
 	return a, nil
@@ -135,6 +139,7 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 	group.Go(func() error { return a.start(ctx, group) })
 	group.Go(func() error { return a.killStaleCommands(ctx) })
 	group.Go(func() error { return a.stats.Run(ctx) })
+	group.Go(func() error { return a.recordHistory(ctx, a.history) })
 	err = group.Wait()
 	if errors.Is(err, context.Canceled) {
 		return nil

@@ -122,6 +122,8 @@ type Config struct {
 	Eviction pressure.Settings
 	// Observe reports the node's available resources; nil measures the host.
 	Observe func(ctx context.Context) (pressure.Observations, error)
+	// MetricsHistoryBytes limits the metrics history on disk; 0 disables and deletes it.
+	MetricsHistoryBytes int64
 	// Registered is called once the Node exists. It may be nil.
 	Registered func()
 	// Metrics is served at /metrics, and the agent adds its own collectors; nil creates a registry.

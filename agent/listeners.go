@@ -11,8 +11,10 @@ import (
 	"github.com/musterhq/muster/agent/stream"
 	"github.com/musterhq/muster/internal/process/support"
 	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/timeseries"
 	"github.com/musterhq/muster/internal/transport/serve"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
+	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
 	supportv1 "github.com/musterhq/muster/proto/muster/support/v1"
 	"github.com/musterhq/muster/sdk/review"
 )
@@ -23,6 +25,9 @@ func (a *Agent) serve(ctx context.Context) error {
 	streams := stream.New(a.pods, a.cfg.Runtime)
 	both := serve.NewBoth(a.cfg.Logger.With("component", "service"), a.cfg.Listener, a.cfg.KeyPair, guard, a.kubeletAPI(streams))
 	agentv1.RegisterAgentServiceServer(both.GRPC, &service{agent: a, streams: streams})
+	if a.history != nil {
+		seriesv1.RegisterSeriesServiceServer(both.GRPC, timeseries.NewService(a.history))
+	}
 	gatherers := new(support.Gatherers)
 	gatherers.Set("agent", a.cfg.Metrics)
 	supportv1.RegisterSupportServiceServer(both.GRPC, &support.Service{Logger: a.cfg.Logger, Gatherers: gatherers, Checks: a.checks})

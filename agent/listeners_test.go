@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/timeseries"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
@@ -34,7 +35,7 @@ func TestPortIsShared(t *testing.T) {
 		return out
 	}
 	c := config(t)
-	c.KeyPair = pair(pki.NodeIdentity("n1"))
+	c.KeyPair, c.MetricsHistoryBytes = pair(pki.NodeIdentity("n1")), 1<<30
 	if c.Listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
@@ -72,6 +73,13 @@ func TestPortIsShared(t *testing.T) {
 		_, err = agentv1.NewAgentServiceClient(conn).Ping(t.Context(), &agentv1.PingRequest{})
 		if status.Code(err) != tc.code {
 			t.Errorf("gRPC, %s: %v, want %s", name, err, tc.code)
+		}
+		querier, err := timeseries.Remote(conn).Querier(0, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err = querier.LabelNames(t.Context(), nil); status.Code(err) != tc.code {
+			t.Errorf("metrics history, %s: %v, want %s", name, err, tc.code)
 		}
 		_ = conn.Close()
 	}

@@ -121,6 +121,7 @@ func addNodeFlags(c *cobra.Command, config *node.Config) {
 	addRuntimeFlags(c, config)
 	addRegisterFlags(c, config)
 	addAllocatableFlags(c, config)
+	addNodeMetricsFlag(c, &config.MetricsHistoryMiB)
 	addEvictionFlags(c, &config.Eviction)
 	config.Shutdown = pod.DefaultShutdownPeriods()
 	f.Var((*shutdownPeriods)(&config.Shutdown), "shutdown-grace-period-by-pod-priority",

@@ -67,6 +67,8 @@ type Config struct {
 	// Reserved is the resources withheld from pods, and MaxPods the node's pod capacity.
 	Reserved agentnode.Reservation
 	MaxPods  int
+	// MetricsHistoryMiB limits the metrics history on disk; 0 disables and deletes it.
+	MetricsHistoryMiB uint32
 	// Shutdown lists the grace periods for graceful node shutdown, by pod priority.
 	Shutdown []pod.ShutdownPeriod
 	// GossipPort is the node's gossip port; 0 selects the default.
@@ -162,7 +164,7 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 	a, err := agent.New(agent.Config{
 		NodeName: m.Name, NodeIP: ip, SecondIP: n.second, DataDir: filepath.Join(config.DataDir, "agent"), PublicLogs: publicLogs, KubeletDir: kubeletDir, Servers: m.APIAddresses,
 		KeyPair: n.pair, GossipKeyring: ring, GossipListen: config.gossipAddress(ip), GossipJoin: func() []string { return n.member.Load().GossipAddresses }, Runtime: n.runtime,
-		CRISocket: config.CRISocket, CRIRuntime: n.runtime, CredentialProviders: providers,
+		CRISocket: config.CRISocket, CRIRuntime: n.runtime, CredentialProviders: providers, MetricsHistoryBytes: int64(config.MetricsHistoryMiB) << 20,
 		ProxyMode: config.ProxyMode, Overlay: config.Overlay, CNIDir: config.CNIDir, CgroupParent: config.CgroupParent, UnsafeSysctls: config.UnsafeSysctls, Labels: config.Labels, Taints: config.Taints, Cloud: config.Cloud, Eviction: config.Eviction,
 		ClusterDomain: m.Networking.Domain, ClusterDNS: m.Networking.DNSAddress(), ServiceCIDR: m.Networking.ServiceCIDR, ClusterCIDR: m.Networking.PodCIDR,
 		Plan: m.Networking, PodsMax: m.Networking.PodsPerNode(), MaxPods: config.MaxPods, Reserved: config.Reserved, Registered: config.Ready, Logger: config.Logger,
