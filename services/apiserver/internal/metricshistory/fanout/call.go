@@ -1,0 +1,155 @@
+package fanout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/util/annotations"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/status"
+
+	"github.com/musterhq/muster/internal/timeseries"
+)
+
+const (
+	// parallelCalls is how many members one selector queries at a time.
+	parallelCalls = 64
+	// connectTimeout is how long a member may take to accept a connection. After that, all queries skip it
+	// for skipSilent. A slow call has no such effect, because the query may be the cause.
+	connectTimeout = 2 * time.Second
+	skipSilent     = 15 * time.Second
+	// callTimeout is how long a member may take to respond.
+	callTimeout = 5 * time.Second
+	// maxBytesPerMember limits a member's labels and compressed samples for one selector.
+	maxBytesPerMember = 32 << 20
+	// MaxBytes is the budget for all selectors of a query, which callers set with timeseries.WithBudget.
+	MaxBytes = 128 << 20
+)
+
+// limitError fails a query.
+type limitError string
+
+func (e limitError) Error() string {
+	return "the query exceeds " + string(e) + "; add label matchers, shorten the range, or query the one-minute summaries"
+}
+
+var (
+	errTooManySeries = limitError(fmt.Sprintf("the limit of %d series", MaxSeries))
+	errDown          = errors.New("down")
+)
+
+// each calls the members in parallel, and returns their results in order. A member that fails has the zero
+// result and a warning.
+func each[T any](ctx context.Context, q *querier, members []Member, mint, maxt int64,
+	call func(context.Context, Member, storage.Querier) (T, error),
+) ([]T, annotations.Annotations, error) {
+	results, failures := make([]T, len(members)), make([]error, len(members))
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(parallelCalls)
+	for i, m := range members {
+		if known, ok := q.failed.Load(m.String()); ok {
+			failures[i] = known.(error)
+			continue
+		}
+		group.Go(func() error {
+			var result T
+			err := q.with(running, m, mint, maxt, func(ctx context.Context, from storage.Querier) (err error) {
+				result, err = call(ctx, m, from)
+				return err
+			})
+			switch {
+			case err == nil:
+				results[i] = result
+			case running.Err() != nil:
+				return running.Err()
+			case errors.Is(err, timeseries.ErrLimit):
+				return limitError(fmt.Sprintf("the limit of %d MiB of data from one server or node, or of %d MiB in total, on %s", maxBytesPerMember>>20, MaxBytes>>20, m))
+			case errors.As(err, new(limitError)), m.Connect == nil:
+				return err
+			default:
+				failures[i] = fmt.Errorf("the results omit %s: %s", m, reasonOf(err))
+				q.failed.Store(m.String(), failures[i])
+			}
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, nil, err
+	}
+	var warnings annotations.Annotations
+	for _, failure := range failures {
+		if failure != nil {
+			warnings.Add(failure)
+		}
+	}
+	return results, warnings, nil
+}
+
+// reasonOf describes a member's failure. It never quotes the member, whose text could name anything.
+func reasonOf(err error) string {
+	switch {
+	case errors.Is(err, errDown):
+		return "it is unreachable"
+	case errors.Is(err, context.DeadlineExceeded), status.Code(err) == codes.DeadlineExceeded:
+		return fmt.Sprintf("it did not respond within %s", callTimeout)
+	case status.Code(err) == codes.Unimplemented:
+		return "its metrics history is disabled, or its version has none"
+	}
+	return fmt.Sprintf("the call failed (%s)", status.Code(err))
+}
+
+// with passes a member's store to use.
+func (c *Cluster) with(ctx context.Context, m Member, mint, maxt int64, use func(context.Context, storage.Querier) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	store := c.own
+	if m.Connect != nil {
+		conn, err := c.connect(ctx, m)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = conn.Close() }()
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		store = timeseries.Remote(conn)
+	}
+	q, err := store.Querier(mint, maxt)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = q.Close() }()
+	return use(timeseries.WithBudget(ctx, maxBytesPerMember), q)
+}
+
+// connect returns a connection that is ready.
+func (c *Cluster) connect(ctx context.Context, m Member) (*grpc.ClientConn, error) {
+	if until, ok := c.silent.Load(m.String()); m.Down || ok && time.Now().Before(until.(time.Time)) {
+		return nil, errDown
+	}
+	c.silent.Delete(m.String())
+	conn, err := m.Connect()
+	if err != nil {
+		return nil, errDown
+	}
+	wait, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	conn.Connect()
+	for state := conn.GetState(); state != connectivity.Ready; state = conn.GetState() {
+		if state == connectivity.TransientFailure || !conn.WaitForStateChange(wait, state) {
+			if wait.Err() != nil && ctx.Err() == nil {
+				c.silent.Store(m.String(), time.Now().Add(skipSilent))
+			}
+			_ = conn.Close()
+			return nil, errDown
+		}
+	}
+	return conn, nil
+}

@@ -1,0 +1,125 @@
+// Package record derives the series that a server records from the cluster's state and from the process's
+// own metrics. It does no I/O.
+package record
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+// Add receives one sample.
+type Add func(labels.Labels, float64)
+
+type sample struct {
+	labels labels.Labels
+	value  float64
+}
+
+// Objects produces kube-state-metrics' series. It visits only the namespaces in which a kind has changed, and
+// decodes only the changed objects. The zero value is ready for use by one goroutine.
+type Objects struct {
+	groups map[state.Key]*group // by resource and namespace
+}
+
+// group holds the samples of one kind in one namespace.
+type group struct {
+	mark    state.Mark
+	objects map[string]object
+	samples []sample // of all objects; those with equal labels are added up
+}
+
+type object struct {
+	revision uint64
+	samples  []sample
+}
+
+// Sample adds the samples of all objects in the view. An object that cannot be decoded is skipped, and
+// reported once.
+func (o *Objects) Sample(view state.View, add Add) error {
+	namespaces := []string{}
+	for e := range view.List("namespaces", "") {
+		namespaces = append(namespaces, e.Key.Name)
+	}
+	var errs []error
+	next := make(map[state.Key]*group, len(o.groups))
+	for _, k := range kinds {
+		within := namespaces
+		if k.clusterScoped {
+			within = []string{""}
+		}
+		for _, namespace := range within {
+			key, mark := state.Key{Resource: k.resource, Namespace: namespace}, view.Mark(k.resource, namespace)
+			if mark == (state.Mark{}) {
+				continue
+			}
+			g := o.groups[key]
+			if g == nil {
+				g = &group{}
+			}
+			if g.mark != mark {
+				errs = append(errs, g.update(view, k, namespace))
+				g.mark = mark
+			}
+			next[key] = g
+			for _, s := range g.samples {
+				add(s.labels, s.value)
+			}
+		}
+	}
+	o.groups = next
+	return errors.Join(errs...)
+}
+
+func (g *group) update(view state.View, k kind, namespace string) (failure error) {
+	before, positions := g.objects, make(map[uint64]int, len(g.samples))
+	g.objects, g.samples = make(map[string]object, len(before)), make([]sample, 0, len(g.samples))
+	for e := range view.List(k.resource, namespace) {
+		obj := before[e.Key.Name]
+		if obj.revision != e.ModRevision {
+			w := &writer{prefix: k.prefix, base: []string{"job", "kube-state-metrics", "namespace", namespace}}
+			w.base = append(w.base, k.label, e.Key.Name)
+			if err := k.write(w, e.Value()); err != nil {
+				failure = fmt.Errorf("decode %s: %w", e.Key, err)
+			}
+			obj = object{e.ModRevision, w.samples}
+		}
+		g.objects[e.Key.Name] = obj
+		for _, s := range obj.samples {
+			hash := s.labels.Hash()
+			if i, ok := positions[hash]; ok {
+				g.samples[i].value += s.value
+				continue
+			}
+			positions[hash] = len(g.samples)
+			g.samples = append(g.samples, s)
+		}
+	}
+	return failure
+}
+
+// maxValueLength bounds a label value, in bytes. Object names fit, but some status fields have no limit.
+const maxValueLength = 253
+
+// writer collects the samples of one object.
+type writer struct {
+	prefix  string   // of the metric names
+	base    []string // label names and values of all samples
+	samples []sample
+}
+
+// add appends a sample. Labels with empty values are omitted.
+func (w *writer) add(name string, value float64, pairs ...string) {
+	b := labels.NewBuilder(labels.EmptyLabels()).Set("__name__", w.prefix+name)
+	for _, list := range [][]string{w.base, pairs} {
+		for i := 0; i < len(list); i += 2 {
+			value := list[i+1]
+			b.Set(list[i], strings.ToValidUTF8(value[:min(len(value), maxValueLength)], ""))
+		}
+	}
+	w.samples = append(w.samples, sample{b.Labels(), value})
+}
