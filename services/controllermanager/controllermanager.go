@@ -92,7 +92,8 @@ type Config struct {
 	ProbeTLS *tls.Config
 	// ProbeDial opens connections to agents; nil is TCP.
 	ProbeDial func(ctx context.Context, address string) (net.Conn, error)
-	// API calls the API servers' REST port as the controller manager, to reach pods through the API proxy.
+	// API calls the API servers' REST port as the controller manager, to reach pods through the API proxy
+	// and to read custom and external metrics.
 	API http.RoundTripper
 	// Disable lists the disabled components; see Components.
 	Disable []string
@@ -201,7 +202,7 @@ func (m *Manager) controllers() []controller.Controller {
 		resourceclaim.New(m.client(resourceClaimAccount), caches),
 		resourceclaim.NewForPods(m.as(resourceClaimAccount)),
 		devicetainteviction.New(m.as("device-taint-eviction-controller")),
-		horizontalpodautoscaler.New(m.as("horizontal-pod-autoscaler")),
+		horizontalpodautoscaler.New(m.as("horizontal-pod-autoscaler")).WithAPI(m.cfg.API),
 		loadbalancer.New(m.client(serviceAccount), caches, m.recorder(serviceAccount), loadbalancer.Config{
 			Disabled: slices.Contains(m.cfg.Disable, LoadBalancer), Pool: m.cfg.LoadBalancerPool, Outages: m.monitor.Outages(),
 		}),

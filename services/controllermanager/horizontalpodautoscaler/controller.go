@@ -3,13 +3,16 @@ package horizontalpodautoscaler
 import (
 	"context"
 	"maps"
+	"net/http"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	metricsv1beta1 "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 
@@ -33,6 +36,7 @@ type Controller struct {
 	autoscalers   lookup.ByNamespace[*autoscalingv2.HorizontalPodAutoscaler]
 	pods          targetPods
 	targets       targets
+	metrics       metricsClient
 	states        states
 	reconcileDone func(*autoscalingv2.HorizontalPodAutoscaler)
 }
@@ -46,6 +50,18 @@ func New(client *sdk.Client, caches *controller.Caches, events podcontrol.Record
 		targets:     targets{client: client},
 	}
 	c.reconcileDone = lookup.OnDelete(c.autoscalers.Informer, c.states.forget)
+	endpoints := lookup.Namespaces[*discoveryv1.EndpointSlice](caches)
+	c.metrics.resourceOf = c.targets.resourceOf
+	c.metrics.servers = func() []string {
+		slice, _ := endpoints.Get(metav1.NamespaceDefault, "kubernetes")
+		return apiServers(slice)
+	}
+	return c
+}
+
+// WithAPI sets the transport to the API servers' REST port, which custom and external metrics need.
+func (c *Controller) WithAPI(api http.RoundTripper) *Controller {
+	c.metrics.transport = api
 	return c
 }
 
@@ -58,6 +74,7 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.For(controller.Self[*autoscalingv2.HorizontalPodAutoscaler]),
 		controller.Reads[*corev1.Pod](),
 		controller.Reads[*appsv1.ReplicaSet](),
+		controller.Reads[*discoveryv1.EndpointSlice](),
 	}
 }
 
@@ -103,6 +120,9 @@ func (c *Controller) evaluate(ctx context.Context, hpa *autoscalingv2.Horizontal
 			}
 			return page.Items, nil
 		},
+		Read: func(m *autoscalingv2.MetricSpec, pods labels.Selector) (Reading, error) {
+			return c.metrics.read(ctx, hpa.Namespace, m, pods)
+		},
 	}
 	typ, scale, err := c.targets.scale(ctx, hpa)
 	if ctx.Err() != nil {
@@ -120,6 +140,11 @@ func (c *Controller) evaluate(ctx context.Context, hpa *autoscalingv2.Horizontal
 	}
 	if plan.Replicas == nil {
 		return plan, nil
+	}
+	if plan.Before != nil {
+		if err := c.write(ctx, hpa, *plan.Before); err != nil {
+			return Plan{}, err
+		}
 	}
 	scale = scale.DeepCopy()
 	scale.Spec.Replicas, scale.ResourceVersion = *plan.Replicas, "" // Other changes of the target do not matter.

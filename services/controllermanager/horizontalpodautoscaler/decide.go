@@ -1,6 +1,6 @@
 // Package horizontalpodautoscaler implements the HorizontalPodAutoscaler controller, which scales workloads
-// by resource usage. Decide is pure; the Controller applies its plans. Reasons, messages and arithmetic
-// follow Kubernetes.
+// by resource usage and by custom and external metrics. Decide is pure; the Controller applies its plans.
+// Reasons, messages and arithmetic follow Kubernetes.
 package horizontalpodautoscaler
 
 import (
@@ -29,6 +29,8 @@ type Observed struct {
 	Others map[string]labels.Selector
 	// Usage returns the metrics of the selected pods. It is called lazily, and at most once.
 	Usage func(labels.Selector) ([]*metricsv1beta1.PodMetrics, error)
+	// Read is called at most once for each Pods, Object or External metric.
+	Read MetricReader
 	// History is the result of the previous decision.
 	History History
 	Now     time.Time
@@ -41,6 +43,9 @@ type Event struct{ Type, Reason, Message string }
 type Plan struct {
 	// Replicas is the target's new scale, or nil.
 	Replicas *int32
+	// Before, if not nil, is a status to write before scaling. A target at zero replicas whose autoscaler lacks
+	// the condition ScaledToZero would never be scaled up again.
+	Before *autoscalingv2.HorizontalPodAutoscalerStatus
 	// Status and Events are recorded after scaling.
 	Status autoscalingv2.HorizontalPodAutoscalerStatus
 	Events []Event
@@ -81,6 +86,9 @@ func Decide(o Observed) Plan {
 	if d.plan.History.Recommendations == nil { // The previous leader's recommendations are unknown.
 		d.plan.History.recommend(d.current, o.Now)
 	}
+	if d.scaledToZero() || d.plan.History.scaledToZero {
+		d.setScaledToZero(d.current == 0) // A user may have scaled the target up.
+	}
 	desired, reason, ok := d.desired()
 	if !ok {
 		return d.plan
@@ -103,7 +111,7 @@ func (d *decision) desired() (replicas int32, reason string, ok bool) {
 	case d.current > d.spec.MaxReplicas:
 		d.report(nil)
 		return d.spec.MaxReplicas, "Current number of replicas above Spec.MaxReplicas", true
-	case d.current != 0 && d.current < d.min:
+	case d.current < d.min:
 		d.report(nil)
 		return d.min, "Current number of replicas below Spec.MinReplicas", true
 	}
@@ -118,17 +126,10 @@ func (d *decision) desired() (replicas int32, reason string, ok bool) {
 	} else if wanted < d.current {
 		reason = "All metrics below target"
 	}
-	replicas = d.limit(wanted)
-	if d.current == 0 && replicas < d.min {
-		replicas = d.min
-		if reason == "" {
-			reason = "Current number of replicas below Spec.MinReplicas"
-		}
-	}
-	return replicas, reason, true
+	return d.limit(wanted), reason, true
 }
 
-// scaledToZero reports whether Kubernetes' autoscaler, rather than a user, scaled the target to zero.
+// scaledToZero reports whether the autoscaler, rather than a user, scaled the target to zero.
 func (d *decision) scaledToZero() bool {
 	for _, c := range d.plan.Status.Conditions {
 		if c.Type == autoscalingv2.ScaledToZero {
@@ -136,6 +137,14 @@ func (d *decision) scaledToZero() bool {
 		}
 	}
 	return false
+}
+
+func (d *decision) setScaledToZero(zero bool) {
+	if d.plan.History.scaledToZero = zero; zero {
+		d.set(autoscalingv2.ScaledToZero, true, "ScaledToZero", "the HPA controller scaled the workload to zero")
+	} else {
+		d.set(autoscalingv2.ScaledToZero, false, "NotScaledToZero", "the HPA controller did not scale the workload to zero")
+	}
 }
 
 // report writes the current replicas and metrics to the status.
@@ -146,6 +155,10 @@ func (d *decision) report(metrics []autoscalingv2.MetricStatus) {
 
 // rescale plans a new scale, and the status to report if scaling fails.
 func (d *decision) rescale(desired int32, reason string) {
+	if desired == 0 { // This also holds if scaling fails, because a failed request may still have been applied.
+		d.setScaledToZero(true)
+		d.plan.Before = d.plan.Status.DeepCopy()
+	}
 	failed := decision{plan: Plan{Status: *d.plan.Status.DeepCopy(), History: d.plan.History.clone(), Events: slices.Clone(d.plan.Events)}}
 	failed.Now = d.Now
 	d.plan.Failed = func(err error) Plan {
@@ -156,7 +169,7 @@ func (d *decision) rescale(desired int32, reason string) {
 	d.plan.Replicas = &desired
 	d.plan.Status.DesiredReplicas, d.plan.Status.LastScaleTime = desired, &metav1.Time{Time: d.Now}
 	d.set(autoscalingv2.AbleToScale, true, "SucceededRescale", "the HPA controller was able to update the target scale to %d", desired)
-	d.set(autoscalingv2.ScaledToZero, false, "NotScaledToZero", "the HPA controller did not scale the workload to zero")
+	d.setScaledToZero(desired == 0)
 	d.event(corev1.EventTypeNormal, "SuccessfulRescale", fmt.Sprintf("New size: %d; reason: %s", desired, reason))
 	d.plan.History.Changes = append(d.plan.History.Changes, Change{desired - d.current, d.Now})
 }

@@ -73,6 +73,9 @@ func observe(hpa, pods string, replicas int32) horizontalpodautoscaler.Observed 
 		}
 	}
 	o.Usage = func(labels.Selector) ([]*metricsv1beta1.PodMetrics, error) { return used, nil }
+	o.Read = func(*autoscalingv2.MetricSpec, labels.Selector) (horizontalpodautoscaler.Reading, error) {
+		return horizontalpodautoscaler.Reading{}, errors.New("no such metric")
+	}
 	return o
 }
 

@@ -1,6 +1,7 @@
 package horizontalpodautoscaler
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -13,6 +14,10 @@ const maxWindow = time.Hour
 type History struct {
 	Recommendations []Recommendation
 	Changes         []Change
+	// held are results of metrics, by their index.
+	held map[int]held
+	// scaledToZero mirrors the condition, in case the cached autoscaler does not have it yet.
+	scaledToZero bool
 }
 
 // Recommendation is a replica count computed from the metrics.
@@ -37,7 +42,7 @@ func (m History) after(now time.Time) History {
 }
 
 func (m History) clone() History {
-	return History{slices.Clone(m.Recommendations), slices.Clone(m.Changes)}
+	return History{slices.Clone(m.Recommendations), slices.Clone(m.Changes), maps.Clone(m.held), m.scaledToZero}
 }
 
 // recommend records a recommendation. A repeated value only updates the timestamp.

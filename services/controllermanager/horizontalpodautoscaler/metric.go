@@ -20,6 +20,8 @@ type proposal struct {
 	replicas int32
 	metric   string // its description
 	status   autoscalingv2.MetricStatus
+	// multiplies is true if replicas is a multiple of the ready pods, although the metric does not come from them.
+	multiplies bool
 }
 
 // byMetrics returns the highest proposal of all metrics. It fails if every metric fails, or if some fail and
@@ -32,7 +34,7 @@ func (d *decision) byMetrics() (replicas int32, metric string, statuses []autosc
 	var failures []error
 	var failed string // the reason of the first failure
 	for i := range d.spec.Metrics {
-		p, reason, err := d.propose(&d.spec.Metrics[i])
+		p, reason, err := d.propose(i)
 		if err != nil {
 			if len(failures) == 0 {
 				failed = reason
@@ -94,10 +96,8 @@ func (d *decision) selects() (err error) {
 
 // propose evaluates one metric. On failure, it returns the condition's reason, and an error that wraps the
 // condition's message.
-func (d *decision) propose(m *autoscalingv2.MetricSpec) (p proposal, reason string, err error) {
-	unsupported := func(name string) error {
-		return fmt.Errorf("unable to get metric %s: this version of Muster scales by CPU and memory only", name)
-	}
+func (d *decision) propose(index int) (p proposal, reason string, err error) {
+	m := &d.spec.Metrics[index]
 	switch m.Type {
 	case autoscalingv2.ResourceMetricSourceType:
 		p, current, err := d.byResource(m.Resource.Name, "", m.Resource.Target)
@@ -116,12 +116,11 @@ func (d *decision) propose(m *autoscalingv2.MetricSpec) (p proposal, reason stri
 			Name: c.Name, Container: c.Container, Current: current,
 		}}
 		return p, "", nil
-	case autoscalingv2.PodsMetricSourceType:
-		return p, "FailedGetPodsMetric", fmt.Errorf("failed to get pods metric value: %w", unsupported(m.Pods.Metric.Name))
-	case autoscalingv2.ObjectMetricSourceType:
-		return p, "FailedGetObjectMetric", fmt.Errorf("failed to get object metric value: %w", unsupported(m.Object.Metric.Name))
-	case autoscalingv2.ExternalMetricSourceType:
-		return p, "FailedGetExternalMetric", fmt.Errorf("failed to get %s external metric value: %w", m.External.Metric.Name, unsupported(m.External.Metric.Name))
+	case autoscalingv2.PodsMetricSourceType, autoscalingv2.ObjectMetricSourceType, autoscalingv2.ExternalMetricSourceType:
+		if p, err = d.byCustom(index); err != nil {
+			return p, "FailedGet" + string(m.Type) + "Metric", fmt.Errorf("failed to get %s metric value: %w", strings.ToLower(string(m.Type)), err)
+		}
+		return p, "", nil
 	}
 	return p, "InvalidMetricSourceType", fmt.Errorf("invalid metric: %w", fmt.Errorf("unknown metric source type %q", m.Type))
 }

@@ -42,12 +42,14 @@ func (d *decision) tolerance() tolerance {
 	return t
 }
 
-// replicaCalculator computes replicas from the pods' usage of one resource. Amounts are in milli-units.
+// replicaCalculator computes replicas from the pods' usage of one resource, or from a Pods metric. Amounts are in milli-units.
 type replicaCalculator struct {
 	*decision
-	resource  corev1.ResourceName
-	container string // "" is the whole pod
+	resource  corev1.ResourceName // "" for a Pods metric
+	container string              // "" is the whole pod
 	tolerance tolerance
+	// rate is true for a built-in rate. The older pods' rates still include the load that fresh pods took over.
+	rate bool
 	// The target is a utilization percentage or, if percent is 0, an average value.
 	percent int32
 	value   int64
@@ -67,6 +69,11 @@ func (c *replicaCalculator) replicas() (int32, error) {
 	if err != nil {
 		return 0, fmt.Errorf("unable to get metrics for resource %s: %w", c.resource, err)
 	}
+	return c.replicasFor(used)
+}
+
+// replicasFor is replicas for the given samples, by pod name.
+func (c *replicaCalculator) replicasFor(used map[string]sample) (_ int32, err error) {
 	if len(c.Pods) == 0 {
 		return 0, errors.New("no pods returned by selector while calculating replica count")
 	}
@@ -76,6 +83,10 @@ func (c *replicaCalculator) replicas() (int32, error) {
 		}
 	}
 	pods := c.group(used)
+	if c.rate && len(pods.values) == 0 { // There are no older pods.
+		c.rate = false
+		pods = c.group(used)
+	}
 	values := pods.values
 	if len(values) == 0 {
 		return 0, errors.New("did not receive metrics for targeted pods (pods might be unready)")
@@ -167,7 +178,7 @@ func (c *replicaCalculator) group(used map[string]sample) grouped {
 			g.unready = append(g.unready, pod.Name)
 		case !known:
 			g.missing = append(g.missing, pod.Name)
-		case c.resource == corev1.ResourceCPU && c.isFresh(pod, s):
+		case (c.resource == corev1.ResourceCPU || c.rate && !c.starts(pod)) && c.isFresh(pod, s):
 			g.fresh = append(g.fresh, pod.Name)
 		default:
 			g.values[pod.Name] = s.value

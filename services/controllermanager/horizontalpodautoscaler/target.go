@@ -16,7 +16,7 @@ import (
 type targets struct {
 	client *sdk.Client
 	mu     sync.Mutex
-	types  map[schema.GroupKind]string
+	types  map[schema.GroupKind]sdk.Kind
 }
 
 // scale returns the scale of an autoscaler's target, and the target's type.
@@ -44,26 +44,36 @@ func (t *targets) typeOf(ctx context.Context, ref autoscalingv2.CrossVersionObje
 	if err != nil {
 		return "", err
 	}
-	kind := gv.WithKind(ref.Kind).GroupKind()
+	kind, err := t.find(ctx, gv.WithKind(ref.Kind).GroupKind())
+	return kind.Type, err
+}
+
+// resourceOf returns the plural name of a kind.
+func (t *targets) resourceOf(ctx context.Context, kind schema.GroupKind) (string, error) {
+	found, err := t.find(ctx, kind)
+	return found.Resource, err
+}
+
+func (t *targets) find(ctx context.Context, kind schema.GroupKind) (sdk.Kind, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if typ, ok := t.types[kind]; ok {
-		return typ, nil
+	if found, ok := t.types[kind]; ok {
+		return found, nil
 	}
 	served, err := t.client.Kinds(ctx)
 	if err != nil {
-		return "", err
+		return sdk.Kind{}, err
 	}
-	t.types = map[schema.GroupKind]string{}
+	t.types = map[schema.GroupKind]sdk.Kind{}
 	for _, k := range served {
 		if _, ok := t.types[k.GroupKind()]; !ok {
-			t.types[k.GroupKind()] = k.Type
+			t.types[k.GroupKind()] = k
 		}
 	}
-	if typ, ok := t.types[kind]; ok {
-		return typ, nil
+	if found, ok := t.types[kind]; ok {
+		return found, nil
 	}
-	return "", &meta.NoKindMatchError{GroupKind: kind}
+	return sdk.Kind{}, &meta.NoKindMatchError{GroupKind: kind}
 }
 
 // isCustom reports whether the type is a custom resource.
