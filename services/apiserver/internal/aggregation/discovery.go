@@ -20,9 +20,9 @@ func (p *API) Discover() apidiscoveryv2.APIVersionDiscovery {
 	return out
 }
 
-// discovered converts resources from unaggregated discovery, which lists subresources alongside their
+// Discovered converts resources from unaggregated discovery, which lists subresources alongside their
 // resources.
-func discovered(list []metav1.APIResource) []apidiscoveryv2.APIResourceDiscovery {
+func Discovered(list []metav1.APIResource) []apidiscoveryv2.APIResourceDiscovery {
 	out, index := []apidiscoveryv2.APIResourceDiscovery{}, map[string]int{}
 	add := func(r apidiscoveryv2.APIResourceDiscovery) int {
 		index[r.Resource], out = len(out), append(out, r)

@@ -36,7 +36,7 @@ func (s *server) fetchDiscovery(ctx context.Context) error {
 	}
 	var list metav1.APIResourceList
 	if err := json.Unmarshal(got.body, &list); err == nil {
-		resources := discovered(list.APIResources)
+		resources := Discovered(list.APIResources)
 		s.resources.Store(&resources)
 	}
 	return nil

@@ -22,8 +22,8 @@ var groups = map[string]int32{
 	"discovery.k8s.io": 16200, "resource.k8s.io": 16200, "flowcontrol.apiserver.k8s.io": 16100,
 	// After CRD groups, so that "workloads" means Kueue's and "podgroups" Volcano's if these are installed.
 	"scheduling.k8s.io": 900,
-	// As with metrics-server, so that "pods" never resolves to this group.
-	"metrics.k8s.io": 100,
+	// As with metrics-server, so that "pods" never resolves to these groups.
+	"metrics.k8s.io": 100, "custom.metrics.k8s.io": 100, "external.metrics.k8s.io": 100,
 	// This group has no APIService, and comes first.
 	"apiregistration.k8s.io": 20000,
 }
