@@ -37,8 +37,8 @@ var (
 			})
 		},
 	}
-	// Autoscaling are those about HorizontalPodAutoscalers.
-	Autoscaling = ofFeature("HPA", autoscalingTable)
+	// Autoscaling are those about HorizontalPodAutoscalers. None is skipped.
+	Autoscaling = ofFeature("HPA", "")
 	// NetworkPolicies are those about what gets through to pods and out of them.
 	NetworkPolicies = ofFeature("NetworkPolicy", networkPoliciesTable)
 	// Network are those about Services and the network that are no conformance specs.

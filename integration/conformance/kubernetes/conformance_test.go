@@ -28,7 +28,7 @@ func TestParseSkips(t *testing.T) {
 	if _, err := conformance.ParseSkips("\tno reason\n"); err == nil || !strings.Contains(err.Error(), "line 1") {
 		t.Errorf("a spec without a reason: %v", err)
 	}
-	for _, choice := range []conformance.Choice{conformance.Stable, conformance.Autoscaling, conformance.NetworkPolicies, conformance.Network, conformance.Plugins} {
+	for _, choice := range []conformance.Choice{conformance.Stable, conformance.NetworkPolicies, conformance.Network, conformance.Plugins} {
 		if skips, err := choice.Skips(); err != nil || len(skips) == 0 {
 			t.Errorf("the table itself: %v, %d rows", err, len(skips))
 		}

@@ -16,9 +16,6 @@ var pluginsTable string
 //go:embed skips-stable.txt
 var stableTable string
 
-//go:embed skips-autoscaling.txt
-var autoscalingTable string
-
 //go:embed skips-networkpolicies.txt
 var networkPoliciesTable string
 
