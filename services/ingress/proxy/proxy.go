@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -121,6 +122,9 @@ func New(c Config) *Proxy {
 	}
 	return p
 }
+
+// Arrivals returns the handler of ingressconfig.ArrivalsPath.
+func (p *Proxy) Arrivals() http.Handler { return &p.shared.Arrivals }
 
 // Run serves until ctx ends. It then stops accepting connections, and drains the open connections.
 func (p *Proxy) Run(ctx context.Context) error {

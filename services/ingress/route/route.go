@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/services/ingress/access"
@@ -32,6 +33,7 @@ type Shared struct {
 	// Unmirrored is called for each mirrored request that is dropped.
 	Unmirrored func()
 	Spools     *Spools
+	Arrivals   traffic.Arrivals
 
 	mirroring quota
 }
@@ -50,6 +52,7 @@ type Route struct {
 	fallback *backend
 	shares   upstream.Shares
 	releases []func()
+	arrivals *atomic.Uint64
 	// spellings are those of the header names in spec.
 	spellings upstream.Spellings
 }
@@ -60,6 +63,8 @@ type backend struct {
 	spec    *ingressconfig.Backend
 	mirrors []*mirror
 	meter   *traffic.Meter // nil for the fallback
+	// arrivals is nil unless the backend is a Service.
+	arrivals *atomic.Uint64
 }
 
 // New always returns a route. After an error, the route returns 500. The route retains spec.
@@ -78,9 +83,10 @@ func New(spec *ingressconfig.Route, shared *Shared) (*Route, error) {
 		b := &spec.Backends[i]
 		meter, release := shared.Meters.UseBackend(spec.Source, b.Service)
 		r.releases = append(r.releases, release)
-		r.backends = append(r.backends, &backend{r.use(b), b, r.useFilters(&b.Filters), meter})
+		r.backends = append(r.backends, &backend{Backend: r.use(b), spec: b, mirrors: r.useFilters(&b.Filters), meter: meter})
 		r.shares.Add(b.Weight)
 	}
+	r.useArrivals()
 	if f := spec.Fallback; f != nil {
 		r.fallback = &backend{Backend: r.use(&f.Backend), spec: &f.Backend}
 	}
@@ -181,6 +187,7 @@ func (r *Route) admitted(w http.ResponseWriter, request *http.Request) {
 	out.Method, out.Host, out.Path, out.Query = request.Method, request.Host, x.keepPath(), request.URL.RawQuery
 	out.Header, out.Timeouts, out.ForceQuery = request.Header, spec.Timeouts, spec.Nginx && request.URL.ForceQuery
 	b, choice := r.choose(x)
+	r.countArrival(b)
 	if b != nil && b.spec.HTTP2 {
 		// net/http would decode and re-encode a path that has unusual characters.
 		out.Path = x.target.wire
