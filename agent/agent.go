@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/agent/pod"
+	"github.com/musterhq/muster/agent/podscrape"
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/stats"
 	"github.com/musterhq/muster/agent/volume/persistent"
@@ -57,6 +58,9 @@ type Agent struct {
 	probes  *prometheus.Registry
 	// history is nil if the metrics history is disabled or could not be opened.
 	history *timeseries.Store
+	// scraper reads the pods' own metrics, at the addresses that the network has assigned.
+	scraper   *podscrape.Scraper
+	addresses podscrape.Addresses
 	// imagesChanged is signalled after an image was pulled or removed.
 	imagesChanged chan struct{}
 }
@@ -96,6 +100,7 @@ func New(cfg Config) (*Agent, error) {
 	a.network = a.newNetwork()
 	a.stats = a.newStats()
 	a.history = a.openHistory(cfg.MetricsHistoryBytes)
+	a.scraper = a.newScraper()
 	a.cfg.Metrics.MustRegister(collector{a})
 	a.countTerminations()
 	return a, nil
@@ -137,6 +142,7 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 	group.Go(func() error { return a.nodes.Run(ctx) })
 	a.network.Start(ctx, group)
 	group.Go(func() error { return a.start(ctx, group) })
+	group.Go(func() error { return a.scraper.Run(ctx) })
 	group.Go(func() error { return a.killStaleCommands(ctx) })
 	group.Go(func() error { return a.stats.Run(ctx) })
 	group.Go(func() error { return a.recordHistory(ctx, a.history) })
@@ -186,7 +192,7 @@ func (a *Agent) start(ctx context.Context, group *errgroup.Group) error {
 	if err != nil {
 		return err
 	}
-	return a.runPods(ctx, net, registrar)
+	return a.runPods(ctx, a.addresses.Observe(net), registrar)
 }
 
 // killStaleCommands kills the exec commands that a previous agent left running. It retries while the runtime

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"net/http"
 
 	"golang.org/x/sync/errgroup"
 
@@ -51,7 +52,7 @@ func (s *Server) Start() {
 		NonVoter: s.nonVoter, RemoveDeadAfter: RemoveDeadAfter,
 		Level: s.Level, RaiseLevelAfter: RaiseLevelAfter,
 		GossipKey: gossipKey, GossipListen: s.Host + ":7946", GossipSeeds: c.gossipAddresses(), GossipTransport: transport,
-		Dial: c.Net.Dialer(s.Host), Logger: c.log.With("server", s.Name),
+		Dial: c.Net.Dialer(s.Host), CustomMetrics: true, Logger: c.log.With("server", s.Name),
 	})
 	if err != nil {
 		_ = transport.Shutdown() // else the bubble's end would hide the reason
@@ -130,6 +131,12 @@ func (s *Server) runRoles(ctx context.Context) error {
 	manager, err := controllermanager.New(controllermanager.Config{
 		Client: controlling, Identity: s.Name, PodCIDR: podCIDR, RootCA: c.authority.CertificatePEM(),
 		ProbeTLS: s.probeTLS(), ProbeDial: c.Net.Dialer(s.Host), LoadBalancerPool: c.pool,
+		API: &http.Transport{
+			TLSClientConfig: c.keyPair(managerIdentity).PeerTLS(pki.IsServer, "http/1.1"), DisableKeepAlives: true,
+			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+				return c.Net.DialFrom(ctx, s.Host, address)
+			},
+		},
 		TrackMutations: true, Logger: c.log.With("server", s.Name),
 	})
 	if err != nil {

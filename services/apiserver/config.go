@@ -114,6 +114,8 @@ type Config struct {
 	ActedOn []string
 	// NoLocalStorage skips creating the default StorageClass, local.
 	NoLocalStorage bool
+	// CustomMetrics serves the custom and external metrics APIs from the metrics of pods and routes.
+	CustomMetrics bool
 	// DefaultTolerations holds the default toleration seconds; the zero value uses the Kubernetes defaults.
 	DefaultTolerations DefaultTolerations
 	// Audit configures audit logging; the zero value disables it.

@@ -25,6 +25,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/cluster/autobackup"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster/bootstrap"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster/rotation"
+	"github.com/musterhq/muster/services/apiserver/internal/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/defaults"
@@ -77,6 +78,8 @@ type Server struct {
 	issuers    *oidc.Issuers          // nil without a file
 	rotation   *rotation.Service      // nil if keys cannot be persisted
 	audit      *audit.Log             // nil without a policy
+
+	customMetrics *custommetrics.Service // nil if disabled
 }
 
 // New opens the data directory and the listeners. The caller must then call Run. New rejects a data directory
@@ -146,6 +149,9 @@ func (s *Server) Run(ctx context.Context) error {
 	group.Go(func() error { return s.signer.Run(open) })
 	group.Go(func() error { return s.aggregator.Run(open) })
 	group.Go(func() error { return s.meter.Run(open) })
+	if s.customMetrics != nil {
+		group.Go(func() error { return s.customMetrics.Run(open) })
+	}
 	group.Go(func() error { return s.reportHealth(open) })
 	group.Go(func() error {
 		select {

@@ -85,6 +85,7 @@ func (s *Server) wire() (err error) {
 		return err
 	}
 	s.meter = resourcemetrics.New(s.objects, nodeAgents{s.objects, agentclient.New(s.config.KeyPair, s.config.Dial)})
+	s.customMetrics = s.newCustomMetrics()
 	s.backends = podproxy.New(s.objects, agentclient.New(s.config.KeyPair, s.config.Dial))
 	if err := s.wireBackups(); err != nil {
 		return err
@@ -195,7 +196,7 @@ func (s *Server) wireREST() (err error) {
 	documents["/metrics"] = metrics
 	handler, err := rest.New(rest.Config{
 		Objects: s.objects, Authenticator: imageregistry.WithLogin(s.authn), Agents: agentclient.New(s.config.KeyPair, s.config.Dial), Gate: s.gate,
-		Anonymous: s.authn.Anonymous, While: s.tokens.While,
+		Anonymous: s.authn.Anonymous, While: s.tokens.While, CustomMetrics: s.customMetrics,
 		Version: version.Version, Commit: version.Commit, Date: version.Date,
 		Extra: map[string]http.Handler{"/v2/": s.images}, Documents: documents, Audit: s.audit, Aggregation: s.aggregator, Requests: counted, Logger: s.config.Logger,
 	})

@@ -13,6 +13,8 @@ const (
 	LocalStorage = "local-storage"
 	// Ingress is the built-in ingress proxy and its controllers.
 	Ingress = "ingress"
+	// CustomMetrics is the built-in custom and external metrics APIs, which the API server serves.
+	CustomMetrics = "custom-metrics"
 )
 
 // Component is a built-in feature that can be disabled in favor of a third-party one.
@@ -24,6 +26,7 @@ func Components() []Component {
 		{LoadBalancer, "assigns IP addresses to Services of type LoadBalancer"},
 		{LocalStorage, "creates the default StorageClass, once per cluster"},
 		{Ingress, "serves Ingresses and Gateways with a proxy on the nodes"},
+		{CustomMetrics, "serves the metrics of pods and routes to autoscalers"},
 	}
 }
 

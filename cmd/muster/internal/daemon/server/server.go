@@ -160,6 +160,7 @@ func (s *controlPlane) load() error {
 		Backups:            s.config.backups(),
 		ActedOn:            actedOn(),
 		NoLocalStorage:     slices.Contains(s.config.Disable, controllermanager.LocalStorage),
+		CustomMetrics:      !slices.Contains(s.config.Disable, controllermanager.CustomMetrics),
 		GossipKeyring:      ring, KeepKeys: keys.apply, GossipSeeds: s.others(s.membership.GossipAddresses),
 		GossipListen: provision.Address(wildcardAddress(s.config.AdvertiseAddress), provision.GossipPort),
 		Logger:       s.config.Logger,

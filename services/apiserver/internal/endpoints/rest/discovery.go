@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/services/apiserver/internal/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -51,6 +52,11 @@ func (h *Handler) groupVersions() []schema.GroupVersion {
 		gv := k.GVK.GroupVersion()
 		defined[gv] = k.DefinedBy != ""
 	}
+	for _, gv := range custommetrics.Versions() {
+		if h.servesMetrics(gv) {
+			defined[gv] = false
+		}
+	}
 	for _, api := range h.aggregation.APIs() {
 		defined[api.Version()] = true
 	}
@@ -91,6 +97,9 @@ func (h *Handler) resourceList(w http.ResponseWriter, r *http.Request, gv schema
 		if k.GVK.GroupVersion() == gv {
 			list.APIResources = append(list.APIResources, resourcesOf(k)...)
 		}
+	}
+	if h.servesMetrics(gv) {
+		list.APIResources = custommetrics.Resources(gv.Group)
 	}
 	if len(list.APIResources) == 0 {
 		return notFound()

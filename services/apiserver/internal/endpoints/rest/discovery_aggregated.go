@@ -7,6 +7,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
+	"github.com/musterhq/muster/services/apiserver/internal/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -55,6 +57,10 @@ func (h *Handler) discoverVersion(gv schema.GroupVersion) apidiscoveryv2.APIVers
 		return api.Discover()
 	}
 	out := apidiscoveryv2.APIVersionDiscovery{Version: gv.Version, Freshness: apidiscoveryv2.DiscoveryFreshnessCurrent}
+	if h.servesMetrics(gv) {
+		out.Resources = aggregation.Discovered(custommetrics.Resources(gv.Group))
+		return out
+	}
 	for _, k := range h.objects.Kinds().Kinds() {
 		if k.GVK.GroupVersion() == gv {
 			out.Resources = append(out.Resources, discoverKind(k))

@@ -24,6 +24,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
+	"github.com/musterhq/muster/services/apiserver/internal/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/openapi"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/requestmetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
@@ -69,6 +70,8 @@ type Config struct {
 	Documents map[string]http.Handler
 	// Aggregation provides the aggregated APIs; nil means none.
 	Aggregation *aggregation.Aggregator
+	// CustomMetrics serves the custom and external metrics APIs; nil disables them.
+	CustomMetrics *custommetrics.Service
 	// Requests records request metrics; nil records none.
 	Requests *requestmetrics.Requests
 	Logger   *slog.Logger
@@ -93,6 +96,8 @@ type Handler struct {
 	requests    *requestmetrics.Requests
 	anonymous   func(path string) bool
 	while       func(context.Context, access.User) (context.Context, func())
+
+	customMetrics *custommetrics.Service
 }
 
 // New returns a Handler.
@@ -113,7 +118,7 @@ func New(cfg Config) (*Handler, error) {
 	h := &Handler{
 		objects: cfg.Objects, authn: cfg.Authenticator, agents: cfg.Agents, backends: podproxy.New(cfg.Objects, cfg.Agents), gate: cfg.Gate, stall: cmp.Or(cfg.StallLimit, stallLimit), info: info,
 		extra: cfg.Extra, documents: cfg.Documents, auditLog: cfg.Audit, aggregation: cfg.Aggregation, requests: cfg.Requests, logger: cfg.Logger.With("component", "rest"),
-		anonymous: cfg.Anonymous, while: cfg.While,
+		anonymous: cfg.Anonymous, while: cfg.While, customMetrics: cfg.CustomMetrics,
 	}
 	kinds := cfg.Objects.Kinds()
 	h.schemas.Store(&schemas{kinds, nil, openapi.NewCache(kinds.Kinds(), info.GitVersion)})
@@ -235,6 +240,9 @@ func (h *Handler) serveObjects(w *responseWriter, r *http.Request) error {
 	}
 	if route.resource == "" {
 		return h.resourceList(w, r, route.gv)
+	}
+	if h.servesMetrics(route.gv) {
+		return h.getMetric(w, r, route)
 	}
 	if route.watch {
 		var err error
