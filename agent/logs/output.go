@@ -18,22 +18,22 @@ type output struct {
 }
 
 func (o *output) line(raw []byte) error {
-	e, ok := parse(raw)
+	e, ok := Parse(raw)
 	if !ok {
 		return nil // A torn line, as after a crash of the machine.
 	}
-	if e.at.Before(o.opts.Since) {
+	if e.Time.Before(o.opts.Since) {
 		return nil
 	}
 	var buf []byte
 	if o.opts.Timestamps && !o.inside {
-		buf = append(append(buf, e.stamp...), ' ')
+		buf = append(append(buf, e.Stamp...), ' ')
 	}
-	buf = append(buf, e.text...)
-	if !e.partial {
+	buf = append(buf, e.Text...)
+	if !e.Partial {
 		buf = append(buf, '\n')
 	}
-	o.inside = e.partial
+	o.inside = e.Partial
 	return o.write(buf)
 }
 

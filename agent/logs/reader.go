@@ -3,7 +3,6 @@ package logs
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -234,29 +233,4 @@ func successor(path string, opened *os.File) (*os.File, error) {
 		}
 	}
 	return next, nil
-}
-
-// entry is one line of the CRI format.
-type entry struct {
-	stamp   []byte
-	at      time.Time
-	partial bool
-	text    []byte
-}
-
-func parse(line []byte) (entry, bool) {
-	line = bytes.TrimSuffix(line, []byte("\n"))
-	parts := bytes.SplitN(line, []byte(" "), 4)
-	if len(parts) < 3 || len(parts[2]) == 0 {
-		return entry{}, false
-	}
-	at, err := time.Parse(time.RFC3339Nano, string(parts[0]))
-	if err != nil {
-		return entry{}, false
-	}
-	e := entry{stamp: parts[0], at: at, partial: parts[2][0] == 'P'}
-	if len(parts) == 4 {
-		e.text = parts[3]
-	}
-	return e, true
 }

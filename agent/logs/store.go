@@ -28,6 +28,9 @@ type Store struct {
 	Dir string
 	// Public is /var/log, where log collectors look. If it is empty, logs are stored only in Dir.
 	Public string
+	// Keep, if not nil, is called before the logs of a container's attempt are removed, or with an empty
+	// container before all logs of a pod are. It may be called again after a crash.
+	Keep func(p Pod, container string, attempt int)
 }
 
 // Pod names a pod in a Store.
@@ -166,6 +169,9 @@ func (s Store) Remove(uid string) error {
 		return err
 	}
 	for _, entry := range entries {
+		if parts := strings.Split(filepath.Base(entry), "_"); s.Keep != nil && len(parts) == 3 {
+			s.Keep(Pod{Namespace: parts[0], Name: parts[1], UID: parts[2]}, "", 0)
+		}
 		if s.Public != "" {
 			if err := s.removePublic(filepath.Base(entry)); err != nil {
 				return err

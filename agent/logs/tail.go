@@ -69,14 +69,14 @@ func (t *tail) seek(f *os.File) (found bool, err error) {
 func (t *tail) within(buf []byte) (at int, found bool) {
 	for len(buf) > 0 {
 		begin := bytes.LastIndexByte(buf[:len(buf)-1], '\n') + 1
-		if e, ok := parse(buf[begin:]); ok {
+		if e, ok := Parse(buf[begin:]); ok {
 			if !t.begun {
 				t.begun, t.ends = true, t.lines
-				if !e.partial { // Otherwise the last line is unterminated.
+				if !e.Partial { // Otherwise the last line is unterminated.
 					t.ends++
 				}
 			}
-			if !e.partial {
+			if !e.Partial {
 				t.ends--
 			}
 			if t.ends == 0 {

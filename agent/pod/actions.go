@@ -53,6 +53,9 @@ func (w *worker) removeContainer(ctx context.Context, id string) error {
 		if c.ID != id || c.LogPath == "" { // The pattern would match the working directory's files.
 			continue
 		}
+		if keep := w.cfg.Logs.Keep; keep != nil {
+			keep(w.logPod(), c.Name, c.Attempt)
+		}
 		files, err := filepath.Glob(c.LogPath + "*")
 		if err != nil {
 			return err

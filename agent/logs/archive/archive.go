@@ -1,0 +1,168 @@
+// Package archive keeps the logs of replaced containers and deleted pods, and searches them together with the
+// live logs. See DESIGN.md for the files and their invariants.
+package archive
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/musterhq/muster/agent/logs"
+	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
+)
+
+// The default Limits of the command line.
+const (
+	DefaultMaxBytes  = 1 << 30
+	DefaultRetention = 7 * 24 * time.Hour
+)
+
+const (
+	// sweepInterval is how often rotated files are collected. A log writer keeps four of them, so a container
+	// that writes less than 1.3 MiB a second loses nothing.
+	sweepInterval = 30 * time.Second
+	// expiryInterval is how often expired files are removed.
+	expiryInterval = time.Hour
+	// compressRate is how many bytes are compressed in a second, which bounds the CPU time.
+	compressRate = 4 << 20
+)
+
+// Limits bound an archive. If either is zero, nothing is archived, and searches find only the live logs.
+type Limits struct {
+	MaxBytes  int64
+	Retention time.Duration
+}
+
+// Config configures an Archive.
+type Config struct {
+	Limits
+	// Dir belongs to the archive.
+	Dir string
+	// Live has the logs of the node's pods.
+	Live   logs.Store
+	Logger *slog.Logger
+}
+
+// Archive is a node's log archive, and implements NodeLogService. Its methods are safe for concurrent use.
+type Archive struct {
+	logsv1.UnimplementedNodeLogServiceServer
+	cfg  Config
+	wake chan struct{}
+	// turn is held while a search reads a block, so that all searches together use at most one core.
+	turn chan struct{}
+	// openFiles counts the files that searches are reading.
+	openFiles atomic.Int32
+
+	// mu guards what follows, and the creation and replacement of names in the pods' directories.
+	mu       sync.Mutex
+	pods     map[string]*pod // the pods that are assigned to the node, by UID
+	searches map[*search]bool
+	queue    []file // waiting for compression
+	// raw and packed estimate the disk space of the uncompressed and the compressed files. trim
+	// corrects them.
+	raw, packed int64
+}
+
+// New returns an Archive, and removes the temporary files of an earlier process.
+func New(cfg Config) *Archive {
+	a := &Archive{cfg: cfg, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), pods: map[string]*pod{}, searches: map[*search]bool{}}
+	a.report(os.RemoveAll(a.tempDir()))
+	return a
+}
+
+func (a *Archive) enabled() bool { return a.cfg.MaxBytes > 0 && a.cfg.Retention > 0 }
+
+func (a *Archive) tempDir() string { return filepath.Join(a.cfg.Dir, "tmp") }
+
+// root has the version of the format in its name.
+func (a *Archive) root() string { return filepath.Join(a.cfg.Dir, "v1") }
+
+func (a *Archive) podDir(p logs.Pod) string { return filepath.Join(a.root(), p.Namespace, p.UID) }
+
+// report logs a failure of the archive, which must never stop the agent or a pod's deletion.
+func (a *Archive) report(err error) {
+	if err != nil {
+		a.cfg.Logger.Warn("updating the log archive failed; logs of deleted pods may be missing", "path", a.cfg.Dir, "error", err)
+	}
+}
+
+// Run collects rotated files, compresses files and enforces the limits until ctx ends. If the archive is
+// disabled, Run removes it and returns.
+func (a *Archive) Run(ctx context.Context) error {
+	if !a.enabled() {
+		a.report(os.RemoveAll(a.cfg.Dir))
+		return nil
+	}
+	sweeps, expiries := time.NewTicker(sweepInterval), time.NewTicker(expiryInterval)
+	defer sweeps.Stop()
+	defer expiries.Stop()
+	a.report(a.trim(a.cfg.MaxBytes))
+	var swept map[identity]bool
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-sweeps.C:
+			swept = a.sweep(swept)
+		case <-expiries.C:
+			a.report(a.trim(a.cfg.MaxBytes))
+		case <-a.wake:
+			a.work(ctx)
+		}
+	}
+}
+
+// work compresses the waiting files for up to one sweep interval, and keeps the archive within its size.
+func (a *Archive) work(ctx context.Context) {
+	var p packer // It is garbage afterwards, so an idle archive holds no encoder.
+	for start := time.Now(); ctx.Err() == nil; {
+		a.mu.Lock()
+		full := max(a.raw, a.packed) > a.cfg.MaxBytes
+		a.mu.Unlock()
+		if full {
+			a.report(a.trim(a.cfg.MaxBytes))
+		}
+		if time.Since(start) >= sweepInterval {
+			a.signal()
+			return
+		}
+		f, ok := a.dequeue()
+		if !ok {
+			return
+		}
+		if err := a.compress(f, &p); !errors.Is(err, os.ErrNotExist) { // Otherwise the file was dropped.
+			a.report(err)
+			sleep(ctx, time.Duration(cost(f.size))*time.Second/compressRate)
+		}
+	}
+}
+
+func (a *Archive) dequeue() (f file, ok bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.queue) == 0 {
+		a.queue = nil
+		return f, false
+	}
+	f, a.queue = a.queue[0], a.queue[1:]
+	return f, true
+}
+
+func (a *Archive) signal() {
+	select {
+	case a.wake <- struct{}{}:
+	default:
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
