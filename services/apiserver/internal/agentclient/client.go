@@ -67,7 +67,7 @@ func (s sessionsOf) Put(key string, state *tls.ClientSessionState) {
 // connect opens a connection to the agent at the address, which must present the node's certificate. Each
 // log, command and forwarded port has a dedicated connection, so that a slow reader cannot block the others.
 // gRPC connects on the first call.
-func (c *Client) connect(node, address string) (*grpc.ClientConn, error) {
+func (c *Client) connect(node, address string, extra ...grpc.DialOption) (*grpc.ClientConn, error) {
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(credentials.NewTLS(c.tls(node))),
 		// Keepalives end calls to a machine that has failed.
@@ -77,7 +77,7 @@ func (c *Client) connect(node, address string) (*grpc.ClientConn, error) {
 	if c.dial != nil {
 		options = append(options, grpc.WithContextDialer(c.dial))
 	}
-	conn, err := grpc.NewClient("passthrough:///"+address, options...)
+	conn, err := grpc.NewClient("passthrough:///"+address, append(options, extra...)...)
 	if err != nil {
 		return nil, fmt.Errorf("call agent of node %s: %w", node, err)
 	}
