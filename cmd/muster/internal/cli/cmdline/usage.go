@@ -87,7 +87,6 @@ var foreignCommands = map[string]string{
 	"muster node ls":      useKubectl,
 	"muster node delete":  "`kubectl delete node NAME` deletes a Node, and `muster node revoke NAME` also revokes its certificate",
 	"muster get":          useKubectl,
-	"muster logs":         useKubectl,
 	"muster ps":           useKubectl,
 	"muster run":          useKubectl,
 	"muster kubectl":      useKubectl,
