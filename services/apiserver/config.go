@@ -120,6 +120,8 @@ type Config struct {
 	DefaultTolerations DefaultTolerations
 	// Audit configures audit logging; the zero value disables it.
 	Audit AuditConfig
+	// MetricsHistoryMiB limits the disk space of the server's metrics history; 0 disables the history.
+	MetricsHistoryMiB int
 	// Backups configures automatic backups; the zero value disables them.
 	Backups BackupConfig
 	// AuthenticationFile is the path of an AuthenticationConfiguration with OIDC issuers, or empty. It is

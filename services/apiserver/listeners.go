@@ -75,6 +75,7 @@ func (s *Server) wireGRPC() error {
 	s.health.SetServingStatus(clusterv1.ClusterService_ServiceDesc.ServiceName, healthv1.HealthCheckResponse_SERVING)
 	healthv1.RegisterHealthServer(s.grpc, s.health)
 	s.registerSupport()
+	s.registerSeries()
 	s.registerReflection()
 	return guard.CheckServer(s.grpc)
 }

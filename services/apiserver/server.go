@@ -30,6 +30,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/defaults"
 	"github.com/musterhq/muster/services/apiserver/internal/imageregistry"
+	"github.com/musterhq/muster/services/apiserver/internal/metricshistory"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
 	"github.com/musterhq/muster/services/apiserver/internal/resourcemetrics"
@@ -68,6 +69,8 @@ type Server struct {
 	rpc     *rpc.Service
 	health  *health.Server
 	logger  *slog.Logger
+
+	metricsHistory *metricshistory.History // nil if disabled
 
 	// catchingUp is closed when caughtUp is set, or when the server stops before that.
 	catchingUp chan struct{}
@@ -146,6 +149,7 @@ func (s *Server) Run(ctx context.Context) error {
 	group.Go(func() error { return s.images.CatchUp(open) })
 	group.Go(func() error { return s.backups.Run(open) })
 	group.Go(func() error { return expiry.CompactHistory(open, s.replica.Store()) })
+	group.Go(func() error { return s.metricsHistory.Run(open) })
 	group.Go(func() error { return s.signer.Run(open) })
 	group.Go(func() error { return s.aggregator.Run(open) })
 	group.Go(func() error { return s.meter.Run(open) })

@@ -28,6 +28,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/defaults"
 	"github.com/musterhq/muster/services/apiserver/internal/fieldmanager"
 	"github.com/musterhq/muster/services/apiserver/internal/imageregistry"
+	"github.com/musterhq/muster/services/apiserver/internal/metricshistory/promapi"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/catalog"
@@ -93,6 +94,7 @@ func (s *Server) wire() (err error) {
 	if err := s.wireCluster(); err != nil {
 		return err
 	}
+	s.wireMetricsHistory()
 	if err := s.wireControllers(); err != nil {
 		return err
 	}
@@ -198,7 +200,8 @@ func (s *Server) wireREST() (err error) {
 		Objects: s.objects, Authenticator: imageregistry.WithLogin(s.authn), Agents: agentclient.New(s.config.KeyPair, s.config.Dial), Gate: s.gate,
 		Anonymous: s.authn.Anonymous, While: s.tokens.While, CustomMetrics: s.customMetrics,
 		Version: version.Version, Commit: version.Commit, Date: version.Date,
-		Extra: map[string]http.Handler{"/v2/": s.images}, Documents: documents, Audit: s.audit, Aggregation: s.aggregator, Requests: counted, Logger: s.config.Logger,
+		Prometheus: promapi.New(s.metricsHistory.For),
+		Extra:      map[string]http.Handler{"/v2/": s.images}, Documents: documents, Audit: s.audit, Aggregation: s.aggregator, Requests: counted, Logger: s.config.Logger,
 	})
 	if err != nil {
 		return err

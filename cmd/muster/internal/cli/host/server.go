@@ -112,6 +112,7 @@ func addServerFlags(c *cobra.Command, config *server.Config) {
 	addTolerationFlags(c, &config.DefaultTolerations)
 	addBackupFlags(c, &config.Backups)
 	addAuditFlags(c, &config.Audit)
+	addServerMetricsFlag(c, &config.MetricsHistoryMiB)
 	c.Flags().StringVar(&config.AuthenticationFile, authenticationFlag, "", "AuthenticationConfiguration `FILE` (apiserver.config.k8s.io/v1) that lists the trusted OIDC issuers; changes apply within seconds")
 	addKeyFiles(c, &config.KeyFiles)
 }

@@ -44,6 +44,8 @@ type Config struct {
 	RaiseLevelAfter time.Duration
 	// DefaultTolerations configures how long pods tolerate a failed node.
 	DefaultTolerations apiserver.DefaultTolerations
+	// MetricsHistoryMiB limits the disk space of the server's metrics history; 0 disables the history.
+	MetricsHistoryMiB int
 	// Audit configures audit logging.
 	Audit apiserver.AuditConfig
 	// Backups configures the schedule and destinations of automatic backups.
@@ -157,6 +159,7 @@ func (s *controlPlane) load() error {
 		DefaultTolerations: s.config.DefaultTolerations,
 		Audit:              s.config.Audit,
 		Gatherers:          &s.gatherers,
+		MetricsHistoryMiB:  s.config.MetricsHistoryMiB,
 		Backups:            s.config.backups(),
 		ActedOn:            actedOn(),
 		NoLocalStorage:     slices.Contains(s.config.Disable, controllermanager.LocalStorage),

@@ -64,6 +64,9 @@ type Config struct {
 	// Extra holds handlers for other path prefixes, such as "/v2/". They find the user in the request's
 	// context and do their own authorization.
 	Extra map[string]http.Handler
+	// Prometheus serves the paths below /prometheus/, after API Priority and Fairness. It does its own
+	// authorization, and may be nil.
+	Prometheus http.Handler
 	// Audit records requests; nil records none.
 	Audit *audit.Log
 	// Documents are served at their paths to authorized callers.
@@ -90,6 +93,7 @@ type Handler struct {
 	extra    map[string]http.Handler
 	logger   *slog.Logger
 
+	prometheus  http.Handler
 	documents   map[string]http.Handler
 	auditLog    *audit.Log
 	aggregation *aggregation.Aggregator
@@ -117,7 +121,7 @@ func New(cfg Config) (*Handler, error) {
 	info := newVersionInfo(cfg)
 	h := &Handler{
 		objects: cfg.Objects, authn: cfg.Authenticator, agents: cfg.Agents, backends: podproxy.New(cfg.Objects, cfg.Agents), gate: cfg.Gate, stall: cmp.Or(cfg.StallLimit, stallLimit), info: info,
-		extra: cfg.Extra, documents: cfg.Documents, auditLog: cfg.Audit, aggregation: cfg.Aggregation, requests: cfg.Requests, logger: cfg.Logger.With("component", "rest"),
+		extra: cfg.Extra, prometheus: cfg.Prometheus, documents: cfg.Documents, auditLog: cfg.Audit, aggregation: cfg.Aggregation, requests: cfg.Requests, logger: cfg.Logger.With("component", "rest"),
 		anonymous: cfg.Anonymous, while: cfg.While, customMetrics: cfg.CustomMetrics,
 	}
 	kinds := cfg.Objects.Kinds()
@@ -210,6 +214,11 @@ func (h *Handler) serveCaller(w *responseWriter, r *http.Request) error {
 	if err := h.seat(w, r); err != nil {
 		w.rejected = apierrors.IsTooManyRequests(err)
 		return err
+	}
+	if h.prometheus != nil && strings.HasPrefix(r.URL.Path, "/prometheus/") {
+		r.Body = watchedBody{r.Body, w, r.Context()}
+		h.prometheus.ServeHTTP(w, r)
+		return nil
 	}
 	if err := h.authorizePath(r); err != nil {
 		return err
