@@ -269,6 +269,7 @@ func TestNewNamespaceHidesItsPredecessor(t *testing.T) {
 		c := newCluster(t, "shop")
 		s, n1 := c.server("s1"), c.node("n1")
 		s.run(t)
+		c.server("s2").run(t)
 		c.put("deployments.apps", deployment("shop", "former", 1))
 		c.put("deployments.apps", deployment("shop", "web", 5))
 		former := series(cpu, c.pod("shop", "former", "n1")...)

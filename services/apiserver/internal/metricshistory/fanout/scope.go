@@ -134,6 +134,9 @@ func (q *scoped) Select(ctx context.Context, _ bool, hints *storage.SelectHints,
 func (q *scoped) read(ctx context.Context, hints storage.SelectHints, matchers []*labels.Matcher) (*List, error) {
 	set, out := q.all.Select(ctx, true, &hints, append(slices.Clip(matchers), q.within)...), &List{}
 	for set.Next() {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		series := set.At()
 		since, visible := q.scope[series.Labels().Get("namespace")]
 		if hints.Func != LabelsOnly && hints.Start < since+settleTime.Milliseconds() {
