@@ -1,0 +1,118 @@
+package plan
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// collectionTime is how long after a deletion the garbage collector is expected to have deleted the dependents.
+const collectionTime = 10 * time.Minute
+
+// collectDeleted finds the objects that the change deleted, and those that controllers deleted as a result.
+func (p *planner) collectDeleted() {
+	dependentsIn := map[string]bool{}
+	for _, d := range p.Change.Objects {
+		if !d.Deletes() {
+			continue
+		}
+		p.addDeleted(d.Before)
+		key := d.Key()
+		if pattern, ok := contents(d.Before); ok {
+			p.collectContents(d, pattern)
+		}
+		// The dependents of StatefulSets and of custom resources may have volumes.
+		group := d.Before.GroupVersionKind().Group
+		if key.Kind == statefulSetKind || key.Kind == crdKind || strings.Contains(group, ".") && !strings.HasSuffix(group, ".k8s.io") {
+			dependentsIn[key.Namespace] = true
+		}
+	}
+	for _, namespace := range slices.Sorted(maps.Keys(dependentsIn)) {
+		for _, o := range p.deletions(Query{Key: Key{Namespace: namespace}, Until: p.Change.Time.Add(collectionTime)}) {
+			if p.ownerIsDeleted(o) {
+				p.addDeleted(o)
+			}
+		}
+	}
+}
+
+// deletions returns the objects that later changes deleted, oldest first.
+func (p *planner) deletions(q Query) (out []*Object) {
+	q.Deletions = true
+	p.later(q, func(_ Change, d Delta) bool {
+		if !d.Terminating() {
+			out = append(out, d.Before)
+		}
+		return true
+	})
+	slices.Reverse(out)
+	return out
+}
+
+// collectContents adds what was deleted while a Namespace or CRD was terminating.
+func (p *planner) collectContents(container Delta, pattern Key) {
+	key, uid := container.Key(), container.Before.GetUID()
+	if container.Terminating() {
+		p.reject("this change only completed the deletion of %s: run `muster undo %[1]s`", key)
+	}
+	if live := p.get(key, "v1"); live != nil && live.GetUID() == uid {
+		p.rejectTerminating(live)
+	}
+	if container.After == nil {
+		return // It was removed immediately, so it was empty.
+	}
+	// The period ends with the removal, and in any case before the name is used again.
+	period, complete := Query{Key: pattern}, false
+	p.later(Query{Key: key}, func(c Change, d Delta) bool {
+		if complete = d.After == nil && d.Before.GetUID() == uid; complete || d.Before == nil {
+			period.BeforeID = c.ID
+		}
+		return !complete
+	})
+	if !complete {
+		p.missing(key, "The history does not contain the end of this deletion, so some of the contents may not be restored.")
+	}
+	for _, o := range p.deletions(period) {
+		if contains(container.Before, KeyOf(o)) {
+			p.addDeleted(o)
+		}
+	}
+}
+
+func (p *planner) addDeleted(o *Object) {
+	if p.byUID[o.GetUID()] == nil {
+		p.deleted, p.byUID[o.GetUID()], p.byKey[KeyOf(o)] = append(p.deleted, o), o, o
+	}
+}
+
+func (p *planner) ownerIsDeleted(o *Object) bool {
+	return slices.ContainsFunc(o.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return p.byUID[r.UID] != nil })
+}
+
+// topOwner returns the topmost deleted object that controls o, or o itself.
+func (p *planner) topOwner(o *Object) *Object {
+	for range 16 { // Owner references can form a cycle.
+		ref := metav1.GetControllerOf(o)
+		if ref == nil || p.byUID[ref.UID] == nil {
+			break
+		}
+		o = p.byUID[ref.UID]
+	}
+	return o
+}
+
+// derived reports whether the cluster creates an object from other objects or from its own state.
+func derived(o *Object) bool {
+	switch KeyOf(o).Kind {
+	case "Event", "Event.events.k8s.io", "Lease.coordination.k8s.io", "IPAddress.networking.k8s.io", "VolumeAttachment.storage.k8s.io":
+		return true
+	case "Endpoints":
+		return o.GetLabels()["endpoints.kubernetes.io/managed-by"] != ""
+	case "ConfigMap":
+		return o.GetName() == "kube-root-ca.crt"
+	}
+	return false
+}

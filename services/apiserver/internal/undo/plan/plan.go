@@ -1,0 +1,231 @@
+// Package plan decides how to undo a recorded change. It writes nothing, and reads only through Cluster.
+package plan
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// Limits of one undo. The bytes are counted in JSON, and leave space for what the server adds to a transaction.
+const (
+	MaxOperations = 1000
+	MaxBytes      = 6 << 20
+)
+
+// manager is the field manager of an undo's writes, until a patch returns the fields to their former managers.
+const manager = "muster-undo"
+
+// Request describes an undo.
+type Request struct {
+	Change Change
+	// Selected reports whether the user wants an object included. Selecting a Namespace or CRD selects its contents.
+	// Nil selects everything.
+	Selected func(Key) bool
+	// Excluded reports whether the user wants an object omitted. It may be nil.
+	Excluded func(Key) bool
+	// Partial plans as much as fits in one transaction, instead of rejecting the rest.
+	Partial bool
+	Now     time.Time
+}
+
+// Plan is one transaction that undoes a change.
+type Plan struct {
+	Steps []Step
+	Notes []Note
+	// Remaining counts the steps that did not fit. Planning the same undo again continues with them.
+	Remaining int
+}
+
+// Rejection explains why a change cannot be undone.
+type Rejection string
+
+func (r Rejection) Error() string { return string(r) }
+
+type planner struct {
+	Request
+	Plan
+	cluster Cluster
+	err     error // the first one; later decisions are discarded
+
+	deleted  []*Object             // what the change deleted, directly or not, as it was before
+	byUID    map[types.UID]*Object // the same objects
+	byKey    map[Key]*Object
+	restored map[Key]*Object // by earlier steps
+
+	claimsBelow map[*Object][]Key              // by top owner; computed on first use
+	secretUsers map[string]map[string][]string // by namespace and Secret; computed on first use
+}
+
+// New plans an undo. The error is a Rejection, or an error of the cluster.
+func New(r Request, cluster Cluster) (Plan, error) {
+	p := &planner{Request: r, cluster: cluster, byUID: map[types.UID]*Object{}, byKey: map[Key]*Object{}, restored: map[Key]*Object{},
+		secretUsers: map[string]map[string][]string{}}
+	p.collectDeleted()
+	p.restoreAll()
+	for _, d := range r.Change.Objects {
+		switch key := d.Key(); {
+		case p.err != nil || d.Deletes() || derived(d.object()) || !p.wanted(d.object()):
+		case d.Before == nil:
+			p.remove(key, d.After)
+		default:
+			p.revert(key, d)
+		}
+	}
+	if p.err != nil {
+		return Plan{}, p.err
+	}
+	slices.SortStableFunc(p.Steps, func(a, b Step) int {
+		if a.Action == Delete || b.Action == Delete {
+			return cmp.Or(cmp.Compare(a.Action, b.Action), byRank(b.Object(), a.Object()))
+		}
+		return byRank(a.Object(), b.Object())
+	})
+	p.warnOfTools()
+	p.fit()
+	return p.Plan, p.err
+}
+
+// wanted reports whether the user's selection includes an object.
+func (p *planner) wanted(o *Object) bool {
+	key := KeyOf(o)
+	if p.Excluded != nil && p.Excluded(key) {
+		return false
+	}
+	return p.Selected == nil || p.Selected(key) || slices.ContainsFunc(p.Change.Objects, func(d Delta) bool {
+		return contains(d.object(), key) && p.Selected(d.Key())
+	})
+}
+
+// contents returns the pattern for the objects that are deleted with a Namespace or CRD.
+func contents(o *Object) (Key, bool) {
+	switch KeyOf(o).Kind {
+	case namespaceKind:
+		return Key{Namespace: o.GetName()}, true
+	case crdKind:
+		return Key{Kind: text(o, "spec", "names", "kind") + "." + text(o, "spec", "group")}, true
+	}
+	return Key{}, false
+}
+
+func contains(o *Object, key Key) bool {
+	pattern, ok := contents(o)
+	return ok && (pattern == Key{Namespace: key.Namespace} || pattern == Key{Kind: key.Kind})
+}
+
+// byRank orders objects for creation. Objects follow what they refer to. A LimitRange follows the pods and PVCs
+// that may predate it, and precedes the workloads whose new pods need its defaults. Quotas and admission
+// rules come last, so that they cannot reject what existed alongside them.
+func byRank(a, b *Object) int {
+	rank := func(o *Object) int {
+		switch kind := KeyOf(o).Kind; {
+		case kind == namespaceKind, kind == crdKind:
+			return 0
+		case kind == claimKind, o.GetKind() == "RoleBinding", o.GetKind() == "ClusterRoleBinding":
+			return 2
+		case kind == podKind:
+			return 3
+		case kind == "LimitRange":
+			return 4
+		case podSpecPath(kind) != nil:
+			return 5
+		case field(o, "spec", "scaleTargetRef") != nil:
+			return 6
+		case kind == "ResourceQuota", o.GroupVersionKind().Group == "admissionregistration.k8s.io":
+			return 7
+		}
+		return 1
+	}
+	return cmp.Compare(rank(a), rank(b))
+}
+
+// fit limits the plan to one transaction.
+func (p *planner) fit() {
+	operations, bytes, fitting := 0, 0, 0
+	for _, s := range p.Steps {
+		operations += len(s.Patches)
+		if s.Action != Update {
+			operations++
+		}
+		encoded, _ := json.Marshal(s.After) // The object was decoded from JSON.
+		if bytes += len(encoded); fitting == 0 || operations <= MaxOperations && bytes <= MaxBytes {
+			fitting++
+		}
+	}
+	p.Remaining, p.Steps = len(p.Steps)-fitting, p.Steps[:fitting]
+	if p.Remaining > 0 && !p.Partial {
+		p.reject("the undo of %d objects needs %d operations and %.1f MiB, and one transaction is limited to %d operations and %d MiB: "+
+			"undo it in parts with --partial, or select objects with --only", fitting+p.Remaining, operations, float64(bytes)/(1<<20), MaxOperations, MaxBytes>>20)
+	}
+}
+
+// warnOfTools warns once for each deployment tool that will not know of the undo.
+func (p *planner) warnOfTools() {
+	warned := map[string]bool{}
+	for _, s := range p.Steps {
+		o, message := s.Object(), ""
+		labels, annotations := o.GetLabels(), o.GetAnnotations()
+		if name := cmp.Or(labels["kustomize.toolkit.fluxcd.io/name"], labels["helm.toolkit.fluxcd.io/name"]); name != "" {
+			message = fmt.Sprintf("Flux (%s) manages this object, and may revert the undo. Change its source too.", name)
+		} else if cmp.Or(annotations["argocd.argoproj.io/tracking-id"], labels["argocd.argoproj.io/instance"]) != "" {
+			message = "Argo CD manages this object, and may revert the undo. Change its source too."
+		} else if name := annotations["meta.helm.sh/release-name"]; name != "" {
+			message = fmt.Sprintf("The Helm release %s manages this object. Helm does not know of the undo, and its next upgrade may revert it.", name)
+		}
+		if message != "" && !warned[message] {
+			warned[message] = true
+			p.warn(KeyOf(o), "%s", message)
+		}
+	}
+}
+
+// get returns an object as it is after the steps so far, or nil.
+func (p *planner) get(key Key, version string) *Object {
+	if o := p.restored[key]; o != nil || p.err != nil {
+		return o
+	}
+	o, err := p.cluster.Get(key, version)
+	p.err = err
+	return o
+}
+
+// later calls visit for the objects of the later changes that match, newest first, until it returns false.
+func (p *planner) later(q Query, visit func(Change, Delta) bool) {
+	if p.err != nil {
+		return
+	}
+	for c, err := range p.cluster.Later(q) {
+		if p.err = cmp.Or(p.err, err); p.err != nil {
+			return
+		}
+		for _, d := range c.Objects {
+			if !visit(c, d) {
+				return
+			}
+		}
+	}
+}
+
+func (p *planner) reject(format string, args ...any) {
+	if p.err == nil {
+		p.err = Rejection(fmt.Sprintf(format, args...))
+	}
+}
+
+func (p *planner) warn(key Key, format string, args ...any) {
+	p.Notes = append(p.Notes, Note{Key: key, Message: fmt.Sprintf(format, args...)})
+}
+
+func (p *planner) missing(key Key, format string, args ...any) {
+	p.Notes = append(p.Notes, Note{Missing: true, Key: key, Message: fmt.Sprintf(format, args...)})
+}
+
+// skip omits an object that is unsafe to create, and offers its manifest instead.
+func (p *planner) skip(o *Object, format string, args ...any) {
+	p.missing(KeyOf(o), format, args...)
+	p.Notes[len(p.Notes)-1].Skipped = o
+}

@@ -1,0 +1,170 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/objectdiff"
+)
+
+// restoreAll plans the creation of the deleted objects. An object that exists again is left unchanged, so an
+// undo can be repeated to continue it.
+func (p *planner) restoreAll() {
+	slices.SortStableFunc(p.deleted, byRank)
+	var wanted []*Object
+	for _, o := range p.deleted {
+		if !derived(o) && p.wanted(o) {
+			wanted = append(wanted, o)
+		}
+	}
+	var existing []string
+	for _, o := range p.withContainers(wanted) {
+		key := KeyOf(o)
+		// Only the undo can return a PVC to its volume. An ephemeral volume ends with its pod.
+		if ref := metav1.GetControllerOf(o); ref != nil && (key.Kind != claimKind || ref.Kind == podKind) {
+			if len(p.deleted) == 1 {
+				p.warn(key, "Not restored, because its controller, %s %s, replaces it if needed.", ref.Kind, ref.Name)
+			}
+			continue
+		}
+		switch live := p.get(key, o.GroupVersionKind().Version); {
+		case p.err != nil:
+			return
+		case live == nil:
+			p.restore(key, o)
+		case live.GetDeletionTimestamp() != nil:
+			p.rejectTerminating(live)
+		default:
+			existing = append(existing, key.String())
+		}
+	}
+	if len(existing) > 0 {
+		p.warn(Key{}, "Objects that exist again are left unchanged: %s.", list(existing))
+	}
+}
+
+// withContainers adds the deleted Namespaces and CRDs that the objects need.
+func (p *planner) withContainers(objects []*Object) []*Object {
+	var needed []*Object
+	for _, d := range p.Change.Objects {
+		if _, ok := contents(d.object()); ok && d.Deletes() && !slices.Contains(objects, d.Before) &&
+			slices.ContainsFunc(objects, func(o *Object) bool { return contains(d.Before, KeyOf(o)) }) {
+			needed = append(needed, d.Before)
+		}
+	}
+	return append(needed, objects...)
+}
+
+func (p *planner) rejectTerminating(live *Object) {
+	key, hint := KeyOf(live), ""
+	if key.Kind == claimKind || key.Kind == namespaceKind {
+		hint = ". To keep the data of a PersistentVolumeClaim that still exists, set the reclaim policy of its PersistentVolume to Retain now"
+	}
+	p.reject("%s is still terminating, and a deletion cannot be canceled: run the undo again after `kubectl wait --for=delete %s`%s", key, key.argument(), hint)
+}
+
+// restore plans the creation of one deleted object, unless that is impossible or unsafe.
+func (p *planner) restore(key Key, was *Object) {
+	o, ok := manifest(was), true
+	p.requireNamespace(key)
+	switch key.Kind {
+	case secretKind:
+		p.missingSecret(was)
+		return
+	case "Node":
+		p.warn(key, "Not restored, because a node's agent registers it.")
+		return
+	case volumeKind:
+		if ok = retained(was); !ok {
+			p.skip(o, "Not restored, because its reclaim policy deleted the data.")
+		}
+	case claimKind:
+		ok = p.rebind(o)
+	case serviceKind:
+		p.releaseTaken(o, nil)
+		if len(items(was, "status", "loadBalancer", "ingress")) > 0 {
+			p.warn(key, "The load balancer may get a different address.")
+		}
+	default:
+		ok = p.makeSafe(o, was)
+	}
+	if !ok {
+		return
+	}
+	p.restored[key] = o
+	step := Step{Action: Create, After: o, Manager: manager}
+	owners := slices.DeleteFunc(was.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == "status" })
+	if len(owners) == 1 && owners[0].Operation == metav1.ManagedFieldsOperationUpdate {
+		step.Manager = owners[0].Manager
+	} else {
+		step.Patches = ownersPatch(owners)
+	}
+	p.Steps = append(p.Steps, step)
+}
+
+// requireNamespace rejects an object whose namespace was deleted by another change.
+func (p *planner) requireNamespace(key Key) {
+	namespace := Key{Kind: namespaceKind, Name: key.Namespace}
+	if key.Namespace == "" || p.restored[namespace] != nil {
+		return
+	}
+	// The transaction makes the same check for a caller who may not read the namespace.
+	if live, err := p.cluster.Get(namespace, "v1"); live == nil && !apierrors.IsForbidden(err) {
+		if p.err = err; err == nil {
+			p.reject("the namespace of %s no longer exists: run `muster undo %s --only %[1]s`", key, namespace)
+		}
+	}
+}
+
+// manifest returns a deleted object without the fields that belonged to its former instance.
+func manifest(was *Object) *Object {
+	o := (&Object{Object: objectdiff.Visible(was.Object)}).DeepCopy()
+	if applied, ok := was.GetAnnotations()[corev1.LastAppliedConfigAnnotation]; ok {
+		set(o, applied, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
+	}
+	// The garbage collector would delete an object whose owners are gone.
+	unset(o, "metadata", "ownerReferences")
+	unset(o, "metadata", "annotations", "deployment.kubernetes.io/revision")
+	if finalizers := o.GetFinalizers(); finalizers != nil {
+		o.SetFinalizers(slices.DeleteFunc(finalizers, func(f string) bool {
+			return f == metav1.FinalizerDeleteDependents || f == metav1.FinalizerOrphanDependents
+		}))
+	}
+	switch KeyOf(o).Kind {
+	case jobKind:
+		if field(o, "spec", "manualSelector") == true {
+			break
+		}
+		unset(o, "spec", "selector")
+		for _, label := range []string{batchv1.ControllerUidLabel, "controller-uid"} {
+			unset(o, "metadata", "labels", label)
+			unset(o, "spec", "template", "metadata", "labels", label)
+		}
+	case podKind:
+		// The scheduler's binding has no field manager.
+		if !slices.ContainsFunc(was.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
+			return e.FieldsV1 != nil && strings.Contains(e.FieldsV1.GetRawString(), `"f:nodeName"`)
+		}) {
+			unset(o, "spec", "nodeName")
+		}
+		for _, name := range []string{"ephemeralContainers", "priority", "preemptionPolicy", "overhead"} {
+			unset(o, "spec", name)
+		}
+	}
+	return o
+}
+
+// list joins the first few names.
+func list(names []string) string {
+	const shown = 10
+	if len(names) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	}
+	return strings.Join(names, ", ")
+}

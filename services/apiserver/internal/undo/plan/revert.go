@@ -1,0 +1,146 @@
+package plan
+
+import (
+	"reflect"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/objectdiff"
+)
+
+// revert plans setting the fields that an update changed back to their former values.
+func (p *planner) revert(key Key, d Delta) {
+	if d.SecretChanged {
+		p.missing(key, "The values of Secrets are never recorded, so they cannot be reverted.")
+	}
+	before, after := p.revertible(d.Before), p.revertible(d.After)
+	if len(objectdiff.Fields(before, after)) == 0 {
+		return
+	}
+	live := p.get(key, d.After.GroupVersionKind().Version)
+	if live == nil || live.GetDeletionTimestamp() != nil {
+		p.reject("%s has been deleted since: undo the deletion first, with `muster undo %s`", key, key.argument())
+		return
+	}
+	live = withoutValues(live)
+	reverted, conflicts := objectdiff.Revert(before, after, live.Object)
+	for _, path := range conflicts {
+		// These annotations describe the latest change, whichever fields it touched.
+		if !slices.Contains([]string{corev1.LastAppliedConfigAnnotation, "kubernetes.io/change-cause", "deprecated.daemonset.template.generation"}, path[len(path)-1]) {
+			p.rejectConflict(key, path)
+		}
+	}
+	want := (&Object{Object: reverted}).DeepCopy()
+	if key.Kind == serviceKind {
+		p.releaseTaken(want, live)
+	}
+	mounted := claimsOf(live)
+	if lost := p.lost(slices.DeleteFunc(claimsOf(want), func(c Key) bool { return slices.Contains(mounted, c) })); len(lost) > 0 {
+		p.reject("%s would start pods without the data of %s: undo the deletion of the volume first, or change the object with kubectl", key, list(lost))
+	}
+	patches := ownersPatch(revertOwners(d.Before, d.After, live))
+	if key.Kind == cronJobKind && field(want, "spec", "suspend") != true && (field(live, "spec", "suspend") == true ||
+		field(live, "spec", "startingDeadlineSeconds") != field(want, "spec", "startingDeadlineSeconds")) {
+		p.warn(key, "Missed runs are skipped. This needs permission to patch cronjobs/status.")
+		patches = append(patches, Patch{"status", map[string]any{"status": map[string]any{"lastScheduleTime": p.Now.UTC().Format(time.RFC3339)}}})
+	}
+	if len(claimsOf(want)) < len(claimsOf(live)) && text(want, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") == "Delete" {
+		p.warn(key, "Its retention policy deletes the volumes of the removed replicas.")
+	}
+	if ref := metav1.GetControllerOf(live); ref != nil {
+		p.warn(key, "Its controller, %s %s, may change it again.", ref.Kind, ref.Name)
+	}
+	p.update(live, want, patches)
+}
+
+// revertible returns the fields of a recorded object that an undo may set.
+func (p *planner) revertible(recorded *Object) objectdiff.Object {
+	o := withoutValues(recorded).DeepCopy()
+	unset(o, "status")
+	for _, name := range []string{"resourceVersion", "generation", "managedFields"} {
+		unset(o, "metadata", name)
+	}
+	// An undo that reserved a volume is undone by deleting the PVC.
+	if KeyOf(o).Kind == volumeKind && slices.ContainsFunc(p.Change.Objects, func(d Delta) bool { return d.Before == nil && d.Key().Kind == claimKind }) {
+		unset(o, "spec", "claimRef")
+	}
+	return o.Object
+}
+
+// withoutValues returns a Secret without its data, and any other object unchanged.
+func withoutValues(o *Object) *Object {
+	if KeyOf(o).Kind == secretKind {
+		o = o.DeepCopy()
+		unset(o, "data")
+		unset(o, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
+	}
+	return o
+}
+
+// update adds a step that changes live into want, on the condition that live is current.
+func (p *planner) update(live, want *Object, more []Patch) {
+	if reflect.DeepEqual(objectdiff.Visible(live.Object), objectdiff.Visible(want.Object)) {
+		return
+	}
+	patch := &Object{Object: objectdiff.MergePatch(live.Object, want.Object)}
+	patch.SetResourceVersion(live.GetResourceVersion())
+	p.Steps = append(p.Steps, Step{Action: Update, Before: live, After: want, Manager: manager, Patches: append([]Patch{{Body: patch.Object}}, more...)})
+}
+
+// rejectConflict names the latest change of a field.
+func (p *planner) rejectConflict(key Key, path objectdiff.Path) {
+	p.later(Query{Key: key}, func(c Change, d Delta) bool {
+		if touches(d, path) {
+			p.reject("%s of %s has changed since, in %s: undo that change first, or set the field with kubectl", path, key, c)
+		}
+		return p.err == nil
+	})
+	p.reject("%s of %s has changed since, and the history does not show by whom: set the field with kubectl", path, key)
+}
+
+func touches(d Delta, path objectdiff.Path) bool {
+	return d.Before != nil && d.After != nil &&
+		slices.ContainsFunc(objectdiff.Fields(d.Before.Object, d.After.Object), func(f objectdiff.Field) bool { return f.Path.Overlaps(path) })
+}
+
+// remove plans the deletion of an object that the change created, unless that would discard later work.
+func (p *planner) remove(key Key, created *Object) {
+	live := p.get(key, created.GroupVersionKind().Version)
+	if live == nil || live.GetUID() != created.GetUID() || live.GetDeletionTimestamp() != nil {
+		p.warn(key, "It has already been deleted.")
+		return
+	}
+	live = withoutValues(live)
+	changed := objectdiff.Fields(withoutValues(created).Object, live.Object)
+	if len(changed) > 0 || key.Kind == secretKind {
+		p.later(Query{Key: key, People: true}, func(c Change, d Delta) bool {
+			if d.SecretChanged || slices.ContainsFunc(changed, func(f objectdiff.Field) bool { return touches(d, f.Path) }) {
+				p.reject("%s has changed since it was created, in %s: undo that change first, or delete the object with kubectl", key, c)
+			}
+			return p.err == nil
+		})
+	}
+	if pattern, ok := contents(live); ok {
+		p.later(Query{Key: pattern, People: true}, func(c Change, d Delta) bool {
+			if d.Before == nil && contains(live, d.Key()) && p.get(d.Key(), d.After.GroupVersionKind().Version) != nil {
+				p.reject("deleting %s would also delete %s, from %s: undo that change first, or delete the object with kubectl", key, d.Key(), c)
+			}
+			return p.err == nil
+		})
+		p.warn(key, "Everything in it is deleted too. The values of Secrets and the data of volumes cannot be restored afterward.")
+	}
+	switch key.Kind {
+	case secretKind:
+		p.warn(key, "Its values cannot be restored afterward.")
+	case statefulSetKind:
+		if text(live, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete" {
+			p.warn(key, "Its retention policy deletes its volumes.")
+		}
+	case claimKind, volumeKind:
+		p.warn(key, "The volume's data is deleted permanently, unless its reclaim policy is Retain.")
+	}
+	p.Steps = append(p.Steps, Step{Action: Delete, Before: live})
+}

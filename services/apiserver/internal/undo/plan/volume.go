@@ -1,0 +1,90 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	volumehelper "k8s.io/component-helpers/storage/volume"
+)
+
+// clockSkew bounds the difference between the clocks of servers. Closer events are ordered by the history.
+const clockSkew = time.Minute
+
+func retained(volume *Object) bool {
+	return text(volume, "spec", "persistentVolumeReclaimPolicy") == "Retain"
+}
+
+// rebind plans the return of a PVC to its volume. It skips the PVC if the data is gone, because waiting pods would
+// start on a new, empty volume.
+func (p *planner) rebind(claim *Object) bool {
+	for _, name := range []string{volumehelper.AnnBindCompleted, volumehelper.AnnBoundByController, volumehelper.AnnSelectedNode,
+		volumehelper.AnnStorageProvisioner, volumehelper.AnnBetaStorageProvisioner} {
+		unset(claim, "metadata", "annotations", name)
+	}
+	key := Key{Kind: volumeKind, Name: text(claim, "spec", "volumeName")}
+	if key.Name == "" {
+		return true // It never had a volume.
+	}
+	volume, reason := p.get(key, "v1"), ""
+	switch {
+	case apierrors.IsForbidden(p.err):
+		p.err, reason = nil, "you may not read %s. If the volume was retained, an administrator can run this undo to bind it again"
+	case volume == nil || volume.GetDeletionTimestamp() != nil:
+		reason = "%s was deleted with its data. Restore the data from a backup"
+	case !retained(volume):
+		reason = "%s is being deleted with its data, because its reclaim policy is not Retain"
+	case field(volume, "spec", "claimRef") != nil &&
+		(text(volume, "spec", "claimRef", "namespace") != claim.GetNamespace() || text(volume, "spec", "claimRef", "name") != claim.GetName()):
+		reason = "%s now belongs to another PersistentVolumeClaim"
+	}
+	if reason != "" {
+		unset(claim, "spec", "volumeName")
+		p.skip(claim, "Not restored, because "+reason+".", key)
+		return false
+	}
+	// Without a UID, the reference reserves the volume for the new PVC.
+	reserved := volume.DeepCopy()
+	set(reserved, map[string]any{"apiVersion": "v1", "kind": claimKind, "namespace": claim.GetNamespace(), "name": claim.GetName()}, "spec", "claimRef")
+	p.update(volume, reserved, nil)
+	return true
+}
+
+// lost returns the names of the PVCs that will not have the data that they had at the time of the change.
+func (p *planner) lost(claims []Key) (names []string) {
+	for _, key := range claims {
+		if !slices.Contains(names, key.String()) && !p.hasData(key) {
+			names = append(names, key.String())
+		}
+	}
+	return names
+}
+
+func (p *planner) hasData(key Key) bool {
+	if p.restored[key] != nil {
+		return true
+	}
+	live, was := p.get(key, "v1"), p.byKey[key]
+	if live == nil || live.GetDeletionTimestamp() != nil || p.ownerIsDeleted(live) {
+		return false
+	}
+	volume := text(live, "spec", "volumeName")
+	if was != nil {
+		return cmp.Or(text(was, "spec", "volumeName"), volume) == volume
+	}
+	// A PVC that was created after the change has old data only if it asked for its volume by name.
+	if volume != "" && live.GetAnnotations()[volumehelper.AnnBoundByController] == "" {
+		return true
+	}
+	created := live.GetCreationTimestamp().Time
+	if created.Before(p.Change.Time.Add(-clockSkew)) {
+		return true
+	}
+	replaced := created.After(p.Change.Time)
+	p.later(Query{Key: key}, func(_ Change, d Delta) bool {
+		replaced = replaced || d.Before == nil
+		return !replaced
+	})
+	return !replaced
+}
