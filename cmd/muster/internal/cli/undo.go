@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/history"
+	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
+)
+
+type undoFlags struct {
+	historyScope
+	confirm          cmdline.ConfirmFlags
+	output           cmdline.OutputFlag
+	only, exclude    []string
+	partial, skipped bool
+}
+
+func newUndo() *cobra.Command {
+	var f undoFlags
+	c := &cobra.Command{
+		Use:   "undo [ID | KIND/NAME]",
+		Short: "Revert a change, a creation or a deletion",
+		Long: `Revert a change from ` + "`muster history`" + `. Specify its ID, or an object to revert that
+object's latest change. Without an argument, the command reverts your own latest change
+in the namespace.
+
+The command shows a diff and what it cannot restore, and asks for confirmation. It then
+commits one transaction, with your permissions and the usual admission checks. The undo
+appears in the history, and can itself be undone.
+
+Only the fields that the change touched are reverted. If one of them has changed since,
+the undo is rejected. Undoing the deletion of a namespace or a CRD restores its
+contents too.
+
+Secrets and the data of deleted volumes cannot be restored. A workload whose data is
+gone is restored with 0 replicas or suspended, or is skipped. Finished Jobs are skipped.`,
+		Example: `  muster undo 4711
+  muster undo deploy/web -n shop
+
+  # Restore a deleted namespace, or only one object of it
+  muster undo namespace/shop
+  muster undo namespace/shop --only configmap/settings
+
+  # Create a PersistentVolumeClaim whose data is gone, with an empty volume
+  muster undo 4711 --skipped --only pvc/data | kubectl create -f -`,
+		Args: cmdline.MaxArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			return f.run(c, args, func(client history.Client, t historyTarget) error {
+				if t.object.Resource != "" && t.object.Name == "" {
+					return cmdline.UsageError(fmt.Errorf("muster undo needs an ID or KIND/NAME, got %q", args[0]))
+				}
+				return f.undo(c, client, t)
+			})
+		},
+	}
+	f.add(c)
+	f.confirm.Add(c)
+	f.output.Add(c)
+	c.Flags().StringSliceVar(&f.only, "only", nil, "undo the change only for these objects, each given as `KIND[/NAME]`")
+	c.Flags().StringSliceVar(&f.exclude, "exclude", nil, "do not undo the change for these objects, each given as `KIND[/NAME]`")
+	c.Flags().BoolVar(&f.partial, "partial", false, "use several transactions if the undo is too large for one")
+	c.Flags().BoolVar(&f.skipped, "skipped", false, "change nothing, and print the manifests of the objects that the undo skips as unsafe")
+	return c
+}
+
+func (f *undoFlags) undo(c *cobra.Command, client history.Client, t historyTarget) error {
+	request := &undov1.PlanRequest{Namespace: t.namespace, Id: t.id, Partial: f.partial || f.skipped, WithManifests: f.skipped}
+	if t.object.Name != "" {
+		request.Object = &undov1.Selector{Resource: t.object.Resource, Name: t.object.Name}
+	}
+	for to, arguments := range map[*[]*undov1.Selector][]string{&request.Only: f.only, &request.Exclude: f.exclude} {
+		objects, err := client.Resolve(c.Context(), arguments...)
+		if err != nil {
+			return err
+		}
+		for _, o := range objects {
+			*to = append(*to, &undov1.Selector{Resource: o.Resource, Name: o.Name})
+		}
+	}
+	for part, before := 1, uint32(0); ; part++ {
+		remaining, err := f.undoPart(c, client, request)
+		if err == nil && part > 1 && remaining >= before {
+			err = errors.New("another client keeps reverting the undo")
+		}
+		before = remaining
+		if err != nil && part > 1 { // Without %w, so that the caller does not start again in another scope.
+			return fmt.Errorf("part %d failed; the earlier parts remain undone, and `muster undo %d --partial` continues: %s", part, request.GetId(), err.Error())
+		}
+		if err != nil || remaining == 0 {
+			return err
+		}
+	}
+}
+
+// undoPart plans, shows and commits one transaction. It returns the number of objects that are left for the next.
+func (f *undoFlags) undoPart(c *cobra.Command, client history.Client, request *undov1.PlanRequest) (remaining uint32, err error) {
+	plan, err := client.Plan(c.Context(), request)
+	if err != nil {
+		return 0, err
+	}
+	if f.skipped {
+		for _, note := range plan.GetNotes() {
+			if note.GetSkipped() {
+				_, _ = fmt.Fprint(c.OutOrStdout(), "---\n", note.GetManifest())
+			}
+		}
+		return 0, nil
+	}
+	if err := f.output.Print(c.OutOrStdout(), plan, func(out io.Writer) error { return history.PrintPlan(out, plan) }); err != nil {
+		return 0, err
+	}
+	if len(plan.GetSteps()) == 0 {
+		return 0, fmt.Errorf("nothing was changed: change %d has nothing left that can be undone", plan.GetId())
+	}
+	if err := client.Commit(c.Context(), request, plan, true); err != nil || f.confirm.DryRun {
+		return 0, err
+	}
+	if err := f.confirm.Ask(c); err != nil {
+		return 0, err
+	}
+	if err := client.Commit(c.Context(), request, plan, false); err != nil {
+		return 0, err
+	}
+	if plan.GetRemaining() == 0 {
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), "\nChange %d is undone.\n", plan.GetId())
+	}
+	return plan.GetRemaining(), nil
+}

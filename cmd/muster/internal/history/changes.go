@@ -1,0 +1,176 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/internal/model/objectdiff"
+	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
+)
+
+const (
+	// maxPage is the server's limit for a page.
+	maxPage = 1000
+	// rowsPerChange limits the objects that the table shows of one transaction.
+	rowsPerChange = 5
+)
+
+// Changes is the result of a query, and the format of `muster history -o json`.
+type Changes struct {
+	// Changes are ordered newest first.
+	Changes []Change `json:"changes"`
+	// Gaps describe the periods in which changes may be missing.
+	Gaps []string `json:"gaps,omitempty"`
+}
+
+// Change is what one request or transaction did.
+type Change struct {
+	ID           uint64    `json:"id"`
+	Time         time.Time `json:"time"`
+	User         string    `json:"user"`
+	Impersonator string    `json:"impersonator,omitempty"`
+	Client       string    `json:"client,omitempty"`
+	Objects      []Entry   `json:"objects"`
+}
+
+// Entry is what a change did to one object.
+type Entry struct {
+	Action    string            `json:"action"`
+	Kind      string            `json:"kind"`
+	Namespace string            `json:"namespace,omitempty"`
+	Name      string            `json:"name"`
+	Summary   string            `json:"summary"`
+	Before    objectdiff.Object `json:"before,omitempty"`
+	After     objectdiff.Object `json:"after,omitempty"`
+}
+
+// Changes returns the newest changes that match a query, and warns of gaps.
+func (c Client) Changes(ctx context.Context, query *historyv1.ListChangesRequest, limit int) (Changes, error) {
+	out := Changes{Changes: []Change{}}
+	// One more change than the limit shows that the last one is complete, and that there are older ones.
+	query.WithObjects, query.Limit, query.PageToken = true, uint32(min(limit, maxPage-1)+1), ""
+	for more := true; more && len(out.Changes) <= limit; more = query.GetPageToken() != "" {
+		var page *historyv1.ListChangesResponse
+		err := c.call(ctx, "read the history", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+			page, err = historyv1.NewHistoryServiceClient(conn).ListChanges(ctx, query)
+			return err
+		})
+		if err != nil {
+			return out, err
+		}
+		for _, recorded := range page.GetChanges() {
+			if err := out.add(recorded); err != nil {
+				return out, err
+			}
+		}
+		out.Gaps = describeGaps(out.Gaps, page.GetGaps(), query.GetIncludeControllers())
+		query.PageToken = page.GetNextPageToken()
+	}
+	c.warn(out.Gaps...)
+	if len(out.Changes) > limit {
+		out.Changes = out.Changes[:limit]
+		c.warn(fmt.Sprintf("only the newest %d changes are shown; use --limit or --until for older ones", limit))
+	}
+	return out, nil
+}
+
+func (l *Changes) add(recorded *historyv1.Change) error {
+	var entries []Entry
+	for _, e := range recorded.GetEntries() {
+		entry := Entry{Action: strings.ToLower(strings.TrimPrefix(e.GetAction().String(), "ACTION_")), Kind: e.GetKind(), Namespace: e.GetNamespace(), Name: e.GetName()}
+		for to, encoded := range map[*objectdiff.Object][]byte{&entry.Before: e.GetBefore(), &entry.After: e.GetAfter()} {
+			if len(encoded) == 0 {
+				continue
+			}
+			if err := utiljson.Unmarshal(encoded, to); err != nil {
+				return fmt.Errorf("decode change %d: %w", recorded.GetId(), err)
+			}
+		}
+		entry.Summary = summarize(e, entry)
+		entries = append(entries, entry)
+	}
+	if n := len(l.Changes); n > 0 && l.Changes[n-1].ID == recorded.GetId() { // continued from the previous page
+		l.Changes[n-1].Objects = append(entries, l.Changes[n-1].Objects...)
+		return nil
+	}
+	l.Changes = append(l.Changes, Change{recorded.GetId(), recorded.GetTime().AsTime(), recorded.GetUser(), recorded.GetImpersonator(), recorded.GetClient(), entries})
+	return nil
+}
+
+var pastTense = map[historyv1.Action]string{
+	historyv1.Action_ACTION_CREATE: "created", historyv1.Action_ACTION_DELETE: "deleted",
+	historyv1.Action_ACTION_REMOVE: "finished terminating", historyv1.Action_ACTION_FORGET: "history erased",
+}
+
+func summarize(e *historyv1.Entry, decoded Entry) string {
+	switch exit := e.GetContainerExit(); {
+	case exit != nil:
+		return fmt.Sprintf("container %s exited with code %d (%s)", exit.GetContainer(), exit.GetExitCode(), exit.GetReason())
+	case e.GetAction() != historyv1.Action_ACTION_UPDATE:
+		return cmp.Or(pastTense[e.GetAction()], decoded.Action)
+	case len(e.GetChangedKeys()) > 0:
+		return "values changed: " + strings.Join(e.GetChangedKeys(), ", ")
+	}
+	return cmp.Or(objectdiff.Summary(decoded.Before, decoded.After), "updated")
+}
+
+func (c Change) user() string {
+	if c.Impersonator != "" {
+		return c.Impersonator + " as " + c.User
+	}
+	return c.User
+}
+
+func (e Entry) object(withNamespace bool) string {
+	object := strings.ToLower(e.Kind) + "/" + e.Name
+	if withNamespace {
+		return qualified(e.Namespace, object)
+	}
+	return object
+}
+
+// PrintTable writes one row for each changed object.
+func (l Changes) PrintTable(out io.Writer, withNamespaces bool) error {
+	w := cmdline.NewTable(out)
+	row(w, "ID", "TIME", "USER", "OBJECT", "CHANGE")
+	for _, c := range l.Changes {
+		cells := []string{strconv.FormatUint(c.ID, 10), c.Time.Local().Format(time.DateTime), c.user()}
+		for i, e := range c.Objects {
+			if i == rowsPerChange {
+				row(w, slices.Concat(cells, []string{fmt.Sprintf("%d more", len(c.Objects)-i), fmt.Sprintf("see `muster history %d`", c.ID)})...)
+				break
+			}
+			row(w, slices.Concat(cells, []string{e.object(withNamespaces), e.Summary})...)
+		}
+	}
+	return w.Flush()
+}
+
+// PrintDiffs writes each change with its diffs.
+func (l Changes) PrintDiffs(out io.Writer) error {
+	var text strings.Builder
+	for _, c := range l.Changes {
+		title := fmt.Sprintf("Change %d at %s by %s", c.ID, c.Time.Local().Format(time.DateTime), cmp.Or(c.user(), "an unknown user"))
+		if c.Client != "" {
+			title += " (" + c.Client + ")"
+		}
+		row(&text, title)
+		for _, e := range c.Objects {
+			row(&text, "=== "+e.object(true)+": "+e.Summary)
+			text.WriteString(objectdiff.Unified(e.Before, e.After))
+		}
+		text.WriteString("\n")
+	}
+	_, err := io.WriteString(out, text.String())
+	return err
+}
