@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
+	"github.com/musterhq/muster/agent/logs/archive"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/agent/pod"
@@ -56,6 +57,7 @@ type Agent struct {
 	manager atomic.Pointer[pod.Manager]
 	stats   *stats.Stats
 	probes  *prometheus.Registry
+	archive *archive.Archive
 	// history is nil if the metrics history is disabled or could not be opened.
 	history *timeseries.Store
 	// scraper reads the pods' own metrics, at the addresses that the network has assigned.
@@ -99,6 +101,7 @@ func New(cfg Config) (*Agent, error) {
 	a.cfg.Runtime = imageWatcher{cfg.Runtime, a.imagesChanged}
 	a.network = a.newNetwork()
 	a.stats = a.newStats()
+	a.archive = a.newLogArchive()
 	a.history = a.openHistory(cfg.MetricsHistoryBytes)
 	a.scraper = a.newScraper()
 	a.cfg.Metrics.MustRegister(collector{a})
@@ -131,6 +134,7 @@ func (a *Agent) newNetwork() *nodenetwork.Manager {
 // rules as they are.
 func (a *Agent) Run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, a.client.Close()) }()
+	defer a.pods.OnChange(a.archive.Observe)()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return a.serve(ctx) })
 	group.Go(func() error { return a.serveCRI(ctx) })
@@ -145,6 +149,7 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 	group.Go(func() error { return a.scraper.Run(ctx) })
 	group.Go(func() error { return a.killStaleCommands(ctx) })
 	group.Go(func() error { return a.stats.Run(ctx) })
+	group.Go(func() error { return a.archive.Run(ctx) })
 	group.Go(func() error { return a.recordHistory(ctx, a.history) })
 	err = group.Wait()
 	if errors.Is(err, context.Canceled) {

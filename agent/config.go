@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/agent/announce"
 	"github.com/musterhq/muster/agent/cri"
 	"github.com/musterhq/muster/agent/image"
+	"github.com/musterhq/muster/agent/logs/archive"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/pressure"
@@ -49,6 +50,8 @@ type Config struct {
 	DataDir string
 	// PublicLogs is where log collectors look for pods' logs, /var/log; none if empty.
 	PublicLogs string
+	// LogArchive limits the archive of deleted pods' logs; the zero value disables and deletes it.
+	LogArchive archive.Limits
 	// KubeletDir is /var/lib/kubelet, which holds plugins' sockets and pods' volumes. If it is empty, the node
 	// has no plugins.
 	KubeletDir string

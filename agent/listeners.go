@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/internal/timeseries"
 	"github.com/musterhq/muster/internal/transport/serve"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
+	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
 	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
 	supportv1 "github.com/musterhq/muster/proto/muster/support/v1"
@@ -27,6 +28,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	both := serve.NewBoth(a.cfg.Logger.With("component", "service"), a.cfg.Listener, a.cfg.KeyPair, guard, a.kubeletAPI(streams))
 	podscrapev1.RegisterPodScrapeServiceServer(both.GRPC, a.scraper)
 	agentv1.RegisterAgentServiceServer(both.GRPC, &service{agent: a, streams: streams})
+	logsv1.RegisterNodeLogServiceServer(both.GRPC, a.archive)
 	if a.history != nil {
 		seriesv1.RegisterSeriesServiceServer(both.GRPC, timeseries.NewService(a.history))
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"path/filepath"
 
 	"google.golang.org/grpc/codes"
@@ -11,9 +12,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/logs"
+	"github.com/musterhq/muster/agent/logs/archive"
 	"github.com/musterhq/muster/agent/runtime"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
+
+// The directories of logs in Config.DataDir.
+const liveLogsDir, logArchiveDir = "logs", "log-archive"
 
 // maxLogChunk bounds one message of a log.
 const maxLogChunk = 32 << 10
@@ -120,11 +125,19 @@ func (s chunkWriter) Write(p []byte) (int, error) {
 }
 
 func (a *Agent) logs() logs.Store {
-	return logs.Store{Dir: filepath.Join(a.cfg.DataDir, "logs"), Public: a.cfg.PublicLogs}
+	return logs.Store{Dir: filepath.Join(a.cfg.DataDir, liveLogsDir), Public: a.cfg.PublicLogs, Keep: a.archive.Keep}
 }
 
-// RemoveLogs removes the logs of all pods of the agent with this DataDir, including those in public, its
-// Config.PublicLogs.
+func (a *Agent) newLogArchive() *archive.Archive {
+	return archive.New(archive.Config{
+		Limits: a.cfg.LogArchive, Dir: filepath.Join(a.cfg.DataDir, logArchiveDir),
+		Live: logs.Store{Dir: filepath.Join(a.cfg.DataDir, liveLogsDir)}, Logger: a.cfg.Logger.With("component", "logs"),
+	})
+}
+
+// RemoveLogs removes the logs of all pods of the agent with this DataDir, including the archive and those in
+// public, its Config.PublicLogs.
 func RemoveLogs(dataDir, public string) error {
-	return logs.Store{Dir: filepath.Join(dataDir, "logs"), Public: public}.RemoveAll()
+	live := logs.Store{Dir: filepath.Join(dataDir, liveLogsDir), Public: public}
+	return errors.Join(live.RemoveAll(), os.RemoveAll(filepath.Join(dataDir, logArchiveDir)))
 }

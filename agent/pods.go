@@ -77,6 +77,7 @@ func (a *Agent) runPods(ctx context.Context, net pod.Network, registrar *node.Re
 	images := image.NewCollector(a.cfg.Runtime, volumes.Images, pulled, a.recordNodeEvent, a.cfg.Logger.With("component", "images"))
 	group.Go(func() error { return images.Run(ctx) })
 	evictor := pressure.Evictor{Monitor: a.monitor, Pods: manager, Images: images, Notify: a.recordNodeEvent, Logger: a.cfg.Logger.With("component", "eviction")}
+	evictor.Histories = append(evictor.Histories, a.archive) // Logs are released first, because they are larger.
 	if a.history != nil {
 		evictor.Histories = append(evictor.Histories, a.history)
 	}

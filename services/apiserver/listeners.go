@@ -76,6 +76,7 @@ func (s *Server) wireGRPC() error {
 	healthv1.RegisterHealthServer(s.grpc, s.health)
 	s.registerSupport()
 	s.registerSeries()
+	s.registerLogSearch()
 	s.registerReflection()
 	return guard.CheckServer(s.grpc)
 }

@@ -83,7 +83,7 @@ Join another machine to that cluster:
 		SilenceErrors: true,
 		Version:       version.Version,
 	}
-	root.AddCommand(newApply(), newImage(), newIngress(), newExplain(), newKubeconfig(), newToken(), newCertificates(), newRotate(),
+	root.AddCommand(newApply(), newImage(), newIngress(), newExplain(), newLogs(), newKubeconfig(), newToken(), newCertificates(), newRotate(),
 		newEncryption(), newMembers(), newNode(), newBackup(), newSnapshot(), newUpgrade(), newTop(), newVersion())
 	for name, commands := range hostCommands() {
 		parent, _, _ := root.Find(strings.Fields(name))
@@ -104,7 +104,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Deploy workloads:", "apply image ingress"},
 	{"Manage the cluster:", "members upgrade backup snapshot leave uninstall"},
 	{"Manage access and keys:", "kubeconfig token certificates node rotate encryption"},
-	{"Troubleshoot:", "top explain health doctor support"},
+	{"Troubleshoot:", "logs top explain health doctor support"},
 }
 
 // addGroups assigns the visible commands to their help sections. A section without commands is omitted.

@@ -122,6 +122,7 @@ func addNodeFlags(c *cobra.Command, config *node.Config) {
 	addRegisterFlags(c, config)
 	addAllocatableFlags(c, config)
 	addNodeMetricsFlag(c, &config.MetricsHistoryMiB)
+	addLogArchiveFlags(c, &config.LogArchiveMiB, &config.LogRetention)
 	addEvictionFlags(c, &config.Eviction)
 	config.Shutdown = pod.DefaultShutdownPeriods()
 	f.Var((*shutdownPeriods)(&config.Shutdown), "shutdown-grace-period-by-pod-priority",

@@ -14,12 +14,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/agent/image"
+	"github.com/musterhq/muster/agent/logs/archive"
 	"github.com/musterhq/muster/agent/logs/losses"
 	"github.com/musterhq/muster/agent/network"
 	agentnode "github.com/musterhq/muster/agent/node"
@@ -69,6 +71,9 @@ type Config struct {
 	MaxPods  int
 	// MetricsHistoryMiB limits the metrics history on disk; 0 disables and deletes it.
 	MetricsHistoryMiB uint32
+	// LogArchiveMiB and LogRetention limit the log archive; 0 disables and deletes it.
+	LogArchiveMiB uint32
+	LogRetention  time.Duration
 	// Shutdown lists the grace periods for graceful node shutdown, by pod priority.
 	Shutdown []pod.ShutdownPeriod
 	// GossipPort is the node's gossip port; 0 selects the default.
@@ -165,7 +170,8 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 		NodeName: m.Name, NodeIP: ip, SecondIP: n.second, DataDir: filepath.Join(config.DataDir, "agent"), PublicLogs: publicLogs, KubeletDir: kubeletDir, Servers: m.APIAddresses,
 		KeyPair: n.pair, GossipKeyring: ring, GossipListen: config.gossipAddress(ip), GossipJoin: func() []string { return n.member.Load().GossipAddresses }, Runtime: n.runtime,
 		CRISocket: config.CRISocket, CRIRuntime: n.runtime, CredentialProviders: providers, MetricsHistoryBytes: int64(config.MetricsHistoryMiB) << 20,
-		ProxyMode: config.ProxyMode, Overlay: config.Overlay, CNIDir: config.CNIDir, CgroupParent: config.CgroupParent, UnsafeSysctls: config.UnsafeSysctls, Labels: config.Labels, Taints: config.Taints, Cloud: config.Cloud, Eviction: config.Eviction,
+		LogArchive: archive.Limits{MaxBytes: int64(config.LogArchiveMiB) << 20, Retention: config.LogRetention},
+		ProxyMode:  config.ProxyMode, Overlay: config.Overlay, CNIDir: config.CNIDir, CgroupParent: config.CgroupParent, UnsafeSysctls: config.UnsafeSysctls, Labels: config.Labels, Taints: config.Taints, Cloud: config.Cloud, Eviction: config.Eviction,
 		ClusterDomain: m.Networking.Domain, ClusterDNS: m.Networking.DNSAddress(), ServiceCIDR: m.Networking.ServiceCIDR, ClusterCIDR: m.Networking.PodCIDR,
 		Plan: m.Networking, PodsMax: m.Networking.PodsPerNode(), MaxPods: config.MaxPods, Reserved: config.Reserved, Registered: config.Ready, Logger: config.Logger,
 	})
