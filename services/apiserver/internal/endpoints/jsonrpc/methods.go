@@ -1,0 +1,38 @@
+// Package jsonrpc serves some of Muster's gRPC methods as JSON over HTTP, for browsers and scripts.
+package jsonrpc
+
+import (
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+	editv1 "github.com/musterhq/muster/proto/muster/edit/v1"
+	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
+	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
+	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+)
+
+// Methods returns the methods that are served as JSON.
+func Methods() []protoreflect.MethodDescriptor {
+	var methods []protoreflect.MethodDescriptor
+	// add adds the named methods of a file's first service, or all of them.
+	add := func(file protoreflect.FileDescriptor, names ...protoreflect.Name) {
+		all := file.Services().Get(0).Methods()
+		for _, name := range names {
+			methods = append(methods, all.ByName(name))
+		}
+		for i := 0; len(names) == 0 && i < all.Len(); i++ {
+			methods = append(methods, all.Get(i))
+		}
+	}
+	add(backupv1.File_muster_backup_v1_backup_proto, "RequestBackup")
+	add(clusterv1.File_muster_cluster_v1_cluster_proto, "CreateToken", "TransferLeadership")
+	add(historyv1.File_muster_history_v1_history_proto)
+	add(logsv1.File_muster_logs_v1_logs_proto)
+	add(editv1.File_muster_edit_v1_edit_proto)
+	add(sessionv1.File_muster_session_v1_session_proto)
+	add(viewv1.File_muster_view_v1_cluster_proto)
+	add(viewv1.File_muster_view_v1_view_proto)
+	return methods
+}
