@@ -1,0 +1,48 @@
+import type { RequestOf } from './http'
+import type { view } from './messages'
+import { useStream } from './remote'
+
+export const useProblems = (namespace: string) =>
+  useStream(
+    'muster.view.v1.ViewService/WatchProblems',
+    { namespace },
+    (_, message): view.WatchProblemsResponse => message,
+  )
+
+export interface Table {
+  columns: view.Column[]
+  /** The rows from offset on. */
+  rows: view.Row[]
+  offset: number
+  total: number
+  unhealthy: number
+}
+
+export type TableRequest = RequestOf<'muster.view.v1.ViewService/WatchTable'>
+
+/** Follows a window of a table. The previous rows stay visible while the window, the order or the filter changes. */
+export const useTable = (request: TableRequest | null) =>
+  useStream(
+    'muster.view.v1.ViewService/WatchTable',
+    request,
+    (previous: Table | undefined, { columns, rows: changed, size, total, unhealthy }): Table => {
+      const rows = previous?.rows.slice(0, size) ?? []
+      for (const row of changed) rows[row.position] = row
+      return { columns: previous?.columns ?? columns, rows, offset: request?.offset ?? 0, total, unhealthy }
+    },
+    [request?.resource, request?.namespace, request?.labelSelector, request?.fieldSelector],
+  )
+
+/** Follows the nodes, sorted by name. The node with an empty name holds the unscheduled pods, and is last. */
+export const useNodes = (namespace: string) =>
+  useStream(
+    'muster.view.v1.ViewService/WatchNodes',
+    { namespace },
+    (previous: view.Node[] = [], { nodes, removed }) => {
+      const byName = new Map([...previous, ...nodes].map((node) => [node.name, node]))
+      for (const name of removed) byName.delete(name)
+      return [...byName.values()].sort((a, b) => Number(!a.name) - Number(!b.name) || byNumber.compare(a.name, b.name))
+    },
+  )
+
+const byNumber = new Intl.Collator('en', { numeric: true })

@@ -1,0 +1,35 @@
+import { query } from '../api/http'
+import type { Ref } from '../api/objects'
+
+/** The resources that have an application page, with their kinds. */
+export const workloadKinds: Record<string, string> = {
+  'deployments.apps': 'Deployment',
+  'statefulsets.apps': 'StatefulSet',
+  'daemonsets.apps': 'DaemonSet',
+  'cronjobs.batch': 'CronJob',
+  'jobs.batch': 'Job',
+}
+
+const path = (...segments: string[]) => `/${segments.map(encodeURIComponent).join('/')}`
+
+/** Stands for the namespace of a cluster-scoped object in a URL. */
+export const clusterScope = '-'
+
+/** The page that shows any object's fields and YAML. */
+export const detailsLink = ({ resource, namespace, name }: Ref) =>
+  path('resources', resource, namespace || clusterScope, name)
+
+export const editLink = ({ resource, namespace, name }: Ref) => path('edit', resource, namespace || clusterScope, name)
+
+/** The best page for an object. */
+export function objectLink(ref: Ref): string {
+  const { resource, namespace = '', name } = ref
+  if (resource === 'pods') return path('pods', namespace, name)
+  if (resource === 'nodes') return path('nodes', name)
+  if (Object.hasOwn(workloadKinds, resource)) return path('applications', resource, namespace, name)
+  return detailsLink(ref)
+}
+
+/** The page with the logs of a pod or a workload. */
+export const logsLink = ({ resource, namespace, name }: Ref) =>
+  `/logs${query(resource === 'pods' ? { ns: namespace, pod: name } : { ns: namespace, kind: workloadKinds[resource], workload: name })}`

@@ -1,0 +1,63 @@
+import { ChevronsUpDown } from 'lucide-react'
+import { useEffect } from 'react'
+import { Autocomplete, Button, Input, Menu, MenuTrigger, Popover, TextField, useFilter } from 'react-aria-components'
+import { useLocation } from 'wouter'
+import { query } from '../api/http'
+import { useRpc } from '../api/remote'
+import { Store, useStore } from '../lib/store'
+import { setParameters, useNamespace } from '../lib/url'
+import { MenuItem } from '../ui/Menu'
+import { pages } from './navigation'
+
+const remembered = new Store('')
+
+const followsNamespace = (path: string) =>
+  pages.some((page) => page.namespaced && page.href === path) || /^\/resources\/[^/]+$/.test(path)
+
+export const useNamespaces = () => useRpc('muster.view.v1.ViewService/ListNamespaces', {}, { refresh: 15_000 })
+
+/** The namespace of the current list, or on other pages that of the last list. */
+export function useSelectedNamespace(): string {
+  const [path] = useLocation()
+  const current = useNamespace()
+  const last = useStore(remembered)
+  const selected = followsNamespace(path) ? current : last
+  useEffect(() => remembered.set(selected), [selected])
+  return selected
+}
+
+export function NamespacePicker() {
+  const [path, navigate] = useLocation()
+  const selected = useSelectedNamespace()
+  const { data, reload } = useNamespaces()
+  const { contains } = useFilter({ sensitivity: 'base' })
+  const select = (ns: string) => {
+    if (followsNamespace(path)) return setParameters({ ns, kind: '', workload: '', pod: '' }, { replace: false })
+    navigate((pages.find((page) => page.namespaced && path.startsWith(`${page.href}/`))?.href ?? '/') + query({ ns }))
+  }
+  return (
+    <MenuTrigger onOpenChange={(open) => open && reload()}>
+      <Button className="namespace-picker">
+        <span className="grow">
+          <span className="sidebar-heading">Namespace</span>
+          <strong className="truncate">{selected || 'All namespaces'}</strong>
+        </span>
+        <ChevronsUpDown />
+      </Button>
+      <Popover className="popover namespace-menu" placement="bottom start" maxHeight={400}>
+        <Autocomplete filter={contains}>
+          <TextField aria-label="Find a namespace" autoFocus>
+            <Input className="input" placeholder="Find a namespace" />
+          </TextField>
+          <Menu className="menu" renderEmptyState={() => <span className="menu-item muted">No match</span>}>
+            {['', ...(data?.names ?? [])].map((name) => (
+              <MenuItem key={name} checked={name === selected} onAction={() => select(name)}>
+                {name || 'All namespaces'}
+              </MenuItem>
+            ))}
+          </Menu>
+        </Autocomplete>
+      </Popover>
+    </MenuTrigger>
+  )
+}

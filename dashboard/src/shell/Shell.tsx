@@ -1,0 +1,118 @@
+import { CircleAlert, CloudOff, Menu, Search } from 'lucide-react'
+import { Component, lazy, type ReactNode, Suspense, useEffect, useRef, useState } from 'react'
+import { Dialog, Modal, ModalOverlay } from 'react-aria-components'
+import { useLocation } from 'wouter'
+import { disconnectedSince } from '../api/streams'
+import { useStore } from '../lib/store'
+import { Button } from '../ui/Button'
+import { closeDialog, DialogHost, openDialog } from '../ui/Dialog'
+import { Empty, Loading } from '../ui/States'
+import { Dock } from './Dock'
+import { Brand, Sidebar } from './Sidebar'
+import './shell.css'
+
+const Palette = lazy(() => import('./Palette'))
+
+const openPalette = () => openDialog(<Palette />)
+
+function onKeyDown(event: KeyboardEvent) {
+  const typing = event.target instanceof Element && event.target.closest('input, textarea, select, [contenteditable]')
+  if (event.defaultPrevented) return
+  if (event.key === 'k' && (event.metaKey || event.ctrlKey)) {
+    event.preventDefault()
+    openPalette()
+  } else if (event.key === '/' && !typing) {
+    event.preventDefault()
+    const filter = document.querySelector<HTMLElement>('main input[type=search]')
+    if (filter) filter.focus()
+    else openPalette()
+  }
+}
+
+/** Keeps the navigation working if a screen throws, for example on an object of an unexpected shape. */
+class Boundary extends Component<{ children: ReactNode }, { error?: Error }> {
+  override state: { error?: Error } = {}
+
+  static getDerivedStateFromError = (error: Error) => ({ error })
+
+  override render() {
+    const { error } = this.state
+    if (!error) return this.props.children
+    return (
+      <Empty
+        icon={CircleAlert}
+        title="This page could not be displayed"
+        action={<Button onPress={() => location.reload()}>Reload</Button>}
+      >
+        {error.message}
+      </Empty>
+    )
+  }
+}
+
+function ConnectionBanner() {
+  const since = useStore(disconnectedSince)
+  return (
+    <div role="alert">
+      {since && (
+        <div className="connection-banner">
+          <CloudOff />
+          <span>
+            <strong>The server is not responding.</strong> You see the cluster as it was at{' '}
+            {new Date(since).toLocaleTimeString()}. Reconnecting…
+          </span>
+        </div>
+      )}
+    </div>
+  )
+}
+
+export function Shell({ children }: { children: ReactNode }) {
+  const [path] = useLocation()
+  const [drawerOpen, setDrawerOpen] = useState(false)
+  const main = useRef<HTMLElement>(null)
+  useEffect(() => {
+    addEventListener('keydown', onKeyDown)
+    return () => removeEventListener('keydown', onKeyDown)
+  }, [])
+  // biome-ignore lint/correctness/useExhaustiveDependencies: this runs after each navigation.
+  useEffect(() => {
+    closeDialog()
+    setDrawerOpen(false)
+    main.current?.scrollTo({ top: 0 })
+    if (!main.current?.contains(document.activeElement)) main.current?.focus()
+  }, [path])
+
+  return (
+    <div className="shell">
+      <button type="button" className="skip-link" onClick={() => main.current?.focus()}>
+        Skip to the content
+      </button>
+      <Sidebar onSearch={openPalette} />
+      <header className="phone-bar">
+        <Button variant="quiet" icon={Menu} label="Open the navigation" onPress={() => setDrawerOpen(true)} />
+        <Brand />
+        <Button variant="quiet" icon={Search} label="Search" onPress={openPalette} />
+      </header>
+      <ModalOverlay className="backdrop drawer" isOpen={drawerOpen} onOpenChange={setDrawerOpen} isDismissable>
+        <Modal>
+          <Dialog aria-label="Navigation">
+            <Sidebar onSearch={openPalette} />
+          </Dialog>
+        </Modal>
+      </ModalOverlay>
+      <div className="workspace">
+        <ConnectionBanner />
+        <main ref={main} tabIndex={-1}>
+          <Boundary key={path}>
+            <Suspense fallback={<Loading />}>{children}</Suspense>
+          </Boundary>
+        </main>
+        <Dock />
+      </div>
+      <Suspense>
+        <DialogHost />
+      </Suspense>
+    </div>
+  )
+}

@@ -1,0 +1,103 @@
+import { ChevronsUpDown, LogOut, Monitor, Moon, Plus, Search, Sun } from 'lucide-react'
+import { Button as AriaButton, Separator } from 'react-aria-components'
+import { Link, useLocation } from 'wouter'
+import { query, rpc } from '../api/http'
+import { useUser } from '../api/permissions'
+import { session } from '../api/session'
+import { useProblems } from '../api/views'
+import { useStore } from '../lib/store'
+import { ButtonLink } from '../ui/Button'
+import { Menu, MenuItem } from '../ui/Menu'
+import { type ThemeChoice, themeChoice } from '../ui/theme'
+import logo from './logo.svg'
+import { NamespacePicker, useSelectedNamespace } from './NamespacePicker'
+import { pages } from './navigation'
+
+export const Brand = () => (
+  <Link href="/" className="brand">
+    <img src={logo} alt="" width={24} height={24} />
+    Muster
+  </Link>
+)
+
+export async function logOut() {
+  await rpc('muster.session.v1.SessionService/Logout', {}, AbortSignal.timeout(3000)).catch(() => {})
+  session.set(null)
+  location.assign('/')
+}
+
+export const themes: [ThemeChoice, string, typeof Sun][] = [
+  ['system', 'System theme', Monitor],
+  ['light', 'Light theme', Sun],
+  ['dark', 'Dark theme', Moon],
+]
+
+function UserMenu() {
+  const name = useUser().data?.username ?? ''
+  const chosen = useStore(themeChoice)
+  const trigger = (
+    <AriaButton className="sidebar-item" aria-label={`Account: ${name}`}>
+      <span className="avatar">{name.split(':').at(-1)?.charAt(0)}</span>
+      <span className="grow truncate">{name}</span>
+      <ChevronsUpDown />
+    </AriaButton>
+  )
+  return (
+    <Menu trigger={trigger}>
+      {themes.map(([choice, text, icon]) => (
+        <MenuItem key={choice} icon={icon} checked={choice === chosen} onAction={() => themeChoice.set(choice)}>
+          {text}
+        </MenuItem>
+      ))}
+      <Separator />
+      <MenuItem icon={LogOut} onAction={logOut}>
+        Log out
+      </MenuItem>
+    </Menu>
+  )
+}
+
+export function Sidebar({ onSearch }: { onSearch(): void }) {
+  const [path] = useLocation()
+  const ns = useSelectedNamespace()
+  const problems = useProblems(ns).data
+  const links = (namespaced: boolean) =>
+    pages
+      .filter((page) => page.namespaced === namespaced)
+      .map(({ href, title, icon: Icon }) => (
+        <Link
+          key={href}
+          href={href + query({ ns: namespaced && ns })}
+          className="sidebar-item"
+          aria-current={path === href || path.startsWith(`${href}/`) ? 'page' : undefined}
+        >
+          <Icon />
+          <span className="grow">{title}</span>
+          {href === '/' && !!problems?.total && (
+            <span className="problem-count">
+              {problems.total}
+              <span className="visually-hidden"> problems</span>
+            </span>
+          )}
+        </Link>
+      ))
+  return (
+    <nav className="sidebar" aria-label="Main">
+      <Brand />
+      <button type="button" className="sidebar-search" onClick={onSearch}>
+        <Search />
+        <span className="grow">Search</span>
+        <kbd>{navigator.platform.startsWith('Mac') ? '⌘ K' : 'Ctrl K'}</kbd>
+      </button>
+      <NamespacePicker />
+      {links(true)}
+      <span className="sidebar-heading">Cluster</span>
+      {links(false)}
+      <span className="grow" />
+      <ButtonLink href={`/deploy${query({ ns })}`} icon={Plus}>
+        Deploy
+      </ButtonLink>
+      <UserMenu />
+    </nav>
+  )
+}

@@ -1,0 +1,48 @@
+import { CircleCheck, CircleDashed, CircleMinus, OctagonX, TriangleAlert } from 'lucide-react'
+import type { ReactNode } from 'react'
+import type { view } from '../api/messages'
+import { formatPercent } from '../lib/format'
+import './status.css'
+
+/** Each state has its own shape, so that color is never the only signal. */
+export const healthStyles = {
+  HEALTH_UNSPECIFIED: { icon: undefined, tone: 'inactive', word: '' },
+  HEALTH_INACTIVE: { icon: CircleMinus, tone: 'inactive', word: 'Inactive' },
+  HEALTH_HEALTHY: { icon: CircleCheck, tone: 'good', word: 'Healthy' },
+  HEALTH_PROGRESSING: { icon: CircleDashed, tone: 'busy', word: 'Progressing' },
+  HEALTH_DEGRADED: { icon: TriangleAlert, tone: 'warn', word: 'Degraded' },
+  HEALTH_FAILING: { icon: OctagonX, tone: 'bad', word: 'Failing' },
+} satisfies Record<view.Health, unknown>
+
+interface StatusProps {
+  health: view.Health
+  /** Replaces the word for the health. */
+  children?: ReactNode
+  variant?: 'plain' | 'badge' | 'icon'
+}
+
+export function Status({ health, children, variant = 'plain' }: StatusProps) {
+  const { icon: Icon, tone, word } = healthStyles[health]
+  return (
+    <span className={`status ${tone} ${variant}`}>
+      {Icon && <Icon />}
+      <span className={variant === 'icon' ? 'visually-hidden' : 'truncate'}>{children || word}</span>
+    </span>
+  )
+}
+
+export const Tag = ({ children }: { children: ReactNode }) => <span className="tag">{children}</span>
+
+/** A bar that shows how much of a total is used. */
+export function Meter({ label, value, total }: { label: string; value: number; total: number }) {
+  const fraction = total > 0 ? value / total : 0
+  return (
+    <span
+      className={`meter ${fraction > 0.9 ? 'warn' : ''}`}
+      role="img"
+      aria-label={`${label}: ${formatPercent(fraction)}`}
+    >
+      <span style={{ width: `${Math.min(fraction, 1) * 100}%` }} />
+    </span>
+  )
+}

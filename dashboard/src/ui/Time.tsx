@@ -1,0 +1,66 @@
+import { ZoomOut } from 'lucide-react'
+import { useMemo } from 'react'
+import type { TimeRange } from '../api/metrics'
+import { formatDateTime, formatDuration } from '../lib/format'
+import { Store, useStore } from '../lib/store'
+import { setParameters, useParameter } from '../lib/url'
+import { Button } from './Button'
+import { Segmented } from './Field'
+
+const tick = new Store(0)
+setInterval(() => document.hidden || tick.set(tick.get() + 1), 5000)
+
+/** The time since a timestamp, such as "5m", followed by the suffix. */
+export function Age({ time, suffix = '' }: { time: string | undefined; suffix?: string }) {
+  useStore(tick)
+  if (!time) return null
+  return (
+    <time className="number" dateTime={time} title={formatDateTime(time)}>
+      {formatDuration(Math.floor((Date.now() - Date.parse(time)) / 1000))}
+      {suffix}
+    </time>
+  )
+}
+
+const presets = { '15m': 900, '1h': 3600, '6h': 6 * 3600, '24h': 86400, '7d': 7 * 86400 }
+
+/** The page's time range, from the URL. Everything that has a time axis follows it. */
+export function useTimeRange(fallback: keyof typeof presets = '1h'): TimeRange {
+  const [text] = useParameter('range', fallback)
+  return useMemo(() => {
+    const [start = 0, end = 0] = text.split('-').map(Number)
+    if (start > 0 && end > start) return { start, end }
+    return { seconds: presets[Object.hasOwn(presets, text) ? (text as keyof typeof presets) : fallback] }
+  }, [text, fallback])
+}
+
+/** Narrows the page's time range. The browser's Back button widens it again. */
+export const zoomTo = (start: number, end: number) =>
+  setParameters({ range: `${Math.floor(start)}-${Math.ceil(Math.max(end, start + 30))}` }, { replace: false })
+
+const period = new Intl.DateTimeFormat(undefined, {
+  month: 'short',
+  day: 'numeric',
+  hour: 'numeric',
+  minute: '2-digit',
+})
+
+export function TimeRangePicker({ fallback = '1h' }: { fallback?: keyof typeof presets }) {
+  const [text, setText] = useParameter('range', fallback)
+  const range = useTimeRange(fallback)
+  return (
+    <div className="row wrap">
+      {'start' in range && (
+        <Button icon={ZoomOut} onPress={() => setText(fallback)}>
+          {period.formatRange(range.start * 1000, range.end * 1000)}
+        </Button>
+      )}
+      <Segmented
+        label="Time range"
+        value={text}
+        onChange={setText}
+        options={Object.keys(presets).map((key) => [key, key])}
+      />
+    </div>
+  )
+}
