@@ -83,7 +83,8 @@ Join another machine to that cluster:
 		SilenceErrors: true,
 		Version:       version.Version,
 	}
-	root.AddCommand(newApply(), newImage(), newIngress(), newExplain(), newLogs(), newKubeconfig(), newToken(), newCertificates(), newRotate(),
+	root.AddCommand(newApply(), newImage(), newIngress(), newExplain(), newLogs(), newHistory(), newEvents(), newUndo(),
+		newKubeconfig(), newToken(), newCertificates(), newRotate(),
 		newEncryption(), newMembers(), newNode(), newBackup(), newSnapshot(), newUpgrade(), newTop(), newVersion())
 	for name, commands := range hostCommands() {
 		parent, _, _ := root.Find(strings.Fields(name))
@@ -101,10 +102,10 @@ Join another machine to that cluster:
 var helpGroups = []struct{ title, commands string }{
 	{"Run a cluster:", "start init server agent dev"},
 	{"Run control plane components separately:", "apiserver scheduler controller-manager"},
-	{"Deploy workloads:", "apply image ingress"},
+	{"Deploy workloads:", "apply undo image ingress"},
 	{"Manage the cluster:", "members upgrade backup snapshot leave uninstall"},
 	{"Manage access and keys:", "kubeconfig token certificates node rotate encryption"},
-	{"Troubleshoot:", "logs top explain health doctor support"},
+	{"Troubleshoot:", "logs events history top explain health doctor support"},
 }
 
 // addGroups assigns the visible commands to their help sections. A section without commands is omitted.
