@@ -286,9 +286,9 @@ type Entry struct {
 	// gone is set if the object no longer exists after this entry.
 	Gone bool `protobuf:"varint,11,opt,name=gone,proto3" json:"gone,omitempty"`
 	// before is the object before the write, in JSON, in its storage version and with its status. It
-	// has no resourceVersion, and has managed fields only in deletions and removals. The values of a
-	// Secret are empty. It is set only with with_objects, and never for what controllers do to their
-	// pods.
+	// has no resourceVersion, and no managed fields in creations and in updates by components. The
+	// values of a Secret are empty. It is set only with with_objects, and never for what controllers
+	// do to their pods.
 	Before []byte `protobuf:"bytes,12,opt,name=before,proto3" json:"before,omitempty"`
 	// after is the object after a creation or an update, in the same form as before.
 	After []byte `protobuf:"bytes,13,opt,name=after,proto3" json:"after,omitempty"`

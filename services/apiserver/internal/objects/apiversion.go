@@ -62,12 +62,14 @@ func (t Target) checkChanged(obj, old registry.Object) error {
 	return nil
 }
 
-// seenAs converts the outcome of a step to the kind's version. It skips the step if the client has gone.
+// seenAs converts the outcome of a step to the kind's version, and records the client as its author. It skips
+// the step if the client has gone.
 func seenAs(ctx context.Context, k *registry.Kind, st step) step {
 	return func(p *plan) (Outcome, error) {
 		if ctx.Err() != nil {
 			return Outcome{}, unavailable(context.Cause(ctx))
 		}
+		Attribute(ctx, &p.Draft)
 		out, err := st(p)
 		if err != nil {
 			return out, err

@@ -56,6 +56,17 @@ func Open(path string, files Files) (*Ring, error) {
 	return r, nil
 }
 
+// InMemory returns a ring with one key that is never stored, and cannot be rotated.
+func InMemory() (*Ring, error) {
+	key, err := randomKey()
+	if err != nil {
+		return nil, fmt.Errorf("generate key: %w", err)
+	}
+	r := &Ring{path: "memory"}
+	r.held.Store(&held{keys: []*Key{key}})
+	return r, nil
+}
+
 func (r *Ring) now() held {
 	if now := r.held.Load(); now != nil {
 		return *now

@@ -111,5 +111,5 @@ func withID(tx *storev1.Transaction) *storev1.Transaction {
 	}
 	id := make([]byte, 16)
 	_, _ = rand.Read(id) // never fails
-	return &storev1.Transaction{Operations: tx.GetOperations(), Expire: tx.GetExpire(), Id: id}
+	return &storev1.Transaction{Operations: tx.GetOperations(), Expire: tx.GetExpire(), Authors: tx.GetAuthors(), Id: id}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
@@ -26,6 +27,8 @@ type fsm struct {
 	onLevel func(level uint32, version string) error
 	logs    fsmLog
 	err     error // set once the FSM has halted
+
+	attachment atomic.Pointer[Attachment] // nil without one
 
 	mu         sync.Mutex
 	applied    uint64
@@ -133,6 +136,9 @@ func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	}
 	taken := snapshotstore.Snapshot{Image: m.store.Image()}
 	failpoint.Hit("replica/snapshot/taken")
+	if a := m.attachment.Load(); a != nil {
+		return syncedSnapshot{taken, *a}, nil
+	}
 	return taken, nil
 }
 

@@ -69,6 +69,11 @@ func (p *purge) reconcile(ctx context.Context) error {
 	if err := p.remove(ctx, key); err != nil {
 		return err
 	}
+	if a := r.fsm.attachment.Load(); a != nil {
+		if err := (*a).Reencrypt(ctx); err != nil {
+			return err
+		}
+	}
 	if err := v.Retire(); err != nil {
 		return err
 	}

@@ -43,6 +43,9 @@ func (r *Replica) newServer() *grpc.Server {
 	)
 	clusterv1.RegisterReplicaServiceServer(server, service{replica: r})
 	encryptionv1.RegisterDiskServiceServer(server, diskService{replica: r})
+	if a := r.fsm.attachment.Load(); a != nil {
+		(*a).Register(server)
+	}
 	return server
 }
 

@@ -20,6 +20,8 @@ type Event struct {
 	Entry *Entry
 	// Prev is the entry before the change; nil for a creation.
 	Prev *Entry
+	// Origin is the request that caused the change.
+	Origin *Origin
 }
 
 // last returns the entry that the event is about, in its last known form.

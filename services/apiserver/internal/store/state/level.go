@@ -19,7 +19,8 @@ import (
 //	   logs and snapshots; the keys and progress of key rotations and backups
 //	3  data and fields that release 324d21b does not support:
 //	   the values that registry.Kind.ValidateLevel2 lists; the kinds of resource.k8s.io;
-//	   the keys and revocations of nodes
+//	   the keys and revocations of nodes; the authors of transactions; the table of
+//	   objects whose history is erased
 const LevelMax = 3
 
 // levelFirst is the level of a state until it is raised.

@@ -27,6 +27,7 @@ type Store struct {
 	past     past
 	packer   *packer
 	hashes   hashes
+	origins  origins
 	supports uint32 // the highest feature level
 }
 
@@ -52,8 +53,11 @@ func (s *Store) Apply(index uint64, cmd *storev1.Command) []*storev1.Result {
 	b := newBatch(s.current.Load(), s.packer)
 	b.expects(len(cmd.GetTransactions()))
 	results := make([]*storev1.Result, len(cmd.GetTransactions()))
+	s.origins.begin(cmd)
 	for i, tx := range cmd.GetTransactions() {
+		earlier := len(b.events)
 		results[i] = s.outcomes.once(tx.GetId(), func() *storev1.Result { return b.apply(tx) })
+		s.origins.attribute(b.events[earlier:], tx, results[i])
 	}
 	next := b.commit(index)
 	s.current.Store(next)

@@ -18,6 +18,19 @@ type Draft struct {
 	written Keys
 	checked Keys
 	pending pendings // nil for a single step
+
+	author  storev1.Author // stored here to save two allocations
+	authors [1]*storev1.Author
+}
+
+// Attributed reports whether the draft has an author.
+func (d *Draft) Attributed() bool { return len(d.tx.Authors) > 0 }
+
+// Attribute gives all operations one author, whom the caller must then name.
+func (d *Draft) Attribute() *storev1.Author {
+	d.authors[0] = &d.author
+	d.tx.Authors = d.authors[:]
+	return &d.author
 }
 
 // Empty reports whether the draft changes nothing.
@@ -82,14 +95,18 @@ func (d *Draft) add(key state.Key, op *storev1.Operation) (int, error) {
 	return at, nil
 }
 
-// Absorb adds another draft's operations, unless both use a key that one of them changes. at
-// are the new indexes of its operations.
+// Absorb adds another draft's operations and author, unless both use a key that one of them changes. at are
+// the new indexes of its operations.
 func (d *Draft) Absorb(other *Draft) (at []int, ok bool) {
 	for _, op := range other.tx.Operations {
 		key := keyOf(op)
 		if d.written.Has(key) || op.GetAction() != storev1.Action_ACTION_UNSPECIFIED && d.checked.Has(key) {
 			return nil, false
 		}
+	}
+	if other.Attributed() {
+		other.author.FirstOperation = uint32(len(d.tx.Operations))
+		d.tx.Authors = append(d.tx.Authors, &other.author)
 	}
 	at = make([]int, len(other.tx.Operations))
 	for i, op := range other.tx.Operations {

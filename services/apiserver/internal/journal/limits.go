@@ -1,0 +1,94 @@
+package journal
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/services/apiserver/internal/journal/segment"
+)
+
+const (
+	day = 24 * time.Hour
+	// maxDays is less than the lifetime of a tombstone, so that no record outlives its tombstone.
+	maxDays    = 365
+	maxSizeMiB = 64 << 10
+	// maxFileSize bounds the memory and the time of reading or rewriting one file, in bytes.
+	maxFileSize = 4 << 20
+)
+
+// The journal shrinks to podsMinimum before agents evict pods, by default at 10 % of free space, and to
+// raftMinimum well before Raft rejects writes, at 96 MiB.
+const (
+	podsReservePercent, podsMinimum = 11, 16 << 20
+	raftReserve, raftMinimum        = 512 << 20, 1 << 20
+)
+
+// Settings are the retention limits. The zero value disables the journal.
+type Settings struct {
+	// Days is how long records are kept.
+	Days int
+	// SizeMiB limits the files on each server.
+	SizeMiB int
+}
+
+// Enabled reports whether anything is recorded.
+func (s Settings) Enabled() bool { return s.Days > 0 && s.SizeMiB > 0 }
+
+// Validate returns an error that names the invalid flag.
+func (s Settings) Validate() error {
+	if s.Days < 0 || s.Days > maxDays {
+		return fmt.Errorf("--history-days must be between 0 and %d, not %d", maxDays, s.Days)
+	}
+	if s.SizeMiB < 0 || s.SizeMiB > maxSizeMiB {
+		return fmt.Errorf("--history-size must be between 0 and %d MiB, not %d", maxSizeMiB, s.SizeMiB)
+	}
+	return nil
+}
+
+func (s Settings) size() int64 { return int64(s.SizeMiB) << 20 }
+
+func (s Settings) fileSize() int64 { return min(maxFileSize, s.size()/16) }
+
+// cutoff returns the time before which records have expired, in Unix nanoseconds.
+func (s Settings) cutoff() int64 { return time.Now().Add(-time.Duration(s.Days) * day).UnixNano() }
+
+// limit returns the size that a journal of the given size may have on a disk.
+func (s Settings) limit(size, free, total int64) int64 {
+	return min(s.size(), max(podsMinimum, size+free-total/100*podsReservePercent), max(raftMinimum, size+free-raftReserve))
+}
+
+func diskOf(dir string) (free, total int64, err error) {
+	var stat unix.Statfs_t
+	err = unix.Statfs(filepath.Dir(dir), &stat)
+	return int64(stat.Bavail) * int64(stat.Bsize), int64(stat.Blocks) * int64(stat.Bsize), err
+}
+
+// tidy rewrites files until all have the current key and only the records to keep. It records new events in
+// between, so that it does not fall out of the state's window.
+func (j *Journal) tidy(ctx context.Context) error {
+	for more := true; ; {
+		free, total, unknown := j.config.Disk()
+		err := j.locked(func() (err error) {
+			p := segment.Policy{
+				Cutoff: j.config.cutoff(), Limit: j.config.size(),
+				Erased: j.tombstones.Last, ErasedIn: j.tombstones.LastIn, Forgotten: j.tombstones.Cover,
+			}
+			if unknown == nil {
+				p.Limit = j.config.limit(j.log.Size(), free, total)
+			}
+			more, err = j.log.Tidy(p)
+			return err
+		})
+		if err != nil || !more {
+			return err
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		_ = j.record() // Run fills a gap.
+	}
+}

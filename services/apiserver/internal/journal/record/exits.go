@@ -1,0 +1,43 @@
+package record
+
+import (
+	"slices"
+
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+// exit is a terminated container with its encoded ContainerStateTerminated.
+type exit struct{ container, terminated string }
+
+// exits returns the containers that a pod's update reports as terminated for the first time.
+func (r *Recorder) exits(e state.Event) []exit {
+	if r.record.Resource != pods || e.Entry == nil || e.Prev == nil {
+		return nil
+	}
+	now := terminated(r.after.body)
+	if len(now) == 0 {
+		return nil
+	}
+	known := terminated(r.before.body)
+	return slices.DeleteFunc(now, func(x exit) bool { return slices.Contains(known, x) })
+}
+
+// terminated returns the current and last terminations in a pod's status.
+func terminated(pod []byte) (exits []exit) {
+	const (
+		statusField                                       = 3
+		containersField, initField, ephemeralField        = 8, 10, 13
+		nameField, stateField, lastField, terminatedField = 1, 2, 3, 3
+	)
+	for f := first(find(pod, statusField)); f.number != 0; f = first(f.rest) {
+		if f.number != containersField && f.number != initField && f.number != ephemeralField {
+			continue
+		}
+		for _, value := range [...][]byte{find(f.value, lastField, terminatedField), find(f.value, stateField, terminatedField)} {
+			if len(value) > 0 {
+				exits = append(exits, exit{string(find(f.value, nameField)), string(value)})
+			}
+		}
+	}
+	return slices.Compact(exits)
+}
