@@ -124,6 +124,8 @@ type Config struct {
 	MetricsHistoryMiB int
 	// Backups configures automatic backups; the zero value disables them.
 	Backups BackupConfig
+	// History holds the retention limits of the change journal; the zero value disables it.
+	History HistoryConfig
 	// AuthenticationFile is the path of an AuthenticationConfiguration with OIDC issuers, or empty. It is
 	// reloaded when it changes.
 	AuthenticationFile string

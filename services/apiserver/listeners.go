@@ -21,6 +21,7 @@ import (
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
+	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 
 	"github.com/musterhq/muster/internal/security/access"
@@ -67,6 +68,7 @@ func (s *Server) wireGRPC() error {
 	clusterv1.RegisterClusterServiceServer(s.grpc, s.cluster)
 	credentialv1.RegisterCredentialServiceServer(s.grpc, s.credentialService())
 	encryptionv1.RegisterEncryptionServiceServer(s.grpc, encryptionservice.Service{Replica: s.replica})
+	historyv1.RegisterHistoryServiceServer(s.grpc, s.journal)
 	if s.rotation != nil {
 		rotationv1.RegisterRotationServiceServer(s.grpc, s.rotation)
 	}

@@ -30,6 +30,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/defaults"
 	"github.com/musterhq/muster/services/apiserver/internal/imageregistry"
+	"github.com/musterhq/muster/services/apiserver/internal/journal"
 	"github.com/musterhq/muster/services/apiserver/internal/metricshistory"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
@@ -54,6 +55,7 @@ type Server struct {
 	images    *imageregistry.Registry
 	signer    *csrsigner.Signer
 	backups   *autobackup.Service
+	journal   *journal.Journal
 	// aggregator tracks the aggregated API servers.
 	aggregator *aggregation.Aggregator
 	tokens     *auth.Tokens
@@ -148,6 +150,7 @@ func (s *Server) Run(ctx context.Context) error {
 	group.Go(func() error { return s.images.Run(open) })
 	group.Go(func() error { return s.images.CatchUp(open) })
 	group.Go(func() error { return s.backups.Run(open) })
+	group.Go(func() error { return s.journal.Run(open) })
 	group.Go(func() error { return expiry.CompactHistory(open, s.replica.Store()) })
 	group.Go(func() error { return s.metricsHistory.Run(open) })
 	group.Go(func() error { return s.signer.Run(open) })

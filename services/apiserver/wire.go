@@ -106,6 +106,9 @@ func (s *Server) wire() (err error) {
 		return err
 	}
 	s.wireRotation()
+	if s.journal, err = s.newJournal(s.config.History, kinds); err != nil {
+		return err
+	}
 	if err := s.wireREST(); err != nil {
 		return err
 	}

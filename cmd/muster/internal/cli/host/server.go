@@ -111,6 +111,7 @@ func addServerFlags(c *cobra.Command, config *server.Config) {
 	addTerminatedPodThreshold(c, &config.TerminatedPodThreshold)
 	addTolerationFlags(c, &config.DefaultTolerations)
 	addBackupFlags(c, &config.Backups)
+	addJournalFlags(c, &config.History)
 	addAuditFlags(c, &config.Audit)
 	addServerMetricsFlag(c, &config.MetricsHistoryMiB)
 	c.Flags().StringVar(&config.AuthenticationFile, authenticationFlag, "", "AuthenticationConfiguration `FILE` (apiserver.config.k8s.io/v1) that lists the trusted OIDC issuers; changes apply within seconds")

@@ -50,6 +50,8 @@ type Config struct {
 	Audit apiserver.AuditConfig
 	// Backups configures the schedule and destinations of automatic backups.
 	Backups apiserver.BackupConfig
+	// History holds the retention limits of the change journal.
+	History apiserver.HistoryConfig
 	// AuthenticationFile, if not empty, configures the OIDC issuers.
 	AuthenticationFile string
 	// Roles run in this process alongside the apiserver.
@@ -161,6 +163,7 @@ func (s *controlPlane) load() error {
 		Gatherers:          &s.gatherers,
 		MetricsHistoryMiB:  s.config.MetricsHistoryMiB,
 		Backups:            s.config.backups(),
+		History:            s.config.History,
 		ActedOn:            actedOn(),
 		NoLocalStorage:     slices.Contains(s.config.Disable, controllermanager.LocalStorage),
 		CustomMetrics:      !slices.Contains(s.config.Disable, controllermanager.CustomMetrics),
