@@ -72,6 +72,7 @@ func (s *Server) wireGRPC() error {
 	if s.rotation != nil {
 		rotationv1.RegisterRotationServiceServer(s.grpc, s.rotation)
 	}
+	s.registerUndo()
 	s.health = health.NewServer()
 	s.setHealth(healthv1.HealthCheckResponse_NOT_SERVING)
 	s.health.SetServingStatus(clusterv1.ClusterService_ServiceDesc.ServiceName, healthv1.HealthCheckResponse_SERVING)
