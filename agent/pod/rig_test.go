@@ -37,7 +37,8 @@ type rig struct {
 	devices    []device.Provider
 	// node is the Node in the cluster, and cachedNode an older one that the agent's cache may have.
 	node, cachedNode atomic.Pointer[corev1.Node]
-	// kubeletPods and allocatable take effect when the agent starts.
+	// keepLogs, kubeletPods and allocatable take effect when the agent starts.
+	keepLogs    func(p logs.Pod, container string, attempt int)
 	kubeletPods string
 	allocatable corev1.ResourceList
 	stop        context.CancelFunc
@@ -85,7 +86,7 @@ func (r *rig) getNode(_ context.Context, cached bool) (*corev1.Node, error) {
 func (r *rig) config() pod.Config {
 	return pod.Config{
 		NodeName: "n1", NodeIPs: r.nodeIPs,
-		Dir: r.dir + "/pods", Logs: logs.Store{Dir: r.dir + "/logs", Public: r.dir + "/var/log"}, CgroupParent: "/test", ClusterDomain: "cluster.local",
+		Dir: r.dir + "/pods", Logs: logs.Store{Dir: r.dir + "/logs", Public: r.dir + "/var/log", Keep: r.keepLogs}, CgroupParent: "/test", ClusterDomain: "cluster.local",
 		ClusterDNS:  []netip.Addr{netip.MustParseAddr("10.96.0.10")},
 		Allocatable: r.allocatable, Capacity: r.allocatable, Node: r.getNode,
 		NodeReady:    func() bool { return !r.lost.Load() },
