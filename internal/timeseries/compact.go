@@ -107,7 +107,7 @@ func (m *merger) tolerate(c *cursor, err error) error {
 		return err
 	}
 	if !c.damaged {
-		m.store.config.Logger.Warn("metrics history file is damaged; some samples are lost", "file", c.path, "err", err)
+		m.store.config.Logger.Warn("metrics history file is damaged; some samples are lost", "file", c.path, "error", err)
 	}
 	c.damaged = true
 	return nil

@@ -100,12 +100,12 @@ func (s *Store) load() error {
 		g, err := loadSegment(filepath.Join(s.config.Dir, entry.Name()))
 		s.order = max(s.order, g.order)
 		if errors.Is(err, errDamaged) {
-			s.config.Logger.Warn("metrics history file is damaged and is deleted", "file", g.path, "err", err)
+			s.config.Logger.Warn("metrics history file is damaged and is deleted", "file", g.path, "error", err)
 			_ = os.Remove(g.path)
 			continue
 		}
 		if err != nil {
-			s.config.Logger.Warn("metrics history file cannot be read and is ignored", "file", g.path, "err", err)
+			s.config.Logger.Warn("metrics history file cannot be read and is ignored", "file", g.path, "error", err)
 			g.unreadable = true
 		}
 		s.segments = append(s.segments, g)
@@ -113,7 +113,7 @@ func (s *Store) load() error {
 	// A crash may have left the inputs of a finished merge.
 	all := slices.Clone(s.segments)
 	if err := s.replace(nil, func(g *segment) bool { return slices.ContainsFunc(all, g.mergedInto) }); err != nil {
-		s.config.Logger.Warn("metrics history cleanup failed", "dir", s.config.Dir, "err", err)
+		s.config.Logger.Warn("metrics history cleanup failed", "path", s.config.Dir, "error", err)
 	}
 	if n := len(s.segments); n > 0 {
 		s.clock = []int64{s.segments[n-1].maxt}
@@ -139,7 +139,7 @@ func (s *Store) Run(ctx context.Context) error {
 			err = s.compact(ctx, time.Now())
 		}
 		if err = errors.Join(err, s.trim()); err != nil && ctx.Err() == nil {
-			s.config.Logger.Warn("metrics history cleanup failed", "dir", s.config.Dir, "err", err)
+			s.config.Logger.Warn("metrics history cleanup failed", "path", s.config.Dir, "error", err)
 		}
 	}
 }
@@ -161,7 +161,7 @@ func (s *Store) flush() {
 	if len(list) > 0 {
 		g, err = s.write(list)
 		if err != nil && !s.failing {
-			s.config.Logger.Warn("metrics history write failed; only recent samples are kept", "dir", s.config.Dir, "err", err)
+			s.config.Logger.Warn("metrics history write failed; only recent samples are kept", "path", s.config.Dir, "error", err)
 		}
 		s.failing = err != nil
 	}
@@ -221,7 +221,7 @@ func (s *Store) trim() error {
 	defer s.writing.Unlock()
 	excess := totalSize(s.segments) - s.config.MaxBytes
 	if free, err := s.free(); err == nil && free < s.config.MinFreeBytes && len(s.segments) > 0 {
-		s.config.Logger.Warn("disk is nearly full; the oldest metrics history is deleted", "dir", s.config.Dir, "freeBytes", free)
+		s.config.Logger.Warn("disk is nearly full; the oldest metrics history is deleted", "path", s.config.Dir, "freeBytes", free)
 		// The extra sixteenth leaves space for the next flush.
 		excess = max(excess, s.config.MinFreeBytes+s.config.MinFreeBytes/16-free)
 	}

@@ -34,7 +34,7 @@ func (s *Server) wireMetricsHistory() {
 		Dir: dir, MaxBytes: int64(s.config.MetricsHistoryMiB) << 20, MaxSeries: maxRecordedSeries, MaxNamespaceSeries: maxSeriesOfNamespace, Logger: s.logger,
 	})
 	if err != nil {
-		s.logger.Error("opening the server's metrics history failed; it stays disabled until the server restarts", "dir", dir, "error", err)
+		s.logger.Error("opening the server's metrics history failed; it stays disabled until the server restarts", "path", dir, "error", err)
 		return
 	}
 	s.metricsHistory = metricshistory.New(metricshistory.Config{

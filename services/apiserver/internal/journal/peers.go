@@ -37,7 +37,7 @@ func (j *Journal) fill(ctx context.Context) {
 		case ctx.Err() != nil:
 		case certain || attempt >= fillAttempts:
 			through := min(resumes, j.store.Compacted())
-			j.logger.Info("the change journal has a gap that no other server can fill", "after", after, "through", through)
+			j.logger.Info("the change journal has a gap that no other server can fill", "path", j.config.Dir, "after", after, "through", through)
 			_ = j.locked(func() error { j.log.Skip(through, time.Now().UnixNano()); return nil })
 		default:
 			attempt++

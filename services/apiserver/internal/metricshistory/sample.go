@@ -80,7 +80,7 @@ func (h *History) newSampler(name string) *sampler {
 func (s *sampler) commit() bool {
 	err := s.Commit()
 	if err != nil && !s.failing {
-		s.history.config.Logger.Warn("recording the server's metrics history failed", "series", s.name, "error", err)
+		s.history.config.Logger.Warn("recording the server's metrics history failed", "server", s.history.config.Name, "series", s.name, "error", err)
 	}
 	s.failing = err != nil
 	return err == nil
