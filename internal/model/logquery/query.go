@@ -18,7 +18,7 @@ import (
 const (
 	// MaxTail is the largest tail of a query.
 	MaxTail = 10000
-	// MaxDuration is how long a search may take to send the existing lines.
+	// MaxDuration is how long the nodes may take to find the existing lines.
 	MaxDuration = 2 * time.Minute
 	// BatchBytes is the size at which a response is sent.
 	BatchBytes = 64 << 10

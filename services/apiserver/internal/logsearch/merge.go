@@ -2,6 +2,7 @@ package logsearch
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -21,6 +22,8 @@ const (
 	maxDials = 128
 )
 
+var errTooSlow = errors.New("too slow")
+
 // run is one search.
 type run struct {
 	cluster      Cluster
@@ -37,11 +40,13 @@ type run struct {
 	response    *logsv1.SearchResponse
 	size, total int
 	pods        int32
+	// patience is how much longer the nodes may take. Waiting for the client, such as a pager, does not count.
+	patience time.Duration
 }
 
 func newRun(cluster Cluster, q *logsv1.Query, send func(*logsv1.SearchResponse) error) *run {
 	return &run{
-		cluster: cluster, query: q, send: send, began: time.Now(),
+		cluster: cluster, query: q, send: send, began: time.Now(), patience: logquery.MaxDuration,
 		dials: make(chan struct{}, maxDials), live: make(chan *logsv1.ScanResponse), response: &logsv1.SearchResponse{},
 	}
 }
@@ -96,11 +101,14 @@ func (r *run) await(ctx context.Context, f *feed) error {
 				return err
 			}
 		}
+		start := time.Now()
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
+		case <-time.After(r.patience):
+			return errTooSlow
 		case response, ok := <-f.history:
-			if !ok {
+			if r.patience -= time.Since(start); !ok {
 				return ctx.Err()
 			}
 			f.lines, r.pods = response.GetLines(), r.pods+response.GetCaughtUp().GetPods()

@@ -126,10 +126,8 @@ func (r *run) run(ctx context.Context, nodes []Node) error {
 		feeds[i] = r.newFeed(node.Name, true)
 		feeds[i].start(ctx, node.Address)
 	}
-	limited, stop := context.WithTimeout(ctx, logquery.MaxDuration)
-	defer stop()
-	err := r.history(limited, feeds)
-	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+	err := r.history(ctx, feeds)
+	if errors.Is(err, errTooSlow) {
 		return apierrors.NewTimeoutError(fmt.Sprintf("the log search exceeded the limit of %v; select a shorter time range or fewer pods", logquery.MaxDuration), 0)
 	}
 	if err != nil || !r.query.GetFollow() {

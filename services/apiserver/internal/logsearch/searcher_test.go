@@ -182,6 +182,20 @@ func TestFollowResumesNodesAndEndsWithThePermission(t *testing.T) {
 	})
 }
 
+func TestWaitingForTheClientHasNoTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, lines := logsearch.New(&cluster{agents: map[string]agent{"a": having(1, 2, 3, 4, 5, 6, 7, 8, 9)}}), 0
+		err := s.Search(access.WithUser(t.Context(), access.User{Name: "shop"}), &logsv1.Query{Namespace: "shop"}, func(r *logsv1.SearchResponse) error {
+			time.Sleep(time.Hour)
+			lines += len(r.GetLines())
+			return nil
+		})
+		if err != nil || lines != 9 {
+			t.Errorf("got %d lines and %v", lines, err)
+		}
+	})
+}
+
 func TestLimitsOfTimeAndConcurrency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := logsearch.New(&cluster{agents: map[string]agent{"busy": func(ctx context.Context, _ *logsv1.ScanRequest, send func(*logsv1.ScanResponse) error) error {
