@@ -28,6 +28,7 @@ type logsFlags struct {
 	since, until cmdline.Time
 	tail         int32
 	ignoreCase   bool
+	previous     bool
 	output       string
 	format       podlogs.Format
 }
@@ -71,6 +72,8 @@ escaped, and color codes are removed.`,
 	flags.BoolVar(&f.format.Timestamps, "timestamps", false, "print the local time of each line")
 	flags.BoolVar(&f.format.Prefix, "prefix", true, "print the pod and container of each line")
 	flags.StringVarP(&f.output, "output", "o", "text", "output `FORMAT`: text, or json for one object per line")
+	flags.BoolVarP(&f.previous, "previous", "p", false, "rejected with an explanation for users of kubectl")
+	_ = flags.MarkHidden("previous") // cannot fail: the flag exists
 	return c
 }
 
@@ -96,6 +99,9 @@ func (f *logsFlags) run(c *cobra.Command, args []string) error {
 // complete fills in the query, and validates it before the command contacts the cluster.
 func (f *logsFlags) complete(c *cobra.Command, args []string) error {
 	q, now := &f.query, time.Now()
+	if f.previous {
+		return errors.New("--previous is not needed: the result includes all restarts, and -o json shows each line's restart count")
+	}
 	if len(args) > 0 {
 		if err := podlogs.Select(q, args[0]); err != nil {
 			return err

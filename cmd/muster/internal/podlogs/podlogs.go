@@ -183,9 +183,6 @@ func explainEmpty(q *logsv1.Query, pods int32) string {
 		text, hint = fmt.Sprintf("%d pods have logs, but no lines match.", pods), " Check --since, --until and --grep."
 	default:
 		text, hint = "No logs found", " Check the name and the namespace; logs of deleted pods expire."
-		if q.GetContainer() != "" {
-			text += " of container " + q.GetContainer()
-		}
 		if q.GetPod() != "" {
 			text, hint = text+" for pod "+q.GetPod(), " For a workload, use KIND/NAME, such as deploy/"+q.GetPod()+"."
 		}
@@ -194,6 +191,9 @@ func explainEmpty(q *logsv1.Query, pods int32) string {
 		}
 		if q.GetLabelSelector() != "" {
 			text += " with labels " + q.GetLabelSelector()
+		}
+		if q.GetContainer() != "" {
+			text += " (container " + q.GetContainer() + ")"
 		}
 		text += " in namespace " + q.GetNamespace() + "."
 	}
