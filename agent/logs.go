@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 
 	"google.golang.org/grpc/codes"
@@ -19,6 +18,9 @@ import (
 
 // The directories of logs in Config.DataDir.
 const liveLogsDir, logArchiveDir = "logs", "log-archive"
+
+// archiveMargin is how far from an eviction threshold the log archive stops growing.
+const archiveMargin = 256 << 20
 
 // maxLogChunk bounds one message of a log.
 const maxLogChunk = 32 << 10
@@ -130,14 +132,19 @@ func (a *Agent) logs() logs.Store {
 
 func (a *Agent) newLogArchive() *archive.Archive {
 	return archive.New(archive.Config{
-		Limits: a.cfg.LogArchive, Dir: filepath.Join(a.cfg.DataDir, logArchiveDir),
+		Limits: a.cfg.LogArchive, Dir: filepath.Join(a.cfg.DataDir, logArchiveDir), LowOnSpace: a.nearDiskPressure,
 		Live: logs.Store{Dir: filepath.Join(a.cfg.DataDir, liveLogsDir)}, Logger: a.cfg.Logger.With("component", "logs"),
 	})
 }
 
-// RemoveLogs removes the logs of all pods of the agent with this DataDir, including the archive and those in
-// public, its Config.PublicLogs.
+// nearDiskPressure reports whether the data directory's filesystem is close to an eviction threshold.
+func (a *Agent) nearDiskPressure(ctx context.Context) bool {
+	disk, err := runtime.DiskOf(a.cfg.DataDir)
+	return err == nil && disk.Available < a.evictionReserve(ctx, disk)+archiveMargin
+}
+
+// RemoveLogs removes the logs of all pods of the agent with this DataDir, including those in public, its
+// Config.PublicLogs. The archive stays with the rest of DataDir.
 func RemoveLogs(dataDir, public string) error {
-	live := logs.Store{Dir: filepath.Join(dataDir, liveLogsDir), Public: public}
-	return errors.Join(live.RemoveAll(), os.RemoveAll(filepath.Join(dataDir, logArchiveDir)))
+	return logs.Store{Dir: filepath.Join(dataDir, liveLogsDir), Public: public}.RemoveAll()
 }

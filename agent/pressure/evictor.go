@@ -115,11 +115,14 @@ func (e *Evictor) reclaimDisk(ctx context.Context, signal Signal) error {
 
 // releaseHistories releases one history after another while the data directory's filesystem is short.
 func (e *Evictor) releaseHistories(ctx context.Context) {
-	for _, history := range e.Histories {
+	for i, history := range e.Histories {
 		_, due, observed, err := e.Monitor.sample(ctx)
 		ofDataDir := func(t Threshold) bool { return t.Signal.onDisk() && (observed.OneDisk || !t.Signal.ofImages()) }
 		if err != nil || !slices.ContainsFunc(due, ofDataDir) {
 			return // The caller samples again, and reports the error.
+		}
+		if i == 0 {
+			e.Notify(corev1.EventTypeWarning, "DeletingHistory", "Deleting archived logs, and the metrics history if necessary, to free disk space")
 		}
 		if err := history.Release(); err != nil {
 			e.Logger.Warn("deleting archived logs or metrics to free disk space failed", "signal", due[0].Signal, "error", err)

@@ -67,15 +67,16 @@ func TestHistoriesAreReleasedBeforePodsAndOnlyIfThatHelps(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			announced := false
 			e := pressure.Evictor{
 				Monitor: monitor, Pods: n, Images: n, Histories: []pressure.History{history{n, "logs"}, history{n, "metrics"}},
-				Notify: func(_, _, _ string) {}, Logger: slog.New(slog.DiscardHandler),
+				Notify: func(_, reason, _ string) { announced = announced || reason == "DeletingHistory" }, Logger: slog.New(slog.DiscardHandler),
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 			defer cancel()
 			_ = e.Run(ctx)
-			if got := strings.Join(n.steps, " "); got != c.want {
-				t.Errorf("%+v: got %s", c, got)
+			if got := strings.Join(n.steps, " "); got != c.want || announced != strings.Contains(got, "logs") {
+				t.Errorf("%+v: got %s; announced: %t", c, got, announced)
 			}
 		})
 	}

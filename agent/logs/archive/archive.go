@@ -30,6 +30,9 @@ const (
 	expiryInterval = time.Hour
 	// compressRate is how many bytes are compressed in a second, which bounds the CPU time.
 	compressRate = 4 << 20
+	// minHeldBytes is the size that the archive may reach even if the disk is low on space. It holds the
+	// uncompressed files of one container.
+	minHeldBytes = 64 << 20
 )
 
 // Limits bound an archive. If either is zero, nothing is archived, and searches find only the live logs.
@@ -44,8 +47,10 @@ type Config struct {
 	// Dir belongs to the archive.
 	Dir string
 	// Live has the logs of the node's pods.
-	Live   logs.Store
-	Logger *slog.Logger
+	Live logs.Store
+	// LowOnSpace, if not nil, reports whether the archive must stop growing.
+	LowOnSpace func(context.Context) bool
+	Logger     *slog.Logger
 }
 
 // Archive is a node's log archive, and implements NodeLogService. Its methods are safe for concurrent use.
@@ -57,6 +62,8 @@ type Archive struct {
 	turn chan struct{}
 	// openFiles counts the files that searches are reading.
 	openFiles atomic.Int32
+	// held is the size at which the disk became low on space, or 0. It belongs to Run.
+	held int64
 
 	// mu guards what follows, and the creation and replacement of names in the pods' directories.
 	mu       sync.Mutex
@@ -120,12 +127,13 @@ func (a *Archive) Run(ctx context.Context) error {
 // work compresses the waiting files for up to one sweep interval, and keeps the archive within its size.
 func (a *Archive) work(ctx context.Context) {
 	var p packer // It is garbage afterwards, so an idle archive holds no encoder.
+	limit := a.limit(ctx)
 	for start := time.Now(); ctx.Err() == nil; {
 		a.mu.Lock()
-		full := max(a.raw, a.packed) > a.cfg.MaxBytes
+		full := max(a.raw, a.packed) > limit
 		a.mu.Unlock()
 		if full {
-			a.report(a.trim(a.cfg.MaxBytes))
+			a.report(a.trim(limit))
 		}
 		if time.Since(start) >= sweepInterval {
 			a.signal()
@@ -140,6 +148,21 @@ func (a *Archive) work(ctx context.Context) {
 			sleep(ctx, time.Duration(cost(f.size))*time.Second/compressRate)
 		}
 	}
+}
+
+// limit is MaxBytes, or the size that the archive had when the disk became low on space. New files then replace
+// old files, so that the archive does not cause the disk pressure that would delete it and reject new pods.
+func (a *Archive) limit(ctx context.Context) int64 {
+	if a.cfg.LowOnSpace == nil || !a.cfg.LowOnSpace(ctx) {
+		a.held = 0
+		return a.cfg.MaxBytes
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.held == 0 || a.packed < a.held/2 { // After Release, the archive must not regain its size.
+		a.held = max(a.packed, minHeldBytes)
+	}
+	return min(a.held, a.cfg.MaxBytes)
 }
 
 func (a *Archive) dequeue() (f file, ok bool) {

@@ -1,11 +1,14 @@
 package archive_test
 
 import (
+	"context"
 	"crypto/rand"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -95,6 +98,41 @@ func TestNoisyNamespaceLosesOnlyItsOwnLogs(t *testing.T) {
 		if used > limit {
 			t.Errorf("the archive has %d bytes", used)
 		}
+	})
+}
+
+func TestArchiveStopsGrowingWhileTheDiskIsLowOnSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var low atomic.Bool
+		n := newNode(t, archive.DefaultMaxBytes)
+		n.cfg.LowOnSpace = func(context.Context) bool { return low.Load() }
+		n.restart()
+		dir := filepath.Join(n.cfg.Dir, "v1", "shop", "gone")
+		n.check(os.MkdirAll(dir, 0o700))
+		for i := range 4 { // 128 MiB in sparse files
+			path := filepath.Join(dir, fmt.Sprintf("main.%d.0.%d.zst", i, time.Now().UnixNano()-10+int64(i)))
+			n.check(os.WriteFile(path, nil, 0o600))
+			n.check(os.Truncate(path, 32<<20))
+		}
+		n.run()
+		for i, step := range []struct {
+			low     bool
+			wantOld int
+		}{{false, 4}, {true, 3}, {true, 3}} {
+			low.Store(step.low)
+			p := n.pod("shop", "web-"+strconv.Itoa(i))
+			lines := []string{strconv.Itoa(i)}
+			for range 5000 {
+				lines = append(lines, rand.Text())
+			}
+			n.log(p, lines...)
+			n.delete(p)
+			time.Sleep(time.Second)
+			if old := n.archived("shop/gone/*.zst"); len(old) != step.wantOld {
+				t.Errorf("step %d: the archive has %q", i, old)
+			}
+		}
+		n.expect(&logsv1.Query{Namespace: "shop", Pattern: "^.$"}, "0 1 2")
 	})
 }
 
