@@ -135,7 +135,8 @@ func (c *metricsClient) get(ctx context.Context, at url.URL) (Reading, error) {
 	if c.transport == nil || len(servers) == 0 {
 		return Reading{}, errors.New("no API server is known")
 	}
-	at.Host = servers[c.failures.Load()%uint32(len(servers))]
+	failures := c.failures.Load()
+	at.Host = servers[failures%uint32(len(servers))]
 	ctx, cancel := context.WithTimeout(ctx, metricsTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
@@ -145,7 +146,7 @@ func (c *metricsClient) get(ctx context.Context, at url.URL) (Reading, error) {
 	request.Header = http.Header{"Accept": {"application/json"}, custommetric.PartialHeader: {"true"}}
 	response, err := c.transport.RoundTrip(request)
 	if err != nil {
-		c.failures.Add(1)
+		c.failures.CompareAndSwap(failures, failures+1) // Concurrent failures must not lead back to the same server.
 		// After a timeout, wait as for an adapter, so that a hanging one does not occupy every worker.
 		return Reading{Adapter: ctx.Err() != nil}, err
 	}
@@ -159,7 +160,10 @@ func decodeReading(response *http.Response) (Reading, error) {
 		r.Missing = text
 	}
 	var body metricsResponse
-	err := json.NewDecoder(io.LimitReader(response.Body, maxMetricsBody)).Decode(&body)
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxMetricsBody)) // Only a drained connection is reused.
+	if err == nil {
+		err = json.Unmarshal(data, &body)
+	}
 	switch failed := response.StatusCode != http.StatusOK; {
 	case response.StatusCode == http.StatusNotFound && (body.Message == "" || body.Message == errNotServed.Error()):
 		return r, errNotServed

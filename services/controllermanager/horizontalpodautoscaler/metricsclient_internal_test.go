@@ -2,11 +2,16 @@ package horizontalpodautoscaler
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	"k8s.io/apimachinery/pkg/labels"
@@ -63,4 +68,30 @@ func TestMetricsClient(t *testing.T) {
 			t.Errorf("%s: %s, want %s", spec, got, want)
 		}
 	}
+}
+
+// firstIsDown fails requests to the server "a" after a second.
+type firstIsDown struct{ responses }
+
+func (f firstIsDown) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Host == "a" {
+		time.Sleep(time.Second)
+		return nil, errors.New("no route to host")
+	}
+	return f.responses.RoundTrip(r)
+}
+
+func TestConcurrentFailuresSelectAnotherServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := metricsClient{servers: func() []string { return []string{"a", "b", "c"} }, transport: firstIsDown{responses{"m?": "{}"}}}
+		at := url.URL{Scheme: "https", Path: "/apis/m"}
+		var reads sync.WaitGroup
+		for range 3 {
+			reads.Go(func() { _, _ = c.get(t.Context(), at) })
+		}
+		reads.Wait()
+		if _, err := c.get(t.Context(), at); err != nil {
+			t.Error(err)
+		}
+	})
 }
