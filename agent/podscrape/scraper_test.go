@@ -264,3 +264,19 @@ func TestScrapingStopsWithoutInterest(t *testing.T) {
 		})
 	})
 }
+
+func TestOnlyTheFirstRequestWaitsForASlowPod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, func() string {
+			time.Sleep(900 * time.Millisecond)
+			return ok("queue 7\n")
+		}, nil)
+		for i := range 3 {
+			began := time.Now()
+			if got := n.read(t, &podscrapev1.ReadRequest{Metric: "queue"}); got != "7" || i > 0 && time.Since(began) > 0 {
+				t.Errorf("request %d: %s after %s", i, got, time.Since(began))
+			}
+			time.Sleep(2 * time.Second)
+		}
+	})
+}

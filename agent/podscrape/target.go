@@ -22,6 +22,9 @@ const (
 	// waitTimeout is how long a request waits for a scrape. A later result serves the next request.
 	waitTimeout   = time.Second
 	scrapeTimeout = 5 * time.Second
+	// slowScrape is the duration above which requests use the previous scrape. Waiting for every slow pod would
+	// occupy the controller's workers, and delay the autoscalers of other namespaces.
+	slowScrape = 200 * time.Millisecond
 	// interestTTL is how long a metric is scraped after it was last requested.
 	interestTTL = time.Minute
 	// maxNames is how many metric names a target tracks. The least recently requested are dropped first.
@@ -36,7 +39,7 @@ type target struct {
 	metrics  map[string]*metric
 	started  time.Time     // the last scrape
 	scraping chan struct{} // non-nil during a scrape, and closed after it
-	slow     bool          // the last scrape exceeded waitTimeout, so requests do not wait
+	slow     bool          // the last scrape exceeded slowScrape, so requests do not wait
 	err      error         // of the last scrape
 }
 
@@ -90,7 +93,7 @@ func (s *Scraper) refresh(t *target) (current <-chan struct{}, slow bool) {
 func (t *target) finish(found map[string]*scraped, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.scraping, t.err, t.slow = nil, err, time.Since(t.started) > waitTimeout
+	t.scraping, t.err, t.slow = nil, err, time.Since(t.started) > slowScrape
 	for name, s := range found {
 		if m := t.metrics[name]; m != nil {
 			m.add(t.started, s)
