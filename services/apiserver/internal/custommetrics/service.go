@@ -81,7 +81,10 @@ func (s *Service) read(ctx context.Context, q query, object registry.Object) (re
 	if err != nil {
 		return result{}, err
 	}
-	if len(pods) == 0 {
+	total := q.name != "*"
+	if pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
+		return pod.DeletionTimestamp != nil && (!total || !isShard(pod))
+	}); len(pods) == 0 {
 		return result{}, notFound("there are no pods that could expose %s", q.metric)
 	}
 	if pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
@@ -95,12 +98,16 @@ func (s *Service) read(ctx context.Context, q query, object registry.Object) (re
 	if slices.ContainsFunc(all, reading.GetExposed) {
 		absent = fmt.Sprintf("no series of %s matches the selector %q: check the labels in the output of the pods' metrics endpoint", q.metric, q.series)
 	}
-	return resultOf(all, absent, missingPods(all, q.name != "*"))
+	return resultOf(all, absent, missingPods(all, total))
 }
+
+// isShard reports whether a pod may hold a part of a total that no other pod reports, even while the pod is
+// pending or terminating. A StatefulSet's pod on a lost node can be terminating for a long time.
+func isShard(pod *corev1.Pod) bool { return pod.Labels[appsv1.StatefulSetPodNameLabel] != "" }
 
 // missingPods describes the pods without a reading that could have contributed a value. Replicas are assumed
 // to expose the same metrics, so that a broken pod of an unrelated workload does not prevent scaling down.
-// A pending pod has no load, but in a StatefulSet it may hold a shard of a total.
+// A pending pod has no load.
 func missingPods(all []reading, total bool) string {
 	exposes := map[string]bool{} // by controller, if any of its pods responded
 	controller := func(r reading) string {
@@ -119,7 +126,7 @@ func missingPods(all []reading, total bool) string {
 		exposed, known := exposes[controller(r)]
 		counts := exposed || !known
 		if r.pod.Status.Phase == corev1.PodPending {
-			counts = exposed && total && r.pod.Labels[appsv1.StatefulSetPodNameLabel] != ""
+			counts = exposed && total && isShard(r.pod)
 		}
 		if counts && r.GetError() != "" {
 			missing = append(missing, r)
@@ -153,7 +160,7 @@ func (s *Service) readRequestRate(ctx context.Context, q query) (result, error) 
 		return result{}, err
 	}
 	proxies = slices.DeleteFunc(proxies, func(pod *corev1.Pod) bool {
-		return pod.Status.Phase == corev1.PodPending || slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
+		return pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodPending || slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 			return c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue && time.Since(c.LastTransitionTime.Time) > proxyGrace
 		})
 	})
@@ -198,7 +205,7 @@ func (s *Service) podsOf(ctx context.Context, q query, object registry.Object) (
 	return s.pods(ctx, q.namespace, parsed.String())
 }
 
-// pods returns the selected pods that have neither terminated nor been deleted.
+// pods returns the selected pods that have not terminated.
 func (s *Service) pods(ctx context.Context, namespace, selector string) ([]*corev1.Pod, error) {
 	kind, _ := s.objects.Kinds().ByKind(corev1.SchemeGroupVersion.WithKind("Pod"))
 	stored, err := s.objects.ReadList(ctx, objects.Target{Kind: kind, Namespace: namespace}, selector, "status.phase!=Succeeded,status.phase!=Failed")
@@ -211,9 +218,7 @@ func (s *Service) pods(ctx context.Context, namespace, selector string) ([]*core
 		if err != nil {
 			return nil, err
 		}
-		if object.GetDeletionTimestamp() == nil {
-			pods = append(pods, object.(*corev1.Pod))
-		}
+		pods = append(pods, object.(*corev1.Pod))
 	}
 	return pods, nil
 }

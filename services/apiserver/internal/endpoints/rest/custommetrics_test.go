@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -80,8 +81,9 @@ func openWithMetrics(t *testing.T) *door {
 	})
 }
 
-// addScrapedPod creates a running pod of the application that its name begins with.
-func (d *door) addScrapedPod(t *testing.T, namespace, name, node string) {
+// addScrapedPod creates a running pod of the application that its name begins with. Each key becomes a label
+// with the pod's name.
+func (d *door) addScrapedPod(t *testing.T, namespace, name, node string, keys ...string) {
 	t.Helper()
 	app := name[:strings.LastIndex(name, "-")]
 	pod := &corev1.Pod{
@@ -89,6 +91,9 @@ func (d *door) addScrapedPod(t *testing.T, namespace, name, node string) {
 			{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: app, UID: types.UID(app), Controller: new(true)},
 		}},
 		Spec: corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "main", Image: "busybox", Ports: []corev1.ContainerPort{{Name: "metrics", ContainerPort: 80}}}}},
+	}
+	for _, key := range keys {
+		pod.Labels[key] = name
 	}
 	d.put(t, "/api/v1/namespaces/"+namespace+"/pods", pod, false)
 	pod.Status.Phase = corev1.PodRunning
@@ -145,6 +150,19 @@ func TestCustomMetrics(t *testing.T) {
 	}
 	d.expectMetric(t, customMetrics+"pods/*/length", 200, "queue-2")
 	d.expectMetric(t, customMetrics+"pods/*/length", 200, "such as queue-3", custommetric.PartialHeader+": true")
+}
+
+// An evicted pod of a StatefulSet has no replacement yet, so a sum without it is too low.
+func TestTerminatingShardIsMissing(t *testing.T) {
+	d := openWithMetrics(t)
+	d.addScrapedPod(t, "default", "queue-0", "n1")
+	d.addScrapedPod(t, "default", "queue-1", "down")
+	d.call(t, "DELETE", "/api/v1/namespaces/default/pods/queue-1", "")
+	d.expectMetric(t, customMetrics+"metrics/length", 200, `"value":"1500m"`)
+	d.addScrapedPod(t, "default", "queue-2", "down", appsv1.StatefulSetPodNameLabel)
+	d.call(t, "DELETE", "/api/v1/namespaces/default/pods/queue-2", "")
+	d.expectMetric(t, customMetrics+"metrics/length", 503, "such as queue-2")
+	d.expectMetric(t, externalMetrics+"length", 503, "such as queue-2")
 }
 
 func TestCustomMetricsDiscovery(t *testing.T) {
