@@ -99,9 +99,8 @@ func TestRecoverDeletedNamespace(t *testing.T) {
 	kubectl.Do(t, harness.Step{Args: "get deployment web -n shop -o jsonpath={.spec.replicas}", Want: "^0"})
 	kubectl.Do(t, harness.Step{Args: "get jobs -n shop", Want: "No resources found"})
 
-	id := regexp.MustCompile(`Undo of change (\d+)`).FindStringSubmatch(out)[1]
 	kubectl.Do(t, harness.Step{Args: "create secret generic credentials -n shop --from-literal password=new"})
-	kubectl.Do(t, harness.Step{Args: "create -f -", Stdin: muster.Output(t, "undo", id, "--skipped", "--only", "pvc/uploads")})
+	kubectl.Do(t, harness.Step{Args: "create -f -", Stdin: muster.Output(t, "undo", "namespace/shop", "--skipped", "--only", "pvc/uploads")})
 	kubectl.Do(t, harness.Step{Args: "scale deployment/web -n shop --replicas=1"})
 	kubectl.Do(t, harness.Step{Args: "get pods -n shop -l app=web", Want: "1/1  Running", Poll: true})
 }

@@ -18,6 +18,9 @@ type Object = map[string]any
 // lastApplied is the annotation in which kubectl apply keeps a copy of the manifest.
 const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
 
+// maxDepth limits the nesting that is compared and formatted field by field, because each level repeats work.
+const maxDepth = 64
+
 // Visible returns an object without its status and without the metadata that only the server and tools maintain.
 // The result shares values with the object.
 func Visible(object Object) Object {
@@ -95,6 +98,9 @@ type container struct {
 // A version that is not set counts as empty only where the entries are independent, as in labels or a list of
 // containers. Half of a probe or of a list item would be invalid.
 func split(path Path, versions ...any) ([]container, bool) {
+	if len(path) >= maxDepth {
+		return nil, false
+	}
 	if slices.ContainsFunc(versions, func(v any) bool { _, ok := v.([]any); return ok }) {
 		// The first key that identifies all items wins. An item's mountPath is unique where its name may not be.
 		for _, key := range []string{"mountPath", "name", "containerPort", "port", "key", "host", "path", "type"} {

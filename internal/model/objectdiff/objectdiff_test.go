@@ -75,6 +75,16 @@ func TestUnified(t *testing.T) {
 	}
 }
 
+func TestDeepNestingIsBounded(t *testing.T) {
+	deep := objectdiff.Object{"list": make([]any, 1000)}
+	for range 2000 {
+		deep = objectdiff.Object{"a": deep}
+	}
+	if size := len(objectdiff.Unified(nil, deep)); size > 50_000 {
+		t.Errorf("the diff has %d bytes", size)
+	}
+}
+
 func TestMergePatch(t *testing.T) {
 	got := objectdiff.MergePatch(object(t, "a: {b: 1, c: 1, d: 1}, e: [1], f: 1"), object(t, "a: {b: 2, d: 1}, e: [2], f: 1"))
 	if !reflect.DeepEqual(got, object(t, "a: {b: 2, c: null}, e: [2]")) {

@@ -1,6 +1,7 @@
 package objectdiff
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,11 +41,34 @@ func yamlLines(object Object) []string {
 	if object == nil {
 		return nil
 	}
-	text, err := yaml.Marshal(Visible(object))
+	text, err := yaml.Marshal(shallow(Visible(object), maxDepth))
 	if err != nil {
 		return []string{fmt.Sprintf("# cannot be shown as YAML: %v", err)}
 	}
 	return strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
+}
+
+// shallow returns a copy in which the values below a depth are JSON strings. YAML indents every line by its depth.
+func shallow(value any, depth int) any {
+	if depth == 0 {
+		encoded, _ := json.Marshal(value) // The value was decoded from JSON.
+		return string(encoded)
+	}
+	switch value := value.(type) {
+	case Object:
+		out := make(Object, len(value))
+		for key, child := range value {
+			out[key] = shallow(child, depth-1)
+		}
+		return out
+	case []any:
+		out := make([]any, len(value))
+		for i, item := range value {
+			out[i] = shallow(item, depth-1)
+		}
+		return out
+	}
+	return value
 }
 
 // edits returns all lines of a and b with their prefixes.

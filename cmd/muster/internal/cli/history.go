@@ -194,7 +194,14 @@ again. The Raft log and backups may still contain the old content.`,
 				if t.object.Name == "" {
 					return cmdline.UsageError(fmt.Errorf("muster history forget needs KIND/NAME, got %q", args[0]))
 				}
-				_, _ = fmt.Fprintf(c.OutOrStdout(), "This permanently erases the history of %s%s.\n", args[0], inNamespace(t.namespace))
+				object := args[0]
+				if t.object.Namespaced {
+					object += inNamespace(t.namespace)
+				}
+				if client.Unrecorded(c.Context(), t.namespace, t.object) {
+					_, _ = fmt.Fprintf(c.ErrOrStderr(), "Warning: no changes of %s were found; check the name and the namespace\n", object)
+				}
+				_, _ = fmt.Fprintf(c.OutOrStdout(), "This permanently erases the history of %s.\n", object)
 				if confirm.DryRun {
 					return nil
 				}

@@ -82,6 +82,7 @@ func TestUndoUpdate(t *testing.T) {
 	// The image belongs to the first manager again, so changing it is no conflict.
 	prints(t, 0, "apply -f "+manifests(t, strings.ReplaceAll(shop, "jwilder/whoami", "web:4"), "1", "red"))
 
+	prints(t, 0, "history forget cm/settings --dry-run", "no changes of cm/settings in namespace default")
 	prints(t, 0, "history forget cm/settings -n shop --yes", "The history is erased")
 	if out := prints(t, 0, "history cm/settings -n shop", "history erased"); strings.Contains(out, "color") {
 		t.Errorf("the erased content is shown:\n%s", out)
@@ -134,6 +135,8 @@ func TestUndoNamespaceDeletion(t *testing.T) {
 		t.Errorf("the default ServiceAccount is not restored: %v", account)
 	}
 	undo := latestChange(t)
+	prints(t, 0, fmt.Sprint("history ", undo), `\(muster-undo\)`)
+	prints(t, 1, "undo ns/shop --yes", "exist again", "nothing was changed") // and not the namespace's deletion
 	prints(t, 0, fmt.Sprint("undo --dry-run ", undo), "delete namespace/shop", "Everything in it is deleted too")
 	prints(t, 0, "apply -f "+manifests(t, shop, "2", "blue")) // without conflicts
 }
@@ -153,6 +156,30 @@ func TestUndoCRDDeletion(t *testing.T) {
 	prints(t, 0, "undo crd/toys.example.com --yes", "create default/toy/ball")
 	if got := succeeds(rest.Get().AbsPath(toy).DoRaw(ctx)); !strings.Contains(string(got), `"color":"red"`) {
 		t.Errorf("restored: %s", got)
+	}
+}
+
+func TestUndoDeletionWithFinalizers(t *testing.T) {
+	configMaps := startWithHistory(t).CoreV1().ConfigMaps("default")
+	prints(t, 0, "apply -f "+manifests(t, `{apiVersion: v1, kind: ConfigMap, metadata: {name: c, finalizers: [a.b/c, a.b/d]}}`))
+	succeeds(0, configMaps.Delete(t.Context(), "c", metav1.DeleteOptions{}))
+	for _, left := range []string{`["a.b/c"]`, "null"} {
+		succeeds(configMaps.Patch(t.Context(), "c", types.MergePatchType, []byte(`{"metadata":{"finalizers":`+left+`}}`), metav1.PatchOptions{}))
+	}
+	prints(t, 0, "undo cm/c --yes", "create default/configmap/c")
+}
+
+func TestUndoShowsNoSecretValues(t *testing.T) {
+	startWithHistory(t)
+	const secret = `{apiVersion: v1, kind: Secret, stringData: {p: hunter2},
+  metadata: {name: s, annotations: {a: %s, kapp.k14s.io/original: '{"stringData":{"p":"hunter2"}}'}}}`
+	for _, value := range []string{"first", "second"} {
+		prints(t, 0, "apply -f "+manifests(t, secret, value))
+		for _, command := range []string{"undo secret/s --dry-run", "undo secret/s --dry-run -o json", "history secret/s -o json"} {
+			if out := prints(t, 0, command, value); strings.Contains(out, "hunter2") || strings.Contains(out, "aHVudGVyMg") {
+				t.Errorf("muster %s shows a value:\n%s", command, out)
+			}
+		}
 	}
 }
 

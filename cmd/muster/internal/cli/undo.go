@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +28,7 @@ func newUndo() *cobra.Command {
 		Short: "Revert a change, a creation or a deletion",
 		Long: `Revert a change from ` + "`muster history`" + `. Specify its ID, or an object to revert that
 object's latest change. Without an argument, the command reverts your own latest change
-in the namespace.
+in the namespace. The creation of a namespace or a CRD can be reverted only by its ID.
 
 The command shows a diff and what it cannot restore, and asks for confirmation. It then
 commits one transaction, with your permissions and the usual admission checks. The undo
@@ -61,7 +62,7 @@ gone is restored with 0 replicas or suspended, or is skipped. Finished Jobs are 
 	f.add(c)
 	f.confirm.Add(c)
 	f.output.Add(c)
-	c.Flags().StringSliceVar(&f.only, "only", nil, "undo the change only for these objects, each given as `KIND[/NAME]`")
+	c.Flags().StringSliceVar(&f.only, "only", nil, "undo the change only for these objects and their volumes, each given as `KIND[/NAME]`")
 	c.Flags().StringSliceVar(&f.exclude, "exclude", nil, "do not undo the change for these objects, each given as `KIND[/NAME]`")
 	c.Flags().BoolVar(&f.partial, "partial", false, "use several transactions if the undo is too large for one")
 	c.Flags().BoolVar(&f.skipped, "skipped", false, "change nothing, and print the manifests of the objects that the undo skips as unsafe")
@@ -104,6 +105,9 @@ func (f *undoFlags) undoPart(c *cobra.Command, client history.Client, request *u
 		return 0, err
 	}
 	if f.skipped {
+		if !slices.ContainsFunc(plan.GetNotes(), (*undov1.Note).GetSkipped) {
+			_, _ = fmt.Fprintf(c.ErrOrStderr(), "The undo of change %d skips none of the selected objects.\n", plan.GetId())
+		}
 		for _, note := range plan.GetNotes() {
 			if note.GetSkipped() {
 				_, _ = fmt.Fprint(c.OutOrStdout(), "---\n", note.GetManifest())
@@ -113,6 +117,9 @@ func (f *undoFlags) undoPart(c *cobra.Command, client history.Client, request *u
 	}
 	if err := f.output.Print(c.OutOrStdout(), plan, func(out io.Writer) error { return history.PrintPlan(out, plan) }); err != nil {
 		return 0, err
+	}
+	if len(plan.GetSteps()) == 0 && len(f.only)+len(f.exclude) > 0 {
+		return 0, fmt.Errorf("nothing was changed: change %d has nothing that can be undone among the selected objects", plan.GetId())
 	}
 	if len(plan.GetSteps()) == 0 {
 		return 0, fmt.Errorf("nothing was changed: change %d has nothing left that can be undone", plan.GetId())

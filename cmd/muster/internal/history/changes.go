@@ -79,7 +79,7 @@ func (c Client) Changes(ctx context.Context, query *historyv1.ListChangesRequest
 	c.warn(out.Gaps...)
 	if len(out.Changes) > limit {
 		out.Changes = out.Changes[:limit]
-		c.warn(fmt.Sprintf("only the newest %d changes are shown; use --limit or --until for older ones", limit))
+		c.warn("older changes are not shown; use --limit or --until")
 	}
 	return out, nil
 }
@@ -167,7 +167,11 @@ func (l Changes) PrintDiffs(out io.Writer) error {
 		row(&text, title)
 		for _, e := range c.Objects {
 			row(&text, "=== "+e.object(true)+": "+e.Summary)
-			text.WriteString(objectdiff.Unified(e.Before, e.After))
+			diff := objectdiff.Unified(e.Before, e.After)
+			if e.Kind == "Secret" && diff != "" {
+				diff += "# The values of Secrets are not recorded, and appear empty.\n"
+			}
+			text.WriteString(diff)
 		}
 		text.WriteString("\n")
 	}

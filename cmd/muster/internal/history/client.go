@@ -128,6 +128,13 @@ func (o Object) Scope(namespace string) string {
 	return namespace
 }
 
+// Unrecorded reports whether the history that the user may read is known to have no change of an object.
+func (c Client) Unrecorded(ctx context.Context, namespace string, o Object) bool {
+	c.Warnings = io.Discard
+	found, err := c.Changes(ctx, &historyv1.ListChangesRequest{Namespace: namespace, Resource: o.Resource, Name: o.Name, IncludeControllers: true}, 1)
+	return err == nil && len(found.Changes) == 0
+}
+
 // Forget erases an object's past, and returns the servers that have not confirmed it.
 func (c Client) Forget(ctx context.Context, namespace string, o Object) (pending []string, err error) {
 	if !o.Namespaced {

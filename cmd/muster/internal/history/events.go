@@ -45,7 +45,7 @@ func (c Client) Events(ctx context.Context, query *historyv1.ListEventsRequest, 
 	c.warn(gaps...)
 	if len(out.GetEvents()) > limit {
 		out.Events = out.GetEvents()[:limit]
-		c.warn(fmt.Sprintf("only the newest %d events are shown; use --limit or --until for older ones", limit))
+		c.warn("older events are not shown; use --limit or --until")
 	}
 	return out, nil
 }

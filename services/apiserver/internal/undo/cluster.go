@@ -26,6 +26,8 @@ const (
 	maxReadBytes = 48 << 20
 	// maxWorkloads limits the objects of one kind that are searched for references to a Secret.
 	maxWorkloads = 500
+
+	crdResource = "customresourcedefinitions.apiextensions.k8s.io"
 )
 
 // cluster implements plan.Cluster for one call.
@@ -88,6 +90,12 @@ func (c *cluster) decodeStored(stored objects.Stored) (*plan.Object, error) {
 		return nil, err
 	}
 	return c.decode(encoded)
+}
+
+// MayPatchStatus implements plan.Cluster.
+func (c *cluster) MayPatchStatus(key plan.Key) bool {
+	kind, ok := c.objects.Kinds().ByStoreResource(c.resources[key.Kind])
+	return ok && c.objects.Authorize(c.ctx, "patch", objects.Target{Kind: kind, Namespace: key.Namespace, Name: key.Name, Subresource: "status"}) == nil
 }
 
 // Taken implements plan.Cluster.
@@ -164,7 +172,7 @@ func (c *cluster) change(recorded *historyv1.Change) (out plan.Change, err error
 func (c *cluster) learn(e *historyv1.Entry, d plan.Delta) {
 	c.resources[d.Key().Kind] = e.GetResource()
 	for _, o := range []*plan.Object{d.Before, d.After} {
-		if o != nil && e.GetResource() == "customresourcedefinitions.apiextensions.k8s.io" {
+		if o != nil && e.GetResource() == crdResource {
 			kind, _, _ := unstructured.NestedString(o.Object, "spec", "names", "kind") // validated by the server
 			c.resources[kind+"."+schema.ParseGroupResource(e.GetName()).Group] = e.GetName()
 		}

@@ -109,18 +109,25 @@ func (c *cluster) latest(r *undov1.PlanRequest) (id uint64, err error) {
 	} else {
 		queries = append(queries, &historyv1.ListChangesRequest{Actions: written[2:], IncludeControllers: true})
 	}
+	// A user who repeats the command that restored a Namespace or CRD must not delete it again.
+	if resource := r.GetObject().GetResource(); resource == "namespaces" || resource == crdResource {
+		queries[0].Actions = written[1:]
+	}
 	for _, q := range queries {
 		q.Namespace, q.Resource, q.Name, q.Limit = r.GetNamespace(), r.GetObject().GetResource(), r.GetObject().GetName(), 1
 		for change, err := range c.changes(q) {
 			if err != nil {
 				return 0, err
 			}
-			id = max(id, change.ID)
-			break
+			// Removing a finalizer is part of the deletion.
+			if len(change.Objects) == 0 || !change.Objects[0].Terminating() {
+				id = max(id, change.ID)
+				break
+			}
 		}
 	}
 	if id == 0 {
-		return 0, status.Error(codes.NotFound, "the history has no such change: check the name and the namespace with `muster history`")
+		return 0, status.Error(codes.NotFound, "the history has no such change: find the change with `muster history`, and specify its ID")
 	}
 	return id, nil
 }

@@ -25,8 +25,7 @@ func (p *planner) collectDeleted() {
 			p.collectContents(d, pattern)
 		}
 		// The dependents of StatefulSets and of custom resources may have volumes.
-		group := d.Before.GroupVersionKind().Group
-		if key.Kind == statefulSetKind || key.Kind == crdKind || strings.Contains(group, ".") && !strings.HasSuffix(group, ".k8s.io") {
+		if key.Kind == statefulSetKind || key.Kind == crdKind || custom(d.Before) {
 			dependentsIn[key.Namespace] = true
 		}
 	}
@@ -102,6 +101,12 @@ func (p *planner) topOwner(o *Object) *Object {
 		o = p.byUID[ref.UID]
 	}
 	return o
+}
+
+// custom reports whether an object belongs to an API group outside Kubernetes, and so probably to an operator.
+func custom(o *Object) bool {
+	group := o.GroupVersionKind().Group
+	return strings.Contains(group, ".") && !strings.HasSuffix(group, ".k8s.io")
 }
 
 // derived reports whether the cluster creates an object from other objects or from its own state.

@@ -109,6 +109,8 @@ type Cluster interface {
 	Workloads(namespace string) ([]*Object, error)
 	// Later returns the matching parts of the changes after the one to undo, newest first.
 	Later(q Query) iter.Seq2[Change, error]
+	// MayPatchStatus reports whether the caller may patch the status of an object of a built-in kind.
+	MayPatchStatus(key Key) bool
 	// Taken reports whether a Service has a cluster IP or node port.
 	Taken(claim registry.Claim) bool
 }

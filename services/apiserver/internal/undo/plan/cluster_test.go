@@ -65,7 +65,7 @@ type world struct {
 	history   []plan.Delta // one change each, with IDs from 1
 	live      []*plan.Object
 	taken     []string
-	forbidden string // a kind
+	forbidden string // a kind, or "status"
 }
 
 // deletedNamespace returns the history of the deletion of shop with its contents.
@@ -98,6 +98,8 @@ func (w world) Get(key plan.Key, _ string) (*plan.Object, error) {
 }
 
 func (w world) Workloads(string) ([]*plan.Object, error) { return w.live, nil }
+
+func (w world) MayPatchStatus(plan.Key) bool { return w.forbidden != "status" }
 
 func (w world) Taken(c registry.Claim) bool { return slices.Contains(w.taken, c.Value) }
 

@@ -23,8 +23,8 @@ const manager = "muster-undo"
 // Request describes an undo.
 type Request struct {
 	Change Change
-	// Selected reports whether the user wants an object included. Selecting a Namespace or CRD selects its contents.
-	// Nil selects everything.
+	// Selected reports whether the user wants an object included. That also selects its deleted contents, dependents
+	// and PVCs. Nil selects everything.
 	Selected func(Key) bool
 	// Excluded reports whether the user wants an object omitted. It may be nil.
 	Excluded func(Key) bool
@@ -56,6 +56,7 @@ type planner struct {
 	byUID    map[types.UID]*Object // the same objects
 	byKey    map[Key]*Object
 	restored map[Key]*Object // by earlier steps
+	implied  map[Key]bool    // the dependents and PVCs of the selected objects
 
 	claimsBelow map[*Object][]Key              // by top owner; computed on first use
 	secretUsers map[string]map[string][]string // by namespace and Secret; computed on first use
@@ -66,6 +67,7 @@ func New(r Request, cluster Cluster) (Plan, error) {
 	p := &planner{Request: r, cluster: cluster, byUID: map[types.UID]*Object{}, byKey: map[Key]*Object{}, restored: map[Key]*Object{},
 		secretUsers: map[string]map[string][]string{}}
 	p.collectDeleted()
+	p.extendSelection()
 	p.restoreAll()
 	for _, d := range r.Change.Objects {
 		switch key := d.Key(); {
@@ -90,13 +92,25 @@ func New(r Request, cluster Cluster) (Plan, error) {
 	return p.Plan, p.err
 }
 
+// extendSelection adds what belongs to the selected objects, so that a workload returns with its volumes.
+func (p *planner) extendSelection() {
+	p.implied = map[Key]bool{}
+	for _, o := range p.deleted {
+		if p.Selected != nil && (p.Selected(KeyOf(o)) || p.Selected(KeyOf(p.topOwner(o)))) {
+			for _, key := range append(claimsOf(o), KeyOf(o)) {
+				p.implied[key] = true
+			}
+		}
+	}
+}
+
 // wanted reports whether the user's selection includes an object.
 func (p *planner) wanted(o *Object) bool {
 	key := KeyOf(o)
 	if p.Excluded != nil && p.Excluded(key) {
 		return false
 	}
-	return p.Selected == nil || p.Selected(key) || slices.ContainsFunc(p.Change.Objects, func(d Delta) bool {
+	return p.Selected == nil || p.Selected(key) || p.implied[key] || slices.ContainsFunc(p.Change.Objects, func(d Delta) bool {
 		return contains(d.object(), key) && p.Selected(d.Key())
 	})
 }
@@ -119,7 +133,8 @@ func contains(o *Object, key Key) bool {
 
 // byRank orders objects for creation. Objects follow what they refer to. A LimitRange follows the pods and PVCs
 // that may predate it, and precedes the workloads whose new pods need its defaults. Quotas and admission
-// rules come last, so that they cannot reject what existed alongside them.
+// rules come last, so that they cannot reject what existed alongside them. Custom resources count as workloads, or an
+// operator could create an empty PVC between the transactions of a partial undo.
 func byRank(a, b *Object) int {
 	rank := func(o *Object) int {
 		switch kind := KeyOf(o).Kind; {
@@ -131,10 +146,10 @@ func byRank(a, b *Object) int {
 			return 3
 		case kind == "LimitRange":
 			return 4
-		case podSpecPath(kind) != nil:
-			return 5
 		case field(o, "spec", "scaleTargetRef") != nil:
 			return 6
+		case podSpecPath(kind) != nil, custom(o):
+			return 5
 		case kind == "ResourceQuota", o.GroupVersionKind().Group == "admissionregistration.k8s.io":
 			return 7
 		}

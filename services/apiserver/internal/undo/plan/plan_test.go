@@ -34,6 +34,9 @@ func TestRevert(t *testing.T) {
 	cron := func(suspend bool) *plan.Object {
 		return object("CronJob/c", fmt.Sprintf("spec: {suspend: %t}", suspend))
 	}
+	released := func(policy string) *plan.Object {
+		return object("PersistentVolume/v", "spec: {persistentVolumeReclaimPolicy: "+policy+"}, status: {phase: Released}")
+	}
 	secret := object("Secret/db", "data: {password: c2VjcmV0}")
 	run(t, map[string]scenario{
 		"only the changed fields": {world{history: []plan.Delta{image}, live: objects{web("b", 5)}}, lines("update deployment/web image: b → a")},
@@ -46,6 +49,10 @@ func TestRevert(t *testing.T) {
 			lines("update deployment/web image: b → a", "note deployment/web: The Helm release shop manages…")},
 		"resumed CronJob": {world{history: []plan.Delta{{Before: cron(false), After: cron(true)}}, live: objects{cron(true)}},
 			lines("update cronjob/c suspend: true → false", "note cronjob/c: Missed runs are skipped…")},
+		"resumed CronJob, by an editor": {world{history: []plan.Delta{{Before: cron(false), After: cron(true)}}, live: objects{cron(true)}, forbidden: "status"},
+			lines("update cronjob/c suspend: true → false", "note cronjob/c: A missed run may start…")},
+		"reclaim policy of a released volume": {world{history: []plan.Delta{{Before: released("Delete"), After: released("Retain")}}, live: objects{released("Retain")}},
+			lines("error: persistentvolume/v is released…")},
 		"values of a Secret": {world{history: []plan.Delta{{Before: object("Secret/db"), After: object("Secret/db", "data: {password: ''}"), SecretChanged: true}}, live: objects{secret}},
 			lines("note secret/db: The values of Secrets are never recorded…")},
 		"creation": {world{history: []plan.Delta{{After: web("a", 1)}}, live: objects{web("a", 1)}}, lines("delete deployment/web")},
@@ -85,6 +92,10 @@ func TestRestore(t *testing.T) {
 		"Secret alone": {world{history: []plan.Delta{{Before: secret}}, live: objects{shop, user}}, lines(secretNote)},
 		"finished": {world{history: deletedNamespace(object("Job/j", "status: {conditions: [{type: Complete, status: 'True'}]}"), object("Pod/p", "status: {phase: Succeeded}"))},
 			lines(namespace, "note pod/p: Not restored, because it had finished…", "note job/j: Not restored, because it had finished…")},
+		"finished custom resource": {world{history: deletedNamespace(object("Database/restore", "status: {phase: Completed}"))},
+			lines(namespace, "note database/restore: Not restored, because it had finished…")},
+		"an operator's Secret": {world{history: deletedNamespace(object("Database/db"), object("Secret/s", ownedBy("Database/db")), object("PersistentVolumeClaim/c"))},
+			lines(namespace, "create persistentvolumeclaim/c", "create database/db", "note secret/s: The values of Secrets are never recorded. Its controller, Database db…")},
 		"running Job": {world{history: deletedNamespace(object("Job/j", "spec: {selector: {matchLabels: {a: j}}, template: {metadata: {labels: {controller-uid: j}}}}"))},
 			lines(namespace, "create job/j selector removed, suspend: (none) → true, labels.controller-uid: j → (none)", "note job/j: Restored suspended…")},
 	})
@@ -125,7 +136,12 @@ func TestVolumes(t *testing.T) {
 		"claim templates":     {world{history: []plan.Delta{{Before: set(1)}}, live: objects{shop, first}}, lines("create statefulset/db")},
 		"one replica's claim": {world{history: []plan.Delta{{Before: set(2)}}, live: objects{shop, first}}, lines("create statefulset/db replicas: 2 → 0", "note statefulset/db: Restored with 0 replicas, without the data of persistentvolumeclaim/d-db-1.…")},
 		"claim awaits collection": {world{history: []plan.Delta{{Before: set(1)}}, live: objects{shop, object("PersistentVolumeClaim/d-db-0", ownedBy("StatefulSet/db"))}},
-			lines("create statefulset/db replicas: 1 → 0", "note statefulset/db…")},
+			lines("error: persistentvolumeclaim/d-db-0 is still terminating…")},
+		"autoscaler at zero": {world{history: deletedNamespace(set(0), object("Database/scaler", "spec: {scaleTargetRef: {name: db}}"))},
+			lines(namespace, "create statefulset/db", "note database/scaler: Not restored, because it could start statefulset/db.")},
+		"scaling down deletes volumes": {world{history: deletedNamespace(object("StatefulSet/db",
+			"spec: {replicas: 2, volumeClaimTemplates: [{metadata: {name: d}}], persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}}"))},
+			lines(namespace, "note statefulset/db: Not restored…")},
 		"scaled down": {world{history: []plan.Delta{{Before: set(2), After: set(1)}}, live: objects{set(1), first}},
 			lines("error: statefulset/db would start pods without the data of persistentvolumeclaim/d-db-1…")},
 		"claim replaced since": {world{history: []plan.Delta{{Before: app}, {Before: claim}, {After: replacement}}, live: objects{shop, replacement}},
@@ -138,6 +154,12 @@ func TestSelection(t *testing.T) {
 	named := func(name string) func(plan.Key) bool { return func(k plan.Key) bool { return k.Name == name } }
 	check(t, w.describe(t, plan.Request{Selected: named("b")}), "create namespace/shop", "create configmap/b")
 	check(t, w.describe(t, plan.Request{Selected: named("shop"), Excluded: named("b")}), "create namespace/shop", "create configmap/a")
+
+	set := object("StatefulSet/db", "spec: {replicas: 1, volumeClaimTemplates: [{metadata: {name: d}}]}")
+	claim := object("PersistentVolumeClaim/d-db-0", ownedBy("StatefulSet/db"), "spec: {volumeName: v}")
+	w = world{history: []plan.Delta{{Before: set}, {Before: claim}},
+		live: objects{object("Namespace/shop"), object("PersistentVolume/v", "spec: {persistentVolumeReclaimPolicy: Retain}")}}
+	check(t, w.describe(t, plan.Request{Selected: named("db")}), "update persistentvolume/v…", "create persistentvolumeclaim/d-db-0…", "create statefulset/db")
 }
 
 func TestTooLargeForOneTransaction(t *testing.T) {

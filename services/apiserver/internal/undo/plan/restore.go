@@ -28,7 +28,9 @@ func (p *planner) restoreAll() {
 		key := KeyOf(o)
 		// Only the undo can return a PVC to its volume. An ephemeral volume ends with its pod.
 		if ref := metav1.GetControllerOf(o); ref != nil && (key.Kind != claimKind || ref.Kind == podKind) {
-			if len(p.deleted) == 1 {
+			if key.Kind == secretKind {
+				p.missing(key, "The values of Secrets are never recorded. Its controller, %s %s, may create it again with other values.", ref.Kind, ref.Name)
+			} else if len(p.deleted) == 1 {
 				p.warn(key, "Not restored, because its controller, %s %s, replaces it if needed.", ref.Kind, ref.Name)
 			}
 			continue
@@ -100,7 +102,8 @@ func (p *planner) restore(key Key, was *Object) {
 	p.restored[key] = o
 	step := Step{Action: Create, After: o, Manager: manager}
 	owners := slices.DeleteFunc(was.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == "status" })
-	if len(owners) == 1 && owners[0].Operation == metav1.ManagedFieldsOperationUpdate {
+	// The history shows the manager of a transaction's first write as its client.
+	if len(p.Steps) > 0 && len(owners) == 1 && owners[0].Operation == metav1.ManagedFieldsOperationUpdate {
 		step.Manager = owners[0].Manager
 	} else {
 		step.Patches = ownersPatch(owners)

@@ -25,7 +25,7 @@ func (p *planner) revert(key Key, d Delta) {
 		p.reject("%s has been deleted since: undo the deletion first, with `muster undo %s`", key, key.argument())
 		return
 	}
-	live = withoutValues(live)
+	live = withoutValues(live, d.Before, d.After)
 	reverted, conflicts := objectdiff.Revert(before, after, live.Object)
 	for _, path := range conflicts {
 		// These annotations describe the latest change, whichever fields it touched.
@@ -34,6 +34,9 @@ func (p *planner) revert(key Key, d Delta) {
 		}
 	}
 	want := (&Object{Object: reverted}).DeepCopy()
+	if key.Kind == secretKind && want.GetAnnotations() == nil && live.GetAnnotations() != nil {
+		want.SetAnnotations(map[string]string{}) // A null in the patch would also remove the hidden annotations.
+	}
 	if key.Kind == serviceKind {
 		p.releaseTaken(want, live)
 	}
@@ -42,13 +45,14 @@ func (p *planner) revert(key Key, d Delta) {
 		p.reject("%s would start pods without the data of %s: undo the deletion of the volume first, or change the object with kubectl", key, list(lost))
 	}
 	patches := ownersPatch(revertOwners(d.Before, d.After, live))
-	if key.Kind == cronJobKind && field(want, "spec", "suspend") != true && (field(live, "spec", "suspend") == true ||
-		field(live, "spec", "startingDeadlineSeconds") != field(want, "spec", "startingDeadlineSeconds")) {
-		p.warn(key, "Missed runs are skipped. This needs permission to patch cronjobs/status.")
-		patches = append(patches, Patch{"status", map[string]any{"status": map[string]any{"lastScheduleTime": p.Now.UTC().Format(time.RFC3339)}}})
+	if key.Kind == cronJobKind {
+		patches = append(patches, p.skipMissedRuns(live, want)...)
 	}
-	if len(claimsOf(want)) < len(claimsOf(live)) && text(want, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") == "Delete" {
+	if len(claimsOf(want)) < len(claimsOf(live)) && deletesWhenScaled(want) {
 		p.warn(key, "Its retention policy deletes the volumes of the removed replicas.")
+	}
+	if retained(live) && !retained(want) && text(live, "status", "phase") == "Released" {
+		p.reject("%s is released, so its former reclaim policy would delete its data: if you want that, set the policy with kubectl", key)
 	}
 	if ref := metav1.GetControllerOf(live); ref != nil {
 		p.warn(key, "Its controller, %s %s, may change it again.", ref.Kind, ref.Name)
@@ -56,9 +60,24 @@ func (p *planner) revert(key Key, d Delta) {
 	p.update(live, want, patches)
 }
 
+// skipMissedRuns returns the patch that keeps a CronJob from making up for the time in which it did not run.
+func (p *planner) skipMissedRuns(live, want *Object) []Patch {
+	key := KeyOf(live)
+	differs := func(name string) bool { return field(live, "spec", name) != field(want, "spec", name) }
+	if field(want, "spec", "suspend") == true || !slices.ContainsFunc([]string{"suspend", "schedule", "timeZone", "startingDeadlineSeconds"}, differs) {
+		return nil
+	}
+	if !p.cluster.MayPatchStatus(key) {
+		p.warn(key, "A missed run may start immediately. Skipping it needs permission to patch cronjobs/status.")
+		return nil
+	}
+	p.warn(key, "Missed runs are skipped.")
+	return []Patch{{"status", map[string]any{"status": map[string]any{"lastScheduleTime": p.Now.UTC().Format(time.RFC3339)}}}}
+}
+
 // revertible returns the fields of a recorded object that an undo may set.
 func (p *planner) revertible(recorded *Object) objectdiff.Object {
-	o := withoutValues(recorded).DeepCopy()
+	o := withoutValues(recorded, recorded).DeepCopy()
 	unset(o, "status")
 	for _, name := range []string{"resourceVersion", "generation", "managedFields"} {
 		unset(o, "metadata", name)
@@ -70,12 +89,18 @@ func (p *planner) revertible(recorded *Object) objectdiff.Object {
 	return o.Object
 }
 
-// withoutValues returns a Secret without its data, and any other object unchanged.
-func withoutValues(o *Object) *Object {
-	if KeyOf(o).Kind == secretKind {
-		o = o.DeepCopy()
-		unset(o, "data")
-		unset(o, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
+// withoutValues returns a Secret without its data, and any other object unchanged. Tools copy the data into
+// annotations, so only those remain that the history has recorded.
+func withoutValues(o *Object, recorded ...*Object) *Object {
+	if KeyOf(o).Kind != secretKind {
+		return o
+	}
+	o = o.DeepCopy()
+	unset(o, "data")
+	for name, value := range o.GetAnnotations() {
+		if !slices.ContainsFunc(recorded, func(r *Object) bool { return field(r, "metadata", "annotations", name) == value }) {
+			unset(o, "metadata", "annotations", name)
+		}
 	}
 	return o
 }
@@ -113,8 +138,8 @@ func (p *planner) remove(key Key, created *Object) {
 		p.warn(key, "It has already been deleted.")
 		return
 	}
-	live = withoutValues(live)
-	changed := objectdiff.Fields(withoutValues(created).Object, live.Object)
+	live = withoutValues(live, created)
+	changed := objectdiff.Fields(withoutValues(created, created).Object, live.Object)
 	if len(changed) > 0 || key.Kind == secretKind {
 		p.later(Query{Key: key, People: true}, func(c Change, d Delta) bool {
 			if d.SecretChanged || slices.ContainsFunc(changed, func(f objectdiff.Field) bool { return touches(d, f.Path) }) {

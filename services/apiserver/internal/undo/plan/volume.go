@@ -66,7 +66,10 @@ func (p *planner) hasData(key Key) bool {
 		return true
 	}
 	live, was := p.get(key, "v1"), p.byKey[key]
-	if live == nil || live.GetDeletionTimestamp() != nil || p.ownerIsDeleted(live) {
+	if live != nil && p.ownerIsDeleted(live) {
+		p.rejectTerminating(live) // The garbage collector is about to delete it. Its volume may be retained.
+	}
+	if live == nil || live.GetDeletionTimestamp() != nil {
 		return false
 	}
 	volume := text(live, "spec", "volumeName")

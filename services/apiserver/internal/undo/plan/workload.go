@@ -57,6 +57,9 @@ func (p *planner) makeSafe(o, was *Object) bool {
 		p.skip(o, "Not restored, because it could start %s.", target)
 		return false
 	}
+	if hasCondition(was, "ScaledToZero") {
+		p.warn(key, "It had scaled its target to 0 replicas, and resumes only after you scale the target up.")
+	}
 	lost := p.lost(claimsOf(o))
 	if podSpecPath(key.Kind) == nil {
 		lost = p.lost(p.dependentClaims(was))
@@ -74,7 +77,7 @@ func (p *planner) makeSafe(o, was *Object) bool {
 	case suspendable:
 		set(o, true, "spec", "suspend")
 		p.missing(key, "Restored suspended, without the data of %s. After you have restored the data: %s", list(lost), resume)
-	case scalable && podSpecPath(key.Kind) != nil:
+	case scalable && podSpecPath(key.Kind) != nil && !deletesWhenScaled(o):
 		p.missing(key, "Restored with 0 replicas, without the data of %s. After you have restored the data: kubectl scale %s --replicas=%d",
 			list(lost), key.argument(), field(o, "spec", "replicas"))
 		set(o, int64(0), "spec", "replicas")
@@ -85,16 +88,28 @@ func (p *planner) makeSafe(o, was *Object) bool {
 	return true
 }
 
+// deletesWhenScaled reports whether a StatefulSet deletes the PVCs of the pods that it removes.
+func deletesWhenScaled(o *Object) bool {
+	return text(o, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") == "Delete"
+}
+
+func hasCondition(o *Object, types ...any) bool {
+	return slices.ContainsFunc(items(o, "status", "conditions"), func(c map[string]any) bool {
+		return c["status"] == "True" && slices.Contains(types, c["type"])
+	})
+}
+
+// finished reports whether an object describes work that has ended. A restored object has no status.
 func finished(o *Object) bool {
 	switch KeyOf(o).Kind {
 	case podKind:
 		return slices.Contains([]string{"Succeeded", "Failed"}, text(o, "status", "phase"))
 	case jobKind:
-		return slices.ContainsFunc(items(o, "status", "conditions"), func(c map[string]any) bool {
-			return c["status"] == "True" && slices.Contains([]any{"Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"}, c["type"])
-		})
+		return hasCondition(o, "Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
 	}
-	return false
+	// These are the conventions of workflows, pipeline runs, backups and restores.
+	return custom(o) && (slices.Contains([]string{"Succeeded", "Completed", "Failed"}, text(o, "status", "phase")) ||
+		hasCondition(o, "Succeeded", "Complete", "Completed") || text(o, "status", "completionTime") != "")
 }
 
 // stoppedTarget returns the workload without data that an autoscaler would scale up from zero, or "".
@@ -104,7 +119,14 @@ func (p *planner) stoppedTarget(o *Object) string {
 		return "" // Such an autoscaler ignores a workload with 0 replicas.
 	}
 	for _, kind := range []string{"Deployment.apps", statefulSetKind} {
-		if target := p.byKey[Key{kind, o.GetNamespace(), name}]; target != nil && len(p.lost(claimsOf(target))) > 0 {
+		target := p.byKey[Key{kind, o.GetNamespace(), name}].DeepCopy()
+		if target == nil {
+			continue
+		}
+		if field(target, "spec", "replicas") == int64(0) {
+			set(target, int64(1), "spec", "replicas")
+		}
+		if len(p.lost(claimsOf(target))) > 0 {
 			return KeyOf(target).String()
 		}
 	}
