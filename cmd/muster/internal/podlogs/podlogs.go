@@ -69,6 +69,7 @@ type session struct {
 	out      *bufio.Writer
 	notices  io.Writer
 	caughtUp bool
+	warned   bool
 	// floor is the time before which nothing is to be printed, and newest that of the newest line.
 	floor, newest time.Time
 	// printed has the time of each node's last line, and resumed is its copy from the start of this search.
@@ -140,12 +141,13 @@ func (s *session) print(response *logsv1.SearchResponse) error {
 		return err
 	}
 	for _, warning := range response.GetWarnings() {
+		s.warned = true
 		s.notice("Warning: " + warning)
 	}
 	if c := response.GetCaughtUp(); c != nil && !s.caughtUp {
 		if s.caughtUp = true; len(s.printed) == 0 {
 			s.floor = c.GetTime().AsTime()
-			s.notice(explainEmpty(s.query, c.GetPods()))
+			s.notice(explainEmpty(s.query, c.GetPods(), s.warned))
 		}
 	}
 	return nil
@@ -171,8 +173,9 @@ func (s *session) notice(text string) {
 	}
 }
 
-// explainEmpty says why a search has found no lines, given the number of selected pods with logs.
-func explainEmpty(q *logsv1.Query, pods int32) string {
+// explainEmpty says why a search has found no lines, given the number of selected pods with logs, and
+// whether the server has warned of missing lines.
+func explainEmpty(q *logsv1.Query, pods int32, warned bool) string {
 	var text, hint string
 	switch {
 	case pods > 0 && q.Tail != nil && q.GetTail() == 0:
@@ -184,7 +187,7 @@ func explainEmpty(q *logsv1.Query, pods int32) string {
 	default:
 		text, hint = "No logs found", " Check the name and the namespace; logs of deleted pods expire."
 		if q.GetPod() != "" {
-			text, hint = text+" for pod "+q.GetPod(), " For a workload, use KIND/NAME, such as deploy/"+q.GetPod()+"."
+			text, hint = text+" for pod "+q.GetPod(), hint+" For a workload, use KIND/NAME, such as deploy/"+q.GetPod()+"."
 		}
 		if q.GetWorkload() != "" {
 			text += " for " + q.GetWorkloadKind() + "/" + q.GetWorkload()
@@ -197,8 +200,11 @@ func explainEmpty(q *logsv1.Query, pods int32) string {
 		}
 		text += " in namespace " + q.GetNamespace() + "."
 	}
-	if q.GetFollow() {
+	switch {
+	case q.GetFollow():
 		hint = " Waiting for new lines."
+	case warned:
+		hint = " The result is incomplete; see the warnings."
 	}
 	return text + hint
 }

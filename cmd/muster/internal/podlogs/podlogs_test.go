@@ -90,7 +90,7 @@ func TestFollowResumesOnAnotherServer(t *testing.T) {
 
 func TestEmptyResultIsExplained(t *testing.T) {
 	for target, want := range map[string]string{
-		"web":                  "No logs found for pod web in namespace shop. For a workload, use KIND/NAME, such as deploy/web.",
+		"web":                  "No logs found for pod web in namespace shop. Check the name and the namespace; logs of deleted pods expire. For a workload, use KIND/NAME, such as deploy/web.",
 		"sts/db":               "No logs found for statefulset/db in namespace shop.",
 		"deployment.apps/shop": "No logs found for deployment/shop in",
 	} {
@@ -101,5 +101,13 @@ func TestEmptyResultIsExplained(t *testing.T) {
 		if out, notices := s.print(t, q, podlogs.Format{}); out != "" || !strings.HasPrefix(notices, want) {
 			t.Errorf("%s: got %q and %q", target, out, notices)
 		}
+	}
+}
+
+func TestEmptyResultWithAMissingNodeDoesNotBlameTheName(t *testing.T) {
+	s := &server{responses: []*logsv1.SearchResponse{response()}}
+	s.responses[0].Warnings = []string{"logs from node a are missing"}
+	if _, notices := s.print(t, &logsv1.Query{Pod: "web"}, podlogs.Format{}); !strings.HasSuffix(notices, "incomplete; see the warnings.\n") {
+		t.Errorf("got %q", notices)
 	}
 }

@@ -74,7 +74,7 @@ func hasSafeMessage(e *corev1.Event) bool {
 	}
 	return slices.Contains(strings.Fields(`Scheduled FailedScheduling Preempted Pulling Pulled ErrImageNeverPull Created Started Killing
 		BackOff Evicted FailedMount FailedCreatePodSandBox FailedBinding ProvisioningFailed SuccessfulCreate SuccessfulDelete
-		ScalingReplicaSet SuccessfulRescale Completed NodeReady NodeNotReady CIDRNotAvailable EvictionThresholdMet ImageGCFailed
+		ScalingReplicaSet SuccessfulRescale Completed NodeReady NodeNotReady CIDRNotAvailable EvictionThresholdMet DeletingHistory ImageGCFailed
 		NetworkPolicy AddressConflict PortInUse HostPortConflict`), e.Reason)
 }
 
