@@ -97,6 +97,8 @@ func (s *Service) read(ctx context.Context, q query, object registry.Object) (re
 	absent := fmt.Sprintf("no pod exposes %s: check the name in the output of the pods' metrics endpoint", q.metric)
 	if slices.ContainsFunc(all, reading.GetExposed) {
 		absent = fmt.Sprintf("no series of %s matches the selector %q: check the labels in the output of the pods' metrics endpoint", q.metric, q.series)
+	} else if i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool { return pod.Status.Phase == corev1.PodPending }); i >= 0 {
+		absent += fmt.Sprintf(", or wait until pending pods, such as %s, are running", pods[i].Name)
 	}
 	return resultOf(all, absent, missingPods(all, total))
 }

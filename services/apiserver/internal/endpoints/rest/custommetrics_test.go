@@ -142,6 +142,11 @@ func TestCustomMetrics(t *testing.T) {
 		d.expectMetric(t, path, 403, "forbidden", "X-User: eve")
 	}
 
+	d.put(t, "/api/v1/namespaces/default/pods", &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "new"}, Spec: corev1.PodSpec{
+		Containers: []corev1.Container{{Name: "main", Image: "busybox", Ports: []corev1.ContainerPort{{Name: "metrics", ContainerPort: 80}}}},
+	}}, false)
+	d.expectMetric(t, externalMetrics+"backlog", 404, "pending pods, such as new")
+
 	d.addScrapedPod(t, "default", "queue-3", "down")
 	d.addScrapedPod(t, ingressconfig.Namespace, "muster-ingress-2", "down")
 	for _, path := range []string{externalMetrics + "length", customMetrics + "services/queue/length", customMetrics + "services/routed/requests-per-second"} {
