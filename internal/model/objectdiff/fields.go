@@ -177,7 +177,7 @@ func (f Field) summary() string {
 			from = i - 1
 		}
 	}
-	if from > 0 && slices.Contains([]string{"labels", "annotations", "data", "limits", "requests"}, f.Path[from-1]) {
+	if from > 0 && slices.Contains([]string{"labels", "annotations", "data", "limits", "requests", "claimRef"}, f.Path[from-1]) {
 		from--
 	}
 	name := f.Path[max(from, 0):].String()

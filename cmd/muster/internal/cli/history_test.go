@@ -3,6 +3,7 @@ package cli_test
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"strings"
@@ -180,6 +181,17 @@ func TestUndoShowsNoSecretValues(t *testing.T) {
 				t.Errorf("muster %s shows a value:\n%s", command, out)
 			}
 		}
+	}
+}
+
+func TestUndoKeepsHiddenAnnotationsOfSecret(t *testing.T) {
+	secrets := startWithHistory(t).CoreV1().Secrets("default")
+	hidden := map[string]string{corev1.LastAppliedConfigAnnotation: `{"data":{}}`}
+	succeeds(secrets.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "s", Annotations: hidden}}, metav1.CreateOptions{}))
+	succeeds(secrets.Patch(t.Context(), "s", types.MergePatchType, []byte(`{"metadata":{"annotations":{"a":"b"}}}`), metav1.PatchOptions{}))
+	prints(t, 0, "undo secret/s --yes")
+	if got := succeeds(secrets.Get(t.Context(), "s", metav1.GetOptions{})).Annotations; !maps.Equal(got, hidden) {
+		t.Errorf("annotations: %v", got)
 	}
 }
 

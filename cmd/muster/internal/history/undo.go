@@ -72,7 +72,11 @@ func commitError(plan *undov1.PlanResponse, s *status.Status, dryRun bool) error
 		message = strings.TrimPrefix(message, fmt.Sprintf("operation %d: ", index))
 		for _, step := range plan.GetSteps() {
 			if index -= int32(step.GetOperations()); index < 0 {
-				return fmt.Errorf("nothing was changed: %s was rejected: %s\nTo undo the rest, add --exclude %[1]s", objectdiff.Printable(step.GetObject()), message)
+				object := objectdiff.Printable(step.GetObject())
+				if len(plan.GetSteps()) > 1 {
+					message += "\nTo undo the rest, add --exclude " + object
+				}
+				return fmt.Errorf("nothing was changed: %s was rejected: %s", object, message)
 			}
 		}
 	}

@@ -120,7 +120,7 @@ func TestVolumes(t *testing.T) {
 	replacement := object("PersistentVolumeClaim/data", "metadata: {uid: new, creationTimestamp: '2026-01-31T08:00:00Z', "+bound+"}, spec: {volumeName: w}")
 	run(t, map[string]scenario{
 		"retained": {world{history: deletedNamespace(app, claim), live: volume("Retain", "data")},
-			lines(namespace, "update persistentvolume/v uid: old → (none)", "create persistentvolumeclaim/data", "create deployment/app")},
+			lines(namespace, "update persistentvolume/v claimRef.uid: old → (none)", "create persistentvolumeclaim/data", "create deployment/app")},
 		"never bound":   {world{history: deletedNamespace(app, object("PersistentVolumeClaim/data"))}, lines(namespace, "create persistentvolumeclaim/data", "create deployment/app")},
 		"deleted":       {world{history: deletedNamespace(app, claim)}, stopped("persistentvolume/v was deleted")},
 		"being deleted": {world{history: deletedNamespace(app, claim), live: volume("Delete", "data")}, stopped("persistentvolume/v is being deleted")},

@@ -30,9 +30,9 @@ func (p *planner) rebind(claim *Object) bool {
 	volume, reason := p.get(key, "v1"), ""
 	switch {
 	case apierrors.IsForbidden(p.err):
-		p.err, reason = nil, "you may not read %s. If the volume was retained, an administrator can run this undo to bind it again"
+		p.err, reason = nil, "you may not read %s. If the volume was retained, an administrator can bind it again by undoing the same ID"
 	case volume == nil || volume.GetDeletionTimestamp() != nil:
-		reason = "%s was deleted with its data. Restore the data from a backup"
+		reason = "%s was deleted. Unless its reclaim policy was Retain, the data is gone"
 	case !retained(volume):
 		reason = "%s is being deleted with its data, because its reclaim policy is not Retain"
 	case field(volume, "spec", "claimRef") != nil &&
