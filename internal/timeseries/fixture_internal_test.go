@@ -40,7 +40,7 @@ func open(t testing.TB, config Config) *Store {
 	}
 	s, err := Open(config)
 	must(t, err)
-	s.free = func() (int64, error) { return 1 << 40, nil }
+	s.disk = func() (int64, int64, error) { return 1 << 40, 1 << 40, nil }
 	return s
 }
 

@@ -22,6 +22,8 @@ const (
 	flushInterval = 5 * time.Minute
 	// spaceInterval is how often the file system's free space is checked.
 	spaceInterval = time.Minute
+	// keptBytes is how much history remains when the store shrinks for Config.ReservePercent.
+	keptBytes = 16 << 20
 )
 
 // ErrLimit is wrapped by the errors of commits and queries that exceed a limit.
@@ -36,6 +38,9 @@ type Config struct {
 	// MinFreeBytes is the free space below which the store deletes its files and writes no more. The default
 	// is 256 MiB.
 	MinFreeBytes int64
+	// ReservePercent is the share of the file system that the store keeps free by shrinking to 16 MiB. It is for
+	// stores on which nothing calls Release.
+	ReservePercent int64
 	// Retention is how long every sample is kept, at least. The default is two days.
 	Retention time.Duration
 	// DownsampledRetention is how long downsampled history is kept. The default is thirty days.
@@ -52,7 +57,7 @@ type Config struct {
 type Store struct {
 	config Config
 	head   *head
-	free   func() (int64, error) // the file system's free bytes
+	disk   func() (free, total int64, err error) // the file system's bytes
 
 	// writing serializes flushes, merges and deletions. Its holder may read segments without mu.
 	writing sync.Mutex
@@ -75,7 +80,7 @@ func Open(config Config) (*Store, error) {
 	s := &Store{
 		config: config,
 		head:   newHead(cmp.Or(config.MaxSeries, 50_000), cmp.Or(config.MaxNamespaceSeries, 10_000)),
-		free:   func() (int64, error) { return freeBytes(config.Dir) },
+		disk:   func() (int64, int64, error) { return diskBytes(config.Dir) },
 	}
 	if err := s.load(); err != nil {
 		return nil, fmt.Errorf("open metrics history: %w", err)
@@ -215,15 +220,22 @@ func (s *Store) replace(added *segment, drop func(*segment) bool) error {
 	return errors.Join(errs...)
 }
 
-// trim deletes the oldest segments until both MaxBytes and MinFreeBytes are met.
+// trim deletes the oldest segments until MaxBytes, MinFreeBytes and ReservePercent are met.
 func (s *Store) trim() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	excess := totalSize(s.segments) - s.config.MaxBytes
-	if free, err := s.free(); err == nil && free < s.config.MinFreeBytes && len(s.segments) > 0 {
-		s.config.Logger.Warn("disk is nearly full; the oldest metrics history is deleted", "path", s.config.Dir, "freeBytes", free)
-		// The extra sixteenth leaves space for the next flush.
-		excess = max(excess, s.config.MinFreeBytes+s.config.MinFreeBytes/16-free)
+	size := totalSize(s.segments)
+	excess := size - s.config.MaxBytes
+	if free, total, err := s.disk(); err == nil && size > 0 {
+		short := min(total/100*s.config.ReservePercent-free, size-keptBytes)
+		if free < s.config.MinFreeBytes {
+			// The extra sixteenth leaves space for the next flush.
+			short = max(short, s.config.MinFreeBytes+s.config.MinFreeBytes/16-free)
+		}
+		if short > 0 {
+			s.config.Logger.Warn("disk is nearly full; the oldest metrics history is deleted", "path", s.config.Dir, "freeBytes", free)
+		}
+		excess = max(excess, short)
 	}
 	return s.replace(nil, func(g *segment) bool {
 		drop := excess > 0
@@ -235,16 +247,16 @@ func (s *Store) trim() error {
 // checkSpace returns an error if writing the given bytes would leave less than MinFreeBytes. If the free space is
 // unknown, the write itself reports the problem.
 func (s *Store) checkSpace(bytes int64) error {
-	if free, err := s.free(); err == nil && free-bytes < s.config.MinFreeBytes {
+	if free, _, err := s.disk(); err == nil && free-bytes < s.config.MinFreeBytes {
 		return fmt.Errorf("the disk has %d MiB free, and %d MiB are reserved for other data", free>>20, s.config.MinFreeBytes>>20)
 	}
 	return nil
 }
 
-func freeBytes(dir string) (int64, error) {
+func diskBytes(dir string) (free, total int64, err error) {
 	var stat unix.Statfs_t
-	err := unix.Statfs(dir, &stat)
-	return int64(stat.Bavail * uint64(stat.Bsize)), err
+	err = unix.Statfs(dir, &stat)
+	return int64(stat.Bavail * uint64(stat.Bsize)), int64(stat.Blocks * uint64(stat.Bsize)), err
 }
 
 func totalSize(segments []*segment) (bytes int64) {

@@ -192,7 +192,7 @@ func TestFullDisk(t *testing.T) {
 	var log strings.Builder
 	s, l := open(t, Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}), named("up")
 	batch, free := s.NewBatch(), int64(1<<40)
-	s.free = func() (int64, error) { return free, nil }
+	s.disk = func() (int64, int64, error) { return free, 1 << 40, nil }
 	for i := range int64(10) {
 		must(t, commit(batch, epoch+i, 1, l))
 		maintain(t, s, epoch)
@@ -206,5 +206,24 @@ func TestFullDisk(t *testing.T) {
 	s.flush()
 	if n := len(samplesOf(t, open(t, s.config), l)); n != unflushedChunks {
 		t.Errorf("%d samples were written once there was space", n)
+	}
+}
+
+func TestShrinksToKeepAShareOfTheDiskFree(t *testing.T) {
+	s := open(t, Config{ReservePercent: 15})
+	batch := s.NewBatch()
+	for i := range int64(10) {
+		must(t, commit(batch, epoch+i, 1, named("up")))
+		s.flush()
+		s.segments[i].size = keptBytes / 2
+	}
+	for _, step := range []struct {
+		free     int64
+		segments int
+	}{{15 << 30, 10}, {15<<30 - keptBytes, 8}, {1 << 30, 2}} {
+		s.disk = func() (int64, int64, error) { return step.free, 100 << 30, nil }
+		if must(t, s.trim()); len(s.segments) != step.segments {
+			t.Errorf("%d segments remain with %d bytes free, want %d", len(s.segments), step.free, step.segments)
+		}
 	}
 }

@@ -120,8 +120,8 @@ type Config struct {
 	DefaultTolerations DefaultTolerations
 	// Audit configures audit logging; the zero value disables it.
 	Audit AuditConfig
-	// MetricsHistoryMiB limits the disk space of the server's metrics history; 0 disables the history.
-	MetricsHistoryMiB int
+	// MetricsHistoryMiB limits the disk space of the server's metrics history; 0 disables and deletes it.
+	MetricsHistoryMiB uint32
 	// Backups configures automatic backups; the zero value disables them.
 	Backups BackupConfig
 	// History holds the retention limits of the change journal; the zero value disables it.

@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -24,14 +25,22 @@ const (
 	maxSeriesOfNamespace = 50_000
 )
 
-// wireMetricsHistory opens the metrics history, if it is enabled. The server runs without it if that fails.
+// metricsReservePercent is the default free space below which an agent on the same disk evicts pods.
+const metricsReservePercent = 15
+
+// wireMetricsHistory opens the metrics history, if it is enabled. The server runs without it if that fails. A
+// disabled history is deleted, because nothing would expire it.
 func (s *Server) wireMetricsHistory() {
-	if s.config.MetricsHistoryMiB <= 0 {
+	dir := filepath.Join(s.config.DataDir, "server-metrics")
+	if s.config.MetricsHistoryMiB == 0 {
+		if err := os.RemoveAll(dir); err != nil {
+			s.logger.Warn("deleting the disabled metrics history failed", "path", dir, "error", err)
+		}
 		return
 	}
-	dir := filepath.Join(s.config.DataDir, "server-metrics")
 	store, err := timeseries.Open(timeseries.Config{
-		Dir: dir, MaxBytes: int64(s.config.MetricsHistoryMiB) << 20, MaxSeries: maxRecordedSeries, MaxNamespaceSeries: maxSeriesOfNamespace, Logger: s.logger,
+		Dir: dir, MaxBytes: int64(s.config.MetricsHistoryMiB) << 20, ReservePercent: metricsReservePercent,
+		MaxSeries: maxRecordedSeries, MaxNamespaceSeries: maxSeriesOfNamespace, Logger: s.logger,
 	})
 	if err != nil {
 		s.logger.Error("opening the server's metrics history failed; it stays disabled until the server restarts", "path", dir, "error", err)

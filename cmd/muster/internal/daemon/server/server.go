@@ -44,8 +44,8 @@ type Config struct {
 	RaiseLevelAfter time.Duration
 	// DefaultTolerations configures how long pods tolerate a failed node.
 	DefaultTolerations apiserver.DefaultTolerations
-	// MetricsHistoryMiB limits the disk space of the server's metrics history; 0 disables the history.
-	MetricsHistoryMiB int
+	// MetricsHistoryMiB limits the disk space of the server's metrics history; 0 disables and deletes it.
+	MetricsHistoryMiB uint32
 	// Audit configures audit logging.
 	Audit apiserver.AuditConfig
 	// Backups configures the schedule and destinations of automatic backups.
