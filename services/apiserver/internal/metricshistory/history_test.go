@@ -118,6 +118,12 @@ func TestOnlyNodesWithMatchingPodsAreContacted(t *testing.T) {
 		// The new pod has not been sampled yet.
 		c.pod("shop", "web", "n4")
 		contacts("shop", `x{workload="web"}`, "n4")
+		// The pod exists only between two samples.
+		c.pod("shop", "brief", "n3")
+		c.delete("pods", "shop", "brief-n3")
+		time.Sleep(time.Minute)
+		contacts("shop", `x{workload="brief"}`, "n3")
+		s.expect(t, "shop", `max_over_time(muster_workload_pods{workload="brief"}[1h])`, "0")
 	})
 }
 
@@ -277,7 +283,10 @@ func TestNewNamespaceHidesItsPredecessor(t *testing.T) {
 			n1.record(t, time.Now(), float64(i), former)
 			time.Sleep(16 * time.Second)
 		}
+		c.pod("shop", "former-brief", "n1")
+		c.delete("pods", "shop", "former-brief-n1")
 		c.delete("pods", "shop", "former-n1")
+		c.delete("namespaces", "", "shop")
 		c.delete("deployments.apps", "shop", "former")
 		c.namespace("shop", time.Now())
 		c.put("deployments.apps", deployment("shop", "web", 1))

@@ -50,10 +50,35 @@ func (h *History) sample(ctx context.Context) {
 		if err := objects.Sample(view, ofObjects.Add); err != nil {
 			h.config.Logger.Warn("sampling an object for the metrics history failed", "server", h.config.Name, "error", err)
 		}
+		for _, pod := range h.deletedPods(ctx) {
+			// A newer namespace with the same name must not see its predecessor's workloads.
+			if namespace, ok := view.Get(state.Key{Resource: "namespaces", Name: pod.Key.Namespace}); !ok || namespace.CreateRevision < pod.CreateRevision {
+				record.FormerPlacement(pod, ofObjects.Add)
+			}
+		}
 		if ofObjects.commit() {
 			h.recorded.Store(view.Revision())
 		}
 	})
+}
+
+// deletedPods returns the pods that changed and were deleted after the last recorded placements. A node may have
+// sampled them. It omits those that the state's window of events no longer has.
+func (h *History) deletedPods(ctx context.Context) (pods []*state.Entry) {
+	recorded := h.recorded.Load()
+	watcher, err := h.config.Replica.Store().Watch("pods", "", "", recorded)
+	ended, cancel := context.WithCancel(ctx)
+	cancel() // Next then returns the available events without waiting for more.
+	for err == nil && recorded > 0 {
+		var events []state.Event
+		events, err = watcher.Next(ended)
+		for _, e := range events {
+			if e.Entry == nil && e.Prev.ModRevision > recorded {
+				pods = append(pods, e.Prev)
+			}
+		}
+	}
+	return pods
 }
 
 // current returns the cluster's state, or false without a quorum. An isolated server must not record its

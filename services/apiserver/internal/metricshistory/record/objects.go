@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -73,6 +74,17 @@ func (o *Objects) Sample(view state.View, add Add) error {
 	}
 	o.groups = next
 	return errors.Join(errs...)
+}
+
+// FormerPlacement adds the placement of a deleted pod with the value 0. A batch keeps the first of two samples, so
+// it must follow Sample.
+func FormerPlacement(deleted *state.Entry, add Add) {
+	var p corev1.Pod
+	if p.Unmarshal(deleted.Value()) == nil && p.Spec.NodeName != "" {
+		w := &writer{base: []string{"namespace", deleted.Key.Namespace}}
+		pod(w, &p)
+		add(w.samples[0].labels, 0)
+	}
 }
 
 func (g *group) update(view state.View, k kind, namespace string) (failure error) {
