@@ -132,7 +132,7 @@ func serve(t testing.TB, queryable storage.Queryable) storage.Queryable {
 func dial(t testing.TB, service seriesv1.SeriesServiceServer) *grpc.ClientConn {
 	listener, server := bufconn.Listen(64<<10), grpc.NewServer()
 	seriesv1.RegisterSeriesServiceServer(server, service)
-	go server.Serve(listener)
+	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(server.Stop)
 	conn, err := grpc.NewClient("passthrough:///series", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }))

@@ -20,7 +20,7 @@ func TestRunBoundsLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := open(t, Config{}), named("up")
 		ctx, stop := context.WithCancel(t.Context())
-		go s.Run(ctx)
+		go func() { _ = s.Run(ctx) }()
 		time.Sleep(time.Second)
 		batch := s.NewBatch()
 		for range 7 * 4 {
