@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
+	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -90,6 +91,8 @@ func TestSecretValuesAreNotRecorded(t *testing.T) {
 		secret := &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db", Annotations: map[string]string{
 				corev1.LastAppliedConfigAnnotation: "hunter2", "kapp.k14s.io/original": `{"stringData":{"password":"hunter2"}}`, "team": "shop",
+				"plain": "postgres://db:hunter2@db", "base64": "aHVudGVyMg==", "yaml": "stringData:\n  former: hunter1", "next": "new",
+				"compressed": strings.Repeat("hunter", 100),
 			}},
 			Data: map[string][]byte{"password": []byte("hunter2"), "user": []byte("hunter2"), "old": []byte("hunter2")},
 		}
@@ -100,13 +103,28 @@ func TestSecretValuesAreNotRecorded(t *testing.T) {
 		for _, change := range changes {
 			e := change.Entries[0]
 			objects := string(e.Before) + string(e.After)
-			if strings.Contains(objects, "hunter2") || !strings.Contains(objects, `"password":"","user":""`) || !strings.Contains(objects, `"team":"shop"`) {
+			leaks := strings.Contains(objects, "hunter") || strings.Contains(objects, "aHVudGVy") ||
+				e.Action != historyv1.Action_ACTION_CREATE && strings.Contains(objects, `"next":"new"`)
+			if leaks || !strings.Contains(objects, `"password":"","user":""`) || !strings.Contains(objects, `"team":"shop"`) {
 				t.Errorf("%v: %s", e.Action, objects)
 			}
 		}
 		if got := changes[1].Entries[0].ChangedKeys; !slices.Equal(got, []string{"old", "password"}) {
 			t.Errorf("changed keys %v", got)
 		}
+	})
+}
+
+func TestCredentialsAreNotRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		after := c.replica.Store().Revision()
+		for _, resource := range []string{"_tokens", "_bearers", "_rotation", "certificatesigningrequests.certificates.k8s.io"} {
+			put := &storev1.Operation{Key: &storev1.Key{Resource: resource, Name: "a"}, Action: storev1.Action_ACTION_PUT, Value: []byte("key")}
+			must(c.replica.Apply(t.Context(), &storev1.Transaction{Operations: []*storev1.Operation{put}}))(t)
+		}
+		c.create(admin, configMap("default", "a", ""))
+		c.add().expect(admin, t, &request{AfterId: after, IncludeControllers: true}, "CREATE ConfigMap a")
 	})
 }
 

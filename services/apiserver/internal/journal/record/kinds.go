@@ -25,9 +25,12 @@ const (
 // maxCached limits each of the recorder's caches.
 const maxCached = 4096
 
-// noise reports whether a resource is an internal table, or is rewritten constantly and derived from others.
-func noise(resource string) bool {
+// ignored reports whether a resource is never recorded: an internal table, a request for credentials, or one
+// that is rewritten constantly and derived from others.
+func ignored(resource string) bool {
 	switch resource {
+	case "certificatesigningrequests.certificates.k8s.io", "podcertificaterequests.certificates.k8s.io":
+		return true
 	case "leases.coordination.k8s.io", "endpoints", "endpointslices.discovery.k8s.io", "ipaddresses.networking.k8s.io",
 		"resourceslices.resource.k8s.io", "csistoragecapacities.storage.k8s.io":
 		return true

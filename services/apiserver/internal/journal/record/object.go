@@ -113,12 +113,12 @@ func (o *object) unmanaged() []byte {
 }
 
 // equalWithout reports whether two messages are equal except for one field.
-func equalWithout(a, b []byte, ignored protowire.Number) bool {
+func equalWithout(a, b []byte, except protowire.Number) bool {
 	for x, y := first(a), first(b); ; x, y = first(x.rest), first(y.rest) {
-		if ignored != 0 && x.number == ignored {
+		if except != 0 && x.number == except {
 			x = first(x.rest)
 		}
-		if ignored != 0 && y.number == ignored {
+		if except != 0 && y.number == except {
 			y = first(y.rest)
 		}
 		if x.number != y.number || !bytes.Equal(x.value, y.value) {

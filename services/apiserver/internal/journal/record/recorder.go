@@ -45,7 +45,7 @@ func (r *Recorder) Record(e state.Event, time int64) {
 		about = e.Prev
 	}
 	resource := about.Key.Resource
-	if e.Entry == nil && (resource == Events || resource == forgottenTable) || resource != forgottenTable && noise(resource) {
+	if e.Entry == nil && (resource == Events || resource == forgottenTable) || resource != forgottenTable && ignored(resource) {
 		return
 	}
 	out, author := &r.record, e.Origin.Author
