@@ -30,7 +30,7 @@ import (
 const (
 	// batchDelay is how long events collect before they are recorded.
 	batchDelay = 100 * time.Millisecond
-	// The limits are enforced every tidyInterval, or every idleInterval in a cluster without writes.
+	// The limits are enforced every tidyInterval while the files grow, and otherwise every idleInterval.
 	tidyInterval, idleInterval = time.Second, 30 * time.Second
 	// eventBatch is how many events are copied from the state at once. After fewer than quietBatch, the buffers
 	// are freed.
@@ -122,21 +122,29 @@ func (j *Journal) Run(ctx context.Context) error {
 	}
 	defer j.close()
 	var tidied time.Time
+	var size int64 // after the last tidy
 	for ctx.Err() == nil {
 		revision := j.store.Revision()
 		if err := j.record(); errors.Is(err, state.ErrTooOld) {
 			j.fill(ctx)
 			continue
 		}
-		if time.Since(tidied) >= tidyInterval {
+		if since := time.Since(tidied); since >= idleInterval || since >= tidyInterval && j.size() != size {
 			if err := j.tidy(ctx); err != nil && !errors.Is(err, errNoKey) && ctx.Err() == nil {
 				j.logger.Warn("deleting a file of the change journal failed", "path", j.config.Dir, "error", err)
 			}
-			tidied = time.Now()
+			tidied, size = time.Now(), j.size()
 		}
 		j.wait(ctx, revision)
 	}
 	return nil
+}
+
+// size returns the size of the files, in bytes.
+func (j *Journal) size() int64 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.log.Size()
 }
 
 // wait returns shortly after the state has passed a revision, or after idleInterval.

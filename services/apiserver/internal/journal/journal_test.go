@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
@@ -200,6 +202,30 @@ func TestYieldsDiskSpace(t *testing.T) {
 		free.Store(200 << 20)
 		time.Sleep(time.Minute)
 		expectGaps(t, s.expect(admin, t, configMaps, "CREATE ConfigMap c"), historyv1.GapReason_GAP_REASON_EVICTED)
+	})
+}
+
+// The only writes in an idle cluster renew Leases.
+func TestIdleClusterWritesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		var checks atomic.Int64
+		s := c.add(func(config *journal.Config) {
+			config.Disk = func() (int64, int64, error) { checks.Add(1); return 1 << 40, 1 << 40, nil }
+		})
+		lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "leader"}}
+		c.create(admin, lease)
+		time.Sleep(time.Minute)
+		file := must(filepath.Glob(filepath.Join(s.config.Dir, "*")))(t)[0]
+		before := must(os.Stat(file))(t).Size()
+		checks.Store(0)
+		for i := range 60 {
+			c.patch(admin, c.target(lease), "", fmt.Sprintf(`{"spec":{"leaseTransitions":%d}}`, i))
+			time.Sleep(time.Second)
+		}
+		if grown := must(os.Stat(file))(t).Size() - before; grown != 0 || checks.Load() > 2 {
+			t.Errorf("in a minute, the journal wrote %d bytes and checked its limits %d times", grown, checks.Load())
+		}
 	})
 }
 

@@ -20,10 +20,10 @@ const (
 	maxFileSize = 4 << 20
 )
 
-// The journal shrinks to podsMinimum before agents evict pods, by default at 10 % of free space, and to
+// The journal shrinks to podsMinimum before agents evict pods, by default at 15 % of free space, and to
 // raftMinimum well before Raft rejects writes, at 96 MiB.
 const (
-	podsReservePercent, podsMinimum = 11, 16 << 20
+	podsReservePercent, podsMinimum = 16, 16 << 20
 	raftReserve, raftMinimum        = 512 << 20, 1 << 20
 )
 
