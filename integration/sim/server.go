@@ -22,6 +22,8 @@ type Server struct {
 	// Level is the highest feature level that the server supports from its next start on;
 	// 0 is this version's.
 	Level uint32
+	// History enables the change journal from the next start on.
+	History apiserver.HistoryConfig
 
 	cluster  *Cluster
 	dir      string
@@ -50,7 +52,7 @@ func (s *Server) Start() {
 		RESTListener: s.listen("6443"), GRPCListener: s.listen("6442"), RaftListener: s.listen("6444"),
 		Authority: c.authority, KeyPair: pair, ServiceAccountKeyPEM: c.accounts, Bootstrap: s.Name == "server1",
 		NonVoter: s.nonVoter, RemoveDeadAfter: RemoveDeadAfter,
-		Level: s.Level, RaiseLevelAfter: RaiseLevelAfter,
+		Level: s.Level, RaiseLevelAfter: RaiseLevelAfter, History: s.History,
 		GossipKey: gossipKey, GossipListen: s.Host + ":7946", GossipSeeds: c.gossipAddresses(), GossipTransport: transport,
 		Dial: c.Net.Dialer(s.Host), CustomMetrics: true, Logger: c.log.With("server", s.Name),
 	})
