@@ -30,7 +30,8 @@ import (
 const (
 	// batchDelay is how long events collect before they are recorded.
 	batchDelay = 100 * time.Millisecond
-	// The limits are enforced every tidyInterval while the files grow, and otherwise every idleInterval.
+	// The size is checked every tidyInterval, or every idleInterval in a cluster without writes. The files are
+	// examined only if they have grown or exceed the limit, and every idleInterval.
 	tidyInterval, idleInterval = time.Second, 30 * time.Second
 	// eventBatch is how many events are copied from the state at once. After fewer than quietBatch, the buffers
 	// are freed.
@@ -121,19 +122,22 @@ func (j *Journal) Run(ctx context.Context) error {
 		return nil
 	}
 	defer j.close()
-	var tidied time.Time
-	var size int64 // after the last tidy
+	var checked, tidied time.Time
+	var tidySize int64
 	for ctx.Err() == nil {
 		revision := j.store.Revision()
 		if err := j.record(); errors.Is(err, state.ErrTooOld) {
 			j.fill(ctx)
 			continue
 		}
-		if since := time.Since(tidied); since >= idleInterval || since >= tidyInterval && j.size() != size {
-			if err := j.tidy(ctx); err != nil && !errors.Is(err, errNoKey) && ctx.Err() == nil {
-				j.logger.Warn("deleting a file of the change journal failed", "path", j.config.Dir, "error", err)
+		if time.Since(checked) >= tidyInterval {
+			if size := j.size(); size != tidySize || size > j.limit(size) || time.Since(tidied) >= idleInterval {
+				if err := j.tidy(ctx); err != nil && !errors.Is(err, errNoKey) && ctx.Err() == nil {
+					j.logger.Warn("deleting a file of the change journal failed", "path", j.config.Dir, "error", err)
+				}
+				tidied, tidySize = time.Now(), j.size()
 			}
-			tidied, size = time.Now(), j.size()
+			checked = time.Now()
 		}
 		j.wait(ctx, revision)
 	}

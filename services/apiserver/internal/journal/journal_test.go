@@ -199,8 +199,11 @@ func TestYieldsDiskSpace(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		expectGaps(t, s.expect(admin, t, configMaps, "CREATE ConfigMap a", "CREATE ConfigMap b", "CREATE ConfigMap c"))
+		// Any write prompts the check, even one that is not recorded.
+		time.Sleep(2 * time.Second)
 		free.Store(200 << 20)
-		time.Sleep(time.Minute)
+		c.create(admin, &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "leader"}})
+		time.Sleep(time.Second)
 		expectGaps(t, s.expect(admin, t, configMaps, "CREATE ConfigMap c"), historyv1.GapReason_GAP_REASON_EVICTED)
 	})
 }
@@ -209,23 +212,36 @@ func TestYieldsDiskSpace(t *testing.T) {
 func TestIdleClusterWritesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		var checks atomic.Int64
-		s := c.add(func(config *journal.Config) {
-			config.Disk = func() (int64, int64, error) { checks.Add(1); return 1 << 40, 1 << 40, nil }
-		})
+		s := c.add()
 		lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "leader"}}
 		c.create(admin, lease)
 		time.Sleep(time.Minute)
 		file := must(filepath.Glob(filepath.Join(s.config.Dir, "*")))(t)[0]
 		before := must(os.Stat(file))(t).Size()
-		checks.Store(0)
 		for i := range 60 {
 			c.patch(admin, c.target(lease), "", fmt.Sprintf(`{"spec":{"leaseTransitions":%d}}`, i))
 			time.Sleep(time.Second)
 		}
-		if grown := must(os.Stat(file))(t).Size() - before; grown != 0 || checks.Load() > 2 {
-			t.Errorf("in a minute, the journal wrote %d bytes and checked its limits %d times", grown, checks.Load())
+		if grown := must(os.Stat(file))(t).Size() - before; grown != 0 {
+			t.Errorf("the journal wrote %d bytes", grown)
 		}
+	})
+}
+
+// A journal that hangs on its disk delays no write, and reports what it could not record.
+func TestStalledJournalDelaysNoWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, disk := newCluster(t), make(chan struct{})
+		s := c.add(func(config *journal.Config) {
+			config.Disk = func() (int64, int64, error) { <-disk; return 1 << 40, 1 << 40, nil }
+		})
+		synctest.Wait()
+		c.create(admin, configMap("default", "missed", ""))
+		c.compact()
+		c.create(admin, configMap("default", "after", ""))
+		close(disk)
+		time.Sleep(time.Minute)
+		expectGaps(t, s.expect(admin, t, configMaps, "CREATE ConfigMap after"), historyv1.GapReason_GAP_REASON_NOT_RECORDED)
 	})
 }
 

@@ -56,9 +56,13 @@ func (s Settings) fileSize() int64 { return min(maxFileSize, s.size()/16) }
 // cutoff returns the time before which records have expired, in Unix nanoseconds.
 func (s Settings) cutoff() int64 { return time.Now().Add(-time.Duration(s.Days) * day).UnixNano() }
 
-// limit returns the size that a journal of the given size may have on a disk.
-func (s Settings) limit(size, free, total int64) int64 {
-	return min(s.size(), max(podsMinimum, size+free-total/100*podsReservePercent), max(raftMinimum, size+free-raftReserve))
+// limit returns the size that the files may have now, given their current size.
+func (j *Journal) limit(size int64) int64 {
+	free, total, err := j.config.Disk()
+	if err != nil {
+		return j.config.size()
+	}
+	return min(j.config.size(), max(podsMinimum, size+free-total/100*podsReservePercent), max(raftMinimum, size+free-raftReserve))
 }
 
 func diskOf(dir string) (free, total int64, err error) {
@@ -71,16 +75,11 @@ func diskOf(dir string) (free, total int64, err error) {
 // between, so that it does not fall out of the state's window.
 func (j *Journal) tidy(ctx context.Context) error {
 	for more := true; ; {
-		free, total, unknown := j.config.Disk()
 		err := j.locked(func() (err error) {
-			p := segment.Policy{
-				Cutoff: j.config.cutoff(), Limit: j.config.size(),
+			more, err = j.log.Tidy(segment.Policy{
+				Cutoff: j.config.cutoff(), Limit: j.limit(j.log.Size()),
 				Erased: j.tombstones.Last, ErasedIn: j.tombstones.LastIn, Forgotten: j.tombstones.Cover,
-			}
-			if unknown == nil {
-				p.Limit = j.config.limit(j.log.Size(), free, total)
-			}
-			more, err = j.log.Tidy(p)
+			})
 			return err
 		})
 		if err != nil || !more {
