@@ -1,6 +1,8 @@
 package apiserver
 
 import (
+	"context"
+	"errors"
 	"path/filepath"
 
 	"github.com/musterhq/muster/services/apiserver/internal/journal"
@@ -28,4 +30,15 @@ func (s *Server) newJournal(settings HistoryConfig, builtIn *registry.Table) (j 
 		s.replica.Attach(j)
 	}
 	return j, err
+}
+
+// runReplica runs the replica and the change journal. The journal stops last, because a snapshot of writes that
+// it has not recorded would leave a gap.
+func (s *Server) runReplica(ctx context.Context) error {
+	recording, stop := context.WithCancel(context.WithoutCancel(ctx))
+	recorded := make(chan error, 1)
+	go func() { recorded <- s.journal.Run(recording) }()
+	err := s.replica.Run(ctx)
+	stop()
+	return errors.Join(err, <-recorded)
 }

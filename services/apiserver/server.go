@@ -121,7 +121,7 @@ func (s *Server) Run(ctx context.Context) error {
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	ended := make(chan error, 1)
-	go func() { ended <- s.replica.Run(life) }()
+	go func() { ended <- s.runReplica(life) }()
 
 	group, open := errgroup.WithContext(ctx)
 	defer context.AfterFunc(open, s.rpc.Stop)()
@@ -150,7 +150,6 @@ func (s *Server) Run(ctx context.Context) error {
 	group.Go(func() error { return s.images.Run(open) })
 	group.Go(func() error { return s.images.CatchUp(open) })
 	group.Go(func() error { return s.backups.Run(open) })
-	group.Go(func() error { return s.journal.Run(open) })
 	group.Go(func() error { return expiry.CompactHistory(open, s.replica.Store()) })
 	group.Go(func() error { return s.metricsHistory.Run(open) })
 	group.Go(func() error { return s.signer.Run(open) })
