@@ -39,18 +39,18 @@ func BenchmarkWorkloadDay(b *testing.B) {
 			all, servers := populate(c, nodes), []*member{c.server("s1"), c.server("s2"), c.server("s3")}
 			var placements []labels.Labels
 			check(b, new(record.Objects).Sample(c.replica.Store().View(), func(l labels.Labels, _ float64) {
-				if l.Get("__name__") == record.Placement {
+				if l.Get("__name__") == record.Placement || l.Get("namespace") == "kube-system" {
 					placements = append(placements, l)
 				}
 			}))
 			start := time.Now().Add(-24 * time.Hour).Truncate(time.Minute)
-			for i := range 24 * 240 {
+			for i := range 24*240 + 40 { // until after the benchmark
 				at := start.Add(time.Duration(i) * 15 * time.Second)
 				for node, series := range all {
 					node.record(b, at, float64(i)*1.37, series...)
 				}
 				for _, s := range servers {
-					s.record(b, at, 1, placements...)
+					s.record(b, at, float64(start.Unix()), placements...) // The cluster was created at start.
 				}
 			}
 			servers[0].history.MarkRecorded()
@@ -60,6 +60,9 @@ func BenchmarkWorkloadDay(b *testing.B) {
 				if code != http.StatusOK || strings.Count(body, `"],[`) < 3*1400 {
 					b.Fatalf("%d %.300s", code, body)
 				}
+			}
+			if len(c.dialed) != 3*b.N {
+				b.Errorf("%d queries made %d calls to nodes", b.N, len(c.dialed))
 			}
 		})
 	}

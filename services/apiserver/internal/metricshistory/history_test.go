@@ -87,6 +87,7 @@ func TestServerWithoutQuorumRecordsNoObjects(t *testing.T) {
 func TestOnlyNodesWithMatchingPodsAreContacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, "shop", "bank")
+		c.namespace("kube-system", time.Now())
 		c.node("n1")
 		c.node("n2")
 		c.node("n3")
@@ -95,7 +96,7 @@ func TestOnlyNodesWithMatchingPodsAreContacted(t *testing.T) {
 		c.pod("shop", "db", "n2")
 		c.pod("bank", "web", "n3")
 		s := c.server("s1")
-		s.run(t)
+		stop := s.run(t)
 		time.Sleep(20 * time.Second)
 		c.delete("pods", "shop", "web-n1")
 		time.Sleep(20 * time.Minute)
@@ -124,6 +125,14 @@ func TestOnlyNodesWithMatchingPodsAreContacted(t *testing.T) {
 		time.Sleep(time.Minute)
 		contacts("shop", `x{workload="brief"}`, "n3")
 		s.expect(t, "shop", `max_over_time(muster_workload_pods{workload="brief"}[1h])`, "0")
+		// A crash leaves a gap, in which any node can have had the workload's pods.
+		stop()
+		time.Sleep(time.Minute)
+		contacts("shop", `x{workload="db"}`, "n1 n2 n3 n4")
+		s.run(t)
+		time.Sleep(10 * time.Minute)
+		contacts("shop", `rate(x{workload="db"}[1h])`, "n1 n2 n3 n4")
+		contacts("shop", `x{workload="db"}`, "n2")
 	})
 }
 

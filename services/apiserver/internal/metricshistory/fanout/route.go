@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/musterhq/muster/internal/model/workload"
 	"github.com/musterhq/muster/services/apiserver/internal/metricshistory/record"
@@ -19,6 +20,12 @@ const (
 	placementMargin    = time.Minute
 	oldPlacementMargin = 10 * time.Minute
 	oldPlacementAge    = 24 * time.Hour
+)
+
+// Placements count as complete up to these intervals between two samples.
+const (
+	maxPlacementGap    = 30 * time.Second
+	maxOldPlacementGap = 5 * time.Minute
 )
 
 // selector is the matchers of one vector selector.
@@ -104,7 +111,11 @@ func (q *querier) placed(ctx context.Context, mint, maxt int64, s selector) ([]s
 		margin = oldPlacementMargin.Milliseconds()
 	}
 	mint, maxt = min(mint, mint-margin), max(maxt, maxt+margin) // without overflow
-	// This comes first, so that a sample that is recorded in between cannot hide a pod.
+	// This server's own samples usually suffice.
+	if !q.complete(ctx, []Member{{}}, mint, maxt) && !q.complete(ctx, q.members.Servers(), mint, maxt) {
+		return nil, false
+	}
+	// This precedes the lookup, so that a sample that is recorded in between cannot hide a pod.
 	nodes := q.members.Unrecorded(func(namespace string) bool { return s.accepts("namespace", namespace) })
 	matchers := []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, "__name__", record.Placement)}
 	for _, m := range s {
@@ -112,24 +123,42 @@ func (q *querier) placed(ctx context.Context, mint, maxt int64, s selector) ([]s
 			matchers = append(matchers, m)
 		}
 	}
-	found, err := q.onServers(ctx, mint, maxt, matchers...)
+	found, err := q.onServers(ctx, q.members.Servers(), storage.SelectHints{Start: mint, End: maxt, Func: LabelsOnly}, matchers...)
 	for _, series := range found {
 		nodes = append(nodes, series.Labels().Get("node"))
 	}
-	if err != nil || len(found) > 0 {
-		return nodes, err == nil
-	}
-	// Nodes keep recording while all servers are down. Pods cannot move then, so placements from either end
-	// of the outage cover it, but a range within the outage has none.
-	found, _ = q.onServers(ctx, mint, maxt,
-		labels.MustNewMatcher(labels.MatchEqual, "__name__", "kube_namespace_created"), labels.MustNewMatcher(labels.MatchEqual, "namespace", "kube-system"))
-	return nodes, len(found) > 0
+	return nodes, err == nil
 }
 
-// onServers returns the series, without samples, that the reachable servers have in the range.
-func (q *querier) onServers(ctx context.Context, mint, maxt int64, matchers ...*labels.Matcher) ([]storage.Series, error) {
-	parts, _, err := each(ctx, q, q.members.Servers(), mint, maxt, func(ctx context.Context, m Member, from storage.Querier) (*List, error) {
-		return read(ctx, m, from, storage.SelectHints{Start: mint, End: maxt, Func: LabelsOnly}, matchers)
+// complete reports whether the servers recorded placements throughout the range. Nodes can have series of any
+// workload in a gap, which a crash, an outage or a full disk leaves.
+func (q *querier) complete(ctx context.Context, servers []Member, mint, maxt int64) bool {
+	// Every sample of objects has this series. Its value is the cluster's creation time.
+	found, _ := q.onServers(ctx, servers, storage.SelectHints{Start: mint, End: maxt},
+		labels.MustNewMatcher(labels.MatchEqual, "__name__", "kube_namespace_created"), labels.MustNewMatcher(labels.MatchEqual, "namespace", "kube-system"))
+	if len(found) == 0 {
+		return false
+	}
+	now := time.Now()
+	old, covered := now.Add(-oldPlacementAge).UnixMilli(), mint
+	for it := found[0].Iterator(nil); it.Next() == chunkenc.ValFloat; {
+		t, created := it.At()
+		gap := maxPlacementGap
+		if t < old {
+			gap = maxOldPlacementGap
+		}
+		if t-gap.Milliseconds() > max(covered, int64(created)*1000) {
+			return false
+		}
+		covered = t
+	}
+	return covered >= min(maxt-placementMargin.Milliseconds(), now.Add(-maxPlacementGap).UnixMilli())
+}
+
+// onServers returns the series that the reachable ones of the servers have.
+func (q *querier) onServers(ctx context.Context, servers []Member, hints storage.SelectHints, matchers ...*labels.Matcher) ([]storage.Series, error) {
+	parts, _, err := each(ctx, q, servers, hints.Start, hints.End, func(ctx context.Context, m Member, from storage.Querier) (*List, error) {
+		return read(ctx, m, from, hints, matchers)
 	})
 	return merge(parts, nil).Series, err
 }
