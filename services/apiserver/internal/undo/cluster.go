@@ -43,7 +43,8 @@ type cluster struct {
 }
 
 func newCluster(ctx context.Context, s *Service) *cluster {
-	return &cluster{Service: s, ctx: ctx, claims: map[string]sets.Set[string]{}, resources: map[string]string{"PersistentVolumeClaim": "persistentvolumeclaims"}}
+	return &cluster{Service: s, ctx: ctx, claims: map[string]sets.Set[string]{},
+		resources: map[string]string{"PersistentVolumeClaim": "persistentvolumeclaims", "PersistentVolume": "persistentvolumes"}}
 }
 
 // Get implements plan.Cluster.
@@ -66,20 +67,32 @@ func (c *cluster) Get(key plan.Key, version string) (*plan.Object, error) {
 func (c *cluster) Workloads(namespace string) (out []*plan.Object, err error) {
 	for _, resource := range []string{"deployments.apps", "statefulsets.apps", "daemonsets.apps", "cronjobs.batch"} {
 		kind, _ := c.objects.Kinds().ByStoreResource(resource) // Built-in kinds are always served.
-		page, err := c.objects.List(c.ctx, objects.Target{Kind: kind, Namespace: namespace}, objects.ListOptions{Limit: maxWorkloads})
-		if apierrors.IsForbidden(err) {
-			continue
+		found, err := c.list(kind, namespace, maxWorkloads)
+		if err != nil && !apierrors.IsForbidden(err) {
+			return nil, err
 		}
+		out = append(out, found...)
+	}
+	return out, nil
+}
+
+// Autoscalers implements plan.Cluster.
+func (c *cluster) Autoscalers(namespace string) ([]*plan.Object, error) {
+	kind, _ := c.objects.Kinds().ByKind(schema.GroupVersionKind{Group: "autoscaling", Version: "v2", Kind: "HorizontalPodAutoscaler"}) // as above
+	return c.list(kind, namespace, 0)
+}
+
+func (c *cluster) list(kind *registry.Kind, namespace string, limit int64) (out []*plan.Object, err error) {
+	page, err := c.objects.List(c.ctx, objects.Target{Kind: kind, Namespace: namespace}, objects.ListOptions{Limit: limit})
+	if err != nil {
+		return nil, err
+	}
+	for _, stored := range page.Items {
+		o, err := c.decodeStored(stored)
 		if err != nil {
 			return nil, err
 		}
-		for _, stored := range page.Items {
-			o, err := c.decodeStored(stored)
-			if err != nil {
-				return nil, err
-			}
-			out = append(out, o)
-		}
+		out = append(out, o)
 	}
 	return out, nil
 }
@@ -119,7 +132,13 @@ func (c *cluster) Later(q plan.Query) iter.Seq2[plan.Change, error] {
 	if !q.Until.IsZero() {
 		r.Until = timestamppb.New(q.Until)
 	}
-	return c.changes(r)
+	return func(yield func(plan.Change, error) bool) {
+		for change, err := range c.changes(r) {
+			if q.IfAllowed && status.Code(err) == codes.PermissionDenied || !yield(change, err) {
+				return
+			}
+		}
+	}
 }
 
 // changes returns the results of a query from all pages. Changes and their objects are ordered newest first.

@@ -95,6 +95,8 @@ type Query struct {
 	Deletions bool
 	// People omits the changes of controllers.
 	People bool
+	// IfAllowed returns nothing instead of an error if the caller may not read that history.
+	IfAllowed bool
 	// BeforeID and Until end the period.
 	BeforeID uint64
 	Until    time.Time
@@ -107,6 +109,8 @@ type Cluster interface {
 	// Workloads returns those of a namespace's Deployments, StatefulSets, DaemonSets and CronJobs that the caller
 	// may list.
 	Workloads(namespace string) ([]*Object, error)
+	// Autoscalers returns a namespace's HorizontalPodAutoscalers, in version v2.
+	Autoscalers(namespace string) ([]*Object, error)
 	// Later returns the matching parts of the changes after the one to undo, newest first.
 	Later(q Query) iter.Seq2[Change, error]
 	// MayPatchStatus reports whether the caller may patch the status of an object of a built-in kind.

@@ -65,7 +65,7 @@ type world struct {
 	history   []plan.Delta // one change each, with IDs from 1
 	live      []*plan.Object
 	taken     []string
-	forbidden string // a kind, or "status"
+	forbidden string // a kind, "status" or "autoscalers"
 }
 
 // deletedNamespace returns the history of the deletion of shop with its contents.
@@ -98,6 +98,13 @@ func (w world) Get(key plan.Key, _ string) (*plan.Object, error) {
 }
 
 func (w world) Workloads(string) ([]*plan.Object, error) { return w.live, nil }
+
+func (w world) Autoscalers(string) ([]*plan.Object, error) {
+	if w.forbidden == "autoscalers" {
+		return nil, apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("denied"))
+	}
+	return slices.DeleteFunc(slices.Clone(w.live), func(o *plan.Object) bool { return o.GetKind() != "HorizontalPodAutoscaler" }), nil
+}
 
 func (w world) MayPatchStatus(plan.Key) bool { return w.forbidden != "status" }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -59,13 +60,14 @@ type planner struct {
 	implied  map[Key]bool    // the dependents and PVCs of the selected objects
 
 	claimsBelow map[*Object][]Key              // by top owner; computed on first use
+	autoscalers map[string][]*Object           // by namespace; read on first use
 	secretUsers map[string]map[string][]string // by namespace and Secret; computed on first use
 }
 
 // New plans an undo. The error is a Rejection, or an error of the cluster.
 func New(r Request, cluster Cluster) (Plan, error) {
 	p := &planner{Request: r, cluster: cluster, byUID: map[types.UID]*Object{}, byKey: map[Key]*Object{}, restored: map[Key]*Object{},
-		secretUsers: map[string]map[string][]string{}}
+		autoscalers: map[string][]*Object{}, secretUsers: map[string]map[string][]string{}}
 	p.collectDeleted()
 	p.extendSelection()
 	p.restoreAll()
@@ -97,7 +99,7 @@ func (p *planner) extendSelection() {
 	p.implied = map[Key]bool{}
 	for _, o := range p.deleted {
 		if p.Selected != nil && (p.Selected(KeyOf(o)) || p.Selected(KeyOf(p.topOwner(o)))) {
-			for _, key := range append(claimsOf(o), KeyOf(o)) {
+			for _, key := range append(p.claimsWhenStarted(o), KeyOf(o)) {
 				p.implied[key] = true
 			}
 		}
@@ -205,6 +207,18 @@ func (p *planner) get(key Key, version string) *Object {
 	}
 	o, err := p.cluster.Get(key, version)
 	p.err = err
+	return o
+}
+
+// peek is get for a built-in object that the undo does not change. It returns nil if the caller may not read it.
+func (p *planner) peek(key Key) *Object {
+	if p.err != nil {
+		return nil
+	}
+	o := p.get(key, "v1")
+	if apierrors.IsForbidden(p.err) {
+		p.err = nil
+	}
 	return o
 }
 

@@ -27,7 +27,7 @@ func (p *planner) restoreAll() {
 	for _, o := range p.withContainers(wanted) {
 		key := KeyOf(o)
 		// Only the undo can return a PVC to its volume. An ephemeral volume ends with its pod.
-		if ref := metav1.GetControllerOf(o); ref != nil && (key.Kind != claimKind || ref.Kind == podKind) {
+		if ref := metav1.GetControllerOf(o); ref != nil && (key.Kind != claimKind || ephemeral(o)) {
 			if key.Kind == secretKind {
 				p.missing(key, "The values of Secrets are never recorded. Its controller, %s %s, may create it again with other values.", ref.Kind, ref.Name)
 			} else if len(p.deleted) == 1 {

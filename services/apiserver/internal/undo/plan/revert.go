@@ -40,10 +40,7 @@ func (p *planner) revert(key Key, d Delta) {
 	if key.Kind == serviceKind {
 		p.releaseTaken(want, live)
 	}
-	mounted := claimsOf(live)
-	if lost := p.lost(slices.DeleteFunc(claimsOf(want), func(c Key) bool { return slices.Contains(mounted, c) })); len(lost) > 0 {
-		p.reject("%s would start pods without the data of %s: undo the deletion of the volume first, or change the object with kubectl", key, list(lost))
-	}
+	p.requireData(live, want)
 	patches := ownersPatch(revertOwners(d.Before, d.After, live))
 	if key.Kind == cronJobKind {
 		patches = append(patches, p.skipMissedRuns(live, want)...)
@@ -58,6 +55,31 @@ func (p *planner) revert(key Key, d Delta) {
 		p.warn(key, "Its controller, %s %s, may change it again.", ref.Kind, ref.Name)
 	}
 	p.update(live, want, patches)
+}
+
+// requireData rejects an update that would start pods without their data.
+func (p *planner) requireData(live, want *Object) {
+	key := KeyOf(live)
+	if target := p.stoppedTarget(want); target != "" {
+		p.reject("%s could start %s without its data: undo the deletion of the volume first, or change the object with kubectl", key, target)
+	}
+	mounted, needed := claimsOf(live), claimsOf(want)
+	if atZero(want) && p.starter(want) != "" {
+		mounted, needed = p.claimsWhenStarted(live), p.claimsWhenStarted(want)
+	}
+	if lost := p.lost(slices.DeleteFunc(needed, func(c Key) bool { return slices.Contains(mounted, c) })); len(lost) > 0 {
+		p.reject("%s would start pods without the data of %s: undo the deletion of the volume first, or change the object with kubectl", key, list(lost))
+	}
+	if key.Kind != statefulSetKind || reflect.DeepEqual(field(live, "spec", "template"), field(want, "spec", "template")) {
+		return
+	}
+	// Only its pod keeps a deleted PVC, and the StatefulSet creates an empty PVC for the next pod.
+	for _, claim := range claimsOf(want) {
+		if o := p.peek(claim); o != nil && o.GetDeletionTimestamp() != nil {
+			p.reject("replacing the pods of %s would complete the deletion of %s: set the reclaim policy of its PersistentVolume to Retain, "+
+				"scale the StatefulSet to 0, and undo that deletion first", key, claim)
+		}
+	}
 }
 
 // skipMissedRuns returns the patch that keeps a CronJob from making up for the time in which it did not run.

@@ -3,9 +3,11 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	volumehelper "k8s.io/component-helpers/storage/volume"
 )
 
@@ -14,6 +16,24 @@ const clockSkew = time.Minute
 
 func retained(volume *Object) bool {
 	return text(volume, "spec", "persistentVolumeReclaimPolicy") == "Retain"
+}
+
+// ephemeral reports whether a PVC is a pod's generic ephemeral volume. A pod also owns the PVCs that its StatefulSet
+// deletes in a scale-down, but their names end with the pod's name.
+func ephemeral(claim *Object) bool {
+	ref := metav1.GetControllerOf(claim)
+	return ref != nil && ref.Kind == podKind && strings.HasPrefix(claim.GetName(), ref.Name+"-")
+}
+
+// retainedTooLate reports whether a volume's provisioner may have started to delete the data. A later change of the
+// reclaim policy does not stop it.
+func (p *planner) retainedTooLate(volume *Object) (late bool) {
+	p.later(Query{Key: KeyOf(volume), IfAllowed: true}, func(_ Change, d Delta) bool {
+		late = d.Before != nil && d.Before.GetUID() == volume.GetUID() && !retained(d.Before) &&
+			slices.Contains([]string{"Released", "Failed"}, text(d.Before, "status", "phase"))
+		return !late
+	})
+	return late
 }
 
 // rebind plans the return of a PVC to its volume. It skips the PVC if the data is gone, because waiting pods would
@@ -38,6 +58,8 @@ func (p *planner) rebind(claim *Object) bool {
 	case field(volume, "spec", "claimRef") != nil &&
 		(text(volume, "spec", "claimRef", "namespace") != claim.GetNamespace() || text(volume, "spec", "claimRef", "name") != claim.GetName()):
 		reason = "%s now belongs to another PersistentVolumeClaim"
+	case p.retainedTooLate(volume):
+		reason = "%s was released before its reclaim policy became Retain, so its data may be gone. If the data is intact, bind the volume with kubectl"
 	}
 	if reason != "" {
 		unset(claim, "spec", "volumeName")
@@ -69,7 +91,9 @@ func (p *planner) hasData(key Key) bool {
 	if live != nil && p.ownerIsDeleted(live) {
 		p.rejectTerminating(live) // The garbage collector is about to delete it. Its volume may be retained.
 	}
-	if live == nil || live.GetDeletionTimestamp() != nil {
+	// A PVC that belongs to a pod is deleted with that pod, as in a StatefulSet's scale-down.
+	if live == nil || live.GetDeletionTimestamp() != nil ||
+		slices.ContainsFunc(live.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.Kind == podKind }) {
 		return false
 	}
 	volume := text(live, "spec", "volumeName")

@@ -3,6 +3,8 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -45,6 +47,31 @@ func claimsOf(o *Object) (claims []Key) {
 	return claims
 }
 
+// claimsWhenStarted is like claimsOf, but assumes that a stopped workload is scaled up or resumed.
+func (p *planner) claimsWhenStarted(o *Object) []Key {
+	if !atZero(o) && field(o, "spec", "suspend") != true {
+		return claimsOf(o)
+	}
+	o = o.DeepCopy()
+	unset(o, "spec", "suspend")
+	set(o, int64(1), "spec", "replicas")
+	if deletesWhenScaled(o) {
+		unset(o, "spec", "volumeClaimTemplates") // The scale-down discarded that data.
+	}
+	claims := claimsOf(o)
+	for _, template := range items(o, "spec", "volumeClaimTemplates") {
+		prefix := (&Object{Object: template}).GetName() + "-" + o.GetName() + "-"
+		for _, deleted := range p.deleted {
+			if ordinal, ok := strings.CutPrefix(deleted.GetName(), prefix); ok && deleted.GetKind() == claimKind && deleted.GetNamespace() == o.GetNamespace() {
+				if _, err := strconv.ParseUint(ordinal, 10, 32); err == nil {
+					claims = append(claims, KeyOf(deleted))
+				}
+			}
+		}
+	}
+	return claims
+}
+
 // makeSafe changes a restored object so that it neither starts pods without their data nor repeats work. It
 // returns false if the object must be skipped instead.
 func (p *planner) makeSafe(o, was *Object) bool {
@@ -63,6 +90,14 @@ func (p *planner) makeSafe(o, was *Object) bool {
 	lost := p.lost(claimsOf(o))
 	if podSpecPath(key.Kind) == nil {
 		lost = p.lost(p.dependentClaims(was))
+	}
+	if len(lost) > 0 || atZero(o) {
+		if starter := p.starter(o); starter != "" {
+			if lost = p.lost(p.claimsWhenStarted(o)); len(lost) > 0 {
+				p.skip(o, "Not restored, because %s could start it without the data of %s. Restore the data before you create it.", starter, list(lost))
+				return false
+			}
+		}
 	}
 	_, scalable := field(o, "spec", "replicas").(int64)
 	suspendable := key.Kind == jobKind || key.Kind == cronJobKind
@@ -112,35 +147,14 @@ func finished(o *Object) bool {
 		hasCondition(o, "Succeeded", "Complete", "Completed") || text(o, "status", "completionTime") != "")
 }
 
-// stoppedTarget returns the workload without data that an autoscaler would scale up from zero, or "".
-func (p *planner) stoppedTarget(o *Object) string {
-	name := text(o, "spec", "scaleTargetRef", "name")
-	if minimum, _ := field(o, "spec", "minReplicas").(int64); name == "" || o.GetKind() == "HorizontalPodAutoscaler" && minimum > 0 {
-		return "" // Such an autoscaler ignores a workload with 0 replicas.
-	}
-	for _, kind := range []string{"Deployment.apps", statefulSetKind} {
-		target := p.byKey[Key{kind, o.GetNamespace(), name}].DeepCopy()
-		if target == nil {
-			continue
-		}
-		if field(target, "spec", "replicas") == int64(0) {
-			set(target, int64(1), "spec", "replicas")
-		}
-		if len(p.lost(claimsOf(target))) > 0 {
-			return KeyOf(target).String()
-		}
-	}
-	return ""
-}
-
 // dependentClaims returns the PVCs of what an operator had created for a custom resource.
 func (p *planner) dependentClaims(owner *Object) []Key {
 	if p.claimsBelow == nil {
 		p.claimsBelow = map[*Object][]Key{}
 		for _, o := range p.deleted {
 			if ref := metav1.GetControllerOf(o); ref != nil {
-				top, claims := p.topOwner(o), claimsOf(o)
-				if KeyOf(o).Kind == claimKind && ref.Kind != podKind {
+				top, claims := p.topOwner(o), p.claimsWhenStarted(o)
+				if KeyOf(o).Kind == claimKind && !ephemeral(o) {
 					claims = []Key{KeyOf(o)}
 				}
 				p.claimsBelow[top] = append(p.claimsBelow[top], claims...)
