@@ -16,6 +16,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/musterhq/muster/cmd/muster/internal/history"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
+	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver"
 )
 
@@ -146,10 +149,11 @@ func TestUndoCRDDeletion(t *testing.T) {
 	rest, ctx := startWithHistory(t).CoreV1().RESTClient(), t.Context()
 	const crd, toy = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/toys.example.com", "/apis/example.com/v1/namespaces/default/toys/ball"
 	prints(t, 0, "apply --atomic -f "+manifests(t, `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: toys.example.com},
-  spec: {group: example.com, scope: Namespaced, names: {kind: Toy, plural: toys}, versions: [{name: v1, served: true, storage: true,
+  spec: {group: example.com, scope: Namespaced, names: {kind: Toy, plural: toys, shortNames: [ty]}, versions: [{name: v1, served: true, storage: true,
     schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}
 ---
 {apiVersion: example.com/v1, kind: Toy, metadata: {name: ball}, spec: {color: red}}`))
+	prints(t, 0, "history ty/ball", "toy/ball: created")
 	succeeds(rest.Delete().AbsPath(crd).DoRaw(ctx))
 	succeeds(rest.Delete().AbsPath(toy).DoRaw(ctx))
 	succeeds(rest.Patch(types.MergePatchType).AbsPath(crd).Body([]byte(`{"metadata":{"finalizers":null}}`)).DoRaw(ctx))
@@ -205,6 +209,30 @@ func TestUndoDoesNotMakeCronJobCatchUp(t *testing.T) {
 	if got := succeeds(cronJobs.Get(t.Context(), "c", metav1.GetOptions{})); *got.Spec.Suspend || got.Status.LastScheduleTime == nil {
 		t.Errorf("suspend: %t, lastScheduleTime: %v", *got.Spec.Suspend, got.Status.LastScheduleTime)
 	}
+}
+
+func TestUndoNoticesVolumeDeletedAfterPreview(t *testing.T) {
+	client, ctx := startWithHistory(t), t.Context()
+	prints(t, 0, "apply -f "+manifests(t, `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {replicas: 0, selector: {matchLabels: {a: b}},
+  template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}], volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+---
+{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: h}, spec: {minReplicas: 0, maxReplicas: 1,
+  scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: db},
+  metrics: [{type: External, external: {metric: {name: m}, target: {type: Value, value: 1}}}]}}`))
+	succeeds(0, client.AppsV1().StatefulSets("default").Delete(ctx, "db", metav1.DeleteOptions{}))
+	access := succeeds(kubeconfig.Load(os.Getenv("KUBECONFIG")))
+	undo := history.Client{Access: access, SDK: succeeds(sdk.Dial(access.Client()))}
+	defer func() { succeeds(0, undo.SDK.Close()) }()
+	request := &undov1.PlanRequest{Id: latestChange(t)}
+	preview := succeeds(undo.Plan(ctx, request))
+
+	succeeds(0, client.CoreV1().PersistentVolumeClaims("default").Delete(ctx, "data", metav1.DeleteOptions{}))
+	if err := undo.Commit(ctx, request, preview, false); err == nil || !strings.Contains(err.Error(), "changed since the preview") {
+		t.Errorf("commit: %v", err)
+	}
+	prints(t, 1, "undo sts/db --yes", "horizontalpodautoscaler/h could start it without the data of persistentvolumeclaim/data")
 }
 
 func TestEvents(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
@@ -104,6 +105,10 @@ func (c Client) Resolve(ctx context.Context, arguments ...string) (objects []Obj
 		at := slices.IndexFunc(kinds, func(k sdk.Kind) bool {
 			return (k.Resource == resource || strings.EqualFold(k.Kind, resource)) && (!qualified || k.Group == group)
 		})
+		if at < 0 && !qualified {
+			crd := c.crdWithShortName(ctx, word)
+			at = slices.IndexFunc(kinds, func(k sdk.Kind) bool { return k.Resource+"."+k.Group == crd })
+		}
 		switch {
 		case at >= 0:
 			k := kinds[at]
@@ -115,6 +120,16 @@ func (c Client) Resolve(ctx context.Context, arguments ...string) (objects []Obj
 		}
 	}
 	return objects, nil
+}
+
+// crdWithShortName returns the name of a CRD, or "" if there is none that the user may list.
+func (c Client) crdWithShortName(ctx context.Context, short string) string {
+	for crd, err := range sdk.All[*apiextensionsv1.CustomResourceDefinition](ctx, c.SDK, sdk.ListOptions{}) {
+		if err == nil && slices.Contains(crd.Spec.Names.ShortNames, short) {
+			return crd.Name
+		}
+	}
+	return ""
 }
 
 // Scope returns the namespace whose history has the object, given the namespace that the user selected.

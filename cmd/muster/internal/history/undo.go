@@ -34,9 +34,20 @@ func (c Client) Plan(ctx context.Context, request *undov1.PlanRequest) (plan *un
 }
 
 // Commit runs a plan's transaction. Its preconditions also fail when only an object's status has changed, so Commit
-// plans again and retries while the steps remain those that the user has seen.
+// plans again and retries while the steps remain those that the user has seen. It also plans again before the first
+// real attempt, because no precondition covers the PVCs and autoscalers that the plan only read.
 func (c Client) Commit(ctx context.Context, request *undov1.PlanRequest, plan *undov1.PlanResponse, dryRun bool) error {
 	for attempt := 1; ; attempt++ {
+		if attempt > 1 || !dryRun {
+			next, err := c.Plan(ctx, request)
+			if err != nil {
+				return err
+			}
+			if !slices.EqualFunc(plan.GetSteps(), next.GetSteps(), func(a, b *undov1.Step) bool { return proto.Equal(a, b) }) {
+				return fmt.Errorf("nothing was changed: the objects have changed since the preview; run `muster undo %d` again", plan.GetId())
+			}
+			plan = next
+		}
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		done, err := apiv1.NewObjectServiceClient(c.SDK.Conn()).Transact(call, &apiv1.TransactRequest{Operations: plan.GetOperations(), DryRun: dryRun})
 		cancel()
@@ -49,14 +60,6 @@ func (c Client) Commit(ctx context.Context, request *undov1.PlanRequest, plan *u
 		if status.Code(err) != codes.Aborted || attempt == commitAttempts {
 			return commitError(plan, status.Convert(err), dryRun)
 		}
-		next, err := c.Plan(ctx, request)
-		if err != nil {
-			return err
-		}
-		if !slices.EqualFunc(plan.GetSteps(), next.GetSteps(), func(a, b *undov1.Step) bool { return proto.Equal(a, b) }) {
-			return fmt.Errorf("nothing was changed: the objects have changed since the preview; run `muster undo %d` again", plan.GetId())
-		}
-		plan = next
 	}
 }
 
