@@ -81,9 +81,11 @@ func types() []objectType {
 
 func rate(selector string) string { return "sum by ($by) (rate(" + selector + "[$window]))" }
 
-// peak is the highest value of an expression in each step. The peaks of single pods would add up to too
-// much where one pod replaces another.
-func peak(expression string) string { return "max_over_time((" + expression + ")[$step:$fine])" }
+// peak is the highest sum of gauges in each step. The peaks of single pods would add up to too much where one pod
+// replaces another. The second operand covers the samples after the last point of the subquery.
+func peak(selector string) string {
+	return fmt.Sprintf("max_over_time(sum by ($by) (max_over_time(%s[$fine]) or %[1]s)[$step:$fine]) or sum by ($by) (%[1]s)", selector)
+}
 
 // summarized aggregates a summary over each step. A step of one minute can fall between two samples.
 func summarized(function, name string) string {
@@ -103,19 +105,18 @@ func nodeMetrics() []metric {
 			summary: summarized("avg", "muster_node_cpu_usage_cores")},
 		{key: "cpu" + limitSuffix, title: "Cores", unit: Cores, listed: true, query: `count by ($by) (node_cpu_seconds_total{$objects, mode="idle"})`,
 			summary: summarized("max", "muster_node_cpu_cores")},
-		{key: "memory", title: "Memory", unit: Bytes, rows: tall, color: magenta, listed: true, limit: "capacity", query: peak(`sum by ($by) (node_memory_MemTotal_bytes{$objects} - node_memory_MemAvailable_bytes{$objects})`),
+		{key: "memory", title: "Memory", unit: Bytes, rows: tall, color: magenta, listed: true, limit: "capacity", query: `max by ($by) (max_over_time(node_memory_MemTotal_bytes{$objects}[$window]) - min_over_time(node_memory_MemAvailable_bytes{$objects}[$window]))`,
 			summary: summarized("max", "muster_node_memory_used_bytes")},
 		{key: "memory" + limitSuffix, title: "Total", unit: Bytes, listed: true, query: `max by ($by) (node_memory_MemTotal_bytes{$objects})`,
 			summary: summarized("max", "muster_node_memory_total_bytes")},
-		{key: "pods", title: "Running pods", unit: Count, rows: low, color: green, query: peak(`sum by ($by) (kube_pod_status_phase{$objects, phase="Running"})`)},
+		{key: "pods", title: "Running pods", unit: Count, rows: low, color: green, query: peak(`kube_pod_status_phase{$objects, phase="Running"}`)},
 	}, networkMetrics(`node_network_%s_bytes_total{$objects, device!~"muster.*"}`)...)
 }
 
+const memory = `container_memory_working_set_bytes{$objects, container!=""}`
+
 func podMetrics() []metric {
-	const (
-		memory   = `container_memory_working_set_bytes{$objects, container!=""}`
-		restarts = `kube_pod_container_status_restarts_total{$objects}`
-	)
+	const restarts = `kube_pod_container_status_restarts_total{$objects}`
 	requests := func(resource string) string {
 		return `sum by ($by) (kube_pod_container_resource_requests{$objects, resource="` + resource + `"} or kube_pod_init_container_resource_requests{$objects, resource="` + resource + `"})`
 	}
@@ -128,7 +129,7 @@ func podMetrics() []metric {
 		{key: "cpu", title: "CPU", unit: Cores, rows: tall, color: cyan, listed: true, limit: "limit", query: rate(`container_cpu_usage_seconds_total{$objects, container!=""}`)},
 		{key: "cpu" + requestSuffix, unit: Cores, query: requests("cpu")},
 		{key: "cpu" + limitSuffix, unit: Cores, query: limits("cpu")},
-		{key: "memory", title: "Memory", unit: Bytes, rows: tall, color: magenta, listed: true, limit: "limit", query: peak(`sum by ($by) (` + memory + `)`)},
+		{key: "memory", title: "Memory", unit: Bytes, rows: tall, color: magenta, listed: true, limit: "limit", query: `sum by ($by) (max_over_time(` + memory + `[$window]))`},
 		{key: "memory" + requestSuffix, unit: Bytes, query: requests("memory")},
 		{key: "memory" + limitSuffix, unit: Bytes, query: limits("memory")},
 	}, networkMetrics(`container_network_%s_bytes_total{$objects}`)...)
@@ -145,6 +146,9 @@ func workloadMetrics() []metric {
 	metrics := podMetrics()
 	for i, m := range metrics {
 		metrics[i].summary = summaries[m.key]
+		if m.key == "memory" {
+			metrics[i].query = peak(memory)
+		}
 	}
 	return append(metrics,
 		metric{key: "pods", title: "Ready pods", unit: Count, rows: low, color: green, query: `sum(kube_pod_status_ready{$objects, condition="true"})`},

@@ -96,8 +96,9 @@ func serve(t *testing.T, handler http.HandlerFunc) top.Client {
 }
 
 // serveHistory serves range queries, each with the same warning.
-func serveHistory(t *testing.T) top.Client {
-	history := sixHours(t)
+func serveHistory(t *testing.T) top.Client { return serveSeries(t, sixHours(t)) }
+
+func serveSeries(t *testing.T, history promfake.History) top.Client {
 	return serve(t, func(w http.ResponseWriter, r *http.Request) {
 		seconds := func(name string) int64 {
 			n, _ := strconv.ParseInt(r.FormValue(name), 10, 64)
@@ -178,6 +179,21 @@ func TestChartsFitWithAndWithoutColor(t *testing.T) {
 					t.Fatalf("%v: a line is wider than %d:\n%s", since, width, plain)
 				}
 			}
+		}
+	}
+}
+
+func TestALongPeriodShowsABriefPeak(t *testing.T) {
+	history, err := promfake.Parse(now.Add(-time.Hour-2*time.Minute), 15*time.Second,
+		`container_memory_working_set_bytes{namespace="shop", workload_kind="Job", workload="x", pod="x", container="x"} 1 9 1 stale`,
+		`node_memory_MemTotal_bytes{node="x"} 10 10 10 stale`, `node_memory_MemAvailable_bytes{node="x"} 9 1 9 stale`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, object := range []string{"pods", "job/x", "node/x"} {
+		report := read(t, serveSeries(t, history), request(t, "shop", 72*time.Hour, object), 60)
+		if len(report.Objects) != 1 || !slices.Contains(report.Objects[0].Metrics["memory"], 9) {
+			t.Errorf("%s: %v", object, report.Objects)
 		}
 	}
 }
