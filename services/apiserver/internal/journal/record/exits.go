@@ -14,15 +14,28 @@ func (r *Recorder) exits(e state.Event) []exit {
 	if r.record.Resource != pods || e.Entry == nil || e.Prev == nil {
 		return nil
 	}
-	now := terminated(r.after.body)
+	return newExits(r.before.body, r.after.body)
+}
+
+// newExits returns the terminations of a pod that are later than those in its previous version.
+func newExits(before, after []byte) (exits []exit) {
+	now := terminated(after)
 	if len(now) == 0 {
 		return nil
 	}
-	known := terminated(r.before.body)
-	return slices.DeleteFunc(now, func(x exit) bool { return slices.Contains(known, x) })
+	known := terminated(before)
+	for _, x := range now {
+		if !slices.Contains(known, x) {
+			exits = append(exits, x)
+			continue
+		}
+		// When a back-off ends, a known termination can become the state again, with an older one as the last state.
+		exits = slices.DeleteFunc(exits, func(older exit) bool { return older.container == x.container })
+	}
+	return exits
 }
 
-// terminated returns the current and last terminations in a pod's status.
+// terminated returns the last and the current termination of each container in a pod's status, in that order.
 func terminated(pod []byte) (exits []exit) {
 	const (
 		statusField                                       = 3
