@@ -85,7 +85,7 @@ func (q Request) NoData() string {
 	if q.subject.namespaced && q.Namespace != "" {
 		what, access = fmt.Sprintf("%s in namespace %q", what, q.Namespace), "that you can read the namespace's metrics"
 	}
-	return fmt.Sprintf("no metrics for %s: check %s and %s", what, check, access)
+	return fmt.Sprintf("no metrics for %s: check %s and %s; new objects can take a minute to appear", what, check, access)
 }
 
 // period returns the length of the period, such as 6h.
