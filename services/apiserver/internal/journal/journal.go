@@ -106,7 +106,7 @@ func New(config Config) (*Journal, error) {
 		}
 		return j, nil
 	}
-	j.log = segment.Open(segment.Config{Dir: config.Dir, Keys: config.Keys, FileSize: config.fileSize(), Logger: j.logger})
+	j.log = segment.Open(segment.Config{Dir: config.Dir, Keys: config.Keys, FileSize: fileSize(config.size()), Logger: j.logger})
 	j.events = make([]state.Event, 0, eventBatch)
 	j.recorder = record.NewRecorder(j.store, config.Kinds, func(r *historyv1.Record) {
 		if !j.tombstones.Cover(r) {

@@ -51,7 +51,8 @@ func (s Settings) Validate() error {
 
 func (s Settings) size() int64 { return int64(s.SizeMiB) << 20 }
 
-func (s Settings) fileSize() int64 { return min(maxFileSize, s.size()/16) }
+// fileSize returns the size of a file under a limit. An eviction then mostly deletes files, and rewrites little.
+func fileSize(limit int64) int64 { return min(maxFileSize, limit/32) }
 
 // cutoff returns the time before which records have expired, in Unix nanoseconds.
 func (s Settings) cutoff() int64 { return time.Now().Add(-time.Duration(s.Days) * day).UnixNano() }
@@ -76,8 +77,10 @@ func diskOf(dir string) (free, total int64, err error) {
 func (j *Journal) tidy(ctx context.Context) error {
 	for more := true; ; {
 		err := j.locked(func() (err error) {
+			limit := j.limit(j.log.Size())
+			j.log.SetFileSize(fileSize(limit))
 			more, err = j.log.Tidy(segment.Policy{
-				Cutoff: j.config.cutoff(), Limit: j.limit(j.log.Size()),
+				Cutoff: j.config.cutoff(), Limit: limit,
 				Erased: j.tombstones.Last, ErasedIn: j.tombstones.LastIn, Forgotten: j.tombstones.Cover,
 			})
 			return err

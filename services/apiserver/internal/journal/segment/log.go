@@ -56,6 +56,9 @@ func (l *Log) path(after uint64) string {
 	return filepath.Join(l.config.Dir, fmt.Sprintf("%016x.segment", after))
 }
 
+// SetFileSize changes Config.FileSize.
+func (l *Log) SetFileSize(size int64) { l.config.FileSize = size }
+
 // Through returns the last revision that was covered or skipped.
 func (l *Log) Through() uint64 { return l.pending.Through }
 
