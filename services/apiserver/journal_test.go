@@ -1,16 +1,19 @@
 package apiserver_test
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -48,8 +51,8 @@ func TestHistorySurvivesRotationAndCrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	poll.True(t, "the key is rotated", func() bool {
-		status, err := disks.ListDisks(ctx, &encryptionv1.ListDisksRequest{})
-		return err == nil && status.GetDisks()[0].GetState() == encryptionv1.State_STATE_ENCRYPTED
+		list, err := disks.ListDisks(ctx, &encryptionv1.ListDisksRequest{})
+		return err == nil && list.GetDisks()[0].GetState() == encryptionv1.State_STATE_ENCRYPTED
 	})
 	create("after")
 	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
@@ -63,37 +66,67 @@ func TestHistorySurvivesRotationAndCrash(t *testing.T) {
 	}
 }
 
-// BenchmarkJournal creates ConfigMaps of 1 KiB from 64 callers, with and without the change journal.
+// BenchmarkJournal compares the write throughput of a server with the change journal, and of one without the
+// journal and without authors in its log. Each iteration is a round on both, in alternating order, so that other
+// load affects them alike. The costs are medians of the rounds. Run it with -benchtime 20x.
 func BenchmarkJournal(b *testing.B) {
-	for _, days := range []int{0, 14} {
-		b.Run(fmt.Sprint("days=", days), func(b *testing.B) {
-			dir := b.TempDir()
-			server := startServer(b, func(c *apiserver.Config) {
-				c.DataDir, c.InMemory, c.History = dir, false, apiserver.HistoryConfig{Days: days, SizeMiB: 256}
-			})
-			client, err := sdk.Dial(sdk.Config{Servers: []string{server.grpc}, TLS: newKeyPair(b, server.authority, pki.AdminIdentity()).PeerTLS(pki.IsServer, "h2")})
-			if err != nil {
-				b.Fatal(err)
-			}
-			defer client.Close()
-			var next atomic.Int64
-			var callers sync.WaitGroup
-			used := cpuTime(b)
-			b.ResetTimer()
-			for range 64 {
-				callers.Go(func() {
-					for n := next.Add(1); n <= int64(b.N); n = next.Add(1) {
-						if _, err := sdk.Create(context.Background(), client, benchmarkConfigMap(n)); err != nil {
-							b.Error(err)
-							return
-						}
+	with := benchmarkRound(b, func(c *apiserver.Config) { c.History = apiserver.HistoryConfig{Days: 14, SizeMiB: 256} })
+	without := benchmarkRound(b, func(c *apiserver.Config) { c.Level = 2 })
+	with()
+	without()
+	var rates, costs, cpuCosts []float64
+	for b.Loop() {
+		var on, off roundResult
+		if len(costs)%2 == 0 {
+			on, off = with(), without()
+		} else {
+			off, on = without(), with()
+		}
+		rates = append(rates, roundWrites/on.elapsed.Seconds())
+		costs = append(costs, 100*(1-off.elapsed.Seconds()/on.elapsed.Seconds()))
+		cpuCosts = append(cpuCosts, 100*(on.cpu.Seconds()/off.cpu.Seconds()-1))
+	}
+	for unit, values := range map[string][]float64{"writes/s": rates, "%-less-throughput": costs, "%-more-cpu": cpuCosts} {
+		slices.Sort(values)
+		b.ReportMetric((values[len(values)/2]+values[(len(values)-1)/2])/2, unit)
+	}
+	b.Logf("half of the rounds lost between %.1f and %.1f %% of throughput", costs[len(costs)/4], costs[len(costs)*3/4])
+}
+
+const roundWrites = 10000
+
+type roundResult struct{ elapsed, cpu time.Duration }
+
+// benchmarkRound starts a server with a disk. Each call of the result creates ConfigMaps of 1 KiB from 64 callers,
+// and waits until the journal has recorded them.
+func benchmarkRound(b *testing.B, change func(*apiserver.Config)) func() roundResult {
+	server := startServer(b, func(c *apiserver.Config) { c.InMemory = false }, change)
+	client, err := sdk.Dial(sdk.Config{Servers: []string{server.grpc}, TLS: newKeyPair(b, server.authority, pki.AdminIdentity()).PeerTLS(pki.IsServer, "h2")})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = client.Close() })
+	var next atomic.Int64
+	return func() roundResult {
+		runtime.GC() // A collection of both servers' heaps would fall into arbitrary rounds.
+		start, used, last := time.Now(), cpuTime(b), next.Load()+roundWrites
+		var callers sync.WaitGroup
+		for range 64 {
+			callers.Go(func() {
+				for n := next.Add(1); n <= last; n = next.Add(1) {
+					if _, err := sdk.Create(b.Context(), client, benchmarkConfigMap(n)); err != nil {
+						b.Error(err)
+						return
 					}
-				})
-			}
-			callers.Wait()
-			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "writes/s")
-			b.ReportMetric(float64((cpuTime(b)-used).Microseconds())/float64(b.N), "cpu-us/write")
-		})
+				}
+			})
+		}
+		callers.Wait()
+		_, err := historyv1.NewHistoryServiceClient(client.Conn()).ListEvents(b.Context(), &historyv1.ListEventsRequest{})
+		if err != nil && status.Code(err) != codes.FailedPrecondition { // without a journal
+			b.Fatal(err)
+		}
+		return roundResult{time.Since(start), cpuTime(b) - used}
 	}
 }
 
