@@ -29,6 +29,7 @@ func TestHistoryOfKilledLeaderIsFilled(t *testing.T) {
 			s.Start()
 			s.WaitReady()
 		}
+		time.Sleep(5 * time.Second) // The client reconnects.
 		create := func(name string) {
 			sim.Create(c, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}})
 		}
@@ -36,6 +37,7 @@ func TestHistoryOfKilledLeaderIsFilled(t *testing.T) {
 		create("leak")
 		leader := c.Leader()
 		leader.Kill()
+		time.Sleep(5 * time.Second) // A write on a connection that breaks has an unknown outcome.
 		create("missed")
 
 		forget := &historyv1.ForgetRequest{Namespace: "default", Resource: "configmaps", Name: "leak"}
