@@ -52,6 +52,15 @@ type Entry struct {
 	Summary   string            `json:"summary"`
 	Before    objectdiff.Object `json:"before,omitempty"`
 	After     objectdiff.Object `json:"after,omitempty"`
+	Exit      *Exit             `json:"exit,omitempty"`
+}
+
+// Exit is how a container terminated.
+type Exit struct {
+	Container string `json:"container"`
+	Code      int32  `json:"code"`
+	Reason    string `json:"reason"`
+	Message   string `json:"message,omitempty"`
 }
 
 // Changes returns the newest changes that match a query, and warns of gaps.
@@ -95,6 +104,9 @@ func (l *Changes) add(recorded *historyv1.Change) error {
 			if err := utiljson.Unmarshal(encoded, to); err != nil {
 				return fmt.Errorf("decode change %d: %w", recorded.GetId(), err)
 			}
+		}
+		if exit := e.GetContainerExit(); exit != nil {
+			entry.Exit = &Exit{exit.GetContainer(), exit.GetExitCode(), exit.GetReason(), exit.GetMessage()}
 		}
 		entry.Summary = summarize(e, entry)
 		entries = append(entries, entry)
