@@ -113,6 +113,8 @@ func (c *cluster) latest(r *undov1.PlanRequest) (id uint64, err error) {
 	if resource := r.GetObject().GetResource(); resource == "namespaces" || resource == crdResource {
 		queries[0].Actions = written[1:]
 	}
+	ambiguous := false
+	isUpdate := func(d plan.Delta) bool { return d.Before != nil && d.After != nil }
 	for _, q := range queries {
 		q.Namespace, q.Resource, q.Name, q.Limit = r.GetNamespace(), r.GetObject().GetResource(), r.GetObject().GetName(), 1
 		for change, err := range c.changes(q) {
@@ -121,10 +123,16 @@ func (c *cluster) latest(r *undov1.PlanRequest) (id uint64, err error) {
 			}
 			// Removing a finalizer is part of the deletion.
 			if len(change.Objects) == 0 || !change.Objects[0].Terminating() {
-				id = max(id, change.ID)
+				if change.ID > id {
+					// Without a user, an update cannot be distinguished from a controller's reaction to it.
+					id, ambiguous = change.ID, change.User == "" && slices.ContainsFunc(change.Objects, isUpdate)
+				}
 				break
 			}
 		}
+	}
+	if ambiguous {
+		return 0, status.Error(codes.FailedPrecondition, "the latest change was recorded without its user, below feature level 3, and may be a controller's: find the change with `muster history`, and specify its ID")
 	}
 	if id == 0 {
 		return 0, status.Error(codes.NotFound, "the history has no such change: find the change with `muster history`, and specify its ID")
