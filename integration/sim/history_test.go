@@ -20,7 +20,7 @@ import (
 )
 
 // The leader is killed, and misses changes, an erasure and a key rotation. The rotation compacts the log, so the
-// former leader receives a snapshot, and must copy the changes from another server's journal.
+// former leader may receive a snapshot, and must then copy the changes from another server's journal.
 func TestHistoryOfKilledLeaderIsFilled(t *testing.T) {
 	simulate(t, 3, 0, func(t *testing.T, c *sim.Cluster) {
 		for _, s := range c.Servers {
@@ -54,8 +54,17 @@ func TestHistoryOfKilledLeaderIsFilled(t *testing.T) {
 		leader.WaitReady()
 		sameHistory(t, c, "CREATE before", "CREATE missed", "FORGET leak", "CREATE after")
 
-		// Every server reads its files again, with the new key alone.
+		// A server that has lost its whole journal, and has a snapshot from its own rotation, copies everything.
 		time.Sleep(10 * time.Second)
+		for _, history := range []apiserver.HistoryConfig{{}, leader.History} {
+			leader.Stop()
+			leader.History = history
+			leader.Start()
+			leader.WaitReady()
+		}
+		sameHistory(t, c, "CREATE before", "CREATE missed", "FORGET leak", "CREATE after")
+
+		// Every server reads its files again, with the new key alone.
 		for _, s := range c.Servers {
 			s.Kill()
 		}
