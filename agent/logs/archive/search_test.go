@@ -140,7 +140,7 @@ func BenchmarkSearch(b *testing.B) {
 		n := newNode(b, archive.DefaultMaxBytes)
 		lines := make([]string, 64<<10)
 		for i := range lines {
-			lines[i] = fmt.Sprintf("level=info method=GET path=/api/items/%d status=200 bytes=%d duration=%dus", i, rand.IntN(9999), rand.IntN(99999))
+			lines[i] = fmt.Sprintf("level=info method=GET path=/api/items/%d status=200 bytes=%d duration=%dus", i, i*7919%9999, i*i%99991)
 		}
 		for i := range 8 + others {
 			p, text := n.pod("shop", fmt.Sprint("job-", i)), lines[:10]
