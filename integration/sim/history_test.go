@@ -91,8 +91,11 @@ func sameHistory(t *testing.T, c *sim.Cluster, want ...string) {
 					got = append(got, e.GetAction().String()[len("ACTION_"):]+" "+e.GetName())
 				}
 			}
-			if err != nil || !slices.Equal(got, want) || len(response.GetGaps()) > 0 {
-				return fmt.Errorf("%s returns %q with the gaps %v (%v), want %q", s.Name, got, response.GetGaps(), err, want)
+			if err != nil {
+				return fmt.Errorf("%s: %w", s.Name, err)
+			}
+			if !slices.Equal(got, want) || len(response.GetGaps()) > 0 {
+				return fmt.Errorf("%s returns %q with the gaps %v, want %q", s.Name, got, response.GetGaps(), want)
 			}
 			if first == nil {
 				first = response.GetChanges()
