@@ -155,7 +155,7 @@ func (a *appender) Commit() error {
 func serve(t testing.TB, queryable storage.Queryable) storage.Queryable {
 	listener, server := bufconn.Listen(64<<10), grpc.NewServer()
 	seriesv1.RegisterSeriesServiceServer(server, timeseries.NewService(queryable))
-	go server.Serve(listener)
+	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(server.Stop)
 	conn, err := grpc.NewClient("passthrough:///series", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }))
