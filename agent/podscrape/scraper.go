@@ -38,8 +38,8 @@ type Config struct {
 	// Pod and Pods return the pods that are assigned to the node.
 	Pod  func(namespace, name string) (*corev1.Pod, bool)
 	Pods func() []*corev1.Pod
-	// Address returns the IP address that the node gave a pod. A pod's status is not trusted, because whoever
-	// may write it could otherwise direct the agent to any address.
+	// Address returns the IP address that the node gave a pod. A pod's status is not trusted, because anyone
+	// who may write it could otherwise direct the agent to any address.
 	Address func(types.UID) (netip.Addr, bool)
 	// Dial opens connections to pods; nil is TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
