@@ -61,8 +61,18 @@ test-promql: ## Run Prometheus' PromQL test suite against the metrics history st
 fuzz: ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patch selects targets (make test runs the seeds)
 	@scripts/fuzz $(or $(DURATION),30s) "$(ONLY)"
 
-bench: build images ## Measure a local cluster; prints a table and writes build/bench/*.json
-	go run ./integration/cmd/bench
+# With PROFILE=DIR, these three targets measure a build with a profiler, and save the profiles of each case.
+BENCH = $(if $(PROFILE),$(GO_BUILD) -overlay integration/bench/controlplane/testdata/overlay.json -o bin/muster-profiled ./cmd/muster &&) \
+	go run ./integration/cmd/bench $(if $(PROFILE),-muster bin/muster-profiled -profile '$(PROFILE)')
+
+bench: build ## Compare Muster with Kubernetes and Nomad; ARGS='-systems muster -run create -rounds 1', PROFILE=DIR; needs root and micromamba
+	$(BENCH) $(ARGS)
+
+bench-api: build images ## Measure more API requests, controllers and failover; ARGS='-run create/members=1 -systems muster,kubernetes'; needs root
+	$(BENCH) -suite api -systems muster $(ARGS)
+
+bench-growth: build ## Measure clusters of up to 5,000 simulated agents and 150,000 pods; ARGS='-run growth'; needs root and 16 GB of memory
+	$(BENCH) -suite growth -rounds 1 $(ARGS)
 
 bench-install: images ## Measure the time from the install script to a responding Service, on new machines; ARGS='-benchtime 1x'; needs root
 	@$(TOOL) -n nfpm >/dev/null
@@ -77,9 +87,6 @@ screenshots: images browser ## Check every screen of the dashboard with axe, and
 bench-store: ## Compare the store with etcd; ARGS='-run put/members=3 -rounds 1', or -growth
 	@scripts/setup etcd-server
 	go run ./integration/cmd/bench-store $(ARGS)
-
-bench-api: build images debian-kubectl ## Measure the Kubernetes API with client-go; ARGS='-run create/members=1 -rounds 1'; needs root
-	go run ./integration/cmd/bench-api $(ARGS)
 
 bench-ingress: build ## Compare the ingress proxy with nginx, HAProxy and Caddy; ARGS='-run http/64 -rounds 1'; needs root
 	@scripts/setup wrk liblua5.3-0 libopentracing-c-wrapper0

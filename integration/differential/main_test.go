@@ -5,54 +5,24 @@
 package differential_test
 
 import (
-	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 
+	"github.com/musterhq/muster/integration/bench/controlplane"
 	"github.com/musterhq/muster/integration/framework/harness"
 )
-
-// kubernetesVersion is the newest that conda-forge has.
-const kubernetesVersion = "1.34.3"
 
 // minimumShare is the percentage of requests that must have the same result. A request with a
 // listed exception does not count as the same.
 const minimumShare = 96
 
 func TestMain(m *testing.M) {
-	if err := install(); err != nil {
+	if err := controlplane.Kubernetes.Install(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	harness.Main(m)
-}
-
-func kubernetesPrefix() string {
-	return filepath.Join(harness.Root(), "build", "kubernetes-"+kubernetesVersion)
-}
-
-func kubernetesBin() string {
-	return cmp.Or(os.Getenv("KUBERNETES_BIN"), filepath.Join(kubernetesPrefix(), "bin"))
-}
-
-func install() error {
-	if _, err := os.Stat(filepath.Join(kubernetesBin(), "kube-apiserver")); err == nil {
-		return nil
-	}
-	if _, err := exec.LookPath("micromamba"); err != nil || os.Getenv("KUBERNETES_BIN") != "" {
-		return fmt.Errorf("%s has no kube-apiserver: install micromamba, which then installs Kubernetes from conda-forge, or set "+
-			"KUBERNETES_BIN to a directory with etcd and version %s of kube-apiserver, kube-controller-manager and kube-scheduler",
-			kubernetesBin(), kubernetesVersion)
-	}
-	cmd := exec.Command("micromamba", "create", "--quiet", "--yes", "--prefix", kubernetesPrefix(), "--channel", "conda-forge",
-		"kubernetes-server="+kubernetesVersion, "etcd")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("install Kubernetes: %w\n%s", err, out)
-	}
-	return nil
 }
 
 func TestDifferential(t *testing.T) {

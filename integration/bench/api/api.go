@@ -1,9 +1,9 @@
-// Package api benchmarks the Kubernetes API of real servers with client-go, using the same cases that were
-// measured for Kubernetes on comparable hardware.
+// Package api benchmarks control planes through their APIs. The systems run in turn, with one load generator.
 package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -11,37 +11,39 @@ import (
 	"slices"
 	"time"
 
-	"github.com/musterhq/muster/integration/bench/load"
-	"github.com/musterhq/muster/integration/bench/process"
 	"github.com/musterhq/muster/integration/bench/report"
 )
 
 // Options of a run.
 type Options struct {
-	// Rounds of each case, whose median counts.
+	// Muster is the absolute path of the binary.
+	Muster string
+	// Logs is the directory for the servers' logs, and Profiles the optional directory for Muster's profiles.
+	Logs, Profiles string
+	// Rounds is how often each case is measured.
 	Rounds int
-	// Warmup is the time to run before measuring begins, Duration that of measuring.
+	// Warmup is the time under load before a measurement, and Duration the time of the measurement.
 	Warmup, Duration time.Duration
-	// Progress is told of each case.
+	// Settle and Idle are the same for a server without load.
+	Settle, Idle time.Duration
+	// Churn is the time for which pods are created and deleted on simulated agents.
+	Churn time.Duration
+	// Progress receives a line for each step.
 	Progress io.Writer
 }
 
-// Case is something that is measured on a cluster of its own or, where cases
-// follow each other that say the same of it, on one of them all.
+// Case is one measurement. Consecutive cases with the same shape share a cluster.
 type Case struct {
-	Name    string
-	Members int
-	// Nodes that run pods.
-	Nodes int
-	// Alone says that the cluster is of no use to others before or after.
-	Alone bool
-	// Once says that one round has to do, because it takes minutes.
-	Once bool
+	Name string
+	// Peers are the systems besides Muster that support the case.
+	Peers []string
 
-	measure measure
+	shape shape
+	// alone gives the case a dedicated cluster, and once limits it to one round.
+	alone, once bool
+	measure     measure
 }
 
-// measure measures a case.
 type measure func(ctx context.Context, b *bed) ([]Figure, error)
 
 // Figure is one number of a case.
@@ -50,61 +52,39 @@ type Figure struct {
 	Suffix string
 	Unit   string
 	Value  float64
-	// Kubernetes is its figure for the same, or 0.
-	Kubernetes float64
 }
 
-// bed is the cluster that cases are measured on.
-type bed struct {
-	*cluster
-	options Options
-	runs    int // to name what a case creates
-}
-
-// Run measures the cases and returns the median of each figure.
-func Run(ctx context.Context, cases []Case, o Options) ([]report.Row, error) {
-	values := map[string][]float64{}
-	var order []report.Row
+// Run measures the cases for the systems of results, and adds the figures to results.
+func Run(ctx context.Context, cases []Case, o Options, results *report.Comparison) error {
+	begin := time.Now()
 	for round := range o.Rounds {
-		for group := range together(cases, round) {
-			err := on(ctx, group[0], o, func(b *bed) error {
-				for _, c := range group {
-					fmt.Fprintf(o.Progress, "round %d of %d: %s\n", round+1, o.Rounds, c.Name)
-					figures, err := c.measure(ctx, b)
-					if err != nil {
-						return fmt.Errorf("%s: %w", c.Name, err)
-					}
-					for _, f := range figures {
-						name := c.Name + f.Suffix
-						if _, known := values[name]; !known {
-							order = append(order, report.Row{Name: name, Unit: f.Unit, Peer: f.Kubernetes})
-						}
-						values[name] = append(values[name], f.Value)
-					}
+		for group := range together(cases) {
+			for i := range results.Systems {
+				system := results.Systems[(i+round)%len(results.Systems)] // Each round starts with another system.
+				supported := slices.DeleteFunc(slices.Clone(group), func(c Case) bool {
+					return c.once && round > 0 || system != report.Muster && !slices.Contains(c.Peers, system)
+				})
+				if len(supported) == 0 {
+					continue
 				}
-				return nil
-			})
-			if err != nil {
-				return nil, err
+				b := &bed{system: system, shape: group[0].shape, options: o, progress: func(step string) {
+					fmt.Fprintf(o.Progress, "%4.0f s  round %d of %d  %-10s  %s\n", time.Since(begin).Seconds(), round+1, o.Rounds, system, step)
+				}}
+				if err := b.run(ctx, supported, results); err != nil {
+					return fmt.Errorf("%s: %w", system, err)
+				}
 			}
 		}
 	}
-	for i, r := range order {
-		all := slices.Sorted(slices.Values(values[r.Name]))
-		order[i] = report.New(r.Name, all[len(all)/2], r.Unit, r.Peer)
-	}
-	return order, nil
+	return nil
 }
 
-// together yields the cases of a round that follow each other and share a cluster.
-func together(cases []Case, round int) iter.Seq[[]Case] {
-	if round > 0 {
-		cases = slices.DeleteFunc(slices.Clone(cases), func(c Case) bool { return c.Once })
-	}
+// together yields the cases that share a cluster.
+func together(cases []Case) iter.Seq[[]Case] {
 	return func(yield func([]Case) bool) {
 		for len(cases) > 0 {
 			n := 1
-			for n < len(cases) && !cases[0].Alone && !cases[n].Alone && cases[n].Members == cases[0].Members {
+			for n < len(cases) && !cases[0].alone && !cases[n].alone && cases[n].shape == cases[0].shape {
 				n++
 			}
 			if !yield(cases[:n]) {
@@ -115,57 +95,31 @@ func together(cases []Case, round int) iter.Seq[[]Case] {
 	}
 }
 
-// on starts a cluster, has use use it and removes it.
-func on(ctx context.Context, of Case, o Options, use func(*bed) error) (err error) {
-	dir, err := os.MkdirTemp("/var/tmp", "muster-bench-api-")
+// clusterTimeout ends the cases of a cluster that hangs.
+const clusterTimeout = 30 * time.Minute
+
+// run starts the cluster, measures the cases and removes the cluster.
+func (b *bed) run(ctx context.Context, cases []Case, results *report.Comparison) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+	defer cancel()
+	dir, err := os.MkdirTemp("", "bench-")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	c, err := start(ctx, dir, of.Members, of.Nodes)
-	if err != nil {
+	defer func() { err = errors.Join(err, b.stop(), os.RemoveAll(dir)) }()
+	if err := b.start(ctx, dir); err != nil {
 		return err
 	}
-	defer func() {
-		if e := c.stop(); err == nil {
-			err = e
+	for _, c := range cases {
+		b.name = c.Name
+		figures, err := c.measure(ctx, b)
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.Name, err)
 		}
-	}()
-	return use(&bed{cluster: c, options: o})
-}
-
-// outcome is what was measured of calls.
-type outcome struct {
-	load.Outcome
-	servers, client time.Duration // processor time
-}
-
-func (b *bed) generate(ctx context.Context, callers int, op func(ctx context.Context, caller, n int) error) (outcome, error) {
-	var o outcome
-	var err error
-	o.Outcome, err = load.Generator{
-		Callers: callers, Warmup: b.options.Warmup, Duration: b.options.Duration,
-		Begins: func() { o.servers, o.client = b.used(), process.Own() },
-		Ends:   func() { o.servers, o.client = b.used()-o.servers, process.Own()-o.client },
-	}.Run(ctx, op)
-	if err == nil && len(o.Latencies) == 0 {
-		err = fmt.Errorf("no call took less than the %v measured; give a longer -duration", b.options.Duration)
+		b.progress(fmt.Sprintf("%s%s: %s %s", c.Name, figures[0].Suffix, report.Number(figures[0].Value), figures[0].Unit))
+		for _, f := range figures {
+			results.Add(b.system, c.Name+f.Suffix, f.Unit, f.Value, goals[c.Name+f.Suffix])
+		}
 	}
-	return o, err
-}
-
-// peer is what Kubernetes has for a case of calls: calls a second, the 99th
-// percentile in ms and processor time for each in µs; 0 is not measured.
-type peer struct{ perSecond, p99, cpu float64 }
-
-func (o outcome) figures(k peer) []Figure {
-	calls := float64(len(o.Latencies))
-	each := func(d time.Duration) float64 { return float64(d.Microseconds()) / calls }
-	return []Figure{
-		{Unit: "/s", Value: o.PerSecond, Kubernetes: k.perSecond},
-		{Suffix: "/p50", Unit: "ms", Value: report.Quantile(o.Latencies, 0.5)},
-		{Suffix: "/p99", Unit: "ms", Value: report.Quantile(o.Latencies, 0.99), Kubernetes: k.p99},
-		{Suffix: "/cpu", Unit: "us", Value: each(o.servers), Kubernetes: k.cpu},
-		{Suffix: "/client-cpu", Unit: "us", Value: each(o.client)},
-	}
+	return nil
 }

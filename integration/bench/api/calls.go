@@ -2,29 +2,45 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
+
+	"github.com/musterhq/muster/integration/bench/load"
 )
 
-// podCount is how many pods are listed, got from and deleted.
-const podCount = 10_000
+const (
+	// podCount is the number of pods to list, get and delete.
+	podCount = 5000
+	// concurrency is the number of clients that create objects.
+	concurrency = 64
+)
 
-// namespace makes one of a new name, and returns that.
-func (b *bed) namespace(ctx context.Context, client kubernetes.Interface) (string, error) {
-	b.runs++
-	name := fmt.Sprintf("bench-%d", b.runs)
-	_, err := client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
-	return name, err
+func (b *bed) newName() string {
+	b.names++
+	return fmt.Sprintf("bench-%d", b.names)
 }
 
-// configMap has 1 KiB of data that does not compress.
+// namespace creates a namespace, and returns its name.
+func (b *bed) namespace(ctx context.Context) (string, error) {
+	name := b.newName()
+	return name, b.createNamespace(ctx, name)
+}
+
+// createNamespace also waits for the default ServiceAccount, without which Kubernetes rejects pods.
+func (b *bed) createNamespace(ctx context.Context, name string) error {
+	if _, err := b.client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}); err != nil {
+		return err
+	}
+	return load.Watch(ctx, b.client.CoreV1().ServiceAccounts(name).Watch, func(*corev1.ServiceAccount) bool { return true })
+}
+
+// configMap has about 1 KiB with its metadata, and does not compress.
 func configMap(name string, noise *rand.ChaCha8) *corev1.ConfigMap {
 	data := make([]byte, 768)
 	_, _ = noise.Read(data) // never fails
@@ -32,13 +48,13 @@ func configMap(name string, noise *rand.ChaCha8) *corev1.ConfigMap {
 }
 
 // creates creates ConfigMaps of 1 KiB.
-func creates(contentType string, callers int, k peer) measure {
+func creates(contentType string, callers int) measure {
 	return func(ctx context.Context, b *bed) ([]Figure, error) {
 		clients, err := b.clients(contentType)
 		if err != nil {
 			return nil, err
 		}
-		namespace, err := b.namespace(ctx, clients[0])
+		namespace, err := b.namespace(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -46,17 +62,16 @@ func creates(contentType string, callers int, k peer) measure {
 		for i := range noises {
 			noises[i] = rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)})
 		}
-		o, err := b.generate(ctx, callers, func(ctx context.Context, caller, n int) error {
+		return b.generate(ctx, callers, func(ctx context.Context, caller, n int) error {
 			object := configMap(fmt.Sprintf("c%d-%d", caller, n), noises[caller])
 			_, err := clients[caller%len(clients)].CoreV1().ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{})
 			return err
 		})
-		return o.figures(k), err
 	}
 }
 
 // gets reads pods, each caller all of them in an order of its own.
-func gets(contentType string, callers int, k peer) measure {
+func gets(contentType string, callers int) measure {
 	return func(ctx context.Context, b *bed) ([]Figure, error) {
 		clients, err := b.clients(contentType)
 		if err != nil {
@@ -66,11 +81,10 @@ func gets(contentType string, callers int, k peer) measure {
 			return nil, err
 		}
 		const stride = 7919 // a prime, so that neighbours do not follow each other
-		o, err := b.generate(ctx, callers, func(ctx context.Context, caller, n int) error {
+		return b.generate(ctx, callers, func(ctx context.Context, caller, n int) error {
 			_, err := clients[caller%len(clients)].CoreV1().Pods(filled).Get(ctx, podName((caller*131+n*stride)%podCount), metav1.GetOptions{})
 			return err
 		})
-		return o.figures(k), err
 	}
 }
 
@@ -79,37 +93,25 @@ const filled = "filled"
 
 func podName(i int) string { return fmt.Sprintf("pod-%05d", i) }
 
-// fill creates the pods, unless they are there.
+// fill creates pods that no scheduler binds, unless they exist.
 func (b *bed) fill(ctx context.Context) error {
-	clients, err := b.clients(asProtobuf)
+	err := b.createNamespace(ctx, filled)
+	if apierrors.IsAlreadyExists(err) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
-	_, err = clients[0].CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: filled}}, metav1.CreateOptions{})
-	if err != nil && !apierrors.IsAlreadyExists(err) {
-		return err
-	}
-	if _, err := clients[0].CoreV1().Pods(filled).Get(ctx, podName(0), metav1.GetOptions{}); err == nil {
-		return nil
-	}
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(32)
-	for i := range podCount {
-		group.Go(func() error {
-			_, err := clients[i%len(clients)].CoreV1().Pods(filled).Create(ctx, pod(podName(i)), metav1.CreateOptions{})
-			return err
-		})
-	}
-	return group.Wait()
+	return errors.Join(b.createPods(ctx, filled, podCount, "nobody"), b.quiesce(ctx))
 }
 
-// pod is one as a Deployment's are, of about 1.4 KiB, that no scheduler takes.
+// pod returns a typical pod of a Deployment.
 func pod(name string) *corev1.Pod {
 	labels := map[string]string{"app": "bench", "app.kubernetes.io/name": "bench", "pod-template-hash": "5b6c7d8e9f"}
 	env := []corev1.EnvVar{{Name: "LISTEN", Value: ":8080"}, {Name: "GREETING", Value: strings.Repeat("hello ", 40)}}
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels, Annotations: map[string]string{"example.com/owner": "bench"}},
-		Spec: corev1.PodSpec{SchedulerName: "nobody", Containers: []corev1.Container{
+		Spec: corev1.PodSpec{Containers: []corev1.Container{
 			{Name: "web", Image: "registry.example.com/team/web:v1.2.3", Env: env, Ports: []corev1.ContainerPort{{Name: "http", ContainerPort: 8080}}},
 			{Name: "sidecar", Image: "registry.example.com/team/sidecar:v4.5.6", Args: []string{"--upstream", "http://127.0.0.1:8080"}},
 		}},

@@ -1,62 +1,83 @@
 package api
 
-import "fmt"
+import (
+	"fmt"
 
-// Figures of Kubernetes 1.36.3 with etcd 3.6.8, measured on such a machine with the
-// same generator. Where a range was measured its better end is taken.
-var (
-	kubernetesCreates = map[string]peer{
-		"members=1/protobuf/callers=1":   {perSecond: 415, cpu: 1200},
-		"members=1/protobuf/callers=16":  {perSecond: 1145, cpu: 1200},
-		"members=1/protobuf/callers=64":  {perSecond: 1228, p99: 122, cpu: 1200},
-		"members=1/protobuf/callers=256": {perSecond: 1457, cpu: 1200},
-		"members=1/json/callers=1":       {perSecond: 280},
-		"members=1/json/callers=16":      {perSecond: 927},
-		"members=1/json/callers=64":      {perSecond: 938},
-		"members=1/json/callers=256":     {perSecond: 1206},
-		"members=3/protobuf/callers=64":  {perSecond: 671, p99: 225},
-		"members=3/protobuf/callers=256": {perSecond: 880, p99: 957},
-	}
-	kubernetesGets = map[string]peer{
-		"members=1/protobuf/callers=1":  {perSecond: 751, cpu: 730},
-		"members=1/protobuf/callers=16": {perSecond: 1918, cpu: 730},
-		"members=1/protobuf/callers=64": {perSecond: 2045, cpu: 730},
-	}
+	"github.com/musterhq/muster/integration/bench/report"
 )
 
-// Cases are all that is measured, in the order in which they share clusters.
-func Cases() []Case {
-	all := []Case{
-		{Name: "idle/members=1", Members: 1, measure: idle},
+// goals are the project's targets and the chart's titles, by figure.
+var goals = map[string]report.Goal{
+	"start":                         {Title: "First start"},
+	"idle/rss":                      {Title: "Idle memory, RSS", Ratio: 7},
+	"idle/cpu":                      {Title: "Idle CPU", Ratio: 8},
+	"create":                        {Title: "Create ConfigMaps, 64 clients", Ratio: 5},
+	"create/cpu":                    {Title: "Server CPU time per create", Ratio: 10},
+	"list/pods=5000":                {Title: "List 5,000 pods", Ratio: 10},
+	"bind/nodes=100":                {Title: "Create and bind pods, 100 nodes", Ratio: 12},
+	"deployment/nodes=100":          {Title: "Place 2,000 replicas, 100 nodes"},
+	"bind/nodes=5000":               {Title: "Create and bind pods, 5,000 nodes", Ratio: 12},
+	"bind/nodes=5000/rss":           {Title: "RSS after binding on 5,000 nodes", Ratio: 6},
+	"growth/nodes=5000/rss":         {Limit: 1907}, // 2 GB
+	"growth/nodes=5000/restart":     {Limit: 10},
+	"agents/nodes=5000/api-p99":     {Limit: 1000},
+	"agents/nodes=5000/startup-p99": {Limit: 5000},
+}
+
+// Suites returns the cases of each suite.
+func Suites() map[string][]Case {
+	return map[string][]Case{"comparison": comparisonCases(), "api": apiCases(), "growth": growthCases()}
+}
+
+var (
+	withKubernetes = []string{report.Kubernetes}
+	withBoth       = []string{report.Kubernetes, report.Nomad}
+)
+
+func comparisonCases() []Case {
+	return []Case{
+		{Name: "start", Peers: withBoth, measure: startup},
+		{Name: "idle", Peers: withBoth, measure: idle},
+		{Name: "create", Peers: withKubernetes, measure: creates(asProtobuf, concurrency)},
+		{Name: "list/pods=5000", Peers: withKubernetes, measure: lists(readList(asProtobuf, ""))},
+		// Kubernetes serves this list from its watch cache. With a newer etcd, it would serve both from there.
+		{Name: "list/pods=5000/cached", Peers: withKubernetes, measure: lists(readList(asProtobuf, "0"))},
+		{Name: "bind/nodes=100", Peers: withBoth, shape: shape{simulated: 100}, measure: binds},
+		{Name: "deployment/nodes=100", Peers: withBoth, shape: shape{simulated: 100}, measure: deployment},
+		{Name: "bind/nodes=5000", Peers: withBoth, shape: shape{simulated: 5000}, measure: binds},
 	}
-	calls := func(what string, make func(string, int, peer) measure, peers map[string]peer, members int, contentType string, callers ...int) {
-		for _, n := range callers {
-			key := fmt.Sprintf("members=%d/%s/callers=%d", members, encoding[contentType], n)
-			all = append(all, Case{Name: what + "/" + key, Members: members, measure: make(contentType, n, peers[key])})
-		}
+}
+
+func apiCases() (all []Case) {
+	add := func(name string, m measure) { all = append(all, Case{Name: name, Peers: withKubernetes, measure: m}) }
+	for _, n := range []int{1, 16, 64, 256} {
+		add(fmt.Sprintf("create/members=1/protobuf/callers=%d", n), creates(asProtobuf, n))
+		add(fmt.Sprintf("create/members=1/json/callers=%d", n), creates(asJSON, n))
 	}
-	calls("create", creates, kubernetesCreates, 1, asProtobuf, 1, 16, 64, 256)
-	calls("create", creates, kubernetesCreates, 1, asJSON, 1, 16, 64, 256)
-	calls("get", gets, kubernetesGets, 1, asProtobuf, 1, 16, 64)
-	for _, l := range []struct {
-		contentType string
-		k           listPeer
-	}{{asProtobuf, listPeer{328, 410, 530}}, {asJSON, listPeer{919, 1156, 1284}}} {
-		all = append(all, Case{Name: "list/pods=10000/" + encoding[l.contentType], Members: 1, measure: lists(l.contentType, l.k)})
+	for _, n := range []int{1, 16, 64} {
+		add(fmt.Sprintf("get/members=1/protobuf/callers=%d", n), gets(asProtobuf, n))
 	}
-	all = append(all,
-		Case{Name: "create-to-watch/watchers=1", Members: 1, measure: watches(1, 4.3, 10.4)},
-		Case{Name: "create-to-watch/watchers=500", Members: 1, measure: watches(500, 21, 54)},
-		Case{Name: "deletecollection/pods=10000", Members: 1, measure: deleteCollection},
-	)
-	calls("create", creates, kubernetesCreates, 3, asProtobuf, 64, 256)
+	add("list/pods=5000/json", lists(readList(asJSON, "")))
+	add("list/pods=5000/decoded", lists(decodeList(0)))
+	add("list/pods=5000/decoded/limit=500", lists(decodeList(500)))
+	add("create-to-watch/watchers=1", watches(1))
+	add("create-to-watch/watchers=500", watches(500))
+	add("deletecollection/pods=5000", deleteCollection)
 	return append(all,
-		Case{Name: "failover/members=3", Members: 3, Alone: true, measure: failover},
-		binds(100, 274), binds(1000, 170), binds(5000, 147),
-		Case{Name: "rollout/replicas=2000/nodes=100", Members: 1, Alone: true, measure: withNodes(100, rollout)},
+		Case{Name: "create/members=3/protobuf/callers=64", shape: shape{members: 3}, measure: creates(asProtobuf, 64)},
+		Case{Name: "create/members=3/protobuf/callers=256", shape: shape{members: 3}, measure: creates(asProtobuf, 256)},
+		Case{Name: "failover/members=3", shape: shape{members: 3}, alone: true, measure: failover},
 		daemons(1000), jobs(1000, 100),
-		Case{Name: "idle/nodes=5000/pods=10000", Members: 1, Alone: true, Once: true, measure: withNodes(5000, large)},
-		Case{Name: "idle/nodes=5000/pods=150000", Members: 1, Alone: true, Once: true, measure: withNodes(5000, full)},
-		Case{Name: "node-gone", Members: 1, Nodes: 2, Alone: true, Once: true, measure: nodeGone},
+		Case{Name: "dev-up/members=3/nodes=2", shape: shape{members: 3, nodes: 2}, measure: startup},
+		Case{Name: "node-gone", shape: shape{members: 1, nodes: 2}, once: true, measure: nodeGone},
 	)
+}
+
+func growthCases() (all []Case) {
+	for _, n := range []int{50, 500, 5000} {
+		all = append(all,
+			Case{Name: fmt.Sprintf("growth/nodes=%d", n), shape: shape{simulated: n}, alone: true, measure: growth},
+			Case{Name: fmt.Sprintf("agents/nodes=%d", n), shape: shape{simulated: n}, alone: true, measure: agents})
+	}
+	return all
 }

@@ -3,57 +3,133 @@ package api
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/musterhq/muster/integration/bench/process"
+	"github.com/musterhq/muster/integration/bench/controlplane"
+	"github.com/musterhq/muster/integration/bench/fleet"
+	"github.com/musterhq/muster/integration/bench/report"
 	"github.com/musterhq/muster/integration/framework/harness"
 )
 
-// restPort is where servers serve the Kubernetes API.
-const restPort = "6443"
+// podCIDR has a /24 for each of 5,000 nodes.
+const podCIDR = "10.128.0.0/11"
 
-// server is a process of `muster server`: all roles of the control plane.
-type server struct {
-	address netip.Addr
-	pid     int
+// shape describes a cluster. The zero value is one server without nodes.
+type shape struct {
+	// simulated is the number of simulated nodes of that server.
+	simulated int
+	// members and nodes select a cluster of `muster dev` instead, whose nodes run pods.
+	members, nodes int
 }
 
-// cluster is one of servers and no nodes. Clients call the servers themselves, not
-// the balancer that `muster dev` puts before them.
-type cluster struct {
-	dev     *harness.Cluster
-	servers []server
-	admin   *rest.Config
+// bed is the cluster that cases are measured on.
+type bed struct {
+	system   string
+	shape    shape
+	options  Options
+	progress func(step string)
+	name     string // of the current case
+	names    int    // counts the calls of newName
+
+	plane      *controlplane.ControlPlane // nil if dev is set
+	dev        *harness.Cluster
+	fleet      *fleet.Fleet
+	startup    time.Duration
+	pids       []int
+	hosts      []string // the servers' URLs, to bypass the load balancer of `muster dev`
+	kubeconfig string
+	client     kubernetes.Interface // of the first server, with protobuf
 }
 
-func start(ctx context.Context, dir string, servers, nodes int) (*cluster, error) {
-	dev, err := harness.Up(ctx, fmt.Sprintf("benchapi%d", os.Getpid()), filepath.Join(dir, "cluster"), servers, nodes)
-	c := &cluster{dev: dev}
+func (b *bed) start(ctx context.Context, dir string) error {
+	begin, start := time.Now(), b.startServer
+	if b.shape.members > 0 {
+		start = b.startDev
+	}
+	if err := start(ctx, dir); err != nil {
+		return err
+	}
+	b.startup = time.Since(begin)
+	if b.system != report.Nomad {
+		clients, err := b.clients(asProtobuf)
+		if err != nil {
+			return err
+		}
+		b.client = clients[0]
+	}
+	if b.shape.simulated == 0 {
+		return nil
+	}
+	b.progress(fmt.Sprintf("registering %d nodes", b.shape.simulated))
+	return b.simulate(ctx, b.shape.simulated)
+}
+
+func (b *bed) stop() error {
+	if b.dev != nil {
+		return b.dev.Down(context.Background())
+	}
+	if b.plane.Stop(); b.fleet != nil {
+		return b.fleet.Stop()
+	}
+	return nil
+}
+
+func (b *bed) startServer(ctx context.Context, dir string) (err error) {
+	b.plane = &controlplane.ControlPlane{Dir: dir, LogPrefix: b.options.Logs + "/", PodCIDR: podCIDR}
+	switch b.system {
+	case report.Muster:
+		err = b.plane.StartMuster(ctx, b.options.Muster)
+	case report.Kubernetes:
+		err = b.plane.StartKubernetes(ctx, true)
+	case report.Nomad:
+		err = b.plane.StartNomad(ctx)
+	}
 	if err != nil {
-		return nil, errors.Join(err, c.stop())
+		return err
 	}
-	if err := c.look(); err != nil {
-		return nil, errors.Join(err, c.stop())
+	b.kubeconfig, b.hosts = b.plane.Kubeconfig, []string{""} // The kubeconfig has the URL.
+	for _, p := range b.plane.Processes {
+		b.pids = append(b.pids, p.PID())
 	}
-	return c, nil
+	return nil
 }
 
-func (c *cluster) stop() error { return c.dev.Down(context.Background()) }
+// simulate adds simulated nodes, and waits until they are ready.
+func (b *bed) simulate(ctx context.Context, nodes int) (err error) {
+	address := netip.MustParseAddr(controlplane.Address)
+	switch b.system {
+	case report.Muster:
+		var token string
+		if token, err = harness.Output(ctx, b.options.Muster, "token", "create", "--kubeconfig", b.kubeconfig, "--role", "node"); err == nil {
+			b.fleet, err = fleet.Start(ctx, b.client, strings.TrimSpace(token), address, nodes)
+		}
+	case report.Kubernetes:
+		err = fleet.Register(ctx, b.client, address, nodes)
+	case report.Nomad:
+		return b.plane.RegisterNomadNodes(ctx, nodes)
+	}
+	if err != nil {
+		return err
+	}
+	return fleet.WaitReady(ctx, b.client, nodes)
+}
 
-// look reads what `muster dev` remembers of the members.
-func (c *cluster) look() error {
-	content, err := os.ReadFile(filepath.Join(c.dev.Dir, "cluster.json"))
+func (b *bed) startDev(ctx context.Context, dir string) (err error) {
+	b.dev, err = harness.UpBy(ctx, b.options.Muster, "bench", filepath.Join(dir, "cluster"), b.shape.members, b.shape.nodes, harness.OwnNames())
+	if err != nil {
+		return err
+	}
+	b.kubeconfig = b.dev.Kubeconfig()
+	content, err := os.ReadFile(filepath.Join(b.dev.Dir, "cluster.json"))
 	if err != nil {
 		return err
 	}
@@ -76,35 +152,23 @@ func (c *cluster) look() error {
 		if len(m.Processes) != 1 {
 			return fmt.Errorf("member %s has %d processes, not one", m.IP, len(m.Processes))
 		}
-		c.servers = append(c.servers, server{m.IP, m.Processes[0].PID})
+		b.pids, b.hosts = append(b.pids, m.Processes[0].PID), append(b.hosts, "https://"+netip.AddrPortFrom(m.IP, 6443).String())
 	}
-	c.admin, err = clientcmd.BuildConfigFromFlags("", c.dev.Kubeconfig())
-	return err
+	return nil
 }
 
-// used is the processor time of all servers.
-func (c *cluster) used() (sum time.Duration) {
-	for _, s := range c.servers {
-		sum += process.Used(s.pid)
-	}
-	return sum
-}
-
-// config is an administrator's of one server, without limits of its own, in one
-// of the encodings.
-func (c *cluster) config(i int, contentType string) *rest.Config {
-	config := rest.CopyConfig(c.admin)
-	config.Host = "https://" + net.JoinHostPort(c.servers[i%len(c.servers)].address.String(), restPort)
-	config.QPS, config.Burst = -1, -1
-	config.ContentType, config.AcceptContentTypes = contentType, contentType
-	return config
-}
-
-// clients are one for each server, so that the load is the same on all.
-func (c *cluster) clients(contentType string) ([]kubernetes.Interface, error) {
+// clients returns an administrator's client for each server, without rate limits. Compression is off,
+// because it would only cost CPU time on the loopback interface.
+func (b *bed) clients(contentType string) ([]kubernetes.Interface, error) {
 	var all []kubernetes.Interface
-	for i := range c.servers {
-		client, err := kubernetes.NewForConfig(c.config(i, contentType))
+	for _, host := range b.hosts {
+		config, err := clientcmd.BuildConfigFromFlags(host, b.kubeconfig)
+		if err != nil {
+			return nil, err
+		}
+		config.QPS, config.DisableCompression = -1, true
+		config.ContentType, config.AcceptContentTypes = contentType, contentType
+		client, err := kubernetes.NewForConfig(config)
 		if err != nil {
 			return nil, err
 		}
@@ -118,6 +182,3 @@ const (
 	asProtobuf = runtime.ContentTypeProtobuf
 	asJSON     = runtime.ContentTypeJSON
 )
-
-// encoding names one in the name of a case.
-var encoding = map[string]string{asProtobuf: "protobuf", asJSON: "json"}

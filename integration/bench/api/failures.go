@@ -34,7 +34,7 @@ func failover(ctx context.Context, b *bed) ([]Figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	namespace, err := b.namespace(ctx, clients[0])
+	namespace, err := b.namespace(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func failover(ctx context.Context, b *bed) ([]Figure, error) {
 	err = b.killLeaders(ctx)
 	cancel()
 	all.Wait()
-	return []Figure{{Unit: "s", Value: g.longest.Seconds(), Kubernetes: 1.4}}, err
+	return []Figure{{Unit: "s", Value: g.longest.Seconds()}}, err
 }
 
 func (b *bed) killLeaders(ctx context.Context) error {
@@ -163,8 +163,8 @@ func nodeGone(ctx context.Context, b *bed) ([]Figure, error) {
 	})
 	err = group.Wait()
 	return []Figure{
-		{Suffix: "/unknown", Unit: "s", Value: unknown.Seconds(), Kubernetes: 52.5},
-		{Suffix: "/pods-deleted", Unit: "s", Value: deleted.Seconds(), Kubernetes: 352},
+		{Suffix: "/unknown", Unit: "s", Value: unknown.Seconds()},
+		{Suffix: "/pods-deleted", Unit: "s", Value: deleted.Seconds()},
 	}, err
 }
 

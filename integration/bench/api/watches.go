@@ -20,13 +20,13 @@ const watchedRate = 20
 
 // watches measures the time from the call that creates a ConfigMap to its event at
 // each of so many watchers.
-func watches(watchers int, p50, p99 float64) measure {
+func watches(watchers int) measure {
 	return func(ctx context.Context, b *bed) ([]Figure, error) {
 		clients, err := b.clients(asProtobuf)
 		if err != nil {
 			return nil, err
 		}
-		namespace, err := b.namespace(ctx, clients[0])
+		namespace, err := b.namespace(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -37,7 +37,7 @@ func watches(watchers int, p50, p99 float64) measure {
 		seen := make([][]time.Duration, watchers)
 		group, ctx := errgroup.WithContext(ctx)
 		for i := range watchers {
-			w, err := clients[i%len(clients)].CoreV1().ConfigMaps(namespace).Watch(ctx, metav1.ListOptions{})
+			w, err := clients[i%len(clients)].CoreV1().ConfigMaps(namespace).Watch(ctx, metav1.ListOptions{ResourceVersion: "0"})
 			if err != nil {
 				return nil, err
 			}
@@ -69,8 +69,8 @@ func watches(watchers int, p50, p99 float64) measure {
 			all = append(all, s...)
 		}
 		return []Figure{
-			{Suffix: "/p50", Unit: "ms", Value: report.Quantile(all, 0.5), Kubernetes: p50},
-			{Suffix: "/p99", Unit: "ms", Value: report.Quantile(all, 0.99), Kubernetes: p99},
+			{Suffix: "/p50", Unit: "ms", Value: report.Quantile(all, 0.5)},
+			{Suffix: "/p99", Unit: "ms", Value: report.Quantile(all, 0.99)},
 			{Suffix: "/cpu-per-event", Unit: "ms", Value: (b.used() - used).Seconds() * 1e3 / float64(len(all))},
 		}, nil
 	}

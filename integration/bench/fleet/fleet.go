@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/musterhq/muster/integration/bench/load"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/version"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
@@ -53,18 +53,25 @@ func Start(ctx context.Context, client kubernetes.Interface, token string, addre
 			return nil, errors.Join(err, f.Stop())
 		}
 	}
-	group, grouped := errgroup.WithContext(ctx)
-	group.SetLimit(32)
-	for i := range nodes {
-		group.Go(func() error {
-			_, err := client.CoreV1().Nodes().Create(grouped, f.node(i), metav1.CreateOptions{})
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
+	if err := f.create(ctx, client, nodes); err != nil {
 		return nil, errors.Join(err, f.Stop())
 	}
 	return f, nil
+}
+
+// Register creates the same nodes as Start, but ready and without agents, because Kubernetes does not probe nodes.
+func Register(ctx context.Context, client kubernetes.Interface, address netip.Addr, nodes int) error {
+	ready := corev1.NodeCondition{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastHeartbeatTime: metav1.Now()}
+	return (&Fleet{address: address}).create(ctx, client, nodes, ready)
+}
+
+func (f *Fleet) create(ctx context.Context, client kubernetes.Interface, nodes int, conditions ...corev1.NodeCondition) error {
+	return load.Each(ctx, 32, nodes, func(ctx context.Context, i int) error {
+		node := f.node(i)
+		node.Status.Conditions = conditions
+		_, err := client.CoreV1().Nodes().Create(ctx, node, metav1.CreateOptions{})
+		return err
+	})
 }
 
 // Stop ends all agents, as if the machines were there and the agents were not.
@@ -127,27 +134,15 @@ func (f *Fleet) node(i int) *corev1.Node {
 
 // WaitReady waits until the node monitor found all nodes ready.
 func WaitReady(ctx context.Context, client kubernetes.Interface, nodes int) error {
-	watched, err := client.CoreV1().Nodes().Watch(ctx, metav1.ListOptions{})
-	if err != nil {
-		return err
-	}
-	defer watched.Stop()
 	ready := map[string]bool{}
-	for len(ready) < nodes {
-		select {
-		case e, open := <-watched.ResultChan():
-			node, ok := e.Object.(*corev1.Node)
-			if !open || !ok {
-				return fmt.Errorf("wait for %d nodes: the watch ended with %v", nodes, e.Object)
-			}
-			if usable(node) {
-				ready[node.Name] = true
-			} else {
-				delete(ready, node.Name)
-			}
-		case <-ctx.Done():
-			return fmt.Errorf("wait for %d nodes: %d are ready: %w", nodes, len(ready), context.Cause(ctx))
+	err := load.Watch(ctx, client.CoreV1().Nodes().Watch, func(node *corev1.Node) bool {
+		if delete(ready, node.Name); usable(node) {
+			ready[node.Name] = true
 		}
+		return len(ready) >= nodes
+	})
+	if err != nil {
+		return fmt.Errorf("wait for %d nodes: %d are ready: %w", nodes, len(ready), err)
 	}
 	return nil
 }

@@ -2,6 +2,8 @@ package fleet
 
 import (
 	"context"
+	"hash/crc32"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -24,7 +26,7 @@ func RunPods(ctx context.Context, client *sdk.Client) error {
 	pods := informer.New[*corev1.Pod](client, informer.Options{})
 	news := make(chan *corev1.Pod, hands)
 	pods.OnChange(func(_, pod *corev1.Pod) {
-		if pod == nil || !strings.HasPrefix(pod.Spec.NodeName, namePrefix) || pod.DeletionTimestamp == nil && next(pod) == pod.Status.Phase {
+		if pod == nil || !strings.HasPrefix(pod.Spec.NodeName, namePrefix) || !pending(pod) {
 			return
 		}
 		select {
@@ -51,6 +53,11 @@ func RunPods(ctx context.Context, client *sdk.Client) error {
 	return group.Wait()
 }
 
+// pending reports whether a pod's node has to act.
+func pending(pod *corev1.Pod) bool {
+	return pod.DeletionTimestamp != nil || next(pod) != pod.Status.Phase
+}
+
 // next is the phase that a pod comes to.
 func next(pod *corev1.Pod) corev1.PodPhase {
 	if pod.Spec.RestartPolicy == corev1.RestartPolicyNever && (pod.Status.Phase == corev1.PodRunning || pod.Status.Phase == corev1.PodSucceeded) {
@@ -66,6 +73,9 @@ func runPod(ctx context.Context, client *sdk.Client, pod *corev1.Pod) error {
 		err = sdk.Delete[*corev1.Pod](ctx, client, pod.Namespace, pod.Name, sdk.DeleteOptions{UID: pod.UID, GracePeriodSeconds: ptr.To(int64(0))})
 	} else {
 		pod = pod.DeepCopy()
+		hash := crc32.ChecksumIEEE([]byte(pod.UID))
+		pod.Status.PodIP = netip.AddrFrom4([4]byte{10, 244, byte(hash >> 8), byte(hash)}).String()
+		pod.Status.PodIPs = []corev1.PodIP{{IP: pod.Status.PodIP}}
 		ready := corev1.PodCondition{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}
 		if pod.Status.Phase = next(pod); pod.Status.Phase == corev1.PodSucceeded {
 			ready.Status = corev1.ConditionFalse

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -72,4 +73,21 @@ func (g Generator) Run(ctx context.Context, op func(ctx context.Context, caller,
 	observed.Wait()
 	all := slices.Concat(latencies...)
 	return Outcome{PerSecond: float64(len(all)) / g.Duration.Seconds(), Latencies: all}, err
+}
+
+// Each calls op for 0 to count-1, from concurrent callers. The first error ends all calls.
+func Each(ctx context.Context, callers, count int, op func(ctx context.Context, i int) error) error {
+	var next atomic.Int64
+	group, ctx := errgroup.WithContext(ctx)
+	for range callers {
+		group.Go(func() error {
+			for i := int(next.Add(1)); i <= count && ctx.Err() == nil; i = int(next.Add(1)) {
+				if err := op(ctx, i-1); err != nil {
+					return err
+				}
+			}
+			return ctx.Err()
+		})
+	}
+	return group.Wait()
 }

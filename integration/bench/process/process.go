@@ -23,6 +23,9 @@ type Process struct {
 	Args []string
 	// Log is the file that takes its output, over all starts.
 	Log string
+	// Dir is the working directory, and Env has additional environment variables. Both are optional.
+	Dir string
+	Env []string
 
 	cmd   *exec.Cmd
 	ended chan struct{} // closed when cmd has ended
@@ -36,6 +39,7 @@ func (p *Process) Start() error {
 	}
 	defer log.Close()
 	cmd := exec.Command(p.Args[0], p.Args[1:]...)
+	cmd.Dir, cmd.Env = p.Dir, append(os.Environ(), p.Env...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
@@ -47,6 +51,19 @@ func (p *Process) Start() error {
 		close(ended)
 	}(p.ended)
 	return nil
+}
+
+// PID returns the ID of the started process.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
+// Exited returns an error with the end of the log if the process has exited.
+func (p *Process) Exited() error {
+	select {
+	case <-p.ended:
+		return fmt.Errorf("%s exited:\n%s", p.Args[0], p.tail())
+	default:
+		return nil
+	}
 }
 
 // Signal sends a signal.

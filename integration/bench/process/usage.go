@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Resident returns the bytes of its memory that are resident.
@@ -32,8 +34,11 @@ func (p *Process) Anonymous() (int64, error) {
 	if p.cmd == nil {
 		return 0, errors.New("anonymous memory: not started")
 	}
-	return memory(p.cmd.Process.Pid, "RssAnon:")
+	return Anonymous(p.cmd.Process.Pid)
 }
+
+// Anonymous returns RssAnon of a process, in bytes.
+func Anonymous(pid int) (int64, error) { return memory(pid, "RssAnon:") }
 
 func memory(pid int, field string) (int64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -49,10 +54,6 @@ func memory(pid int, field string) (int64, error) {
 	return 0, errors.New("resident memory: the process has ended")
 }
 
-// tick is what the kernel counts processor time in, for everybody who asks it
-// (USER_HZ, see time(7)).
-const tick = 10 * time.Millisecond
-
 // Used returns the processor time that it has used since its start; see Used.
 func (p *Process) Used() time.Duration {
 	if p == nil || p.cmd == nil {
@@ -61,23 +62,14 @@ func (p *Process) Used() time.Duration {
 	return Used(p.cmd.Process.Pid)
 }
 
-// Used returns the processor time that a process has used since its start, of user
-// and system together, from /proc/PID/stat (see proc(5)). It is 0 once it has ended.
+// Used returns the user and system CPU time of a process, or 0 once it has ended. It reads the process's
+// CPU clock, because the 10 ms ticks of /proc are too coarse for an idle server.
 func Used(pid int) time.Duration {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
+	var used unix.Timespec
+	if unix.ClockGettime(int32(^pid<<3|2), &used) != nil { // The ID that clock_getcpuclockid(3) returns.
 		return 0
 	}
-	// The second field, the name in brackets, may hold blanks.
-	_, rest, _ := strings.Cut(string(stat), ") ")
-	const utime, stime = 11, 12
-	fields := strings.Fields(rest)
-	if len(fields) <= stime {
-		return 0
-	}
-	user, _ := strconv.ParseInt(fields[utime], 10, 64)
-	system, _ := strconv.ParseInt(fields[stime], 10, 64)
-	return time.Duration(user+system) * tick
+	return time.Duration(used.Nano())
 }
 
 // Own returns the processor time that this process has used.

@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// Row is one figure. Every benchmark of Muster writes its rows as a JSON array
-// to build/bench/<suite>.json.
+// Row is one figure, with at most one peer.
 type Row struct {
 	// Name of the figure, with its parameters: "put/members=3/callers=64".
 	Name string `json:"name"`
@@ -55,7 +54,12 @@ func Write(w io.Writer, dir, suite string, rows []Row) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	data, err := json.MarshalIndent(rows, "", "  ")
+	return Save(dir, suite, rows)
+}
+
+// Save stores results in dir/<suite>.json.
+func Save(dir, suite string, results any) error {
+	data, err := json.MarshalIndent(results, "", "  ")
 	if err != nil {
 		return err
 	}

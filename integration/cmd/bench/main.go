@@ -1,112 +1,163 @@
-// Command bench measures startup latencies on this machine: the time until a cluster is ready, until a pod
-// responds at its DNS name, and until a pod is running.
+// Command bench measures the control planes of Muster, Kubernetes and Nomad in turn, in a network namespace
+// with no route to the outside.
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/musterhq/muster/integration/bench/load"
+	"github.com/musterhq/muster/integration/bench/api"
+	"github.com/musterhq/muster/integration/bench/controlplane"
 	"github.com/musterhq/muster/integration/bench/report"
 	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 func main() {
-	clusters := flag.Int("clusters", 5, "number of clusters to start sequentially")
-	pods := flag.Int("pods", 30, "number of pods to create sequentially")
-	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, *clusters, *pods); err != nil {
+	if err := run(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, clusters, pods int) error {
-	if err := harness.Isolate(); err != nil {
+func run(ctx context.Context) error {
+	o := api.Options{Progress: os.Stderr}
+	suite := flag.String("suite", "comparison", "`suite` of cases to measure: comparison, api or growth")
+	pattern := flag.String("run", "", "measure only the cases that match this regular `expression`, such as 'create|list'")
+	systems := flag.String("systems", "muster,kubernetes,nomad", "comma-separated `list` of the systems to measure")
+	out := flag.String("out", filepath.Join(harness.Root(), "build", "bench"), "`directory` for the JSON file, the chart and the servers' logs")
+	flag.StringVar(&o.Muster, "muster", harness.Muster(), "`path` of the muster binary to measure")
+	flag.StringVar(&o.Profiles, "profile", "", "`directory` for Muster's CPU and heap profiles; needs the binary that make bench PROFILE=DIR builds")
+	flag.IntVar(&o.Rounds, "rounds", 3, "number of rounds per case; the median is reported")
+	flag.DurationVar(&o.Duration, "duration", 4*time.Second, "time to measure a request rate")
+	flag.DurationVar(&o.Warmup, "warmup", time.Second, "time to send requests before measuring their rate")
+	flag.DurationVar(&o.Idle, "idle", 15*time.Second, "time to measure an idle server")
+	flag.DurationVar(&o.Settle, "settle", 10*time.Second, "time to wait before measuring an idle server")
+	flag.DurationVar(&o.Churn, "churn", 30*time.Second, "time to create and delete pods on simulated agents")
+	flag.Parse()
+	if flag.NArg() > 0 {
+		return fmt.Errorf("unexpected argument %q; select cases with -run", flag.Arg(0))
+	}
+	if o.Rounds < 1 || min(o.Duration, o.Idle, o.Churn) < time.Second {
+		return errors.New("-rounds must be at least 1, and -duration, -idle and -churn at least 1s")
+	}
+	cases, err := selectCases(*suite, *pattern)
+	if err != nil {
 		return err
 	}
-	var ready, answered, running []time.Duration
-	for i := range clusters {
-		fmt.Fprintf(os.Stderr, "cluster %d of %d\n", i+1, clusters)
-		n := 0
-		if i == clusters-1 {
-			n = pods
-		}
-		if err := one(ctx, n, &ready, &answered, &running); err != nil {
-			return err
-		}
+	if o.Muster, err = filepath.Abs(o.Muster); err != nil {
+		return err
 	}
-	rows := []report.Row{
-		report.New("dev-up/servers=3/nodes=2/ready/p50", report.Quantile(ready, 0.5), "ms", 5000),
-		report.New("dev-up/servers=3/nodes=2/ready/max", report.Quantile(ready, 1), "ms", 5000),
-		report.New("dev-up/whoami-answers-by-name/p50", report.Quantile(answered, 0.5), "ms", 10000),
-		report.New("dev-up/whoami-answers-by-name/max", report.Quantile(answered, 1), "ms", 10000),
-		report.New("apply-to-running/pods=1/p50", report.Quantile(running, 0.5), "ms", 400),
-		report.New("apply-to-running/pods=1/p90", report.Quantile(running, 0.9), "ms", 400),
+	results := &report.Comparison{Machine: machine(), Versions: map[string]string{}}
+	if err := prepare(ctx, results, strings.Split(*systems, ","), cases, o.Muster); err != nil {
+		return err
 	}
-	fmt.Println("peer is the target; a ratio below 1 is better than it")
-	return report.Write(os.Stdout, filepath.Join(harness.Root(), "build", "bench"), "main-job", rows)
+	o.Logs = filepath.Join(*out, *suite+"-logs")
+	if err := errors.Join(os.RemoveAll(o.Logs), os.MkdirAll(o.Logs, 0o755)); err != nil {
+		return err
+	}
+	// The generator shares the CPUs with the servers, so it trades memory for CPU time.
+	debug.SetGCPercent(800)
+	debug.SetMemoryLimit(6 << 30)
+	if err := api.Run(ctx, cases, o, results); err != nil {
+		return errors.Join(err, results.Print(os.Stdout))
+	}
+	return write(results, *out, *suite)
 }
 
-// one starts a cluster, measures it and ends it.
-func one(ctx context.Context, pods int, ready, answered, running *[]time.Duration) (err error) {
-	dir, err := os.MkdirTemp("", "muster-bench-")
+func selectCases(suite, pattern string) (cases []api.Case, err error) {
+	expression, err := regexp.Compile(pattern)
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("-run: %w", err)
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	start := time.Now()
-	c, err := harness.Up(ctx, fmt.Sprintf("bench%d", os.Getpid()), filepath.Join(dir, "cluster"), 3, 2)
-	defer func() {
-		if e := c.Down(context.WithoutCancel(ctx)); err == nil {
-			err = e
+	var names []string
+	for _, c := range api.Suites()[suite] {
+		if names = append(names, c.Name); expression.MatchString(c.Name) {
+			cases = append(cases, c)
 		}
-	}()
-	if err != nil {
-		return err
 	}
-	*ready = append(*ready, time.Since(start))
-	if err := c.LoadImages(ctx); err != nil {
-		return err
+	if names == nil {
+		return nil, fmt.Errorf("unknown -suite %q; use comparison, api or growth", suite)
 	}
-	if err := answersByName(ctx, c); err != nil {
-		return err
+	if cases == nil {
+		return nil, fmt.Errorf("-run %q matches none of these cases: %s", pattern, strings.Join(names, ", "))
 	}
-	*answered = append(*answered, time.Since(start))
-	for i := range pods {
-		took, err := applyToRunning(ctx, c, fmt.Sprintf("bench-%d", i))
-		if err != nil {
-			return err
+	return cases, nil
+}
+
+// prepare installs the systems that support one of the cases, isolates the process, and records the systems
+// and their versions in results.
+func prepare(ctx context.Context, results *report.Comparison, systems []string, cases []api.Case, muster string) error {
+	peers := map[string]controlplane.Peer{report.Kubernetes: controlplane.Kubernetes, report.Nomad: controlplane.Nomad}
+	for _, system := range systems {
+		if peer, ok := peers[system]; ok {
+			if !slices.ContainsFunc(cases, func(c api.Case) bool { return slices.Contains(c.Peers, system) }) {
+				continue
+			}
+			if err := peer.Install(); err != nil {
+				return fmt.Errorf("%w\nTo measure only Muster, use -systems muster", err)
+			}
+		} else if system != report.Muster {
+			return fmt.Errorf("unknown system %q in -systems; use muster, kubernetes or nomad", system)
 		}
-		*running = append(*running, took)
+		results.Systems = append(results.Systems, system)
+	}
+	if results.Systems == nil {
+		return errors.New("none of the systems in -systems supports the selected cases")
+	}
+	// The data must be on a disk, and /tmp may be in memory.
+	if err := errors.Join(os.Setenv("TMPDIR", cmp.Or(os.Getenv("TMPDIR"), "/var/tmp")), harness.Isolate()); err != nil {
+		return err
+	}
+	commands := map[string][][2]string{
+		report.Muster:     {{muster, "--version"}},
+		report.Kubernetes: {{controlplane.Kubernetes.Path("kube-apiserver"), "--version"}, {controlplane.Kubernetes.Path("etcd"), "--version"}},
+		report.Nomad:      {{controlplane.Nomad.Path("nomad"), "version"}},
+	}
+	fmt.Println(results.Machine)
+	for _, system := range results.Systems {
+		for _, command := range commands[system] {
+			out, err := harness.Output(ctx, command[0], command[1])
+			if err != nil {
+				return err
+			}
+			version, _, _ := strings.Cut(out, "\n")
+			results.Versions[filepath.Base(command[0])] = version
+			fmt.Println(version)
+		}
 	}
 	return nil
 }
 
-// answersByName applies the examples, asks the node's DNS for the Service's
-// address and the address for an answer, until there is one.
-func answersByName(ctx context.Context, c *harness.Cluster) error {
-	examples := filepath.Join(harness.Root(), "deploy", "examples")
-	if _, err := c.Kubectl(ctx, harness.OwnKubectl(), "", "apply", "-f", examples); err != nil {
-		return err
+func machine() string {
+	model := runtime.GOARCH
+	info, _ := os.ReadFile("/proc/cpuinfo") // The architecture is the fallback.
+	if match := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(info); match != nil {
+		model = string(match[1])
 	}
-	const ask = `set -e
-ip=$(busybox nslookup whoami-clusterip.default.svc.cluster.local 10.96.0.10 | sed -n 's/^Address[ 0-9]*: *\(10\.[0-9.]*\)$/\1/p' | tail -n 1)
-curl -sS --max-time 1 "http://$ip:8080"`
-	return load.Until(ctx, 30*time.Second, func() error {
-		out, err := c.Exec(ctx, "node1", "sh", "-c", ask)
-		if err == nil && !strings.HasPrefix(out, "I'm ") {
-			return fmt.Errorf("answered %q", out)
-		}
-		return err
-	})
+	return fmt.Sprintf("%d cores, %s", runtime.NumCPU(), model)
+}
+
+func write(results *report.Comparison, dir, suite string) error {
+	fmt.Println("\nValues are medians. CPU time and memory are totals of all server processes. A ratio above 1 favours Muster.")
+	err := errors.Join(results.Print(os.Stdout), report.Save(dir, suite, results))
+	if chart := results.Chart(); chart != nil {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, suite+".svg"), chart, 0o644))
+	}
+	fmt.Printf("The results are in %s.*\n", filepath.Join(dir, suite))
+	return err
 }

@@ -1,0 +1,134 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+
+	"github.com/musterhq/muster/integration/bench/load"
+	"github.com/musterhq/muster/internal/model/corefile"
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/pki"
+	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
+	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/sdk/exchange"
+)
+
+// connectTimeout limits the time until an agent has received all existing objects.
+const connectTimeout = 2 * time.Minute
+
+// Agents simulates the API clients of a fleet's agents. Each has its node's identity, a dedicated connection
+// and the watches of a real agent, and reports its pods as RunPods does. Other objects are not decoded.
+type Agents struct {
+	// Servers are gRPC addresses.
+	Servers []string
+	// CA is the cluster's CA.
+	CA *pki.CA
+	// Errors counts the failed watches and pod updates. They are retried.
+	Errors atomic.Int64
+
+	running sync.WaitGroup
+}
+
+// watches returns what package agent watches besides pods, in a cluster without NetworkPolicies and CSI drivers.
+func watches(node string) []*apiv1.WatchRequest {
+	return []*apiv1.WatchRequest{
+		{Type: sdk.TypeNameOf[*corev1.Node]()},
+		{Type: sdk.TypeNameOf[*corev1.Service]()},
+		{Type: sdk.TypeNameOf[*discoveryv1.EndpointSlice]()},
+		{Type: sdk.TypeNameOf[*networkingv1.NetworkPolicy]()},
+		{Type: sdk.TypeNameOf[*networkingv1.ServiceCIDR]()},
+		{Type: sdk.TypeNameOf[*corev1.ConfigMap](), Namespace: corefile.Namespace, FieldSelector: "metadata.name=" + corefile.Name},
+		{Type: sdk.TypeNameOf[*corev1.PersistentVolume](), FieldSelector: volumebinding.HostField + "=" + node},
+	}
+}
+
+// Connect starts the agent of node i, which runs until ctx ends. It returns when the agent has received all
+// existing objects and has reported its pods as running.
+func (a *Agents) Connect(ctx context.Context, i int) error {
+	pair, err := a.CA.IssuePair(pki.NodeIdentity(name(i)), nil, 24*time.Hour)
+	if err != nil {
+		return err
+	}
+	client, err := sdk.Dial(sdk.Config{Servers: a.Servers, TLS: pair.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-agent"})
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { _ = client.Close() })
+	for _, request := range watches(name(i)) {
+		if err := a.keep(ctx, func(synced func()) error { return drain(ctx, client, request, synced) }); err != nil {
+			return fmt.Errorf("watch %s as %s: %w", request.GetType(), name(i), err)
+		}
+	}
+	return a.keep(ctx, func(synced func()) error { return runOwnPods(ctx, client, name(i), synced) })
+}
+
+// Wait waits until all watches have ended.
+func (a *Agents) Wait() { a.running.Wait() }
+
+// keep runs and restarts a watch in the background, and returns when the watch has called synced.
+func (a *Agents) keep(ctx context.Context, watch func(synced func()) error) error {
+	waiting, synced := context.WithTimeout(ctx, connectTimeout)
+	defer synced()
+	var last atomic.Pointer[error]
+	a.running.Go(func() {
+		for err := watch(synced); ctx.Err() == nil; err = watch(synced) {
+			last.Store(&err)
+			a.Errors.Add(1)
+			_ = load.Pause(ctx, time.Second) // The loop checks ctx.
+		}
+	})
+	if <-waiting.Done(); errors.Is(waiting.Err(), context.Canceled) {
+		return ctx.Err()
+	}
+	if err := last.Load(); err != nil {
+		return *err
+	}
+	return waiting.Err()
+}
+
+// drain discards the events of a watch, and records in request where to resume.
+func drain(ctx context.Context, client *sdk.Client, request *apiv1.WatchRequest, synced func()) error {
+	request.SendInitialEvents = request.ResourceVersion == ""
+	stream, err := apiv1.NewObjectServiceClient(client.Conn()).Watch(ctx, request, grpc.ForceCodecV2(exchange.Codec()))
+	for err == nil {
+		var response *apiv1.WatchResponse
+		response, err = stream.Recv()
+		for _, e := range response.GetEvents() {
+			if e.GetInitialEventsEnd() || request.ResourceVersion != "" {
+				request.ResourceVersion = strings.Clone(e.GetResourceVersion())
+				synced()
+			}
+		}
+	}
+	if status.Code(err) != codes.Unavailable {
+		request.ResourceVersion = ""
+	}
+	return err
+}
+
+func runOwnPods(ctx context.Context, client *sdk.Client, node string, synced func()) error {
+	for e, err := range sdk.Watch[*corev1.Pod](ctx, client, sdk.WatchOptions{FieldSelector: "spec.nodeName=" + node, SendInitialEvents: true}).All() {
+		if e.InitialEventsEnd {
+			synced()
+		}
+		if (e.Type == sdk.Added || e.Type == sdk.Modified) && pending(e.Object) {
+			err = runPod(ctx, client, e.Object)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
