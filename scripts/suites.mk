@@ -74,6 +74,9 @@ bench-api: build images ## Measure more API requests, controllers and failover; 
 bench-growth: build ## Measure clusters of up to 5,000 simulated agents and 150,000 pods; ARGS='-run growth'; needs root and 16 GB of memory
 	$(BENCH) -suite growth -rounds 1 $(ARGS)
 
+bench-podstart: images ## Compare the start of 1 and 110 pods with containerd alone; ARGS='-benchtime 1x'; needs root
+	go test -tags e2e,long -run '^$$' -bench PodStart -benchtime 3x -timeout 15m ./integration/e2e/podstart $(ARGS)
+
 bench-install: images ## Measure the time from the install script to a responding Service, on new machines; ARGS='-benchtime 1x'; needs root
 	@$(TOOL) -n nfpm >/dev/null
 	go test -tags e2e,long -run '^$$' -bench Install -benchtime 5x -timeout 15m ./integration/e2e/package $(ARGS)

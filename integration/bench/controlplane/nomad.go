@@ -78,6 +78,7 @@ func (c *ControlPlane) RegisterNomadNodes(ctx context.Context, nodes int) error 
 				"Drivers":    object{"docker": object{"Detected": true, "Healthy": true}},
 				"NodeResources": object{
 					"Cpu": object{"CpuShares": 96000, "TotalCpuCores": 32}, "Memory": object{"MemoryMB": 256 << 10}, "Disk": object{"DiskMB": 1 << 20},
+					"Networks": []object{{"Mode": "host", "Device": "eth0", "IP": "192.0.2.1", "CIDR": "192.0.2.1/32", "MBits": 1000}},
 				},
 			}}, &struct{}{})
 		})

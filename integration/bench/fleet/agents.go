@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -24,9 +23,6 @@ import (
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/exchange"
 )
-
-// connectTimeout limits the time until an agent has received all existing objects.
-const connectTimeout = 2 * time.Minute
 
 // Agents simulates the API clients of a fleet's agents. Each has its node's identity, a dedicated connection
 // and the watches of a real agent, and reports its pods as RunPods does. Other objects are not decoded.
@@ -77,25 +73,21 @@ func (a *Agents) Connect(ctx context.Context, i int) error {
 // Wait waits until all watches have ended.
 func (a *Agents) Wait() { a.running.Wait() }
 
-// keep runs and restarts a watch in the background, and returns when the watch has called synced.
+// keep runs and restarts a watch in the background. It returns when the watch first calls synced, or fails.
 func (a *Agents) keep(ctx context.Context, watch func(synced func()) error) error {
-	waiting, synced := context.WithTimeout(ctx, connectTimeout)
-	defer synced()
-	var last atomic.Pointer[error]
+	first := make(chan error, 1)
+	var once sync.Once
+	report := func(err error) { once.Do(func() { first <- err }) }
 	a.running.Go(func() {
-		for err := watch(synced); ctx.Err() == nil; err = watch(synced) {
-			last.Store(&err)
+		for {
+			report(watch(func() { report(nil) }))
+			if load.Pause(ctx, time.Second) != nil {
+				return
+			}
 			a.Errors.Add(1)
-			_ = load.Pause(ctx, time.Second) // The loop checks ctx.
 		}
 	})
-	if <-waiting.Done(); errors.Is(waiting.Err(), context.Canceled) {
-		return ctx.Err()
-	}
-	if err := last.Load(); err != nil {
-		return *err
-	}
-	return waiting.Err()
+	return <-first
 }
 
 // drain discards the events of a watch, and records in request where to resume.

@@ -42,7 +42,7 @@ func Start(ctx context.Context, client kubernetes.Interface, token string, addre
 	if err != nil {
 		return nil, err
 	}
-	granted, err := join.Join(ctx, join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: name(0), Level: level})
+	granted, err := join.Join(ctx, join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: namePrefix + "probes", Level: level})
 	if err != nil {
 		return nil, err
 	}
