@@ -76,6 +76,9 @@ func microsEach(d time.Duration, count int) float64 {
 
 // generate calls op in a closed loop, and returns the rate, latency and CPU time of the calls.
 func (b *bed) generate(ctx context.Context, callers int, op func(ctx context.Context, caller, n int) error) ([]Figure, error) {
+	if err := b.quiesce(ctx); err != nil {
+		return nil, err
+	}
 	var o load.Outcome
 	var servers, client time.Duration
 	_, err := b.observe(ctx, "", func() (err error) {

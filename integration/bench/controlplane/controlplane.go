@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	startTimeout = 2 * time.Minute
+	timeout = 5 * time.Minute
 	// defaultAccount exists as soon as the controllers run.
 	defaultAccount = "/api/v1/namespaces/default/serviceaccounts/default"
 )
@@ -62,7 +62,7 @@ func (c *ControlPlane) run(program string, args ...string) error {
 // until waits for check to succeed, and fails early if a process exits.
 func (c *ControlPlane) until(ctx context.Context, check func() error) error {
 	var exited error
-	err := load.Until(ctx, startTimeout, func() error {
+	err := load.Until(ctx, timeout, func() error {
 		for _, p := range c.Processes {
 			if exited = p.Exited(); exited != nil {
 				return nil

@@ -26,19 +26,27 @@ var (
 func (p Peer) prefix() string   { return filepath.Join(harness.Root(), "build", p.name+"-"+p.version) }
 func (p Peer) variable() string { return strings.ToUpper(p.name) + "_BIN" }
 
-// Path returns the path of a program: in KUBERNETES_BIN or NOMAD_BIN if that is set, or else below build.
-func (p Peer) Path(program string) string {
+// path returns the path of a program: in KUBERNETES_BIN or NOMAD_BIN if that is set, or else below build.
+func (p Peer) path(program string) string {
 	return filepath.Join(cmp.Or(os.Getenv(p.variable()), filepath.Join(p.prefix(), "bin")), program)
+}
+
+// Programs returns the paths of all programs.
+func (p Peer) Programs() (paths []string) {
+	for _, program := range p.programs {
+		paths = append(paths, p.path(program))
+	}
+	return paths
 }
 
 // Install installs the peer if it is missing. Call it before harness.Isolate, because it needs the network.
 func (p Peer) Install() error {
-	if _, err := os.Stat(p.Path(p.programs[0])); err == nil {
+	if _, err := os.Stat(p.path(p.programs[0])); err == nil {
 		return nil
 	}
 	if _, err := exec.LookPath("micromamba"); err != nil || os.Getenv(p.variable()) != "" {
 		return fmt.Errorf("%s is missing: install micromamba, which then installs %s %s from conda-forge, or set %s to a directory with %s",
-			p.Path(p.programs[0]), p.name, p.version, p.variable(), strings.Join(p.programs, ", "))
+			p.path(p.programs[0]), p.name, p.version, p.variable(), strings.Join(p.programs, ", "))
 	}
 	fmt.Fprintf(os.Stderr, "installing %s %s from conda-forge\n", p.name, p.version)
 	args := []string{"create", "--quiet", "--yes", "--prefix", p.prefix(), "--channel", "conda-forge", p.packages[0] + "=" + p.version}

@@ -40,7 +40,7 @@ func (c *ControlPlane) StartKubernetes(ctx context.Context, benchmark bool, flag
 		"--service-account-issuer=https://kubernetes.default.svc.cluster.local",
 		"--service-account-signing-key-file=accounts.key", "--service-account-key-file=accounts.key")
 	run := func(name string, args ...[]string) error {
-		return c.run(Kubernetes.Path(name), slices.Concat(args...)...)
+		return c.run(Kubernetes.path(name), slices.Concat(args...)...)
 	}
 	if err := c.writeCredentials(user); err != nil {
 		return err

@@ -30,11 +30,11 @@ consul    { auto_advertise = false, server_auto_join = false, client_auto_join =
 limits    { http_max_conns_per_client = 0, rpc_max_conns_per_client = 0 }
 `
 
-// nomadJob has two tasks, like the benchmark's pod. Without an update strategy, Nomad creates no deployment.
+// nomadJob has one task, although the benchmark's pod has two containers, because Nomad signs an identity for
+// each task that it places. Without an update strategy, Nomad creates no deployment.
 const nomadJob = `{"Job": {"ID": %q, "Type": "service", "TaskGroups": [{"Name": "app", "Count": %d,
   "Update": {"MaxParallel": 0}, "Meta": {"app": "bench"}, "Tasks": [
-  {"Name": "web", "Driver": "docker", "Config": {"image": "registry.example.com/team/web:v1.2.3"}, "Resources": {"CPU": 1, "MemoryMB": 10}},
-  {"Name": "sidecar", "Driver": "docker", "Config": {"image": "registry.example.com/team/sidecar:v4.5.6"}, "Resources": {"CPU": 1, "MemoryMB": 10}}]}]}}`
+  {"Name": "web", "Driver": "docker", "Config": {"image": "registry.example.com/team/web:v1.2.3"}, "Resources": {"CPU": 1, "MemoryMB": 10}}]}]}}`
 
 const nomadAPI, nomadRPC = "http://127.0.0.1:4646/v1", "127.0.0.1:4647"
 
@@ -43,7 +43,7 @@ func (c *ControlPlane) StartNomad(ctx context.Context) error {
 	if err := os.WriteFile(filepath.Join(c.Dir, "nomad.hcl"), []byte(nomadConfig), 0o600); err != nil {
 		return err
 	}
-	if err := c.run(Nomad.Path("nomad"), "agent", "-config=nomad.hcl", "-data-dir="+filepath.Join(c.Dir, "data")); err != nil {
+	if err := c.run(Nomad.path("nomad"), "agent", "-config=nomad.hcl", "-data-dir="+filepath.Join(c.Dir, "data")); err != nil {
 		return err
 	}
 	return c.until(ctx, func() error {

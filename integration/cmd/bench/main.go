@@ -21,6 +21,7 @@ import (
 
 	"github.com/musterhq/muster/integration/bench/api"
 	"github.com/musterhq/muster/integration/bench/controlplane"
+	"github.com/musterhq/muster/integration/bench/process"
 	"github.com/musterhq/muster/integration/bench/report"
 	"github.com/musterhq/muster/integration/framework/harness"
 )
@@ -103,6 +104,7 @@ func selectCases(suite, pattern string) (cases []api.Case, err error) {
 // and their versions in results.
 func prepare(ctx context.Context, results *report.Comparison, systems []string, cases []api.Case, muster string) error {
 	peers := map[string]controlplane.Peer{report.Kubernetes: controlplane.Kubernetes, report.Nomad: controlplane.Nomad}
+	var programs []string
 	for _, system := range systems {
 		if peer, ok := peers[system]; ok {
 			if !slices.ContainsFunc(cases, func(c api.Case) bool { return slices.Contains(c.Peers, system) }) {
@@ -111,7 +113,10 @@ func prepare(ctx context.Context, results *report.Comparison, systems []string, 
 			if err := peer.Install(); err != nil {
 				return fmt.Errorf("%w\nTo measure only Muster, use -systems muster", err)
 			}
-		} else if system != report.Muster {
+			programs = append(programs, peer.Programs()...)
+		} else if system == report.Muster {
+			programs = append(programs, muster)
+		} else {
 			return fmt.Errorf("unknown system %q in -systems; use muster, kubernetes or nomad", system)
 		}
 		results.Systems = append(results.Systems, system)
@@ -123,22 +128,18 @@ func prepare(ctx context.Context, results *report.Comparison, systems []string, 
 	if err := errors.Join(os.Setenv("TMPDIR", cmp.Or(os.Getenv("TMPDIR"), "/var/tmp")), harness.Isolate()); err != nil {
 		return err
 	}
-	commands := map[string][][2]string{
-		report.Muster:     {{muster, "--version"}},
-		report.Kubernetes: {{controlplane.Kubernetes.Path("kube-apiserver"), "--version"}, {controlplane.Kubernetes.Path("etcd"), "--version"}},
-		report.Nomad:      {{controlplane.Nomad.Path("nomad"), "version"}},
-	}
 	fmt.Println(results.Machine)
-	for _, system := range results.Systems {
-		for _, command := range commands[system] {
-			out, err := harness.Output(ctx, command[0], command[1])
-			if err != nil {
-				return err
-			}
-			version, _, _ := strings.Cut(out, "\n")
-			results.Versions[filepath.Base(command[0])] = version
-			fmt.Println(version)
+	for _, program := range programs {
+		if err := process.Evict(program); err != nil {
+			return err
 		}
+		out, err := harness.Output(ctx, program, "--version")
+		if err != nil {
+			return err
+		}
+		version, _, _ := strings.Cut(out, "\n")
+		results.Versions[filepath.Base(program)] = version
+		fmt.Printf("%-24s %s\n", filepath.Base(program), version)
 	}
 	return nil
 }
