@@ -10,6 +10,8 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/integration/bench/controlplane"
 )
 
 var nodes = []string{"fake-node-1", "fake-node-2"}
@@ -20,7 +22,7 @@ func (p *pair) addNodes() {
 	for _, name := range nodes {
 		p.ensure("/api/v1/nodes", object{
 			"metadata": object{"name": name, "labels": object{"kubernetes.io/hostname": name, "topology.kubernetes.io/zone": "east"}},
-			"status": object{"capacity": capacity, "nodeInfo": object{"kubeletVersion": "v" + kubernetesVersion}, "conditions": []object{
+			"status": object{"capacity": capacity, "nodeInfo": object{"kubeletVersion": "v" + controlplane.Kubernetes.Version}, "conditions": []object{
 				{"type": "Ready", "status": "True", "reason": "KubeletReady", "lastHeartbeatTime": metav1.Now(), "lastTransitionTime": metav1.Now()},
 			}},
 		})

@@ -13,7 +13,9 @@ import (
 
 // Peer is another cluster manager, as conda-forge distributes it.
 type Peer struct {
-	name, version      string
+	name string
+	// Version is the version that Install installs.
+	Version            string
 	packages, programs []string
 }
 
@@ -23,7 +25,7 @@ var (
 	Nomad      = Peer{"nomad", "1.11.3", []string{"nomad"}, []string{"nomad"}}
 )
 
-func (p Peer) prefix() string   { return filepath.Join(harness.Root(), "build", p.name+"-"+p.version) }
+func (p Peer) prefix() string   { return filepath.Join(harness.Root(), "build", p.name+"-"+p.Version) }
 func (p Peer) variable() string { return strings.ToUpper(p.name) + "_BIN" }
 
 // path returns the path of a program: in KUBERNETES_BIN or NOMAD_BIN if that is set, or else below build.
@@ -46,10 +48,10 @@ func (p Peer) Install() error {
 	}
 	if _, err := exec.LookPath("micromamba"); err != nil || os.Getenv(p.variable()) != "" {
 		return fmt.Errorf("%s is missing: install micromamba, which then installs %s %s from conda-forge, or set %s to a directory with %s",
-			p.path(p.programs[0]), p.name, p.version, p.variable(), strings.Join(p.programs, ", "))
+			p.path(p.programs[0]), p.name, p.Version, p.variable(), strings.Join(p.programs, ", "))
 	}
-	fmt.Fprintf(os.Stderr, "installing %s %s from conda-forge\n", p.name, p.version)
-	args := []string{"create", "--quiet", "--yes", "--prefix", p.prefix(), "--channel", "conda-forge", p.packages[0] + "=" + p.version}
+	fmt.Fprintf(os.Stderr, "installing %s %s from conda-forge\n", p.name, p.Version)
+	args := []string{"create", "--quiet", "--yes", "--prefix", p.prefix(), "--channel", "conda-forge", p.packages[0] + "=" + p.Version}
 	if out, err := exec.Command("micromamba", append(args, p.packages[1:]...)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("install %s: %w\n%s", p.name, err, out)
 	}

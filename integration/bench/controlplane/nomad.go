@@ -74,7 +74,7 @@ func (c *ControlPlane) RegisterNomadNodes(ctx context.Context, nodes int) error 
 		return c.until(ctx, func() error {
 			return client.Call("Node.Register", object{"Region": "global", "Node": object{
 				"ID": uuid.NewUUID(), "SecretID": secret, "Name": fmt.Sprintf("fleet-%04d", i), "Datacenter": "dc1", "Status": "ready",
-				"Attributes": object{"kernel.name": "linux", "nomad.version": Nomad.version},
+				"Attributes": object{"kernel.name": "linux", "nomad.version": Nomad.Version},
 				"Drivers":    object{"docker": object{"Detected": true, "Healthy": true}},
 				"NodeResources": object{
 					"Cpu": object{"CpuShares": 96000, "TotalCpuCores": 32}, "Memory": object{"MemoryMB": 256 << 10}, "Disk": object{"DiskMB": 1 << 20},

@@ -3,6 +3,7 @@ package process_test
 import (
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/musterhq/muster/integration/bench/process"
 	"github.com/musterhq/muster/internal/testing/poll"
@@ -18,7 +19,7 @@ func TestUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Kill()
-	poll.True(t, "the process has used CPU time", func() bool { return p.Used() > 0 })
+	poll.True(t, "the process has used CPU time", func() bool { return p.Used() > 10*time.Millisecond })
 	if bytes, err := p.Resident(); err != nil || bytes < 100<<10 || bytes > 100<<20 {
 		t.Errorf("%d bytes resident, %v", bytes, err)
 	}
