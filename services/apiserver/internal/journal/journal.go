@@ -18,6 +18,7 @@ import (
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/journal/record"
@@ -28,8 +29,8 @@ import (
 )
 
 const (
-	// batchDelay is how long events collect before they are recorded.
-	batchDelay = 100 * time.Millisecond
+	// batchDelay is the longest that events collect before they are recorded.
+	batchDelay = 250 * time.Millisecond
 	// The size is checked every tidyInterval, or every idleInterval in a cluster without writes. The files are
 	// examined only if they have grown or exceed the limit, and every idleInterval.
 	tidyInterval, idleInterval = time.Second, 30 * time.Second
@@ -156,7 +157,7 @@ func (j *Journal) wait(ctx context.Context, revision uint64) {
 	idle, cancel := context.WithTimeout(ctx, idleInterval)
 	defer cancel()
 	if j.store.Reach(idle, revision+1) == nil {
-		sleep(ctx, batchDelay)
+		tick.Wait(ctx, batchDelay)
 	}
 }
 

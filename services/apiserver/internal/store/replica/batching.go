@@ -42,6 +42,7 @@ func (q *proposals) start() *batch {
 	b := q.next
 	b.begun, b.size, b.started = q.replica.config.Store.Transactions(), b.count, time.Now()
 	q.lingering = false
+	q.linger.Stop()
 	q.inFlight++
 	q.inFlightCount += b.size
 	if q.next = nil; q.held != nil {
@@ -66,6 +67,7 @@ func (q *proposals) startLinger(b *batch) {
 	if q.next != nil {
 		q.expected += q.next.count
 	}
-	q.lingering = true
-	q.linger.Reset(min(lingerFactor*time.Since(b.started), maxLinger))
+	if q.lingering = q.expected > 1; q.lingering {
+		q.linger.Reset(min(lingerFactor*time.Since(b.started), maxLinger))
+	}
 }

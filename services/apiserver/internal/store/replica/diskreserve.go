@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -21,8 +22,12 @@ const (
 	// else continues. It covers the next log segment, which is the largest single allocation, elections, and
 	// what other programs write between two checks.
 	reserveBytes = 96 << 20
-	// checkInterval is how often free space and pending key rotations are checked.
+	// checkInterval is how often free space is checked, and whether encryption at rest has begun.
 	checkInterval = 500 * time.Millisecond
+	// A sole member checks less often, up to maxCheckInterval, while its free space would last that long at
+	// maxFillRate, in bytes per second.
+	maxCheckInterval = 5 * time.Second
+	maxFillRate      = 2 << 30
 )
 
 // diskReserve keeps writes from filling the log's disk. On a full disk Raft could not elect a leader, and
@@ -73,12 +78,12 @@ func (m *diskReserve) rejection() error {
 
 func (m *diskReserve) run(ctx context.Context) error {
 	for m.free != nil && ctx.Err() == nil {
-		changed := m.replica.leaders.change()
-		m.check(ctx)
-		again := time.NewTimer(checkInterval)
+		changed, membersChanged := m.replica.leaders.change(), m.replica.membersChanged.Changed()
+		again := time.NewTimer(tick.Until(nextCheck(m.check(ctx), len(m.replica.Members()))))
 		select {
 		case <-again.C:
 		case <-changed: // this member may be the leader now
+		case <-membersChanged:
 		case <-ctx.Done():
 		}
 		again.Stop()
@@ -86,13 +91,22 @@ func (m *diskReserve) run(ctx context.Context) error {
 	return nil
 }
 
-// check measures the local disk and, on the leader, queries the voters.
-func (m *diskReserve) check(ctx context.Context) {
+// nextCheck returns the delay until free space is checked again.
+func nextCheck(free uint64, members int) time.Duration {
+	if members > 1 || free < reserveBytes {
+		return checkInterval
+	}
+	lasts := time.Duration((free-reserveBytes)/maxFillRate) * time.Second
+	return min(max(lasts, checkInterval), maxCheckInterval)
+}
+
+// check measures the local disk and, on the leader, queries the voters. It returns the free bytes, or 0.
+func (m *diskReserve) check(ctx context.Context) uint64 {
 	log := m.replica.config.Logger
 	bytes, err := m.free()
 	if err != nil {
 		log.Warn("checking free disk space failed", "error", err)
-		return
+		return 0
 	}
 	full := bytes < reserveBytes
 	if m.full.Swap(full) != full {
@@ -103,6 +117,7 @@ func (m *diskReserve) check(ctx context.Context) {
 		}
 	}
 	m.updateAdmission(ctx)
+	return bytes
 }
 
 // updateAdmission decides whether the leader accepts writes.

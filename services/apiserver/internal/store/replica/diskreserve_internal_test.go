@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
@@ -64,6 +65,18 @@ func TestDiskFullErrorIsForwarded(t *testing.T) {
 	for _, err := range []error{errNotLeader, asStatus(errNotLeader), asStatus(ErrDamaged)} {
 		if isDiskFull(err) {
 			t.Errorf("%v is taken for a want of room", err)
+		}
+	}
+}
+
+func TestOnlyASoleMemberWithAmpleSpaceChecksLessOften(t *testing.T) {
+	for _, c := range []struct {
+		free    uint64
+		members int
+		want    time.Duration
+	}{{0, 1, checkInterval}, {1 << 30, 1, checkInterval}, {5 << 30, 1, 2 * time.Second}, {1 << 63, 1, maxCheckInterval}, {1 << 40, 3, checkInterval}} {
+		if got := nextCheck(c.free, c.members); got != c.want {
+			t.Errorf("%d bytes and %d members: %v, want %v", c.free, c.members, got, c.want)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
@@ -10,6 +12,11 @@ import (
 
 // Term is the one of elections.
 func (r *Replica) Term() uint64 { return r.raft.CurrentTerm() }
+
+// Lease returns the leader lease in use.
+func (r *Replica) Lease() time.Duration {
+	return r.latency.config.Load().(raft.Config).LeaderLeaseTimeout
+}
 
 // MissLeader has a member look whether its leader's process has ended.
 func (r *Replica) MissLeader() { r.failover.trigger() }

@@ -23,6 +23,9 @@ const (
 	measureInterval = 5 * time.Second
 	// firstSamples is how often a new link is measured while it seems slow. A member that starts is busy.
 	firstSamples = 8
+	// soleLease is the lease of a leader without other members. Raft wakes up to check the lease even then.
+	// A running timer cannot be shortened, so the first check after a member joins can be this late.
+	soleLease = 2 * time.Second
 )
 
 // latency measures the round-trip times to the other members, and extends Raft's timeouts on slow links.
@@ -71,6 +74,7 @@ func (l *latency) run(ctx context.Context) error {
 	var measuring sync.WaitGroup
 	defer measuring.Wait()
 	r := l.replica
+	settled := false // neither the leader nor the members changed in the last interval
 	for {
 		leaderChanged, membersChanged := r.leaders.change(), r.membersChanged.Changed()
 		links := l.update()
@@ -80,13 +84,17 @@ func (l *latency) run(ctx context.Context) error {
 			}
 		}
 		var again <-chan time.Time
-		if len(links) > 0 || !r.IsLeader() {
+		if settled && len(links) == 0 && r.IsLeader() {
+			l.extendLease()
+		} else {
 			again = time.After(measureInterval)
 		}
+		settled = false
 		select {
 		case <-leaderChanged:
 		case <-membersChanged:
 		case <-again:
+			settled = true
 		case <-ctx.Done():
 			return nil
 		}
@@ -160,6 +168,13 @@ func (l *latency) apply() {
 	}
 	// The lease includes non-voters, because a promotion takes effect before it is announced.
 	l.setLease(rtt.Timeout(l.members, lan.Lease))
+}
+
+// extendLease applies soleLease until the next update.
+func (l *latency) extendLease() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.setLease(max(soleLease, l.replica.config.Timing.Lease))
 }
 
 func (l *latency) setLease(lease time.Duration) {

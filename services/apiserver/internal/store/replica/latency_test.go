@@ -45,3 +45,25 @@ func TestTimeoutsFollowTheRoundTripTime(t *testing.T) {
 		}
 	})
 }
+
+func TestASoleMemberExtendsItsLeaseUntilOthersJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		defer c.stop()
+		first := c.members[0]
+		time.Sleep(10 * time.Second)
+		if lease := first.Lease(); lease < time.Second {
+			t.Errorf("the lease of a sole member is %v", lease)
+		}
+		c.start(1, false)
+		c.start(2, false)
+		c.join()
+		time.Sleep(10 * time.Second)
+		c.network.setCut(first.id, true)
+		defer c.network.setCut(first.id, false)
+		time.Sleep(300 * time.Millisecond)
+		if first.IsLeader() {
+			t.Error("a leader without a quorum did not step down")
+		}
+	})
+}

@@ -36,9 +36,14 @@ type purge struct {
 
 func (p *purge) run(ctx context.Context) error {
 	for p.replica.storage.keys != nil && ctx.Err() == nil {
-		wait := checkInterval
+		store, wait := p.replica.config.Store, checkInterval
+		revision, encrypted := store.View().Revision(), p.replica.storage.keys.Ring.Current() != nil
 		if err := p.reconcile(ctx); err == nil {
 			p.lastError.Store(nil)
+			if encrypted { // only a request in the state leads to another key
+				store.WaitChange(ctx, encryptionTable, revision)
+				continue
+			}
 		} else if ctx.Err() == nil {
 			wait = purgeRetry
 			text := err.Error()
