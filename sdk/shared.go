@@ -1,22 +1,30 @@
 package sdk
 
 import (
+	"fmt"
 	"runtime"
 	"sync"
 	"weak"
 
+	"google.golang.org/protobuf/types/known/anypb"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/musterhq/muster/sdk/internal/dedup"
 )
 
 // Shared deduplicates pods and nodes between the informers of several clients in one process. These objects
 // make up most of the caches of a large cluster. They are cached without metadata.managedFields; updating
-// such an object leaves that field unchanged on the server.
+// such an object leaves that field unchanged on the server. The replicas of a workload also share their equal
+// fields.
 //
-// Shared holds only weak references, so objects that no informer holds are garbage collected.
+// Shared holds only weak references to the objects, so those that no informer holds are garbage collected.
 type Shared struct {
 	pods  versions[corev1.Pod]
 	nodes versions[corev1.Node]
+
+	decoding sync.Mutex // held from the lookup of a version until it is stored, so that it is decoded once
+	decoder  dedup.Decoder
 }
 
 // Object returns the instance to cache for obj: another informer's instance of the same version, or else
@@ -33,6 +41,30 @@ func (s *Shared) Object(obj AnyObject) AnyObject {
 	return obj
 }
 
+// decode returns the shared instance of an encoded pod or node, and nil for other types.
+func (s *Shared) decode(encoded *anypb.Any, resourceVersion string) (AnyObject, error) {
+	switch encoded.GetTypeUrl() {
+	case typeURLPrefix + "k8s.io.api.core.v1.Pod":
+		return decodeOnce(s, &s.pods, s.decoder.Pod, encoded.GetValue(), resourceVersion)
+	case typeURLPrefix + "k8s.io.api.core.v1.Node":
+		return decodeOnce(s, &s.nodes, s.decoder.Node, encoded.GetValue(), resourceVersion)
+	}
+	return nil, nil
+}
+
+func decodeOnce[T any](s *Shared, known *versions[T], decode func([]byte) (*T, error), raw []byte, resourceVersion string) (AnyObject, error) {
+	s.decoding.Lock()
+	defer s.decoding.Unlock()
+	if have := known.get(version{dedup.UID(raw), resourceVersion}); have != nil {
+		return any(have).(AnyObject), nil
+	}
+	obj, err := decode(raw)
+	if err != nil {
+		return nil, fmt.Errorf("decode %s: %w", TypeNameOf[T](), err)
+	}
+	return s.Object(any(obj).(AnyObject)), nil
+}
+
 type version struct {
 	uid             types.UID
 	resourceVersion string
@@ -41,6 +73,13 @@ type version struct {
 type versions[T any] struct {
 	mu    sync.Mutex
 	known map[version]weak.Pointer[T]
+}
+
+// get returns the canonical instance of a version, or nil.
+func (v *versions[T]) get(of version) *T {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.known[of].Value()
 }
 
 // one returns the canonical instance of a version.

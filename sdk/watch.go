@@ -74,6 +74,9 @@ type WatchOptions struct {
 	// NetworkOnly limits pods to the fields that network policies use (names, labels, IP addresses, phase
 	// and container ports), and omits changes to other fields.
 	NetworkOnly bool
+	// Shared returns the pods and nodes of the client's [Config.Shared], if that is set. They must not be
+	// modified.
+	Shared bool
 }
 
 // Watcher is a stream of changes. It is not safe for concurrent use.
@@ -178,7 +181,7 @@ func (w *Watcher[T]) receive() ([]Event[T], error) {
 	}
 	events := make([]Event[T], 0, len(resp.GetEvents()))
 	for _, e := range resp.GetEvents() {
-		ev, err := decodeEvent[T](e)
+		ev, err := w.decodeEvent(e)
 		if err != nil {
 			return nil, err
 		}
@@ -204,7 +207,7 @@ func (w *Watcher[T]) passed(ev Event[T]) {
 }
 
 // decodeEvent decodes an event without retaining the receive buffer.
-func decodeEvent[T AnyObject](e *apiv1.WatchEvent) (Event[T], error) {
+func (w *Watcher[T]) decodeEvent(e *apiv1.WatchEvent) (Event[T], error) {
 	ev := Event[T]{ResourceVersion: strings.Clone(e.GetResourceVersion()), InitialEventsEnd: e.GetInitialEventsEnd()}
 	switch e.GetType() {
 	case apiv1.EventType_EVENT_TYPE_ADDED:
@@ -218,6 +221,14 @@ func decodeEvent[T AnyObject](e *apiv1.WatchEvent) (Event[T], error) {
 		return ev, nil
 	default:
 		return ev, fmt.Errorf("watch %s: unknown event type %v", TypeNameOf[T](), e.GetType())
+	}
+	// A Deleted event has the new resourceVersion, but the object as it was before the change.
+	if shared := w.client.Shared(); shared != nil && w.opts.Shared && !w.opts.NetworkOnly && ev.Type != Deleted {
+		obj, err := shared.decode(e.GetObject(), ev.ResourceVersion)
+		if typed, ok := obj.(T); ok || err != nil {
+			ev.Object = typed
+			return ev, err
+		}
 	}
 	var err error
 	ev.Object, err = unwrap[T](e.GetObject())

@@ -66,7 +66,7 @@ type Informer[T sdk.AnyObject] struct {
 	typ    string
 	watch  func(context.Context, sdk.WatchOptions) *sdk.Watcher[T]
 	trim   func(T)
-	share  func(T) T
+	shared bool // see sdk.WatchOptions
 	store  *store[T]
 	synced chan struct{}
 	once   sync.Once
@@ -79,9 +79,7 @@ func New[T sdk.AnyObject](client *sdk.Client, opts Options) *Informer[T] {
 	i := newInformer(opts, sdk.TypeNameOf[T](), func(ctx context.Context, o sdk.WatchOptions) *sdk.Watcher[T] {
 		return sdk.Watch[T](ctx, client, o)
 	})
-	if shared := client.Shared(); shared != nil {
-		i.share = func(obj T) T { return shared.Object(obj).(T) }
-	}
+	i.shared = true
 	return i
 }
 
@@ -102,7 +100,7 @@ func newInformer[T sdk.AnyObject](opts Options, typ string, watch func(context.C
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Informer[T]{
-		opts: opts, typ: typ, watch: watch, trim: func(T) {}, share: func(obj T) T { return obj },
+		opts: opts, typ: typ, watch: watch, trim: func(T) {},
 		log:    opts.Logger.With("component", "informer", "type", typ),
 		store:  newStore[T](opts.TrackMutations),
 		synced: make(chan struct{}),
@@ -116,13 +114,17 @@ func (i *Informer[T]) AddIndex(name string, values func(T) []string) { i.store.a
 // Trim sets a function that can clear unneeded fields of each object before it is cached. Trimmed objects
 // are not shared with other informers. Call it before Run.
 func (i *Informer[T]) Trim(trim func(T)) {
-	i.trim = trim
-	i.share = func(obj T) T { return obj }
+	i.trim, i.shared = trim, false
 }
 
 // Preload fills the cache with objects that were saved earlier. HasSynced remains false, and the
 // first list replaces them. Call it before Run.
-func (i *Informer[T]) Preload(objects []T) { i.replace(objects) }
+func (i *Informer[T]) Preload(objects []T) {
+	for _, obj := range objects {
+		i.trim(obj)
+	}
+	i.replace(objects)
+}
 
 // OnChange registers a handler for every change: old is nil for a creation, and new is nil for a deletion.
 // The handler is called immediately for all cached objects. The returned function unregisters it. A slow
@@ -232,7 +234,7 @@ func (i *Informer[T]) Run(ctx context.Context) error {
 func (i *Informer[T]) listAndWatch(ctx context.Context) (listed bool, err error) {
 	w := i.watch(ctx, sdk.WatchOptions{
 		Namespace: i.opts.Namespace, LabelSelector: i.opts.LabelSelector, FieldSelector: i.opts.FieldSelector,
-		SendInitialEvents: true, NetworkOnly: i.opts.NetworkOnly,
+		SendInitialEvents: true, NetworkOnly: i.opts.NetworkOnly, Shared: i.shared,
 	})
 	defer w.Stop()
 	var initial []T
@@ -245,6 +247,7 @@ func (i *Informer[T]) listAndWatch(ctx context.Context) (listed bool, err error)
 		for ; n < len(events) && !listed; n++ {
 			switch ev := events[n]; ev.Type {
 			case sdk.Added, sdk.Modified:
+				i.trim(ev.Object)
 				initial = append(initial, ev.Object)
 			case sdk.Bookmark:
 				if listed = ev.InitialEventsEnd; listed {
@@ -264,6 +267,7 @@ func (i *Informer[T]) apply(events []sdk.Event[T]) {
 	for _, ev := range events {
 		switch ev.Type {
 		case sdk.Added, sdk.Modified:
+			i.trim(ev.Object)
 			i.put(ev.Object)
 		case sdk.Deleted:
 			i.remove(ev.Object)
@@ -297,8 +301,6 @@ func (i *Informer[T]) put(obj T) {
 	} else if was && old.GetResourceVersion() == obj.GetResourceVersion() && obj.GetResourceVersion() != "" {
 		return
 	}
-	i.trim(obj)
-	obj = i.share(obj)
 	old = i.store.put(obj)
 	i.notify(old, obj)
 }

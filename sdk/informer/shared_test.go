@@ -94,3 +94,31 @@ func TestWithoutClient(t *testing.T) {
 		t.Error("it has synced")
 	}
 }
+
+// TestSharedIgnoresDeletedEvents covers a pod that leaves a selector. That event has the new resourceVersion, and may
+// have the old content.
+func TestSharedIgnoresDeletedEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := sdktest.New(t).Client(t, func(c *sdk.Config) { c.Shared = new(sdk.Shared) })
+		pod, err := sdk.Create(t.Context(), client, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p", Labels: map[string]string{"app": "a"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		pod.Labels["app"] = "b"
+		if _, err := sdk.Update(t.Context(), client, pod); err != nil {
+			t.Fatal(err)
+		}
+		next := func(selector string) sdk.Event[*corev1.Pod] {
+			w := sdk.Watch[*corev1.Pod](t.Context(), client, sdk.WatchOptions{LabelSelector: selector, ResourceVersion: pod.ResourceVersion, Shared: true})
+			defer w.Stop()
+			events, err := w.Next()
+			if err != nil {
+				t.Fatal(err)
+			}
+			return events[0]
+		}
+		if left, changed := next("app=a"), next(""); left.Type != sdk.Deleted || left.Object == changed.Object || changed.Object.Labels["app"] != "b" {
+			t.Errorf("got %v and %v", left, changed)
+		}
+	})
+}

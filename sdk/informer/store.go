@@ -44,13 +44,13 @@ func (s *store[T]) addIndex(name string, values func(T) []string) {
 	}
 	ix := &index[T]{values: values, keys: map[string]map[objectKey]struct{}{}}
 	for k, obj := range s.objects {
-		ix.add(k, obj)
+		ix.add(k, values(obj))
 	}
 	s.indexes[name] = ix
 }
 
-func (ix *index[T]) add(k objectKey, obj T) {
-	for _, v := range ix.values(obj) {
+func (ix *index[T]) add(k objectKey, values []string) {
+	for _, v := range values {
 		if ix.keys[v] == nil {
 			ix.keys[v] = map[objectKey]struct{}{}
 		}
@@ -58,8 +58,8 @@ func (ix *index[T]) add(k objectKey, obj T) {
 	}
 }
 
-func (ix *index[T]) drop(k objectKey, obj T) {
-	for _, v := range ix.values(obj) {
+func (ix *index[T]) drop(k objectKey, values []string) {
+	for _, v := range values {
 		if delete(ix.keys[v], k); len(ix.keys[v]) == 0 {
 			delete(ix.keys, v)
 		}
@@ -90,12 +90,20 @@ func (s *store[T]) byIndex(name string, values ...string) []T {
 	if ix == nil {
 		return nil
 	}
+	out := []T{}
+	if len(values) == 1 {
+		return s.appendObjects(out, ix.keys[values[0]])
+	}
 	found := map[objectKey]struct{}{}
 	for _, v := range values {
 		maps.Copy(found, ix.keys[v])
 	}
-	out := make([]T, 0, len(found))
-	for k := range found {
+	return s.appendObjects(out, found)
+}
+
+func (s *store[T]) appendObjects(out []T, keys map[objectKey]struct{}) []T {
+	out = slices.Grow(out, len(keys))
+	for k := range keys {
 		out = append(out, s.objects[k])
 	}
 	return out
@@ -120,10 +128,14 @@ func (s *store[T]) put(obj T) (old T) {
 	defer s.mu.Unlock()
 	old, was := s.objects[k]
 	for _, ix := range s.indexes {
+		var before []string
 		if was {
-			ix.drop(k, old)
+			before = ix.values(old)
 		}
-		ix.add(k, obj)
+		if now := ix.values(obj); !slices.Equal(before, now) {
+			ix.drop(k, before)
+			ix.add(k, now)
+		}
 	}
 	s.objects[k] = obj
 	if s.encoded != nil {
@@ -141,7 +153,7 @@ func (s *store[T]) remove(obj T) bool {
 		return false
 	}
 	for _, ix := range s.indexes {
-		ix.drop(k, old)
+		ix.drop(k, ix.values(old))
 	}
 	delete(s.objects, k)
 	delete(s.encoded, k)
