@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -70,13 +69,6 @@ type Monitor struct {
 	stepDownSignal chan struct{}       // capacity 1
 }
 
-// target is a node under probe.
-type target struct {
-	poke chan struct{} // requests an immediate probe; capacity 1
-	// roundTrip is the measured round-trip time to the node, or 0.
-	roundTrip atomic.Int64
-}
-
 // NewMonitor creates a monitor. Call it before the caches run.
 func NewMonitor(client *sdk.Client, caches *controller.Caches, events Recorder, prober *Prober, logger *slog.Logger) *Monitor {
 	return &Monitor{
@@ -94,6 +86,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
+	defer m.wakeAll()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer m.outages.clear()
@@ -116,115 +109,51 @@ func (m *Monitor) Run(ctx context.Context) error {
 	}
 }
 
-// follow starts probing a node, unless it is already being probed.
-func (m *Monitor) follow(ctx context.Context, running *sync.WaitGroup, node *corev1.Node) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.targets[node.Name] != nil || ctx.Err() != nil {
-		return
+// check probes a node once, and returns the time until the next probe.
+func (m *Monitor) check(ctx context.Context, node *corev1.Node, t *target) time.Duration {
+	if external(node) {
+		return m.checkHeartbeat(ctx, node, &t.heartbeat)
 	}
-	t := &target{poke: make(chan struct{}, 1)}
-	m.targets[node.Name] = t
-	running.Go(func() { m.watch(ctx, node.Name, HealthOf(node), t) })
-}
-
-// lookup returns the node, or drops its target when there is none any more. Both
-// happen under the lock, so that a node that comes back is followed again.
-func (m *Monitor) lookup(ctx context.Context, name string) (*corev1.Node, bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	node, ok := m.nodes.Get("", name)
-	if !ok || ctx.Err() != nil {
-		delete(m.targets, name)
-		delete(m.silent, name)
-		m.outages.note(name, false, time.Now())
-		return nil, false
+	if now := m.tunnels != nil && nodelink.Tunnelled(node); now != t.tunnelled {
+		// Failures of the previous kind of probe no longer count.
+		t.tunnelled, t.indirect, t.outage = now, indirectResult{}, tunnelOutage{}
+		m.note(node.Name, false)
 	}
-	return node, true
-}
-
-// hint triggers an immediate probe of a node.
-func (m *Monitor) hint(name string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if t := m.targets[name]; t != nil {
-		select {
-		case t.poke <- struct{}{}:
-		default:
-		}
+	var report Report
+	var certain bool
+	if t.tunnelled {
+		t.conn.close()
+		report, certain = m.checkTunnel(ctx, node, t, &t.outage)
+	} else {
+		report, certain = m.checkDirectly(ctx, node, t)
 	}
-}
-
-// watch probes one node until it is deleted.
-func (m *Monitor) watch(ctx context.Context, name string, health Health, t *target) {
-	l := m.prober.agentConn(name)
-	defer l.close()
-	var heartbeat heartbeat
-	var indirect indirectResult
-	var outage tunnelOutage
-	var tunnelled bool
-	for {
-		node, ok := m.lookup(ctx, name)
-		if !ok {
-			return
-		}
-		if external(node) {
-			t.wait(ctx, m.checkHeartbeat(ctx, node, &heartbeat))
-			continue
-		}
-		var report Report
-		var certain bool
-		if now := m.tunnels != nil && nodelink.Tunnelled(node); now != tunnelled {
-			// Failures of the previous kind of probe no longer count.
-			tunnelled, indirect, outage = now, indirectResult{}, tunnelOutage{}
-			m.note(name, false)
-		}
-		if tunnelled {
-			l.close()
-			report, certain = m.checkTunnel(ctx, node, t, &outage)
-		} else {
-			report, certain = m.checkDirectly(ctx, node, t, l, &indirect)
-		}
-		if ctx.Err() != nil {
-			continue
-		}
-		// Gossip may report a node alive that reaches other nodes but no server.
-		if certain || !tunnelled && !m.isolated() {
-			m.outages.probed(name, report, time.Now())
-		}
-		if !certain {
-			t.wait(ctx, failingInterval)
-			continue
-		}
-		health = health.After(report, time.Now())
-		t.wait(ctx, min(m.updateCondition(ctx, name, health, report), m.outages.maxProbeInterval(name)))
+	if ctx.Err() != nil {
+		return 0
 	}
+	// Gossip may report a node alive that reaches other nodes but no server.
+	if certain || !t.tunnelled && !m.isolated() {
+		m.outages.probed(node.Name, report, time.Now())
+	}
+	if !certain {
+		return failingInterval
+	}
+	t.health = t.health.After(report, time.Now())
+	return min(m.updateCondition(ctx, node.Name, t.health, report), m.outages.maxProbeInterval(node.Name))
 }
 
 // checkDirectly probes a node that has no tunnel. certain is false while a failure must be ignored.
-func (m *Monitor) checkDirectly(ctx context.Context, node *corev1.Node, t *target, l *agentConn, o *indirectResult) (r Report, certain bool) {
+func (m *Monitor) checkDirectly(ctx context.Context, node *corev1.Node, t *target) (r Report, certain bool) {
 	suspected := func() bool {
 		_, failed := m.liveness.since(node.Name)
 		return failed
 	}
-	r = l.probe(ctx, nodelink.AgentAddress(node), suspected, func() { m.backdateOutage(node.Name) })
+	r = t.conn.probe(ctx, nodelink.AgentAddress(node), suspected, func() { m.backdateOutage(node.Name) })
 	if ctx.Err() != nil {
 		return r, false
 	}
-	roundTrip, _ := l.roundTrip.RoundTrip()
+	roundTrip, _ := t.conn.roundTrip.RoundTrip()
 	t.roundTrip.Store(int64(roundTrip))
-	return m.confirmFailure(ctx, node.Name, r, o)
-}
-
-// wait sleeps until the next probe is due or requested, or ctx is canceled.
-func (t *target) wait(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.poke:
-	case <-timer.C:
-	}
+	return m.confirmFailure(ctx, node.Name, r, &t.indirect)
 }
 
 // updateCondition writes the Ready condition if it changed, and returns the time until the next probe.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"syscall"
 	"time"
 
@@ -43,9 +42,11 @@ type Prober struct {
 
 // NewProber creates a Prober. config is for mutual TLS; nil is plain text, for tests.
 func NewProber(config *tls.Config, dial func(ctx context.Context, address string) (net.Conn, error)) *Prober {
-	if config != nil && !slices.Contains(config.NextProtos, "h2") {
+	if config != nil {
 		config = config.Clone()
-		config.NextProtos = append(config.NextProtos, "h2")
+		config.NextProtos = []string{"h2"}
+		// A probe has nothing to keep secret, and each connection keeps the buffers that a post-quantum handshake has grown.
+		config.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256}
 	}
 	return &Prober{tls: config, open: dial, handshakeSlots: make(chan struct{}, maxHandshakes)}
 }

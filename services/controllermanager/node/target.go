@@ -1,0 +1,118 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// target is a node under probe. It has a goroutine only during a probe, because the stacks of thousands of waiting
+// goroutines would take more memory than their connections.
+type target struct {
+	timer *time.Timer   // starts the next probe; guarded by Monitor.mu
+	poke  chan struct{} // requests another probe during the current one; capacity 1
+	// roundTrip is the measured round-trip time to the node, or 0.
+	roundTrip atomic.Int64
+
+	// The running probe owns the remaining fields.
+	conn      *agentConn
+	health    Health
+	heartbeat heartbeat
+	indirect  indirectResult
+	outage    tunnelOutage
+	tunnelled bool
+}
+
+// follow probes a node until it is deleted or ctx is canceled, unless it is already being probed.
+func (m *Monitor) follow(ctx context.Context, running *sync.WaitGroup, node *corev1.Node) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	name := node.Name
+	if m.targets[name] != nil || ctx.Err() != nil {
+		return
+	}
+	t := &target{poke: make(chan struct{}, 1), conn: m.prober.agentConn(name), health: HealthOf(node)}
+	m.targets[name] = t
+	running.Add(1)
+	t.timer = time.AfterFunc(0, func() {
+		if node, ok := m.lookup(ctx, name); ok {
+			m.schedule(ctx, t, m.check(ctx, node, t))
+			return
+		}
+		t.conn.close()
+		running.Done()
+	})
+}
+
+// lookup returns the node, or drops its target when there is none any more. Both
+// happen under the lock, so that a node that comes back is followed again.
+func (m *Monitor) lookup(ctx context.Context, name string) (*corev1.Node, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	node, ok := m.nodes.Get("", name)
+	if !ok || ctx.Err() != nil {
+		delete(m.targets, name)
+		delete(m.silent, name)
+		m.outages.note(name, false, time.Now())
+		return nil, false
+	}
+	return node, true
+}
+
+// schedule ends a probe, and sets the time until the next one.
+func (m *Monitor) schedule(ctx context.Context, t *target, d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	select {
+	case <-t.poke:
+		d = 0
+	case <-ctx.Done():
+		d = 0
+	default:
+	}
+	t.timer.Reset(d)
+}
+
+// hint triggers an immediate probe of a node.
+func (m *Monitor) hint(name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if t := m.targets[name]; t != nil {
+		t.wake()
+	}
+}
+
+// wakeAll makes every target notice that its context is canceled.
+func (m *Monitor) wakeAll() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range m.targets {
+		t.wake()
+	}
+}
+
+// wake starts a probe now, or after the current one. The caller holds Monitor.mu.
+func (t *target) wake() {
+	if t.timer.Stop() {
+		t.timer.Reset(0)
+		return
+	}
+	select {
+	case t.poke <- struct{}{}:
+	default:
+	}
+}
+
+// wait pauses a probe for d, until another probe is requested, or until ctx is canceled.
+func (t *target) wait(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-t.poke:
+	case <-timer.C:
+	}
+}
