@@ -4,6 +4,7 @@ package core
 
 import (
 	"maps"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
@@ -78,6 +79,55 @@ func (r Resources) within(o Resources) bool {
 // requestsOf returns the pod's requests for filtering and for scoring. During a resize, the maximum of the
 // desired, allocated and actual requests applies.
 func requestsOf(pod *corev1.Pod) (requests, counted Resources) {
+	if requests, counted, ok := summedRequests(pod); ok {
+		return requests, counted
+	}
+	return effectiveRequests(pod)
+}
+
+// summedRequests is requestsOf for the usual pod, which requests the sum of its containers' CPU and memory. It
+// returns false for other pods. Kubernetes' helper allocates up to twenty maps, for each update of each pod.
+func summedRequests(pod *corev1.Pod) (requests, counted Resources, ok bool) {
+	if len(pod.Spec.InitContainers)+len(pod.Spec.Overhead) > 0 || pod.Spec.Resources != nil || resizing(pod) {
+		return requests, counted, false
+	}
+	var cpu, memory apiresource.Quantity
+	for i := range pod.Spec.Containers {
+		counted.MilliCPU, counted.Memory = counted.MilliCPU+defaultMilliCPU, counted.Memory+defaultMemory
+		for name, amount := range pod.Spec.Containers[i].Resources.Requests {
+			switch name {
+			case corev1.ResourceCPU:
+				cpu.Add(amount)
+				counted.MilliCPU -= defaultMilliCPU
+			case corev1.ResourceMemory:
+				memory.Add(amount)
+				counted.Memory -= defaultMemory
+			default:
+				return requests, counted, false
+			}
+		}
+	}
+	requests = Resources{MilliCPU: cpu.MilliValue(), Memory: memory.Value(), Pods: 1}
+	return requests, Resources{MilliCPU: counted.MilliCPU + requests.MilliCPU, Memory: counted.Memory + requests.Memory}, true
+}
+
+// resizing reports whether the status of a container may have other requests than its spec.
+func resizing(pod *corev1.Pod) bool {
+	for i := range pod.Status.ContainerStatuses {
+		status := &pod.Status.ContainerStatuses[i]
+		at := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == status.Name })
+		differs := func(list corev1.ResourceList) bool {
+			return list != nil && !maps.EqualFunc(list, pod.Spec.Containers[at].Resources.Requests, apiresource.Quantity.Equal)
+		}
+		if at < 0 || differs(status.AllocatedResources) || status.Resources != nil && differs(status.Resources.Requests) {
+			return true
+		}
+	}
+	return resource.IsPodResizeInfeasible(pod)
+}
+
+// effectiveRequests is requestsOf for any pod.
+func effectiveRequests(pod *corev1.Pod) (requests, counted Resources) {
 	runs := len(pod.Status.ContainerStatuses) > 0 || len(pod.Status.InitContainerStatuses) > 0
 	options := resource.PodResourcesOptions{UseStatusResources: runs, InPlacePodLevelResourcesVerticalScalingEnabled: pod.Spec.Resources != nil}
 	requests = resourcesOf(resource.PodRequests(pod, options))
