@@ -3,6 +3,7 @@ package timeseries
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
@@ -60,41 +61,72 @@ func errTooManySamples() error {
 	return fmt.Errorf("%w: a query may read %d samples of one series; shorten the time range", ErrLimit, maxSeriesSamples)
 }
 
-// encoder turns samples into chunks.
+// encoder turns samples into chunks. Most series of objects never change, so the open chunk is only a count while
+// its samples are equal and evenly spaced.
 type encoder struct {
-	chunks   []chunk            // in the order of writing; the last has no data while it is open
-	open     *chunkenc.XORChunk // nil if all chunks are closed
+	chunks   []chunk // in the order of writing; the last has no data while it is open
+	count    int     // of samples in the open chunk; 0 if all chunks are closed
+	constant float64 // the value of all those samples while xor is nil
+	xor      *chunkenc.XORChunk
 	appender chunkenc.Appender
 }
 
 // append adds a sample. A gap or a step of the clock starts a new chunk.
 func (e *encoder) append(t int64, v float64) {
-	if e.open != nil {
-		if last := e.chunks[len(e.chunks)-1].maxt; t <= last || t-last > maxGap || e.open.NumSamples() == chunkSamples {
+	if e.count > 0 {
+		if last := e.last().maxt; t <= last || t-last > maxGap || e.count == chunkSamples {
 			e.close()
 		}
 	}
-	if e.open == nil {
-		e.open = chunkenc.NewXORChunk()
-		e.appender, _ = e.open.Appender() // cannot fail for an empty chunk
-		e.chunks = append(e.chunks, chunk{mint: t})
+	switch {
+	case e.count == 0:
+		e.chunks, e.constant = append(e.chunks, chunk{mint: t}), v
+	case e.xor != nil:
+		e.appender.Append(0, t, v)
+	case math.Float64bits(v) != math.Float64bits(e.constant) || e.count > 1 && t != e.last().maxt+e.interval():
+		e.xor, e.appender = e.expand()
+		e.appender.Append(0, t, v)
 	}
-	e.appender.Append(0, t, v)
-	e.chunks[len(e.chunks)-1].maxt = t
+	e.last().maxt = t
+	e.count++
+}
+
+func (e *encoder) last() *chunk { return &e.chunks[len(e.chunks)-1] }
+
+// interval returns the distance between the constant samples.
+func (e *encoder) interval() int64 { return (e.last().maxt - e.last().mint) / int64(max(e.count-1, 1)) }
+
+// expand encodes the constant samples.
+func (e *encoder) expand() (*chunkenc.XORChunk, chunkenc.Appender) {
+	xor := chunkenc.NewXORChunk()
+	appender, _ := xor.Appender() // cannot fail for an empty chunk
+	for i, interval := 0, e.interval(); i < e.count; i++ {
+		appender.Append(0, e.last().mint+int64(i)*interval, e.constant)
+	}
+	return xor, appender
+}
+
+// data returns a copy of the open chunk's encoding.
+func (e *encoder) data() []byte {
+	xor := e.xor
+	if xor == nil {
+		xor, _ = e.expand()
+	}
+	return bytes.Clone(xor.Bytes())
 }
 
 func (e *encoder) close() {
-	if e.open != nil {
-		e.chunks[len(e.chunks)-1].data = e.open.Bytes()
-		e.open, e.appender = nil, nil
+	if e.count > 0 {
+		e.last().data = e.data()
+		e.count, e.xor, e.appender = 0, nil, nil
 	}
 }
 
 // snapshot returns chunks that later appends do not change.
 func (e *encoder) snapshot() []chunk {
 	chunks := slices.Clone(e.chunks)
-	if e.open != nil {
-		chunks[len(chunks)-1].data = bytes.Clone(e.open.Bytes())
+	if e.count > 0 {
+		chunks[len(chunks)-1].data = e.data()
 	}
 	return chunks
 }
