@@ -25,9 +25,9 @@ const (
 	minHeadroom = 24 << 20
 	maxPercent  = 400
 	// maxCPUShare is the share of total CPU time that collections may use before the headroom grows, up to
-	// the live size or busyHeadroom.
+	// half the live size or busyHeadroom.
 	maxCPUShare  = 0.005
-	busyHeadroom = 128 << 20
+	busyHeadroom = 96 << 20
 
 	// interval is how often the heap is sampled.
 	interval = time.Second
@@ -47,7 +47,7 @@ func percent(live uint64, allocRate, cost float64, processors int) int {
 	if live < headroom {
 		atRest = max(size, minHeadroom)
 	}
-	busy := min(cost*allocRate/(maxCPUShare*float64(processors)), max(size, busyHeadroom))
+	busy := min(cost*allocRate/(maxCPUShare*float64(processors)), max(size/2, busyHeadroom))
 	return int(min(100*max(atRest, busy)/size, maxPercent))
 }
 

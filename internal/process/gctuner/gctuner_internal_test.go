@@ -24,9 +24,9 @@ func TestPercent(t *testing.T) {
 		{"a large one", 192, 0, 0, 25},
 		{"a very large one", 4096, 0, 0, 25},
 		{"little is allocated", 200, 10, 0.025, 25},
-		{"collections take their share", 200, 20, 0.05, 50},
-		{"never more than its own size", 200, 1000, 0.1, 100},
-		{"a small one that is busy", 64, 400, 0.015, 200},
+		{"collections take their share", 200, 16, 0.05, 40},
+		{"never more than half its size", 200, 1000, 0.1, 50},
+		{"a small one that is busy", 64, 400, 0.015, 150},
 	} {
 		if got := percent(test.live*mib, test.allocRate*mib, test.cost, 2); got != test.want {
 			t.Errorf("%s: %d, want %d", test.name, got, test.want)
@@ -108,7 +108,7 @@ func TestTransferKeepsTheHeadroom(t *testing.T) {
 	}
 	done := Transfer()
 	during := adjusted()
-	if done(); during != 75 || adjusted() != 200 {
+	if done(); during != 75 || adjusted() != 150 {
 		t.Errorf("GOGC is %d during a transfer, and %d after it", during, adjusted())
 	}
 }
