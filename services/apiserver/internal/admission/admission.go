@@ -68,9 +68,11 @@ type Request struct {
 	Subresource string
 	Object      registry.Object
 	// Old is the object before an update.
-	Old  registry.Object
-	User access.User
-	View View
+	Old registry.Object
+	// Parent is the object that a subresource such as a binding acts on. It must not be modified.
+	Parent registry.Object
+	User   access.User
+	View   View
 	// Kinds are the served kinds. RequestKind is the version that the client uses, while Kind is the version
 	// that the change is planned in.
 	Kinds       *registry.Table

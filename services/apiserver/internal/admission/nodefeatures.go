@@ -25,17 +25,10 @@ func checkNodeFeatures(r *Request) error {
 
 // admitBindingFeatures does the same for a Binding, which only the mutating phase sees.
 func admitBindingFeatures(r *Request) error {
-	binding, ok := r.Object.(*corev1.Binding)
-	if !ok {
+	binding, isBinding := r.Object.(*corev1.Binding)
+	pod, ofPod := r.Parent.(*corev1.Pod)
+	if !isBinding || !ofPod {
 		return nil
-	}
-	found, ok := r.View.Peek("pods", r.Namespace, r.Name)
-	if !ok {
-		return nil
-	}
-	pod := &corev1.Pod{}
-	if err := pod.Unmarshal(found.Value); err != nil {
-		return fmt.Errorf("decode pod %s/%s: %w", r.Namespace, r.Name, err)
 	}
 	return r.requireFeatures(nodefeatures.Required(pod), binding.Target.Name)
 }

@@ -16,7 +16,7 @@ func TestPodsStayOffAgentsThatWouldIgnoreTheirFields(t *testing.T) {
 	node := func(name, features string) string {
 		return "node\nmetadata: {name: " + name + "}\nstatus: {declaredFeatures: [" + features + "], nodeInfo: {kubeletVersion: " + version.Kubernetes(version.Version) + "}}"
 	}
-	v := stored(t, account, node("old", ""), node("new", strings.Join(nodefeatures.Declared(), ",")), "pod\nmetadata: {namespace: ns, name: p}\nspec: "+spec)
+	v := stored(t, account, node("old", ""), node("new", strings.Join(nodefeatures.Declared(), ",")))
 	k, _ := kinds.Of(&corev1.Pod{})
 	chain := admission.New(kinds, admission.Options{})
 	for name, denied := range map[string]bool{"old": true, "new": false} {
@@ -25,7 +25,7 @@ func TestPodsStayOffAgentsThatWouldIgnoreTheirFields(t *testing.T) {
 				t.Errorf("%s on node %s: %v", what, name, err)
 			}
 		}
-		r := admission.Request{Operation: admission.Create, Kind: k, Namespace: "ns", Name: "p", View: v}
+		r := admission.Request{Operation: admission.Create, Kind: k, Namespace: "ns", Name: "p", View: v, Parent: pod(t, spec)}
 		r.Object = &corev1.Binding{Target: corev1.ObjectReference{Name: name}}
 		expectDenial("binding", chain.For(k, "binding").Admit(&r), "pod requires features ContainerRestartRules")
 

@@ -36,7 +36,9 @@ func (s *Service) actStep(ctx context.Context, t Target, action registry.Object)
 			return Outcome{}, err
 		}
 		action := action.DeepCopyObject().(registry.Object) // Admission may change it.
-		if err := s.admission.For(t.Kind, t.Subresource).Admit(s.request(ctx, p, admission.Create, t, action, nil)); err != nil {
+		request := s.request(ctx, p, admission.Create, t, action, nil)
+		request.Parent = obj
+		if err := s.admission.For(t.Kind, t.Subresource).Admit(request); err != nil {
 			return Outcome{}, err
 		}
 		if err := s.admitOperation(ctx, p, admission.Create, t, action, nil, nil); err != nil {

@@ -3,6 +3,7 @@ package objects
 import (
 	"fmt"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -24,11 +25,11 @@ func (p *plan) requireNamespace(t Target, name string) error {
 	if !ok {
 		return apierrors.NewNotFound(schema.GroupResource{Resource: namespaces}, t.Namespace)
 	}
-	meta, err := decodeMeta(e.Value())
+	deleted, err := plainField{path: []protowire.Number{metadataField, deletionTimestampField}}.read(e.Value())
 	if err != nil {
 		return fmt.Errorf("decode namespace %q: %w", t.Namespace, err)
 	}
-	if meta.DeletionTimestamp != nil {
+	if deleted != "" {
 		t.Name = name
 		return terminating(t)
 	}

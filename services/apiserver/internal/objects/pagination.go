@@ -1,8 +1,11 @@
 package objects
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
+	"math"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -22,6 +25,9 @@ const unknown = -1
 // collect returns a page within the bounds.
 func (l listed) collect(t Target, sel *selector, within bounds) (Page, error) {
 	page := Page{Revision: l.view.Revision()}
+	if sel.everything() {
+		page.Items = slices.Grow(page.Items, int(min(l.count(t), cmp.Or(max(within.limit, 0), math.MaxInt64))))
+	}
 	var last *state.Entry
 	var scanned int64
 	weight := 0

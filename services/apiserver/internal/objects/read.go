@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"fmt"
+	"iter"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -164,7 +165,25 @@ func (s *Service) list(ctx context.Context, t Target, sel *selector, o ListOptio
 	if t.Kind.Computed != nil {
 		return s.listComputed(l.view, t, sel)
 	}
+	if o.Continue == "" {
+		l.entries = s.candidates(l.view, t, sel)
+	}
 	return l.collect(t, sel, o.bounds())
+}
+
+// candidates yields, in order, a superset of the entries that a selector matches.
+func (s *Service) candidates(view state.View, t Target, sel *selector) iter.Seq[*state.Entry] {
+	switch t.Name = sel.name(); {
+	case t.Name != "" && (t.Namespace != "" || !t.Kind.Namespaced):
+		return func(yield func(*state.Entry) bool) {
+			if e, ok := view.Get(t.key()); ok {
+				yield(e)
+			}
+		}
+	case sel.indexed != "" && t.Namespace == "":
+		return s.replica.Store().Indexed(view, t.Kind.StoreResource(), sel.index())
+	}
+	return view.List(t.Kind.StoreResource(), t.Namespace)
 }
 
 func (s *Service) authorizeSelected(ctx context.Context, verb string, t Target, sel *selector) error {

@@ -23,7 +23,8 @@ type selector struct {
 	// object must be decoded.
 	specific bool
 	plain    []plainField
-	buffer   []byte // for the object that plain fields are read from
+	set      fields.Set // reused by matchesCheaply
+	buffer   []byte     // for the object that plain fields are read from
 	// indexed is the selected field that has an index, and value is its value; "" means none.
 	indexed, value string
 }
@@ -117,7 +118,14 @@ func (s *selector) matches(e *state.Entry) (bool, error) {
 
 // matchesCheaply matches the field selector without decoding the object.
 func (s *selector) matchesCheaply(e *state.Entry) (bool, error) {
-	set := s.cheapFields(e.Key.Plain())
+	if s.set == nil {
+		s.set = fields.Set{}
+	}
+	set := s.set
+	set["metadata.name"], set["metadata.namespace"] = e.Key.Name, e.Key.Namespace
+	if s.indexed != "" {
+		set[s.indexed] = s.value
+	}
 	if len(s.plain) > 0 {
 		s.buffer = e.AppendValue(s.buffer[:0])
 		for _, f := range s.plain {
@@ -161,15 +169,6 @@ func (s *selector) byKey() *selector {
 
 func keyFields(k state.Key) fields.Set {
 	return fields.Set{"metadata.name": k.Name, "metadata.namespace": k.Namespace}
-}
-
-// cheapFields returns the fields that are known from an entry's key and index.
-func (s *selector) cheapFields(k state.Key) fields.Set {
-	set := keyFields(k)
-	if s.indexed != "" {
-		set[s.indexed] = s.value
-	}
-	return set
 }
 
 // index returns an index value that selects a superset of the selector's objects, or "".

@@ -101,8 +101,9 @@ func (s Stored) ResourceVersion() string {
 
 // Field numbers that every Kubernetes object shares.
 const (
-	metadataField        = 1
-	resourceVersionField = 6
+	metadataField          = 1
+	resourceVersionField   = 6
+	deletionTimestampField = 9
 )
 
 // Protobuf returns the encoding with its resourceVersion. Protobuf merges a
@@ -146,6 +147,10 @@ func (s Stored) AppendProtobuf(to []byte) []byte {
 	default:
 		to = append(to, s.Value...)
 	}
+	return s.appendResourceVersion(to)
+}
+
+func (s Stored) appendResourceVersion(to []byte) []byte {
 	if s.Revision == 0 {
 		return to
 	}
@@ -165,6 +170,16 @@ func (s Stored) Metadata() []byte {
 	}
 	s.Value = metadataPrefix(s.value())
 	return s.Protobuf()
+}
+
+// AppendMetadata appends the result of Metadata to a buffer, in which it unpacks the whole object.
+func (s Stored) AppendMetadata(to []byte) []byte {
+	start := len(to)
+	to = s.AppendProtobuf(to)
+	if to = to[:start+len(metadataPrefix(to[start:]))]; s.seenAs != nil {
+		return to
+	}
+	return s.appendResourceVersion(to)
 }
 
 // metadataPrefix returns the first field of an encoded object. The encoder writes the metadata first, and

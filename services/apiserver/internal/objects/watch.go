@@ -12,15 +12,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
 // Bookmarks are sent at this interval, plus a jitter of up to the same length.
 const bookmarkInterval = 15 * time.Second
-
-// initialBatch is how many initial events Next returns at once.
-const initialBatch = 500
 
 // WatchOptions are the parameters of a watch.
 type WatchOptions struct {
@@ -57,7 +55,7 @@ type Watcher struct {
 	// conversion is needed.
 	keySelector *selector
 	cursor      *state.Watcher
-	initial     []Event
+	initial     initialEvents
 	marks       bool
 	network     bool // only the fields that network policies use
 
@@ -101,58 +99,12 @@ func (s *Service) Watch(ctx context.Context, t Target, o WatchOptions) (*Watcher
 	return w, nil
 }
 
-// start collects the initial events and returns the revision to watch from.
-func (s *Service) start(ctx context.Context, w *Watcher, o WatchOptions) (uint64, error) {
-	stream := o.SendInitialEvents != nil && *o.SendInitialEvents
-	legacy := o.SendInitialEvents == nil && (o.ResourceVersion == "" || o.ResourceVersion == "0")
-	if !stream && !legacy && o.ResourceVersion != "" && o.ResourceVersion != "0" {
-		return parseWatchRevision(o.ResourceVersion)
-	}
-	view, err := s.viewNotOlder(ctx, o.ResourceVersion)
-	if err != nil {
-		return 0, err
-	}
-	if !stream && !legacy {
-		return view.Revision(), nil
-	}
-	for e := range view.List(w.target.Kind.StoreResource(), w.target.Namespace) {
-		ok, err := w.selects(e)
-		if err != nil {
-			return 0, err
-		}
-		if ok {
-			w.initial = append(w.initial, Event{Type: watch.Added, Object: listedEntry(w.target.Kind, e), Revision: e.ModRevision})
-		}
-	}
-	if stream && o.Bookmarks {
-		w.initial = append(w.initial, Event{Type: watch.Bookmark, Revision: view.Revision(), InitialEnd: true})
-	}
-	return view.Revision(), nil
-}
-
-// Pending reports whether Next still has initial events to return.
-func (w *Watcher) Pending() bool { return len(w.initial) > 0 }
-
 // Next returns the next events, at least one; it blocks until there are some or
 // ctx ends.
 func (w *Watcher) Next(ctx context.Context) ([]Event, error) {
-	for len(w.initial) > 0 {
-		n := min(len(w.initial), initialBatch)
-		out := w.initial[:n]
-		w.initial = w.initial[n:]
-		if w.network {
-			for i := range out {
-				out[i].Object = networkOf(out[i].Object)
-			}
-		}
-		if w.keySelector != nil {
-			var err error
-			if out, err = w.convertInitial(ctx, out); err != nil {
-				return nil, err
-			}
-		}
-		if len(out) > 0 {
-			return out, nil
+	for w.Pending() {
+		if out, err := w.nextInitial(ctx); len(out) > 0 || err != nil {
+			return out, err
 		}
 	}
 	for {
@@ -212,7 +164,7 @@ func (w *Watcher) scheduleMark(ctx context.Context) {
 		w.unschedule()
 	}
 	w.parent = ctx
-	w.due, w.unschedule = context.WithTimeout(ctx, bookmarkInterval+rand.N(bookmarkInterval))
+	w.due, w.unschedule = context.WithTimeout(ctx, bookmarkInterval+rand.N(bookmarkInterval-time.Second).Truncate(time.Second)+tick.Until(time.Second))
 }
 
 // filter converts changes of the state to the events that match the selectors.
@@ -230,7 +182,7 @@ func (w *Watcher) filter(events []state.Event) ([]Event, error) {
 		var event Event
 		switch {
 		case after:
-			event = Event{Type: written(before), Object: storedEntry(w.target.Kind, e.Entry), Revision: e.Revision}
+			event = Event{Type: written(before), Object: listedEntry(w.target.Kind, e.Entry), Revision: e.Revision}
 		case before:
 			event = Event{Type: watch.Deleted, Object: storedValue(w.target.Kind, e.Prev.Value(), e.Revision), Revision: e.Revision}
 		default:

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
@@ -63,7 +61,7 @@ func protobufList(out *body, t objects.Target, items []objects.Stored, meta meta
 	if err != nil {
 		return fmt.Errorf("encode list: %w", err)
 	}
-	sizes, total := make([]int, len(items)), 1+protowire.SizeBytes(len(head))
+	sizes, total := make([]int, len(items)), fieldSize(len(head))
 	converted := make([][]byte, 0) // of items whose size is not known before
 	for i, item := range items {
 		size, ok := item.Sized()
@@ -72,16 +70,12 @@ func protobufList(out *body, t objects.Target, items []objects.Stored, meta meta
 			size = len(converted[i])
 		}
 		sizes[i] = size
-		total += 1 + protowire.SizeBytes(size)
+		total += fieldSize(size)
 	}
-	if out.buffer, err = appendEnvelope(out.buffer, t, total); err != nil {
-		return err
-	}
-	out.buffer = protowire.AppendTag(out.buffer, 1, protowire.BytesType)
-	out.buffer = protowire.AppendBytes(out.buffer, head)
+	out.buffer = appendEnvelopeStart(out.buffer, listGVK(t), total)
+	out.buffer = append(appendFieldStart(out.buffer, 1, len(head)), head...)
 	for i, item := range items {
-		out.buffer = protowire.AppendTag(out.buffer, 2, protowire.BytesType)
-		out.buffer = protowire.AppendVarint(out.buffer, uint64(sizes[i]))
+		out.buffer = appendFieldStart(out.buffer, 2, sizes[i])
 		if before := len(out.buffer); len(converted) > 0 {
 			out.buffer = append(out.buffer, converted[i]...)
 		} else if out.buffer = item.AppendProtobuf(out.buffer); len(out.buffer)-before != sizes[i] {
@@ -92,19 +86,4 @@ func protobufList(out *body, t objects.Target, items []objects.Stored, meta meta
 		}
 	}
 	return nil
-}
-
-// appendEnvelope appends the start of Kubernetes' protobuf envelope for a list of the given size. The list is
-// the envelope's last field.
-func appendEnvelope(to []byte, t objects.Target, size int) ([]byte, error) {
-	apiVersion, kind := listGVK(t).ToAPIVersionAndKind()
-	types, err := (&runtime.TypeMeta{APIVersion: apiVersion, Kind: kind}).Marshal()
-	if err != nil {
-		return to, fmt.Errorf("wrap list: %w", err)
-	}
-	to = append(to, "k8s\x00"...)
-	to = protowire.AppendTag(to, 1, protowire.BytesType)
-	to = protowire.AppendBytes(to, types)
-	to = protowire.AppendTag(to, 2, protowire.BytesType)
-	return protowire.AppendVarint(to, uint64(size)), nil
 }

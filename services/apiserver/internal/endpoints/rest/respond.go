@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -14,27 +13,27 @@ import (
 
 var statusGVK = schema.GroupVersionKind{Version: "v1", Kind: "Status"}
 
-// envelope wraps an encoded object in Kubernetes' protobuf envelope.
-func envelope(gvk schema.GroupVersionKind, raw []byte) ([]byte, error) {
-	apiVersion, kind := gvk.ToAPIVersionAndKind()
-	unknown := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: apiVersion, Kind: kind}, Raw: raw}
-	body, err := unknown.Marshal()
-	if err != nil {
-		return nil, fmt.Errorf("wrap %s: %w", gvk.Kind, err)
-	}
-	return append([]byte("k8s\x00"), body...), nil
-}
-
 // writeStored writes one object.
 func (h *Handler) writeStored(w http.ResponseWriter, r *http.Request, f form, code int, t objects.Target, o objects.Stored) error {
-	body, err := h.render(f, t, o)
-	if err != nil {
+	out := newBody(w, r, code, f)
+	defer out.free()
+	var err error
+	if out.buffer, err = h.appendObject(out.buffer, f, t, o); err != nil {
 		return err
 	}
-	return write(w, r, code, f, body)
+	return out.close()
 }
 
-// render encodes one object in the negotiated format. YAML conversion and indentation happen later.
+// appendObject appends one object in the negotiated format. YAML conversion and indentation happen later.
+func (h *Handler) appendObject(to []byte, f form, t objects.Target, o objects.Stored) ([]byte, error) {
+	if f.media == typeProtobuf && f.as != asTable && f.as != asPartial {
+		return appendStoredEnvelope(to, o), nil
+	}
+	encoded, err := h.render(f, t, o)
+	return append(to, encoded...), err
+}
+
+// render encodes an object as a table, as metadata or as JSON.
 func (h *Handler) render(f form, t objects.Target, o objects.Stored) ([]byte, error) {
 	switch f.as {
 	case asTable:
@@ -45,9 +44,6 @@ func (h *Handler) render(f form, t objects.Target, o objects.Stored) ([]byte, er
 		return json.Marshal(table)
 	case asPartial:
 		return renderPartial(f, o)
-	}
-	if f.media == typeProtobuf {
-		return envelope(o.GVK, o.Protobuf())
 	}
 	return h.objects.JSON(o)
 }
@@ -81,7 +77,7 @@ func marshal(f form, obj marshaler, gvk schema.GroupVersionKind) ([]byte, error)
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", gvk.Kind, err)
 	}
-	return envelope(gvk, raw)
+	return appendEnvelope(nil, gvk, raw), nil
 }
 
 // writePage writes a list.

@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"sync"
 	"time"
 
 	"golang.org/x/net/websocket"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -114,12 +114,7 @@ func (s *watchStream) run(ctx context.Context, watcher *objects.Watcher) error {
 		case err != nil:
 			return s.fail(err)
 		}
-		for _, e := range events {
-			if err := s.send(e); err != nil {
-				return err
-			}
-		}
-		if err := s.flush(); err != nil {
+		if err := s.send(events); err != nil {
 			return err
 		}
 	}
@@ -132,43 +127,62 @@ func (s *watchStream) flush() error {
 	return s.control.Flush()
 }
 
-func (s *watchStream) send(e objects.Event) error {
-	if e.Type == watch.Bookmark {
-		return s.sendBookmark(e)
+// eventBuffers are the buffers for one batch of events.
+type eventBuffers struct{ object, frames []byte }
+
+var eventBufferPool = sync.Pool{New: func() any { return new(eventBuffers) }}
+
+// send writes events in as few writes as possible, because each HTTP/2 write waits for the connection's goroutine.
+// After a failed write HTTP/2 may still use the bytes, so the buffers are not reused then.
+func (s *watchStream) send(events []objects.Event) (err error) {
+	b := eventBufferPool.Get().(*eventBuffers)
+	for i, e := range events {
+		if b.object, err = s.appendObject(b.object[:0], e); err != nil {
+			return err
+		}
+		b.frames = s.appendFrame(b.frames, e.Type, b.object)
+		if s.socket != nil || len(b.frames) >= writeSize/2 || i == len(events)-1 {
+			if err := s.write(b.frames); err != nil {
+				return err
+			}
+			b.frames = b.frames[:0]
+		}
 	}
-	body, err := s.body(e.Object)
-	if err != nil {
-		return err
+	if cap(b.frames) <= 2*writeSize {
+		eventBufferPool.Put(b)
 	}
-	return s.frame(string(e.Type), body)
+	return s.flush()
 }
 
-func (s *watchStream) body(o objects.Stored) ([]byte, error) {
+func (s *watchStream) appendObject(to []byte, e objects.Event) (_ []byte, err error) {
+	o := e.Object
+	if e.Type == watch.Bookmark {
+		if o, err = s.bookmark(e); err != nil {
+			return nil, err
+		}
+	}
 	if s.form.as != asTable {
-		return s.handler.render(s.form, s.target, o)
+		return s.handler.appendObject(to, s.form, s.target, o)
 	}
 	table, err := s.handler.newTable(s.form, s.target, []objects.Stored{o}, metav1.ListMeta{ResourceVersion: o.ResourceVersion()}, !s.columns)
 	if err != nil {
 		return nil, err
 	}
 	s.columns = true
-	return json.Marshal(table)
+	encoded, err := json.Marshal(table)
+	return append(to, encoded...), err
 }
 
-func (s *watchStream) sendBookmark(e objects.Event) error {
+func (s *watchStream) bookmark(e objects.Event) (objects.Stored, error) {
 	obj := s.target.Kind.New()
 	if e.InitialEnd {
 		obj.SetAnnotations(map[string]string{metav1.InitialEventsAnnotationKey: "true"})
 	}
 	value, err := obj.Marshal()
 	if err != nil {
-		return fmt.Errorf("encode bookmark: %w", err)
+		return objects.Stored{}, fmt.Errorf("encode bookmark: %w", err)
 	}
-	body, err := s.body(objects.Unstored(s.target.Kind, value, e.Revision))
-	if err != nil {
-		return err
-	}
-	return s.frame(string(watch.Bookmark), body)
+	return objects.Unstored(s.target.Kind, value, e.Revision), nil
 }
 
 // fail sends the error as the last event.
@@ -181,31 +195,30 @@ func (s *watchStream) fail(err error) error {
 	if err != nil {
 		return err
 	}
-	if err := s.frame(string(watch.Error), body); err != nil {
+	if err := s.write(s.appendFrame(nil, watch.Error, body)); err != nil {
 		return err
 	}
 	return s.flush()
 }
 
-// frame writes one event: a line of JSON, or protobuf after its length.
-func (s *watchStream) frame(kind string, body []byte) error {
+// appendFrame appends one event: a line of JSON, or a metav1.WatchEvent after its length. A WebSocket message needs
+// no length.
+func (s *watchStream) appendFrame(to []byte, kind watch.EventType, object []byte) []byte {
 	if s.form.media != typeProtobuf {
-		line := fmt.Appendf(make([]byte, 0, len(body)+40), "{\"type\":%q,\"object\":%s}\n", kind, body)
-		if s.socket != nil {
-			return s.message(line)
-		}
-		_, err := s.w.Write(line)
-		return err
+		return fmt.Appendf(to, "{\"type\":%q,\"object\":%s}\n", kind, object)
 	}
-	event := metav1.WatchEvent{Type: kind, Object: runtime.RawExtension{Raw: body}}
-	raw, err := event.Marshal()
-	if err != nil {
-		return fmt.Errorf("encode watch event: %w", err)
+	extension := fieldSize(len(object))
+	if s.socket == nil {
+		to = binary.BigEndian.AppendUint32(to, uint32(fieldSize(len(kind))+fieldSize(extension)))
 	}
+	to = appendFieldStart(appendStringField(to, 1, string(kind)), 2, extension)
+	return append(appendFieldStart(to, 1, len(object)), object...)
+}
+
+func (s *watchStream) write(frames []byte) error {
 	if s.socket != nil {
-		return s.message(raw)
+		return s.message(frames)
 	}
-	frame := binary.BigEndian.AppendUint32(make([]byte, 0, len(raw)+4), uint32(len(raw)))
-	_, err = s.w.Write(append(frame, raw...))
+	_, err := s.w.Write(frames)
 	return err
 }

@@ -1,10 +1,10 @@
 package rest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -93,11 +93,13 @@ func (h *Handler) patch(w http.ResponseWriter, r *http.Request, t objects.Target
 }
 
 func readBody(r *http.Request) ([]byte, error) {
-	body, err := io.ReadAll(r.Body)
+	// The limit keeps a client from reserving memory for a body that it never sends.
+	body := bytes.NewBuffer(make([]byte, 0, min(max(r.ContentLength, 0), writeSize)+bytes.MinRead))
+	_, err := body.ReadFrom(r.Body)
 	var large *http.MaxBytesError
 	switch {
 	case err == nil:
-		return body, nil
+		return body.Bytes(), nil
 	case errors.As(err, &large), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return nil, fmt.Errorf("read request body: %w", err)
 	}

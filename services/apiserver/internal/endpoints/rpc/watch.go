@@ -4,8 +4,10 @@ import (
 	"context"
 	"net/http"
 	"strconv"
+	"sync"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/anypb"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
@@ -76,36 +78,37 @@ func send(ctx context.Context, watcher *objects.Watcher, stream grpc.ServerStrea
 			return err
 		}
 		for len(events) > 0 {
-			var response *apiv1.WatchResponse
-			response, events = newResponse(events, metadataOnly)
-			if err := stream.Send(response); err != nil {
+			if events, err = sendSome(stream, events, metadataOnly); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// newResponse returns a message with as many of the first events as fit, and the remaining events.
-func newResponse(events []objects.Event, metadataOnly bool) (*apiv1.WatchResponse, []objects.Event) {
+// encodings pools the buffers for the objects of one message, which Send copies.
+var encodings = sync.Pool{New: func() any { return new([]byte) }}
+
+// sendSome sends a message with as many of the first events as fit, and returns the remaining events.
+func sendSome(stream grpc.ServerStreamingServer[apiv1.WatchResponse], events []objects.Event, metadataOnly bool) ([]objects.Event, error) {
+	buffer := encodings.Get().(*[]byte)
+	defer encodings.Put(buffer)
+	*buffer = (*buffer)[:0]
 	response := &apiv1.WatchResponse{Events: make([]*apiv1.WatchEvent, 0, len(events))}
-	size := 0
 	for i, e := range events {
-		event := newEvent(e, metadataOnly)
-		size += len(event.GetObject().GetValue()) + objectOverhead
-		if i > 0 && size > maxEventBytes {
-			return response, events[i:]
+		event := &apiv1.WatchEvent{Type: eventTypes[e.Type], ResourceVersion: strconv.FormatUint(e.Revision, 10), InitialEventsEnd: e.InitialEnd}
+		switch start := len(*buffer); {
+		case e.Type == watch.Bookmark:
+		case metadataOnly:
+			*buffer = e.Object.AppendMetadata(*buffer)
+			event.Object = &anypb.Any{TypeUrl: metadataType, Value: (*buffer)[start:]}
+		default:
+			*buffer = e.Object.AppendProtobuf(*buffer)
+			event.Object = &anypb.Any{TypeUrl: typePrefix + e.Object.Type, Value: (*buffer)[start:]}
+		}
+		if i > 0 && len(*buffer)+(i+1)*objectOverhead > maxEventBytes {
+			break
 		}
 		response.Events = append(response.Events, event)
 	}
-	return response, nil
-}
-
-func newEvent(e objects.Event, metadataOnly bool) *apiv1.WatchEvent {
-	out := &apiv1.WatchEvent{
-		Type: eventTypes[e.Type], ResourceVersion: strconv.FormatUint(e.Revision, 10), InitialEventsEnd: e.InitialEnd,
-	}
-	if e.Type != watch.Bookmark {
-		out.Object = wrapped(e.Object, metadataOnly)
-	}
-	return out
+	return events[len(response.Events):], stream.Send(response)
 }

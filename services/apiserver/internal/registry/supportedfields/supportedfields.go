@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
@@ -49,10 +50,11 @@ func (s Set) Without(fields Set) Set {
 
 // Check rejects every field of v that has a value and is not in set.
 func Check(v any, set Set, path *field.Path) field.ErrorList {
-	return walk(reflect.ValueOf(v), set, path)
+	return walk(reflect.ValueOf(v), set, func() *field.Path { return path })
 }
 
-func walk(v reflect.Value, set Set, path *field.Path) field.ErrorList {
+// walk calls path only for an error, so that a valid object costs no allocations.
+func walk(v reflect.Value, set Set, path func() *field.Path) field.ErrorList {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if v.IsNil() {
@@ -62,46 +64,59 @@ func walk(v reflect.Value, set Set, path *field.Path) field.ErrorList {
 	case reflect.Slice:
 		var errs field.ErrorList
 		for i := range v.Len() {
-			errs = append(errs, walk(v.Index(i), set, path.Index(i))...)
+			errs = append(errs, walk(v.Index(i), set, func() *field.Path { return path().Index(i) })...)
 		}
 		return errs
 	case reflect.Struct:
-		if strings.HasPrefix(v.Type().PkgPath(), "k8s.io/api/") {
-			return walkStruct(v, set, path)
-		}
+		return walkStruct(v, set, path)
 	}
 	return nil
 }
 
-func walkStruct(v reflect.Value, set Set, path *field.Path) field.ErrorList {
+func walkStruct(v reflect.Value, set Set, path func() *field.Path) field.ErrorList {
 	var errs field.ErrorList
-	for i := range v.NumField() {
-		value := v.Field(i)
+	for _, f := range fieldsOf(v.Type()) {
+		value := v.Field(f.index)
 		if value.IsZero() { // Checked first, because most fields are unset.
 			continue
 		}
-		f := v.Type().Field(i)
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		// The fields of an inlined struct belong to the outer struct (a volume's source).
-		if name == "" && f.Anonymous {
+		switch below, ok := set[f.name]; {
+		case f.name == "": // The fields of an inlined struct belong to the outer struct (a volume's source).
 			errs = append(errs, walk(value, set, path)...)
-			continue
+		case ok && nests(value):
+			errs = append(errs, walk(value, below, func() *field.Path { return path().Child(f.name) })...)
+		case !ok && !isEmpty(value):
+			errs = append(errs, field.Forbidden(path().Child(f.name), NotSupported))
 		}
-		if name == "" || name == "-" {
-			continue
-		}
-		if below, ok := set[name]; ok {
-			if nests(value) {
-				errs = append(errs, walk(value, below, path.Child(name))...)
-			}
-			continue
-		}
-		if isEmpty(value) {
-			continue
-		}
-		errs = append(errs, field.Forbidden(path.Child(name), NotSupported))
 	}
 	return errs
+}
+
+// jsonField is a struct field with its JSON name, which is empty for an inlined struct.
+type jsonField struct {
+	index int
+	name  string
+}
+
+// jsonFields caches the result of fieldsOf by reflect.Type.
+var jsonFields sync.Map
+
+// fieldsOf returns the fields of an API struct, and none for any other struct.
+func fieldsOf(t reflect.Type) []jsonField {
+	if fields, ok := jsonFields.Load(t); ok {
+		return fields.([]jsonField)
+	}
+	var fields []jsonField
+	if strings.HasPrefix(t.PkgPath(), "k8s.io/api/") {
+		for i := range t.NumField() {
+			f := t.Field(i)
+			if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "-" && (name != "" || f.Anonymous) {
+				fields = append(fields, jsonField{i, name})
+			}
+		}
+	}
+	jsonFields.Store(t, fields)
+	return fields
 }
 
 // nests reports whether a value can contain fields.

@@ -71,7 +71,11 @@ func (s *Store) ViewAt(revision uint64) (View, error) {
 }
 
 // Forget compacts the history up to revision. Reads and watches from before it then get ErrTooOld.
-func (s *Store) Forget(revision uint64) { s.past.forget(s.history.forgetUpTo(revision)) }
+func (s *Store) Forget(revision uint64) {
+	floor := s.history.forgetUpTo(revision)
+	s.past.forget(floor)
+	s.scans.forget(floor)
+}
 
 // Revision returns the revision of the last change.
 func (s *Store) Revision() uint64 { return s.current.Load().revision }

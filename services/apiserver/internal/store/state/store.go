@@ -25,6 +25,7 @@ type Store struct {
 	outcomes *outcomes
 	history  *history
 	past     past
+	scans    scans
 	packer   *packer
 	hashes   hashes
 	origins  origins
