@@ -92,7 +92,7 @@ func (m *fsm) command(log *raft.Log) (response any) {
 	}
 	// The command aliases the log entry, and the store retains none of it.
 	command := storev1.CommandFromVTPool()
-	defer command.ReturnToVTPool()
+	defer recycle(command)
 	if err := command.UnmarshalVTUnsafe(log.Data); err != nil {
 		m.halt(fmt.Errorf("%w: apply log entry %d: %w", ErrDamaged, log.Index, err))
 		return m.err
@@ -105,6 +105,19 @@ func (m *fsm) command(log *raft.Log) (response any) {
 	results := m.store.Apply(log.Index, command)
 	failpoint.Hit("replica/apply/published")
 	return results
+}
+
+// recycle returns a command to its pool. The pool keeps the capacity of slices, so each operation that later
+// commands do not overwrite would keep a whole log entry in memory.
+func recycle(command *storev1.Command) {
+	for _, tx := range command.GetTransactions() {
+		tx.Id = nil
+		for _, op := range tx.GetOperations() {
+			op.Value = nil
+			clear(op.Index)
+		}
+	}
+	command.ReturnToVTPool()
 }
 
 // raise applies an entry that raises the feature level.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -120,23 +121,23 @@ func (b *batch) transactions() []byte {
 	if len(b.proposals) == 1 {
 		return b.proposals[0].encoded
 	}
-	return b.join(0)
+	return b.join(nil)
 }
 
 // command returns the encoded command. It is a copy, because the log retains it while the proposals may be
 // retried.
 func (b *batch) command(at time.Time) []byte {
-	data := b.join(1 + binary.MaxVarintLen64)
-	data = protowire.AppendTag(data, fieldTime, protowire.VarintType)
-	return protowire.AppendVarint(data, uint64(at.UnixNano()))
+	tag := protowire.AppendTag(make([]byte, 0, 1+binary.MaxVarintLen64), fieldTime, protowire.VarintType)
+	return b.join(protowire.AppendVarint(tag, uint64(at.UnixNano())))
 }
 
-func (b *batch) join(room int) []byte {
-	data := make([]byte, 0, b.bytes+room)
+// join concatenates the proposals and a suffix. Unlike make, bytes.Join does not zero the memory first.
+func (b *batch) join(suffix []byte) []byte {
+	parts := make([][]byte, 0, len(b.proposals)+1)
 	for _, p := range b.proposals {
-		data = append(data, p.encoded...)
+		parts = append(parts, p.encoded)
 	}
-	return data
+	return bytes.Join(append(parts, suffix), nil)
 }
 
 // answer delivers the results to each proposal.

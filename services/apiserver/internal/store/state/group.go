@@ -34,7 +34,9 @@ func byHint(a, b item) bool {
 	if a.hint != b.hint {
 		return a.hint < b.hint
 	}
-	return a.Key.Name < b.Key.Name
+	// A hint that ends with padding holds the whole name, so the names are equal and need not be read.
+	whole := a.hint != 0 && byte(a.hint) == 0
+	return !whole && a.Key.Name < b.Key.Name
 }
 
 func newGroup(resource, namespace string) *group {
@@ -57,7 +59,10 @@ func hint(name, prefix string) uint64 {
 	switch {
 	case strings.HasPrefix(name, prefix):
 		var first [8]byte
-		copy(first[:], name[len(prefix):])
+		// Only a search key can have a zero byte, which must not pass for padding.
+		if copy(first[:], name[len(prefix):]); first[7] == 0 && strings.IndexByte(name, 0) >= 0 {
+			first[7] = 1
+		}
 		return binary.BigEndian.Uint64(first[:])
 	case name < prefix:
 		return 0
@@ -67,7 +72,7 @@ func hint(name, prefix string) uint64 {
 
 func (g *group) get(name string) (*Entry, bool) {
 	p := probes.Get().(*probe)
-	defer probes.Put(p)
+	defer p.release()
 	p.entry.Key.Name = name
 	found, ok := g.items.Get(g.item(&p.entry))
 	return found.Entry, ok

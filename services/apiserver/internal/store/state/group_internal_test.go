@@ -104,3 +104,16 @@ func TestApplyKeepsNothing(t *testing.T) {
 		t.Errorf("%d objects, outcome of %q", n, s.outcomes.oddIDs[0])
 	}
 }
+
+func TestItemsCompareLikeTheirNames(t *testing.T) {
+	g := &group{prefix: "p-"}
+	names := []string{"a", "b", "p-", "p-\x00", "p-a", "p-a\x00", "p-a\x01", "p-abcdefg", "p-abcdefg\x00", "p-abcdefg\x01", "p-abcdefgh", "p-abcdefghi", "y", "z"}
+	item := func(name string) item { return g.item(&Entry{Key: StoredKey{Name: name}}) }
+	for _, a := range names {
+		for _, b := range names {
+			if got := byHint(item(a), item(b)); got != (a < b) {
+				t.Errorf("%q < %q: %v", a, b, got)
+			}
+		}
+	}
+}

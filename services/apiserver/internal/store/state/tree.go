@@ -53,7 +53,7 @@ func empty() *snapshot {
 // group returns the entries of a namespace, nil if there are none.
 func (s *snapshot) group(resource, namespace string) *group {
 	p := probes.Get().(*probe)
-	defer probes.Put(p)
+	defer p.release()
 	p.space.Resource, p.space.Namespace = resource, namespace
 	g, _ := s.groups.Get(&p.group)
 	return g
@@ -71,6 +71,12 @@ var probes = sync.Pool{New: func() any {
 	p.group.space, p.entry.Key.Space = &p.space, &p.space
 	return p
 }}
+
+// release returns the probe to the pool without its key, which may alias a large message.
+func (p *probe) release() {
+	p.entry.Key.Name, p.space = "", Space{}
+	probes.Put(p)
+}
 
 // clone returns a copy-on-write clone of a tree in constant time.
 func clone[T any](s *snapshot, tree *btree.BTree[T]) *btree.BTree[T] {
