@@ -79,6 +79,9 @@ type Timing struct {
 	SnapshotThreshold uint64
 	// TrailingLogs is how many entries are kept behind a snapshot for lagging members; 8192.
 	TrailingLogs uint64
+	// SnapshotBytes is the size of new large entries that also triggers a snapshot. Twice as much is kept
+	// behind the snapshot at most; 128 MiB.
+	SnapshotBytes int
 }
 
 func (t Timing) withDefaults() Timing {
@@ -98,6 +101,9 @@ func (t Timing) withDefaults() Timing {
 	}
 	if t.TrailingLogs == 0 {
 		t.TrailingLogs = 8192
+	}
+	if t.SnapshotBytes == 0 {
+		t.SnapshotBytes = 128 << 20
 	}
 	return t
 }

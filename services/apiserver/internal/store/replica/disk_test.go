@@ -297,3 +297,18 @@ func TestDamageWhileRunning(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestSoleMemberStartsWithoutATimeout(t *testing.T) {
+	dir := t.TempDir()
+	for range 2 {
+		network := newNetwork()
+		m := run(t, replica.Config{
+			ID: "m1", ClusterID: "c", Dir: dir, Bootstrap: true, Listener: network.listen("m1"), Dial: network.dialer("m1"),
+			Timing: replica.Timing{Heartbeat: time.Hour, Election: time.Hour},
+		})
+		m.write(t, put("a", "1"))
+		if err := m.halt(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

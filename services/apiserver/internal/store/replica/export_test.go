@@ -13,6 +13,9 @@ import (
 // Term is the one of elections.
 func (r *Replica) Term() uint64 { return r.raft.CurrentTerm() }
 
+// FirstIndex returns the first entry of the log.
+func (r *Replica) FirstIndex() uint64 { return r.storage.logs.FirstOnDisk() }
+
 // Lease returns the leader lease in use.
 func (r *Replica) Lease() time.Duration {
 	return r.latency.config.Load().(raft.Config).LeaderLeaseTimeout

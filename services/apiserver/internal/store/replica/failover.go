@@ -56,6 +56,9 @@ func (s *fastFailover) trigger() {
 }
 
 func (s *fastFailover) run(ctx context.Context) error {
+	if s.unopposed() {
+		_ = s.campaign() // After a failure, Raft's timeout starts the election.
+	}
 	for {
 		select {
 		case <-s.ended:
@@ -64,6 +67,21 @@ func (s *fastFailover) run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// unopposed reports whether a starting member has no leader to wait for: it is the only member, and has just
+// created the cluster or voted for itself in its last term. The configuration alone does not prove that, because
+// a member that rejoins under the founder's name replays the founder's first configuration.
+func (s *fastFailover) unopposed() bool {
+	r := s.replica
+	members, term := r.Members(), r.raft.CurrentTerm()
+	if len(members) != 1 || members[0].ID != r.config.ID || r.raft.State() != raft.Follower {
+		return false
+	}
+	// A missing vote reads as zero.
+	voted, _ := r.storage.stable.GetUint64([]byte(logstore.VoteKey))
+	candidate, _ := r.storage.stable.Get([]byte(logstore.CandidateKey))
+	return r.config.Bootstrap && term == 1 || voted == term && string(candidate) == r.config.Advertise
 }
 
 // failOver campaigns if the leader's process has exited, it is this member's turn, and no other member has

@@ -85,7 +85,7 @@ func (l *latency) run(ctx context.Context) error {
 		}
 		var again <-chan time.Time
 		if settled && len(links) == 0 && r.IsLeader() {
-			l.extendLease()
+			l.configure(func(c *raft.Config) { c.LeaderLeaseTimeout = max(soleLease, r.config.Timing.Lease) })
 		} else {
 			again = time.After(measureInterval)
 		}
@@ -155,7 +155,7 @@ func (l *latency) update() map[string]*link {
 	return maps.Clone(l.links)
 }
 
-// apply sets Raft's timeouts. The caller holds the lock, and nothing else changes Raft's configuration.
+// apply sets Raft's timeouts. The caller holds the lock, which guards all changes of Raft's configuration.
 func (l *latency) apply() {
 	r, lan := l.replica, l.replica.config.Timing
 	timeouts := r.raft.ReloadableConfig()
@@ -170,11 +170,13 @@ func (l *latency) apply() {
 	l.setLease(rtt.Timeout(l.members, lan.Lease))
 }
 
-// extendLease applies soleLease until the next update.
-func (l *latency) extendLease() {
+// configure changes Raft's configuration. Timeouts last only until the next update.
+func (l *latency) configure(change func(*raft.Config)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.setLease(max(soleLease, l.replica.config.Timing.Lease))
+	config := l.config.Load().(raft.Config)
+	change(&config)
+	l.config.Store(config)
 }
 
 func (l *latency) setLease(lease time.Duration) {

@@ -183,6 +183,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	g.Go(func() error { return r.purge.run(work) })
 	g.Go(func() error { return r.failover.run(work) })
 	g.Go(func() error { return r.latency.run(work) })
+	g.Go(func() error { return r.limitLogSize(work) })
 	g.Go(func() error { return r.proposals.run(work) })
 	g.Go(func() error { return r.pending.run(work) })
 	g.Go(func() error { return r.forwarder.run(work) })

@@ -62,6 +62,19 @@ func (s lazyLog) FillRequest(request *raft.AppendEntriesRequest) error {
 	return nil
 }
 
+// EntriesToReach returns how many entries, counting back from index last, hold the given number of bytes. It
+// returns limit if that is less, or if the log is smaller. It ignores the size of entries that are not large.
+func (s lazyLog) EntriesToReach(bytes int, last, limit uint64) uint64 {
+	s.large.mu.Lock()
+	defer s.large.mu.Unlock()
+	for n := range min(last, limit) {
+		if bytes -= s.large.entries[last-n].size; bytes <= 0 {
+			return n + 1
+		}
+	}
+	return limit
+}
+
 // largeEntries indexes the large entries on disk, without their data. Only the log's writer updates it, so it
 // never holds an entry that has been replaced.
 type largeEntries struct {

@@ -13,10 +13,11 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 )
 
-// The keys under which Raft stores its current term and the term of its last vote.
+// The keys under which Raft stores its current term, and the term and candidate of its last vote.
 const (
-	TermKey = "CurrentTerm"
-	VoteKey = "LastVoteTerm"
+	TermKey      = "CurrentTerm"
+	VoteKey      = "LastVoteTerm"
+	CandidateKey = "LastVoteCand"
 )
 
 // checksumStore adds a checksum to the values in Raft's stable store: the term and the vote.

@@ -3,11 +3,14 @@
 package logstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
+	"sync"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -18,6 +21,9 @@ import (
 	"github.com/musterhq/muster/internal/process/failpoint"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 )
+
+// maxVerifiers limits the goroutines that read the log at startup.
+const maxVerifiers = 4
 
 // Config is what Open needs.
 type Config struct {
@@ -170,12 +176,8 @@ func verify(j *diskLog, values raft.StableStore, snapshot, reached uint64) error
 		return err
 	}
 	if last > 0 {
-		for index := first; index <= last; index++ {
-			var entry raft.Log
-			if err := j.read(index, &entry); err != nil {
-				return err
-			}
-			j.large.note(&entry)
+		if err := verifyEntries(j, first, last); err != nil {
+			return err
 		}
 		if first > snapshot+1 {
 			return fmt.Errorf("%w: entries %d to %d are in neither log nor snapshot", datadir.ErrDamaged, snapshot+1, first-1)
@@ -184,12 +186,33 @@ func verify(j *diskLog, values raft.StableStore, snapshot, reached uint64) error
 	if reached > last {
 		return fmt.Errorf("%w: the log ends at entry %d but had reached %d", datadir.ErrDamaged, last, reached)
 	}
-	for _, key := range []string{TermKey, VoteKey, "LastVoteCand"} {
+	for _, key := range []string{TermKey, VoteKey, CandidateKey} {
 		if _, err := values.Get([]byte(key)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// verifyEntries reads a range of entries on several cores, and returns the error of the first bad entry.
+func verifyEntries(j *diskLog, first, last uint64) error {
+	errs := make([]error, min(runtime.GOMAXPROCS(0), maxVerifiers))
+	share := (last-first)/uint64(len(errs)) + 1
+	var readers sync.WaitGroup
+	for i := range errs {
+		readers.Go(func() {
+			from := first + uint64(i)*share
+			for index := from; index < from+share && index <= last; index++ {
+				var entry raft.Log
+				if errs[i] = j.read(index, &entry); errs[i] != nil {
+					return
+				}
+				j.large.note(&entry)
+			}
+		})
+	}
+	readers.Wait()
+	return cmp.Or(errs...)
 }
 
 // closer makes a function an io.Closer.
