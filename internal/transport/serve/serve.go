@@ -89,6 +89,9 @@ func HTTP(ctx context.Context, logger *slog.Logger, lis net.Listener, srv *http.
 	queue := lis
 	if tcp, ok := lis.(*net.TCPListener); ok {
 		queue = &backlog{TCPListener: tcp}
+		if srv.TLSConfig != nil && srv.HTTP2 != nil && srv.HTTP2.WriteByteTimeout > 0 {
+			queue = coalesce(queue, srv)
+		}
 	}
 	var inFlight atomic.Int64
 	srv.Handler = counted(&inFlight, srv.Handler)
