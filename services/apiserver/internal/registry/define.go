@@ -116,7 +116,12 @@ func Define[T any, P interface {
 	*T
 	Object
 }](gv schema.GroupVersion, list runtime.Object, d Definition[P]) *Kind {
-	t := reflect.TypeFor[T]()
+	return define(gv, list, d, func() Object { return P(new(T)) })
+}
+
+// define does not depend on the struct type, so the compiler generates one copy for all kinds.
+func define[P Object](gv schema.GroupVersion, list runtime.Object, d Definition[P], newObject func() Object) *Kind {
+	t := reflect.TypeFor[P]().Elem()
 	gvk := gv.WithKind(t.Name())
 	plural, singular := meta.UnsafeGuessKindToResource(gvk)
 	if d.Resource == "" {
@@ -133,10 +138,10 @@ func Define[T any, P interface {
 	return &Kind{
 		GVK: gvk, Resource: d.Resource, Singular: singular.Resource, ShortNames: d.ShortNames,
 		Categories: d.Categories, Namespaced: d.Namespaced, Verbs: d.Verbs,
-		Deprecated: deprecation(gvk, P(new(T))),
+		Deprecated: deprecation(gvk, newObject()),
 
 		Type:    TypeName(t),
-		New:     func() Object { return P(new(T)) },
+		New:     newObject,
 		NewList: newList,
 
 		Template: adaptResult(d.Template), Companions: adaptResult(d.Companions), Accounting: d.Accounting,
