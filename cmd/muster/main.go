@@ -16,6 +16,9 @@ func main() {
 		_, _ = fmt.Fprintln(logging.AtLevel(os.Stderr, slog.LevelError), "muster:", err)
 		os.Exit(1)
 	}
-	tuneProcess(os.Args[1:])
-	os.Exit(cli.Main(os.Args[1:], os.Stdout, os.Stderr))
+	root := cli.Command()
+	if cli.RunsServer(root, os.Args[1:]) {
+		tuneServer()
+	}
+	os.Exit(cli.Main(root, os.Args[1:], os.Stdout, os.Stderr))
 }

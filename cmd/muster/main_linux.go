@@ -6,7 +6,6 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/musterhq/muster/cmd/muster/internal/cli"
 	_ "github.com/musterhq/muster/cmd/muster/internal/reexec" // Its subcommands run from init and never reach main.
 	_ "github.com/musterhq/muster/cmd/muster/internal/reexec/wireguard"
 	"github.com/musterhq/muster/internal/linux/timerslack"
@@ -17,11 +16,8 @@ import (
 // on one thread. On any other thread, the process would look like a zombie until exec completes.
 func init() { runtime.LockOSThread() }
 
-// tuneProcess reduces the timer wakeups of a server.
-func tuneProcess(args []string) {
-	if !cli.RunsServer(args) {
-		return
-	}
+// tuneServer reduces the timer wakeups of a server.
+func tuneServer() {
 	if err := timerslack.Relax(); err != nil {
 		_, _ = fmt.Fprintln(logging.AtLevel(os.Stderr, slog.LevelWarn), "muster: setting the timer slack failed, so the server will use more CPU time:", err)
 	}

@@ -2,5 +2,5 @@
 
 package main
 
-// tuneProcess does nothing, because servers run only on Linux.
-func tuneProcess([]string) {}
+// tuneServer does nothing, because servers run only on Linux.
+func tuneServer() {}

@@ -132,7 +132,7 @@ func TestApplyWaitsForWhatOthersNeed(t *testing.T) {
 
 	var out bytes.Buffer
 	errs := &told{text: `Waiting to apply toy.example.com/bear in namespace play: `, then: func() { starts.Store(true) }}
-	code := cli.Main([]string{"apply", "-f", file}, &out, errs)
+	code := cli.Main(cli.Command(), []string{"apply", "-f", file}, &out, errs)
 	const want = "namespace/play created\ncustomresourcedefinition.apiextensions.k8s.io/toys.example.com created\n" +
 		"validatingwebhookconfiguration.admissionregistration.k8s.io/toys created\ntoy.example.com/bear created\n"
 	if code != 0 || out.String() != want || !strings.Contains(errs.String(), `failed calling webhook "toys.example.com"`) {
@@ -178,7 +178,7 @@ func TestApplyWaitsForDeletions(t *testing.T) {
 	}
 	errs := &told{text: "is being deleted and is waiting for finalizers: example.com/a", then: release}
 	var out bytes.Buffer
-	if code := cli.Main([]string{"apply", "-f", manifests(t, held, "")}, &out, errs); code != 0 || out.String() != "configmap/held created\n" {
+	if code := cli.Main(cli.Command(), []string{"apply", "-f", manifests(t, held, "")}, &out, errs); code != 0 || out.String() != "configmap/held created\n" {
 		t.Errorf("code %d\n%s%s", code, &out, errs)
 	}
 }
@@ -203,7 +203,7 @@ func TestApplyAtomicWaitsForDeletions(t *testing.T) {
 	}
 	errs := &told{text: "is being deleted and is waiting for finalizers: example.com/a", then: release}
 	var out bytes.Buffer
-	if code := cli.Main([]string{"apply", "--atomic", "-f", file}, &out, errs); code != 0 || out.String() != "configmap/held created\n" {
+	if code := cli.Main(cli.Command(), []string{"apply", "--atomic", "-f", file}, &out, errs); code != 0 || out.String() != "configmap/held created\n" {
 		t.Errorf("code %d\n%s%s", code, &out, errs)
 	}
 }
@@ -319,7 +319,7 @@ func TestApplyWaitsForWaves(t *testing.T) {
 	errs := &told{text: "Waiting for toy.example.com/bear in namespace play: the paint dries", then: say("True")}
 	const want = "namespace/play created\ncustomresourcedefinition.apiextensions.k8s.io/toys.example.com created\n" +
 		"toy.example.com/bear created\ntoy.example.com/bear in namespace play ready\nconfigmap/later created\n"
-	if code := cli.Main([]string{"apply", "--wait", "-f", file}, out, errs); code != 0 || out.String() != want {
+	if code := cli.Main(cli.Command(), []string{"apply", "--wait", "-f", file}, out, errs); code != 0 || out.String() != want {
 		t.Errorf("code %d\n%s%s\nwant:\n%s", code, out, errs, want)
 	}
 	again := strings.ReplaceAll(strings.ReplaceAll(want, "toy.example.com/bear in namespace play ready\n", ""), " created", " unchanged")
@@ -368,7 +368,7 @@ func TestApplyWaitsForJobsThatVanish(t *testing.T) {
 	var out bytes.Buffer
 	errs := &told{text: "Waiting for job.batch/a in namespace default: Completed: 0/1", then: vanish}
 	file := manifests(t, "{apiVersion: batch/v1, kind: Job, metadata: {name: a}, spec: {ttlSecondsAfterFinished: 0, template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}}")
-	if code := cli.Main([]string{"apply", "--wait", "--timeout", poll.Limit.String(), "-f", file}, &out, errs); code != 0 || !strings.HasSuffix(out.String(), "job.batch/a in namespace default ready\n") {
+	if code := cli.Main(cli.Command(), []string{"apply", "--wait", "--timeout", poll.Limit.String(), "-f", file}, &out, errs); code != 0 || !strings.HasSuffix(out.String(), "job.batch/a in namespace default ready\n") {
 		t.Errorf("code %d\n%s%s", code, &out, errs)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 func run(args ...string) (code int, out, errOut string) {
 	var stdout, stderr bytes.Buffer
-	code = cli.Main(args, &stdout, &stderr)
+	code = cli.Main(cli.Command(), args, &stdout, &stderr)
 	return code, stdout.String(), stderr.String()
 }
 
@@ -168,7 +168,7 @@ func (w *waiter) Write(said []byte) (int, error) {
 func TestJoinFileIsWaitedFor(t *testing.T) {
 	dir := t.TempDir()
 	w := &waiter{file: filepath.Join(dir, "token")}
-	code := cli.Main([]string{"scheduler", "--data-dir", filepath.Join(dir, "data"), "--advertise-address", "127.0.0.1", "--join-file", w.file}, io.Discard, w)
+	code := cli.Main(cli.Command(), []string{"scheduler", "--data-dir", filepath.Join(dir, "data"), "--advertise-address", "127.0.0.1", "--join-file", w.file}, io.Discard, w)
 	if code != 1 || !strings.Contains(w.String(), "not a join token") {
 		t.Errorf("%d %s", code, w)
 	}
@@ -219,7 +219,7 @@ func TestRunsServer(t *testing.T) {
 		"sever":                         false,
 		"":                              false,
 	} {
-		if got := cli.RunsServer(strings.Fields(line)); got != want {
+		if got := cli.RunsServer(cli.Command(), strings.Fields(line)); got != want {
 			t.Errorf("%q: %t, want %t", line, got, want)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 func complete(t *testing.T, args ...string) (names, complaints string) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	if code := Main(append([]string{cobra.ShellCompNoDescRequestCmd}, args...), &out, &errs); code != exitOK {
+	if code := Main(Command(), append([]string{cobra.ShellCompNoDescRequestCmd}, args...), &out, &errs); code != exitOK {
 		t.Errorf("%q: exit code %d", args, code)
 	}
 	return out.String(), errs.String()

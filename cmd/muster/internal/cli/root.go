@@ -29,13 +29,12 @@ const (
 	exitUsage = 2
 )
 
-// Main runs the command line and returns the exit code. The first SIGINT or SIGTERM cancels the command; a
-// second one terminates the process.
-func Main(args []string, stdout, stderr io.Writer) int {
+// Main runs the command line on a new tree from Command, and returns the exit code. The first SIGINT or SIGTERM
+// cancels the command; a second one terminates the process.
+func Main(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	root := newRoot()
 	root.SetArgs(expandHome(args))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
@@ -56,7 +55,7 @@ func Main(args []string, stdout, stderr io.Writer) int {
 	return exitError
 }
 
-// Command returns the command tree, for documentation and compatibility tools.
+// Command returns the command tree. Cobra keeps every tree in memory until the process exits.
 func Command() *cobra.Command { return newRoot() }
 
 func newRoot() *cobra.Command {
@@ -135,7 +134,7 @@ func newVersion() *cobra.Command {
 }
 
 // RunsServer reports whether the arguments select a command that runs a server.
-func RunsServer(args []string) bool {
-	c, _, err := newRoot().Find(args)
+func RunsServer(root *cobra.Command, args []string) bool {
+	c, _, err := root.Find(args)
 	return err == nil && c.Annotations[cmdline.RunsServerAnnotation] != ""
 }

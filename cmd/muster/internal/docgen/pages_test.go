@@ -103,7 +103,7 @@ func checkConfig(t *testing.T, text string) error {
 		t.Fatal(err)
 	}
 	var said strings.Builder
-	if code := cli.Main([]string{"start", "--config", file}, io.Discard, &said); code == 0 || !strings.Contains(said.String(), "unknown key nosuch") {
+	if code := cli.Main(cli.Command(), []string{"start", "--config", file}, io.Discard, &said); code == 0 || !strings.Contains(said.String(), "unknown key nosuch") {
 		return errors.New(said.String())
 	}
 	return nil
