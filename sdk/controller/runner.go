@@ -119,9 +119,20 @@ func (l *loop) run(ctx context.Context, cfg RunnerConfig) error {
 		defer in.attach(cfg.Caches, queue.Add)()
 	}
 	var g errgroup.Group
-	for range cfg.Workers {
-		g.Go(func() error { l.work(ctx, queue); return nil })
-	}
+	// Many controllers never get a request, so the other workers start with the first one.
+	g.Go(func() error {
+		req, stopped := queue.Get()
+		if stopped {
+			return nil
+		}
+		for range cfg.Workers - 1 {
+			g.Go(func() error { l.work(ctx, queue); return nil })
+		}
+		l.once(ctx, queue, req)
+		queue.Done(req)
+		l.work(ctx, queue)
+		return nil
+	})
 	<-ctx.Done()
 	queue.ShutDown()
 	return g.Wait()

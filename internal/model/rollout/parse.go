@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -41,9 +42,9 @@ func options() []option {
 		{SwitchBackAnnotation, []Strategy{BlueGreen}, `a duration from 0s to 168h, such as "2m"`,
 			func(p *Policy, v string) (ok bool) { p.SwitchBack, ok = parseDuration(v, 0); return ok }},
 		{HeaderAnnotation, split, `a header's name and value, such as "Muster-Preview=4f1c9a7e"`,
-			func(p *Policy, v string) bool { p.Preview.Header = v; return previewPair.MatchString(v) }},
+			func(p *Policy, v string) bool { p.Preview.Header = v; return previewPair().MatchString(v) }},
 		{CookieAnnotation, split, `a cookie's name and value, such as "preview=true"`,
-			func(p *Policy, v string) bool { p.Preview.Cookie = v; return previewPair.MatchString(v) }},
+			func(p *Policy, v string) bool { p.Preview.Cookie = v; return previewPair().MatchString(v) }},
 		{HostAnnotation, split, `a lowercase hostname without a port, such as "preview.example.com"`,
 			func(p *Policy, v string) bool { p.Preview.Host = v; return len(validation.IsDNS1123Subdomain(v)) == 0 }},
 		{MaxRestartsAnnotation, nil, `a whole number that is not negative, such as "1"`, setMaxRestarts},
@@ -134,7 +135,9 @@ func alternatives(strategies []Strategy) string {
 }
 
 // previewPair matches a name and value that are valid in both a header and a cookie.
-var previewPair = regexp.MustCompile(`^[\w.-]{1,128}=[!#-+\--:<-\[\]-~]{1,256}$`)
+var previewPair = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[\w.-]{1,128}=[!#-+\--:<-\[\]-~]{1,256}$`)
+})
 
 func setOnFailure(p *Policy, value string) bool {
 	p.Halt = value == "halt"

@@ -13,6 +13,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -24,12 +25,14 @@ const (
 	inventorySuffix = ".txt"
 )
 
-var handleForm = regexp.MustCompile(`^[0-9A-Za-z][0-9A-Za-z._-]{0,199}$`)
+var handleForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[0-9A-Za-z][0-9A-Za-z._-]{0,199}$`)
+})
 
 // ValidHandle reports whether a volume handle can name a repository.
 func ValidHandle(handle string) bool {
 	ext := path.Ext(handle)
-	return handleForm.MatchString(handle) && ext != ageSuffix && ext != inventorySuffix && ext != ".tmp"
+	return handleForm().MatchString(handle) && ext != ageSuffix && ext != inventorySuffix && ext != ".tmp"
 }
 
 // Set is the repositories of one cluster in one destination.

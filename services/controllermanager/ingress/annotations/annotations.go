@@ -96,7 +96,7 @@ func Parse(ing *networkingv1.Ingress, objects Objects, nginx bool) *Settings {
 		case ingressconfig.IsMusterAnnotation(key):
 			s.own(key)
 		case key == allowHTTP, key == kongProtocols: // ForcesTLS reads these.
-		case ofOthers.MatchString(key), ofProxies.MatchString(key) && guards(key, ing.Annotations[key]):
+		case ofOthers().MatchString(key), ofProxies().MatchString(key) && guards(key, ing.Annotations[key]):
 			s.foreign(key)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 )
@@ -24,9 +25,12 @@ func forbidsHTTP(value string) bool {
 	return !slices.ContainsFunc(list(strings.ToLower(value)), func(word string) bool { return word == "true" || word == "http" || word == "grpc" })
 }
 
-// anyOf matches any of the whitespace-separated expressions in list, in the given frame.
-func anyOf(frame, list string) *regexp.Regexp {
-	return regexp.MustCompile(fmt.Sprintf(frame, strings.Join(strings.Fields(list), "|")))
+// anyOf matches any of the whitespace-separated expressions in list, in the given frame. It compiles them
+// on first use, because every process of the binary would otherwise do so at startup.
+func anyOf(frame, list string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(fmt.Sprintf(frame, strings.Join(strings.Fields(list), "|")))
+	})
 }
 
 var (
@@ -56,7 +60,7 @@ var (
 // guards reports whether an annotation that Muster does not support may restrict access.
 func guards(key, value string) bool {
 	_, name, _ := strings.Cut(key, "/")
-	return (guardWords.MatchString(name) || guardKeys.MatchString(key)) && !unrestricted.MatchString(key+"="+strings.TrimSpace(value))
+	return (guardWords().MatchString(name) || guardKeys().MatchString(key)) && !unrestricted().MatchString(key+"="+strings.TrimSpace(value))
 }
 
 // unknown warns of an unsupported annotation, and closes what the annotation may protect.
@@ -64,7 +68,7 @@ func (s *Settings) unknown(key, problem string) {
 	closes := guards(key, s.given[key])
 	// With F5's controller, the Ingresses of a host inherit the annotations of its master.
 	inherited := s.given["nginx.org/mergeable-ingress-type"] == "master"
-	s.HostClosed = s.HostClosed || closes && (inherited || hostGuards.MatchString(key))
+	s.HostClosed = s.HostClosed || closes && (inherited || hostGuards().MatchString(key))
 	s.warn("UnknownAnnotation", closes, fmt.Errorf("%s %s", key, problem))
 }
 
@@ -92,7 +96,7 @@ var serviceGuards = anyOf(`^(%s)$`, `konghq\.com/plugins (beta\.)?cloud\.google\
 // ServiceGuard returns an annotation with which another controller would protect a Service, or "".
 func ServiceGuard(service *corev1.Service) string {
 	for _, key := range slices.Sorted(maps.Keys(service.Annotations)) {
-		if serviceGuards.MatchString(key) && !unrestricted.MatchString(key+"="+service.Annotations[key]) {
+		if serviceGuards().MatchString(key) && !unrestricted().MatchString(key+"="+service.Annotations[key]) {
 			return key
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"runtime"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/prometheus/promql"
@@ -39,17 +40,20 @@ const prometheusVersion = "3.16.0"
 type Handler struct {
 	source func(user access.User, namespace string) (storage.Queryable, error)
 	parser parser.Parser
-	engine *promql.Engine
+	engine func() *promql.Engine // created by the first query
 	queue  *queue
 }
 
 // New returns a Handler. source returns the series that a user may read, or an Error.
 func New(source func(user access.User, namespace string) (storage.Queryable, error)) *Handler {
 	p := parser.NewParser(parser.Options{})
-	return &Handler{source: source, parser: p, queue: newQueue(), engine: promql.NewEngine(promql.EngineOpts{
-		Parser: p, MaxSamples: maxSamples, Timeout: maxDuration, EnableAtModifier: true, EnableNegativeOffset: true,
-		NoStepSubqueryIntervalFn: func(int64) int64 { return defaultSubqueryStep.Milliseconds() },
-	})}
+	engine := sync.OnceValue(func() *promql.Engine {
+		return promql.NewEngine(promql.EngineOpts{
+			Parser: p, MaxSamples: maxSamples, Timeout: maxDuration, EnableAtModifier: true, EnableNegativeOffset: true,
+			NoStepSubqueryIntervalFn: func(int64) int64 { return defaultSubqueryStep.Milliseconds() },
+		})
+	})
+	return &Handler{source: source, parser: p, queue: newQueue(), engine: engine}
 }
 
 // call is one request in progress.

@@ -27,7 +27,7 @@ func (c *call) query(ctx context.Context) error {
 	if c.err != nil {
 		return c.err
 	}
-	query, err := c.engine.NewInstantQuery(ctx, c.series, options, text, at)
+	query, err := c.engine().NewInstantQuery(ctx, c.series, options, text, at)
 	return c.execute(ctx, query, err)
 }
 
@@ -46,7 +46,7 @@ func (c *call) queryRange(ctx context.Context) error {
 	if (end.UnixMilli()-start.UnixMilli())/step.Milliseconds() > maxPoints {
 		return badData("the query exceeds the limit of %d points for each series; increase the step", maxPoints)
 	}
-	query, err := c.engine.NewRangeQuery(ctx, c.series, options, text, start, end, step)
+	query, err := c.engine().NewRangeQuery(ctx, c.series, options, text, start, end, step)
 	return c.execute(ctx, query, err)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"regexp"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -16,7 +17,9 @@ import (
 const maxCredentialSpec = 64 << 10 // bytes
 
 // windowsUser matches USER and DOMAIN\USER.
-var windowsUser = regexp.MustCompile(`^([^\\/:*?"<>|[:cntrl:]]{1,255}\\)?[^"/\\:;|=,+*?<>@\[\][:cntrl:]]{1,104}$`)
+var windowsUser = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^([^\\/:*?"<>|[:cntrl:]]{1,255}\\)?[^"/\\:;|=,+*?<>@\[\][:cntrl:]]{1,104}$`)
+})
 
 // windowsOptions yields the Windows options of the pod, and then those of its containers.
 func windowsOptions(spec *corev1.PodSpec, path *field.Path) iter.Seq2[*corev1.WindowsSecurityContextOptions, *field.Path] {
@@ -47,7 +50,7 @@ func validateWindows(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
 		if s := o.GMSACredentialSpec; s != nil && (*s == "" || len(*s) > maxCredentialSpec) {
 			errs = append(errs, field.Invalid(p.Child("gmsaCredentialSpec"), field.OmitValueType{}, "must be between 1 byte and 64 KiB long"))
 		}
-		if name := o.RunAsUserName; name != nil && !windowsUser.MatchString(*name) {
+		if name := o.RunAsUserName; name != nil && !windowsUser().MatchString(*name) {
 			errs = append(errs, field.Invalid(p.Child("runAsUserName"), *name, `must be a Windows user name of the form USER or DOMAIN\USER`))
 		}
 	}

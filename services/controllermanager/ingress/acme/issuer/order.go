@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/mholt/acmez/v3/acme"
 
@@ -19,7 +20,9 @@ import (
 )
 
 // token is what RFC 8555 allows. It becomes part of a path.
-var token = regexp.MustCompile(`^[A-Za-z0-9_-]{1,256}$`)
+var token = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[A-Za-z0-9_-]{1,256}$`)
+})
 
 // Order describes the order of one certificate.
 type Order struct {
@@ -131,7 +134,7 @@ func (s *Session) authorize(ctx context.Context, order acme.Order, o Order) erro
 		if len(a.Challenges) == 0 || !slices.Contains(o.Hosts, a.IdentifierValue()) {
 			return fmt.Errorf("the issuer offers no %s challenge for %s", strings.ToUpper(kind), a.IdentifierValue())
 		}
-		if !token.MatchString(a.Challenges[0].Token) {
+		if !token().MatchString(a.Challenges[0].Token) {
 			return fmt.Errorf("the issuer's token for %s is not valid base64url", a.IdentifierValue())
 		}
 		open = append(open, a)
