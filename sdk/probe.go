@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/sdk/exchange"
@@ -47,6 +48,8 @@ type probe struct {
 	interval time.Duration
 	timeout  time.Duration
 	waiting  atomic.Int64 // pending calls
+	busyAt   atomic.Int64 // when waiting last rose from 0, as the time since created
+	created  time.Time
 	log      *slog.Logger
 
 	mu     sync.Mutex
@@ -55,7 +58,7 @@ type probe struct {
 }
 
 func newProbe(cfg Config, l *links, log *slog.Logger) *probe {
-	p := &probe{links: l, interval: cfg.ProbeInterval, timeout: cfg.ProbeTimeout, log: log}
+	p := &probe{links: l, interval: cfg.ProbeInterval, timeout: cfg.ProbeTimeout, created: time.Now(), log: log}
 	if p.interval == 0 {
 		p.interval = 250 * time.Millisecond
 	}
@@ -78,9 +81,11 @@ func (p *probe) watch(ctx context.Context, method string, req, reply any, cc *gr
 
 // during runs a call and records its result.
 func (p *probe) during(ctx context.Context, call func() error) error {
-	p.waiting.Add(1)
-	defer p.waiting.Add(-1)
 	begun, server := time.Now(), p.links.current()
+	if p.waiting.Add(1) == 1 {
+		p.busyAt.Store(int64(begun.Sub(p.created)))
+	}
+	defer p.waiting.Add(-1)
 	err := call()
 	if errors.Is(err, exchange.ErrNoStream) {
 		return err // the call never reached a server
@@ -117,18 +122,17 @@ func (p *probe) ended(ctx context.Context, server string, begun time.Time, err e
 	}
 }
 
+// pending reports whether a call awaits its response. It ignores a call that has only just begun, such as a
+// lease renewal at the same tick.
+func (p *probe) pending() bool {
+	return p.waiting.Load() > 0 && time.Since(p.created)-time.Duration(p.busyAt.Load()) > p.interval/25
+}
+
 func (p *probe) run(ctx context.Context) {
-	tick := time.NewTicker(p.interval)
-	defer tick.Stop()
 	var last *link
 	var reads int64
 	timeout, quiet, healthy, probes := p.timeout, 0, 0, 0
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for tick.Wait(ctx, p.interval) {
 		k := p.links.newest()
 		if k == nil || p.conn.GetState() != connectivity.Ready {
 			continue
@@ -147,7 +151,7 @@ func (p *probe) run(ctx context.Context) {
 				reads, quiet = n, 0
 				continue
 			}
-			if quiet++; quiet < quietTicks && p.waiting.Load() == 0 {
+			if quiet++; quiet < quietTicks && !p.pending() {
 				continue
 			}
 		}

@@ -3,12 +3,14 @@ package sdk_test
 import (
 	"context"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -43,6 +45,55 @@ func TestSlowDialIsNotASlowLink(t *testing.T) {
 		read()
 		if took := time.Since(frozen); took > 2*time.Second {
 			t.Errorf("the read took %v", took)
+		}
+	})
+}
+
+// tickConn delays reads, and counts the writes that happen exactly at a tick of the probe.
+type tickConn struct {
+	net.Conn
+	writes *atomic.Int32
+}
+
+func (c tickConn) Read(p []byte) (int, error) {
+	defer time.Sleep(2 * time.Millisecond)
+	return c.Conn.Read(p)
+}
+
+func (c tickConn) Write(p []byte) (int, error) {
+	if interval := 250 * time.Millisecond; tick.Until(interval) == interval {
+		c.writes.Add(1)
+	}
+	return c.Conn.Write(p)
+}
+
+// Lease renewals begin at the same ticks as probes.
+func TestCallThatHasJustBegunCausesNoProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := sdktest.New(t)
+		var probes atomic.Int32
+		c := cluster.Client(t, func(cfg *sdk.Config) {
+			cfg.Dialer = func(ctx context.Context, address string) (net.Conn, error) {
+				conn, err := cluster.Dial(ctx, address)
+				return tickConn{conn, &probes}, err
+			}
+		})
+		if _, err := sdk.Create(t.Context(), c, configMap("a")); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		probes.Store(0)
+		for range 5 {
+			time.Sleep(tick.Until(750*time.Millisecond) - time.Millisecond)
+			if _, err := sdk.Get[*corev1.ConfigMap](t.Context(), c, "default", "a"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if probes.Load() != 0 {
+			t.Error("the client probed a server that responds promptly")
+		}
+		if time.Sleep(2 * time.Second); probes.Load() == 0 {
+			t.Error("the client did not probe a silent server")
 		}
 	})
 }

@@ -16,16 +16,19 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/transport/rtt"
 	"github.com/musterhq/muster/sdk"
 )
 
 const (
-	// renewReads is the least ratio of the renew deadline to the duration of a fast read. Each renewal is a read
+	// renewReads is the least ratio of the renew deadline to the duration of a fast read. A slow renewal is a read
 	// and a write, which take up to fifteen round trips together, and must survive retransmissions.
 	renewReads = 50
 	// maxExtendedDeadline limits the renew deadline that slow reads can cause.
 	maxExtendedDeadline = 20 * time.Second
+	// renewStep rounds the renewal period down, so that the elections of a process renew at the same ticks.
+	renewStep = 250 * time.Millisecond
 )
 
 // Config configures a candidate in a leader election.
@@ -46,7 +49,7 @@ type Config struct {
 	// RenewDeadline to at most 20 s, and LeaseDuration by the same amount.
 	RenewDeadline time.Duration
 	// RetryPeriod is the interval between attempts to acquire the lease, and between failed renewals. The
-	// default is 500 ms. After a successful renewal, the leader waits for RetryPeriod or a quarter of
+	// default is 500 ms. After a successful renewal, the leader waits at most RetryPeriod or a quarter of
 	// RenewDeadline, whichever is longer.
 	RetryPeriod time.Duration
 	// Leading, if not nil, is true while this candidate is the leader.
@@ -65,6 +68,8 @@ type elector struct {
 	reads rtt.Estimator
 	// deadline is when the leader steps down unless it renews the lease.
 	deadline time.Time
+	// fast is set if the last write of the lease succeeded so quickly that reads need not be measured.
+	fast bool
 }
 
 // renewDeadline returns RenewDeadline, extended for a slow link.
@@ -104,7 +109,7 @@ func newElector(cfg Config) (*elector, error) {
 	if cfg.RenewDeadline == 0 {
 		cfg.RenewDeadline = 3500 * time.Millisecond
 	}
-	if cfg.RetryPeriod == 0 {
+	if cfg.RetryPeriod <= 0 {
 		cfg.RetryPeriod = 500 * time.Millisecond
 	}
 	if cfg.Logger == nil {
@@ -162,7 +167,7 @@ func (e *elector) hold(ctx context.Context, lead func(context.Context) error) (f
 	e.Leading.Store(true)
 	done := make(chan error, 1)
 	go func() { done <- lead(lctx) }()
-	wait := e.renewPeriod()
+	wait := tick.Until(e.renewPeriod())
 	for {
 		select {
 		case err = <-done:
@@ -193,16 +198,22 @@ func (e *elector) hold(ctx context.Context, lead func(context.Context) error) (f
 
 // renewPeriod leaves time for several attempts before the deadline. It is no shorter because each renewal
 // writes to every server's disk, and renewals are most of an idle cluster's load.
-func (e *elector) renewPeriod() time.Duration { return max(e.RetryPeriod, e.RenewDeadline/4) }
+func (e *elector) renewPeriod() time.Duration {
+	return max(e.RetryPeriod, (e.RenewDeadline / 4).Truncate(renewStep))
+}
 
 // renew renews the lease. It returns the delay until the next renewal, and whether this candidate is still
 // the leader.
 func (e *elector) renew(ctx context.Context) (wait time.Duration, leading bool) {
 	rctx, cancel := context.WithDeadline(ctx, e.deadline)
 	defer cancel()
+	// The write is conditional on the resourceVersion, so it needs no read to be safe.
+	if e.fast && e.write(rctx, e.observed) == nil {
+		return tick.Until(e.renewPeriod()), true
+	}
 	held, err := e.try(rctx)
 	if held {
-		return e.renewPeriod(), true
+		return tick.Until(e.renewPeriod()), true
 	}
 	if err == nil {
 		e.log.Warn("leader lease lost to another candidate", "holder", holder(e.observed))

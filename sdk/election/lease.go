@@ -19,11 +19,20 @@ func (e *elector) try(ctx context.Context) (held bool, err error) {
 		return false, err
 	}
 	e.reads.Observe(time.Since(now))
-	write := sdk.Update[*coordinationv1.Lease]
 	if err != nil {
-		lease, write = nil, sdk.Create[*coordinationv1.Lease]
+		lease = nil
 	} else if e.observe(lease); holder(lease) != "" && holder(lease) != e.Identity && now.Before(e.expiry()) {
 		return false, nil
+	}
+	err = e.write(ctx, lease)
+	return err == nil, err
+}
+
+// write makes this candidate the holder, unless the stored lease differs from lease. nil creates the lease.
+func (e *elector) write(ctx context.Context, lease *coordinationv1.Lease) error {
+	write := sdk.Update[*coordinationv1.Lease]
+	if lease == nil {
+		write = sdk.Create[*coordinationv1.Lease]
 	}
 	// No candidate observes the write before it is sent. A write that shortens the lease may be applied although
 	// it fails, so its deadline applies immediately.
@@ -35,12 +44,13 @@ func (e *elector) try(ctx context.Context) (held bool, err error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	written, err := write(ctx, e.Client, e.claim(lease, now, valid+e.LeaseDuration-e.RenewDeadline))
+	e.fast = err == nil && valid == e.RenewDeadline && renewReads*time.Since(now) <= valid
 	if err != nil {
-		return false, err
+		return err
 	}
 	e.observe(written)
 	e.deadline = deadline
-	return true, nil
+	return nil
 }
 
 // claim returns the lease with this candidate as its holder.
