@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 )
@@ -73,12 +74,7 @@ func (s *Server) disconnectRevoked(ctx context.Context) error {
 
 // updateEnrollments records unknown nodes and expires the records of deleted ones, until ctx ends.
 func (s *Server) updateEnrollments(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(enrollmentInterval):
-		}
+	for tick.Wait(ctx, enrollmentInterval) {
 		err := enrollment.Adopt(ctx, s.replica, s.callers.Certificates, s.config.KeyPair.Verify)
 		if err == nil && s.replica.IsLeader() {
 			err = enrollment.Expire(ctx, s.replica)
@@ -87,4 +83,5 @@ func (s *Server) updateEnrollments(ctx context.Context) error {
 			s.logger.Debug("enrollment update failed", "server", s.config.Name, "error", err)
 		}
 	}
+	return nil
 }

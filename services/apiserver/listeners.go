@@ -15,6 +15,7 @@ import (
 	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	reflectionv1alpha "google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/transport/tunnel"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -149,8 +150,6 @@ func (s *Server) setHealth(status healthv1.HealthCheckResponse_ServingStatus) {
 // without a quorum. A full disk blocks writes on all servers alike, and makes none unhealthy.
 func (s *Server) reportHealth(ctx context.Context) error {
 	defer s.health.Shutdown()
-	tick := time.NewTicker(healthInterval)
-	defer tick.Stop()
 	for {
 		status := healthv1.HealthCheckResponse_SERVING
 		try, cancel := context.WithTimeout(ctx, s.objects.ReadTimeout(healthTimeout))
@@ -159,10 +158,8 @@ func (s *Server) reportHealth(ctx context.Context) error {
 		}
 		cancel()
 		s.setHealth(status)
-		select {
-		case <-ctx.Done():
+		if !tick.Wait(ctx, healthInterval) {
 			return nil
-		case <-tick.C:
 		}
 	}
 }

@@ -17,13 +17,15 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/musterhq/muster/internal/process/tick"
 )
 
 const (
 	// rejoinInterval is how often a member contacts the seeds that are not known to be alive. Nothing else
 	// merges the two sides after a long partition.
 	rejoinInterval = 2 * time.Second
-	// firstInterval replaces rejoinInterval while a member is alone.
+	// firstInterval replaces rejoinInterval while a member is alone, unless it is a server that knows no other.
 	firstInterval = 200 * time.Millisecond
 	leaveTimeout  = 500 * time.Millisecond
 	// probeInterval and tcpTimeout apply on a LAN, and grow on slow links.
@@ -170,9 +172,9 @@ func (p *Pool) settings(in *instance) *memberlist.Config {
 // Run joins the pool, and leaves it gracefully when ctx ends.
 func (p *Pool) Run(ctx context.Context) error {
 	for {
-		p.rejoin(ctx)
-		wait := rejoinInterval
-		if p.current.list.NumMembers() < 2 {
+		tried := p.rejoin(ctx)
+		wait := tick.Until(rejoinInterval)
+		if p.current.list.NumMembers() < 2 && (tried || p.config.Role == Node) {
 			wait = firstInterval
 		}
 		var slowdown int
@@ -206,10 +208,10 @@ func (p *Pool) stop() error {
 	return nil
 }
 
-// rejoin contacts the seeds that are not known to be alive.
-func (p *Pool) rejoin(ctx context.Context) {
+// rejoin contacts the seeds that are not known to be alive, and reports whether there were any.
+func (p *Pool) rejoin(ctx context.Context) bool {
 	if p.config.Seeds == nil {
-		return
+		return false
 	}
 	// memberlist's own list is not safe to use, because it keeps modifying the nodes that it returns.
 	members, _ := p.Members()
@@ -224,11 +226,12 @@ func (p *Pool) rejoin(ctx context.Context) {
 		}
 	}
 	if len(missing) == 0 || ctx.Err() != nil {
-		return
+		return false
 	}
 	if _, err := p.current.list.Join(missing); err != nil {
 		p.logger.Debug("gossip seeds are unreachable", "seeds", missing, "error", err)
 	}
+	return true
 }
 
 // Members returns all current and former members, and a channel that is closed at the next change.

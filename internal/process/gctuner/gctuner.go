@@ -13,6 +13,8 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/tick"
 )
 
 const (
@@ -92,15 +94,8 @@ func tune(ctx context.Context) {
 	if k.tuned {
 		defer debug.SetGCPercent(debug.SetGCPercent(k.percent))
 	}
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			k.adjust(read())
-		case <-ctx.Done():
-			return
-		}
+	for tick.Wait(ctx, interval) {
+		k.adjust(read())
 	}
 }
 

@@ -4,7 +4,7 @@
 // loops do. A tick is a multiple of an interval since the process started. Loops with related intervals thus
 // share their wakeups, while different processes do not call a server in lockstep.
 //
-// The next tick may be arbitrarily close. Do not use this package for timeouts or backoff.
+// The next tick may be arbitrarily close. Do not use this package where a minimum delay matters.
 package tick
 
 import (

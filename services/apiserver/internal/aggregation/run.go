@@ -8,6 +8,7 @@ import (
 
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/apiregistration"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -54,8 +55,8 @@ func (a *Aggregator) Run(ctx context.Context) error {
 				delete(followed, s)
 			}
 		}
-		if a.synced != (synced{}) || time.Since(began) > startTime {
-			a.wait(ctx, view)
+		if started := a.synced != (synced{}) || time.Since(began) > startTime; started && !a.wait(ctx, view) {
+			continue
 		}
 		select {
 		case <-ctx.Done():
@@ -68,11 +69,12 @@ func (a *Aggregator) Run(ctx context.Context) error {
 	return nil
 }
 
-// wait returns when an APIService has changed since the view, or after pollInterval.
-func (a *Aggregator) wait(ctx context.Context, view state.View) {
-	ctx, cancel := context.WithTimeout(ctx, pollInterval)
+// wait returns true when an APIService has changed since the view, or false within pollInterval.
+func (a *Aggregator) wait(ctx context.Context, view state.View) bool {
+	ctx, cancel := context.WithTimeout(ctx, tick.Until(pollInterval))
 	defer cancel()
 	a.config.Store.WaitChange(ctx, resource, view.Revision())
+	return ctx.Err() == nil
 }
 
 // dependencies are the inputs whose change triggers an availability check.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 )
 
@@ -17,14 +18,7 @@ const (
 // maintain makes the leader remove dead servers that have been replaced, delete the records of former
 // members, and raise the feature level when that is due.
 func (s *Service) maintain(ctx context.Context) error {
-	ticker := time.NewTicker(maintenanceInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
+	for tick.Wait(ctx, maintenanceInterval) {
 		if !s.config.Replica.IsLeader() {
 			continue
 		}
@@ -34,6 +28,7 @@ func (s *Service) maintain(ctx context.Context) error {
 		s.raiseLevel(bounded)
 		cancel()
 	}
+	return nil
 }
 
 func (s *Service) removeReplaced(ctx context.Context) {

@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/process/failpoint"
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver"
@@ -143,7 +144,7 @@ func (s *controlPlane) awaitMembership(ctx context.Context) error {
 // watchMembership checks that this server is still a member whenever it has had no leader for a while. A
 // removed server is not always notified.
 func (s *controlPlane) watchMembership(ctx context.Context) error {
-	for pause(ctx, membershipInterval) {
+	for tick.Wait(ctx, membershipInterval) {
 		try, cancel := context.WithTimeout(ctx, readyTimeout)
 		err := s.apiserver.WaitReady(try)
 		cancel()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/pki"
 )
 
@@ -32,10 +33,8 @@ func Maintain(ctx context.Context, logger *slog.Logger, dataDir string, pairs ma
 				logger.Warn("certificate maintenance failed", "path", dataDir, "error", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !tick.Wait(ctx, reloadInterval) {
 			return nil
-		case <-time.After(reloadInterval):
 		}
 		for name, pair := range pairs {
 			reload(logger, fileOf(dataDir, name), pair)

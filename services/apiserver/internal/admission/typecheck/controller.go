@@ -10,6 +10,7 @@ import (
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -59,9 +60,9 @@ func (k *Controller) Run(ctx context.Context) error {
 	return nil
 }
 
-// wait returns when a policy has changed since the view, or after leaderCheckInterval.
+// wait returns when a policy has changed since the view, or within leaderCheckInterval.
 func (k *Controller) wait(ctx context.Context, view state.View) {
-	ctx, cancel := context.WithTimeout(ctx, leaderCheckInterval)
+	ctx, cancel := context.WithTimeout(ctx, tick.Until(leaderCheckInterval))
 	defer cancel()
 	k.config.Store.WaitChange(ctx, resource, view.Revision())
 }

@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -74,20 +75,14 @@ func New(config Config) (*Signer, error) {
 func (s *Signer) Run(ctx context.Context) error {
 	id := pki.ServerIdentity(s.config.Name)
 	asServer := access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups, Controller: "certificate-controller"})
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for tick.Wait(ctx, interval) {
 		if !s.config.Replica.IsLeader() {
 			s.seen = 0
 			continue
 		}
 		s.signPending(asServer)
 	}
+	return nil
 }
 
 // signPending processes the requests that changed since the last pass. After a failed write, the next pass

@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -144,7 +145,7 @@ func (c *Controller) Run(ctx context.Context) error {
 
 // wait returns when a ClusterRole has changed since the view, or when it is time to check leadership.
 func (c *Controller) wait(ctx context.Context, view state.View) {
-	ctx, cancel := context.WithTimeout(ctx, leaderPollInterval)
+	ctx, cancel := context.WithTimeout(ctx, tick.Until(leaderPollInterval))
 	defer cancel()
 	c.config.Store.WaitChange(ctx, clusterRoles, view.Revision())
 }

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -136,16 +137,12 @@ func (s *Service) Run(ctx context.Context) error {
 	if err := os.RemoveAll(s.scratch()); err != nil {
 		s.logger.Warn("cleanup of an interrupted test restore failed", "path", s.scratch(), "error", err)
 	}
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
 	for {
 		if err := s.reconcile(ctx); err != nil && ctx.Err() == nil {
 			s.logger.Debug("backups are waiting for the cluster", "place", s.own.Place, "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !tick.Wait(ctx, pollInterval) {
 			return nil
-		case <-tick.C:
 		}
 	}
 }

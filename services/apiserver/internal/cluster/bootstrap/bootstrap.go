@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -101,10 +102,8 @@ func (c *Controller) Run(ctx context.Context) error {
 			complete = true
 			close(c.done)
 		}
-		select {
-		case <-ctx.Done():
+		if !tick.Wait(ctx, wait) {
 			return nil
-		case <-time.After(wait):
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/pki"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -78,7 +79,7 @@ func (s *Service) Run(ctx context.Context) error {
 				wait = interval
 			}
 		}
-		pause, cancel := context.WithTimeout(ctx, wait)
+		pause, cancel := context.WithTimeout(ctx, tick.Until(wait))
 		store.WaitChange(pause, recordTable, view.Revision())
 		cancel()
 	}

@@ -12,6 +12,7 @@ import (
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -72,7 +73,7 @@ func (c *Controller) Run(ctx context.Context) error {
 // TryReconcile is Reconcile with a short timeout. A webhook may block the writes, and must not block the
 // caller too.
 func (c *Controller) TryReconcile(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, pollInterval)
+	ctx, cancel := context.WithTimeout(ctx, tick.Until(pollInterval))
 	defer cancel()
 	c.reconcileAndLog(ctx)
 }
@@ -83,9 +84,9 @@ func (c *Controller) reconcileAndLog(ctx context.Context) {
 	}
 }
 
-// wait returns when a FlowSchema has changed since the view, or after pollInterval.
+// wait returns when a FlowSchema has changed since the view, or within pollInterval.
 func (c *Controller) wait(ctx context.Context, view state.View) {
-	ctx, cancel := context.WithTimeout(ctx, pollInterval)
+	ctx, cancel := context.WithTimeout(ctx, tick.Until(pollInterval))
 	defer cancel()
 	c.config.Store.WaitChange(ctx, flowSchemas, view.Revision())
 }

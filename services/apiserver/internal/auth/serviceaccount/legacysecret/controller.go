@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/serviceaccount"
@@ -71,10 +72,7 @@ func (c *Controller) Run(ctx context.Context) error {
 		if c.config.Leading() {
 			c.lead(ctx)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(leaderPollInterval):
-		}
+		tick.Wait(ctx, leaderPollInterval)
 	}
 	return nil
 }
@@ -125,7 +123,7 @@ func (c *Controller) lead(ctx context.Context) {
 // follow handles a watcher's events until it falls behind or the server loses leadership.
 func (c *Controller) follow(ctx context.Context, watcher *state.Watcher, same func() bool, act func(state.Event)) {
 	for ctx.Err() == nil && c.config.Leading() && same() {
-		wait, cancel := context.WithTimeout(ctx, leaderPollInterval)
+		wait, cancel := context.WithTimeout(ctx, tick.Until(leaderPollInterval))
 		events, err := watcher.Next(wait)
 		cancel()
 		if errors.Is(err, state.ErrTooOld) {
