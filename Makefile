@@ -117,6 +117,9 @@ lint: ## Lint and type-check every Go and TypeScript file, the protos and the wo
 check-compatibility: ## Fail if the SDK, protos, commands or flags break programs written for the release
 	@scripts/check-compatibility
 
+check-size: build ## Fail if bin/muster exceeds its budget in scripts/budgets.txt
+	@scripts/check-size
+
 proto: ## Regenerate the protobuf code, the OpenAPI markers, the command reference and the dashboard's assets
 	$(GENERATE)
 
