@@ -108,7 +108,7 @@ func TestFollowAcrossRotation(t *testing.T) {
 	group.Go(func() {
 		defer ended.Store(true)
 		cfg := writer.Config{Path: path, MaxBytes: 8 << 10, MaxFiles: 50}
-		if err := writer.Run(context.Background(), cfg, pr, strings.NewReader(""), func() error { close(ready); return nil }); err != nil {
+		if err := writer.Run(cfg, pr, strings.NewReader(""), func() error { close(ready); return nil }); err != nil {
 			t.Error(err)
 		}
 	})
@@ -159,7 +159,7 @@ func TestWriterRotatesAndCuts(t *testing.T) {
 	long := strings.Repeat("x", 40<<10)
 	cfg := writer.Config{Path: path, MaxBytes: 64 << 10, MaxFiles: 3}
 	in := strings.NewReader(strings.Repeat(long+"\n", 20) + "no end")
-	if err := writer.Run(t.Context(), cfg, in, strings.NewReader("to stderr\n"), func() error { return nil }); err != nil {
+	if err := writer.Run(cfg, in, strings.NewReader("to stderr\n"), func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	files, err := filepath.Glob(path + "*")

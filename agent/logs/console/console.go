@@ -6,9 +6,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"net"
-	"os"
-	"path/filepath"
 )
 
 // The files of a console's directory.
@@ -30,50 +27,14 @@ const (
 // maxMessage bounds the size of a message, in bytes.
 const maxMessage = 1 << 20
 
-// Listen opens the console socket in dir, and replaces a stale one.
-func Listen(dir string) (net.Listener, error) {
-	if err := os.Remove(filepath.Join(dir, socket)); err != nil && !os.IsNotExist(err) {
-		return nil, fmt.Errorf("open console: %w", err)
-	}
-	var lis net.Listener
-	err := within(dir, func(path string) (err error) {
-		lis, err = net.Listen("unix", path)
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("open console: %w", err)
-	}
-	// The path in /proc/self/fd is no longer valid.
-	lis.(*net.UnixListener).SetUnlinkOnClose(false)
-	return lis, nil
-}
-
-// Dial attaches to the console in dir.
-func Dial(dir string) (net.Conn, error) {
-	var conn net.Conn
-	err := within(dir, func(path string) (err error) {
-		conn, err = net.Dial("unix", path)
-		return err
-	})
-	return conn, err
-}
-
-// within calls do with a short path to the socket, because the kernel limits it to 108 bytes.
-func within(dir string, do func(path string) error) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = d.Close() }()
-	return do(fmt.Sprintf("/proc/self/fd/%d/%s", d.Fd(), socket))
+// Append appends one message to buf.
+func Append(buf []byte, kind byte, data []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(append(buf, kind), uint32(len(data))), data...)
 }
 
 // Write sends one message.
 func Write(w io.Writer, kind byte, data []byte) error {
-	head := make([]byte, 5, 5+len(data))
-	head[0] = kind
-	binary.BigEndian.PutUint32(head[1:], uint32(len(data)))
-	_, err := w.Write(append(head, data...))
+	_, err := w.Write(Append(nil, kind, data))
 	return err
 }
 

@@ -8,11 +8,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
-	"path/filepath"
-
-	"golang.org/x/sys/unix"
+	"path"
+	"syscall"
 )
 
 // maxReport is PIPE_BUF, the largest atomic write to a pipe.
@@ -33,24 +31,29 @@ func Send(pipe string, r Report) error {
 	if err != nil || len(text) >= maxReport {
 		return errors.Join(err, errors.New("report losses: too long"))
 	}
-	fd, err := unix.Open(pipe, unix.O_WRONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	fd, err := syscall.Open(pipe, syscall.O_WRONLY|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("report losses: %w", err)
 	}
-	_, err = unix.Write(fd, append(text, '\n'))
-	return errors.Join(err, unix.Close(fd))
+	_, err = syscall.Write(fd, append(text, '\n'))
+	return errors.Join(err, syscall.Close(fd))
+}
+
+// Logger is a *slog.Logger. Log writers must not import log/slog; see package writer.
+type Logger interface {
+	Warn(message string, args ...any)
 }
 
 // Listen logs the reports until ctx ends.
-func Listen(ctx context.Context, pipe string, logger *slog.Logger) error {
-	if err := os.MkdirAll(filepath.Dir(pipe), 0o711); err != nil {
+func Listen(ctx context.Context, pipe string, logger Logger) error {
+	if err := os.MkdirAll(path.Dir(pipe), 0o711); err != nil {
 		return fmt.Errorf("listen for lost log lines: %w", err)
 	}
-	if err := unix.Mkfifo(pipe, 0o600); err != nil && !errors.Is(err, unix.EEXIST) {
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil && !errors.Is(err, syscall.EEXIST) {
 		return fmt.Errorf("listen for lost log lines: %w", err)
 	}
 	// Open for writing too, so that the pipe has no EOF when a writer exits.
-	f, err := os.OpenFile(pipe, os.O_RDWR|unix.O_NONBLOCK, 0)
+	f, err := os.OpenFile(pipe, os.O_RDWR|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return fmt.Errorf("listen for lost log lines: %w", err)
 	}

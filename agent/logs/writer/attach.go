@@ -4,13 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
-	"path/filepath"
+	"path"
 	"sync"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/logs/console"
 )
@@ -21,11 +19,11 @@ const clientWriteTimeout = 10 * time.Second
 
 // hub copies a container's output to attached clients, and their input to the container.
 type hub struct {
-	lis   net.Listener
+	lis   *console.Listener
 	stdin *os.File // nil if the container has no stdin
 
 	mu       sync.Mutex
-	attached map[net.Conn]struct{}
+	attached map[*os.File]struct{}
 	closed   bool
 	wg       sync.WaitGroup
 }
@@ -37,8 +35,8 @@ func openHub(dir string) (*hub, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &hub{lis: lis, attached: map[net.Conn]struct{}{}}
-	h.stdin, err = os.OpenFile(filepath.Join(dir, console.Stdin), os.O_RDWR|unix.O_NONBLOCK, 0)
+	h := &hub{lis: lis, attached: map[*os.File]struct{}{}}
+	h.stdin, err = os.OpenFile(path.Join(dir, console.Stdin), os.O_RDWR|syscall.O_NONBLOCK, 0)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, errors.Join(fmt.Errorf("open container's input: %w", err), lis.Close())
 	}
@@ -62,7 +60,7 @@ func (h *hub) accept() {
 	}
 }
 
-func (h *hub) add(conn net.Conn) bool {
+func (h *hub) add(conn *os.File) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -74,9 +72,10 @@ func (h *hub) add(conn net.Conn) bool {
 }
 
 // serve forwards a client's input until it disconnects.
-func (h *hub) serve(conn net.Conn) {
+func (h *hub) serve(conn *os.File) {
 	defer h.drop(conn)
 	for {
+		collectGarbage()
 		kind, data, err := console.Read(conn)
 		if err != nil {
 			return
@@ -91,7 +90,7 @@ func (h *hub) serve(conn net.Conn) {
 	}
 }
 
-func (h *hub) drop(conn net.Conn) {
+func (h *hub) drop(conn *os.File) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.attached, conn)
@@ -100,24 +99,30 @@ func (h *hub) drop(conn net.Conn) {
 
 // tee returns a reader that also sends everything it reads to the attached clients.
 func (h *hub) tee(r io.Reader, kind byte) io.Reader {
-	return io.TeeReader(r, sink{h, kind})
+	return io.TeeReader(r, &sink{hub: h, kind: kind})
 }
 
 type sink struct {
 	*hub
-	kind byte
+	kind    byte
+	message []byte // reused
 }
 
 // Write never fails, so that logging continues.
-func (s sink) Write(b []byte) (int, error) {
+func (s *sink) Write(b []byte) (int, error) {
 	s.mu.Lock()
-	var all []net.Conn
+	var all []*os.File
 	for conn := range s.attached {
 		all = append(all, conn)
 	}
 	s.mu.Unlock()
 	for _, conn := range all {
-		if conn.SetWriteDeadline(time.Now().Add(clientWriteTimeout)) != nil || console.Write(conn, s.kind, b) != nil {
+		s.message = console.Append(s.message[:0], s.kind, b)
+		err := conn.SetWriteDeadline(time.Now().Add(clientWriteTimeout))
+		if err == nil {
+			_, err = conn.Write(s.message)
+		}
+		if err != nil {
 			s.drop(conn)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
+	"path"
 	"sync"
 	"time"
 )
@@ -27,6 +27,7 @@ type file struct {
 	// open is true if the last entry was a partial line.
 	open bool
 	lost lost
+	buf  []byte // reused, so that writing a line allocates nothing
 }
 
 func newFile(cfg Config) *file {
@@ -47,7 +48,7 @@ func (l *file) reopen() error {
 	if errors.Is(err, os.ErrNotExist) {
 		// The disk was full when the directory was due. Do not create its parent, the pod's directory: that
 		// would outlive a removed pod.
-		if err := os.Mkdir(filepath.Dir(l.cfg.Path), 0o755); err != nil {
+		if err := os.Mkdir(path.Dir(l.cfg.Path), 0o755); err != nil {
 			return fmt.Errorf("open container log: %w", err)
 		}
 		f, err = os.OpenFile(l.cfg.Path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)
@@ -106,15 +107,16 @@ func (l *file) write(stream string, partial bool, line []byte) {
 		l.lost.add(partial, line)
 		return
 	}
-	buf := make([]byte, 0, len(line)+64)
+	buf := l.buf[:0]
 	if l.lost.any() {
 		if l.open {
 			buf = appendEntry(buf, now, stream, false, nil)
 		}
 		buf = appendEntry(buf, now, "stderr", false, []byte(l.lost.notice()))
 	}
-	buf = appendEntry(buf, now, stream, partial, line)
-	if err := l.put(buf); err != nil {
+	l.buf = appendEntry(buf, now, stream, partial, line)
+	if err := l.put(l.buf); err != nil {
+		collectGarbage()
 		l.lost.add(partial, line)
 		l.lost.fail(err, now)
 		return
@@ -161,6 +163,7 @@ func (l *file) put(buf []byte) error {
 
 // rotate leaves the log closed.
 func (l *file) rotate() error {
+	collectGarbage()
 	err := l.f.Close()
 	l.f = nil
 	if err != nil {

@@ -19,7 +19,7 @@ func TestSlowLinesAreWrittenInParts(t *testing.T) {
 		out, in := io.Pipe()
 		done := make(chan error, 1)
 		go func() {
-			done <- writer.Run(t.Context(), writer.Config{Path: path}, out, strings.NewReader(""), func() error { return nil })
+			done <- writer.Run(writer.Config{Path: path}, out, strings.NewReader(""), func() error { return nil })
 		}()
 		for _, part := range []string{"", "quick ", "line\ncolour: ", "red", "", "dish\nend"} {
 			if part == "" {

@@ -1,22 +1,22 @@
 // Package writer is the logging process that containerd starts for each container. It writes the log in the
 // CRI format and rotates it. It runs until the container's output is closed, independently of the agent and
 // containerd.
+//
+// The process runs from an init function, and pays for every package of the binary that is initialized
+// earlier. Importing net, net/url, log/slog, path/filepath, runtime/debug or another module, even indirectly,
+// adds up to hundreds of those.
 package writer
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
 	"os/signal"
 	"runtime"
-	"runtime/debug"
+	"strconv"
 	"strings"
-
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
+	"syscall"
 
 	"github.com/musterhq/muster/agent/logs/console"
 )
@@ -42,9 +42,10 @@ type Config struct {
 }
 
 // Arg is the configuration as one argument of the subcommand: containerd passes
-// several in any order.
+// several in any order. The format is that of a URL's query.
 func (c Config) Arg() string {
-	return url.Values{"path": {c.Path}, "console": {c.Console}, "losses": {c.Losses}}.Encode()
+	escape := strings.NewReplacer("%", "%25", "&", "%26", "+", "%2B", ";", "%3B").Replace
+	return "console=" + escape(c.Console) + "&losses=" + escape(c.Losses) + "&path=" + escape(c.Path)
 }
 
 // Parse parses the result of Arg, or a plain path.
@@ -52,11 +53,32 @@ func Parse(arg string) (Config, error) {
 	if strings.HasPrefix(arg, "/") {
 		return Config{Path: arg}, nil
 	}
-	q, err := url.ParseQuery(arg)
-	if err != nil || q.Get("path") == "" {
+	values := map[string]string{}
+	for pair := range strings.SplitSeq(arg, "&") {
+		key, value, _ := strings.Cut(pair, "=")
+		values[key] = unescape(value)
+	}
+	if values["path"] == "" {
 		return Config{}, fmt.Errorf("container log: no path in %q", arg)
 	}
-	return Config{Path: q.Get("path"), Console: q.Get("console"), Losses: q.Get("losses")}, nil
+	return Config{Path: values["path"], Console: values["console"], Losses: values["losses"]}, nil
+}
+
+// unescape decodes a value of a URL's query. An invalid value is empty.
+func unescape(value string) string {
+	parts := strings.Split(strings.ReplaceAll(value, "+", " "), "%")
+	out := []byte(parts[0])
+	for _, part := range parts[1:] {
+		if len(part) < 2 {
+			return ""
+		}
+		b, err := strconv.ParseUint(part[:2], 16, 8)
+		if err != nil {
+			return ""
+		}
+		out = append(append(out, byte(b)), part[2:]...)
+	}
+	return string(out)
 }
 
 // Main is the hidden subcommand: it copies the inherited descriptors to the log
@@ -64,16 +86,14 @@ func Parse(arg string) (Config, error) {
 func Main(cfg Config) error {
 	// One of these runs for every container: it should stay small.
 	runtime.GOMAXPROCS(1)
-	debug.SetGCPercent(20)
-	debug.FreeOSMemory() // Release the garbage from the initialization of unrelated packages.
 	// The shim sends SIGTERM when the container exits, but the pipes must still be drained. Their EOF ends
 	// this process.
-	signal.Ignore(unix.SIGTERM, unix.SIGINT, unix.SIGHUP)
+	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	ready := os.NewFile(readyFD, "ready")
 	if ready == nil {
 		return errors.New("write container log: no ready descriptor; this command is for containerd")
 	}
-	return Run(context.Background(), cfg, os.NewFile(stdoutFD, "stdout"), os.NewFile(stderrFD, "stderr"), func() error {
+	return Run(cfg, os.NewFile(stdoutFD, "stdout"), os.NewFile(stderrFD, "stderr"), func() error {
 		if _, err := ready.Write([]byte{0}); err != nil {
 			return fmt.Errorf("signal readiness to containerd: %w", err)
 		}
@@ -82,7 +102,7 @@ func Main(cfg Config) error {
 }
 
 // Run copies both streams to the log until they end. It calls ready once it can write.
-func Run(ctx context.Context, cfg Config, stdout, stderr io.Reader, ready func() error) (err error) {
+func Run(cfg Config, stdout, stderr io.Reader, ready func() error) (err error) {
 	f := newFile(cfg)
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if cfg.Console != "" {
@@ -96,8 +116,7 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Reader, ready func()
 	if err := ready(); err != nil {
 		return err
 	}
-	group, _ := errgroup.WithContext(ctx)
-	group.Go(func() error { return f.copy(stdout, "stdout") })
-	group.Go(func() error { return f.copy(stderr, "stderr") })
-	return group.Wait()
+	done := make(chan error)
+	go func() { done <- f.copy(stderr, "stderr") }()
+	return errors.Join(f.copy(stdout, "stdout"), <-done)
 }

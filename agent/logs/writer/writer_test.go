@@ -2,6 +2,7 @@ package writer_test
 
 import (
 	"io"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,7 +22,7 @@ func TestAFullDiskBlocksNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	in := strings.NewReader(strings.Repeat("a line that nobody will read\n", 100_000))
-	if err := writer.Run(t.Context(), writer.Config{Path: path}, in, strings.NewReader(""), ready); err != nil {
+	if err := writer.Run(writer.Config{Path: path}, in, strings.NewReader(""), ready); err != nil {
 		t.Error(err)
 	}
 	if in.Len() > 0 {
@@ -35,7 +36,7 @@ func TestALogTellsWhatIsMissing(t *testing.T) {
 		path := filepath.Join(pod, "main", "0.log")
 		out, in := io.Pipe()
 		done := make(chan error, 1)
-		go func() { done <- writer.Run(t.Context(), writer.Config{Path: path}, out, strings.NewReader(""), ready) }()
+		go func() { done <- writer.Run(writer.Config{Path: path}, out, strings.NewReader(""), ready) }()
 		say := func(text string) {
 			if _, err := io.WriteString(in, text); err != nil {
 				t.Fatal(err)
@@ -65,4 +66,36 @@ func TestALogTellsWhatIsMissing(t *testing.T) {
 			t.Errorf("the log says\n%s", content)
 		}
 	})
+}
+
+// During an upgrade, the agent and the log writer can be different versions. Release 324d21b uses net/url.
+func TestTheArgumentIsAURLQuery(t *testing.T) {
+	want := writer.Config{Path: "/a b+c&d=e;f%2F/é\xff", Console: "/c?#", Losses: "/l%"}
+	released := url.Values{"path": {want.Path}, "console": {want.Console}, "losses": {want.Losses}}.Encode()
+	for _, arg := range []string{released, want.Arg()} {
+		if got, err := writer.Parse(arg); err != nil || got != want {
+			t.Errorf("%s: got %+v, %v", arg, got, err)
+		}
+	}
+	if got, err := url.ParseQuery(want.Arg()); err != nil || got.Encode() != released {
+		t.Errorf("net/url parses %v, %v", got, err)
+	}
+	for _, arg := range []string{"", "console=/c", "path=/a%", "path=/a%2", "path=/a%zz"} {
+		if _, err := writer.Parse(arg); err == nil {
+			t.Errorf("%q was accepted", arg)
+		}
+	}
+}
+
+func TestLinesAllocateNothing(t *testing.T) {
+	cfg := writer.Config{Path: filepath.Join(t.TempDir(), "0.log"), Console: t.TempDir()}
+	text := strings.Repeat(strings.Repeat("x", 200)+"\n", 2000)
+	allocations := testing.AllocsPerRun(1, func() {
+		if err := writer.Run(cfg, strings.NewReader(text), strings.NewReader(""), ready); err != nil {
+			t.Error(err)
+		}
+	})
+	if allocations > 200 {
+		t.Errorf("%v allocations for 2000 lines", allocations)
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -168,7 +167,7 @@ func (r *Runtime) reapAfter(ctx context.Context, podUID string, exited <-chan cl
 
 // feedConsole forwards input, and reports whether its end detaches the client. With once, the end closes the
 // container's stdin instead.
-func feedConsole(conn net.Conn, stdin io.Reader, once bool) (detach bool) {
+func feedConsole(conn io.Writer, stdin io.Reader, once bool) (detach bool) {
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := stdin.Read(buf)
@@ -185,7 +184,7 @@ func feedConsole(conn net.Conn, stdin io.Reader, once bool) (detach bool) {
 	}
 }
 
-func readConsole(conn net.Conn, s runtime.Streams) error {
+func readConsole(conn io.Reader, s runtime.Streams) error {
 	for {
 		kind, data, err := console.Read(conn)
 		if errors.Is(err, io.EOF) {

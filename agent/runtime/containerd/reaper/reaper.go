@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // Run reaps exited children until ctx ends.
 func Run(ctx context.Context) error {
 	ended := make(chan os.Signal, 1)
-	signal.Notify(ended, unix.SIGCHLD)
+	signal.Notify(ended, syscall.SIGCHLD)
 	defer signal.Stop(ended)
 	for {
 		if err := reap(); err != nil {
@@ -31,10 +30,10 @@ func Run(ctx context.Context) error {
 // reap reaps all exited children, because one SIGCHLD may stand for several.
 func reap() error {
 	for {
-		pid, err := unix.Wait4(-1, nil, unix.WNOHANG, nil)
+		pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil)
 		switch {
-		case errors.Is(err, unix.EINTR):
-		case errors.Is(err, unix.ECHILD), err == nil && pid == 0:
+		case errors.Is(err, syscall.EINTR):
+		case errors.Is(err, syscall.ECHILD), err == nil && pid == 0:
 			return nil
 		case err != nil:
 			return fmt.Errorf("wait for orphans: %w", err)

@@ -18,7 +18,7 @@ func TestCompanionsBeginEarly(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	// Most of Kubernetes' packages and of ours come after these.
-	for _, heavy := range []string{"net/http", "k8s.io/api/core/v1"} {
+	for _, heavy := range []string{"net", "regexp", "golang.org/x/net/html", "google.golang.org/protobuf/types/descriptorpb"} {
 		if strings.Contains(string(out), "init "+heavy+" @") {
 			t.Errorf("%s is initialized for every container's log", heavy)
 		}
