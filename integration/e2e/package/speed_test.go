@@ -27,16 +27,20 @@ service=$(kubectl get service whoami-clusterip -o jsonpath='{.spec.clusterIP}')
 until curl -s -m 1 "http://$service:8080"; do sleep 0.05; done`},
 }
 
-// rest is how long an idle machine is watched, after as long for it to settle.
-const rest = 30 * time.Second
+// An idle machine settles, and is then watched for the longest period of the agent's frequent work.
+const settle, rest = 30 * time.Second, time.Minute
 
-// idle prints the memory (KiB, with its share of what processes have in common) and then the
-// processor time (hundredths of a second) of all of Muster on a machine.
+// idle prints the CPU time of all Muster processes in hundredths of a second. It then prints, in KiB, their
+// PSS, their anonymous memory, and the largest private memory of a log writer.
 const idle = `
-used() { for pid in $(pgrep -x muster); do cut -d' ' -f14,15 "/proc/$pid/stat"; done | awk '{ n += $1 + $2 } END { print n }'; }
-sleep %[1]v; before=$(used); sleep %[1]v
-for pid in $(pgrep -x muster); do cat "/proc/$pid/smaps_rollup"; done | awk '/^Pss:/ { n += $2 } END { print n }'
-echo $(($(used) - before))`
+all() { pgrep -x 'muster|upgrader'; }
+used() { for pid in $(all); do cut -d' ' -f14,15 "/proc/$pid/stat"; done | awk '{ n += $1 + $2 } END { print n }'; }
+memory() { for pid in $2; do cat "/proc/$pid/smaps_rollup"; done | awk "/^$1:/"' { n += $2 } END { print n }'; }
+sleep %v; before=$(used); sleep %v
+echo $(($(used) - before))
+memory Pss "$(all)"
+memory Anonymous "$(all)"
+for writer in $(pgrep -f '^[^ ]*muster container-log'); do memory 'Private_(Clean|Dirty)' "$writer"; done | sort -n | tail -1`
 
 // BenchmarkInstall measures the time from the install script to a response of deploy/examples, on a
 // new machine each time. (make bench-install)
@@ -77,13 +81,15 @@ func BenchmarkInstall(b *testing.B) {
 // atRest measures a machine that runs the examples and is asked nothing.
 func atRest(b *testing.B, machine *machines.Machine) []report.Row {
 	b.Helper()
-	out := machine.Must(b, fmt.Sprintf(idle, rest.Seconds()))
-	var memory, ticks float64
-	if _, err := fmt.Sscan(out, &memory, &ticks); err != nil {
+	out := machine.Must(b, fmt.Sprintf(idle, settle.Seconds(), rest.Seconds()))
+	var ticks, memory, anonymous, writer float64
+	if _, err := fmt.Sscan(out, &ticks, &memory, &anonymous, &writer); err != nil {
 		b.Fatalf("measure an idle machine: %v\n%s", err, out)
 	}
 	return []report.Row{
 		report.New("idle/memory", memory/1024, "MiB", 150),
-		report.New("idle/processor", ticks/rest.Seconds(), "% of a core", 2),
+		report.New("idle/memory/anonymous", anonymous/1024, "MiB", 0),
+		report.New("idle/memory/log-writer", writer/1024, "MiB", 2),
+		report.New("idle/processor", ticks/rest.Seconds(), "% of a core", 1.5),
 	}
 }
