@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -52,13 +53,17 @@ func (r *Runtime) CreateAndStart(ctx context.Context, podUID string, c runtime.C
 	}
 	c.Mounts = mounts
 	var ctr client.Container
-	err = r.leased(ctx, func(ctx context.Context) (err error) {
-		ctr, err = r.create(ctx, sandbox, id, c)
-		return err
-	})
+	leasedCtx, endLease, err := r.lease(ctx)
+	if err == nil {
+		ctr, err = r.create(leasedCtx, sandbox, id, c)
+	}
 	if err != nil {
+		endLease(err)
 		return runtime.Container{}, errors.Join(fmt.Errorf("create container %s: %w", c.Name, err), release())
 	}
+	var ending sync.WaitGroup
+	defer ending.Wait()
+	ending.Go(func() { endLease(nil) }) // containerd syncs its database, which need not delay the start.
 	started, err := r.start(ctx, sandbox, ctr, c)
 	return started, errors.Join(err, release())
 }
@@ -68,24 +73,19 @@ func (r *Runtime) create(ctx context.Context, s sandboxRecord, id string, c runt
 	if err != nil {
 		return nil, err
 	}
-	config, err := img.Spec(ctx)
+	parsed, err := r.parse(ctx, img)
 	if err != nil {
 		return nil, err
 	}
 	if err := mountMemory(c.Mounts); err != nil {
 		return nil, err
 	}
-	specOpts, err := r.specOpts(ctx, s, id, c, config.Config)
+	specOpts, err := r.specOpts(ctx, s, id, c, parsed.config)
 	if err != nil {
 		return nil, err
 	}
-	// An interrupted call may have left a snapshot that nothing refers to.
-	err = r.client.SnapshotService(r.cfg.Snapshotter).Remove(ctx, id)
-	if err != nil && !errdefs.IsNotFound(err) {
-		return nil, fmt.Errorf("remove stale snapshot: %w", err)
-	}
 	labels := containerLabels(s, c)
-	labels[labelStopSignal] = cmp.Or(c.StopSignal, config.Config.StopSignal, "SIGTERM")
+	labels[labelStopSignal] = cmp.Or(c.StopSignal, parsed.config.StopSignal, "SIGTERM")
 	runtimeOptions, err := r.prepareConsole(s, id, c)
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (r *Runtime) create(ctx context.Context, s sandboxRecord, id string, c runt
 	opts := []client.NewContainerOpts{
 		client.WithImage(img),
 		client.WithSnapshotter(r.cfg.Snapshotter),
-		withSnapshot(s, id, img),
+		replaceStale(id, withSnapshot(s, id, parsed.image)),
 		withImageFiles(c.Mounts),
 		client.WithRuntime(runcRuntime, runtimeOptions),
 		client.WithContainerLabels(labels),

@@ -18,7 +18,7 @@ const maxIdentity = 3 << 10
 // withIdentity records the container's resolved user and groups in a label. It must be applied after the
 // spec.
 func withIdentity(_ context.Context, _ *client.Client, c *containers.Container) error {
-	var spec specs.Spec
+	var spec struct{ Process struct{ User specs.User } }
 	if err := json.Unmarshal(c.Spec.GetValue(), &spec); err != nil {
 		return fmt.Errorf("read the specification of container %s: %w", c.ID, err)
 	}

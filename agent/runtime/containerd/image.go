@@ -46,12 +46,16 @@ func normalise(ref string) (string, error) {
 }
 
 func (r *Runtime) describe(ctx context.Context, img client.Image) (runtime.Image, error) {
-	unpacked, err := img.IsUnpacked(ctx, r.cfg.Snapshotter)
+	parsed, err := r.parse(ctx, img)
+	if errdefs.IsNotFound(err) {
+		// An image without its content counts as absent.
+		return runtime.Image{}, fmt.Errorf("image %s: %w", img.Name(), runtime.ErrNotFound)
+	}
 	if err != nil {
-		if errdefs.IsNotFound(err) {
-			// An image without its content counts as absent.
-			return runtime.Image{}, fmt.Errorf("image %s: %w", img.Name(), runtime.ErrNotFound)
-		}
+		return runtime.Image{}, err
+	}
+	unpacked, err := parsed.image.IsUnpacked(ctx, r.cfg.Snapshotter)
+	if err != nil && !errdefs.IsNotFound(err) {
 		return runtime.Image{}, fmt.Errorf("inspect image %s: %w", img.Name(), err)
 	}
 	if !unpacked {
@@ -64,36 +68,36 @@ func (r *Runtime) describe(ctx context.Context, img client.Image) (runtime.Image
 			return runtime.Image{}, fmt.Errorf("unpack image %s: %w", img.Name(), err)
 		}
 	}
-	return details(ctx, img)
+	return parsed.details, nil
 }
 
-func details(ctx context.Context, img client.Image) (runtime.Image, error) {
+func readImage(ctx context.Context, img client.Image) (*parsedImage, error) {
 	config, err := img.Config(ctx)
 	if err != nil {
-		return runtime.Image{}, fmt.Errorf("inspect image %s: %w", img.Name(), err)
+		return nil, fmt.Errorf("inspect image %s: %w", img.Name(), err)
 	}
 	spec, err := img.Spec(ctx)
 	if err != nil {
-		return runtime.Image{}, fmt.Errorf("inspect image %s: %w", img.Name(), err)
+		return nil, fmt.Errorf("inspect image %s: %w", img.Name(), err)
 	}
 	size, err := img.Size(ctx)
 	if err != nil {
-		return runtime.Image{}, fmt.Errorf("measure image %s: %w", img.Name(), err)
+		return nil, fmt.Errorf("measure image %s: %w", img.Name(), err)
 	}
 	named, err := reference.ParseNormalizedNamed(img.Name())
 	if err != nil {
-		return runtime.Image{}, err
+		return nil, err
 	}
 	foreign := ""
 	if spec.Architecture != "" && !platforms.Default().Match(spec.Platform) {
 		foreign = platforms.Format(spec.Platform)
 	}
-	return runtime.Image{
+	return &parsedImage{image: img, config: spec.Config, details: runtime.Image{
 		Foreign: foreign, Ref: img.Name(), ID: config.Digest.String(),
 		RepoDigest: named.Name() + "@" + img.Target().Digest.String(),
 		Size:       size, User: spec.Config.User,
 		Volumes: slices.Sorted(maps.Keys(spec.Config.Volumes)),
-	}, nil
+	}}, nil
 }
 
 // unpack unpacks an imported image. Images with the same base layer take turns.

@@ -55,8 +55,8 @@ func (r *Runtime) ImageDetails(ctx context.Context) ([]runtime.Image, error) {
 	}
 	var out []runtime.Image
 	for _, i := range list {
-		if img, err := details(ctx, client.NewImage(r.client, i)); err == nil {
-			out = append(out, img)
+		if parsed, err := readImage(ctx, client.NewImage(r.client, i)); err == nil {
+			out = append(out, parsed.details)
 		}
 	}
 	return out, ctx.Err()

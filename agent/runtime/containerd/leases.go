@@ -39,10 +39,21 @@ type leftovers struct {
 // garbage collection until an image or a container refers to them. Left to itself, containerd's
 // client deletes its lease with the caller's context, so cancelled work would be kept for a day.
 func (r *Runtime) leased(ctx context.Context, work func(context.Context) error) (err error) {
+	ctx, end, err := r.lease(ctx)
+	defer func() { end(err) }()
+	if err != nil {
+		return err
+	}
+	return work(ctx)
+}
+
+// lease returns a context with a new lease. The caller must call end with the result of its work, or with
+// lease's own error.
+func (r *Runtime) lease(ctx context.Context) (_ context.Context, end func(error), err error) {
 	r.removeLeftovers(ctx)
 	id := rand.Text()
 	r.leftovers.active.Store(id, nil)
-	defer func() {
+	end = func(err error) {
 		var opts []leases.DeleteOpt
 		if err != nil { // A retry may need the names of the unfinished snapshots.
 			opts = append(opts, leases.SynchronousDelete)
@@ -52,14 +63,14 @@ func (r *Runtime) leased(ctx context.Context, work func(context.Context) error) 
 		if deleteErr != nil {
 			r.leftovers.none.Store(false)
 		}
-	}()
+	}
 	createCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseTimeout)
 	defer cancel()
 	_, err = r.client.LeasesService().Create(createCtx, leases.WithID(id), leases.WithLabel(labelLease, "true"), leases.WithExpiration(leaseLifetime))
 	if err != nil {
-		return fmt.Errorf("create lease: %w", err)
+		return ctx, end, fmt.Errorf("create lease: %w", err)
 	}
-	return work(leases.WithLease(ctx, id))
+	return leases.WithLease(ctx, id), end, nil
 }
 
 func (r *Runtime) deleteLease(ctx context.Context, id string, opts ...leases.DeleteOpt) error {

@@ -19,6 +19,7 @@ import (
 	"github.com/containerd/errdefs"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"k8s.io/utils/lru"
 	"tags.cncf.io/container-device-interface/pkg/cdi"
 
 	"github.com/musterhq/muster/agent/runtime"
@@ -77,6 +78,8 @@ type Runtime struct {
 	leftovers leftovers
 	users     sync.Mutex // held while a pod's ID range is allocated
 	weights   sync.Mutex // held while the weights of QoS cgroups are updated
+	// images caches a *parsedImage by its imageVersion.
+	images *lru.Cache
 	// features caches what each binary of an OCI runtime supports.
 	features sync.Map
 	// ignoredConfig is the last logged reason for not using containerd's default runtime.
@@ -115,7 +118,7 @@ func New(cfg Config) (*Runtime, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect containerd %s: %w", cfg.Address, err)
 	}
-	return &Runtime{cfg: cfg, run: rand.Text(), client: c, owners: newOwners(), locks: newLocks(), layers: newLocks()}, nil
+	return &Runtime{cfg: cfg, run: rand.Text(), client: c, owners: newOwners(), locks: newLocks(), layers: newLocks(), images: lru.New(maxParsedImages)}, nil
 }
 
 // Close closes the connection. Containers keep running.

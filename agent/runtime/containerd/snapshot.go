@@ -2,6 +2,7 @@ package containerd
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/core/containers"
@@ -15,6 +16,19 @@ func withSnapshot(s sandboxRecord, id string, img client.Image) client.NewContai
 		return client.WithNewSnapshot(id, img)
 	}
 	return retryIfCollected(client.WithNewSnapshot(id, img, client.WithUserNSRemapperLabels(ids, ids)))
+}
+
+// replaceStale removes the snapshot that an interrupted call has left, if prepare finds one.
+func replaceStale(id string, prepare client.NewContainerOpts) client.NewContainerOpts {
+	return func(ctx context.Context, c *client.Client, ctr *containers.Container) error {
+		if err := prepare(ctx, c, ctr); !errdefs.IsAlreadyExists(err) {
+			return err
+		}
+		if err := c.SnapshotService(ctr.Snapshotter).Remove(ctx, id); err != nil && !errdefs.IsNotFound(err) {
+			return fmt.Errorf("remove stale snapshot: %w", err)
+		}
+		return prepare(ctx, c, ctr)
+	}
 }
 
 // retryIfCollected works around a race in containerd's client. Without ID-mapped mounts, the client makes a

@@ -11,8 +11,11 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/containerd/containerd/api/services/tasks/v1"
+	tasktypes "github.com/containerd/containerd/api/types/task"
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/errdefs"
+	"github.com/containerd/errdefs/pkg/errgrpc"
 
 	"github.com/musterhq/muster/agent/runtime"
 )
@@ -136,14 +139,14 @@ func (r *Runtime) Pod(ctx context.Context, podUID string) (runtime.Pod, error) {
 		if err != nil {
 			return runtime.Pod{}, err
 		}
-		labels, err := ctr.Labels(ctx)
+		info, err := ctr.Info(ctx, client.WithoutRefreshedMetadata)
 		if err != nil {
 			return runtime.Pod{}, err
 		}
-		c.Former = !pod.Sandbox.Ready || !rec.holds(labels, c.CreatedAt)
+		c.Former = !pod.Sandbox.Ready || !rec.holds(info.Labels, c.CreatedAt)
 		pod.Containers = append(pod.Containers, c)
 		if pod.Sandbox.Name == "" {
-			pod.Sandbox.Namespace, pod.Sandbox.Name = labels[labelNamespace], labels[labelPod]
+			pod.Sandbox.Namespace, pod.Sandbox.Name = info.Labels[labelNamespace], info.Labels[labelPod]
 		}
 	}
 	sort.SliceStable(pod.Containers, func(i, j int) bool {
@@ -205,8 +208,8 @@ func (r *Runtime) containerState(ctx context.Context, podUID string, ctr client.
 
 // probe queries containerd about a container without a recorded exit.
 func (r *Runtime) probe(ctx context.Context, podUID string, ctr client.Container, rec exitRecord, started bool, out *runtime.Container) (exitRecord, error) {
-	task, err := ctr.Task(ctx, nil)
-	if errdefs.IsNotFound(err) {
+	response, err := r.client.TaskService().Get(ctx, &tasks.GetRequest{ContainerID: ctr.ID()})
+	if err = errgrpc.ToNative(err); errdefs.IsNotFound(err) {
 		if !started {
 			return rec, nil
 		}
@@ -216,26 +219,26 @@ func (r *Runtime) probe(ctx context.Context, podUID string, ctr client.Container
 	if err != nil {
 		return rec, err
 	}
-	status, err := task.Status(ctx)
-	if err != nil {
-		return rec, err
-	}
-	switch status.Status {
-	case client.Stopped:
-		return r.reap(ctx, podUID, ctr, task, rec, status)
-	case client.Created:
+	switch response.GetProcess().GetStatus() {
+	case tasktypes.Status_STOPPED:
+		return r.reap(ctx, podUID, ctr, rec, response.GetProcess())
+	case tasktypes.Status_CREATED:
 		return rec, nil
 	}
-	out.State, out.Pid = runtime.Running, int(task.Pid())
+	out.State, out.Pid = runtime.Running, int(response.GetProcess().GetPid())
 	return rec, nil
 }
 
-func (r *Runtime) reap(ctx context.Context, podUID string, ctr client.Container, task client.Task, rec exitRecord, status client.Status) (exitRecord, error) {
+func (r *Runtime) reap(ctx context.Context, podUID string, ctr client.Container, rec exitRecord, process *tasktypes.Process) (exitRecord, error) {
+	task, err := ctr.Task(ctx, nil)
+	if err != nil {
+		return rec, err
+	}
 	spec, err := ctr.Spec(ctx)
 	if err != nil {
 		return rec, err
 	}
-	rec.FinishedAt, rec.ExitCode = status.ExitTime, int(status.ExitStatus)
+	rec.FinishedAt, rec.ExitCode = process.GetExitedAt().AsTime(), int(process.GetExitStatus())
 	if spec.Linux != nil {
 		rec.OOMKilled = oomKilled(spec.Linux.CgroupsPath)
 		defer r.reweigh(filepath.Dir(spec.Linux.CgroupsPath))
