@@ -320,3 +320,18 @@ func TestAnAddressMayNotLeadToLoopback(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowRequestsKeepTheirConnection(t *testing.T) {
+	rig, _ := newRig(t)
+	rig.Service("ns", "a", "", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		<-r.Context().Done()
+	}))
+	rig.Set("p", plain(to("/", "a", func(r *ingressconfig.Route) { r.Timeouts.Request = 150 * time.Millisecond })))
+	c := dial(t, rig, "tcp", "80")
+	in := bufio.NewReader(c)
+	for range 2 {
+		_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+		response, err := http.ReadResponse(in, nil)
+		equal(t, "outcome", read(t, response, err).outcome(), "504")
+	}
+}

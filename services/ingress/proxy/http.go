@@ -41,9 +41,9 @@ func (l *tcpListener) newServer() *http.Server {
 			case *tls.Conn:
 				c = conn.NetConn()
 			case *http1Conn:
-				c = conn.client
+				c, ctx = conn.client, conn.context(ctx)
 			case secureHTTP1Conn:
-				c = conn.client
+				c, ctx = conn.client, conn.context(ctx)
 			}
 			return context.WithValue(ctx, clientKey{}, c)
 		},
@@ -70,10 +70,10 @@ func (l *tcpListener) enqueueHTTP(c *client, conn net.Conn) {
 	}
 	switch secure, ok := conn.(*tls.Conn); {
 	case !ok:
-		c.http1 = &http1Conn{Conn: conn, client: c}
+		c.http1 = newHTTP1Conn(conn, c)
 		conn = c.http1
 	case secure.ConnectionState().NegotiatedProtocol != "h2":
-		c.http1 = &http1Conn{Conn: conn, client: c}
+		c.http1 = newHTTP1Conn(conn, c)
 		conn = secureHTTP1Conn{c.http1}
 	}
 	l.queue.put(conn)
@@ -86,7 +86,7 @@ func (l *tcpListener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x, ok := route.Begin(w, r, l.proxy.config.Trusted.Behind(&c.about, r), l.proxy.unrouted)
 	if c.http1 != nil {
 		// After a request of unencrypted HTTP/2, recording never resumes.
-		if head := c.http1.begin(); r.ProtoMajor == 1 {
+		if head := c.http1.begin(r.ProtoMajor == 1 && x.ReadsNothing()); r.ProtoMajor == 1 {
 			x.Head = head
 			defer c.http1.end(x)
 		}

@@ -1,12 +1,14 @@
 package proxy
 
 import (
+	"context"
 	"crypto/tls"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/musterhq/muster/services/ingress/route"
+	"github.com/musterhq/muster/services/ingress/socket"
 	"github.com/musterhq/muster/services/ingress/upstream"
 )
 
@@ -18,7 +20,8 @@ const (
 )
 
 // http1Conn is a client's connection as net/http sees it, above any TLS. It adds two things that
-// net/http lacks: the original spelling of header names, and a lingering close.
+// net/http lacks: the original spelling of header names, and a lingering close. It also detects
+// disconnects at a lower cost.
 type http1Conn struct {
 	net.Conn
 	client  *client
@@ -30,6 +33,19 @@ type http1Conn struct {
 	serving    bool
 	// unread says that the client was sent a response before its whole request was read.
 	unread bool
+	// ended is set from the return of a handler until the next write, which completes a short response.
+	ended bool
+	watch disconnectWatch
+}
+
+func newHTTP1Conn(conn net.Conn, c *client) *http1Conn {
+	return &http1Conn{Conn: conn, client: c, watch: disconnectWatch{cancel: func() {}}}
+}
+
+// context returns the parent of the contexts of the connection's requests.
+func (c *http1Conn) context(parent context.Context) (ctx context.Context) {
+	ctx, c.watch.cancel = context.WithCancel(parent)
+	return ctx
 }
 
 // secureHTTP1Conn gives net/http the state of TLS.
@@ -39,9 +55,19 @@ func (c secureHTTP1Conn) ConnectionState() tls.ConnectionState {
 	return c.Conn.(*tls.Conn).ConnectionState()
 }
 
-func (c *http1Conn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
+func (c *http1Conn) Read(p []byte) (n int, err error) {
 	c.mu.Lock()
+	switch w := &c.watch; {
+	case len(w.ahead) > 0:
+		n = copy(p, w.ahead)
+		w.ahead = w.ahead[n:]
+	case w.replaces: // net/http ends its detection after an empty read.
+		c.watchLater()
+	default:
+		c.mu.Unlock()
+		n, err = c.Conn.Read(p)
+		c.mu.Lock()
+	}
 	if !c.serving && len(c.next) < maxHeaderBytes {
 		c.next = append(c.next, p[:n]...)
 	}
@@ -53,25 +79,34 @@ func (c *http1Conn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	// net/http rejects malformed requests without calling the handler. One byte is its read-ahead.
 	c.unread = c.unread || len(c.next) > 1
+	last := c.ended
+	c.ended = false
 	c.mu.Unlock()
+	if last {
+		socket.Yield()
+	}
 	return c.Conn.Write(p)
 }
 
 // begin returns the bytes from which the current request was parsed, and stops recording until end.
 // A pipelined request that was read earlier gets those of the request before it.
-func (c *http1Conn) begin() []byte {
+// readsNothing says that the handler will not read from the connection.
+func (c *http1Conn) begin(readsNothing bool) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.next) > 1 {
 		c.head, c.next = c.next, c.head
 	}
 	c.next, c.serving, c.unread = c.next[:0], true, false
+	c.watch.replaces = readsNothing
 	return c.head
 }
 
 func (c *http1Conn) end(x *route.Exchange) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.stopWatch()
+	c.ended = true
 	if c.serving, c.unread = false, x.Unread(); cap(c.head) > maxIdleHead {
 		c.head = nil
 	}
@@ -84,6 +119,7 @@ func (c *http1Conn) CloseWrite() error { return upstream.CloseWrite(c.Conn) }
 // (RFC 9112, section 9.6).
 func (c *http1Conn) Close() (err error) {
 	c.closing.Do(func() {
+		c.watch.cancel()
 		c.mu.Lock()
 		unread := c.unread
 		c.mu.Unlock()

@@ -210,3 +210,24 @@ func TestIdleUpgradedConnectionIsClosed(t *testing.T) {
 		return errors.Is(err, io.EOF)
 	})
 }
+
+func TestUpgradedConnectionIsNotWatchedForDisconnects(t *testing.T) {
+	rig, _ := newRig(t)
+	scripted(t, rig, "a", func(c net.Conn, in *bufio.Reader) {
+		_, _ = http.ReadRequest(in)
+		<-time.After(200 * time.Millisecond) // A watch would start meanwhile, and take the client's first byte.
+		_, _ = io.WriteString(c, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n")
+		_, _ = io.Copy(c, in)
+	})
+	rig.Set("p", plain(to("/", "a")))
+	c := dial(t, rig, "tcp", "80")
+	defer c.Close()
+	in := bufio.NewReader(c)
+	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n")
+	if _, err := http.ReadResponse(in, nil); err != nil {
+		t.Fatal(err)
+	}
+	_, _ = io.WriteString(c, "hello\n")
+	line, _ := in.ReadString('\n')
+	equal(t, "echo", line, "hello\n")
+}

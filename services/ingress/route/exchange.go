@@ -111,6 +111,9 @@ func (x *Exchange) Secure() bool { return x.client.scheme == "https" }
 // Unread reports whether the client may still be sending the request body.
 func (x *Exchange) Unread() bool { return x.body != nil && !x.body.complete.Load() }
 
+// ReadsNothing reports whether the request has no body and cannot switch protocols.
+func (x *Exchange) ReadsNothing() bool { return x.body == nil && x.out.Upgrade == "" }
+
 // End counts and logs the exchange.
 func (x *Exchange) End(log *traffic.Log) {
 	x.record.Status = cmp.Or(x.record.Status, statusClientClosed)

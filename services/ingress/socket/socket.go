@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"sync"
 	"syscall"
 	"unsafe"
@@ -54,6 +55,11 @@ func New(tcp *net.TCPConn) *Conn {
 	}
 	return c
 }
+
+// Yield lets other requests catch up before a system call. A busy proxy then runs each step for many requests in
+// a row: the step's code stays in the CPU cache, one wakeup of a peer covers several writes, and a fast response
+// is there at the first read. An idle proxy continues immediately.
+func Yield() { runtime.Gosched() }
 
 // try returns false if the socket is not ready.
 func (c *call) try(trap, fd, flags uintptr) bool {

@@ -9,12 +9,15 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"github.com/musterhq/muster/services/ingress/socket"
 )
 
 // maxHeaderBytes limits the headers of a response, including interim responses.
 const maxHeaderBytes = 64 << 10
 
 func (b *Backend) roundTrip1(ctx context.Context, e *Endpoint, r *Request) (*http.Response, error) {
+	socket.Yield()
 	c, reused, err := b.connect(ctx, e, r)
 	if err != nil {
 		return nil, err
@@ -50,6 +53,7 @@ func (c *conn) query(r *Request) (*http.Response, error) {
 			return nil, sendErr
 		}
 		// After other errors, a response may explain why the endpoint stopped reading.
+		socket.Yield()
 	}
 	for {
 		response, err := c.readSpelled(r)
