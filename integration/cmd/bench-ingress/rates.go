@@ -20,6 +20,8 @@ import (
 const (
 	// warmUp is how many requests for each connection are not counted, so that handshakes are not.
 	warmUp = 10
+	// warmUpWork is the CPU time that is not counted either, in which a new process first touches its heap.
+	warmUpWork = 500 * time.Millisecond
 	// longest is how long one figure may take.
 	longest = time.Minute
 	// A proxy has a core to itself. On one with its peers, each write would switch to them and back.
@@ -96,10 +98,10 @@ func (b *bench) rate(ctx context.Context, s server, l load, backend netip.AddrPo
 // watch counts at the backend, from the end of the warm-up until the proxy has done its work.
 func (b *bench) watch(ctx context.Context, p *process.Process, backend netip.AddrPort, skipped int) (float64, error) {
 	first, err := answered(ctx, backend)
-	begin, used, warm := 0, time.Duration(0), false
+	begin, used, warm := 0, p.Used(), false
 	for now := first; err == nil; now, err = answered(ctx, backend) {
 		switch {
-		case !warm && now-first >= skipped:
+		case !warm && now-first >= skipped && p.Used()-used >= warmUpWork:
 			begin, used, warm = now, p.Used(), true
 		case warm && p.Used()-used >= b.work:
 			return float64(now-begin) / (p.Used() - used).Seconds(), nil

@@ -36,8 +36,8 @@ func (m memberConfig) argument() string {
 
 // RunMember is the main function of a member's process: an apiserver as `muster
 // server` runs it, with its log on disk and TLS on all connections, but at one
-// address, so that several fit on a machine, and without a scheduler and a
-// controller manager beside it, which etcd has not either. SIGTERM ends it,
+// address, so that several fit on a machine, and without what etcd lacks too: a
+// scheduler, a controller manager, the change journal and the metrics history. SIGTERM ends it,
 // SIGUSR1 begins and ends a CPU profile, SIGUSR2 writes what its memory is for.
 func RunMember(ctx context.Context, argument string) error {
 	var m memberConfig
