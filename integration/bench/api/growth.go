@@ -6,8 +6,6 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/musterhq/muster/integration/bench/controlplane"
 )
 
 // podsPerNode gives 5,000 nodes the 150,000 pods that Kubernetes states as its limit.
@@ -47,11 +45,6 @@ func (b *bed) restart(ctx context.Context) ([]Figure, error) {
 		return nil, err
 	}
 	b.pids = []int{server.PID()}
-	if b.options.Profiles != "" {
-		if err := server.WaitListening(ctx, controlplane.ProfilerAddress); err != nil {
-			return nil, err
-		}
-	}
 	var figures []Figure
 	u, err := b.observe(ctx, "/restart", func() error {
 		if err := b.plane.Await(ctx, "/api/v1/namespaces/default"); err != nil {

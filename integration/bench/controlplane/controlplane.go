@@ -53,7 +53,7 @@ func (c *ControlPlane) run(program string, args ...string) error {
 	}
 	p := &process.Process{
 		Args: append([]string{program}, args...), Dir: c.Dir, Log: c.LogPrefix + filepath.Base(program) + ".log",
-		Env: []string{"MUSTER_PROFILER=" + ProfilerAddress},
+		Env: []string{"MUSTER_PROFILER=" + profilerAddress},
 	}
 	c.Processes = append(c.Processes, p)
 	return p.Start()

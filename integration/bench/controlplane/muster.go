@@ -7,7 +7,9 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"time"
 
+	"github.com/musterhq/muster/integration/bench/load"
 	"github.com/musterhq/muster/integration/framework/harness"
 )
 
@@ -15,8 +17,8 @@ const (
 	// Address is added to the loopback interface for Muster, because the endpoint of the Service
 	// "kubernetes" cannot be a loopback address.
 	Address = "198.51.100.1"
-	// ProfilerAddress is where testdata/profiler.go listens.
-	ProfilerAddress = "127.0.0.1:6060"
+	// profilerAddress is where testdata/profiler.go listens.
+	profilerAddress = "127.0.0.1:6060"
 )
 
 // StartMuster runs `muster server`, and waits until its controllers run.
@@ -39,7 +41,7 @@ func (c *ControlPlane) StartMuster(ctx context.Context, binary string) error {
 // PREFIX.heap-before.pprof. Each heap profile forces a garbage collection.
 func (c *ControlPlane) Profile(ctx context.Context, prefix string) (stop func() error, err error) {
 	get := func(path string) ([]byte, error) {
-		return request(ctx, http.DefaultClient, http.MethodGet, "http://"+ProfilerAddress+path, nil)
+		return request(ctx, http.DefaultClient, http.MethodGet, "http://"+profilerAddress+path, nil)
 	}
 	save := func(path, name string) error {
 		data, err := get(path)
@@ -48,7 +50,8 @@ func (c *ControlPlane) Profile(ctx context.Context, prefix string) (stop func() 
 		}
 		return errors.Join(os.MkdirAll(filepath.Dir(prefix), 0o755), os.WriteFile(prefix+"."+name+".pprof", data, 0o644))
 	}
-	if err := save("/heap", "heap-before"); err != nil {
+	// A server that has just started may not listen yet.
+	if err := load.Until(ctx, 10*time.Second, func() error { return save("/heap", "heap-before") }); err != nil {
 		return nil, err
 	}
 	_, err = get("/start")
