@@ -13,7 +13,8 @@ var goals = map[string]report.Goal{
 	"idle/cpu":                      {Title: "Idle CPU", Ratio: 8},
 	"create":                        {Title: "Create ConfigMaps, 64 clients", Ratio: 5},
 	"create/cpu":                    {Title: "Server CPU time per create", Ratio: 10},
-	"list/pods=5000":                {Title: "List 5,000 pods", Ratio: 10},
+	"list/pods=5000":                {Ratio: 10},
+	"list/pods=5000/cached":         {Title: "List 5,000 pods from the cache", Ratio: 10},
 	"bind/nodes=100":                {Title: "Create and bind pods, 100 nodes", Ratio: 12},
 	"deployment/nodes=100":          {Title: "Place 2,000 replicas, 100 nodes"},
 	"bind/nodes=5000":               {Title: "Create and bind pods, 5,000 nodes", Ratio: 12},
@@ -43,8 +44,9 @@ func comparisonCases() []Case {
 		// Kubernetes serves this list from its watch cache. With a newer etcd, it would serve both from there.
 		{Name: "list/pods=5000/cached", Peers: withKubernetes, measure: lists(readList(asProtobuf, "0"))},
 		{Name: "bind/nodes=100", Peers: withBoth, shape: shape{simulated: 100}, measure: binds},
-		{Name: "deployment/nodes=100", Peers: withBoth, shape: shape{simulated: 100}, measure: deployment},
-		{Name: "bind/nodes=5000", Peers: withBoth, shape: shape{simulated: 5000}, measure: binds},
+		// Nomad is much faster with one large job than with many small jobs.
+		{Name: "deployment/nodes=100", Peers: []string{report.Nomad}, shape: shape{simulated: 100}, measure: deployment},
+		{Name: "bind/nodes=5000", Peers: withKubernetes, shape: shape{simulated: 5000}, measure: binds},
 	}
 }
 

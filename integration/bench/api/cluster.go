@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
@@ -110,10 +111,10 @@ func (b *bed) simulate(ctx context.Context, nodes int) (err error) {
 	case report.Muster:
 		var token string
 		if token, err = harness.Output(ctx, b.options.Muster, "token", "create", "--kubeconfig", b.kubeconfig, "--role", "node"); err == nil {
-			b.fleet, err = fleet.Start(ctx, b.client, strings.TrimSpace(token), address, nodes)
+			b.fleet, err = fleet.Start(ctx, b.client, strings.TrimSpace(token), address, nodes, preassign)
 		}
 	case report.Kubernetes:
-		err = fleet.Register(ctx, b.client, address, nodes)
+		err = fleet.Register(ctx, b.client, address, nodes, preassign)
 	case report.Nomad:
 		return b.plane.RegisterNomadNodes(ctx, nodes)
 	}
@@ -121,6 +122,15 @@ func (b *bed) simulate(ctx context.Context, nodes int) (err error) {
 		return err
 	}
 	return fleet.WaitReady(ctx, b.client, nodes)
+}
+
+// preassign gives a node what the controllers would add. That shortens the setup, which is not measured.
+func preassign(i int, node *corev1.Node) {
+	node.Spec.PodCIDR = fmt.Sprintf("10.%d.%d.0/24", 128+i/256, i%256)
+	node.Spec.PodCIDRs = []string{node.Spec.PodCIDR}
+	for _, label := range []string{corev1.LabelOSStable, corev1.LabelArchStable} {
+		node.Labels["beta."+label] = node.Labels[label]
+	}
 }
 
 func (b *bed) startDev(ctx context.Context, dir string) (err error) {

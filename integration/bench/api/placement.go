@@ -43,6 +43,7 @@ func deployment(ctx context.Context, b *bed) ([]Figure, error) {
 
 // place measures bind in a new namespace or, for Nomad, the placement of jobs with count allocations each.
 func (b *bed) place(ctx context.Context, jobs, count int, bind func(namespace string) error) (usage, error) {
+	b.progress("placing pods")
 	if err := b.quiesce(ctx); err != nil {
 		return usage{}, err
 	}

@@ -21,8 +21,8 @@ const kubeconfig = `{apiVersion: v1, kind: Config, current-context: k, contexts:
 // controllers run. The flags apply to all but etcd.
 //
 // For a benchmark, etcd syncs to disk and clients have certificates, as in Muster. The components' rate limits
-// are raised, nodes need no heartbeats, and the watch cache is on. conda-forge's etcd is too old to tell the
-// cache of its progress, so watches then need a resourceVersion.
+// are raised, nodes need no heartbeats, and the watch cache is on. conda-forge's etcd is too old to report its
+// progress to the cache, so watches then need a resourceVersion.
 func (c *ControlPlane) StartKubernetes(ctx context.Context, benchmark bool, flags ...string) error {
 	user, etcd, api := "token: admin", []string{"--unsafe-no-fsync"}, []string{"--watch-cache=false", "--token-auth-file=tokens.csv"}
 	client := []string{"--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false"}

@@ -36,8 +36,9 @@ type Fleet struct {
 }
 
 // Start makes nodes by an administrator's client; their agents serve at the address,
-// which the servers must reach, with the certificate that the token gets.
-func Start(ctx context.Context, client kubernetes.Interface, token string, address netip.Addr, nodes int) (*Fleet, error) {
+// which the servers must reach, with the certificate that the token gets. The edits change node i before
+// it is created.
+func Start(ctx context.Context, client kubernetes.Interface, token string, address netip.Addr, nodes int, edits ...func(i int, node *corev1.Node)) (*Fleet, error) {
 	parsed, err := join.ParseToken(token)
 	if err != nil {
 		return nil, err
@@ -53,22 +54,25 @@ func Start(ctx context.Context, client kubernetes.Interface, token string, addre
 			return nil, errors.Join(err, f.Stop())
 		}
 	}
-	if err := f.create(ctx, client, nodes); err != nil {
+	if err := f.create(ctx, client, nodes, edits); err != nil {
 		return nil, errors.Join(err, f.Stop())
 	}
 	return f, nil
 }
 
 // Register creates the same nodes as Start, but ready and without agents, because Kubernetes does not probe nodes.
-func Register(ctx context.Context, client kubernetes.Interface, address netip.Addr, nodes int) error {
+func Register(ctx context.Context, client kubernetes.Interface, address netip.Addr, nodes int, edits ...func(i int, node *corev1.Node)) error {
 	ready := corev1.NodeCondition{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastHeartbeatTime: metav1.Now()}
-	return (&Fleet{address: address}).create(ctx, client, nodes, ready)
+	return (&Fleet{address: address}).create(ctx, client, nodes, edits, ready)
 }
 
-func (f *Fleet) create(ctx context.Context, client kubernetes.Interface, nodes int, conditions ...corev1.NodeCondition) error {
+func (f *Fleet) create(ctx context.Context, client kubernetes.Interface, nodes int, edits []func(int, *corev1.Node), conditions ...corev1.NodeCondition) error {
 	return load.Each(ctx, 32, nodes, func(ctx context.Context, i int) error {
 		node := f.node(i)
 		node.Status.Conditions = conditions
+		for _, edit := range edits {
+			edit(i, node)
+		}
 		_, err := client.CoreV1().Nodes().Create(ctx, node, metav1.CreateOptions{})
 		return err
 	})

@@ -13,7 +13,7 @@ import (
 const (
 	margin                  = 16
 	panelWidth, panelHeight = 430, 104
-	labelWidth, barWidth    = 78, 240
+	labelWidth, barWidth    = 78, 216
 )
 
 // Chart draws the figures that have a title as an SVG bar chart, and returns nil if there are none. Each
