@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -29,6 +30,8 @@ const (
 	probeInterval      = 5 * time.Second
 	intervalPerNode    = 2 * time.Millisecond
 	maxHealthyInterval = 10 * time.Second
+	// firstProbeRate is how many nodes per second get their first probe.
+	firstProbeRate = 2000
 	// probeTick aligns regular probes. Waking up separately for thousands of nodes would cost more than the probes.
 	probeTick = 50 * time.Millisecond
 	// failingInterval is the time between probes of an unresponsive node.
@@ -61,6 +64,8 @@ type Monitor struct {
 	tunnels       *tunnel.Watcher
 	tunnelsNeeded chan struct{}
 
+	firstProbes *rate.Limiter
+
 	mu             sync.Mutex
 	targets        map[string]*target
 	silent         map[string]struct{} // the unresponsive targets
@@ -74,7 +79,7 @@ func NewMonitor(client *sdk.Client, caches *controller.Caches, events Recorder, 
 	return &Monitor{
 		client: client, nodes: controller.Cache[*corev1.Node](caches), events: events, prober: prober,
 		leases:  controller.MetadataCache(caches, sdk.TypeNameOf[*coordinationv1.Lease]()),
-		outages: NewOutages(), tunnelsNeeded: make(chan struct{}, 1),
+		outages: NewOutages(), firstProbes: rate.NewLimiter(firstProbeRate, handshakeRate), tunnelsNeeded: make(chan struct{}, 1),
 		log: logger.With("component", "nodemonitor"), targets: map[string]*target{}, silent: map[string]struct{}{}, stepDownSignal: make(chan struct{}, 1),
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/musterhq/muster/internal/transport/rtt"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	"github.com/musterhq/muster/services/controllermanager/internal/unary"
@@ -28,6 +30,9 @@ const (
 	// maxHandshakes limits concurrent TLS handshakes. Each costs a millisecond of CPU time, so thousands of
 	// simultaneous ones would all time out, repeatedly.
 	maxHandshakes = 64
+	// handshakeRate limits the handshakes of direct probes per second. Otherwise, a brief overload that times out
+	// thousands of probes would continue as a storm of reconnections.
+	handshakeRate = 300
 )
 
 // errNoHandshake reports a machine that accepts connections for an agent that hangs.
@@ -38,6 +43,7 @@ type Prober struct {
 	tls            *tls.Config
 	open           func(ctx context.Context, address string) (net.Conn, error)
 	handshakeSlots chan struct{} // a semaphore
+	handshakes     *rate.Limiter
 }
 
 // NewProber creates a Prober. config is for mutual TLS; nil is plain text, for tests.
@@ -48,7 +54,7 @@ func NewProber(config *tls.Config, dial func(ctx context.Context, address string
 		// A probe has nothing to keep secret, and each connection keeps the buffers that a post-quantum handshake has grown.
 		config.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256}
 	}
-	return &Prober{tls: config, open: dial, handshakeSlots: make(chan struct{}, maxHandshakes)}
+	return &Prober{tls: config, open: dial, handshakeSlots: make(chan struct{}, maxHandshakes), handshakes: rate.NewLimiter(handshakeRate, handshakeRate)}
 }
 
 // agentConn is the connection to one agent, kept between probes. It belongs to one
@@ -130,7 +136,7 @@ func until(ctx context.Context, condition func() bool) (_ context.Context, stop 
 
 func (l *agentConn) ping(ctx context.Context, dialTimeout time.Duration) (Report, error) {
 	if l.conn == nil {
-		if err := l.connect(ctx, dialTimeout); err != nil {
+		if err := l.connectInTurn(ctx, dialTimeout); err != nil {
 			return Report{}, fmt.Errorf("connect to agent of %s at %s: %w", l.node, l.address, err)
 		}
 	}
@@ -151,20 +157,48 @@ func (l *agentConn) ping(ctx context.Context, dialTimeout time.Duration) (Report
 
 // connect dials the agent. Dialing and the handshake have separate errors and timeouts.
 func (l *agentConn) connect(ctx context.Context, dialTimeout time.Duration) error {
-	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	started := time.Now()
-	raw, err := l.prober.open(dialing, l.address)
+	raw, err := l.dial(ctx, dialTimeout)
 	if err != nil {
 		return err
 	}
-	l.roundTrip = new(rtt.Estimator)
-	l.roundTrip.Observe(time.Since(started))
-	if raw, err = l.prober.handshake(ctx, raw, l.roundTrip.Timeout(probeTimeout)); err != nil {
+	return l.secure(ctx, raw)
+}
+
+// connectInTurn is connect within handshakeRate. It dials before it waits, so a machine that has already failed
+// does not wait for its turn.
+func (l *agentConn) connectInTurn(ctx context.Context, dialTimeout time.Duration) error {
+	raw, err := l.dial(ctx, dialTimeout)
+	if err != nil {
 		return err
 	}
-	l.raw, l.conn = raw, unary.New(raw, l.address)
-	return nil
+	if l.prober.tls == nil || l.prober.handshakes.Allow() {
+		return l.secure(ctx, raw)
+	}
+	_ = raw.Close() // An agent waits only a few seconds for a handshake.
+	if err := l.prober.handshakes.Wait(ctx); err != nil {
+		return err
+	}
+	return l.connect(ctx, dialTimeout)
+}
+
+func (l *agentConn) dial(ctx context.Context, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	started := time.Now()
+	raw, err := l.prober.open(ctx, l.address)
+	if err == nil {
+		l.roundTrip = new(rtt.Estimator)
+		l.roundTrip.Observe(time.Since(started))
+	}
+	return raw, err
+}
+
+func (l *agentConn) secure(ctx context.Context, raw net.Conn) error {
+	raw, err := l.prober.handshake(ctx, raw, l.roundTrip.Timeout(probeTimeout))
+	if err == nil {
+		l.raw, l.conn = raw, unary.New(raw, l.address)
+	}
+	return err
 }
 
 func (p *Prober) handshake(ctx context.Context, raw net.Conn, timeout time.Duration) (net.Conn, error) {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"net"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,6 +57,30 @@ func TestConcurrentHandshakes(t *testing.T) {
 			if err := <-errs; err != nil {
 				t.Fatal(err)
 			}
+		}
+	})
+}
+
+func TestReconnectionsWaitButFailedMachinesDoNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		prober := NewProber(&tls.Config{}, func(_ context.Context, address string) (net.Conn, error) {
+			if address == "failed" {
+				return nil, net.ErrClosed
+			}
+			near, far := net.Pipe()
+			return near, far.Close()
+		})
+		start := time.Now()
+		var probes sync.WaitGroup
+		for range 3 * handshakeRate {
+			probes.Go(func() { prober.agentConn("n").connectInTurn(t.Context(), probeTimeout) })
+		}
+		synctest.Wait()
+		if r := prober.agentConn("n").probe(t.Context(), "failed", func() bool { return true }, func() {}); r.Outcome != NoResponse || time.Since(start) != 0 {
+			t.Errorf("the failed machine: %+v after %s", r, time.Since(start))
+		}
+		if probes.Wait(); time.Since(start).Round(time.Millisecond) != 2*time.Second {
+			t.Errorf("the handshakes took %s, want 2s", time.Since(start))
 		}
 	})
 }

@@ -37,7 +37,8 @@ func (m *Monitor) follow(ctx context.Context, running *sync.WaitGroup, node *cor
 	t := &target{poke: make(chan struct{}, 1), conn: m.prober.agentConn(name), health: HealthOf(node)}
 	m.targets[name] = t
 	running.Add(1)
-	t.timer = time.AfterFunc(0, func() {
+	// A new leader spreads its first probes, because thousands of simultaneous dials would time out.
+	t.timer = time.AfterFunc(m.firstProbes.Reserve().Delay(), func() {
 		if node, ok := m.lookup(ctx, name); ok {
 			m.schedule(ctx, t, m.check(ctx, node, t))
 			return

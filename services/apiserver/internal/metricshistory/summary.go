@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/storage"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
 
 	"github.com/musterhq/muster/services/apiserver/internal/metricshistory/fanout"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -26,6 +27,9 @@ const (
 	summaryTimeout = 45 * time.Second
 	// parallelSummaries is how many nodes are read at a time.
 	parallelSummaries = 16
+	// Each read needs a TLS handshake, so the reads after the first summaryBurst take up to summarySpread. In
+	// one burst, thousands would delay every other request.
+	summaryBurst, summarySpread = 100, 30 * time.Second
 )
 
 // summaries maps metric names to expressions. Each is evaluated on each node's series, and the results are
@@ -92,7 +96,9 @@ func (h *History) summary(ctx context.Context, engine *promql.Engine, view state
 		group  errgroup.Group
 	)
 	group.SetLimit(parallelSummaries)
+	pace := rate.NewLimiter(rate.Limit(max(summaryBurst, float64(view.Count("nodes", ""))/summarySpread.Seconds())), summaryBurst)
 	for node := range view.List("nodes", "") {
+		_ = pace.Wait(ctx) // After the timeout, the node is recorded as down.
 		group.Go(func() error {
 			samples := h.summaryOf(ctx, engine, scope, node.Key.Name, at)
 			mu.Lock()
