@@ -27,9 +27,17 @@ const (
 	renewReads = 50
 	// maxExtendedDeadline limits the renew deadline that slow reads can cause.
 	maxExtendedDeadline = 20 * time.Second
+	// aloneFactor extends the renew deadline, and the time between renewals, while Config.Peers reports none.
+	aloneFactor = 4
 	// renewStep rounds the renewal period down, so that the elections of a process renew at the same ticks.
 	renewStep = 250 * time.Millisecond
 )
+
+// Peers tells a leader whether a fast failover is possible. Alone is called for each renewal, and must not block.
+type Peers interface {
+	// Alone reports whether no other candidate could take over if this candidate's process failed.
+	Alone() bool
+}
 
 // Config configures a candidate in a leader election.
 type Config struct {
@@ -52,6 +60,9 @@ type Config struct {
 	// default is 500 ms. After a successful renewal, the leader waits at most RetryPeriod or a quarter of
 	// RenewDeadline, whichever is longer.
 	RetryPeriod time.Duration
+	// Peers, if not nil, lets a leader that no candidate could replace hold a longer lease: it renews a quarter as
+	// often, and its RenewDeadline is four times as long. This can only delay a failover.
+	Peers Peers
 	// Leading, if not nil, is true while this candidate is the leader.
 	Leading *atomic.Bool
 	// Logger logs leadership changes. Nil disables logging.
@@ -70,12 +81,14 @@ type elector struct {
 	deadline time.Time
 	// fast is set if the last write of the lease succeeded so quickly that reads need not be measured.
 	fast bool
+	// factor is aloneFactor or 1, as of the last write of the lease.
+	factor time.Duration
 }
 
-// renewDeadline returns RenewDeadline, extended for a slow link.
+// renewDeadline returns RenewDeadline, extended for a slow link or a leader without peers.
 func (e *elector) renewDeadline() time.Duration {
 	read, _ := e.reads.RoundTrip()
-	return max(e.RenewDeadline, min(renewReads*read, maxExtendedDeadline))
+	return max(e.factor*e.RenewDeadline, min(renewReads*read, maxExtendedDeadline))
 }
 
 // Run takes part in the election until ctx ends. Each time this candidate becomes the leader, Run calls
@@ -126,7 +139,7 @@ func newElector(cfg Config) (*elector, error) {
 	case cfg.RetryPeriod >= cfg.RenewDeadline:
 		return nil, fmt.Errorf("election %s: retry period %s must be shorter than the renew deadline %s", cfg.Name, cfg.RetryPeriod, cfg.RenewDeadline)
 	}
-	return &elector{Config: cfg, log: cfg.Logger.With("component", "election", "lease", cfg.Name, "identity", cfg.Identity)}, nil
+	return &elector{Config: cfg, factor: 1, log: cfg.Logger.With("component", "election", "lease", cfg.Name, "identity", cfg.Identity)}, nil
 }
 
 // acquire retries until this candidate holds the lease. It returns false if ctx ends first.
@@ -199,7 +212,7 @@ func (e *elector) hold(ctx context.Context, lead func(context.Context) error) (f
 // renewPeriod leaves time for several attempts before the deadline. It is no shorter because each renewal
 // writes to every server's disk, and renewals are most of an idle cluster's load.
 func (e *elector) renewPeriod() time.Duration {
-	return max(e.RetryPeriod, (e.RenewDeadline / 4).Truncate(renewStep))
+	return e.factor * max(e.RetryPeriod, (e.RenewDeadline/4).Truncate(renewStep))
 }
 
 // renew renews the lease. It returns the delay until the next renewal, and whether this candidate is still

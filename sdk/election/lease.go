@@ -34,6 +34,9 @@ func (e *elector) write(ctx context.Context, lease *coordinationv1.Lease) error 
 	if lease == nil {
 		write = sdk.Create[*coordinationv1.Lease]
 	}
+	if e.factor = 1; e.Peers != nil && e.Peers.Alone() {
+		e.factor = aloneFactor
+	}
 	// No candidate observes the write before it is sent. A write that shortens the lease may be applied although
 	// it fails, so its deadline applies immediately.
 	now, valid := time.Now(), e.renewDeadline()
@@ -44,7 +47,7 @@ func (e *elector) write(ctx context.Context, lease *coordinationv1.Lease) error 
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	written, err := write(ctx, e.Client, e.claim(lease, now, valid+e.LeaseDuration-e.RenewDeadline))
-	e.fast = err == nil && valid == e.RenewDeadline && renewReads*time.Since(now) <= valid
+	e.fast = err == nil && valid == e.factor*e.RenewDeadline && renewReads*time.Since(now) <= valid
 	if err != nil {
 		return err
 	}

@@ -111,6 +111,8 @@ type Config struct {
 	// LeaseDuration, RenewDeadline and RetryPeriod of the election; 0 for its
 	// defaults.
 	LeaseDuration, RenewDeadline, RetryPeriod time.Duration
+	// Peers is passed to the election. It may be nil.
+	Peers election.Peers
 	// TrackMutations makes the caches detect modified objects, for tests.
 	TrackMutations bool
 	// Metrics registers the controllers' metrics. It may be nil.
@@ -264,7 +266,7 @@ func (m *Manager) elect(ctx context.Context) error {
 		err := election.Run(ctx, election.Config{
 			Client: m.cfg.Client, Name: leaseName, Identity: m.cfg.Identity, Leading: &m.leading, Logger: m.cfg.Logger,
 			LeaseDuration: cmp.Or(m.cfg.LeaseDuration, leaseDuration), RenewDeadline: cmp.Or(m.cfg.RenewDeadline, renewDeadline),
-			RetryPeriod: cmp.Or(m.cfg.RetryPeriod, retryPeriod),
+			RetryPeriod: cmp.Or(m.cfg.RetryPeriod, retryPeriod), Peers: m.cfg.Peers,
 		}, m.lead)
 		if !errors.Is(err, node.ErrIsolated) {
 			return err

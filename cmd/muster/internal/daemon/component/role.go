@@ -31,6 +31,7 @@ import (
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	supportv1 "github.com/musterhq/muster/proto/muster/support/v1"
 	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/sdk/election"
 	"github.com/musterhq/muster/sdk/review"
 	"github.com/musterhq/muster/services/controllermanager"
 	"github.com/musterhq/muster/services/scheduler"
@@ -57,7 +58,7 @@ func Scheduler() Role {
 		Kind: kind("scheduler", clusterv1.CertificateRole_CERTIFICATE_ROLE_SCHEDULER, pki.UserScheduler),
 		Port: provision.SchedulerPort,
 		make: func(i Instance, client *sdk.Client) (service, error) {
-			return scheduler.New(scheduler.Config{Client: client, Identity: i.Identity, Metrics: i.metrics, Logger: i.Logger})
+			return scheduler.New(scheduler.Config{Client: client, Identity: i.Identity, Election: election.Config{Peers: i.Peers}, Metrics: i.metrics, Logger: i.Logger})
 		},
 	}
 }
@@ -72,7 +73,7 @@ func ControllerManager() Role {
 				Client: client, Identity: i.Identity, PodCIDR: i.Networking.PodCIDR, NodeMaskSize: i.Networking.NodeMaskSize, SecondPart: i.Networking.SecondPart, WatchRootCA: i.Own.WatchCA,
 				ProbeTLS: i.Own.PeerTLS(pki.IsAnyNode, "h2"), ServerTLS: i.Own.PeerTLS(pki.IsServer), Disable: i.Disable, API: &apiTransport{own: i.Own},
 				LoadBalancerPool: i.LoadBalancerPool, TerminatedPodThreshold: i.TerminatedPodThreshold, Metrics: i.metrics, Logger: i.Logger,
-				UnreachableSeconds: i.UnreachableSeconds,
+				UnreachableSeconds: i.UnreachableSeconds, Peers: i.Peers,
 			})
 		},
 	}
@@ -110,6 +111,8 @@ type Instance struct {
 	UnreachableSeconds *int64
 	// Client, if not nil, is called once the API client exists. An error from it stops the instance.
 	Client func(context.Context, *sdk.Client) error
+	// Peers is passed to the leader election. It is nil in a standalone instance.
+	Peers election.Peers
 	// Shared is the cache that the roles of this process share; nil disables sharing.
 	Shared *sdk.Shared
 	// Gatherers is where the enclosing server collects metrics for support dumps. If it is nil, the instance

@@ -109,13 +109,16 @@ func (s *controlPlane) runRoles(ctx context.Context) error {
 					Identity: s.membership.Name, Own: s.pairs[r.Pair], Serving: s.own, Servers: s.apiAddresses(),
 					Networking: s.membership.Networking, Disable: s.config.Disable,
 					LoadBalancerPool: s.config.LoadBalancerPool, TerminatedPodThreshold: s.config.TerminatedPodThreshold, Shared: shared, Gatherers: &s.gatherers, Logger: s.config.Logger,
-					UnreachableSeconds: s.config.DefaultTolerations.Unreachable,
+					UnreachableSeconds: s.config.DefaultTolerations.Unreachable, Peers: s,
 				})
 			})
 		})
 	}
 	return group.Wait()
 }
+
+// Alone implements election.Peers. If the process of the only server fails, no instance of a role can take over.
+func (s *controlPlane) Alone() bool { return len(s.apiserver.RaftAddresses()) == 1 }
 
 // controlPlane is the roles of one server and their identities.
 type controlPlane struct {
