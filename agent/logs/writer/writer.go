@@ -116,7 +116,9 @@ func Run(cfg Config, stdout, stderr io.Reader, ready func() error) (err error) {
 	if err := ready(); err != nil {
 		return err
 	}
+	// During init, the calling goroutine is locked to its thread, so copying on it would switch threads for each read.
 	done := make(chan error)
+	go func() { done <- f.copy(stdout, "stdout") }()
 	go func() { done <- f.copy(stderr, "stderr") }()
-	return errors.Join(f.copy(stdout, "stdout"), <-done)
+	return errors.Join(<-done, <-done)
 }

@@ -5,8 +5,11 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 	"time"
 
@@ -97,5 +100,27 @@ func TestLinesAllocateNothing(t *testing.T) {
 	})
 	if allocations > 200 {
 		t.Errorf("%v allocations for 2000 lines", allocations)
+	}
+}
+
+// The writer runs from init, on a locked thread. Each wakeup of that thread is a context switch.
+func TestReadsDoNotWakeTheCallingThread(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	switches := func() int64 {
+		var usage syscall.Rusage
+		if err := syscall.Getrusage(syscall.RUSAGE_THREAD, &usage); err != nil {
+			t.Fatal(err)
+		}
+		return usage.Nvcsw
+	}
+	const reads = 2000
+	stream := func() io.Reader { return iotest.OneByteReader(strings.NewReader(strings.Repeat("\n", reads))) }
+	cfg, before := writer.Config{Path: filepath.Join(t.TempDir(), "0.log")}, switches()
+	if err := writer.Run(cfg, stream(), stream(), ready); err != nil {
+		t.Fatal(err)
+	}
+	if n := switches() - before; n > reads/10 {
+		t.Errorf("%d context switches for %d reads", n, reads)
 	}
 }
