@@ -73,7 +73,7 @@ func (c *Controller) Run(ctx context.Context) error {
 // TryReconcile is Reconcile with a short timeout. A webhook may block the writes, and must not block the
 // caller too.
 func (c *Controller) TryReconcile(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, tick.Until(pollInterval))
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
 	c.reconcileAndLog(ctx)
 }
