@@ -109,6 +109,7 @@ func (w *Watcher) wait(ctx context.Context) error {
 	h.mu.Unlock()
 	defer func() {
 		h.mu.Lock()
+		w.advance() // Only the topic proves that no event was missed.
 		t.waiters--
 		h.drop(w.key, t)
 	}()

@@ -158,6 +158,26 @@ func TestWaitingOnAQuietTopicNeverGrowsTooOld(t *testing.T) {
 	})
 }
 
+// A bookmark interrupts the wait of a watch.
+func TestInterruptedWaitOnAQuietTopicResumes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := state.NewWithLimits(state.Limits{Events: 3, Bytes: 1 << 20})
+		w := watch(t, s, "nodes", "", "", 0)
+		ctx, interrupt := context.WithCancel(t.Context())
+		go w.Next(ctx)
+		synctest.Wait()
+		for n := range 10 {
+			do(s, put(key("pods", "a", fmt.Sprint(n)), "v"))
+		}
+		interrupt()
+		synctest.Wait()
+		do(s, put(key("nodes", "", "n1"), "v"))
+		if events := next(t, w); !slices.Equal(events, []string{"11 +n1"}) {
+			t.Fatalf("events %v", events)
+		}
+	})
+}
+
 func TestWindowIsBoundedByWeight(t *testing.T) {
 	s := state.NewWithLimits(state.Limits{Events: 1000, Bytes: 10_000})
 	for n := range 20 {
