@@ -132,3 +132,32 @@ func TestDualStackPodCIDRs(t *testing.T) {
 		}
 	})
 }
+
+func TestOneListServesABatchWhileTheCacheLags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := sdktest.New(t)
+		client, names, lists := cluster.Client(t), []string{"a", "b", "c"}, 0
+		caches := controller.NewCaches(controller.CachesConfig{Client: client})
+		c := node.New(client, caches, &told{}, netip.MustParsePrefix("10.244.0.0/16"), 24, nil)
+		var nodes []*corev1.Node
+		for _, name := range names {
+			n, err := sdk.Create(t.Context(), client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			nodes = append(nodes, n)
+		}
+		controller.Cache[*corev1.Node](caches).Preload(nodes)
+		cluster.Fail(func(method string, _ any) error {
+			if strings.HasSuffix(method, "/List") {
+				lists++
+			}
+			return nil
+		})
+		for _, name := range names {
+			if _, err := c.Reconcile(t.Context(), controller.Request{Name: name}); err != nil || lists != 1 {
+				t.Errorf("node %s: %d lists, error %v", name, lists, err)
+			}
+		}
+	})
+}

@@ -25,7 +25,7 @@ const (
 	exhaustedInterval = 5 * time.Minute
 	// cidrBatch is how many nodes get a pod CIDR in one transaction. A concurrent change of any of them
 	// causes a retry.
-	cidrBatch = 64
+	cidrBatch = 256
 )
 
 // Controller allocates pod CIDRs, maintains node taints, and evicts pods that do not tolerate them.
@@ -52,6 +52,8 @@ type Controller struct {
 	// assigning serializes pod CIDR allocation. Its holder lists all nodes from the API server before it
 	// picks a CIDR. It is a channel rather than a mutex so that waiters can be canceled.
 	assigning chan struct{}
+	// lastBatch has the nodes of the last allocation, which the cache may not reflect yet. assigning guards it.
+	lastBatch []types.UID
 }
 
 // SecondPart derives a node's secondary pod CIDR from its primary one. The result is invalid in a
@@ -164,7 +166,7 @@ func (c *Controller) assign(ctx context.Context, node *corev1.Node) (assigned bo
 		return false, ctx.Err()
 	}
 	defer func() { <-c.assigning }()
-	if now, ok := c.nodes.Get("", node.Name); ok && now.Spec.PodCIDR != "" {
+	if now, ok := c.nodes.Get("", node.Name); ok && now.Spec.PodCIDR != "" || slices.Contains(c.lastBatch, node.UID) {
 		return true, nil // in another node's batch
 	}
 	page, err := sdk.List[*corev1.Node](ctx, c.client, sdk.ListOptions{})
@@ -196,8 +198,14 @@ func (c *Controller) assignAll(ctx context.Context, node *corev1.Node, all []*co
 		}
 		ops = append(ops, assignOp(n, p, c.second(p)))
 	}
-	err = c.client.TransactEach(ctx, ops...)[0]
-	return err == nil, err
+	errs := c.client.TransactEach(ctx, ops...)
+	c.lastBatch = nil
+	for i, err := range errs {
+		if err == nil {
+			c.lastBatch = append(c.lastBatch, waiting[i].UID)
+		}
+	}
+	return errs[0] == nil, errs[0]
 }
 
 // complete adds the secondary pod CIDR to a node that has only the primary one, because it registered again
