@@ -57,8 +57,8 @@ type Config struct {
 	// CallTimeout limits calls whose context has no deadline. The default is 30 s.
 	CallTimeout time.Duration
 	// ProbeInterval is how long the current server may be silent while a call is pending before the client
-	// probes its health. An idle client waits four times as long. The default is 250 ms; a negative value
-	// disables probes.
+	// probes its health. An idle client waits four times as long, or twenty times if it knows only one server.
+	// The default is 250 ms; a negative value disables probes.
 	ProbeInterval time.Duration
 	// ProbeTimeout is the timeout of a health probe. The default is 750 ms. On a slow link, the timeout grows
 	// with the measured round-trip time.

@@ -33,7 +33,8 @@ const (
 const maxProbeTimeout = 8 * time.Second
 
 // quietTicks is the number of intervals that an idle connection may be silent before it is probed.
-const quietTicks = 4
+// singleServerQuietTicks applies if only one server is known, which must then respond to the probes of all clients.
+const quietTicks, singleServerQuietTicks = 4, 20
 
 // firstProbes is how often a new connection that seems slow is probed even if it is busy. The dial is its only
 // sample, and may have been late for another reason.
@@ -141,17 +142,17 @@ func (p *probe) run(ctx context.Context) {
 			last, reads, quiet, probes = k, k.reads.Load(), 0, 0
 			continue
 		}
-		limit := timeout
+		limit, maxQuiet := timeout, quietTicks
 		if p.links.count() < 2 {
 			// There is no other server, and reconnecting helps only if this connection is dead.
-			limit = max(limit, singleServerTimeout)
+			limit, maxQuiet = max(limit, singleServerTimeout), singleServerQuietTicks
 		}
 		if probes >= firstProbes || k.rtt.Timeout(limit) == limit {
 			if n := k.reads.Load(); n != reads {
 				reads, quiet = n, 0
 				continue
 			}
-			if quiet++; quiet < quietTicks && !p.pending() {
+			if quiet++; quiet < maxQuiet && !p.pending() {
 				continue
 			}
 		}
