@@ -21,6 +21,8 @@ import (
 )
 
 const (
+	// podsPerAgent is the number of pods that run on each node throughout.
+	podsPerAgent = 2
 	// churnRate is the number of pods that are created, and deleted, per second. One of them is the
 	// endpoint of a Service, so its changes reach every agent.
 	churnRate = 50
@@ -28,7 +30,7 @@ const (
 	churnTimeout = 30 * time.Second
 )
 
-// agents measures Kubernetes' scalability SLOs in a full cluster, with an agent for each node.
+// agents measures Kubernetes' scalability SLOs with an agent for each node.
 func agents(ctx context.Context, b *bed) ([]Figure, error) {
 	ca, err1 := pki.LoadCA(join.PKIDir(filepath.Dir(b.kubeconfig)))
 	config, err2 := kubeconfig.Load(b.kubeconfig)
@@ -37,7 +39,7 @@ func agents(ctx context.Context, b *bed) ([]Figure, error) {
 		return nil, err
 	}
 	b.progress("creating pods")
-	if err := b.bind(ctx, namespace, podsPerNode*b.shape.simulated); err != nil {
+	if err := b.bind(ctx, namespace, podsPerAgent*b.shape.simulated); err != nil {
 		return nil, err
 	}
 	all := &fleet.Agents{Servers: config.Servers, CA: ca}
