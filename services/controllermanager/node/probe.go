@@ -67,7 +67,8 @@ type agentConn struct {
 	raw     net.Conn // the underlying connection
 	// roundTrip starts afresh with each connection, because the link may have become slower.
 	roundTrip *rtt.Estimator
-	failures  int // consecutive probes
+	failures  int             // consecutive probes
+	hints     <-chan struct{} // signals that gossip may have news about the node; may be nil
 }
 
 func (p *Prober) agentConn(node string) *agentConn {
@@ -100,7 +101,7 @@ func (l *agentConn) probe(ctx context.Context, address string, suspected func() 
 			dialTimeout = patientTimeout
 		}
 		var r Report
-		if r, err = l.ping(ctx, l.roundTrip.Timeout(dialTimeout)); err == nil {
+		if r, err = l.ping(ctx, l.roundTrip.Timeout(dialTimeout), suspected); err == nil {
 			l.failures = 0
 			return r
 		}
@@ -134,9 +135,9 @@ func until(ctx context.Context, condition func() bool) (_ context.Context, stop 
 	return ctx, cancel
 }
 
-func (l *agentConn) ping(ctx context.Context, dialTimeout time.Duration) (Report, error) {
+func (l *agentConn) ping(ctx context.Context, dialTimeout time.Duration, suspected func() bool) (Report, error) {
 	if l.conn == nil {
-		if err := l.connectInTurn(ctx, dialTimeout); err != nil {
+		if err := l.connectInTurn(ctx, dialTimeout, suspected); err != nil {
 			return Report{}, fmt.Errorf("connect to agent of %s at %s: %w", l.node, l.address, err)
 		}
 	}
@@ -165,18 +166,28 @@ func (l *agentConn) connect(ctx context.Context, dialTimeout time.Duration) erro
 }
 
 // connectInTurn is connect within handshakeRate. It dials before it waits, so a machine that has already failed
-// does not wait for its turn.
-func (l *agentConn) connectInTurn(ctx context.Context, dialTimeout time.Duration) error {
+// does not wait for its turn. Neither does a node that gossip suspects.
+func (l *agentConn) connectInTurn(ctx context.Context, dialTimeout time.Duration, suspected func() bool) error {
 	raw, err := l.dial(ctx, dialTimeout)
 	if err != nil {
 		return err
 	}
-	if l.prober.tls == nil || l.prober.handshakes.Allow() {
+	if l.prober.tls == nil || suspected() || l.prober.handshakes.Allow() {
 		return l.secure(ctx, raw)
 	}
 	_ = raw.Close() // An agent waits only a few seconds for a handshake.
-	if err := l.prober.handshakes.Wait(ctx); err != nil {
-		return err
+	turn := l.prober.handshakes.Reserve()
+	due := time.After(turn.Delay())
+	for waiting := true; waiting; {
+		select {
+		case <-due:
+			waiting = false
+		case <-l.hints:
+			waiting = !suspected()
+		case <-ctx.Done():
+			turn.Cancel()
+			return ctx.Err()
+		}
 	}
 	return l.connect(ctx, dialTimeout)
 }

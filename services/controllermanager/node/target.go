@@ -35,7 +35,7 @@ func (m *Monitor) follow(ctx context.Context, running *sync.WaitGroup, node *cor
 		return
 	}
 	t := &target{poke: make(chan struct{}, 1), conn: m.prober.agentConn(name), health: HealthOf(node)}
-	m.targets[name] = t
+	m.targets[name], t.conn.hints = t, t.poke
 	running.Add(1)
 	// A new leader spreads its first probes, because thousands of simultaneous dials would time out.
 	t.timer = time.AfterFunc(m.firstProbes.Reserve().Delay(), func() {
