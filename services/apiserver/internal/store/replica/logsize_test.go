@@ -2,12 +2,12 @@ package replica_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/musterhq/muster/internal/testing/poll"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica"
 )
@@ -48,12 +48,13 @@ func BenchmarkRestart(b *testing.B) {
 		}
 		b.ReportMetric((processorTime(b)-before).Seconds()/float64(b.N), "cpu-s/op")
 	}
-	m, common := start(time.Hour), []byte(fmt.Sprint(rand.Perm(800)))
+	random := randtest.New(b)
+	m, common := start(time.Hour), []byte(fmt.Sprint(random.Perm(800)))
 	for i := 0; i < 3*objects; i += batch {
 		writes := make([]*storev1.Transaction, batch)
 		for j := range writes {
 			for at := 0; at < len(common); at += 300 {
-				copy(common[at:], fmt.Sprintf("%016x", rand.Uint64()))
+				copy(common[at:], fmt.Sprintf("%016x", random.Uint64()))
 			}
 			writes[j] = put(fmt.Sprint("pod-", (i+j)%objects), string(common))
 		}
