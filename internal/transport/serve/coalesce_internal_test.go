@@ -30,7 +30,7 @@ func TestCoalescedWritesArriveInOrder(t *testing.T) {
 	writes = append(writes, []byte{0}, make([]byte, bulkSize)) // No later write flushes the last one.
 	go func() {
 		for _, p := range writes {
-			server.Write(p)
+			_, _ = server.Write(p)
 		}
 	}()
 	want := bytes.Join(writes, nil)
@@ -45,7 +45,7 @@ func TestStalledClientFailsCoalescedWrites(t *testing.T) {
 	if _, err := server.Write(make([]byte, bulkSize)); err != nil {
 		t.Fatal(err)
 	}
-	server.SetWriteDeadline(time.Unix(1, 0))
+	_ = server.SetWriteDeadline(time.Unix(1, 0))
 	for range maxPending / bulkSize {
 		if _, err := server.Write(make([]byte, bulkSize)); errors.Is(err, os.ErrDeadlineExceeded) {
 			return

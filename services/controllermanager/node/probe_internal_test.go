@@ -73,13 +73,15 @@ func TestReconnectionsWaitButFailedMachinesDoNot(t *testing.T) {
 		start := time.Now()
 		var probes sync.WaitGroup
 		for range 3 * handshakeRate {
-			probes.Go(func() { prober.agentConn("n").connectInTurn(t.Context(), probeTimeout, func() bool { return false }) })
+			probes.Go(func() {
+				_ = prober.agentConn("n").connectInTurn(t.Context(), probeTimeout, func() bool { return false })
+			})
 		}
 		synctest.Wait()
 		hints, late := make(chan struct{}, 1), prober.agentConn("n")
 		hints <- struct{}{}
 		late.hints = hints
-		if late.connectInTurn(t.Context(), probeTimeout, func() bool { return len(hints) == 0 }); time.Since(start) != 0 {
+		if _ = late.connectInTurn(t.Context(), probeTimeout, func() bool { return len(hints) == 0 }); time.Since(start) != 0 {
 			t.Errorf("a node that gossip reported meanwhile waited for %s", time.Since(start))
 		}
 		if r := prober.agentConn("n").probe(t.Context(), "failed", func() bool { return true }, func() {}); r.Outcome != NoResponse || time.Since(start) != 0 {

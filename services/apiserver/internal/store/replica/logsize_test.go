@@ -17,7 +17,7 @@ func TestFewLargeEntriesAreCompacted(t *testing.T) {
 	config := onDisk(t, t.TempDir())
 	config.Timing = replica.Timing{SnapshotInterval: 20 * time.Millisecond, SnapshotBytes: 4 * size}
 	m := run(t, config)
-	defer m.halt()
+	defer func() { _ = m.halt() }()
 	for range 20 {
 		m.write(t, put("a", strings.Repeat("v", size)))
 	}

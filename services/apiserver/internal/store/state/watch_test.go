@@ -164,7 +164,7 @@ func TestInterruptedWaitOnAQuietTopicResumes(t *testing.T) {
 		s := state.NewWithLimits(state.Limits{Events: 3, Bytes: 1 << 20})
 		w := watch(t, s, "nodes", "", "", 0)
 		ctx, interrupt := context.WithCancel(t.Context())
-		go w.Next(ctx)
+		go func() { _, _ = w.Next(ctx) }()
 		synctest.Wait()
 		for n := range 10 {
 			do(s, put(key("pods", "a", fmt.Sprint(n)), "v"))
