@@ -47,7 +47,7 @@ func agents(ctx context.Context, b *bed) ([]Figure, error) {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	connected, err := b.observe(ctx, "/connect", func() error {
-		return load.Each(ctx, 8, b.shape.simulated, func(_ context.Context, i int) error {
+		return load.Each(ctx, 2, b.shape.simulated, func(_ context.Context, i int) error {
 			if i%500 == 0 {
 				b.progress(fmt.Sprintf("%d of %d agents are connected", i, b.shape.simulated))
 			}

@@ -152,6 +152,7 @@ func (m *Monitor) checkDirectly(ctx context.Context, node *corev1.Node, t *targe
 		_, failed := m.liveness.since(node.Name)
 		return failed
 	}
+	t.conn.nodes = m.nodes.Len()
 	r = t.conn.probe(ctx, nodelink.AgentAddress(node), suspected, func() { m.backdateOutage(node.Name) })
 	if ctx.Err() != nil {
 		return r, false

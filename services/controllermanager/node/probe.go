@@ -21,8 +21,12 @@ const (
 	// probeTimeout applies separately to each step of a probe attempt: dial, TLS handshake and request. It
 	// grows with the measured round-trip time.
 	probeTimeout = 400 * time.Millisecond
-	// patientTimeout replaces it for a dial that measures a link which may be slow: in a node's first probe, and
-	// in one of patientInterval failing probes.
+	// timeoutPerNode, times the number of nodes, replaces it on an existing connection while gossip does not
+	// suspect the node, up to maxScaledTimeout. The server of a large cluster can be busy for longer than
+	// probeTimeout, and every false failure adds to its load.
+	timeoutPerNode, maxScaledTimeout = time.Millisecond, 5 * time.Second
+	// patientTimeout replaces probeTimeout for a dial that measures a link which may be slow: in a node's first
+	// probe, and in one of patientInterval failing probes.
 	patientTimeout  = 3 * time.Second
 	patientInterval = 8
 	// suspicionInterval is how often a node's first probe checks gossip during that dial.
@@ -68,11 +72,13 @@ type agentConn struct {
 	// roundTrip starts afresh with each connection, because the link may have become slower.
 	roundTrip *rtt.Estimator
 	failures  int             // consecutive probes
+	nodes     int             // the size of the cluster
+	timeout   time.Duration   // of the current request, on a LAN
 	hints     <-chan struct{} // signals that gossip may have news about the node; may be nil
 }
 
 func (p *Prober) agentConn(node string) *agentConn {
-	return &agentConn{prober: p, node: node, roundTrip: new(rtt.Estimator)}
+	return &agentConn{prober: p, node: node, timeout: probeTimeout, roundTrip: new(rtt.Estimator)}
 }
 
 // probe tries the existing connection and then a new one, so that a stale connection does not count as a node
@@ -89,6 +95,14 @@ func (l *agentConn) probe(ctx context.Context, address string, suspected func() 
 	first := l.failures == 0 && !measured
 	var err error
 	for try := range 2 {
+		ctx := ctx
+		l.timeout = probeTimeout
+		if long := min(time.Duration(l.nodes)*timeoutPerNode, maxScaledTimeout); long > probeTimeout && l.conn != nil && !suspected() {
+			var stop func()
+			ctx, stop = until(ctx, suspected)
+			defer stop()
+			l.timeout = long
+		}
 		dialTimeout := probeTimeout
 		switch {
 		case try == 1 && l.failures%patientInterval == patientInterval-1:
@@ -141,7 +155,7 @@ func (l *agentConn) ping(ctx context.Context, dialTimeout time.Duration, suspect
 			return Report{}, fmt.Errorf("connect to agent of %s at %s: %w", l.node, l.address, err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.roundTrip.Timeout(probeTimeout))
+	ctx, cancel := context.WithTimeout(ctx, l.roundTrip.Timeout(l.timeout))
 	defer cancel()
 	sent := time.Now()
 	resp, err := agentv1.NewAgentServiceClient(l.conn).Ping(ctx, &agentv1.PingRequest{})

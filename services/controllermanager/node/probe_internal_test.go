@@ -93,6 +93,27 @@ func TestReconnectionsWaitButFailedMachinesDoNot(t *testing.T) {
 	})
 }
 
+func TestLargeClusterWaitsLongerUnlessGossipReports(t *testing.T) {
+	for _, test := range []struct {
+		nodes          int
+		reported, want time.Duration
+	}{{400, time.Hour, probeTimeout}, {2000, time.Hour, 2 * time.Second}, {2000, time.Second, time.Second}, {2000, 0, probeTimeout}} {
+		synctest.Test(t, func(t *testing.T) {
+			l := NewProber(nil, func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }).agentConn("n")
+			silent, _ := net.Pipe()
+			l.nodes, l.address = test.nodes, "n:10250"
+			if err := l.secure(t.Context(), silent); err != nil {
+				t.Fatal(err)
+			}
+			start := time.Now()
+			r := l.probe(t.Context(), l.address, func() bool { return time.Since(start) >= test.reported }, func() {})
+			if took := time.Since(start); r.Outcome != NoResponse || took != test.want {
+				t.Errorf("%+v: %+v after %s", test, r, took)
+			}
+		})
+	}
+}
+
 func TestGossipEndsTheFirstProbe(t *testing.T) {
 	for reported, want := range map[time.Duration]time.Duration{
 		0: 2 * probeTimeout, time.Second: time.Second, time.Hour: probeTimeout + patientTimeout,
