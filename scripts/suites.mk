@@ -71,7 +71,7 @@ bench: build ## Compare Muster with Kubernetes and Nomad; ARGS='-systems muster 
 bench-api: build images ## Measure more API requests, controllers and failover; ARGS='-run create/members=1 -systems muster,kubernetes'; needs root
 	$(BENCH) -suite api -systems muster $(ARGS)
 
-bench-growth: build ## Measure clusters of up to 5,000 simulated agents and 150,000 pods; ARGS='-run growth'; needs root and 16 GB of memory
+bench-growth: build ## Measure clusters of up to 5,000 simulated agents and 150,000 pods; ARGS='-run growth'; needs root
 	$(BENCH) -suite growth -rounds 1 $(ARGS)
 
 bench-podstart: images ## Compare the start of 1 and 110 pods with containerd alone; ARGS='-benchtime 1x'; needs root
