@@ -117,6 +117,8 @@ func TestCronJobReplacesAndCleansUp(t *testing.T) {
 		cron := nightly("* * * * *", batchv1.ReplaceConcurrent)
 		cron.Spec.SuccessfulJobsHistoryLimit = ptr.To(int32(1))
 		create(w, cron)
+		// At the full minute, the test would race with the creation of the next Job.
+		time.Sleep(10 * time.Second)
 		for range 3 { // each one takes the place of the one before
 			time.Sleep(time.Minute)
 			w.within(5*time.Second, "one job", func() bool {
