@@ -43,38 +43,3 @@ func plainOf(k *registry.Kind, name string) (plainField, bool) {
 	}
 	return f, t.Kind() == reflect.String
 }
-
-// read returns the field's value in an encoded object.
-func (f plainField) read(message []byte) (string, error) {
-	for _, number := range f.path {
-		inner, err := fieldOf(message, number)
-		if err != nil || inner == nil {
-			return "", err
-		}
-		message = inner
-	}
-	return string(message), nil
-}
-
-// fieldOf returns a field of a message, or nil if it is absent. The encoder writes each field once.
-func fieldOf(message []byte, wanted protowire.Number) ([]byte, error) {
-	for len(message) > 0 {
-		number, kind, n := protowire.ConsumeTag(message)
-		if n < 0 {
-			return nil, protowire.ParseError(n)
-		}
-		message = message[n:]
-		if number == wanted && kind == protowire.BytesType {
-			inner, n := protowire.ConsumeBytes(message)
-			if n < 0 {
-				return nil, protowire.ParseError(n)
-			}
-			return inner, nil
-		}
-		if n = protowire.ConsumeFieldValue(number, kind, message); n < 0 {
-			return nil, protowire.ParseError(n)
-		}
-		message = message[n:]
-	}
-	return nil, nil
-}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -80,17 +79,7 @@ func onlyTimestampsDiffer(k *registry.Kind, obj registry.Object, value []byte, w
 }
 
 // afterMeta returns the part of an encoded object that follows its metadata.
-func afterMeta(value []byte) []byte {
-	number, kind, n := protowire.ConsumeTag(value)
-	if n < 0 || number != metadataField || kind != protowire.BytesType {
-		return value
-	}
-	_, length := protowire.ConsumeBytes(value[n:])
-	if length < 0 {
-		return value
-	}
-	return value[n+length:]
-}
+func afterMeta(value []byte) []byte { return value[len(metadataPrefix(value)):] }
 
 // track updates metadata.managedFields of obj, unless the change did so itself.
 func (s *Service) track(ctx context.Context, p *plan, t Target, c change, obj, old registry.Object) error {

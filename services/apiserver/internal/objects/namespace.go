@@ -3,12 +3,12 @@ package objects
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
 // namespaces is the one resource that the engine knows: all namespaced objects depend on it.
@@ -25,11 +25,11 @@ func (p *plan) requireNamespace(t Target, name string) error {
 	if !ok {
 		return apierrors.NewNotFound(schema.GroupResource{Resource: namespaces}, t.Namespace)
 	}
-	deleted, err := plainField{path: []protowire.Number{metadataField, deletionTimestampField}}.read(e.Value())
+	deleted, err := wire.Field(e.Value(), wire.Metadata, wire.DeletionTimestamp)
 	if err != nil {
 		return fmt.Errorf("decode namespace %q: %w", t.Namespace, err)
 	}
-	if deleted != "" {
+	if len(deleted) > 0 {
 		t.Name = name
 		return terminating(t)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
 // selector filters the objects of a list or watch. It is not safe for concurrent use.
@@ -129,11 +130,11 @@ func (s *selector) matchesCheaply(e *state.Entry) (bool, error) {
 	if len(s.plain) > 0 {
 		s.buffer = e.AppendValue(s.buffer[:0])
 		for _, f := range s.plain {
-			text, err := f.read(s.buffer)
+			text, err := wire.Field(s.buffer, f.path...)
 			if err != nil {
 				return false, fmt.Errorf("read %s of %s %q: %w", f.name, e.Key.Resource, e.Key.Name, err)
 			}
-			set[f.name] = text
+			set[f.name] = string(text)
 		}
 	}
 	return s.fields.Matches(set), nil

@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/transcode"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
 // Stored is an object as the state holds it: its encoding and its revision. The revision is zero for an
@@ -99,13 +100,6 @@ func (s Stored) ResourceVersion() string {
 	return strconv.FormatUint(s.Revision, 10)
 }
 
-// Field numbers that every Kubernetes object shares.
-const (
-	metadataField          = 1
-	resourceVersionField   = 6
-	deletionTimestampField = 9
-)
-
 // Protobuf returns the encoding with its resourceVersion. Protobuf merges a
 // message field that occurs twice, so the version is appended and nothing is decoded.
 func (s Stored) Protobuf() []byte {
@@ -155,9 +149,9 @@ func (s Stored) appendResourceVersion(to []byte) []byte {
 		return to
 	}
 	length := digits(s.Revision)
-	to = protowire.AppendTag(to, metadataField, protowire.BytesType)
+	to = protowire.AppendTag(to, wire.Metadata, protowire.BytesType)
 	to = protowire.AppendVarint(to, uint64(length+2))
-	to = protowire.AppendTag(to, resourceVersionField, protowire.BytesType)
+	to = protowire.AppendTag(to, wire.ResourceVersion, protowire.BytesType)
 	to = protowire.AppendVarint(to, uint64(length))
 	return strconv.AppendUint(to, s.Revision, 10)
 }
@@ -186,7 +180,7 @@ func (s Stored) AppendMetadata(to []byte) []byte {
 // once.
 func metadataPrefix(value []byte) []byte {
 	number, kind, n := protowire.ConsumeTag(value)
-	if n < 0 || number != metadataField {
+	if n < 0 || number != wire.Metadata {
 		return nil
 	}
 	m := protowire.ConsumeFieldValue(number, kind, value[n:])
@@ -227,7 +221,7 @@ func (s Stored) Meta() (*metav1.ObjectMeta, error) {
 
 func decodeMeta(value []byte) (*metav1.ObjectMeta, error) {
 	meta := &metav1.ObjectMeta{}
-	raw, err := fieldOf(value, metadataField)
+	raw, err := wire.Field(value, wire.Metadata)
 	if err != nil {
 		return nil, err
 	}

@@ -4,33 +4,28 @@ import (
 	"bytes"
 	"sync"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
-// mask selects the fields of a protobuf message by number. A nil mask drops a field, and an empty mask keeps
-// all of it.
-type mask []mask
-
 var (
-	whole = mask{}
 	// name, resources, restartPolicy
-	containerMask = mask{1: whole, 8: whole, 24: whole}
+	containerMask = wire.Mask{1: {}, 8: {}, 24: {}}
 	// name, state, lastState, ready, restartCount, started
-	containerStatusMask = mask{1: whole, 2: {1: whole, 2: {0: nil}, 3: whole}, 3: whole, 4: whole, 5: whole, 9: whole}
+	containerStatusMask = wire.Mask{1: {}, 2: {1: {}, 2: {0: nil}, 3: {}}, 3: {}, 4: {}, 5: {}, 9: {}}
 	// replicaMask has the fields of a pod's item and cells that are usually equal in all pods of a workload.
-	replicaMask = mask{
+	replicaMask = wire.Mask{
 		// deletionTimestamp, labels, ownerReferences (kind, name, controller)
-		1: {9: whole, 11: whole, 13: {1: whole, 3: whole, 6: whole}},
+		1: {9: {}, 11: {}, 13: {1: {}, 3: {}, 6: {}}},
 		// containers, initContainers, readinessGates, overhead, resources
-		2: {2: containerMask, 20: containerMask, 28: whole, 32: whole, 40: whole},
+		2: {2: containerMask, 20: containerMask, 28: {}, 32: {}, 40: {}},
 		// phase, conditions (type, status, reason), reason, containerStatuses, initContainerStatuses
-		3: {1: whole, 2: {1: whole, 2: whole, 5: whole}, 4: whole, 8: containerStatusMask, 10: containerStatusMask},
+		3: {1: {}, 2: {1: {}, 2: {}, 5: {}}, 4: {}, 8: containerStatusMask, 10: containerStatusMask},
 	}
 	// instanceMask has the others: creationTimestamp; nodeName; podIP, nominatedNodeName, podIPs.
-	instanceMask = mask{1: {8: whole}, 2: {10: whole}, 3: {6: whole, 11: whole, 12: whole}}
+	instanceMask = wire.Mask{1: {8: {}}, 2: {10: {}}, 3: {6: {}, 11: {}, 12: {}}}
 
 	podReaders = sync.Pool{New: func() any { return &podReader{} }}
 )
@@ -49,7 +44,7 @@ func outlinePod(e *state.Entry) (*corev1.Pod, bool) {
 	r := podReaders.Get().(*podReader)
 	defer podReaders.Put(r)
 	r.value = e.AppendValue(r.value[:0])
-	r.selected = replicaMask.appendTo(r.selected[:0], r.value)
+	r.selected = replicaMask.Append(r.selected[:0], r.value)
 	if r.replica == nil || !bytes.Equal(r.selected, r.encoded) {
 		replica := &corev1.Pod{}
 		if replica.Unmarshal(r.selected) != nil {
@@ -58,33 +53,6 @@ func outlinePod(e *state.Entry) (*corev1.Pod, bool) {
 		r.replica, r.encoded = replica, append(r.encoded[:0], r.selected...)
 	}
 	pod := *r.replica
-	r.selected = instanceMask.appendTo(r.selected[:0], r.value)
+	r.selected = instanceMask.Append(r.selected[:0], r.value)
 	return &pod, pod.Unmarshal(r.selected) == nil
-}
-
-// appendTo appends the selected fields of a message to a buffer. It keeps malformed input, for the decoder to
-// reject.
-func (m mask) appendTo(to, message []byte) []byte {
-	for len(message) > 0 {
-		number, wireType, size := protowire.ConsumeField(message)
-		if size < 0 {
-			return append(to, message...)
-		}
-		field := message[:size]
-		message = message[size:]
-		switch {
-		case int(number) >= len(m) || m[number] == nil:
-		case len(m[number]) == 0 || wireType != protowire.BytesType:
-			to = append(to, field...)
-		default:
-			inner, _ := protowire.ConsumeBytes(field[protowire.SizeTag(number):])
-			// The length is not known yet, so it is written afterwards, as a varint of four bytes.
-			to = append(protowire.AppendTag(to, number, wireType), 0, 0, 0, 0)
-			start := len(to)
-			to = m[number].appendTo(to, inner)
-			n := len(to) - start
-			copy(to[start-4:], []byte{byte(n) | 0x80, byte(n>>7) | 0x80, byte(n>>14) | 0x80, byte(n >> 21)})
-		}
-	}
-	return to
 }

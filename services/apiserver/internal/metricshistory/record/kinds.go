@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/workload"
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
 // kind describes the series of one kind of object.
@@ -25,7 +26,7 @@ type kind struct {
 var kinds = []kind{
 	{"nodes", true, "kube_node_", "node", decoded(node)},
 	{"namespaces", true, "kube_namespace_", "namespace", decoded(namespace)},
-	{"pods", false, "kube_pod_", "pod", decoded(pod)},
+	{"pods", false, "kube_pod_", "pod", masked(podMask, decoded(pod))},
 	{"persistentvolumeclaims", false, "kube_persistentvolumeclaim_", "persistentvolumeclaim", decoded(volumeClaim)},
 	{"deployments.apps", false, "kube_deployment_", "deployment", decoded(deployment)},
 	{"statefulsets.apps", false, "kube_statefulset_", "statefulset", decoded(statefulSet)},
@@ -40,12 +41,25 @@ func decoded[T any, P interface {
 	Unmarshal([]byte) error
 }](write func(*writer, P)) func(*writer, []byte) error {
 	return func(w *writer, stored []byte) error {
-		obj := P(new(T))
+		obj, ok := w.decoded.(P)
+		if !ok {
+			obj = new(T)
+			w.decoded = obj
+		}
+		*obj = *new(T)
 		if err := obj.Unmarshal(stored); err != nil {
 			return err
 		}
 		write(w, obj)
 		return nil
+	}
+}
+
+// masked passes only the selected fields to write.
+func masked(mask wire.Mask, write func(*writer, []byte) error) func(*writer, []byte) error {
+	return func(w *writer, stored []byte) error {
+		w.selected = mask.Append(w.selected[:0], stored)
+		return write(w, w.selected)
 	}
 }
 
@@ -101,6 +115,13 @@ func node(w *writer, n *corev1.Node) {
 func namespace(w *writer, n *corev1.Namespace) {
 	w.time("created", &n.CreationTimestamp)
 	w.add("status_phase", 1, "phase", string(n.Status.Phase))
+}
+
+// podMask has the fields that pod reads. Decoding whole pods would take seconds in a large cluster.
+var podMask = wire.Mask{
+	wire.Metadata: {wire.Name: {}, wire.UID: {}, wire.CreationTimestamp: {}, wire.Labels: {}, wire.OwnerReferences: {}},
+	2:             {10: {}},                   // nodeName
+	3:             {1: {}, 2: {1: {}, 2: {}}}, // phase, conditions (type, status)
 }
 
 // pod writes only the placement of a bound pod, because its node records the rest.

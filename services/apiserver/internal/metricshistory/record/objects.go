@@ -90,12 +90,14 @@ func FormerPlacement(deleted *state.Entry, add Add) {
 func (g *group) update(view state.View, k kind, namespace string) (failure error) {
 	before, positions := g.objects, make(map[uint64]int, len(g.samples))
 	g.objects, g.samples = make(map[string]object, len(before)), make([]sample, 0, len(g.samples))
+	w := &writer{prefix: k.prefix}
+	var value []byte
 	for e := range view.List(k.resource, namespace) {
 		obj := before[e.Key.Name]
 		if obj.revision != e.ModRevision {
-			w := &writer{prefix: k.prefix, base: []string{"job", "kube-state-metrics", "namespace", namespace}}
-			w.base = append(w.base, k.label, e.Key.Name)
-			if err := k.write(w, e.Value()); err != nil {
+			w.base, w.samples = append(w.base[:0], "job", "kube-state-metrics", "namespace", namespace, k.label, e.Key.Name), nil
+			value = e.AppendValue(value[:0])
+			if err := k.write(w, value); err != nil {
 				failure = fmt.Errorf("decode %s: %w", e.Key, err)
 			}
 			obj = object{e.ModRevision, w.samples}
@@ -122,11 +124,17 @@ type writer struct {
 	prefix  string   // of the metric names
 	base    []string // label names and values of all samples
 	samples []sample
+
+	// These are reused for the next object.
+	selected []byte
+	decoded  any
+	labels   labels.Builder
 }
 
 // add appends a sample. Labels with empty values are omitted.
 func (w *writer) add(name string, value float64, pairs ...string) {
-	b := labels.NewBuilder(labels.EmptyLabels()).Set("__name__", w.prefix+name)
+	w.labels.Reset(labels.EmptyLabels())
+	b := w.labels.Set("__name__", w.prefix+name)
 	for _, list := range [][]string{w.base, pairs} {
 		for i := 0; i < len(list); i += 2 {
 			value := list[i+1]
