@@ -30,6 +30,10 @@ const (
 	// half the live size or busyHeadroom.
 	maxCPUShare  = 0.005
 	busyHeadroom = 96 << 20
+	// While a process loads its state, at least minLoadRate bytes a second and 1/minSurvivalDivisor of its allocations
+	// stay live. Collections then free little, so the heap may grow by loadingPercent.
+	minLoadRate, minSurvivalDivisor = 32 << 20, 4
+	loadingPercent                  = 100
 
 	// interval is how often the heap is sampled.
 	interval = time.Second
@@ -51,6 +55,12 @@ func percent(live uint64, allocRate, cost float64, processors int) int {
 	}
 	busy := min(cost*allocRate/(maxCPUShare*float64(processors)), max(size/2, busyHeadroom))
 	return int(min(100*max(atRest, busy)/size, maxPercent))
+}
+
+// loading reports whether the live heap grew fast, and by much of what was allocated, between two collections.
+func loading(before, now sample) bool {
+	grown := now.live - min(before.live, now.live)
+	return grown > (now.allocated-before.allocated)/minSurvivalDivisor && float64(grown) > minLoadRate*now.at.Sub(before.at).Seconds()
 }
 
 // excess reports whether a heap has more unused memory than it will allocate within idle at the current rate.
@@ -105,18 +115,24 @@ type tuner struct {
 	percent     int
 	cost        float64 // CPU seconds per collection
 	before      sample
+	collected   sample    // the first after the last collection
+	loading     bool      // as of that collection, and until allocation slows down
 	nextRelease time.Time // earliest time to release memory again
 }
 
 func (k *tuner) adjust(now sample) {
 	if n := now.collections - k.before.collections; n > 0 {
 		k.cost = (now.collecting - k.before.collecting) / float64(n)
+		k.loading, k.collected = loading(k.collected, now), now
 	}
 	rate := now.allocRate(k.before)
 	if transfers.Load() > 0 {
 		rate = 0
 	}
 	p := percent(now.live, rate, k.cost, runtime.GOMAXPROCS(0))
+	if k.loading = k.loading && rate > minLoadRate; k.loading {
+		p = max(p, loadingPercent)
+	}
 	if k.tuned && differs(p, k.percent) {
 		k.percent = p
 		debug.SetGCPercent(p) // stops the world for a moment

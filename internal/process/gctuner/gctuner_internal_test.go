@@ -112,3 +112,25 @@ func TestTransferKeepsTheHeadroom(t *testing.T) {
 		t.Errorf("GOGC is %d during a transfer, and %d after it", during, adjusted())
 	}
 }
+
+func TestLoadingRaisesTheHeadroom(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	now := sample{at: time.Now(), live: 400 * mib}
+	k := tuner{tuned: true, before: now, collected: now, nextRelease: now.at.Add(time.Hour)}
+	for _, second := range []struct {
+		name                          string
+		allocated, grown, collections uint64 // MiB, MiB, count
+		want                          int
+	}{
+		{"most allocations survive", 200, 150, 1, 100},
+		{"the next collection is not due", 200, 0, 0, 100},
+		{"the process is idle", 1, 0, 0, 25},
+		{"few allocations survive", 800, 120, 1, 25},
+	} {
+		now.at, now.collections = now.at.Add(time.Second), now.collections+second.collections
+		now.allocated, now.live = now.allocated+second.allocated*mib, now.live+second.grown*mib
+		if k.adjust(now); k.percent != second.want {
+			t.Errorf("%s: GOGC is %d, want %d", second.name, k.percent, second.want)
+		}
+	}
+}
