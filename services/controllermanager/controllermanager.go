@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/sdk"
@@ -285,10 +286,14 @@ func (m *Manager) lead(ctx context.Context) error {
 	defer m.volumes.Wait()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.ingress.Lead(ctx, m.runner.Run) })
-	g.Go(func() error { return m.monitor.Run(ctx) })
 	g.Go(func() error { return m.measurer.Run(ctx) })
 	g.Go(func() error { return m.snapshots.Run(ctx) })
-	g.Go(func() error { return m.collect(ctx) })
+	// After a restart, nothing can be scheduled or evicted until the pods are cached. Thousands of TLS handshakes and
+	// the collector's lists would delay that. After a failover, the pods are already cached.
+	if controller.Cache[*corev1.Pod](m.caches).WaitSynced(ctx) == nil {
+		g.Go(func() error { return m.monitor.Run(ctx) })
+		g.Go(func() error { return m.collect(ctx) })
+	}
 	return g.Wait()
 }
 
