@@ -79,7 +79,7 @@ bench-podstart: images ## Compare the start of 1 and 110 pods with containerd al
 
 bench-install: images ## Measure the time from the install script to a responding Service, on new machines; ARGS='-benchtime 1x'; needs root
 	@$(TOOL) -n nfpm >/dev/null
-	go test -tags e2e,long -run '^$$' -bench Install -benchtime 5x -timeout 15m ./integration/e2e/package $(ARGS)
+	go test -tags e2e,long -run '^$$' -bench Install -benchtime 3x -timeout 15m ./integration/e2e/package $(ARGS)
 
 bench-dashboard: images browser ## Measure the dashboard in Chromium, with 20,000 pods and 1,000 changes a second; needs root
 	go test -tags e2e,long -run '^$$' -bench Dashboard -benchtime 1x -v -timeout 20m ./integration/e2e/dashboard

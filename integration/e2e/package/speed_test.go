@@ -3,9 +3,11 @@
 package package_test
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -50,6 +52,7 @@ func BenchmarkInstall(b *testing.B) {
 	took := map[string][]time.Duration{}
 	site := machines.New(b)
 	serveRelease(b, site, out)
+	var rests [][]report.Row
 	var machine *machines.Machine
 	for b.Loop() {
 		b.StopTimer()
@@ -65,8 +68,15 @@ func BenchmarkInstall(b *testing.B) {
 			took[step.name] = append(took[step.name], time.Since(start))
 		}
 		took["all"] = append(took["all"], time.Since(begin))
+		b.StopTimer()
+		rests = append(rests, atRest(b, machine))
+		b.StartTimer()
 	}
-	rows := atRest(b, machine)
+	var rows []report.Row
+	for i := range rests[0] {
+		slices.SortFunc(rests, func(x, y []report.Row) int { return cmp.Compare(x[i].Value, y[i].Value) })
+		rows = append(rows, rests[len(rests)/2][i])
+	}
 	for _, step := range steps {
 		rows = append(rows, report.New("install/"+step.name+"/p50", report.Quantile(took[step.name], 0.5), "ms", 0))
 	}
