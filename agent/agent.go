@@ -104,7 +104,7 @@ func New(cfg Config) (*Agent, error) {
 		pods:     informer.New[*corev1.Pod](client, informer.Options{FieldSelector: "spec.nodeName=" + cfg.NodeName, Logger: cfg.Logger}),
 		services: informer.New[*corev1.Service](client, informer.Options{Logger: cfg.Logger}),
 		slices:   informer.New[*discoveryv1.EndpointSlice](client, informer.Options{Logger: cfg.Logger}),
-		nodes:    informer.New[*corev1.Node](client, informer.Options{Logger: cfg.Logger}),
+		nodes:    informer.New[*corev1.Node](client, informer.Options{OmitManagedFields: true, Logger: cfg.Logger}),
 		recorder: events.New(events.Config{Client: client, Component: "kubelet", Host: cfg.NodeName, Logger: cfg.Logger}),
 		probes:   prometheus.NewRegistry(),
 	}

@@ -162,6 +162,9 @@ func options(cfg Config, res resolver.Builder, l *links) []grpc.DialOption {
 			grpc.WaitForReady(true),
 			grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)),
 	}
+	if cfg.TLS != nil {
+		opts = append(opts, grpc.WithReadBufferSize(0)) // TLS has a buffer.
+	}
 	if cfg.StatsHandler != nil {
 		opts = append(opts, grpc.WithStatsHandler(cfg.StatsHandler))
 	}

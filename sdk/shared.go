@@ -13,6 +13,8 @@ import (
 	"github.com/musterhq/muster/sdk/internal/dedup"
 )
 
+const podType, nodeType = "k8s.io.api.core.v1.Pod", "k8s.io.api.core.v1.Node"
+
 // Shared deduplicates pods and nodes between the informers of several clients in one process. These objects
 // make up most of the caches of a large cluster. They are cached without metadata.managedFields; updating
 // such an object leaves that field unchanged on the server. The replicas of a workload also share their equal
@@ -44,9 +46,9 @@ func (s *Shared) Object(obj AnyObject) AnyObject {
 // decode returns the shared instance of an encoded pod or node, and nil for other types.
 func (s *Shared) decode(encoded *anypb.Any, resourceVersion string) (AnyObject, error) {
 	switch encoded.GetTypeUrl() {
-	case typeURLPrefix + "k8s.io.api.core.v1.Pod":
+	case typeURLPrefix + podType:
 		return decodeOnce(s, &s.pods, s.decoder.Pod, encoded.GetValue(), resourceVersion)
-	case typeURLPrefix + "k8s.io.api.core.v1.Node":
+	case typeURLPrefix + nodeType:
 		return decodeOnce(s, &s.nodes, s.decoder.Node, encoded.GetValue(), resourceVersion)
 	}
 	return nil, nil

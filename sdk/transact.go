@@ -24,12 +24,13 @@ func (c *Client) Transact(ctx context.Context, ops ...Operation) ([]*anypb.Any, 
 	if len(ops) == 0 {
 		return nil, nil
 	}
-	resp, err := c.transact(ctx, ops, false)
+	resp, err := c.transact(ctx, ops, &apiv1.TransactRequest{})
 	return resp.GetObjects(), err
 }
 
-func (c *Client) transact(ctx context.Context, ops []Operation, dryRun bool) (*apiv1.TransactResponse, error) {
-	req := &apiv1.TransactRequest{Operations: make([]*apiv1.Operation, 0, len(ops)), DryRun: dryRun}
+// transact adds the operations to a request, and sends the request.
+func (c *Client) transact(ctx context.Context, ops []Operation, req *apiv1.TransactRequest) (*apiv1.TransactResponse, error) {
+	req.Operations = make([]*apiv1.Operation, 0, len(ops))
 	bytes := 0
 	for _, o := range ops {
 		if o.err != nil {
@@ -41,7 +42,7 @@ func (c *Client) transact(ctx context.Context, ops []Operation, dryRun bool) (*a
 	if err := checkSize(bytes); err != nil {
 		return nil, refused(err, ops)
 	}
-	idempotent := dryRun || !slices.ContainsFunc(ops, func(o Operation) bool { return !o.idempotent() })
+	idempotent := req.GetDryRun() || !slices.ContainsFunc(ops, func(o Operation) bool { return !o.idempotent() })
 	mayRepeat := func(ctx context.Context, err error) bool {
 		return isRetryLater(err) || idempotent && shouldRetry(ctx, err)
 	}
@@ -81,7 +82,7 @@ func (c *Client) transactSome(ctx context.Context, ops []Operation, at []int, ou
 		for i, j := range at {
 			some[i] = ops[j]
 		}
-		_, err := c.Transact(ctx, some...)
+		_, err := c.transact(ctx, some, &apiv1.TransactRequest{OmitObjects: true})
 		if err == nil || errors.Is(err, ErrAnswerTooLarge) {
 			return
 		}

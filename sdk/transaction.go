@@ -72,7 +72,7 @@ func (t *Transaction) commit(ctx context.Context, c *Client, dryRun bool) (*Done
 	if len(t.ops) == 0 {
 		return &Done{}, nil
 	}
-	resp, err := c.transact(ctx, t.ops, dryRun)
+	resp, err := c.transact(ctx, t.ops, &apiv1.TransactRequest{DryRun: dryRun})
 	if err != nil {
 		return nil, err
 	}

@@ -13,10 +13,11 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/status"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
-	"github.com/musterhq/muster/sdk/exchange"
 )
 
 // EventType is the type of a watch event, relative to the watch's selectors.
@@ -74,6 +75,9 @@ type WatchOptions struct {
 	// NetworkOnly limits pods to the fields that network policies use (names, labels, IP addresses, phase
 	// and container ports), and omits changes to other fields.
 	NetworkOnly bool
+	// OmitManagedFields requests the objects without metadata.managedFields, which is often a third of their size.
+	// Updating such an object leaves that field unchanged. Older servers still send it.
+	OmitManagedFields bool
 	// Shared returns the pods and nodes of the client's [Config.Shared], if that is set. They must not be
 	// modified.
 	Shared bool
@@ -81,18 +85,17 @@ type WatchOptions struct {
 
 // Watcher is a stream of changes. It is not safe for concurrent use.
 type Watcher[T AnyObject] struct {
-	ctx    context.Context
-	cancel context.CancelFunc
-	client *Client
-	typ    string // the watched type, which differs from T in a metadata-only watch
-	only   bool   // metadata only
-	opts   WatchOptions
-	stream apiv1.ObjectService_WatchClient
-	wait   time.Duration
+	ctx     context.Context
+	cancel  context.CancelFunc
+	client  *Client
+	typ     string // the watched type, which differs from T in a metadata-only watch
+	only    bool   // metadata only
+	opts    WatchOptions
+	stream  apiv1.ObjectService_WatchClient
+	wait    time.Duration
+	codec   watchCodec
+	typeURL string // of the last event
 }
-
-// inPlace selects zero-copy decoding for events.
-var inPlace = grpc.ForceCodecV2(exchange.Codec())
 
 // Watch starts a watch, which runs until ctx ends or Stop is called. Errors are returned by [Watcher.Next].
 func Watch[T AnyObject](ctx context.Context, c *Client, opts WatchOptions) *Watcher[T] {
@@ -101,7 +104,10 @@ func Watch[T AnyObject](ctx context.Context, c *Client, opts WatchOptions) *Watc
 
 func newWatcher[T AnyObject](ctx context.Context, c *Client, opts WatchOptions, typ string, metadataOnly bool) *Watcher[T] {
 	ctx, cancel := context.WithCancel(ctx)
-	return &Watcher[T]{ctx: ctx, cancel: cancel, client: c, typ: typ, only: metadataOnly, opts: opts}
+	if opts.Shared && c.Shared() != nil && (typ == podType || typ == nodeType) && !metadataOnly {
+		opts.OmitManagedFields = true
+	}
+	return &Watcher[T]{ctx: ctx, cancel: cancel, client: c, typ: typ, only: metadataOnly, opts: opts, codec: watchCodec{CodecV2: encoding.GetCodecV2(proto.Name)}}
 }
 
 // Stop stops the watch and releases its stream.
@@ -164,13 +170,14 @@ func (w *Watcher[T]) receive() ([]Event[T], error) {
 		stream, err := w.client.objects.Watch(w.ctx, &apiv1.WatchRequest{
 			Type: w.typ, MetadataOnly: w.only, Namespace: w.opts.Namespace, LabelSelector: w.opts.LabelSelector,
 			FieldSelector: w.opts.FieldSelector, ResourceVersion: w.opts.ResourceVersion,
-			SendInitialEvents: w.opts.SendInitialEvents, NetworkOnly: w.opts.NetworkOnly,
-		}, inPlace)
+			SendInitialEvents: w.opts.SendInitialEvents, NetworkOnly: w.opts.NetworkOnly, OmitManagedFields: w.opts.OmitManagedFields,
+		}, grpc.ForceCodecV2(&w.codec))
 		if err != nil {
 			return nil, fromGRPC(w.ctx, err)
 		}
 		w.stream = stream
 	}
+	defer w.codec.release()
 	resp, err := w.stream.Recv()
 	if errors.Is(err, io.EOF) {
 		// A server that shuts down ends its streams without an error.
@@ -221,6 +228,12 @@ func (w *Watcher[T]) decodeEvent(e *apiv1.WatchEvent) (Event[T], error) {
 		return ev, nil
 	default:
 		return ev, fmt.Errorf("watch %s: unknown event type %v", TypeNameOf[T](), e.GetType())
+	}
+	if o := e.GetObject(); o != nil { // An unstructured object keeps a part of the URL as its kind.
+		if o.TypeUrl != w.typeURL {
+			w.typeURL = strings.Clone(o.TypeUrl)
+		}
+		o.TypeUrl = w.typeURL
 	}
 	// A Deleted event has the new resourceVersion, but the object as it was before the change.
 	if shared := w.client.Shared(); shared != nil && w.opts.Shared && !w.opts.NetworkOnly && ev.Type != Deleted {

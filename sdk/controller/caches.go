@@ -18,9 +18,8 @@ import (
 // all namespaces. It can run while another instance is the leader, so that a new leader starts with warm
 // caches.
 type Caches struct {
-	client *sdk.Client
-	log    *slog.Logger
-	track  bool
+	client  *sdk.Client
+	options informer.Options
 
 	mu        sync.Mutex
 	informers map[any]runnable // keyed by Go type, by Go type and Selection, or by message name for metadata
@@ -35,11 +34,14 @@ type CachesConfig struct {
 	Logger *slog.Logger
 	// TrackMutations enables CheckUnmodified. It is meant for tests.
 	TrackMutations bool
+	// OmitManagedFields requests all objects without metadata.managedFields. See [sdk.WatchOptions].
+	OmitManagedFields bool
 }
 
 // NewCaches returns an empty set of caches.
 func NewCaches(cfg CachesConfig) *Caches {
-	return &Caches{client: cfg.Client, log: cfg.Logger, track: cfg.TrackMutations, informers: map[any]runnable{}}
+	options := informer.Options{Logger: cfg.Logger, TrackMutations: cfg.TrackMutations, OmitManagedFields: cfg.OmitManagedFields}
+	return &Caches{client: cfg.Client, options: options, informers: map[any]runnable{}}
 }
 
 // Cache returns the shared informer for a type, and creates it on first use. It panics if a new type is
@@ -81,7 +83,7 @@ func shared[T sdk.AnyObject](c *Caches, key any, typ string, make func(*sdk.Clie
 	if c.running {
 		panic(fmt.Sprintf("controller: cache for %s requested after Run", typ))
 	}
-	in := make(c.client, informer.Options{Logger: c.log, TrackMutations: c.track})
+	in := make(c.client, c.options)
 	c.informers[key] = in
 	c.order = append(c.order, in)
 	return in

@@ -43,6 +43,8 @@ type Options struct {
 	LabelSelector, FieldSelector string
 	// NetworkOnly caches only the pod fields that network policies use.
 	NetworkOnly bool
+	// OmitManagedFields requests the objects without metadata.managedFields. See [sdk.WatchOptions].
+	OmitManagedFields bool
 	// TrackMutations keeps each object's encoding, so that CheckUnmodified can detect mutations. It doubles
 	// memory use and is meant for tests.
 	TrackMutations bool
@@ -234,7 +236,7 @@ func (i *Informer[T]) Run(ctx context.Context) error {
 func (i *Informer[T]) listAndWatch(ctx context.Context) (listed bool, err error) {
 	w := i.watch(ctx, sdk.WatchOptions{
 		Namespace: i.opts.Namespace, LabelSelector: i.opts.LabelSelector, FieldSelector: i.opts.FieldSelector,
-		SendInitialEvents: true, NetworkOnly: i.opts.NetworkOnly, Shared: i.shared,
+		SendInitialEvents: true, NetworkOnly: i.opts.NetworkOnly, OmitManagedFields: i.opts.OmitManagedFields, Shared: i.shared,
 	})
 	defer w.Stop()
 	var initial []T
@@ -278,19 +280,25 @@ func (i *Informer[T]) apply(events []sdk.Event[T]) {
 // replace replaces the cache's contents and notifies handlers of the differences. Deletions come first, so
 // that handlers release resources before they are reused.
 func (i *Informer[T]) replace(objects []T) {
+	i.dispatch.Lock()
+	defer i.dispatch.Unlock()
+	if !i.store.reserve(len(objects)) {
+		i.removeAllBut(objects)
+	}
+	for _, obj := range objects {
+		i.put(obj)
+	}
+}
+
+func (i *Informer[T]) removeAllBut(objects []T) {
 	now := make(map[objectKey]types.UID, len(objects))
 	for _, obj := range objects {
 		now[keyOf(obj)] = obj.GetUID()
 	}
-	i.dispatch.Lock()
-	defer i.dispatch.Unlock()
 	for _, old := range i.store.list() {
 		if uid, ok := now[keyOf(old)]; !ok || uid != old.GetUID() {
 			i.remove(old)
 		}
-	}
-	for _, obj := range objects {
-		i.put(obj)
 	}
 }
 

@@ -121,6 +121,16 @@ func (s *store[T]) len() int {
 	return len(s.objects)
 }
 
+// reserve allocates capacity for n objects if the store is empty.
+func (s *store[T]) reserve(n int) (empty bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if empty = len(s.objects) == 0; empty {
+		s.objects = make(map[objectKey]T, n)
+	}
+	return empty
+}
+
 // put stores obj and returns the previous version.
 func (s *store[T]) put(obj T) (old T) {
 	k := keyOf(obj)

@@ -34,7 +34,9 @@ func (s *service) Transact(_ context.Context, r *apiv1.TransactRequest) (*apiv1.
 	if err != nil {
 		return nil, Refuse(err)
 	}
-	resp.Objects, err = encodeAll(objects)
+	if !r.GetOmitObjects() {
+		resp.Objects, err = encodeAll(objects)
+	}
 	return resp, err
 }
 

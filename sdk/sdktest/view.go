@@ -15,7 +15,13 @@ func viewOf(r *apiv1.WatchRequest) view {
 	if r.GetNetworkOnly() {
 		return forNetwork
 	}
-	return func(obj sdk.Object) sdk.Object { return asRequested(obj, r.GetMetadataOnly()) }
+	return func(obj sdk.Object) sdk.Object {
+		if r.GetOmitManagedFields() && len(obj.GetManagedFields()) > 0 {
+			obj = obj.DeepCopyObject().(sdk.Object)
+			obj.SetManagedFields(nil)
+		}
+		return asRequested(obj, r.GetMetadataOnly())
+	}
 }
 
 // forNetwork keeps the pod fields that network policies use. Unlike a real server, the fake also sends

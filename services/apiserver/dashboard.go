@@ -92,7 +92,11 @@ func (s *Server) listenDashboard(ctx context.Context) net.Listener {
 	view := s.replica.Store().View()
 	holder := admission.DashboardPort(port).Holder(s.objects.Kinds(), func(resource string) iter.Seq[admission.Found] {
 		return func(yield func(admission.Found) bool) {
-			view.List(resource, "")(func(e *state.Entry) bool { return yield(admission.Found{Value: e.Value()}) })
+			var value []byte // Holder does not retain it.
+			view.List(resource, "")(func(e *state.Entry) bool {
+				value = e.AppendValue(value[:0])
+				return yield(admission.Found{Value: value})
+			})
 		}
 	})
 	if holder != "" {

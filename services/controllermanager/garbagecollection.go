@@ -114,7 +114,7 @@ func typesOf(all []sdk.Kind) []string {
 
 // collectKinds collects the objects of these kinds until ctx is canceled.
 func (m *Manager) collectKinds(ctx context.Context, all []sdk.Kind) error {
-	caches := controller.NewCaches(controller.CachesConfig{Client: m.cfg.Client, Logger: m.cfg.Logger, TrackMutations: m.cfg.TrackMutations})
+	caches := controller.NewCaches(controller.CachesConfig{Client: m.cfg.Client, Logger: m.cfg.Logger, TrackMutations: m.cfg.TrackMutations, OmitManagedFields: true})
 	runner, err := controller.NewRunner(controller.RunnerConfig{
 		Controllers: []controller.Controller{garbagecollector.New(m.client(collectorAccount), caches, m.recorder(collectorAccount), m.deletedOwners, all)},
 		Caches:      caches, Workers: m.cfg.Workers, Logger: m.cfg.Logger,

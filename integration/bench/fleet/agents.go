@@ -40,7 +40,7 @@ type Agents struct {
 // watches returns what package agent watches besides pods, in a cluster without NetworkPolicies and CSI drivers.
 func watches(node string) []*apiv1.WatchRequest {
 	return []*apiv1.WatchRequest{
-		{Type: sdk.TypeNameOf[*corev1.Node]()},
+		{Type: sdk.TypeNameOf[*corev1.Node](), OmitManagedFields: true},
 		{Type: sdk.TypeNameOf[*corev1.Service]()},
 		{Type: sdk.TypeNameOf[*discoveryv1.EndpointSlice]()},
 		{Type: sdk.TypeNameOf[*networkingv1.NetworkPolicy]()},

@@ -51,6 +51,7 @@ func NewGRPCServer(logger *slog.Logger, creds credentials.TransportCredentials, 
 		grpc.MaxSendMsgSize(MaxMessageSize),
 		grpc.StaticStreamWindowSize(streamWindow),
 		grpc.StaticConnWindowSize(connWindow),
+		grpc.ReadBufferSize(0), // TLS has a buffer. A second one would take 32 KiB for each connection.
 	}, opts...)...)
 }
 

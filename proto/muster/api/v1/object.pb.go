@@ -857,9 +857,11 @@ type WatchRequest struct {
 	// network_only limits pods to the fields that network policies use (names, labels, IP addresses,
 	// phase and container ports), and omits changes to other fields. The request is authorized as a
 	// watch of pods/network, which nodes may use for other nodes' pods.
-	NetworkOnly   bool `protobuf:"varint,8,opt,name=network_only,json=networkOnly,proto3" json:"network_only,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NetworkOnly bool `protobuf:"varint,8,opt,name=network_only,json=networkOnly,proto3" json:"network_only,omitempty"`
+	// omit_managed_fields removes metadata.managedFields from the objects. Older servers still send it.
+	OmitManagedFields bool `protobuf:"varint,9,opt,name=omit_managed_fields,json=omitManagedFields,proto3" json:"omit_managed_fields,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *WatchRequest) Reset() {
@@ -944,6 +946,13 @@ func (x *WatchRequest) GetMetadataOnly() bool {
 func (x *WatchRequest) GetNetworkOnly() bool {
 	if x != nil {
 		return x.NetworkOnly
+	}
+	return false
+}
+
+func (x *WatchRequest) GetOmitManagedFields() bool {
+	if x != nil {
+		return x.OmitManagedFields
 	}
 	return false
 }
@@ -2245,7 +2254,9 @@ type TransactRequest struct {
 	// operation is rejected.
 	Operations []*Operation `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
 	// dry_run validates all operations and returns the results without storing them.
-	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// omit_objects leaves the response's objects empty. Older servers still return them.
+	OmitObjects   bool `protobuf:"varint,3,opt,name=omit_objects,json=omitObjects,proto3" json:"omit_objects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2290,6 +2301,13 @@ func (x *TransactRequest) GetOperations() []*Operation {
 func (x *TransactRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *TransactRequest) GetOmitObjects() bool {
+	if x != nil {
+		return x.OmitObjects
 	}
 	return false
 }
@@ -2815,7 +2833,7 @@ const file_muster_api_v1_object_proto_rawDesc = "" +
 	"\aobjects\x18\x01 \x03(\v2\x14.google.protobuf.AnyR\aobjects\x12)\n" +
 	"\x10resource_version\x18\x02 \x01(\tR\x0fresourceVersion\x12%\n" +
 	"\x0econtinue_token\x18\x03 \x01(\tR\rcontinueToken\x120\n" +
-	"\x14remaining_item_count\x18\x04 \x01(\x03R\x12remainingItemCount\"\xb1\x02\n" +
+	"\x14remaining_item_count\x18\x04 \x01(\x03R\x12remainingItemCount\"\xe1\x02\n" +
 	"\fWatchRequest\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +
@@ -2824,7 +2842,8 @@ const file_muster_api_v1_object_proto_rawDesc = "" +
 	"\x10resource_version\x18\x05 \x01(\tR\x0fresourceVersion\x12.\n" +
 	"\x13send_initial_events\x18\x06 \x01(\bR\x11sendInitialEvents\x12#\n" +
 	"\rmetadata_only\x18\a \x01(\bR\fmetadataOnly\x12!\n" +
-	"\fnetwork_only\x18\b \x01(\bR\vnetworkOnly\"B\n" +
+	"\fnetwork_only\x18\b \x01(\bR\vnetworkOnly\x12.\n" +
+	"\x13omit_managed_fields\x18\t \x01(\bR\x11omitManagedFields\"B\n" +
 	"\rWatchResponse\x121\n" +
 	"\x06events\x18\x01 \x03(\v2\x19.muster.api.v1.WatchEventR\x06events\"\xc1\x01\n" +
 	"\n" +
@@ -2913,12 +2932,13 @@ const file_muster_api_v1_object_proto_rawDesc = "" +
 	"\rupdate_status\x18\x03 \x01(\v2\".muster.api.v1.UpdateStatusRequestH\x00R\fupdateStatus\x123\n" +
 	"\x05patch\x18\x04 \x01(\v2\x1b.muster.api.v1.PatchRequestH\x00R\x05patch\x126\n" +
 	"\x06delete\x18\x05 \x01(\v2\x1c.muster.api.v1.DeleteRequestH\x00R\x06deleteB\t\n" +
-	"\arequest\"d\n" +
+	"\arequest\"\x87\x01\n" +
 	"\x0fTransactRequest\x128\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x18.muster.api.v1.OperationR\n" +
 	"operations\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x8f\x01\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12!\n" +
+	"\fomit_objects\x18\x03 \x01(\bR\vomitObjects\"\x8f\x01\n" +
 	"\x10TransactResponse\x12.\n" +
 	"\aobjects\x18\x01 \x03(\v2\x14.google.protobuf.AnyR\aobjects\x12/\n" +
 	"\achanges\x18\x02 \x03(\x0e2\x15.muster.api.v1.ChangeR\achanges\x12\x1a\n" +

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"hash/crc32"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -13,12 +13,20 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/musterhq/muster/internal/process/tick"
+	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// Bookmarks are sent at this interval, plus a jitter of up to the same length.
+// The first bookmark is sent after one or two of these intervals, and the others after two.
 const bookmarkInterval = 15 * time.Second
+
+// bookmarkPhase returns when within an interval a caller's bookmarks are due. The bookmarks of one caller thus
+// share wakeups and writes, and those of many nodes are spread out.
+func bookmarkPhase(ctx context.Context) time.Duration {
+	user, _ := access.UserFrom(ctx)
+	return time.Duration(crc32.ChecksumIEEE([]byte(user.Name))) * (250 * time.Millisecond) % bookmarkInterval
+}
 
 // WatchOptions are the parameters of a watch.
 type WatchOptions struct {
@@ -57,7 +65,9 @@ type Watcher struct {
 	cursor      *state.Watcher
 	initial     initialEvents
 	marks       bool
-	network     bool // only the fields that network policies use
+	phase       time.Duration // of the bookmarks
+	network     bool          // only the fields that network policies use
+	backlog     bool          // the cursor's last batch was full
 
 	// parent is the context of Next's caller, and due is its child that ends when the next bookmark is due.
 	// It is reused, because creating a context costs as much as sending an event.
@@ -84,7 +94,7 @@ func (s *Service) Watch(ctx context.Context, t Target, o WatchOptions) (*Watcher
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	w := &Watcher{target: t, kinds: s.Kinds, sel: sel, marks: o.Bookmarks, network: o.NetworkOnly}
+	w := &Watcher{target: t, kinds: s.Kinds, sel: sel, marks: o.Bookmarks, phase: bookmarkPhase(ctx), network: o.NetworkOnly}
 	if converts(ctx, t.Kind) || t.Kind.Conversion != nil && sel.specific {
 		w.keySelector = sel.byKey()
 	}
@@ -130,6 +140,9 @@ func (w *Watcher) Next(ctx context.Context) ([]Event, error) {
 	}
 }
 
+// Behind reports whether the last call of Next may have left existing events for the next call.
+func (w *Watcher) Behind() bool { return w.backlog || w.Pending() }
+
 // wait returns the next changes of the state, or nil when a bookmark is due.
 func (w *Watcher) wait(ctx context.Context) ([]state.Event, error) {
 	waiting := ctx
@@ -140,6 +153,7 @@ func (w *Watcher) wait(ctx context.Context) ([]state.Event, error) {
 		waiting = w.due
 	}
 	events, err := w.cursor.Next(waiting)
+	w.backlog = len(events) == state.MaxWatchBatch
 	switch {
 	case err == nil:
 		return events, nil
@@ -164,7 +178,8 @@ func (w *Watcher) scheduleMark(ctx context.Context) {
 		w.unschedule()
 	}
 	w.parent = ctx
-	w.due, w.unschedule = context.WithTimeout(ctx, bookmarkInterval+rand.N(bookmarkInterval-time.Second).Truncate(time.Second)+tick.Until(time.Second))
+	elapsed := (bookmarkInterval - tick.Until(bookmarkInterval) + w.phase) % bookmarkInterval
+	w.due, w.unschedule = context.WithTimeout(ctx, 2*bookmarkInterval-elapsed)
 }
 
 // filter converts changes of the state to the events that match the selectors.

@@ -134,6 +134,27 @@ func TestWatchBookmarks(t *testing.T) {
 	})
 }
 
+func TestBookmarksOfOneCallerCoincide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := objectstest.New(t)
+		phases := map[int64]bool{}
+		for i := range 8 {
+			time.Sleep(time.Duration(i) * 1700 * time.Millisecond)
+			w, err := s.Watch(admin, target(t, s, "ConfigMap", ""), objects.WatchOptions{ResourceVersion: "1", Bookmarks: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := w.Next(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			phases[time.Now().UnixMilli()%15_000] = true
+		}
+		if len(phases) != 1 {
+			t.Errorf("the bookmarks were due at these milliseconds of their interval: %v", phases)
+		}
+	})
+}
+
 func remaining(page objects.Page) int64 {
 	if page.Remaining == nil {
 		return 0

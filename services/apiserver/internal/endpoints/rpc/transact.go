@@ -42,7 +42,9 @@ func (s *Service) Transact(ctx context.Context, r *apiv1.TransactRequest) (*apiv
 		return nil, asStatus(err)
 	}
 	for _, o := range outcomes {
-		out.Objects = append(out.Objects, wrap(o.Object))
+		if !r.GetOmitObjects() {
+			out.Objects = append(out.Objects, wrap(o.Object))
+		}
 		out.Changes = append(out.Changes, effects[o.Effect])
 	}
 	if !r.GetDryRun() {

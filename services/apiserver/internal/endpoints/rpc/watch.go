@@ -3,19 +3,23 @@ package rpc
 import (
 	"context"
 	"net/http"
+	"runtime"
 	"strconv"
 	"sync"
 
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/anypb"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/musterhq/muster/internal/security/access"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/seats"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
 var eventTypes = map[watch.EventType]apiv1.EventType{
@@ -64,51 +68,88 @@ func (s *Service) watch(r *apiv1.WatchRequest, stream grpc.ServerStreamingServer
 	if err != nil {
 		return asStatus(err)
 	}
-	return asStatus(send(ctx, watcher, stream, &seat, r.GetMetadataOnly()))
+	return asStatus(s.send(ctx, r, watcher, stream, &seat))
+}
+
+// A change of a Node, a Service or an EndpointSlice goes to every node. Thousands of messages for each change
+// would delay all other requests, so these watches share a rate limit. A watch that has waited sends the changes
+// of that time in one message.
+const (
+	broadcastRatePerCPU = 2500 // messages per second
+	broadcastBurst      = 1000
+)
+
+func newBroadcastLimiter() *rate.Limiter {
+	return rate.NewLimiter(rate.Limit(broadcastRatePerCPU*runtime.GOMAXPROCS(0)), broadcastBurst)
+}
+
+// isBroadcast reports whether a node watches objects that other nodes watch too. Nodes select their own pods and
+// volumes by field.
+func isBroadcast(ctx context.Context, r *apiv1.WatchRequest) bool {
+	user, _ := access.UserFrom(ctx)
+	return user.NodeName() != "" && r.GetFieldSelector() == ""
 }
 
 // send holds the seat while it sends the initial events, but not while it waits for changes.
-func send(ctx context.Context, watcher *objects.Watcher, stream grpc.ServerStreamingServer[apiv1.WatchResponse], seat *seats.Seat, metadataOnly bool) error {
+func (s *Service) send(ctx context.Context, r *apiv1.WatchRequest, watcher *objects.Watcher, stream grpc.ServerStreamingServer[apiv1.WatchResponse], seat *seats.Seat) error {
+	broadcast, limited := isBroadcast(ctx, r), false
 	for {
 		if !watcher.Pending() {
 			seat.Release()
+		}
+		if limited {
+			_ = s.broadcasts.Wait(ctx) // Next reports the end of ctx.
 		}
 		events, err := watcher.Next(ctx)
 		if err != nil {
 			return err
 		}
+		limited = broadcast && !watcher.Behind() && events[len(events)-1].Type != watch.Bookmark
 		for len(events) > 0 {
-			if events, err = sendSome(stream, events, metadataOnly); err != nil {
+			if events, err = sendSome(stream, events, r); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// encodings pools the buffers for the objects of one message, which Send copies.
-var encodings = sync.Pool{New: func() any { return new([]byte) }}
+// message is the memory of one response, which Send copies.
+type message struct {
+	values  []byte
+	objects []anypb.Any
+	events  []apiv1.WatchEvent
+}
+
+var messages = sync.Pool{New: func() any { return new(message) }}
 
 // sendSome sends a message with as many of the first events as fit, and returns the remaining events.
-func sendSome(stream grpc.ServerStreamingServer[apiv1.WatchResponse], events []objects.Event, metadataOnly bool) ([]objects.Event, error) {
-	buffer := encodings.Get().(*[]byte)
-	defer encodings.Put(buffer)
-	*buffer = (*buffer)[:0]
+func sendSome(stream grpc.ServerStreamingServer[apiv1.WatchResponse], events []objects.Event, r *apiv1.WatchRequest) ([]objects.Event, error) {
+	m := messages.Get().(*message)
+	defer messages.Put(m)
+	if m.values = m.values[:0]; len(m.events) < len(events) {
+		m.objects, m.events = make([]anypb.Any, len(events)), make([]apiv1.WatchEvent, len(events))
+	}
+	typeURL, encode := metadataType, objects.Stored.AppendProtobuf
+	if r.GetMetadataOnly() {
+		encode = objects.Stored.AppendMetadata
+	}
 	response := &apiv1.WatchResponse{Events: make([]*apiv1.WatchEvent, 0, len(events))}
 	for i, e := range events {
-		event := &apiv1.WatchEvent{Type: eventTypes[e.Type], ResourceVersion: strconv.FormatUint(e.Revision, 10), InitialEventsEnd: e.InitialEnd}
-		switch start := len(*buffer); {
-		case e.Type == watch.Bookmark:
-		case metadataOnly:
-			*buffer = e.Object.AppendMetadata(*buffer)
-			event.Object = &anypb.Any{TypeUrl: metadataType, Value: (*buffer)[start:]}
-		default:
-			*buffer = e.Object.AppendProtobuf(*buffer)
-			event.Object = &anypb.Any{TypeUrl: typePrefix + e.Object.Type, Value: (*buffer)[start:]}
+		m.events[i] = apiv1.WatchEvent{Type: eventTypes[e.Type], ResourceVersion: strconv.FormatUint(e.Revision, 10), InitialEventsEnd: e.InitialEnd}
+		if start := len(m.values); e.Type != watch.Bookmark {
+			if m.values = encode(e.Object, m.values); r.GetOmitManagedFields() {
+				m.values = m.values[:start+len(wire.DropManagedFields(m.values[start:]))]
+			}
+			if !r.GetMetadataOnly() && typeURL[len(typePrefix):] != e.Object.Type {
+				typeURL = typePrefix + e.Object.Type
+			}
+			m.objects[i] = anypb.Any{TypeUrl: typeURL, Value: m.values[start:]}
+			m.events[i].Object = &m.objects[i]
 		}
-		if i > 0 && len(*buffer)+(i+1)*objectOverhead > maxEventBytes {
+		if i > 0 && len(m.values)+(i+1)*objectOverhead > maxEventBytes {
 			break
 		}
-		response.Events = append(response.Events, event)
+		response.Events = append(response.Events, &m.events[i])
 	}
 	return events[len(response.Events):], stream.Send(response)
 }

@@ -50,3 +50,37 @@ func TestManyWatches(t *testing.T) {
 	}
 	told.Wait()
 }
+
+func TestOmittedFields(t *testing.T) {
+	client := dial(t)
+	names := []string{"a", "b"}
+	request := &apiv1.TransactRequest{OmitObjects: true}
+	for _, name := range names {
+		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"}, Data: map[string]string{"key": name}}
+		create := &apiv1.CreateRequest{Object: pack(t, cmType, object), FieldManager: "test"}
+		request.Operations = append(request.Operations, &apiv1.Operation{Request: &apiv1.Operation_Create{Create: create}})
+	}
+	if got, err := client.Transact(t.Context(), request); err != nil || len(got.GetObjects()) != 0 || len(got.GetChanges()) != len(names) {
+		t.Fatalf("transact: %v, %v", got, err)
+	}
+	// The last watch shows that the stored objects are intact.
+	for _, r := range []*apiv1.WatchRequest{{OmitManagedFields: true}, {OmitManagedFields: true, MetadataOnly: true}, {}} {
+		r.Type, r.SendInitialEvents = cmType, true
+		stream, err := client.Watch(t.Context(), r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response, err := stream.Recv()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, name := range names {
+			var got corev1.ConfigMap
+			err := got.Unmarshal(response.GetEvents()[i].GetObject().GetValue())
+			if err != nil || got.Name != name || got.ResourceVersion == "" ||
+				(got.ManagedFields == nil) != r.GetOmitManagedFields() || (got.Data["key"] == name) == r.GetMetadataOnly() {
+				t.Errorf("watch %v: %v, %v", r, &got, err)
+			}
+		}
+	}
+}
