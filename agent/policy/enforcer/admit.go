@@ -122,10 +122,7 @@ func (e *Enforcer) catchUp(ctx context.Context, namespace, pod string) error {
 			select {
 			case <-time.After(time.Millisecond):
 			case <-asking.Done():
-				if ctx.Err() != nil {
-					return errNotEnforced
-				}
-				return nil // The policy was probably deleted again.
+				return errNotEnforced // If the policy was deleted instead, the retry does not list it.
 			}
 		}
 	}

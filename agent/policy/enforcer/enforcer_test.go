@@ -207,6 +207,33 @@ func TestForcedDeletion(t *testing.T) {
 	})
 }
 
+func TestAdmitWaitsForALaggingWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, k := sdktest.New(t, "server"), &kernel{}
+		e, client := start(t, cluster, k)
+		web := create(t, client, pod("default", "web", "n1"))
+		synctest.Wait()
+		cluster.Fail(func(_ string, req any) error {
+			if _, ok := req.(*apiv1.WatchRequest); ok {
+				return sdktest.Refuse(apierrors.NewTooManyRequests("busy", 1))
+			}
+			return nil
+		})
+		cluster.Stop("server")
+		cluster.Start("server")
+		time.Sleep(5 * time.Second)
+		create(t, client, letsIn.DeepCopy())
+		if e.Admit(t.Context(), string(web.UID)) == nil {
+			t.Error("the pod was admitted before the watch delivered its policy")
+		}
+		cluster.Fail(nil)
+		time.Sleep(time.Minute)
+		if err := e.Admit(t.Context(), string(web.UID)); err != nil || k.lets(remote, own) {
+			t.Errorf("the retry must enforce the policy; error %v", err)
+		}
+	})
+}
+
 // While the pods that a changed policy speaks of are not known, those count that were known.
 func TestLatePeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
