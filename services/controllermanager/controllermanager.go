@@ -288,10 +288,9 @@ func (m *Manager) lead(ctx context.Context) error {
 	g.Go(func() error { return m.ingress.Lead(ctx, m.runner.Run) })
 	g.Go(func() error { return m.measurer.Run(ctx) })
 	g.Go(func() error { return m.snapshots.Run(ctx) })
-	// After a restart, nothing can be scheduled or evicted until the pods are cached. Thousands of TLS handshakes and
-	// the collector's lists would delay that. After a failover, the pods are already cached.
+	g.Go(func() error { return m.monitor.Run(ctx) })
+	// After a restart, nothing is scheduled until the pods are cached, and the collector's lists would delay that.
 	if controller.Cache[*corev1.Pod](m.caches).WaitSynced(ctx) == nil {
-		g.Go(func() error { return m.monitor.Run(ctx) })
 		g.Go(func() error { return m.collect(ctx) })
 	}
 	return g.Wait()

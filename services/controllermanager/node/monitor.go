@@ -52,6 +52,7 @@ type Recorder interface {
 type Monitor struct {
 	client *sdk.Client
 	nodes  *informer.Informer[*corev1.Node]
+	pods   *informer.Informer[*corev1.Pod]
 	leases *informer.Informer[*metav1.PartialObjectMetadata]
 	events Recorder
 	prober *Prober
@@ -78,6 +79,7 @@ type Monitor struct {
 func NewMonitor(client *sdk.Client, caches *controller.Caches, events Recorder, prober *Prober, logger *slog.Logger) *Monitor {
 	return &Monitor{
 		client: client, nodes: controller.Cache[*corev1.Node](caches), events: events, prober: prober,
+		pods:    controller.Cache[*corev1.Pod](caches),
 		leases:  controller.MetadataCache(caches, sdk.TypeNameOf[*coordinationv1.Lease]()),
 		outages: NewOutages(), firstProbes: rate.NewLimiter(firstProbeRate, handshakeRate), tunnelsNeeded: make(chan struct{}, 1),
 		log: logger.With("component", "nodemonitor"), targets: map[string]*target{}, silent: map[string]struct{}{}, stepDownSignal: make(chan struct{}, 1),

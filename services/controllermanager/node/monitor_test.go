@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -123,6 +124,47 @@ func TestResponseFromAnotherNodeIsIgnored(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if c := ready(); c.Status != corev1.ConditionUnknown {
 			t.Errorf("%+v", c)
+		}
+	})
+}
+
+func TestFirstProbesWhilePodsAreNotCached(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := sdktest.New(t)
+		cluster.Unserve(sdk.TypeNameOf[*corev1.Pod]())
+		client := cluster.Client(t)
+		const nodes, unreachable = 100, "192.0.2.0"
+		for i := range nodes {
+			n, address := withReady(corev1.ConditionTrue), fmt.Sprint("192.0.2.", i)
+			if address == unreachable {
+				n = withReady(corev1.ConditionUnknown)
+			}
+			n.Name, n.Status.NodeInfo.KubeletVersion = address, version.Kubernetes("v1")
+			n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}}
+			if _, err := sdk.Create(t.Context(), client, n); err != nil {
+				t.Fatal(err)
+			}
+		}
+		dials := make(chan string, 2*nodes)
+		caches := controller.NewCaches(controller.CachesConfig{Client: client})
+		m := node.NewMonitor(client, caches, deaf{}, node.NewProber(nil, func(ctx context.Context, address string) (net.Conn, error) {
+			if host, _, _ := net.SplitHostPort(address); ctx.Err() == nil {
+				dials <- host
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}), slog.New(slog.DiscardHandler))
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+		running.Go(func() { _ = caches.Run(ctx) })
+		running.Go(func() { _ = m.Run(ctx) })
+		if time.Sleep(100 * time.Millisecond); len(dials) != 1 || <-dials != unreachable {
+			t.Fatal("only the unreachable node must be probed immediately")
+		}
+		if time.Sleep(200 * time.Millisecond); len(dials) != nodes-1 {
+			t.Errorf("%d of %d ready nodes were probed after their delay", len(dials), nodes-1)
 		}
 	})
 }

@@ -37,8 +37,7 @@ func (m *Monitor) follow(ctx context.Context, running *sync.WaitGroup, node *cor
 	t := &target{poke: make(chan struct{}, 1), conn: m.prober.agentConn(name), health: HealthOf(node)}
 	m.targets[name], t.conn.hints = t, t.poke
 	running.Add(1)
-	// A new leader spreads its first probes, because thousands of simultaneous dials would time out.
-	t.timer = time.AfterFunc(m.firstProbes.Reserve().Delay(), func() {
+	t.timer = time.AfterFunc(m.firstProbeIn(node), func() {
 		if node, ok := m.lookup(ctx, name); ok {
 			m.schedule(ctx, t, m.check(ctx, node, t))
 			return
@@ -46,6 +45,18 @@ func (m *Monitor) follow(ctx context.Context, running *sync.WaitGroup, node *cor
 		t.conn.close()
 		running.Done()
 	})
+}
+
+// firstProbeIn spreads a new leader's first probes, because thousands of simultaneous dials would time out.
+//
+// After a restart, their handshakes would also slow down the caching of pods, which scheduling waits for. Ready
+// nodes therefore wait longer, unless gossip reports them. Other nodes must not wait: their eviction timers are running.
+func (m *Monitor) firstProbeIn(node *corev1.Node) time.Duration {
+	delay := m.firstProbes.Reserve().Delay()
+	if c := readyCondition(node); c != nil && c.Status == corev1.ConditionTrue && !m.pods.HasSynced() {
+		delay += min(time.Duration(m.nodes.Len())*intervalPerNode, maxHealthyInterval)
+	}
+	return delay
 }
 
 // lookup returns the node, or drops its target when there is none any more. Both
