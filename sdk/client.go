@@ -89,6 +89,8 @@ type Client struct {
 	timeout time.Duration
 	shared  *Shared
 	log     *slog.Logger
+	// observed is set if a stats handler sees the responses, which it may retain.
+	observed bool
 
 	// parent and account are set in a client that AsController returned.
 	parent      *Client
@@ -112,7 +114,7 @@ func Dial(cfg Config) (*Client, error) {
 		cfg.CallTimeout = 30 * time.Second
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	c := &Client{timeout: cfg.CallTimeout, report: cfg.Answered, shared: cfg.Shared, log: cfg.Logger.With("component", "sdk"), stop: stop}
+	c := &Client{timeout: cfg.CallTimeout, report: cfg.Answered, shared: cfg.Shared, observed: cfg.StatsHandler != nil, log: cfg.Logger.With("component", "sdk"), stop: stop}
 
 	addresses := append([]string(nil), cfg.Servers...)
 	// Shuffle to spread clients across the servers.

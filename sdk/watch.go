@@ -177,7 +177,9 @@ func (w *Watcher[T]) receive() ([]Event[T], error) {
 		}
 		w.stream = stream
 	}
-	defer w.codec.release()
+	if !w.client.observed {
+		defer w.codec.release()
+	}
 	resp, err := w.stream.Recv()
 	if errors.Is(err, io.EOF) {
 		// A server that shuts down ends its streams without an error.

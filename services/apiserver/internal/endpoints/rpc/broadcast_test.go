@@ -7,11 +7,13 @@ import (
 	"testing"
 	"testing/synctest"
 
-	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
+	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
@@ -20,18 +22,20 @@ const broadcastWatches, broadcastChanges = 30, 100
 func TestBroadcastsToNodesAreBatched(t *testing.T) {
 	node := pki.NodeIdentity("n1")
 	node.Groups = append(node.Groups, pki.GroupAdmins)
+	slice, sliceType := &discoveryv1.EndpointSlice{AddressType: discoveryv1.AddressTypeIPv4}, sdk.TypeNameOf[*discoveryv1.EndpointSlice]()
 	for name, test := range map[string]struct {
 		caller  pki.Identity
-		fields  string
+		object  sdk.Object
+		typ     string
 		batched bool
 	}{
-		"node":                       {node, "", true},
-		"node with a field selector": {node, "metadata.namespace=default", false},
-		"administrator":              {pki.AdminIdentity(), "", false},
+		"a node's EndpointSlices":           {node, slice, sliceType, true},
+		"a node's NetworkPolicies":          {node, &networkingv1.NetworkPolicy{}, sdk.TypeNameOf[*networkingv1.NetworkPolicy](), false},
+		"an administrator's EndpointSlices": {pki.AdminIdentity(), slice, sliceType, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			service, _ := objectstest.NewOver(t, objectstest.NewReplica())
-			got := countMessages(t, connect(t, listenFor(t, service, test.caller)), test.fields)
+			got := countMessages(t, connect(t, listenFor(t, service, test.caller)), test.typ, test.object)
 			if events := int64(broadcastWatches * broadcastChanges); test.batched && got > events/2 || !test.batched && got != events {
 				t.Errorf("%s: %d events took %d messages", name, events, got)
 			}
@@ -40,12 +44,12 @@ func TestBroadcastsToNodesAreBatched(t *testing.T) {
 }
 
 // countMessages creates objects while no time passes, and checks that every watch gets them all in order.
-func countMessages(t *testing.T, client apiv1.ObjectServiceClient, fields string) int64 {
+func countMessages(t *testing.T, client apiv1.ObjectServiceClient, typ string, object sdk.Object) int64 {
 	t.Helper()
 	var messages atomic.Int64
 	var watches sync.WaitGroup
 	for range broadcastWatches {
-		stream, err := client.Watch(t.Context(), &apiv1.WatchRequest{Type: cmType, FieldSelector: fields})
+		stream, err := client.Watch(t.Context(), &apiv1.WatchRequest{Type: typ})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +61,7 @@ func countMessages(t *testing.T, client apiv1.ObjectServiceClient, fields string
 					return
 				}
 				for _, e := range response.GetEvents() {
-					var got corev1.ConfigMap
+					var got metav1.PartialObjectMetadata
 					if err := got.Unmarshal(e.GetObject().GetValue()); err != nil || got.Name != strconv.Itoa(next) {
 						t.Errorf("event %d is about %q: %v", next, got.Name, err)
 					}
@@ -68,8 +72,9 @@ func countMessages(t *testing.T, client apiv1.ObjectServiceClient, fields string
 	}
 	for i := range broadcastChanges {
 		synctest.Wait()
-		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: strconv.Itoa(i), Namespace: "default"}}
-		if _, err := client.Create(t.Context(), &apiv1.CreateRequest{Object: pack(t, cmType, object)}); err != nil {
+		object.SetName(strconv.Itoa(i))
+		object.SetNamespace("default")
+		if _, err := client.Create(t.Context(), &apiv1.CreateRequest{Object: pack(t, typ, object)}); err != nil {
 			t.Fatal(err)
 		}
 	}

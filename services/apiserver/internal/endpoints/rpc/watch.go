@@ -71,7 +71,7 @@ func (s *Service) watch(r *apiv1.WatchRequest, stream grpc.ServerStreamingServer
 	return asStatus(s.send(ctx, r, watcher, stream, &seat))
 }
 
-// A change of a Node, a Service or an EndpointSlice goes to every node. Thousands of messages for each change
+// A change of a Node or an EndpointSlice goes to every node. Thousands of messages for each change
 // would delay all other requests, so these watches share a rate limit. A watch that has waited sends the changes
 // of that time in one message.
 const (
@@ -83,11 +83,11 @@ func newBroadcastLimiter() *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(broadcastRatePerCPU*runtime.GOMAXPROCS(0)), broadcastBurst)
 }
 
-// isBroadcast reports whether a node watches objects that other nodes watch too. Nodes select their own pods and
-// volumes by field.
+// isBroadcast reports whether a node watches Nodes or EndpointSlices. Other kinds must not be delayed: network
+// policies and the failover of load balancers depend on them.
 func isBroadcast(ctx context.Context, r *apiv1.WatchRequest) bool {
 	user, _ := access.UserFrom(ctx)
-	return user.NodeName() != "" && r.GetFieldSelector() == ""
+	return user.NodeName() != "" && (r.GetType() == "k8s.io.api.core.v1.Node" || r.GetType() == "k8s.io.api.discovery.v1.EndpointSlice")
 }
 
 // send holds the seat while it sends the initial events, but not while it waits for changes.
@@ -113,7 +113,8 @@ func (s *Service) send(ctx context.Context, r *apiv1.WatchRequest, watcher *obje
 	}
 }
 
-// message is the memory of one response, which Send copies.
+// message is the memory of one response, which Send copies. The server must have no gRPC stats handler that
+// retains messages.
 type message struct {
 	values  []byte
 	objects []anypb.Any
