@@ -108,12 +108,9 @@ func (s *Scheduler) place(items []*queue.Item) (placed []*queue.Item, results []
 // handleUnschedulable reports pods that fit on no node, and then requeues them. In the opposite order, a pod
 // could be bound and then be marked unschedulable.
 func (s *Scheduler) handleUnschedulable(ctx context.Context, items []*queue.Item, failures []core.Result) {
-	pods := make([]*corev1.Pod, len(items))
-	for i, it := range items {
-		pods[i] = it.Pod.Object
-	}
+	pods := objectsOf(items)
 	s.report(ctx, pods, failures)
-	s.updateGroupStatus(ctx, items, failures)
+	s.updateGroupStatus(ctx, pods, failures)
 	failed := s.preempt(ctx, pods, failures)
 	for i, it := range items {
 		if failed[i] {
@@ -129,6 +126,14 @@ func (s *Scheduler) handleUnschedulable(ctx context.Context, items []*queue.Item
 	}
 }
 
+func objectsOf(items []*queue.Item) []*corev1.Pod {
+	pods := make([]*corev1.Pod, len(items))
+	for i, it := range items {
+		pods[i] = it.Pod.Object
+	}
+	return pods
+}
+
 // bind sends the bindings of a batch. Each pod with volumes to bind or with ResourceClaims gets a separate
 // transaction; the other pods share one.
 func (s *Scheduler) bind(ctx context.Context, items []*queue.Item, results []core.Result) {
@@ -140,6 +145,7 @@ func (s *Scheduler) bind(ctx context.Context, items []*queue.Item, results []cor
 	defer func() { _ = g.Wait() }() // none returns an error
 	ops, of := make([]sdk.Operation, 0, len(items)), make([]int, 0, len(items))
 	sequences := map[string][]int{}
+	pods := objectsOf(items) // An item must not be read after it has returned to the queue.
 	for i, it := range items {
 		if res := &results[i]; len(res.Volumes) > 0 || res.Devices != nil || res.Waits {
 			key := sequenceOf(it.Pod.Object)
@@ -160,7 +166,7 @@ func (s *Scheduler) bind(ctx context.Context, items []*queue.Item, results []cor
 	for i, err := range s.client.TransactEach(ctx, ops...) {
 		s.finishBinding(ctx, items[of[i]], results[of[i]].Node.Name, err)
 	}
-	s.updateGroupStatus(ctx, items, nil)
+	s.updateGroupStatus(ctx, pods, nil)
 }
 
 // finishBinding handles the response to a binding.

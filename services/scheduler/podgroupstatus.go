@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -15,14 +16,13 @@ import (
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/scheduler/cache"
 	"github.com/musterhq/muster/services/scheduler/core"
-	"github.com/musterhq/muster/services/scheduler/queue"
 )
 
 // updateGroupStatus updates the PodGroupInitiallyScheduled condition of the pods' groups.
-func (s *Scheduler) updateGroupStatus(ctx context.Context, items []*queue.Item, failures []core.Result) {
+func (s *Scheduler) updateGroupStatus(ctx context.Context, pods []*corev1.Pod, failures []core.Result) {
 	seen := map[string]bool{}
-	for i, it := range items {
-		name := cache.GroupOf(it.Pod.Object)
+	for i, pod := range pods {
+		name := cache.GroupOf(pod)
 		if name == "" || seen[name] {
 			continue
 		}
