@@ -267,6 +267,7 @@ func TestRemovedTypeIsNotAWarning(t *testing.T) {
 		cluster.Stop("a") // ends the watch
 		cluster.Start("a")
 		time.Sleep(time.Minute)
+		synctest.Wait()
 		if got := log.String(); strings.Contains(got, "upgrade them") || strings.Count(got, `level=INFO msg="the servers no longer serve`) != 1 {
 			t.Errorf("the log is %q, want one line about a removed type", got)
 		}

@@ -67,6 +67,7 @@ func TestLentSeatsComeBack(t *testing.T) {
 			all.Go(func() { caller(ctx, t, levels[0], "greedy", 1, 10*time.Millisecond) })
 		}
 		time.Sleep(time.Second)
+		synctest.Wait() // The callers release their seats at this instant.
 		if taken := levels[0].Counts().Taken; taken != 10 {
 			t.Errorf("%d seats are taken, not all", taken)
 		}
