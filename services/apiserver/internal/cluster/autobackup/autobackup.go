@@ -97,6 +97,12 @@ type Service struct {
 	// Run uses these fields.
 	copied   uint64
 	uncopied bool
+	// polled caches the records that Run reads at every poll.
+	polled struct {
+		keys        record[recoveryKeys]
+		server      record[server]
+		destination record[destination]
+	}
 }
 
 // New validates the settings. Run takes the backups.
@@ -166,7 +172,7 @@ func (s *Service) step(ctx context.Context) error {
 	if view.Level() < level {
 		return nil
 	}
-	keys := read[recoveryKeys](view, keysKey)
+	keys := s.polled.keys.refresh(view, keysKey)
 	if keys.revision == 0 {
 		_, err := s.keys(ctx)
 		return err
@@ -174,7 +180,7 @@ func (s *Service) step(ctx context.Context) error {
 	if s.copied != keys.revision {
 		s.copyKeys(keys)
 	}
-	known, p := read[server](view, serverKey(s.config.Name)), read[destination](view, destinationKey(s.own.Place))
+	known, p := s.polled.server.refresh(view, serverKey(s.config.Name)), s.polled.destination.refresh(view, destinationKey(s.own.Place))
 	if known.value != s.own || p.revision == 0 {
 		return s.announce(ctx, view, known, p)
 	}
@@ -190,7 +196,7 @@ func (s *Service) step(ctx context.Context) error {
 		if s.uncopied {
 			s.copyKeys(keys)
 		}
-		return s.attempt(ctx, p, task, request)
+		return s.attempt(ctx, read[destination](view, p.key), task, request) // attempt must not share the cached slices.
 	}
 	return nil
 }

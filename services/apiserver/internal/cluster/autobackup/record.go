@@ -66,6 +66,15 @@ func read[T any](view state.View, key state.Key) record[T] {
 	return r
 }
 
+// refresh updates r if the stored revision has changed, and returns r. The key must be the same in every call, and
+// the caller must not modify the result's slices.
+func (r *record[T]) refresh(view state.View, key state.Key) record[T] {
+	if e, ok := view.Get(key); !ok || e.ModRevision != r.revision {
+		*r = read[T](view, key)
+	}
+	return *r
+}
+
 // all yields the records of a space by name.
 func all[T any](view state.View, space string) iter.Seq2[string, record[T]] {
 	return func(yield func(string, record[T]) bool) {

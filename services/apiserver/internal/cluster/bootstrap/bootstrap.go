@@ -7,13 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/netip"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -72,6 +70,7 @@ type Controller struct {
 	authentication *corev1.ConfigMap
 	// dashboardFailed is set while the failure of syncDashboard has been logged.
 	dashboardFailed bool
+	written         map[objectKey]write
 }
 
 // New returns a Controller.
@@ -79,7 +78,9 @@ func New(config Config) (*Controller, error) {
 	if config.Objects == nil || config.Addresses == nil || config.Logger == nil || len(config.ServiceCIDRs) == 0 {
 		return nil, errors.New("new bootstrap: objects, addresses, Service CIDR and logger are required")
 	}
-	return &Controller{config: config, logger: config.Logger.With("component", "bootstrap"), done: make(chan struct{})}, nil
+	return &Controller{
+		config: config, logger: config.Logger.With("component", "bootstrap"), done: make(chan struct{}), written: map[objectKey]write{},
+	}, nil
 }
 
 // Done is closed once all default objects have been created.
@@ -239,53 +240,4 @@ func (c *Controller) services() []*corev1.Service {
 			},
 		},
 	}}
-}
-
-// ensure creates a missing object, or adds missing labels to an existing one.
-func (c *Controller) ensure(ctx context.Context, obj registry.Object) error {
-	t, err := c.target(obj)
-	if err != nil {
-		return err
-	}
-	if stored, err := c.config.Objects.Get(ctx, t, "0"); err == nil {
-		return c.label(ctx, t, stored, obj.GetLabels())
-	}
-	if _, err = c.config.Objects.Create(ctx, objects.Target{Kind: t.Kind, Namespace: t.Namespace}, obj, false); apierrors.IsAlreadyExists(err) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("create %s %s/%s: %w", t.Kind.Resource, t.Namespace, t.Name, err)
-	}
-	return nil
-}
-
-func (c *Controller) label(ctx context.Context, t objects.Target, stored objects.Stored, labels map[string]string) error {
-	if len(labels) == 0 {
-		return nil
-	}
-	has, err := stored.Decode()
-	if err != nil {
-		return err
-	}
-	all := maps.Clone(has.GetLabels())
-	if all == nil {
-		all = map[string]string{}
-	}
-	maps.Copy(all, labels)
-	if maps.Equal(all, has.GetLabels()) {
-		return nil
-	}
-	has.SetLabels(all)
-	if _, err := c.config.Objects.Update(ctx, t, has, false); err != nil && !apierrors.IsConflict(err) {
-		return fmt.Errorf("label %s %s/%s: %w", t.Kind.Resource, t.Namespace, t.Name, err)
-	}
-	return nil
-}
-
-func (c *Controller) target(obj registry.Object) (objects.Target, error) {
-	kind, ok := c.config.Objects.Kinds().Of(obj)
-	if !ok {
-		return objects.Target{}, fmt.Errorf("bootstrap: %T is not served", obj)
-	}
-	return objects.Target{Kind: kind, Namespace: obj.GetNamespace(), Name: obj.GetName()}, nil
 }

@@ -102,6 +102,15 @@ func TestController(t *testing.T) {
 		if len(endpoints.Subsets) != 1 || len(endpoints.Subsets[0].Addresses) != 2 {
 			t.Errorf("endpoints: %+v", endpoints)
 		}
+		kind, _ = s.Kinds().Of(slice)
+		slice.Endpoints = nil
+		if _, err := s.Update(objectstest.As(pki.AdminIdentity()), objects.Target{Kind: kind, Namespace: "default", Name: "kubernetes"}, slice, false); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		if slice, _ = get[*discoveryv1.EndpointSlice](t, s, kind.GVK, "default", "kubernetes"); len(slice.Endpoints) != 2 {
+			t.Errorf("an edited EndpointSlice was not restored: %+v", slice)
+		}
 		leading.Store(false)
 		before = replica.Store().View().Revision()
 		addresses.Store([]netip.AddrPort{netip.MustParseAddrPort("192.0.2.9:6443")})

@@ -2,24 +2,20 @@ package bootstrap
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
-	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
 const portName = "https"
 
-// ensureEndpoints writes all live servers as endpoints of the Service default/kubernetes. A no-op update
-// costs nothing.
+// ensureEndpoints writes all live servers as endpoints of the Service default/kubernetes.
 func (c *Controller) ensureEndpoints(ctx context.Context) error {
 	addresses := slices.Clone(c.config.Addresses())
 	if len(addresses) == 0 {
@@ -37,22 +33,6 @@ func (c *Controller) ensureEndpoints(ctx context.Context) error {
 		if err := c.put(ctx, obj); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// put creates or updates an object.
-func (c *Controller) put(ctx context.Context, obj registry.Object) error {
-	t, err := c.target(obj)
-	if err != nil {
-		return err
-	}
-	_, err = c.config.Objects.Update(ctx, t, obj, false)
-	if apierrors.IsNotFound(err) {
-		_, err = c.config.Objects.Create(ctx, objects.Target{Kind: t.Kind, Namespace: t.Namespace}, obj, false)
-	}
-	if err != nil {
-		return fmt.Errorf("write %s %s/%s: %w", t.Kind.Resource, t.Namespace, t.Name, err)
 	}
 	return nil
 }
