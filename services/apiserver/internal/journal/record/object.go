@@ -4,18 +4,13 @@ import (
 	"bytes"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
-// Field numbers in Kubernetes' protobuf messages.
+// Field numbers of OwnerReference.
 const (
-	metadataField = 1 // of any object
-
-	uidField               = 5 // of ObjectMeta
-	deletionTimestampField = 9
-	ownerReferencesField   = 13
-	managedFieldsField     = 17
-
-	ownerKindField       = 1 // of OwnerReference
+	ownerKindField       = 1
 	ownerNameField       = 3
 	ownerUIDField        = 4
 	ownerControllerField = 6
@@ -86,14 +81,14 @@ func (o *object) parse(value []byte) {
 	for rest := o.meta; ; {
 		f := first(rest)
 		switch f.number {
-		case 0, managedFieldsField:
+		case 0, wire.ManagedFields:
 			o.meta = o.meta[:len(o.meta)-len(rest)]
 			return
-		case uidField:
+		case wire.UID:
 			o.uid = f.value
-		case deletionTimestampField:
+		case wire.DeletionTimestamp:
 			o.terminating = true
-		case ownerReferencesField:
+		case wire.OwnerReferences:
 			uid := find(f.value, ownerUIDField)
 			if o.owners = append(o.owners, uid); bytes.Equal(find(f.value, ownerControllerField), []byte{1}) {
 				o.controller = reference{find(f.value, ownerKindField), find(f.value, ownerNameField), uid}
@@ -107,7 +102,7 @@ func (o *object) controlled() bool { return o.controller.uid != nil }
 
 // unmanaged returns the object without its managed fields.
 func (o *object) unmanaged() []byte {
-	head := protowire.AppendTag(o.buffer[:0], metadataField, protowire.BytesType)
+	head := protowire.AppendTag(o.buffer[:0], wire.Metadata, protowire.BytesType)
 	o.buffer = append(protowire.AppendBytes(head, o.meta), o.body...)
 	return o.buffer
 }

@@ -15,6 +15,7 @@ import (
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
 // text returns a copy that is valid in a protobuf string, and does not keep the record's block in memory.
@@ -102,7 +103,7 @@ func customJSON(r *historyv1.Record, value []byte) ([]byte, error) {
 	const fieldsField, versionField = 2, 3
 	version := schema.GroupVersion{Group: schema.ParseGroupResource(r.Resource).Group, Version: string(find(value, versionField))}
 	head := metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: version.String(), Kind: r.Kind}}
-	if err := head.ObjectMeta.Unmarshal(find(value, metadataField)); err != nil {
+	if err := head.ObjectMeta.Unmarshal(find(value, wire.Metadata)); err != nil {
 		return nil, err
 	}
 	out, err := json.Marshal(head)
