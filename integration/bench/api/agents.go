@@ -42,7 +42,7 @@ func agents(ctx context.Context, b *bed) ([]Figure, error) {
 	if err := b.bind(ctx, namespace, podsPerAgent*b.shape.simulated); err != nil {
 		return nil, err
 	}
-	all := &fleet.Agents{Servers: config.Servers, CA: ca}
+	all := &fleet.Agents{Servers: config.Servers, CA: ca, Report: b.progress}
 	defer all.Wait()
 	running, stop := context.WithCancel(ctx)
 	defer stop()
@@ -65,6 +65,7 @@ func agents(ctx context.Context, b *bed) ([]Figure, error) {
 		{"/api-p99", "ms", max(p99("create"), p99("get"), p99("delete"))},
 		{"/startup-p50", "ms", report.Quantile(c.times["startup"], 0.5)},
 		{"/startup-p99", "ms", p99("startup")},
+		{"/watch-lag-p99", "ms", report.Quantile(all.Lags(), 0.99)},
 		{"/failed", "pods", float64(c.failed)},
 		{"/agent-errors", "errors", float64(all.Errors.Load())},
 		{"/connect", "s", connected.elapsed.Seconds()},

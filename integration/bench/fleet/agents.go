@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -33,8 +34,14 @@ type Agents struct {
 	CA *pki.CA
 	// Errors counts the failed watches and pod updates. They are retried.
 	Errors atomic.Int64
+	// Report receives the first failure of a watch or a pod update. It is required.
+	Report func(string)
 
 	running sync.WaitGroup
+
+	mu       sync.Mutex
+	received map[string]time.Time // when the first agent received a change, by resource version
+	lags     []time.Duration
 }
 
 // watches returns what package agent watches besides pods, in a cluster without NetworkPolicies and CSI drivers.
@@ -63,7 +70,7 @@ func (a *Agents) Connect(ctx context.Context, i int) error {
 	}
 	context.AfterFunc(ctx, func() { _ = client.Close() })
 	for _, request := range watches(name(i)) {
-		if err := a.keep(ctx, func(synced func()) error { return drain(ctx, client, request, synced) }); err != nil {
+		if err := a.keep(ctx, func(synced func()) error { return a.drain(ctx, client, request, synced) }); err != nil {
 			return fmt.Errorf("watch %s as %s: %w", request.GetType(), name(i), err)
 		}
 	}
@@ -80,18 +87,21 @@ func (a *Agents) keep(ctx context.Context, watch func(synced func()) error) erro
 	report := func(err error) { once.Do(func() { first <- err }) }
 	a.running.Go(func() {
 		for {
-			report(watch(func() { report(nil) }))
+			err := watch(func() { report(nil) })
+			report(err)
 			if load.Pause(ctx, time.Second) != nil {
 				return
 			}
-			a.Errors.Add(1)
+			if a.Errors.Add(1) == 1 {
+				a.Report(fmt.Sprint("agent error: ", err))
+			}
 		}
 	})
 	return <-first
 }
 
 // drain discards the events of a watch, and records in request where to resume.
-func drain(ctx context.Context, client *sdk.Client, request *apiv1.WatchRequest, synced func()) error {
+func (a *Agents) drain(ctx context.Context, client *sdk.Client, request *apiv1.WatchRequest, synced func()) error {
 	request.SendInitialEvents = request.ResourceVersion == ""
 	stream, err := apiv1.NewObjectServiceClient(client.Conn()).Watch(ctx, request, grpc.ForceCodecV2(exchange.Codec()))
 	for err == nil {
@@ -101,6 +111,9 @@ func drain(ctx context.Context, client *sdk.Client, request *apiv1.WatchRequest,
 			if e.GetInitialEventsEnd() || request.ResourceVersion != "" {
 				request.ResourceVersion = strings.Clone(e.GetResourceVersion())
 				synced()
+				if e.GetObject() != nil {
+					a.recordLag(request.ResourceVersion)
+				}
 			}
 		}
 	}
@@ -108,6 +121,25 @@ func drain(ctx context.Context, client *sdk.Client, request *apiv1.WatchRequest,
 		request.ResourceVersion = ""
 	}
 	return err
+}
+
+func (a *Agents) recordLag(resourceVersion string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.received == nil {
+		a.received = map[string]time.Time{}
+	}
+	if a.received[resourceVersion].IsZero() {
+		a.received[resourceVersion] = time.Now()
+	}
+	a.lags = append(a.lags, time.Since(a.received[resourceVersion]))
+}
+
+// Lags returns the delay of each delivery of a change, relative to its first delivery. It does not cover pods.
+func (a *Agents) Lags() []time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone(a.lags)
 }
 
 func runOwnPods(ctx context.Context, client *sdk.Client, node string, synced func()) error {
