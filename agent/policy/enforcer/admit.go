@@ -17,7 +17,8 @@ import (
 const (
 	// admitTimeout is how long a pod's start waits for its policies before it is retried.
 	admitTimeout = 10 * time.Second
-	// listTimeout bounds the request that lists policies. If it fails, the cached policies are used.
+	// listTimeout bounds the request that lists policies, and the wait for their watch. If the request fails, the
+	// cached policies are used.
 	listTimeout = 2 * time.Second
 )
 

@@ -49,8 +49,9 @@ func (m *Monitor) follow(ctx context.Context, running *sync.WaitGroup, node *cor
 
 // firstProbeIn spreads a new leader's first probes, because thousands of simultaneous dials would time out.
 //
-// After a restart, their handshakes would also slow down the caching of pods, which scheduling waits for. Ready
-// nodes therefore wait longer, unless gossip reports them. Other nodes must not wait: their eviction timers are running.
+// After a restart, TLS handshakes would also slow down the caching of pods, which scheduling waits for. Ready nodes
+// therefore wait longer, unless gossip reports them as failed. Other nodes wait only for the rate limit, because
+// their eviction timers are running.
 func (m *Monitor) firstProbeIn(node *corev1.Node) time.Duration {
 	delay := m.firstProbes.Reserve().Delay()
 	if c := readyCondition(node); c != nil && c.Status == corev1.ConditionTrue && !m.pods.HasSynced() {
