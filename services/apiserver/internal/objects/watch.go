@@ -67,7 +67,6 @@ type Watcher struct {
 	marks       bool
 	phase       time.Duration // of the bookmarks
 	network     bool          // only the fields that network policies use
-	backlog     bool          // the cursor's last batch was full
 
 	// parent is the context of Next's caller, and due is its child that ends when the next bookmark is due.
 	// It is reused, because creating a context costs as much as sending an event.
@@ -140,9 +139,6 @@ func (w *Watcher) Next(ctx context.Context) ([]Event, error) {
 	}
 }
 
-// Behind reports whether the last call of Next may have left existing events for the next call.
-func (w *Watcher) Behind() bool { return w.backlog || w.Pending() }
-
 // wait returns the next changes of the state, or nil when a bookmark is due.
 func (w *Watcher) wait(ctx context.Context) ([]state.Event, error) {
 	waiting := ctx
@@ -153,7 +149,6 @@ func (w *Watcher) wait(ctx context.Context) ([]state.Event, error) {
 		waiting = w.due
 	}
 	events, err := w.cursor.Next(waiting)
-	w.backlog = len(events) == state.MaxWatchBatch
 	switch {
 	case err == nil:
 		return events, nil

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/types/known/anypb"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -33,7 +32,6 @@ type Service struct {
 	log        *audit.Log   // may be nil
 	errors     *slog.Logger // of panics; nil discards
 	aggregator *aggregation.Aggregator
-	broadcasts *rate.Limiter
 
 	kinds *registry.Table // for a transaction that contains CRDs; nil means the served kinds
 }
@@ -42,7 +40,7 @@ type Service struct {
 // them.
 func New(o *objects.Service, gate *fairness.Gate, logger *slog.Logger) *Service {
 	life, stop := context.WithCancel(context.Background())
-	return &Service{objects: o, gate: gate, life: life, stop: stop, errors: logger, broadcasts: newBroadcastLimiter()}
+	return &Service{objects: o, gate: gate, life: life, stop: stop, errors: logger}
 }
 
 func (s *Service) kind(name string) (*registry.Kind, error) {

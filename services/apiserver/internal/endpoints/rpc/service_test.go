@@ -62,11 +62,7 @@ func listenOver(t *testing.T, replica *objectstest.Replica) func(context.Context
 
 func listen(t *testing.T, service *objects.Service) func(context.Context, string) (net.Conn, error) {
 	t.Helper()
-	return listenFor(t, service, pki.AdminIdentity())
-}
-
-func listenFor(t *testing.T, service *objects.Service, id pki.Identity) func(context.Context, string) (net.Conn, error) {
-	t.Helper()
+	id := pki.AdminIdentity()
 	user := access.User{Name: id.User, Groups: id.Groups}
 	guard := access.NewGuard(func(context.Context) (access.User, error) { return user, nil })
 	server := grpc.NewServer(grpc.ChainUnaryInterceptor(guard.Unary()), grpc.ChainStreamInterceptor(guard.Stream()),

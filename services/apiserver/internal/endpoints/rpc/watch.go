@@ -3,17 +3,14 @@ package rpc
 import (
 	"context"
 	"net/http"
-	"runtime"
 	"strconv"
 	"sync"
 
-	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/anypb"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
-	"github.com/musterhq/muster/internal/security/access"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
@@ -71,40 +68,16 @@ func (s *Service) watch(r *apiv1.WatchRequest, stream grpc.ServerStreamingServer
 	return asStatus(s.send(ctx, r, watcher, stream, &seat))
 }
 
-// A change of a Node or an EndpointSlice goes to every node. Thousands of messages for each change
-// would delay all other requests, so these watches share a rate limit. A watch that has waited sends the changes
-// of that time in one message.
-const (
-	broadcastRatePerCPU = 2500 // messages per second
-	broadcastBurst      = 1000
-)
-
-func newBroadcastLimiter() *rate.Limiter {
-	return rate.NewLimiter(rate.Limit(broadcastRatePerCPU*runtime.GOMAXPROCS(0)), broadcastBurst)
-}
-
-// isBroadcast reports whether a node watches Nodes or EndpointSlices. Other kinds must not be delayed: network
-// policies and the failover of load balancers depend on them.
-func isBroadcast(ctx context.Context, r *apiv1.WatchRequest) bool {
-	user, _ := access.UserFrom(ctx)
-	return user.NodeName() != "" && (r.GetType() == "k8s.io.api.core.v1.Node" || r.GetType() == "k8s.io.api.discovery.v1.EndpointSlice")
-}
-
 // send holds the seat while it sends the initial events, but not while it waits for changes.
 func (s *Service) send(ctx context.Context, r *apiv1.WatchRequest, watcher *objects.Watcher, stream grpc.ServerStreamingServer[apiv1.WatchResponse], seat *seats.Seat) error {
-	broadcast, limited := isBroadcast(ctx, r), false
 	for {
 		if !watcher.Pending() {
 			seat.Release()
-		}
-		if limited {
-			_ = s.broadcasts.Wait(ctx) // Next reports the end of ctx.
 		}
 		events, err := watcher.Next(ctx)
 		if err != nil {
 			return err
 		}
-		limited = broadcast && !watcher.Behind() && events[len(events)-1].Type != watch.Bookmark
 		for len(events) > 0 {
 			if events, err = sendSome(stream, events, r); err != nil {
 				return err

@@ -2,8 +2,8 @@ package state
 
 import "context"
 
-// MaxWatchBatch bounds the events that Next returns at once.
-const MaxWatchBatch = 512
+// maxWatchBatch bounds the events that Next returns in one call.
+const maxWatchBatch = 512
 
 // Watcher is a cursor over the committed events of a resource. It buffers nothing, needs no closing, and is
 // not safe for concurrent use.
@@ -74,7 +74,7 @@ func (w *Watcher) take() ([]Event, error) {
 	if t, ok := w.history.topics[w.key]; ok {
 		revisions = t.after(w.cursor)
 	}
-	revisions = revisions[:min(len(revisions), MaxWatchBatch)]
+	revisions = revisions[:min(len(revisions), maxWatchBatch)]
 	events := make([]Event, len(revisions))
 	for i, revision := range revisions {
 		events[i] = w.history.event(revision)
