@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver"
@@ -106,7 +107,9 @@ func (m *member) kill() {
 	m.cancel = nil
 }
 
-// join has another member make this one a member.
+const joinRetryInterval = 100 * time.Millisecond
+
+// join asks the other members to add this member. Like a real server, it retries if they are unavailable.
 func (m *member) join(ctx context.Context) error {
 	var others []string
 	for _, o := range m.cluster.list() {
@@ -119,12 +122,16 @@ func (m *member) join(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = client.Close() }()
-	_, err = clusterv1.NewClusterServiceClient(client.Conn()).AddServer(ctx,
-		&clusterv1.AddServerRequest{Id: m.name, RaftAddress: net.JoinHostPort(m.host, "6444")})
-	if err != nil {
-		return fmt.Errorf("join %s: %w", m.name, err)
+	for {
+		_, err = clusterv1.NewClusterServiceClient(client.Conn()).AddServer(ctx,
+			&clusterv1.AddServerRequest{Id: m.name, RaftAddress: net.JoinHostPort(m.host, "6444")})
+		if err == nil {
+			return nil
+		}
+		if status.Code(err) != codes.Unavailable || !tick.Wait(ctx, joinRetryInterval) {
+			return fmt.Errorf("join %s: %w", m.name, err)
+		}
 	}
-	return nil
 }
 
 // Kill implements chaos.Processes.
