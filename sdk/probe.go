@@ -27,6 +27,10 @@ const (
 	maxStalls = 2
 	// singleServerTimeout is the minimum probe timeout if only one server is known.
 	singleServerTimeout = 3 * time.Second
+	// soleMemberTimeout replaces it if the cluster has no other server, not even behind a load balancer. The server
+	// may only be overloaded, and the handshakes of all its clients would prevent its recovery. TCP detects a
+	// broken network sooner: see unackedTimeout.
+	soleMemberTimeout = 10 * time.Second
 )
 
 // maxProbeTimeout limits how far the probe timeout grows on an overloaded machine.
@@ -52,6 +56,8 @@ type probe struct {
 	busyAt   atomic.Int64 // when waiting last rose from 0, as the time since created
 	created  time.Time
 	log      *slog.Logger
+
+	soleMember atomic.Bool // the last member list had one server
 
 	mu     sync.Mutex
 	stalls int       // consecutive stalled calls
@@ -146,6 +152,9 @@ func (p *probe) run(ctx context.Context) {
 		if p.links.count() < 2 {
 			// There is no other server, and reconnecting helps only if this connection is dead.
 			limit, maxQuiet = max(limit, singleServerTimeout), singleServerQuietTicks
+			if p.soleMember.Load() {
+				limit = max(limit, soleMemberTimeout)
+			}
 		}
 		if probes >= firstProbes || k.rtt.Timeout(limit) == limit {
 			if n := k.reads.Load(); n != reads {

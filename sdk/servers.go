@@ -34,6 +34,7 @@ func (c *Client) discover(ctx context.Context, configured []string) {
 		addresses, all, err := c.listServers(ctx)
 		switch status.Code(err) {
 		case codes.OK:
+			c.probe.soleMember.Store(all && len(addresses) == 1)
 			if c.links.replace(addresses, all) {
 				c.log.Info("server list changed", "servers", addresses)
 			}
