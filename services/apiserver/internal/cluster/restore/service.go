@@ -11,31 +11,21 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
-	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
-	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-const (
-	// maxSearched is how many backups are read in search of a namespace or a PVC.
-	maxSearched = 10
-	// podTimeout is how long a call waits for pods that use the remaining PVCs.
-	podTimeout = 5 * time.Second
-)
+// maxSearched is how many backups are read in search of a namespace or a PVC.
+const maxSearched = 10
 
 type report = volumev1.RestoreNamespaceResponse
 
@@ -162,62 +152,4 @@ func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceReque
 			s.config.Name, strings.TrimSpace("no backup "+r.GetBackup()), strings.Join(where, " or "))
 	}
 	return files, nil
-}
-
-// follow reports the progress of requests until each has finished, has failed, or has no pod.
-func (s *Service) follow(ctx context.Context, open []request, send func(*report) error) error {
-	sent, active := map[string]*report{}, time.Now()
-	for {
-		view := s.replica.Store().View()
-		var remaining []request
-		for _, r := range open {
-			now, unused := s.progress(view, r)
-			if now.GetState() == waiting || now.GetState() == restoring {
-				if remaining = append(remaining, r); !unused {
-					active = time.Now()
-				}
-			}
-			if !proto.Equal(sent[r.id()], now) {
-				if err := send(now); err != nil {
-					return err
-				}
-				sent[r.id()] = now
-			}
-		}
-		if open = remaining; len(open) == 0 || time.Since(active) >= podTimeout {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return status.FromContextError(ctx.Err()).Err()
-		case <-time.After(pollInterval):
-		}
-	}
-}
-
-// progress returns the state of a request, and whether it waits for a pod to be created.
-func (s *Service) progress(view state.View, r request) (out *report, unused bool) {
-	out = &report{Subject: "PersistentVolumeClaim/" + r.Claim.Name, State: restoring, Taken: timestamppb.New(r.Data.Taken), TotalBytes: r.Data.Size}
-	s.mu.Lock()
-	var j job
-	if known := s.jobs[r.id()]; known != nil {
-		j = *known
-	}
-	s.mu.Unlock()
-	switch next := decide(view, r); {
-	case next.action == finish:
-		out.State, out.Bytes = restored, r.Data.Size
-	case next.action == discard:
-		out.State, out.Message = failed, "the PVC or its volume was deleted"
-	case j.err != nil && j.cancel == nil:
-		out.State, out.Message = failed, oneLine(j.err)+" (the server keeps trying until you delete the PVC)"
-	case next.action == wait:
-		out.State, out.Message, unused = waiting, next.reason, next.volume == nil
-		for pod := range list[corev1.Pod](view, "pods", r.Claim.Namespace) {
-			unused = unused && !slices.Contains(volumebinding.ClaimNames(pod), r.Claim.Name)
-		}
-	default:
-		out.Bytes = j.bytes
-	}
-	return out, unused
 }
