@@ -143,7 +143,7 @@ debian-nginx:
 	@scripts/debian-file nginx usr/sbin/nginx
 
 released:
-	@scripts/released 4b3ab64 >/dev/null && scripts/released 324d21b >/dev/null
+	@for commit in 4b3ab64 324d21b ad4ce6d8; do scripts/released $$commit >/dev/null; done
 
 cni-plugins:
 	@GOWORK=off GOBIN=$(CURDIR)/build/cni go install github.com/containernetworking/plugins/plugins/{main/bridge,ipam/host-local,meta/portmap}@v1.10.0

@@ -23,7 +23,7 @@ type release struct {
 	level int
 }
 
-var releases = []release{{harness.FirstRelease, 1}, {harness.SecondRelease, 2}}
+var releases = []release{{harness.FirstRelease, 1}, {harness.SecondRelease, 2}, {harness.ThirdRelease, 3}}
 
 func (r release) binary(t *testing.T) string {
 	t.Helper()

@@ -143,7 +143,9 @@ func raiseLevel(t *testing.T, c *cluster, r release) {
 	}
 	// The controllers of level 2 would roll out a template that has failed its checks.
 	useLevel3 := []string{"--kubeconfig", c.Kubeconfig(), "annotate", "deployment", "whoami-deployment", "muster.io/rollout=rolling"}
-	checkRejected(t, "muster members raise-level", harness.OwnKubectl(), useLevel3...)
+	if r.level < 3 {
+		checkRejected(t, "muster members raise-level", harness.OwnKubectl(), useLevel3...)
+	}
 	run(t, harness.Muster(), "members", "raise-level", "--kubeconfig", c.Kubeconfig())
 	run(t, harness.OwnKubectl(), useLevel2...)
 	run(t, harness.OwnKubectl(), useLevel3...)

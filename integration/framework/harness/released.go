@@ -10,6 +10,7 @@ import (
 const (
 	FirstRelease  = "4b3ab64"
 	SecondRelease = "324d21b"
+	ThirdRelease  = "ad4ce6d8"
 )
 
 // Released returns the path of a release's binary, and builds it from the Git history if
