@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/pod"
-	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/persistent"
 	"github.com/musterhq/muster/agent/volume/replica"
 	"github.com/musterhq/muster/agent/volume/replica/disk"
@@ -33,13 +32,7 @@ type replicas struct {
 
 func (a *Agent) newReplicas() replicas {
 	local := localVolumes(a.cfg.DataDir)
-	copies := disk.Disk{Local: local, Snapshots: a.snapshots, Available: func(ctx context.Context) (int64, error) {
-		d, err := runtime.DiskOf(local.Dir)
-		if err != nil {
-			return 0, err
-		}
-		return d.Available - a.evictionReserve(ctx, d), nil
-	}}
+	copies := disk.Disk{Local: local, Snapshots: a.snapshots, Space: a.snapshots.Space()}
 	r := replicas{fence: fence.New(a.cfg.Runtime.Pod), peers: &replica.Peers{KeyPair: a.cfg.KeyPair, Dialer: a.dialer.Dial, Find: a.findAgent}}
 	r.Node = replica.New(replica.Config{
 		Host: access.HostLabel(a.cfg.NodeName), Node: a.currentNode, Pods: a.pods.List, Peer: r.peers.Client, API: replica.NewAPI(a.client),

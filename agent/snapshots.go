@@ -9,7 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/volume/replica/disk"
 	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/cgroup"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -18,11 +20,14 @@ import (
 // newSnapshots also cleans up after the previous agent, before a request can start to fill a volume.
 func (a *Agent) newSnapshots() *snapshot.Manager {
 	local := localVolumes(a.cfg.DataDir)
-	if err := local.Clean(); err != nil {
+	if err := errors.Join(local.Clean(), disk.Disk{Local: local}.Clean()); err != nil {
 		a.cfg.Logger.Warn("removing partially created volumes failed", "error", err)
 	}
+	keeper := space.New(space.Config{
+		Local: local, Grants: a.volumeSizes, Reserve: a.evictionReserve, Copies: func() []space.Grant { return disk.Grants(local) },
+	})
 	return snapshot.New(snapshot.Config{
-		Local: local, Freezer: a.podFreezer, Reserve: a.evictionReserve, Logger: a.cfg.Logger.With("component", "snapshot"),
+		Local: local, Freezer: a.podFreezer, Space: keeper, Logger: a.cfg.Logger.With("component", "snapshot"),
 		Users: func(handle string) (pods []string, known bool) {
 			if volumes := a.volumes.Load(); volumes != nil {
 				return volumes.Users(handle), true
@@ -39,6 +44,20 @@ func (a *Agent) newSnapshots() *snapshot.Manager {
 	})
 }
 
+// volumeSizes returns the sizes of this node's volumes by handle.
+func (a *Agent) volumeSizes() (sizes map[string]int64, known bool) {
+	own := a.ownVolumes.Load()
+	if own == nil {
+		return nil, false
+	}
+	sizes = map[string]int64{}
+	for _, pv := range own.List() {
+		handle := pv.Spec.CSI.VolumeHandle
+		sizes[handle] = max(sizes[handle], volumebinding.Size(pv.Spec.Capacity))
+	}
+	return sizes, true
+}
+
 func (a *Agent) podFreezer(ctx context.Context, podUID string) (cgroup.Freezer, error) {
 	pod, err := a.cfg.Runtime.Pod(ctx, podUID)
 	if errors.Is(err, runtime.ErrNotFound) || err == nil && pod.Sandbox.CgroupPath == "" {
@@ -50,8 +69,12 @@ func (a *Agent) podFreezer(ctx context.Context, podUID string) (cgroup.Freezer, 
 	return cgroup.FreezerOf(pod.Sandbox.CgroupPath)
 }
 
-// wakeVolumeUsers lets the pods of a volume retry their mounts when its data has arrived or it has moved.
+// wakeVolumeUsers lets the pods of a volume retry their mounts when its data has arrived or it has moved. It
+// also makes the shadows leave space for a new or expanded volume.
 func (a *Agent) wakeVolumeUsers(old, now *corev1.PersistentVolume) {
+	if old == nil || now == nil || volumebinding.Size(old.Spec.Capacity) != volumebinding.Size(now.Spec.Capacity) {
+		a.snapshots.Changed()
+	}
 	if now == nil || now.Spec.ClaimRef == nil {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/space"
 )
 
 // Tree is a volume's content at one instant.
@@ -26,21 +27,13 @@ type Tree struct {
 
 	// inPlace is true if Dir is the volume itself.
 	inPlace bool
-}
-
-// shadow is the copy of a volume that Capture hands out. It is kept, so that the next capture copies only changes.
-type shadow struct {
-	*target
-	// mirroring guards the target against Unchanged.
-	mirroring sync.Mutex
-	// held and used are guarded by Manager.mu.
-	held bool
-	used time.Time
+	// lease is the space of a copy.
+	lease *space.Lease
 }
 
 // Capture returns the content of volumes at one instant, in the order of handles. The trees are valid until
-// release is called, unless Tree.Verify fails, and do not block other captures. Capture does not take the
-// volumes' locks, so the caller may hold them.
+// release is called, unless Tree.Verify fails, and do not block other captures. ctx must last until then. Capture
+// does not take the volumes' locks, so the caller may hold them.
 func (m *Manager) Capture(ctx context.Context, handles []string) (trees []Tree, release func(), err error) {
 	for _, handle := range handles {
 		if err := directory.CheckHandle(handle); err != nil {
@@ -52,77 +45,36 @@ func (m *Manager) Capture(ctx context.Context, handles []string) (trees []Tree, 
 		shadows[i] = m.hold(handle)
 		targets[i] = shadows[i].target
 	}
-	if err := m.update(ctx, shadows, targets); err != nil {
+	lease, err := m.update(ctx, shadows, targets)
+	m.measure(shadows)
+	if err != nil {
 		// The next attempt continues with a partial copy, if there is space for it.
-		m.letGo(shadows, errors.Is(err, ErrNoSpace) || errors.Is(err, ErrNoData))
+		m.letGo(ctx, shadows, errors.Is(err, ErrNoSpace) || errors.Is(err, ErrNoData))
 		if errors.Is(err, ErrNoSpace) {
 			trees, err = m.inPlace(ctx, targets, err)
 		}
 		return trees, func() {}, err
 	}
 	for _, t := range targets {
-		trees = append(trees, t.Tree)
+		tree := t.Tree
+		tree.lease = lease
+		trees = append(trees, tree)
 	}
-	return trees, sync.OnceFunc(func() { m.letGo(shadows, false) }), nil
+	return trees, sync.OnceFunc(func() {
+		revoked := lease.End()
+		if revoked != nil {
+			m.noteResult(targets, revoked)
+		}
+		m.letGo(ctx, shadows, revoked != nil)
+	}), nil
 }
 
-func (m *Manager) update(ctx context.Context, shadows []*shadow, targets []*target) error {
+func (m *Manager) update(ctx context.Context, shadows []*shadow, targets []*target) (*space.Lease, error) {
 	for _, s := range shadows {
 		s.mirroring.Lock()
 		defer s.mirroring.Unlock()
 	}
-	return m.take(ctx, targets, false)
-}
-
-// hold returns a volume's shadow, or a temporary one if that is in use.
-func (m *Manager) hold(handle string) *shadow {
-	fresh := &shadow{target: m.newTarget(handle, m.scratch()), held: true}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	switch kept := m.shadows[handle]; {
-	case fresh.subvolume:
-	case kept == nil:
-		m.shadows[handle] = fresh
-		select {
-		case m.wake <- struct{}{}:
-		default:
-		}
-	case !kept.held:
-		kept.held = true
-		return kept
-	}
-	return fresh
-}
-
-func (m *Manager) letGo(shadows []*shadow, drop bool) {
-	for _, s := range shadows {
-		m.mu.Lock()
-		s.held, s.used = false, time.Now()
-		if drop && m.shadows[s.Handle] == s {
-			delete(m.shadows, s.Handle)
-		}
-		kept := m.shadows[s.Handle] == s
-		m.mu.Unlock()
-		if !kept {
-			m.discard(s.Dir)
-		}
-	}
-}
-
-// dropShadows deletes the selected shadows that are not in use.
-func (m *Manager) dropShadows(selected func(*shadow) bool) {
-	var dirs []string
-	m.mu.Lock()
-	for handle, s := range m.shadows {
-		if !s.held && selected(s) {
-			delete(m.shadows, handle)
-			dirs = append(dirs, s.Dir)
-		}
-	}
-	m.mu.Unlock()
-	for _, dir := range dirs {
-		m.discard(dir)
-	}
+	return m.take(ctx, targets, space.Request{Kind: space.Capture})
 }
 
 // Unchanged reports whether a volume still equals a tree, which may have been released. It pauses no pod and

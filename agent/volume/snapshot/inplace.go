@@ -13,7 +13,7 @@ func (m *Manager) inPlace(ctx context.Context, targets []*target, noSpace error)
 	if pods, err := m.writers(ctx, targets); err != nil {
 		return nil, err
 	} else if len(pods) > 0 {
-		return nil, fmt.Errorf("%w. A volume needs no copy while no pod uses it", noSpace)
+		return nil, fmt.Errorf("%w. A volume needs no copy while no pod uses it, and almost no space for it on XFS or btrfs", noSpace)
 	}
 	// No file is open or mapped, so every later write sets a new ctime, once the clock has advanced.
 	trees := make([]Tree, len(targets))
@@ -39,8 +39,11 @@ func (m *Manager) inPlace(ctx context.Context, targets []*target, noSpace error)
 }
 
 // Verify returns an error if the tree may have changed since it was captured. Call it after reading the tree,
-// and before relying on what was read.
+// and before relying on what was read. If reading has failed, its error is the likely cause.
 func (t Tree) Verify(ctx context.Context) error {
+	if t.lease != nil {
+		return t.lease.Err()
+	}
 	if t.inPlace && !hasVersion(ctx, t.Dir, t.Version) {
 		return cmp.Or(ctx.Err(), fmt.Errorf("volume %s: %w", t.Handle, errNewWriter))
 	}

@@ -7,15 +7,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
-	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/cgroup"
 )
 
@@ -33,12 +31,12 @@ const (
 var (
 	// ErrNoData means that a volume has no directory on this node, as before its first pod has started.
 	ErrNoData = errors.New("the volume has no data on this node")
-	// ErrNoSpace means that a copy would fill the disk.
-	ErrNoSpace = errors.New("not enough free disk space")
+	// ErrNoSpace means that a copy does not fit.
+	ErrNoSpace = space.ErrNoSpace
 	// ErrTooBusy means that the pods would have to be paused for too long.
 	ErrTooBusy = errors.New("the volume changes too fast to be captured")
 
-	errStarting = errors.New("the agent is still starting")
+	errStarting = space.ErrStarting
 )
 
 // Config configures a Manager. Its functions are called concurrently. Those with the result known return false
@@ -51,8 +49,8 @@ type Config struct {
 	Awaited func(snapshot string) (awaited, known bool)
 	// Freezer returns the freezer of a pod's cgroup, or fs.ErrNotExist if the pod has none.
 	Freezer func(ctx context.Context, podUID string) (cgroup.Freezer, error)
-	// Reserve returns how many bytes of a disk must stay free so that no pod is evicted.
-	Reserve func(ctx context.Context, disk runtime.Disk) int64
+	// Space permits the copies. New makes the shadows its cache.
+	Space *space.Keeper
 	// PauseLimit defaults to the constant.
 	PauseLimit time.Duration
 	// Settle is filetree.Mirror's. Tests shorten it.
@@ -63,9 +61,10 @@ type Config struct {
 // Manager captures this node's local volumes. It is safe for concurrent use.
 type Manager struct {
 	cfg        Config
-	wake       chan struct{} // signalled when there is a new shadow
+	wake       chan struct{} // signalled by Changed
 	pausing    chan struct{} // a lock
 	publishing sync.Mutex
+	emptying   sync.Mutex
 	rests      rests
 
 	mu       sync.Mutex
@@ -86,11 +85,16 @@ func New(cfg Config) *Manager {
 	if err := Recover(cfg.Local); err != nil {
 		cfg.Logger.Warn("cleanup of interrupted volume snapshots failed", "directory", cfg.Local.Dir, "error", err)
 	}
-	return &Manager{
+	m := &Manager{
 		cfg: cfg, wake: make(chan struct{}, 1), pausing: make(chan struct{}, 1),
 		shadows: map[string]*shadow{}, problems: map[string]problem{}, reserved: map[string]bool{}, readers: map[string]int{},
 	}
+	cfg.Space.SetCache(m)
+	return m
 }
+
+// Space returns the keeper of the volumes' disk.
+func (m *Manager) Space() *space.Keeper { return m.cfg.Space }
 
 // Recover resumes the pods that an agent has left paused, and hands its temporary copies to
 // directory.Driver.FinishDeletions. The agent must not be running.
@@ -103,6 +107,9 @@ func Recover(local directory.Driver) error {
 
 // Run deletes shadows that are no longer worth their space, until ctx ends.
 func (m *Manager) Run(ctx context.Context) error {
+	// The last agent's captures may hold borrowed space, so this cannot wait for a server. It must not delay
+	// a shutdown either. The provisioner repeats it, and reports errors.
+	go func() { _ = m.cfg.Local.FinishDeletions() }()
 	var due <-chan time.Time
 	for {
 		select {
@@ -110,25 +117,19 @@ func (m *Manager) Run(ctx context.Context) error {
 			return ctx.Err()
 		case <-m.wake:
 		case <-due:
-			disk, err := runtime.DiskOf(m.cfg.Local.Dir)
-			short := err == nil && disk.Available < m.cfg.Reserve(ctx, disk)
-			m.dropShadows(func(s *shadow) bool {
-				_, err := os.Lstat(s.source)
-				return short || errors.Is(err, fs.ErrNotExist) || time.Since(s.used) > shadowLifetime
-			})
 		}
-		m.mu.Lock()
-		if due = nil; len(m.shadows) > 0 {
+		if due = nil; m.sweep(ctx) {
 			due = time.After(sweepInterval)
 		}
-		m.mu.Unlock()
 	}
 }
 
-// Release deletes the shadows that are not in use, to free disk space. Snapshots stay.
-func (m *Manager) Release() error {
-	m.dropShadows(func(*shadow) bool { return true })
-	return nil
+// Changed makes Run check whether the shadows still fit. Call it when a volume was added or expanded.
+func (m *Manager) Changed() {
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
 }
 
 // Problem returns why the latest attempt to capture a volume has failed, if an administrator can fix that.

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/cgroup"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
@@ -27,6 +28,8 @@ type rig struct {
 	awaited bool
 	// usable, if set, is the space above the eviction threshold.
 	usable *int64
+	// grants are the volumes' sizes.
+	grants map[string]int64
 }
 
 func newRig(t testing.TB, dir string, options ...func(*snapshot.Config)) *rig {
@@ -41,18 +44,20 @@ func newRig(t testing.TB, dir string, options ...func(*snapshot.Config)) *rig {
 			}
 			return *r.pod, nil
 		},
-		Reserve: func(_ context.Context, disk runtime.Disk) int64 {
-			if r.usable == nil {
-				return 0
-			}
-			return disk.Available - *r.usable
-		},
+		Space: space.New(space.Config{Local: r.local, Reserve: r.reserve, Grants: func() (map[string]int64, bool) { return r.grants, true }}),
 	}
 	for _, option := range options {
 		option(&cfg)
 	}
 	r.Manager = snapshot.New(cfg)
 	return r
+}
+
+func (r *rig) reserve(_ context.Context, disk runtime.Disk) int64 {
+	if r.usable == nil {
+		return 0
+	}
+	return disk.Available - *r.usable
 }
 
 func (r *rig) must(err error) {

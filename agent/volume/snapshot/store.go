@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
@@ -33,6 +34,8 @@ var (
 	errInProgress  = errors.New("the snapshot is being created or deleted")
 	errNeeded      = errors.New("a volume is still being created from the snapshot")
 	errOtherVolume = errors.New("the handle belongs to a snapshot of another volume")
+	errLost        = errors.New("its data is not on this node, so this PVC has no data yet. " +
+		"Mount the disk that has the snapshot, or create another PVC from a different snapshot or from a backup")
 )
 
 // record describes a snapshot.
@@ -103,7 +106,7 @@ func (m *Manager) create(ctx context.Context, volumes map[string]string) (map[st
 	for i, handle := range missing {
 		targets[i] = m.newTarget(volumes[handle], filepath.Join(batch, handle, dataName))
 	}
-	if err := m.take(ctx, targets, true); err != nil {
+	if err := m.takeLasting(ctx, targets, space.Request{Kind: space.Snapshot}); err != nil {
 		return nil, err
 	}
 	for i, t := range targets {
@@ -229,7 +232,7 @@ func (m *Manager) open(handle string) (dir string, release func(), err error) {
 		return "", nil, errInProgress
 	}
 	if _, err := m.read(handle); errors.Is(err, fs.ErrNotExist) {
-		return "", nil, fmt.Errorf("snapshot %s does not exist on this node; delete the PVC, and create it from another snapshot", handle)
+		return "", nil, fmt.Errorf("snapshot %s: %w", handle, errLost)
 	} else if err != nil {
 		return "", nil, err
 	}

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/filetree"
 )
 
@@ -22,27 +24,52 @@ const (
 
 var errNewWriter = errors.New("a new pod, or a process outside its pods, used the volume while it was captured; try again")
 
-// take makes the targets show their volumes at one instant. lasting is true if the targets are not shadows.
-func (m *Manager) take(ctx context.Context, targets []*target, lasting bool) (err error) {
+// take makes the targets show their volumes at one instant. It completes the request for their space, and returns
+// the lease, which the caller ends.
+func (m *Manager) take(ctx context.Context, targets []*target, request space.Request) (_ *space.Lease, err error) {
 	defer func() { m.noteResult(targets, err) }()
-	var need int64
 	roots := make([]fs.FileInfo, len(targets))
 	for i, t := range targets {
 		if roots[i], err = os.Stat(t.source); errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("volume %s: %w", t.Handle, ErrNoData)
+			return nil, fmt.Errorf("volume %s: %w", t.Handle, ErrNoData)
 		} else if err != nil {
-			return err
+			return nil, err
 		}
 		if err := os.MkdirAll(filepath.Dir(t.Dir), 0o700); err != nil {
-			return err
+			return nil, err
 		}
 		if t.Time.IsZero() {
-			need += m.growth(t.source, t.Dir)
+			request.Bytes += m.growth(t.source, t.Dir)
 		}
+		request.Paths = append(request.Paths, t.Dir)
 	}
-	if err := m.withSpace(ctx, need, lasting, func(ctx context.Context) error { return m.converge(ctx, targets) }); err != nil {
+	lease, err := m.cfg.Space.Begin(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	err = lease.Do(func(ctx context.Context) error {
+		if err := m.converge(ctx, targets); err != nil {
+			return err
+		}
+		return finishAll(ctx, targets, roots)
+	})
+	if err != nil {
+		return nil, cmp.Or(lease.End(), err)
+	}
+	return lease, nil
+}
+
+// takeLasting is take for targets that stay.
+func (m *Manager) takeLasting(ctx context.Context, targets []*target, request space.Request) error {
+	lease, err := m.take(ctx, targets, request)
+	if err != nil {
 		return err
 	}
+	return lease.End()
+}
+
+// finishAll checks that the volumes are still those with these roots, and sets the targets' versions.
+func finishAll(ctx context.Context, targets []*target, roots []fs.FileInfo) error {
 	for i, t := range targets {
 		// A volume is renamed before its files are deleted.
 		if now, err := os.Stat(t.source); err != nil || !os.SameFile(roots[i], now) {

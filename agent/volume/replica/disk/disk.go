@@ -2,7 +2,6 @@
 package disk
 
 import (
-	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -16,6 +15,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/projectquota"
 	"github.com/musterhq/muster/agent/volume/replica"
+	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/durable"
 )
 
@@ -34,8 +34,7 @@ const recordsVersion = 1
 type Disk struct {
 	Local     directory.Driver
 	Snapshots Snapshots
-	// Available returns how many bytes may still be written to the disk.
-	Available func(ctx context.Context) (int64, error)
+	Space     *space.Keeper
 }
 
 type recordsFile struct {

@@ -9,10 +9,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/replica"
 	"github.com/musterhq/muster/agent/volume/replica/disk"
 	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/agent/volume/space"
+	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
 // atRest captures a directory that nothing writes to.
@@ -38,21 +41,58 @@ func expect(t *testing.T, dir, want string) {
 	}
 }
 
+// newDisk returns a disk of free bytes, and volumes with these sizes.
+func newDisk(t *testing.T, source string, free int64, grants map[string]int64) disk.Disk {
+	local := directory.Driver{Dir: filepath.Join(t.TempDir(), "volumes")}
+	return disk.Disk{Local: local, Snapshots: atRest(source), Space: space.New(space.Config{
+		Local: local, Grants: func() (map[string]int64, bool) { return grants, true },
+		Disk: func(dir string) (runtime.Disk, error) {
+			used, _ := safedir.Usage(dir)
+			return runtime.Disk{Capacity: free, Available: free - used.Bytes}, nil
+		},
+	})}
+}
+
+func transfer(t *testing.T, d disk.Disk, v replica.Volume, content string, first bool) error {
+	must(t, os.WriteFile(filepath.Join(string(d.Snapshots.(atRest)), "file"), []byte(content), 0o600))
+	capture, err := d.Capture(t.Context(), []string{v.Handle}, nil)
+	must(t, err)
+	near, far := net.Pipe()
+	sent := make(chan error)
+	go func() { sent <- capture.Send(t.Context(), 0, near) }()
+	return errors.Join(d.Receive(t.Context(), v, first, far), far.Close(), <-sent)
+}
+
+func TestAFirstCopyLeavesGrantedSpace(t *testing.T) {
+	v := replica.Volume{Handle: "pvc-1", Size: 1 << 20}
+	d := newDisk(t, t.TempDir(), 2<<20, map[string]int64{"other": 2<<20 - 100<<10})
+	if err := transfer(t, d, v, strings.Repeat("x", 1<<20), true); !errors.Is(err, disk.ErrFull) {
+		t.Errorf("got %v", err)
+	}
+	if has, err := d.Has(v, replica.Copy); has || err != nil {
+		t.Errorf("the partial copy remains: %v, %v", has, err)
+	}
+	must(t, transfer(t, d, v, "small", true))
+	if grants := disk.Grants(d.Local); len(grants) != 1 || grants[0].Size != v.Size {
+		t.Errorf("the copies were granted %v", grants)
+	}
+}
+
+func TestCleanKeepsOnlyCommittedJournals(t *testing.T) {
+	for want, committed := range map[string]bool{"one": false, "two": true} {
+		d, v := newDisk(t, t.TempDir(), 1<<20, nil), replica.Volume{Handle: "pvc-1"}
+		must(t, transfer(t, d, v, "one", true))
+		must(t, transfer(t, d, v, "two", false))
+		must(t, d.Save(map[string]replica.Record{v.Handle: {Copy: replica.CopyRecord{Journaled: committed}}}))
+		must(t, errors.Join(d.Clean(), d.Apply(v)))
+		expect(t, filepath.Join(d.Local.Dir, disk.CopiesDir, v.Handle, "data"), want)
+	}
+}
+
 func TestLifeOfACopy(t *testing.T) {
 	source, v := t.TempDir(), replica.Volume{Handle: "pvc-1", Size: 1 << 20}
-	d := disk.Disk{
-		Local: directory.Driver{Dir: filepath.Join(t.TempDir(), "volumes")}, Snapshots: atRest(source),
-		Available: func(context.Context) (int64, error) { return 100 << 10, nil },
-	}
-	send := func(content string, first bool) error {
-		must(t, os.WriteFile(filepath.Join(source, "file"), []byte(content), 0o600))
-		capture, err := d.Capture(t.Context(), []string{v.Handle}, nil)
-		must(t, err)
-		near, far := net.Pipe()
-		sent := make(chan error)
-		go func() { sent <- capture.Send(t.Context(), 0, near) }()
-		return errors.Join(d.Receive(t.Context(), v, first, far), far.Close(), <-sent)
-	}
+	d := newDisk(t, source, 100<<10, nil)
+	send := func(content string, first bool) error { return transfer(t, d, v, content, first) }
 	copyDir := filepath.Join(d.Local.Dir, disk.CopiesDir, v.Handle, "data")
 	must(t, send("one", true))
 	must(t, send("never committed", false))

@@ -1,8 +1,10 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"os"
@@ -10,6 +12,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/replica"
 	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/linux/filetree/delta"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -18,7 +21,7 @@ import (
 // reserveStep is how many bytes a transfer stores before it measures the free space again.
 const reserveStep = 16 << 20
 
-// ErrFull means that a transfer would take the disk below its eviction threshold.
+// ErrFull means that a transfer does not fit on the disk.
 var ErrFull = errors.New(localvolume.CopyDiskFull)
 
 // Snapshots is the part of snapshot.Manager that Disk uses.
@@ -49,10 +52,8 @@ func (d Disk) Capture(ctx context.Context, handles []string, base replica.Captur
 }
 
 func (c *capture) Send(ctx context.Context, i int, peer io.ReadWriter) (err error) {
-	if c.indexes[i], _, err = delta.Send(ctx, peer, c.trees[i].Dir, c.indexes[i]); err != nil {
-		return err
-	}
-	return c.trees[i].Verify(ctx)
+	c.indexes[i], _, err = delta.Send(ctx, peer, c.trees[i].Dir, c.indexes[i])
+	return cmp.Or(c.trees[i].Verify(ctx), err)
 }
 
 func (c *capture) Release() { c.release() }
@@ -75,9 +76,12 @@ func (d Disk) Receive(ctx context.Context, v replica.Volume, first bool, peer io
 	if err := errors.Join(d.ensure(d.home(v)), d.removeJournal(v)); err != nil {
 		return err
 	}
-	to := delta.Destination{Dir: d.path(v, replica.Copy), Reserve: d.reserve(ctx, !first)}
+	d.noteSize(v)
+	to := delta.Destination{Dir: d.path(v, replica.Copy)}
+	request := space.Request{Kind: space.Copy, Handle: v.Handle, Paths: []string{to.Dir}}
 	if !first {
 		to.Journal = d.journal(v)
+		request.Kind, request.Paths = space.Journal, []string{to.Journal, to.Journal + partialSuffix}
 	} else if !has {
 		if err := d.Local.Prepare(to.Dir, v.Size); err != nil {
 			return err
@@ -85,30 +89,45 @@ func (d Disk) Receive(ctx context.Context, v replica.Volume, first bool, peer io
 	}
 	// While a journal is applied, the copy can hold files of two generations.
 	limit(to.Dir, 2*min(v.Size, math.MaxInt64/4))
-	_, err = delta.Receive(ctx, peer, to)
+	err = d.receive(ctx, request, peer, to)
+	if shortage, ok := errors.AsType[*space.Shortage](err); ok {
+		// An incomplete copy is kept only after other errors, for the next attempt.
+		return errors.Join(fmt.Errorf("%w: %s", ErrFull, shortage.Detail), directory.Remove(request.Paths[0]))
+	}
 	return err
 }
 
-// reserve returns a function that fails before a transfer exceeds the available space. Applying a journal can
-// take its size again.
-func (d Disk) reserve(ctx context.Context, journaled bool) func(bytes int64) error {
+func (d Disk) receive(ctx context.Context, request space.Request, peer io.ReadWriter, to delta.Destination) error {
+	lease, err := d.Space.Begin(ctx, request)
+	if err != nil {
+		return err
+	}
+	to.Reserve = reserve(lease, to.Journal != "")
+	err = lease.Do(func(ctx context.Context) error {
+		_, err := delta.Receive(ctx, peer, to)
+		return err
+	})
+	return cmp.Or(lease.End(), err)
+}
+
+// reserve returns a function that fails before a transfer exceeds its lease. Applying a journal can take its size
+// again, and cannot be interrupted.
+func reserve(lease *space.Lease, journaled bool) func(bytes int64) error {
 	var stored, allowed int64
 	return func(bytes int64) error {
 		if stored += bytes; stored <= allowed {
 			return nil
 		}
-		free, err := d.Available(ctx)
-		if err != nil {
-			return err
-		}
+		need := bytes
 		if journaled {
-			free = (free - (stored - bytes)) / 2
+			need += stored
 		}
-		if free < bytes {
-			return ErrFull
+		left, err := lease.Ensure(need)
+		if journaled {
+			left /= 2
 		}
-		allowed = stored - bytes + min(free, max(bytes, reserveStep))
-		return nil
+		allowed = stored + min(left, reserveStep)
+		return err
 	}
 }
 

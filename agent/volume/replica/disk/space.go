@@ -1,0 +1,53 @@
+package disk
+
+import (
+	"errors"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/replica"
+	"github.com/musterhq/muster/agent/volume/space"
+)
+
+// sizeAttribute is an extended attribute of a copy's home directory. A node does not watch the PersistentVolumes
+// of its copies, so it has no other source for their sizes after a restart.
+const sizeAttribute = "user.muster.size"
+
+// partialSuffix ends the name of a journal while delta.Receive writes it.
+const partialSuffix = ".partial"
+
+// noteSize is best effort: a copy without the attribute has no space kept for its growth.
+func (d Disk) noteSize(v replica.Volume) {
+	_ = unix.Setxattr(d.home(v), sizeAttribute, strconv.AppendInt(nil, v.Size, 10), 0)
+}
+
+// Grants returns the sizes up to which the copies in a volumes directory may grow.
+func Grants(local directory.Driver) (grants []space.Grant) {
+	d := Disk{Local: local}
+	handles, _ := directory.Driver{Dir: local.Path(CopiesDir)}.Volumes()
+	for _, handle := range handles {
+		v, text := replica.Volume{Handle: handle}, make([]byte, 32)
+		n, err := unix.Getxattr(d.home(v), sizeAttribute, text)
+		if err != nil {
+			continue
+		}
+		size, _ := strconv.ParseInt(string(text[:n]), 10, 64)
+		grants = append(grants, space.Grant{Handle: handle, Dir: d.path(v, replica.Copy), Size: size})
+	}
+	return grants
+}
+
+// Clean deletes the journals that an earlier agent has received but not committed. It must not run concurrently
+// with other methods.
+func (d Disk) Clean() error {
+	records, err := d.Load()
+	for handle, r := range records {
+		if directory.CheckHandle(handle) == nil && !r.Copy.Journaled {
+			journal := d.journal(replica.Volume{Handle: handle})
+			err = errors.Join(err, directory.Remove(journal), directory.Remove(journal+partialSuffix))
+		}
+	}
+	return err
+}

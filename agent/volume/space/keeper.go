@@ -1,0 +1,123 @@
+// Package space decides how much of the volumes' disk Muster may use for copies of volumes. Everything that writes
+// to that disk, other than a pod, holds a Lease.
+package space
+
+import (
+	"context"
+	"os"
+	"sync"
+
+	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/volume/directory"
+)
+
+// Config configures a Keeper. Its functions are optional, and are called concurrently.
+type Config struct {
+	Local directory.Driver
+	// Grants returns the sizes of the node's volumes by handle. known is false while the agent is starting.
+	Grants func() (sizes map[string]int64, known bool)
+	// Copies returns the copies that the node keeps of other nodes' volumes.
+	Copies func() []Grant
+	// Reserve returns how many bytes of a disk must stay free so that no pod is evicted.
+	Reserve func(ctx context.Context, disk runtime.Disk) int64
+	// Disk defaults to runtime.DiskOf.
+	Disk func(dir string) (runtime.Disk, error)
+}
+
+// Cache is data that only saves time. Its methods are called concurrently, and must not call the Keeper.
+type Cache interface {
+	// Size returns how many bytes would be free for volumes without the cache.
+	Size() int64
+	// Release deletes what is not in use.
+	Release() error
+}
+
+type noCache struct{}
+
+func (noCache) Size() int64    { return 0 }
+func (noCache) Release() error { return nil }
+
+// Keeper keeps the space that was granted to volumes free for them. It is safe for concurrent use.
+type Keeper struct {
+	cfg   Config
+	cache Cache
+
+	mu       sync.Mutex
+	measured map[string]measurement // by directory
+}
+
+// New returns a Keeper.
+func New(cfg Config) *Keeper {
+	if cfg.Grants == nil {
+		cfg.Grants = func() (map[string]int64, bool) { return nil, true }
+	}
+	if cfg.Copies == nil {
+		cfg.Copies = func() []Grant { return nil }
+	}
+	if cfg.Reserve == nil {
+		cfg.Reserve = func(context.Context, runtime.Disk) int64 { return 0 }
+	}
+	if cfg.Disk == nil {
+		cfg.Disk = runtime.DiskOf
+	}
+	return &Keeper{cfg: cfg, cache: noCache{}, measured: map[string]measurement{}}
+}
+
+// SetCache names the data that is deleted before a request fails. Call it before any other method.
+func (k *Keeper) SetCache(c Cache) { k.cache = c }
+
+func (k *Keeper) disk() (runtime.Disk, error) {
+	if err := os.MkdirAll(k.cfg.Local.Dir, 0o711); err != nil {
+		return runtime.Disk{}, err
+	}
+	return k.cfg.Disk(k.cfg.Local.Dir)
+}
+
+// Write calls do under a lease. If it fails, the caller deletes the request's paths.
+func (k *Keeper) Write(ctx context.Context, r Request, do func(context.Context) error) error {
+	lease, err := k.Begin(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer lease.End()
+	if err := lease.Do(do); err != nil {
+		return err
+	}
+	return lease.End()
+}
+
+// Fill is directory.Driver.Fill under a lease.
+func (k *Keeper) Fill(ctx context.Context, handle string, size int64, fill func(ctx context.Context, dir string) error) error {
+	return k.cfg.Local.Fill(handle, size, func(dir string) error {
+		request := Request{Kind: Volume, Handle: handle, Paths: []string{dir}}
+		return k.Write(ctx, request, func(ctx context.Context) error { return fill(ctx, dir) })
+	})
+}
+
+// MayCache reports whether the cache may stay on the disk while it is not in use.
+func (k *Keeper) MayCache(ctx context.Context) bool {
+	disk, err := k.disk()
+	if err != nil {
+		return false
+	}
+	grants, known := k.grants()
+	free := disk.Available - k.cfg.Reserve(ctx, disk)
+	if !known || free >= total(grants) {
+		return known
+	}
+	return mayCache(free, k.promised(ctx, grants, false), k.cache.Size())
+}
+
+// Withheld returns how much of a disk's free space cannot be granted to volumes. It is negative if the cache,
+// which makes way for new volumes, outweighs the rest.
+func (k *Keeper) Withheld(ctx context.Context, disk runtime.Disk) int64 {
+	withheld := k.cfg.Reserve(ctx, disk) - k.cache.Size()
+	if !k.cfg.Local.SharesBlocks() {
+		return withheld
+	}
+	grants, _ := k.grants()
+	for _, used := range k.measure(ctx, grants, false) {
+		withheld += used.shared
+	}
+	return withheld
+}
