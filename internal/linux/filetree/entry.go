@@ -7,6 +7,7 @@
 package filetree
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -87,6 +88,11 @@ type Extent struct {
 	Offset, Length int64
 	// Hole is true if the range holds no data and reads as zeros.
 	Hole bool
+}
+
+// IsZero reports whether p holds only zeros.
+func IsZero(p []byte) bool {
+	return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1])
 }
 
 // ValidName reports whether name can be one component of a path. Check untrusted

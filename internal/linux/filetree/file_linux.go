@@ -1,7 +1,6 @@
 package filetree
 
 import (
-	"bytes"
 	"errors"
 	"iter"
 	"os"
@@ -43,11 +42,6 @@ func nextData(f *os.File, at, size int64) (start, end int64) {
 		return start, size
 	}
 	return start, (max(end, start+1) + extentAlignment - 1) / extentAlignment * extentAlignment
-}
-
-// IsZero reports whether p holds only zeros.
-func IsZero(p []byte) bool {
-	return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1])
 }
 
 // File is a regular file that a Builder has opened, with its final size.

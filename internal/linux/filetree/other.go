@@ -52,3 +52,12 @@ func (*File) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupport
 
 // Close requires Linux.
 func (*File) Close() error { return errors.ErrUnsupported }
+
+// Extractor requires Linux.
+type Extractor struct {
+	Builder
+	Directories int64
+}
+
+// NewExtractor requires Linux.
+func NewExtractor(string) (*Extractor, error) { return nil, errors.ErrUnsupported }

@@ -1,0 +1,186 @@
+package archive
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/musterhq/muster/internal/linux/filetree"
+)
+
+const (
+	// pageSize is the unit in which file systems allocate space, and nameSize an estimate for a directory entry.
+	pageSize = 4 << 10
+	nameSize = 32
+	// endSize is the length of the zeros that end an archive.
+	endSize = 2 * blockSize
+)
+
+var (
+	// ErrTooLarge means that the files exceed Options.Limit.
+	ErrTooLarge = errors.New("the files exceed the size limit")
+	// ErrTruncated means that an archive has no end marker.
+	ErrTruncated = errors.New("the archive is truncated")
+)
+
+// Options configure Unpack.
+type Options struct {
+	Level Level
+	// StripComponents is the number of leading directories that are removed from each path.
+	StripComponents int
+	// Limit is the disk space that the files may take, in bytes. Zero disables the limit.
+	Limit int64
+}
+
+type unpacker struct {
+	Options
+	in      *zeroCounter
+	tar     *tar.Reader
+	tree    *filetree.Extractor
+	buffer  []byte
+	summary Summary
+	// used is the disk space of the files other than directories.
+	used int64
+}
+
+// Unpack creates the files of an untrusted archive in dir, and reads r to its end. Pages of zeros become holes. It
+// does not sync the files, and the caller removes them after an error. It requires Linux.
+func Unpack(ctx context.Context, r io.Reader, dir string, o Options) (Summary, error) {
+	tree, err := filetree.NewExtractor(dir)
+	if err != nil {
+		return Summary{}, err
+	}
+	defer tree.Close()
+	in := &zeroCounter{Reader: r}
+	u := &unpacker{Options: o, in: in, tar: tar.NewReader(in), tree: tree, buffer: make([]byte, bufferSize)}
+	for err == nil {
+		err = u.next(ctx)
+	}
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF) && in.zeros < endSize:
+		return Summary{}, ErrTruncated
+	case errors.Is(err, tar.ErrHeader):
+		return Summary{}, fmt.Errorf("the archive is damaged after %d files: %w", u.summary.Files, err)
+	case !errors.Is(err, io.EOF):
+		return Summary{}, err
+	}
+	if err := u.skipPadding(); err != nil {
+		return Summary{}, err
+	}
+	if err := tree.Finish(); err != nil {
+		return Summary{}, err
+	}
+	return u.summary, u.checkLimit()
+}
+
+// next unpacks one entry. The error is io.EOF if there is none.
+func (u *unpacker) next(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	u.in.zeros = 0
+	h, err := u.tar.Next()
+	if err != nil && !errors.Is(err, tar.ErrInsecurePath) {
+		return err
+	}
+	if h.Typeflag == tar.TypeXGlobalHeader || h.Typeflag == gnuVolumeLabel {
+		return nil
+	}
+	e, err := entryOf(h, u.StripComponents)
+	if err != nil {
+		return fmt.Errorf("entry %.200q: %w", h.Name, err)
+	}
+	if e.Path == "" || !u.Level.admit(&e, &u.summary) {
+		return nil
+	}
+	if hasOnlyTextACL(h) {
+		u.summary.omit("ACLs in text form (create the archive with GNU tar --xattrs)", e.Path)
+	}
+	if u.Level == UserDirectory {
+		e.UID, e.GID = uint32(os.Geteuid()), uint32(os.Getegid())
+	}
+	u.summary.count(e)
+	u.used += nameSize
+	if e.HasContent() {
+		err = u.create(ctx, e)
+	} else {
+		err = u.tree.Add(e)
+	}
+	if err != nil {
+		return err
+	}
+	return u.checkLimit()
+}
+
+func (u *unpacker) create(ctx context.Context, e filetree.Entry) error {
+	f, err := u.tree.Create(e)
+	if err != nil {
+		return err
+	}
+	for offset := int64(0); offset < e.Size && err == nil; offset += bufferSize {
+		part := u.buffer[:min(bufferSize, e.Size-offset)]
+		if _, err = io.ReadFull(u.tar, part); err == nil {
+			err = u.write(ctx, f, part, offset)
+		}
+	}
+	return errors.Join(err, f.Close())
+}
+
+func (u *unpacker) write(ctx context.Context, f *filetree.File, part []byte, offset int64) error {
+	if ctx.Err() != nil || filetree.IsZero(part) {
+		return context.Cause(ctx)
+	}
+	for page := range slices.Chunk(part, pageSize) {
+		if !filetree.IsZero(page) {
+			u.used += pageSize
+		}
+	}
+	if err := u.checkLimit(); err != nil {
+		return err
+	}
+	_, err := f.WriteAt(part, offset)
+	return err
+}
+
+// checkLimit does not rely on a project quota, which many disks lack and ext4 does not enforce for root.
+func (u *unpacker) checkLimit() error {
+	if u.Limit > 0 && u.used+u.tree.Directories*pageSize > u.Limit {
+		return ErrTooLarge
+	}
+	return nil
+}
+
+// skipPadding rejects data after the end marker, such as a second archive, because its files would be missing.
+func (u *unpacker) skipPadding() error {
+	for {
+		n, err := u.in.Read(u.buffer)
+		switch {
+		case !filetree.IsZero(u.buffer[:n]):
+			return errors.New("the archive has data after its end: it is damaged, or several archives were concatenated")
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		}
+	}
+}
+
+// zeroCounter counts the bytes of the latest reads that returned only zeros. A tar.Reader does not distinguish the
+// end marker from an input that ends between two entries.
+type zeroCounter struct {
+	io.Reader
+	zeros int
+}
+
+// Read implements io.Reader.
+func (z *zeroCounter) Read(p []byte) (int, error) {
+	n, err := z.Reader.Read(p)
+	if z.zeros += n; !filetree.IsZero(p[:n]) {
+		z.zeros = 0
+	}
+	return n, err
+}
