@@ -24,6 +24,8 @@ type Config struct {
 	Local directory.Driver
 	// Capture is snapshot.Manager's method.
 	Capture func(ctx context.Context, handles []string) ([]snapshot.Tree, func(), error)
+	// Fill is space.Keeper's method.
+	Fill func(ctx context.Context, handle string, size int64, fill func(ctx context.Context, dir string) error) error
 	// InUse reports whether a pod may be using a volume.
 	InUse func(handle string) bool
 	// Replacing, if set, is called before a volume gets the data of a backup. An error ends the restore.
@@ -136,7 +138,7 @@ func save(ctx context.Context, session *remote.Session, v *volumev1.TransferVolu
 	}
 	id, err := repo.SaveTree(ctx, tree.Dir, restic.ID(v.GetTree()), session.Report)
 	if err != nil {
-		return restic.ID{}, err
+		return restic.ID{}, cmp.Or(tree.Evicted(), err)
 	}
 	return id, tree.Verify(ctx)
 }
@@ -151,7 +153,7 @@ func (s *Service) restore(ctx context.Context, session *remote.Session, request 
 		}
 		return nil
 	}
-	err := s.cfg.Local.Fill(v.GetHandle(), request.GetSize(), func(dir string) error {
+	err := s.cfg.Fill(ctx, v.GetHandle(), request.GetSize(), func(ctx context.Context, dir string) error {
 		if err := unused(); err != nil {
 			return err
 		}

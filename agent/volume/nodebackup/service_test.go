@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/nodebackup"
 	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	"github.com/musterhq/muster/internal/restic/restictest"
@@ -61,6 +62,7 @@ func newNode(t testing.TB) *node {
 	n := &node{local: directory.Driver{Dir: t.TempDir()}, released: make(chan struct{}, 100)}
 	n.conn, n.server = connect(t, nodebackup.New(nodebackup.Config{
 		Local: n.local, InUse: func(handle string) bool { return handle == "mounted" },
+		Fill: space.New(space.Config{Local: n.local}).Fill,
 		Capture: func(_ context.Context, handles []string) (trees []snapshot.Tree, release func(), err error) {
 			time.Sleep(n.captureTime)
 			for _, handle := range handles {

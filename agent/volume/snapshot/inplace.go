@@ -39,13 +39,18 @@ func (m *Manager) inPlace(ctx context.Context, targets []*target, noSpace error)
 }
 
 // Verify returns an error if the tree may have changed since it was captured. Call it after reading the tree,
-// and before relying on what was read. If reading has failed, its error is the likely cause.
+// and before relying on what was read.
 func (t Tree) Verify(ctx context.Context) error {
-	if t.lease != nil {
-		return t.lease.Err()
-	}
 	if t.inPlace && !hasVersion(ctx, t.Dir, t.Version) {
 		return cmp.Or(ctx.Err(), fmt.Errorf("volume %s: %w", t.Handle, errNewWriter))
 	}
-	return nil
+	return t.Evicted()
+}
+
+// Evicted returns an error if the tree was emptied because pods needed its space. That explains a failed read.
+func (t Tree) Evicted() error {
+	if t.lease == nil {
+		return nil
+	}
+	return t.lease.Err()
 }

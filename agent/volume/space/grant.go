@@ -39,13 +39,6 @@ type measurement struct {
 	expires time.Time
 }
 
-// Promised returns how many free bytes the volumes with these sizes, by handle, can still take.
-func Promised(ctx context.Context, local directory.Driver, sizes map[string]int64) int64 {
-	k := New(Config{Local: local, Grants: func() (map[string]int64, bool) { return sizes, true }})
-	grants, _ := k.grants()
-	return k.promised(ctx, grants, true)
-}
-
 func (k *Keeper) grants() (grants []Grant, known bool) {
 	sizes, known := k.cfg.Grants()
 	for handle, size := range sizes {

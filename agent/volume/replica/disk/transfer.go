@@ -52,8 +52,10 @@ func (d Disk) Capture(ctx context.Context, handles []string, base replica.Captur
 }
 
 func (c *capture) Send(ctx context.Context, i int, peer io.ReadWriter) (err error) {
-	c.indexes[i], _, err = delta.Send(ctx, peer, c.trees[i].Dir, c.indexes[i])
-	return cmp.Or(c.trees[i].Verify(ctx), err)
+	if c.indexes[i], _, err = delta.Send(ctx, peer, c.trees[i].Dir, c.indexes[i]); err != nil {
+		return cmp.Or(c.trees[i].Evicted(), err)
+	}
+	return c.trees[i].Verify(ctx)
 }
 
 func (c *capture) Release() { c.release() }
