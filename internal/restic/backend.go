@@ -2,6 +2,7 @@
 package restic
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -16,7 +17,8 @@ type Backend interface {
 	// Save stores a file atomically and durably. It does not keep data after it returns.
 	Save(ctx context.Context, name string, data []byte) error
 	// Load returns length bytes from offset, or fewer if the file ends earlier. A length of 0 loads the whole
-	// file. The error for a missing file matches fs.ErrNotExist. The caller owns the result.
+	// file. The error for a missing file matches fs.ErrNotExist, and may match ErrDamaged for one that the medium has
+	// lost. The caller owns the result.
 	Load(ctx context.Context, name string, offset, length int64) ([]byte, error)
 	// List returns the files below a directory, recursively. A missing directory has no files.
 	List(ctx context.Context, dir string) ([]File, error)
@@ -59,6 +61,8 @@ func ParseID(text string) (id ID, err error) {
 }
 
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
+
+func (id ID) compare(other ID) int { return bytes.Compare(id[:], other[:]) }
 
 // MarshalText implements encoding.TextMarshaler.
 func (id ID) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, id[:]), nil }

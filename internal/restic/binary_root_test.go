@@ -85,3 +85,22 @@ func TestResticReadsOurRepository(t *testing.T) {
 	check(t, repo.Prune(t.Context(), nil))
 	wantRestored(t, repo, id, want)
 }
+
+func TestResticAcceptsARepairedRepository(t *testing.T) {
+	backend := restictest.Directory(t.TempDir())
+	dir, _, newer := twoSnapshots(t, backend)
+	repo := initRepository(t, backend)
+	for kind, how := range map[string]string{"data": "alter the start", "index": "truncate", "snapshots": "alter the end"} {
+		files, _ := list(t, backend, kind)
+		for _, f := range files {
+			harm(t, backend, f.Name, how)
+		}
+	}
+	_ = readAll(t, repo)
+	backUp(t, repo, dir, newer)
+	run(t, backend, "check", "--read-data")
+	check(t, repo.Prune(t.Context(), nil))
+	if out := run(t, backend, "check", "--read-data"); strings.Contains(out, "non-critical") {
+		t.Errorf("restic check has remarks:\n%s", out)
+	}
+}

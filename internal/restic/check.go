@@ -3,9 +3,12 @@ package restic
 import "context"
 
 // Check verifies that every tree and blob of the given snapshots is in a pack of the right size. It reads
-// indexes and trees, but no file content.
+// indexes and trees, but no file content. It also fails while the repository has a mark.
 func (r *Repository) Check(ctx context.Context, snapshots ...ID) error {
 	return r.Reading(ctx, func(ctx context.Context) error {
+		if err := r.KnownDamage(ctx); err != nil {
+			return err
+		}
 		_, _, err := r.reachable(ctx, snapshots)
 		return err
 	})

@@ -52,6 +52,11 @@ type blob struct {
 
 func (b *blob) end() int64 { return int64(b.Offset) + int64(b.Length) }
 
+// fits reports whether a pack of that size can hold the blob.
+func (b *blob) fits(size int64) bool {
+	return b.end() <= size && b.plainSize() >= 0 && b.plainSize() <= maxBlobSize
+}
+
 func (b *blob) plainSize() int64 {
 	if b.Uncompressed != 0 {
 		return int64(b.Uncompressed)
@@ -80,10 +85,16 @@ type index struct {
 	files, stored map[ID]int64
 	// damage describes an index file or a pack that was omitted.
 	damage error
+	// omitted has the packs whose size is wrong.
+	omitted []*pack
+}
+
+func newIndex(stored map[ID]int64) *index {
+	return &index{first: map[blobKey]location{}, others: map[blobKey][]location{}, stored: stored}
 }
 
 func (r *Repository) loadIndex(ctx context.Context) (_ *index, err error) {
-	x := &index{first: map[blobKey]location{}, others: map[blobKey][]location{}}
+	x := newIndex(nil)
 	if x.files, err = r.list(ctx, indexDir); err != nil {
 		return nil, err
 	}
@@ -116,8 +127,8 @@ func (x *index) add(p *pack) {
 		x.damage = damaged("%s is missing", FileName(dataDir, p.ID))
 		return
 	}
-	invalid := func(b blob) bool { return b.end() > size || b.plainSize() < 0 || b.plainSize() > maxBlobSize }
-	if size != p.size() || slices.ContainsFunc(p.Blobs, invalid) {
+	if !p.fits(size) {
+		x.omitted = append(x.omitted, p)
 		x.damage = damaged("%s does not match the index", FileName(dataDir, p.ID))
 		return
 	}

@@ -47,13 +47,20 @@ type lockFile struct {
 }
 
 // Shared runs fn under a lock that prevents pruning. The context of fn ends if the lock is lost. Shared takes
-// 90 seconds to remove the lock of a server that was killed while pruning.
+// 90 seconds to remove the lock of a server that was killed while pruning. It first repairs a repository that has a
+// mark, so that fn cannot build on known damage.
 func (r *Repository) Shared(ctx context.Context, fn func(context.Context) error) error {
-	return r.locked(ctx, writing, fn)
+	return r.locked(ctx, writing, func(ctx context.Context) error {
+		if err := r.repairMarked(ctx); err != nil {
+			return fmt.Errorf("repair the repository: %w", err)
+		}
+		return fn(ctx)
+	})
 }
 
 // Reading is like Shared for a function that only reads. If the lock cannot be taken, fn runs without it: a
-// read-only or full destination, or the lock of a destroyed server, must not prevent a restore.
+// read-only or full destination, or the lock of a destroyed server, must not prevent a restore. Reading marks the
+// damage that fn reports.
 func (r *Repository) Reading(ctx context.Context, fn func(context.Context) error) error {
 	ran := false
 	lockErr := r.locked(ctx, reading, func(ctx context.Context) error {
@@ -61,13 +68,13 @@ func (r *Repository) Reading(ctx context.Context, fn func(context.Context) error
 		return fn(ctx)
 	})
 	if ran {
-		return lockErr
+		return r.marking(ctx, lockErr)
 	}
 	err := fn(ctx)
 	if errors.Is(err, ErrDamaged) && errors.Is(lockErr, ErrLocked) {
 		return lockErr // Pruning may have moved the data.
 	}
-	return err
+	return r.marking(ctx, err)
 }
 
 func (r *Repository) locked(ctx context.Context, mode lockMode, fn func(context.Context) error) error {

@@ -1,6 +1,10 @@
 package restic
 
-import "encoding/binary"
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
 
 const (
 	// maxBlobSize bounds a decompressed blob, and thereby the listing of one directory.
@@ -49,4 +53,40 @@ func (p *pack) appendHeader(file []byte, k *key) []byte {
 		header = append(header, b.ID[:]...)
 	}
 	return binary.LittleEndian.AppendUint32(k.seal(file, header), uint32(len(header)+sealOverhead))
+}
+
+// parseHeader returns the blobs of a pack's file, or nil if its header is damaged.
+func parseHeader(file []byte, k *key) (blobs []blob) {
+	end := int64(len(file)) - 4
+	if end < 0 {
+		return nil
+	}
+	start := end - int64(binary.LittleEndian.Uint32(file[end:]))
+	if start < 0 {
+		return nil
+	}
+	header, _ := k.open(bytes.Clone(file[start:end]))
+	for offset := uint32(0); len(header) > 0; {
+		compressed := header[0]&compressedFlag != 0
+		size := 1 + 4 + len(ID{})
+		if compressed {
+			size += 4
+		}
+		if len(header) < size {
+			return nil
+		}
+		b := blob{Offset: offset, Length: binary.LittleEndian.Uint32(header[1:])}
+		b.Type, b.ID = blobType(header[0]&1), ID(header[size-len(ID{}):size])
+		if compressed {
+			b.Uncompressed = binary.LittleEndian.Uint32(header[5:])
+		}
+		blobs = append(blobs, b)
+		offset, header = offset+b.Length, header[size:]
+	}
+	return blobs
+}
+
+// fits reports whether a file of that size can be the pack.
+func (p *pack) fits(size int64) bool {
+	return size == p.size() && !slices.ContainsFunc(p.Blobs, func(b blob) bool { return !b.fits(size) })
 }

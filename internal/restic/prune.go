@@ -16,9 +16,9 @@ const (
 )
 
 // Prune removes the given snapshots, and then the data that no snapshot needs. It takes an exclusive lock. If a
-// remaining snapshot is incomplete, Prune removes no data and returns ErrDamaged.
+// remaining snapshot is incomplete, Prune removes no data and returns ErrDamaged. It marks the damage that it finds.
 func (r *Repository) Prune(ctx context.Context, forget []ID) error {
-	return r.locked(ctx, pruning, func(ctx context.Context) error {
+	err := r.locked(ctx, pruning, func(ctx context.Context) error {
 		if err := r.removeAll(ctx, snapshotsDir, forget); err != nil {
 			return err
 		}
@@ -40,6 +40,7 @@ func (r *Repository) Prune(ctx context.Context, forget []ID) error {
 		}
 		return r.sweep(ctx, rd, used)
 	})
+	return r.marking(ctx, err)
 }
 
 // planPrune returns the packs to keep, and the packs whose used blobs move to new packs.

@@ -22,6 +22,8 @@ const (
 	username = "muster"
 )
 
+var errConfig = damaged("%s cannot be decrypted", configName)
+
 type config struct {
 	Version    int         `json:"version"`
 	ID         ID          `json:"id"`
@@ -37,10 +39,11 @@ type Repository struct {
 }
 
 // Init creates a repository, or opens the repository that exists. The password must come from NewPassword,
-// and must be stored durably first. Two processes must not create the same repository concurrently.
+// and must be stored durably first. Two processes must not create the same repository concurrently. Init replaces
+// a config that is missing or altered.
 func Init(ctx context.Context, backend Backend, password string) (*Repository, error) {
 	r, err := Open(ctx, backend, password)
-	if !errors.Is(err, ErrNoRepository) {
+	if !errors.Is(err, ErrNoRepository) && !errors.Is(err, errConfig) {
 		return r, err
 	}
 	r = &Repository{backend: backend, config: config{Version: formatVersion, ID: ID(random(len(ID{})))}}
@@ -106,7 +109,7 @@ func open(ctx context.Context, backend Backend, getKey func() (*key, error)) (*R
 		return nil, err
 	}
 	if text, ok := r.key.open(sealed); !ok || json.Unmarshal(text, &r.config) != nil {
-		return nil, damaged("%s cannot be decrypted", configName)
+		return nil, errConfig
 	}
 	if r.config.Version != formatVersion {
 		return nil, fmt.Errorf("the repository has format version %d, but only version %d is supported", r.config.Version, formatVersion)

@@ -1,0 +1,95 @@
+package restic
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"sync"
+	"time"
+)
+
+// Muster's additions to a repository, which restic ignores. They contain only the names of files, and are not encrypted.
+const (
+	// markName exists from the discovery of a damaged file until the end of the repair.
+	markName = "muster/damaged"
+	// cursorName records how far the rotating verification has come.
+	cursorName = "muster/verified"
+	// quarantineDir holds the files of snapshots that cannot be read.
+	quarantineDir = "muster/quarantine"
+)
+
+// markTimeout bounds the saving of a mark, which outlives the caller's context.
+const markTimeout = 10 * time.Second
+
+// mark is the content of markName.
+type mark struct {
+	// File is the first file that was found to be damaged.
+	File string `json:"file"`
+	// After is the last pack that the repair has read.
+	After ID `json:"after,omitzero"`
+}
+
+// fileInText finds the name of a file in an error. An error from a node consists only of text.
+var fileInText = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(data/[0-9a-f]{2}|index|snapshots)/[0-9a-f]{64}`)
+})
+
+// Mark records in the repository that a file is damaged, if cause is ErrDamaged and names a file. Until Repair has run,
+// Check then fails. Data that is in no index needs no mark, because no backup relies on it.
+func (r *Repository) Mark(ctx context.Context, cause error) error {
+	if !errors.Is(cause, ErrDamaged) {
+		return nil
+	}
+	file := fileInText().FindString(cause.Error())
+	if file == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markTimeout)
+	defer cancel()
+	// An existing mark may have the progress of a repair.
+	if marked, err := r.loadNote(ctx, markName, new(mark)); marked || err != nil {
+		return err
+	}
+	return r.saveNote(ctx, markName, mark{File: file})
+}
+
+// marking marks the damage that err reports, and returns err.
+func (r *Repository) marking(ctx context.Context, err error) error {
+	_ = r.Mark(ctx, err) // The destination may be read-only. The caller learns of the damage from err.
+	return err
+}
+
+// KnownDamage returns ErrDamaged if the repository has a mark.
+func (r *Repository) KnownDamage(ctx context.Context) error {
+	m := mark{File: "a file"} // An administrator may have created an empty mark.
+	if marked, err := r.loadNote(ctx, markName, &m); !marked || err != nil {
+		return err
+	}
+	return damaged("%.100s is missing or altered", m.File)
+}
+
+// loadNote reads one of Muster's files. An altered file counts as empty, which only causes more reading.
+func (r *Repository) loadNote(ctx context.Context, name string, into any) (exists bool, err error) {
+	text, err := r.backend.Load(ctx, name, 0, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, fmt.Errorf("load %s: %w", name, err)
+	}
+	_ = json.Unmarshal(text, into)
+	return true, nil
+}
+
+func (r *Repository) saveNote(ctx context.Context, name string, value any) error {
+	text, err := json.Marshal(value)
+	if err == nil {
+		err = r.backend.Save(ctx, name, text)
+	}
+	if err != nil {
+		return fmt.Errorf("save %s: %w", name, err)
+	}
+	return nil
+}
