@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,8 +55,17 @@ func (t *bucketTree) request(ctx context.Context, name string, do func(ctx conte
 		return context.Cause(ctx)
 	case minio.ToErrorResponse(err).Code == minio.NoSuchKey:
 		return fmt.Errorf("%s: %w", name, fs.ErrNotExist)
+	case outOfSpace(minio.ToErrorResponse(err)):
+		return fullError{withErrorCode(err)}
 	}
 	return withErrorCode(err)
+}
+
+// outOfSpace recognizes the responses to a full disk or an exceeded quota, for which S3 has no standard code.
+func outOfSpace(r minio.ErrorResponse) bool {
+	text := strings.ToLower(r.Code + " " + r.Message)
+	says := func(word string) bool { return strings.Contains(text, word) }
+	return r.StatusCode == http.StatusInsufficientStorage || slices.ContainsFunc([]string{"quota", "storagefull", "cap exceeded", "no space"}, says)
 }
 
 // Save implements Tree.

@@ -35,7 +35,8 @@ type Directory struct {
 func (f *Directory) CheckSpace(bytes int64) error {
 	free, err := f.Free(f.Dir)
 	if need := reserve + uint64(bytes); err == nil && free < need {
-		err = fmt.Errorf("not enough disk space for backups: %d MiB are free on the disk of %s, and at least %d are needed; free space there", free>>20, f.Dir, need>>20)
+		const format = "not enough disk space for backups: %d MiB are free on the disk of %s, and at least %d are needed; free space there"
+		return fullError{fmt.Errorf(format, free>>20, f.Dir, need>>20)}
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/musterhq/muster/internal/linux/durable"
@@ -60,6 +61,9 @@ func on[T any](ctx context.Context, root, name string, do func(path string) (T, 
 // Save implements Tree.
 func (t *directoryTree) Save(ctx context.Context, name string, data []byte) error {
 	_, err := on(ctx, t.Dir, name, func(path string) (any, error) { return nil, t.save(ctx, path, data) })
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return fullError{err}
+	}
 	return err
 }
 
@@ -160,6 +164,9 @@ func (t *directoryTree) Load(ctx context.Context, name string, offset, length in
 			return nil, err
 		}
 		defer file.Close()
+		if length == info.Size() { // The file is being verified, and the next read must come from the disk too.
+			defer dropCache(file)
+		}
 		data := make([]byte, length)
 		_, err = file.ReadAt(data, offset)
 		return data, err

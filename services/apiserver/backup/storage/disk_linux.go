@@ -5,6 +5,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
 // Free returns the bytes available on a directory's file system.
@@ -14,6 +16,21 @@ func Free(dir string) (uint64, error) {
 		return 0, fmt.Errorf("check free disk space of %s: %w", dir, err)
 	}
 	return stat.Bavail * uint64(stat.Bsize), nil
+}
+
+// Unused returns by how many bytes the volume at path may grow on the disk of dir. It is 0 for a volume on another disk
+// or machine. A volume that cannot be measured counts with its whole capacity.
+func Unused(dir, path string, capacity int64) int64 {
+	var own, other unix.Statfs_t
+	if unix.Statfs(path, &other) != nil || unix.Statfs(dir, &own) != nil {
+		return 0
+	}
+	// The subvolumes of one btrfs differ in their device numbers, and in the second half of their IDs.
+	if own.Type != other.Type || own.Fsid.Val[0] != other.Fsid.Val[0] {
+		return 0
+	}
+	used, _ := safedir.Usage(path)
+	return max(0, capacity-used.Bytes)
 }
 
 // dropCache evicts a file from the page cache, so that the next read comes from the disk.

@@ -13,3 +13,6 @@ func Free(string) (uint64, error) { return 0, errors.ErrUnsupported }
 func dropCache(*os.File) {}
 
 func device(string) (uint64, error) { return 0, errors.ErrUnsupported }
+
+// Unused returns 0, because volumes exist only on Linux.
+func Unused(_, _ string, _ int64) int64 { return 0 }

@@ -50,6 +50,14 @@ type Storage interface {
 // ErrStalled means that a destination stopped responding.
 var ErrStalled = errors.New("the backup destination stalled")
 
+// ErrFull means that a destination has no space for a file.
+var ErrFull = errors.New("the backup destination is full")
+
+// fullError is an error that matches ErrFull.
+type fullError struct{ error }
+
+func (e fullError) Unwrap() []error { return []error{e.error, ErrFull} }
+
 const s3Scheme = "s3://"
 
 // IsS3 reports whether a location or file is in a bucket.

@@ -2,7 +2,10 @@ package volumerepo
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
+	"syscall"
 
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
@@ -17,6 +20,7 @@ type backend struct {
 	tree   storage.Tree
 	prefix string
 	margin int64
+	admit  func(bytes int64) error
 }
 
 // Backend returns the storage of the repository at a path in a destination, for restores.
@@ -30,12 +34,22 @@ func (b backend) Save(ctx context.Context, name string, data []byte) error {
 		if err := b.tree.Reserve(ctx, int64(len(data))+b.margin); err != nil {
 			return err
 		}
+		if b.admit != nil {
+			if err := b.admit(int64(len(data))); err != nil {
+				return err
+			}
+		}
 	}
 	return b.tree.Save(ctx, b.prefix+name, data)
 }
 
 func (b backend) Load(ctx context.Context, name string, offset, length int64) ([]byte, error) {
-	return b.tree.Load(ctx, b.prefix+name, offset, length)
+	data, err := b.tree.Load(ctx, b.prefix+name, offset, length)
+	// A bad sector gives EIO, and a file system's own checksum EBADMSG.
+	if strings.HasPrefix(name, "data/") && (errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG)) {
+		return nil, fmt.Errorf("%w: %s cannot be read: %w", restic.ErrDamaged, name, err)
+	}
+	return data, err
 }
 
 func (b backend) List(ctx context.Context, dir string) ([]restic.File, error) {

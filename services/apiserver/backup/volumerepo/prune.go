@@ -24,8 +24,8 @@ type Retention struct {
 }
 
 // Prune removes the snapshots and repositories that are not retained. It removes none unless it can read all
-// inventories. A repository that fails does not stop the others.
-func (s Set) Prune(ctx context.Context, keep Retention) error {
+// inventories. A repository that fails does not stop the others, and is passed to failed.
+func (s Set) Prune(ctx context.Context, keep Retention, failed func(handle string, err error)) error {
 	files, err := s.Tree.List(ctx, s.dir(), false)
 	if err != nil {
 		return err
@@ -44,13 +44,10 @@ func (s Set) Prune(ctx context.Context, keep Retention) error {
 			return err
 		}
 	}
-	for _, f := range files {
-		handle, ok := strings.CutSuffix(f.Name, ageSuffix)
-		if !ok || !ValidHandle(handle) && handle != backup.RegistryHandle {
-			continue
-		}
-		if failed := s.pruneRepository(ctx, handle, keep); failed != nil {
-			err = errors.Join(err, fmt.Errorf("prune %s: %w", s.Path(handle), failed))
+	for _, handle := range handlesIn(files) {
+		if cause := s.pruneRepository(ctx, handle, keep); cause != nil {
+			failed(handle, cause)
+			err = errors.Join(err, fmt.Errorf("prune %s: %w", s.Path(handle), cause))
 		}
 		if errors.Is(err, storage.ErrStalled) || ctx.Err() != nil {
 			break
@@ -60,15 +57,18 @@ func (s Set) Prune(ctx context.Context, keep Retention) error {
 }
 
 func (s Set) pruneRepository(ctx context.Context, handle string, keep Retention) error {
-	password, err := s.password(ctx, handle)
-	if err != nil {
-		return err
-	}
-	repository, err := restic.Open(ctx, Backend(s.Tree, s.Path(handle)), password)
+	repository, err := s.OpenExisting(ctx, handle)
 	if errors.Is(err, restic.ErrNoRepository) {
 		return s.removeIfEmpty(ctx, handle, keep)
 	} else if err != nil {
 		return err
+	}
+	// No backup repairs the repository of a deleted volume.
+	marked := errors.Is(repository.KnownDamage(ctx), restic.ErrDamaged)
+	if marked {
+		if err := repository.Repair(ctx); err != nil {
+			return err
+		}
 	}
 	snapshots, err := repository.Snapshots(ctx)
 	if err != nil {
@@ -84,14 +84,29 @@ func (s Set) pruneRepository(ctx context.Context, handle string, keep Retention)
 			forget = append(forget, snapshot.ID)
 		}
 	}
-	if len(forget) > 0 {
-		if err := repository.Prune(ctx, forget); errors.Is(err, restic.ErrLocked) {
+	if len(forget) > 0 || marked {
+		if err := Forget(ctx, repository, forget); errors.Is(err, restic.ErrLocked) {
 			return nil // A restore is running. The next backup prunes the repository.
 		} else if err != nil {
 			return err
 		}
 	}
 	return s.removeIfEmpty(ctx, handle, keep)
+}
+
+// Forget removes snapshots and the data that no snapshot needs. It repairs a repository whose damage prevents that.
+func Forget(ctx context.Context, repository *restic.Repository, snapshots []restic.ID) error {
+	err := repository.Prune(ctx, snapshots)
+	if !errors.Is(err, restic.ErrDamaged) {
+		return err
+	}
+	if unrepaired := repository.Repair(ctx); unrepaired != nil {
+		return errors.Join(err, unrepaired)
+	}
+	if err = repository.Prune(ctx, nil); errors.Is(err, restic.ErrDamaged) {
+		return fmt.Errorf("a snapshot cannot be restored completely, and no space is freed until it expires: %w", err)
+	}
+	return err
 }
 
 // removeIfEmpty removes a repository that has neither a volume nor a snapshot. The password goes last, so that

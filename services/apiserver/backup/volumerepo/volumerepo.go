@@ -42,6 +42,8 @@ type Set struct {
 	Cluster string
 	// Keys are the recovery keys, the current key first.
 	Keys []backup.Key
+	// Admit, if set, can reject a backup's upload of that many bytes.
+	Admit func(bytes int64) error
 }
 
 func (s Set) dir() string { return "volumes/" + s.Cluster }
@@ -52,7 +54,7 @@ func (s Set) Path(handle string) string { return s.dir() + "/" + handle }
 // Open opens a volume's repository, creates it if needed, and returns its password. known is the password in the
 // cluster's state, or "". It repairs a lost or damaged password file.
 func (s Set) Open(ctx context.Context, handle, known string) (*restic.Repository, string, error) {
-	files := backend{s.Tree, s.Path(handle) + "/", backupMargin}
+	files := backend{s.Tree, s.Path(handle) + "/", backupMargin, s.Admit}
 	password, err := s.password(ctx, handle)
 	repair := err != nil && known != "" && !errors.Is(err, storage.ErrStalled)
 	switch {
@@ -73,6 +75,26 @@ func (s Set) Open(ctx context.Context, handle, known string) (*restic.Repository
 		return nil, "", fmt.Errorf("open repository %s: %w", s.Path(handle), err)
 	}
 	return repository, password, nil
+}
+
+// OpenExisting opens a volume's repository with its password file.
+func (s Set) OpenExisting(ctx context.Context, handle string) (*restic.Repository, error) {
+	password, err := s.password(ctx, handle)
+	if err != nil {
+		return nil, err
+	}
+	return restic.Open(ctx, Backend(s.Tree, s.Path(handle)), password)
+}
+
+// handlesIn returns the repositories in a listing of the cluster's directory.
+func handlesIn(files []storage.File) (handles []string) {
+	for _, f := range files {
+		handle, ok := strings.CutSuffix(f.Name, ageSuffix)
+		if ok && (ValidHandle(handle) || handle == backup.RegistryHandle) {
+			handles = append(handles, handle)
+		}
+	}
+	return handles
 }
 
 // newPassword stores the password of a repository that does not exist yet.

@@ -16,5 +16,7 @@ func addBackupFlags(c *cobra.Command, config *apiserver.BackupConfig) {
 	f.IntVar(&config.Keep, "backup-keep", 5, "number of backups to keep")
 	f.StringVar(&config.Storage.Location, "backup-to", "", "`DESTINATION` for backups: a directory, or s3://BUCKET/PREFIX (default: the backups directory in the server's data directory)")
 	f.BoolVar(&config.Volumes, "backup-volumes", true, "include the data of local volumes and the built-in registry in backups; takes effect only if --backup-to is set")
+	f.IntVar(&config.VerifyMiB, "backup-verify-mib", 1024,
+		"MiB of stored volume data that each backup reads back to find damage, continuing where the last one stopped; 0 disables that")
 	cmdline.AddS3Flags(c, &config.Storage.S3)
 }

@@ -110,8 +110,7 @@ func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 	}
 	if task == backUp {
 		if p.VolumeError = ""; volumes {
-			err := s.awaitVolumes(ctx, r)
-			p.VolumeError = oneLine(cmp.Or(err, volumeFailures(s.config.Replica.Store().View(), s.own.Place)))
+			p.VolumeError = oneLine(s.awaitVolumes(ctx, r))
 		}
 	}
 	if s.backUpState(ctx, p, task) {
@@ -288,8 +287,6 @@ func (s *Service) ours(text string) bool {
 
 // report logs the result of an attempt, and records an event if an administrator must act.
 func (s *Service) report(ctx context.Context, p destination) {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
 	reason, message := "BackupFailed", p.problem(0, false, time.Now())
 	if message != "" {
 		s.logger.Error("backups need attention", "place", s.own.Place, "error", message)
@@ -302,6 +299,13 @@ func (s *Service) report(ctx context.Context, p destination) {
 		reason, message = "RecoveryKeyNotFetched", backup.Reminder
 		s.logger.Warn(backup.Reminder, "place", s.own.Place)
 	}
+	s.warn(ctx, reason, message)
+}
+
+// warn records a warning event.
+func (s *Service) warn(ctx context.Context, reason, message string) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
 	if err := s.config.Warn(ctx, reason, message); err != nil {
 		s.logger.Warn("recording the backup event failed", "place", s.own.Place, "error", err)
 	}

@@ -37,6 +37,8 @@ const (
 	// minInterval and maxKeep limit the settings. Every file name is stored in the state.
 	minInterval = time.Minute
 	maxKeep     = 500
+	// maxVerifyMiB limits Settings.VerifyMiB to 1 TiB.
+	maxVerifyMiB = 1 << 20
 )
 
 // Settings configure backups. The zero value disables them.
@@ -49,6 +51,8 @@ type Settings struct {
 	Storage storage.Config
 	// Volumes includes the data of volumes and the built-in registry, if Storage has an explicit location.
 	Volumes bool
+	// VerifyMiB is how much of the volumes' stored data each backup reads back; 0 disables that.
+	VerifyMiB int
 	// Identity returns the cluster's current CA and keys.
 	Identity func() (backup.Identity, error)
 	// Memory returns the machine's available and total memory in bytes; nil if unknown.
@@ -116,6 +120,8 @@ func New(config Config) (s *Service, err error) {
 		return nil, fmt.Errorf("--backup-every %v: must be at least %v, or 0 for backups on request only", config.Every, minInterval)
 	case config.Keep < 1 || config.Keep > maxKeep:
 		return nil, fmt.Errorf("--backup-keep %d: must be between 1 and %d", config.Keep, maxKeep)
+	case config.VerifyMiB < 0 || config.VerifyMiB > maxVerifyMiB:
+		return nil, fmt.Errorf("--backup-verify-mib %d: must be between 0 and %d", config.VerifyMiB, maxVerifyMiB)
 	case !explicit:
 		config.Storage.Location = filepath.Join(config.DataDir, backup.DefaultDirectory)
 	}

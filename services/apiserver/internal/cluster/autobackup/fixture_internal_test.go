@@ -30,12 +30,13 @@ func must[T any](v T, err error) T {
 
 // world is a cluster in virtual time: the real state without Raft, and a storage that can fail.
 type world struct {
-	t        *testing.T
-	identity backup.Identity
-	bucket   *storage.Directory
-	wrapping keyring.Files
-	mount    string  // a directory that all servers use as their destination
-	data     Volumes // Volume backups are enabled if it is set.
+	t         *testing.T
+	identity  backup.Identity
+	bucket    *storage.Directory
+	wrapping  keyring.Files
+	mount     string  // a directory that all servers use as their destination
+	data      Volumes // Volume backups are enabled if it is set.
+	verifyMiB int
 
 	mu      sync.Mutex
 	store   *state.Store
@@ -90,6 +91,7 @@ func (w *world) fail(fault string) { w.locked(func() { w.fault = fault }) }
 func (w *world) start(name, dir string, every time.Duration, bucket bool) (s *Service, stop func()) {
 	settings := Settings{Every: every, Keep: 3, Identity: func() (backup.Identity, error) { return w.identity, nil }}
 	settings.Volumes, settings.Storage.Location = w.data.Backup != nil, w.mount
+	settings.VerifyMiB = w.verifyMiB
 	settings.Memory = func() (available, all int64, err error) {
 		if (faulty{w: w}).has("memory") {
 			return 0, 1 << 30, nil

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -23,6 +25,12 @@ func (s *Service) dropRecords(ctx context.Context) error {
 	for _, v := range volumesIn(view) {
 		handles[v.handle] = true
 	}
+	// A PVC that has lost its PersistentVolume may have no other copy. The volume's name is its handle.
+	each(view, "persistentvolumeclaims", func(c *corev1.PersistentVolumeClaim) {
+		if _, exists := view.Get(state.Key{Resource: "persistentvolumes", Name: c.Spec.VolumeName}); !exists {
+			handles[c.Spec.VolumeName] = true
+		}
+	})
 	for _, v := range backup.AllVolumes(view) {
 		if handles[v.Handle] && read[destination](view, destinationKey(v.Place)).revision != 0 {
 			continue
@@ -91,7 +99,11 @@ func (s *Service) pruneVolumes(ctx context.Context, p destination) error {
 		return err
 	}
 	defer repositories.Tree.Close()
-	return repositories.Prune(ctx, keep)
+	return repositories.Prune(ctx, keep, func(handle string, cause error) {
+		if stored := read[backup.Volume](view, backup.Volume{Place: s.own.Place, Handle: handle}.Key()); isDamage(cause) {
+			s.inspect(ctx, stored.value, cause)
+		}
+	})
 }
 
 // latest returns the state with all acknowledged writes.

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -16,7 +14,6 @@ import (
 
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
-	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
@@ -57,6 +54,10 @@ type volumeRun struct {
 	done  map[string]bool
 	bytes map[string]int64
 	total int
+	// waiting is how many groups of the pass have not started.
+	waiting int
+	// full is set once a volume has failed for lack of space in the destination.
+	full bool
 }
 
 func (s *Service) volumesTimeout() time.Duration { return max(s.own.Every, minVolumesTimeout) }
@@ -71,7 +72,8 @@ func (s *Service) openRepositories() (volumerepo.Set, error) {
 	return volumerepo.Set{Tree: tree, Cluster: backup.ShortID(s.config.ClusterID), Keys: RecoveryKeys(s.config.Replica.Store().View())}, err
 }
 
-// backUpVolumes backs up the volumes and the registry. The failure of a volume is in its record.
+// backUpVolumes backs up the volumes and the registry. The failure of a volume is in its record, and the result
+// summarizes the failures.
 func (s *Service) backUpVolumes(ctx context.Context) error {
 	repositories, err := s.openRepositories()
 	if err != nil {
@@ -84,6 +86,10 @@ func (s *Service) backUpVolumes(ctx context.Context) error {
 	work, abort := context.WithCancelCause(work)
 	defer abort(nil)
 	r := &volumeRun{Service: s, repositories: repositories, abort: abort, done: map[string]bool{}, bytes: map[string]int64{}}
+	unverified := r.verify(work)
+	if errors.Is(unverified, storage.ErrStalled) {
+		abort(unverified)
+	}
 	// The second pass retries failures, and finds the volumes that were created or moved during the first.
 	for range 2 {
 		var view state.View
@@ -94,7 +100,10 @@ func (s *Service) backUpVolumes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.dropRecords(ctx)
+	if err := s.dropRecords(ctx); err != nil {
+		return err
+	}
+	return cmp.Or(volumeFailures(s.config.Replica.Store().View(), s.own.Place), unverified)
 }
 
 // pass backs up the groups that are not done. work limits the transfers, and ctx the recording of their results.
@@ -103,26 +112,34 @@ func (r *volumeRun) pass(ctx, work context.Context, view state.View) error {
 	if r.hasImages(view) {
 		groups = append(groups, []volume{{name: registryTitle, handle: backup.RegistryHandle}})
 	}
-	// The oldest backups go first, so that no volume is always cut off by the timeout.
-	slices.SortStableFunc(groups, func(a, b []volume) int { return r.recordOf(view, a[0]).Taken.Compare(r.recordOf(view, b[0]).Taken) })
+	slices.SortStableFunc(groups, func(a, b []volume) int { return compareTurns(r.recordOf(view, a[0]), r.recordOf(view, b[0])) })
 	var hosts []string
 	byHost := map[string][][]volume{}
-	r.total = 0
+	r.total, r.waiting = 0, 0
 	for _, g := range groups {
 		if r.total += len(g); slices.ContainsFunc(g, func(v volume) bool { return !r.done[v.handle] }) {
 			if byHost[g[0].host] == nil {
 				hosts = append(hosts, g[0].host)
 			}
 			byHost[g[0].host] = append(byHost[g[0].host], g)
+			r.waiting++
 		}
 	}
 	r.update(func() {})
+	if r.waiting == 0 {
+		return nil
+	}
 	var nodes errgroup.Group
 	nodes.SetLimit(parallelNodes)
+	if r.full { // One at a time, a volume cannot fail because of what another is uploading.
+		r.reclaim(work, view)
+		nodes.SetLimit(1)
+	}
+	r.repositories.Admit = r.leaveGranted(view)
 	for _, host := range hosts {
 		nodes.Go(func() error {
 			for _, g := range byHost[host] {
-				if err := r.backUpGroup(ctx, work, view, g); err != nil {
+				if err := r.backUpGroup(ctx, work, g); err != nil {
 					return err
 				}
 			}
@@ -132,99 +149,32 @@ func (r *volumeRun) pass(ctx, work context.Context, view state.View) error {
 	return nodes.Wait()
 }
 
-// backUpGroup records new snapshots for all volumes of a group or for none, so that the records are of one instant.
-func (r *volumeRun) backUpGroup(ctx, work context.Context, view state.View, group []volume) error {
-	records := make([]backup.Volume, len(group))
-	for i, v := range group {
-		records[i] = r.recordOf(view, v)
-	}
-	began := time.Now()
-	results, failure := r.transfer(work, group, records)
-	if errors.Is(failure, storage.ErrStalled) {
-		r.abort(failure)
-	}
-	if failure != nil {
-		failure = cmp.Or(context.Cause(work), failure)
-	}
-	var operations []*storev1.Operation
-	for i, v := range records {
-		if v.Error = oneLine(failure); failure == nil && results[i].Err == nil {
-			v.Snapshot, v.Taken, v.Size = results[i].Snapshot.ID.String(), began, results[i].Total.Bytes
+// compareTurns orders volumes by their records. Those whose last backup succeeded go first, because they need the least
+// time and space. Otherwise the oldest backup goes first.
+func compareTurns(a, b backup.Volume) int {
+	rank := func(v backup.Volume) int {
+		switch {
+		case v.Error != "":
+			return 2
+		case v.Snapshot == "":
+			return 1
 		}
-		put := record[backup.Volume]{key: v.Key(), value: v}.put()
-		put.Precondition = storev1.Precondition_PRECONDITION_UNSPECIFIED
-		operations = append(operations, put)
+		return 0
 	}
-	if _, err := r.apply(ctx, operations...); err != nil {
-		return fmt.Errorf("record the backup of %s: %w", group[0].title(), err)
-	}
-	r.update(func() {
-		for _, v := range group {
-			r.done[v.handle] = failure == nil
-		}
-	})
-	return nil
+	return cmp.Or(rank(a)-rank(b), a.Taken.Compare(b.Taken))
 }
 
-// transfer takes and checks a snapshot of each volume. It adds the repositories' passwords to the records. A volume
-// that has never had data does not fail its group, and its result keeps remote.ErrNoData.
-func (r *volumeRun) transfer(ctx context.Context, group []volume, records []backup.Volume) ([]remote.Result, error) {
-	registry := group[0].handle == backup.RegistryHandle
-	if err := group[0].unreachable(); err != nil && !registry {
-		return nil, err
+// timeSlice starts a group. While other groups are waiting, the group gets half of the remaining time, so that it cannot
+// crowd them out. Its next attempt reuses what it has uploaded.
+func (r *volumeRun) timeSlice(work context.Context) (context.Context, context.CancelFunc) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.waiting--; r.waiting == 0 {
+		return context.WithCancel(work)
 	}
-	targets := make([]remote.Volume, len(group))
-	for i, v := range group {
-		repository, password, err := r.repositories.Open(ctx, v.handle, records[i].Password)
-		if err != nil {
-			return nil, err
-		}
-		records[i].Password = password
-		parent, _ := restic.ParseID(records[i].Snapshot) // A first backup has none.
-		targets[i] = remote.Volume{Handle: v.handle, Repository: repository, Snapshot: parent, Hostname: cmp.Or(v.host, r.config.Name)}
-		if v.claim != "" {
-			targets[i].Tags = []string{"pvc=" + v.title()}
-		}
-	}
-	var results []remote.Result
-	if registry {
-		results = []remote.Result{r.backUpImages(ctx, targets[0])}
-	} else {
-		results = r.config.Data.Backup(ctx, group[0].node, targets, func(handle string, p restic.Progress) {
-			r.update(func() { r.bytes[handle] = p.Bytes })
-		})
-	}
-	for i, target := range targets {
-		err := results[i].Err
-		if errors.Is(err, remote.ErrNoData) && group[i].unused && records[i].Snapshot == "" {
-			continue
-		}
-		if err == nil {
-			err = target.Repository.Check(ctx, results[i].Snapshot.ID)
-		}
-		if err != nil && len(group) > 1 {
-			err = fmt.Errorf("%s: %w", group[i].title(), err)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return results, nil
-}
-
-// hasImages reports whether the registry needs a backup.
-func (r *volumeRun) hasImages(view state.View) bool {
-	manifests, _ := os.ReadDir(filepath.Join(r.config.Data.ImagesDir, "manifests", "sha256"))
-	return len(manifests) > 0 || r.recordOf(view, volume{handle: backup.RegistryHandle}).Password != ""
-}
-
-func (r *volumeRun) backUpImages(ctx context.Context, to remote.Volume) (result remote.Result) {
-	// An image that no server has must not prevent the backup of the others.
-	if err := r.config.Data.FetchImages(ctx); err != nil {
-		r.logger.Warn("fetching images for the backup failed: it lacks these images", "place", r.own.Place, "error", err)
-	}
-	result.Snapshot, result.Total, result.Err = to.Repository.Backup(ctx, r.config.Data.ImagesDir, restic.Snapshot{Parent: to.Snapshot, Hostname: to.Hostname})
-	return result
+	end, _ := work.Deadline()
+	share := time.Until(end) / 2
+	return context.WithTimeoutCause(work, share, fmt.Errorf("the volume was not backed up within its share of %v", share.Round(time.Second)))
 }
 
 // recordOf returns a volume's record for this server's destination, or a new record.

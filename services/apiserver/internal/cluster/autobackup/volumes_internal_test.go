@@ -96,8 +96,10 @@ func (w *volumeWorld) addVolume(name, node string, edits ...func(*corev1.Persist
 }
 
 func (w *volumeWorld) deleteVolume(name string) {
-	key := &storev1.Key{Resource: "persistentvolumes", Name: "pvc-" + name}
-	must(w.Apply(w.t.Context(), &storev1.Transaction{Operations: []*storev1.Operation{{Key: key, Action: storev1.Action_ACTION_DELETE}}}))
+	must(w.Apply(w.t.Context(), &storev1.Transaction{Operations: []*storev1.Operation{
+		{Key: &storev1.Key{Resource: "persistentvolumes", Name: "pvc-" + name}, Action: storev1.Action_ACTION_DELETE},
+		{Key: &storev1.Key{Resource: "persistentvolumeclaims", Namespace: "shop", Name: name}, Action: storev1.Action_ACTION_DELETE},
+	}}))
 }
 
 func (w *volumeWorld) addPod(name string, claims ...string) {

@@ -1,7 +1,7 @@
 package autobackup
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -70,21 +70,33 @@ func (s *Service) describeVolumes(view state.View) (out []*backupv1.Volume) {
 	return out
 }
 
-// volumeFailures summarizes the failed volumes of a destination, or returns nil.
+// volumeFailures summarizes the volumes that failed in a destination, and the local volumes that had to be skipped. It
+// returns nil if there are none.
 func volumeFailures(view state.View, place string) error {
-	var failed []backup.Volume
+	var failures []string
 	for _, r := range backup.AllVolumes(view) {
 		if r.Place == place && r.Error != "" {
-			failed = append(failed, r)
+			failures = append(failures, titleOf(r)+": "+r.Error)
 		}
 	}
-	if len(failed) == 0 {
+	for _, v := range volumesIn(view) {
+		if v.host != "" && v.skipped == backupv1.VolumeState_VOLUME_STATE_UNPROTECTED {
+			failures = append(failures, v.title()+": "+v.reason)
+		}
+	}
+	switch len(failures) {
+	case 0:
 		return nil
+	case 1:
+		return errors.New(failures[0])
 	}
-	first := failed[0]
-	title := cmp.Or(map[string]string{backup.RegistryHandle: registryTitle}[first.Handle], volume{name: first.Handle, namespace: first.Namespace, claim: first.Claim}.title())
-	if len(failed) > 1 {
-		title = fmt.Sprintf("%d volumes, such as %s", len(failed), title)
+	return fmt.Errorf("%d volumes, such as %s", len(failures), failures[0])
+}
+
+// titleOf names the volume of a record in messages.
+func titleOf(r backup.Volume) string {
+	if r.Handle == backup.RegistryHandle {
+		return registryTitle
 	}
-	return fmt.Errorf("%s: %s", title, first.Error)
+	return volume{name: r.Handle, namespace: r.Namespace, claim: r.Claim}.title()
 }

@@ -1,0 +1,180 @@
+package autobackup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/musterhq/muster/internal/restic"
+	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
+)
+
+const (
+	// verifyTime is how long the verification may delay the volumes' backups, for each GiB of its budget.
+	verifyTime = 2 * time.Minute
+	// inspectTimeout bounds the check of a volume's last snapshot after damage was found in another.
+	inspectTimeout = time.Minute
+)
+
+// isDamage reports whether an error means that files of a repository are missing or altered.
+func isDamage(err error) bool {
+	is := func(kind error) bool { return errors.Is(err, kind) }
+	return slices.ContainsFunc([]error{restic.ErrDamaged, restic.ErrNoRepository, restic.ErrWrongPassword, fs.ErrNotExist}, is)
+}
+
+// describeDamage returns the text with which the error in a volume's record begins if its snapshot may be damaged.
+func describeDamage(cause error) string {
+	prefix := restic.ErrDamaged.Error() + ": "
+	text := oneLine(cause)
+	if _, detail, ok := strings.Cut(text, prefix); ok {
+		text = detail
+	}
+	text, _, _ = strings.Cut(text, "; ")
+	return prefix + text
+}
+
+// recordedDamage returns the result of describeDamage that a record has, or "".
+func recordedDamage(v backup.Volume) string {
+	if !strings.HasPrefix(v.Error, restic.ErrDamaged.Error()) {
+		return ""
+	}
+	damage, _, _ := strings.Cut(v.Error, "; ")
+	return damage
+}
+
+// RestoreFailed takes note of the damage, if any, for which a restore of data has failed. A volume whose last snapshot may
+// be affected counts as failed until its next backup.
+func (s *Service) RestoreFailed(ctx context.Context, data backup.Volume, cause error) {
+	if !isDamage(cause) || data.Password == "" {
+		return
+	}
+	// Otherwise the restore may have searched a destination that never had the repository.
+	opened := errors.Is(cause, restic.ErrDamaged)
+	for _, v := range backup.AllVolumes(s.config.Replica.Store().View()) {
+		switch {
+		case v.Password != data.Password || recordedDamage(v) != "": // Only one repository has a password.
+		case opened && v.Snapshot == data.Snapshot:
+			s.recordDamage(ctx, v, cause)
+		case v.Place == s.own.Place || opened && v.Location == s.own.Location:
+			s.inspect(ctx, v, cause)
+		}
+	}
+}
+
+// inspect records damage that was found in a volume's repository, unless the last snapshot is known to be unaffected.
+func (s *Service) inspect(ctx context.Context, v backup.Volume, cause error) {
+	err := s.checkSnapshot(ctx, v, cause)
+	if isDamage(err) {
+		s.recordDamage(ctx, v, err)
+	} else if err != nil {
+		s.recordDamage(ctx, v, cause)
+	}
+}
+
+func (s *Service) checkSnapshot(ctx context.Context, v backup.Volume, cause error) error {
+	if v.Snapshot == "" {
+		return nil
+	}
+	id, err := restic.ParseID(v.Snapshot)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	tree, err := s.storage.Tree()
+	if err != nil {
+		return err
+	}
+	defer tree.Close()
+	repository, err := restic.Open(ctx, volumerepo.Backend(tree, v.Repository), v.Password)
+	if err != nil {
+		return err
+	}
+	if repository.Mark(ctx, cause) != nil {
+		return cause // The record keeps what the repository cannot.
+	}
+	return repository.Check(ctx, id)
+}
+
+// recordDamage marks a volume as failed, unless it has got a newer snapshot.
+func (s *Service) recordDamage(ctx context.Context, v backup.Volume, cause error) {
+	stored := read[backup.Volume](s.config.Replica.Store().View(), v.Key())
+	if stored.revision == 0 || stored.value.Snapshot != v.Snapshot || recordedDamage(stored.value) != "" {
+		return
+	}
+	stored.value.Error = describeDamage(cause)
+	if _, err := s.apply(ctx, stored.put()); err != nil {
+		s.logger.Debug("recording the damage of a backup failed", "volume", v.Handle, "error", err)
+	}
+	s.reportDamage(ctx, v, cause)
+}
+
+// reportDamage tells the administrator of damage, which outlasts a backup that stores the data again.
+func (s *Service) reportDamage(ctx context.Context, v backup.Volume, cause error) {
+	message := fmt.Sprintf("%s: %s. Backups that were taken until now may be incomplete: check the destination's storage",
+		titleOf(v), describeDamage(cause))
+	s.logger.Error("backups need attention", "place", v.Place, "error", message)
+	s.warn(ctx, "BackupDamaged", v.Place+": "+message)
+}
+
+// verify reads a sample of the stored packs. It runs before the backups, which then replace what is damaged. The result
+// describes a failure other than damage.
+func (r *volumeRun) verify(ctx context.Context) (unverified error) {
+	if r.config.VerifyMiB == 0 {
+		return nil
+	}
+	progress := "verifying stored data"
+	r.progress.Store(&progress)
+	limit := min(verifyTime*time.Duration((r.config.VerifyMiB+1023)/1024), r.volumesTimeout()/4)
+	failures, err := r.repositories.Verify(ctx, volumerepo.Budget{Bytes: int64(r.config.VerifyMiB) << 20, Time: limit})
+	for _, handle := range slices.Sorted(maps.Keys(failures)) {
+		key := backup.Volume{Place: r.own.Place, Handle: handle}
+		stored := read[backup.Volume](r.config.Replica.Store().View(), key.Key())
+		switch cause := failures[handle]; {
+		case !isDamage(cause):
+			err = errors.Join(err, fmt.Errorf("%s: %w", r.repositories.Path(handle), cause))
+		case stored.revision == 0: // The volume was deleted. Pruning repairs its repository.
+			r.reportDamage(ctx, key, cause)
+		default:
+			r.recordDamage(ctx, stored.value, cause)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("verify stored data: %w", err)
+	}
+	return nil
+}
+
+// repair repairs the repository of a volume whose record reports damage. Afterwards the record's error describes what
+// the last snapshot still lacks.
+func (r *volumeRun) repair(ctx context.Context, v *backup.Volume) error {
+	repository, _, err := r.repositories.Open(ctx, v.Handle, v.Password)
+	if err != nil {
+		return err
+	}
+	// The server that found the damage may have been unable to write the mark.
+	if err := repository.Mark(ctx, fmt.Errorf("%w: %s", restic.ErrDamaged, v.Error)); err != nil {
+		return err
+	}
+	if err := repository.Repair(ctx); err != nil {
+		return err
+	}
+	if id, invalid := restic.ParseID(v.Snapshot); invalid == nil {
+		err = repository.Check(ctx, id)
+	}
+	switch {
+	case err == nil:
+		v.Error = ""
+	case isDamage(err):
+		v.Error = describeDamage(err)
+	default:
+		return err
+	}
+	return nil
+}

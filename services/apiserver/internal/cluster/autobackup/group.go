@@ -1,0 +1,161 @@
+package autobackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/musterhq/muster/internal/restic"
+	"github.com/musterhq/muster/internal/restic/remote"
+	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
+	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/backup/storage"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+// errEmptied rejects a snapshot that would displace the last ones with data.
+var errEmptied = errors.New("the volume is empty, but its last backup has data: check that its disk is mounted, or restore it. " +
+	"If it was emptied on purpose, create any file in it")
+
+// backUpGroup records new snapshots for all volumes of a group or for none, so that the records are of one instant.
+func (r *volumeRun) backUpGroup(ctx, work context.Context, group []volume) error {
+	view := r.config.Replica.Store().View() // A restore may have found damage since the pass began.
+	records := make([]backup.Volume, len(group))
+	for i, v := range group {
+		records[i] = r.recordOf(view, v)
+	}
+	work, cancel := r.timeSlice(work)
+	defer cancel()
+	began := time.Now()
+	results, failure := r.transfer(work, group, records)
+	if errors.Is(failure, storage.ErrStalled) {
+		r.abort(failure)
+	}
+	if failure != nil {
+		failure = cmp.Or(context.Cause(work), failure)
+	}
+	full := errors.Is(failure, storage.ErrFull)
+	if full || errors.Is(failure, errEmptied) {
+		for i, result := range results {
+			failure = errors.Join(failure, r.discard(ctx, group[i].handle, result.Snapshot.ID))
+		}
+	}
+	var operations []*storev1.Operation
+	for i, v := range records {
+		if v.Error = describeFailure(v, failure); failure == nil && results[i].Err == nil {
+			v.Snapshot, v.Taken, v.Size = results[i].Snapshot.ID.String(), began, results[i].Total.Bytes
+		}
+		put := record[backup.Volume]{key: v.Key(), value: v}.put()
+		put.Precondition = storev1.Precondition_PRECONDITION_UNSPECIFIED
+		operations = append(operations, put)
+	}
+	if _, err := r.apply(ctx, operations...); err != nil {
+		return fmt.Errorf("record the backup of %s: %w", group[0].title(), err)
+	}
+	r.update(func() {
+		r.full = r.full || full
+		for _, v := range group {
+			r.done[v.handle] = failure == nil
+		}
+	})
+	return nil
+}
+
+// describeFailure returns the error for a record. The damage of the last snapshot stays in it until a backup succeeds.
+func describeFailure(v backup.Volume, failure error) string {
+	damage := recordedDamage(v)
+	if failure != nil && damage != "" && !strings.HasPrefix(failure.Error(), damage) {
+		failure = fmt.Errorf("%s; %w", damage, failure)
+	}
+	return oneLine(failure)
+}
+
+// transfer takes and checks a snapshot of each volume. It adds the repositories' passwords to the records. A volume
+// that has never had data does not fail its group, and its result keeps remote.ErrNoData.
+func (r *volumeRun) transfer(ctx context.Context, group []volume, records []backup.Volume) ([]remote.Result, error) {
+	for i := range records {
+		if recordedDamage(records[i]) == "" {
+			continue
+		}
+		if err := r.repair(ctx, &records[i]); err != nil {
+			return nil, err
+		}
+	}
+	registry := group[0].handle == backup.RegistryHandle
+	if err := group[0].unreachable(); err != nil && !registry {
+		return nil, err
+	}
+	targets, err := r.open(ctx, group, records)
+	if err != nil {
+		return nil, err
+	}
+	var results []remote.Result
+	if registry {
+		results = []remote.Result{r.backUpImages(ctx, targets[0])}
+	} else {
+		results = r.config.Data.Backup(ctx, group[0].node, targets, func(handle string, p restic.Progress) {
+			r.update(func() { r.bytes[handle] = p.Bytes })
+		})
+	}
+	var failure error
+	for i, target := range targets {
+		err := accept(ctx, group[i], records[i], target.Repository, results[i])
+		if err != nil && len(group) > 1 {
+			err = fmt.Errorf("%s: %w", group[i].title(), err)
+		}
+		if failure == nil || errors.Is(err, storage.ErrFull) && !errors.Is(failure, storage.ErrFull) {
+			failure = err
+		}
+	}
+	return results, failure
+}
+
+func (r *volumeRun) open(ctx context.Context, group []volume, records []backup.Volume) ([]remote.Volume, error) {
+	targets := make([]remote.Volume, len(group))
+	for i, v := range group {
+		repository, password, err := r.repositories.Open(ctx, v.handle, records[i].Password)
+		if err != nil {
+			return nil, err
+		}
+		records[i].Password = password
+		parent, _ := restic.ParseID(records[i].Snapshot) // A first backup has none.
+		targets[i] = remote.Volume{Handle: v.handle, Repository: repository, Snapshot: parent, Hostname: cmp.Or(v.host, r.config.Name)}
+		if v.claim != "" {
+			targets[i].Tags = []string{"pvc=" + v.title()}
+		}
+	}
+	return targets, nil
+}
+
+// accept returns why the result of a volume's backup must not replace its last snapshot, or nil.
+func accept(ctx context.Context, v volume, last backup.Volume, repository *restic.Repository, result remote.Result) error {
+	switch {
+	case errors.Is(result.Err, remote.ErrNoData) && v.unused && last.Snapshot == "":
+		return nil
+	case result.Err != nil:
+		return result.Err
+	case result.Total.Files == 1 && last.Size > 0: // The volume's root counts as a file.
+		return errEmptied
+	}
+	return repository.Check(ctx, result.Snapshot.ID)
+}
+
+// hasImages reports whether the registry needs a backup.
+func (r *volumeRun) hasImages(view state.View) bool {
+	manifests, _ := os.ReadDir(filepath.Join(r.config.Data.ImagesDir, "manifests", "sha256"))
+	return len(manifests) > 0 || r.recordOf(view, volume{handle: backup.RegistryHandle}).Password != ""
+}
+
+func (r *volumeRun) backUpImages(ctx context.Context, to remote.Volume) (result remote.Result) {
+	// An image that no server has must not prevent the backup of the others.
+	if err := r.config.Data.FetchImages(ctx); err != nil {
+		r.logger.Warn("fetching images for the backup failed: it lacks these images", "place", r.own.Place, "error", err)
+	}
+	result.Snapshot, result.Total, result.Err = to.Repository.Backup(ctx, r.config.Data.ImagesDir, restic.Snapshot{Parent: to.Snapshot, Hostname: to.Hostname})
+	return result
+}
