@@ -48,13 +48,17 @@ type Placement struct {
 	Move *Move `json:"move,omitempty"`
 	// Former lists the nodes that still have to give up their data.
 	Former []Former `json:"former,omitempty"`
+	// Lost lists the former primaries that had lost the data when they were replaced. They may still read the
+	// PersistentVolume, so that they can set the data aside if their disk returns. It needs feature level 4.
+	Lost []string `json:"lost,omitempty"`
 	// Group is the same for all volumes of a group of several. It keeps the group together while it has no pod.
 	Group string `json:"group,omitempty"`
 	// Problem explains why the volume has no standby, or why the last request waits or has failed.
 	Problem string `json:"problem,omitempty"`
 }
 
-// Move is a transfer to another node that loses no write.
+// Move is a transfer to another node that loses no write. The promotion of a volume whose data is lost stops the pods
+// as a move to the standby does.
 type Move struct {
 	To string `json:"to"`
 	// Stopping is set once the target has a first copy. No pod may then start with the volume.

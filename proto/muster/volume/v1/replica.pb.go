@@ -302,7 +302,9 @@ type SealRequest struct {
 	// volumes are all volumes of the group.
 	Volumes []*ReplicaVolume `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// target is the hostname label of the move's target.
-	Target        string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// skip_transfer only proves that no pod uses the volumes, for the promotion of a group whose data is lost.
+	SkipTransfer  bool `protobuf:"varint,3,opt,name=skip_transfer,json=skipTransfer,proto3" json:"skip_transfer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -351,7 +353,14 @@ func (x *SealRequest) GetTarget() string {
 	return ""
 }
 
-// SealResponse means that the target durably has every write.
+func (x *SealRequest) GetSkipTransfer() bool {
+	if x != nil {
+		return x.SkipTransfer
+	}
+	return false
+}
+
+// SealResponse means that no pod uses the volumes and, without skip_transfer, that the target durably has every write.
 type SealResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1019,10 +1028,11 @@ const file_muster_volume_v1_replica_proto_rawDesc = "" +
 	"\fgranted_term\x18\x05 \x01(\x03R\vgrantedTerm\x12\x14\n" +
 	"\x05error\x18\x06 \x01(\tR\x05error\x12\x1f\n" +
 	"\vlease_error\x18\a \x01(\tR\n" +
-	"leaseError\"`\n" +
+	"leaseError\"\x85\x01\n" +
 	"\vSealRequest\x129\n" +
 	"\avolumes\x18\x01 \x03(\v2\x1f.muster.volume.v1.ReplicaVolumeR\avolumes\x12\x16\n" +
-	"\x06target\x18\x02 \x01(\tR\x06target\"\x0e\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12#\n" +
+	"\rskip_transfer\x18\x03 \x01(\bR\fskipTransfer\"\x0e\n" +
 	"\fSealResponse\"I\n" +
 	"\fFenceRequest\x129\n" +
 	"\avolumes\x18\x01 \x03(\v2\x1f.muster.volume.v1.ReplicaVolumeR\avolumes\"\x0f\n" +

@@ -31,7 +31,9 @@ func (g graph) MayHaveCopy(node, volume string) bool {
 		return false
 	}
 	p := localvolume.PlacementOf(&pv)
-	return receives(p, node) || slices.ContainsFunc(p.Former, func(f localvolume.Former) bool { return f.Node == access.HostLabel(node) })
+	host := access.HostLabel(node)
+	former := slices.ContainsFunc(p.Former, func(f localvolume.Former) bool { return f.Node == host })
+	return receives(p, node) || former || slices.Contains(p.Lost, host)
 }
 
 // ReceivesClaim reports whether the node receives copies of a PVC's volume.

@@ -43,6 +43,7 @@ func TestNodeReachesTheVolumesOfItsCopies(t *testing.T) {
 		"standby":   {localvolume.Placement{Standby: "n1"}, true, true},
 		"target":    {localvolume.Placement{Move: &localvolume.Move{To: "n1"}}, true, true},
 		"former":    {localvolume.Placement{Former: []localvolume.Former{{Node: "n1"}}}, true, false},
+		"lost":      {localvolume.Placement{Lost: []string{"n1"}}, true, false},
 		"unrelated": {localvolume.Placement{Standby: "n3"}, false, false},
 	} {
 		authorizer := withCopy(t, test.placement)

@@ -48,8 +48,8 @@ func (a *Authorizer) nodeVolumes(r Request) (bool, string) {
 	return a.nodeGets(r)
 }
 
-// restrictedVolume allows a node only to record where a volume's data is, that the data is complete or deleted,
-// and that the node runs without a lease.
+// restrictedVolume allows a node only to record where a volume's data is, that the data is complete, lost or
+// deleted, and that the node runs without a lease.
 func restrictedVolume(node string, old, obj metav1.Object) string {
 	was, _ := old.(*corev1.PersistentVolume)
 	now, _ := obj.(*corev1.PersistentVolume)
@@ -64,7 +64,7 @@ func restrictedVolume(node string, old, obj metav1.Object) string {
 	if slices.Contains(now.Finalizers, volumebinding.LocalData) && !slices.Contains(was.Finalizers, volumebinding.LocalData) {
 		return fmt.Sprintf("node %q cannot add finalizers to a volume", node)
 	}
-	own := []string{pathAnnotation, sizeAnnotation, localvolume.AnnotationDisarmed}
+	own := []string{pathAnnotation, sizeAnnotation, localvolume.AnnotationDisarmed, localvolume.AnnotationDataLost}
 	if _, kept := now.Annotations[localvolume.AnnotationSource]; !kept {
 		own = append(own, localvolume.AnnotationSource)
 	}
@@ -76,7 +76,7 @@ func restrictedVolume(node string, old, obj metav1.Object) string {
 	}
 	if !equality.Semantic.DeepEqual(was, now) {
 		return fmt.Sprintf("node %q can only set a volume's annotations %s, and remove its annotation %s and its finalizer %s",
-			node, strings.Join(own[:3], ", "), localvolume.AnnotationSource, volumebinding.LocalData)
+			node, strings.Join(own[:4], ", "), localvolume.AnnotationSource, volumebinding.LocalData)
 	}
 	return ""
 }

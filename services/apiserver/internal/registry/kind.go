@@ -144,6 +144,8 @@ type Kind struct {
 	ValidateLevel1 func(obj Object) field.ErrorList
 	// ValidateLevel2 is ValidateLevel1 for release 324d21b, which supports feature level 2.
 	ValidateLevel2 func(obj Object) field.ErrorList
+	// ValidateLevel3 is ValidateLevel1 for release ad4ce6d8, which supports feature level 3.
+	ValidateLevel3 func(obj Object) field.ErrorList
 	// ValidateUpdate checks a change, immutable fields included. Validate is
 	// called as well.
 	ValidateUpdate func(obj, old Object) field.ErrorList

@@ -83,7 +83,12 @@ func (k *Kind) ValidateLevel(obj Object, level uint32) field.ErrorList {
 		}
 	}
 	if level <= 2 && k.ValidateLevel2 != nil {
-		return k.ValidateLevel2(obj)
+		if errs := k.ValidateLevel2(obj); len(errs) > 0 {
+			return errs
+		}
+	}
+	if level <= 3 && k.ValidateLevel3 != nil {
+		return k.ValidateLevel3(obj)
 	}
 	return nil
 }

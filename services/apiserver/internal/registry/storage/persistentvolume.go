@@ -49,6 +49,7 @@ func PersistentVolume() *registry.Kind {
 		ValidateLevel2: func(obj *corev1.PersistentVolume) field.ErrorList {
 			return append(volume.ValidatePersistentLevel2(&obj.Spec.PersistentVolumeSource, field.NewPath("spec")), validateLocalLevel2(obj)...)
 		},
+		ValidateLevel3: validateLocalLevel3,
 		ValidateUpdate: validatePersistentVolumeUpdate,
 		ValidateStatusUpdate: func(obj, old *corev1.PersistentVolume) field.ErrorList { // It can change annotations.
 			return append(validateLocal(obj), validateLocalUpdate(obj, old)...)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/validate/content"
@@ -30,6 +31,20 @@ func validateLocalLevel2(obj *corev1.PersistentVolume) (errs field.ErrorList) {
 	return errs
 }
 
+// validateLocalLevel3 rejects what the controller of release ad4ce6d8 would carry over to the next primary, or drop.
+func validateLocalLevel3(obj *corev1.PersistentVolume) (errs field.ErrorList) {
+	if _, ok := obj.Annotations[localvolume.AnnotationDataLost]; ok {
+		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationDataLost), ""))
+	}
+	if strings.HasPrefix(obj.Annotations[localvolume.AnnotationPromote], localvolume.PromoteLost) {
+		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationPromote), ""))
+	}
+	if len(localvolume.PlacementOf(obj).Lost) > 0 {
+		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationPlacement).Child("lost"), ""))
+	}
+	return errs
+}
+
 // validateLocal checks the annotations of package localvolume.
 func validateLocal(obj *corev1.PersistentVolume) (errs field.ErrorList) {
 	check := func(key string, problem func(value string) string) {
@@ -48,11 +63,14 @@ func validateLocal(obj *corev1.PersistentVolume) (errs field.ErrorList) {
 	check(localvolume.AnnotationMoveTo, func(v string) string {
 		return unless(v == localvolume.AnyNode || isHost(v), "must be a node's hostname label, or "+localvolume.AnyNode)
 	})
-	check(localvolume.AnnotationPromote, func(v string) string { return unless(isCounter(v), "must be the volume's epoch") })
+	check(localvolume.AnnotationPromote, func(v string) string {
+		return unless(isCounter(strings.TrimPrefix(v, localvolume.PromoteLost)), "must be the volume's epoch")
+	})
 	check(localvolume.AnnotationDisarmed, func(v string) string {
 		term, _ := strconv.ParseInt(v, 10, 64)
 		return unless(isCounter(v) && term <= localvolume.PlacementOf(obj).Term, "must be the volume's term, or an earlier term")
 	})
+	check(localvolume.AnnotationDataLost, func(v string) string { return unless(v != "", "must say why the data is lost") })
 	check(localvolume.AnnotationSource, sourceProblem)
 	check(localvolume.AnnotationPlacement, func(v string) string { return placementProblem(v, volumebinding.LocalHost(obj)) })
 	return errs

@@ -44,6 +44,11 @@ func TestLocalVolumeAnnotations(t *testing.T) {
 	if pv := localVolume("a move-to=b"); len(kind.ValidateLevel(pv, 2)) != 1 || len(kind.ValidateLevel(pv, 3)) != 0 {
 		t.Error("a move must need feature level 3")
 	}
+	for _, text := range []string{`data-lost=missing`, `promote=lost-0`, `placement={"lost":["b"]}`} {
+		if pv := localVolume("a " + text); len(kind.ValidateLevel(pv, 3)) != 1 || len(kind.ValidateLevel(pv, 4)) != 0 {
+			t.Errorf("%s must need feature level 4", text)
+		}
+	}
 }
 
 func TestLocalVolumeUpdates(t *testing.T) {
