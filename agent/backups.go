@@ -9,5 +9,6 @@ func (a *Agent) newBackups() *nodebackup.Service {
 			volumes := a.volumes.Load()
 			return volumes == nil || len(volumes.Users(handle)) > 0
 		},
+		Intact: a.replicas.Intact,
 	})
 }

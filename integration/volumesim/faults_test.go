@@ -31,7 +31,7 @@ func move(to string) func(*world) {
 }
 
 func scenarios() []scenario {
-	return []scenario{
+	return append([]scenario{
 		{"move to the standby", "automatic", move("n2"), "n2"},
 		{"move to a third node", "manual", move("n3"), "n3"},
 		{"canceled and repeated move", "automatic", func(w *world) {
@@ -68,7 +68,7 @@ func scenarios() []scenario {
 			w.locked(func() { w.commitDelay = 0 })
 			time.Sleep(26 * time.Second)
 		}, "n1"},
-	}
+	}, diskScenarios()...)
 }
 
 // fault strikes the host that has reached a step, or the victim if one is named.
@@ -219,6 +219,7 @@ func TestInjectedBugsAreFound(t *testing.T) {
 		{"disarm without the API", "false alarm", "two writers"},
 		{"unconditional transaction", "primary returns during the commit", "two writers"},
 		{"skip Seal", "move to the standby", "lost writes"},
+		{"skip Seal", "lost directory, by hand", "two writers"},
 	} {
 		s := scenarios()[slices.IndexFunc(scenarios(), func(s scenario) bool { return s.name == test.scenario })]
 		var o outcome

@@ -38,6 +38,10 @@ type host struct {
 	down, paused, suspected time.Time
 	// held keeps the process down.
 	held bool
+	// broken is true while the disk returns I/O errors.
+	broken bool
+	// stuck is when the pods can terminate again.
+	stuck time.Time
 	// running has the epoch in which each running pod started.
 	running map[string]int64
 }
@@ -191,6 +195,9 @@ func (h *host) runAgent(ctx context.Context, client *sdk.Client) {
 
 // syncPods starts and stops pods as the agent does, from caches that may be stale.
 func (h *host) syncPods(ctx context.Context, client *sdk.Client, node *replica.Node, volumes *informer.Informer[*corev1.PersistentVolume], pods *informer.Informer[*corev1.Pod]) {
+	if h.left(&h.stuck) > 0 {
+		return
+	}
 	pod, exists := pods.Get(namespace, podName)
 	for _, uid := range h.machine.Users(h.w.names[0]) {
 		if !exists || pod.UID != types.UID(uid) || pod.DeletionTimestamp != nil {

@@ -292,11 +292,15 @@ func (w *world) write() {
 	writers := 0
 	for _, h := range w.hosts {
 		for pod, epoch := range h.running {
-			w.writes++
-			for _, name := range w.names {
-				h.machine.Write(name, strconv.Itoa(w.writes))
+			// A pod whose data is lost stores nothing, but still counts as a writer.
+			stores := h.hasData()
+			if stores {
+				w.writes++
+				for _, name := range w.names {
+					h.machine.Write(name, strconv.Itoa(w.writes))
+				}
 			}
-			if epoch == w.epoch {
+			if stores && epoch == w.epoch {
 				w.last = w.writes
 			}
 			if !h.machine.Connected(pod) {
@@ -306,7 +310,9 @@ func (w *world) write() {
 			if writers++; writers > 1 || epoch < w.epoch {
 				w.violated("two writers: a pod of epoch %d on %s has its network in epoch %d", epoch, h.name, w.epoch)
 			}
-			w.acknowledged = time.Now()
+			if stores {
+				w.acknowledged = time.Now()
+			}
 		}
 	}
 }

@@ -52,7 +52,8 @@ func (d Driver) Stage(_ context.Context, v driver.Volume, _ string) error {
 		return err
 	}
 	if v.Attributes[Made] != "" {
-		return fmt.Errorf("%w: %s is missing. Restore the directory, or delete the PVC to start with an empty volume", driver.ErrLost, path)
+		return fmt.Errorf("%w: %s is missing. Mount the disk or restore the directory if you can. Otherwise "+
+			"`muster volume ls` shows whether a standby or a backup has the data", driver.ErrLost, path)
 	}
 	// Rename into place once the directory is complete.
 	tmp := d.Path(creatingPrefix + v.Handle)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
@@ -26,6 +27,8 @@ type Config struct {
 	Capture func(ctx context.Context, handles []string) ([]snapshot.Tree, func(), error)
 	// Fill is space.Keeper's method.
 	Fill func(ctx context.Context, handle string, size int64, fill func(ctx context.Context, dir string) error) error
+	// Intact, if set, returns a driver.ErrLost for a volume whose directory exists, but is not its data.
+	Intact func(handle string) error
 	// InUse reports whether a pod may be using a volume.
 	InUse func(handle string) bool
 	// Replacing, if set, is called before a volume gets the data of a backup. An error ends the restore.
@@ -100,12 +103,16 @@ func statusOf(err error) error {
 	return status.Error(code, strings.ToValidUTF8(err.Error(), "?"))
 }
 
+func (s *Service) lost(handle string) bool {
+	return s.cfg.Intact != nil && errors.Is(s.cfg.Intact(handle), driver.ErrLost)
+}
+
 func (s *Service) backUp(ctx context.Context, session *remote.Session, volumes []*volumev1.TransferVolume) error {
 	// A volume without a directory is not stored as empty: the node may have lost the data, and an empty snapshot
 	// would displace the good snapshots.
 	var handles []string
 	for _, v := range volumes {
-		if _, err := os.Lstat(s.cfg.Local.Path(v.GetHandle())); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Lstat(s.cfg.Local.Path(v.GetHandle())); !errors.Is(err, fs.ErrNotExist) && !s.lost(v.GetHandle()) {
 			handles = append(handles, v.GetHandle())
 		}
 	}

@@ -115,7 +115,7 @@ func (s *Volumes) Mount(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) 
 	defer s.busy.unlock(src.id())
 	if src.local != nil {
 		if err := s.admit(ctx, pod, src.local); err != nil {
-			return "", err
+			return "", discarded(err, src)
 		}
 		src.local = nil // The record must not retain the object.
 	}
@@ -131,10 +131,7 @@ func (s *Volumes) Mount(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) 
 		return "", err
 	}
 	if err := s.publish(ctx, d, src, at); err != nil {
-		if errors.Is(err, driver.ErrLost) && src.deleting {
-			err = fmt.Errorf("%w, and %w", driver.ErrLost, driver.ErrDiscarded)
-		}
-		return "", err
+		return "", discarded(err, src)
 	}
 	if src.Driver == volumebinding.LocalDriver {
 		s.cfg.Local.SetClaim(src.Volume.Handle, pod.Namespace+"/"+src.Claim)
@@ -146,6 +143,15 @@ func (s *Volumes) Mount(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) 
 	defer s.mu.Unlock()
 	r.ready = true
 	return at.target(s.cfg.Dir), nil
+}
+
+// discarded marks the error of a lost volume whose PVC is being deleted. The PersistentVolume outlives the PVC if
+// another node has a copy.
+func discarded(err error, src source) error {
+	if errors.Is(err, driver.ErrLost) && src.deleting {
+		return fmt.Errorf("%w, and %w", driver.ErrLost, driver.ErrDiscarded)
+	}
+	return err
 }
 
 func (s *Volumes) publish(ctx context.Context, d driver.Driver, src source, at mountKey) error {

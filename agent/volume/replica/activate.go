@@ -16,7 +16,7 @@ import (
 const errMissing = preconditionError("this node has neither the volume's directory nor a complete copy")
 
 // Gate implements persistent.Gate. It admits a pod only to the data of the current epoch on the current
-// primary, and only behind the volume's fence.
+// primary, and only behind the volume's fence. pod is nil for an import or an export, which handle lost data themselves.
 func (n *Node) Gate(ctx context.Context, pod *corev1.Pod, pv *corev1.PersistentVolume) error {
 	v := placedOf(pv)
 	// A volume gets a record under its lock before it is first sent, so no move can have overtaken this mount.
@@ -33,15 +33,20 @@ func (n *Node) Gate(ctx context.Context, pod *corev1.Pod, pv *corev1.PersistentV
 	if v.pv.Annotations[localvolume.AnnotationPromote] == strconv.FormatInt(v.Epoch, 10) {
 		return refusal("the standby of PersistentVolume %s is being promoted", pv.Name)
 	}
-	if r := n.records.get(v.Handle); r.held() && r.UID != v.uid() && v.Epoch == 0 {
-		// An administrator has given the directory a second PersistentVolume. The first one's fence applies.
-		return n.leases.admit(ctx, v.Handle, string(pod.UID))
+	if why := localvolume.DataLost(v.pv); why != "" && pod != nil {
+		return lostError(v, why)
 	}
-	err = n.activate(ctx, v, n.cfg.Mounts.Users(v.Handle))
-	if errors.Is(err, errMissing) && made(v) {
-		return nil // The driver reports the loss.
+	// If an administrator has given the directory a second PersistentVolume, the first one's record and fence apply.
+	if r := n.records.get(v.Handle); !r.held() || r.UID == v.uid() || v.Epoch > 0 {
+		err := n.activate(ctx, v, n.cfg.Mounts.Users(v.Handle))
+		if err != nil && !(errors.Is(err, errMissing) && made(v)) {
+			return err
+		}
 	}
-	if err != nil {
+	if pod == nil {
+		return nil
+	}
+	if err := n.intact(v); err != nil {
 		return err
 	}
 	return n.leases.admit(ctx, v.Handle, string(pod.UID))
@@ -65,16 +70,25 @@ func (n *Node) Activate(ctx context.Context, request *volumev1.ActivateRequest) 
 			return nil, err
 		}
 		// The former primary deletes its data after this response.
-		if has, err := n.cfg.Disk.Has(v.Volume, Live); err != nil || !has || v.primary != n.cfg.Host {
-			return nil, errors.Join(errMissing, err)
+		if v.primary != n.cfg.Host {
+			return nil, errMissing
 		}
-		response.Lineages = append(response.Lineages, n.records.get(v.Handle).Live.Lineage)
+		lineages, err := n.verify([]placed{v})
+		if err != nil {
+			return nil, err
+		}
+		response.Lineages = append(response.Lineages, lineages...)
 	}
 	return response, nil
 }
 
 func (r Record) active(v placed) bool {
 	return r.UID == v.uid() && r.held() && r.Live.Epoch == v.Epoch && !r.Live.Installing
+}
+
+// promotable reports whether the copy is the data of a volume that has just got this node as its primary.
+func (r Record) promotable(v placed) bool {
+	return r.complete() && r.Copy.Epoch < v.Epoch && (!r.held() || r.Live.Epoch <= r.Copy.Epoch)
 }
 
 // hold activates a volume if necessary. v may be stale.
@@ -110,7 +124,7 @@ func (n *Node) activate(ctx context.Context, v placed, pods []string) error {
 	defer n.Changed()
 	defer n.resweep.raise()
 	switch r := n.records.get(v.Handle); {
-	case r.complete() && r.Copy.Epoch < v.Epoch && (!r.held() || r.Live.Epoch <= r.Copy.Epoch):
+	case r.promotable(v):
 		if len(pods) > 0 {
 			return refusal("a pod from an earlier epoch still uses PersistentVolume %s on this node", v.pv.Name)
 		}
@@ -120,7 +134,7 @@ func (n *Node) activate(ctx context.Context, v placed, pods []string) error {
 	case r.Live.Installing:
 		return n.install(ctx, v)
 	}
-	return n.adopt(v)
+	return n.adopt(ctx, v)
 }
 
 // promote replaces the Live directory with the copy.
@@ -161,7 +175,7 @@ func (n *Node) install(ctx context.Context, v placed) error {
 
 // adopt starts a lineage with the Live directory. That happens before a volume is first sent, and after a restore
 // has replaced the data or lowered the epoch.
-func (n *Node) adopt(v placed) error {
+func (n *Node) adopt(ctx context.Context, v placed) error {
 	has, err := n.cfg.Disk.Has(v.Volume, Live)
 	switch {
 	case err != nil:
@@ -175,19 +189,25 @@ func (n *Node) adopt(v placed) error {
 			return err
 		}
 	}
+	if why, err := n.loss(v); why != "" || err != nil {
+		return errors.Join(fmt.Errorf("PersistentVolume %s: %w", v.pv.Name, errMissing), err)
+	}
+	if err := n.disarmUnknownTerm(ctx, v); err != nil {
+		return err
+	}
 	if _, err := n.discardCopy(v, true); err != nil {
 		return err
 	}
 	return n.records.edit(v, func(r *Record) { r.Live = LiveRecord{Lineage: newLineage(), Epoch: v.Epoch} })
 }
 
-// settle finishes an interrupted commit, and forgets a copy whose directory is gone. The copy is locked.
+// settle finishes an interrupted commit, and forgets a copy whose data is gone. The copy is locked.
 func (n *Node) settle(v placed) error {
 	r := n.records.get(v.Handle)
 	if !r.complete() {
 		return nil
 	}
-	has, err := n.cfg.Disk.Has(v.Volume, Copy)
+	has, err := n.hasCopy(v.Handle, r)
 	switch {
 	case err != nil:
 		return err
@@ -198,6 +218,10 @@ func (n *Node) settle(v placed) error {
 			return fmt.Errorf("apply the journal of %s: %w", v.pv.Name, err)
 		}
 	}
+	dir, err := n.cfg.Disk.Inspect(v.Volume, Copy)
+	if err != nil {
+		return err
+	}
 	// This also repeats a failed save, which may have committed a journal that is about to be replaced.
-	return n.records.edit(v, func(r *Record) { r.Copy.Journaled = false })
+	return n.records.edit(v, func(r *Record) { r.Copy.Journaled, r.Copy.Filled = false, !dir.Empty })
 }

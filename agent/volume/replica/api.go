@@ -20,8 +20,14 @@ func (a clusterAPI) Volume(ctx context.Context, name string) (*corev1.Persistent
 }
 
 func (a clusterAPI) Annotate(ctx context.Context, pv *corev1.PersistentVolume, annotations map[string]string) error {
+	values := map[string]any{}
+	for key, value := range annotations {
+		if values[key] = value; value == "" {
+			values[key] = nil
+		}
+	}
 	_, err := sdk.MergePatch[*corev1.PersistentVolume](ctx, a.client, "", pv.Name, "", map[string]any{
-		"metadata": map[string]any{"resourceVersion": pv.ResourceVersion, "annotations": annotations},
+		"metadata": map[string]any{"resourceVersion": pv.ResourceVersion, "annotations": values},
 	})
 	return err
 }

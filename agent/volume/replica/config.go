@@ -4,6 +4,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"time"
@@ -44,6 +45,7 @@ type API interface {
 	// Volume is a linearizable read.
 	Volume(ctx context.Context, name string) (*corev1.PersistentVolume, error)
 	// Annotate adds annotations, provided that the PersistentVolume still has the resource version of pv.
+	// An empty value removes the annotation.
 	Annotate(ctx context.Context, pv *corev1.PersistentVolume, annotations map[string]string) error
 	// SetCondition adds or replaces one condition of a PVC.
 	SetCondition(ctx context.Context, claim *corev1.ObjectReference, condition corev1.PersistentVolumeClaimCondition) error
@@ -84,10 +86,25 @@ const (
 	Nowhere
 )
 
+// Directory describes a volume's directory in one place.
+type Directory struct {
+	Path          string
+	Exists, Empty bool
+	// ID differs for a directory that has replaced another. It is empty if the file system cannot tell.
+	ID string
+}
+
+// ErrDiskFailed means that a file system returns I/O errors, or has become read-only.
+var ErrDiskFailed = errors.New("the disk has failed")
+
 // Disk holds the data. A method that succeeds has made its change durable.
 type Disk interface {
 	// Has reports whether there is a directory in Live or Copy.
 	Has(v Volume, at Place) (bool, error)
+	// Inspect describes the directory in Live or Copy, and writes nothing. The error may be an ErrDiskFailed.
+	Inspect(v Volume, at Place) (Directory, error)
+	// List returns the handles that have a Live directory.
+	List() ([]string, error)
 	// Move atomically moves a directory, never onto data, and returns its new path. It does nothing and returns
 	// "" if there is no directory. Moving a Copy discards its journal.
 	Move(v Volume, from, to Place) (path string, err error)

@@ -96,9 +96,9 @@ func (n *Node) Fence(ctx context.Context, request *volumev1.FenceRequest) (*volu
 			if r.Granted == 0 || r.Granted != ref.GetTerm() {
 				return refusal("node %s has granted no lease for PersistentVolume %s in term %d", n.cfg.Host, ref.GetName(), ref.GetTerm())
 			}
-			if has, err := n.cfg.Disk.Has(Volume{Handle: handle}, Copy); err != nil {
+			if has, err := n.hasCopy(handle, r); err != nil {
 				return err
-			} else if !has || !r.complete() || r.Copy.Epoch != ref.GetEpoch() {
+			} else if !has || r.Copy.Epoch != ref.GetEpoch() {
 				return refusal("node %s has no complete copy of PersistentVolume %s in epoch %d", n.cfg.Host, ref.GetName(), ref.GetEpoch())
 			}
 			r.Revoked = r.Granted

@@ -264,6 +264,9 @@ func (s *leases) disarm(ctx context.Context, handle string, held lease, cause st
 		return refusal("PersistentVolume %s is on node %s", v.pv.Name, v.primary)
 	}
 	if v.armed() && v.Term <= held.term {
+		if s.node.groupLost(v) {
+			return nil // The fence lets the standby take over, even if the pods hang on the disk.
+		}
 		if err := s.node.cfg.API.Annotate(call, v.pv, map[string]string{localvolume.AnnotationDisarmed: strconv.FormatInt(v.Term, 10)}); err != nil {
 			return err
 		}

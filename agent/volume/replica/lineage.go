@@ -36,7 +36,7 @@ func (n *Node) Replacing(handle string) error {
 	}
 	return n.records.update(func(all map[string]Record) error {
 		if r := all[handle]; r.held() {
-			r.Live.Lineage = newLineage()
+			r.Live = LiveRecord{Lineage: newLineage(), Epoch: r.Live.Epoch, Installing: r.Live.Installing}
 			all[handle] = r
 		}
 		return nil

@@ -35,8 +35,8 @@ type Node struct {
 	copies, sends locks
 	// firstCopies and updates limit concurrent transfers. They are separate so that a first copy, which can take
 	// hours, delays no update.
-	firstCopies, updates chan struct{}
-	replan, resweep      signal
+	firstCopies, updates       chan struct{}
+	replan, resweep, reinspect signal
 	// sent holds the last sent of each route.
 	sent sync.Map
 	// reads and renewals measure the links to the servers and to the standbys.
@@ -52,6 +52,11 @@ type note struct {
 	granted, current time.Time
 	// failure and leaseFailure are for Status.
 	failure, leaseFailure string
+	// unreadable is true if the last update of the standby failed with an I/O error of this node, and withdrawn if the
+	// PVC says that this node has no copy.
+	unreadable, withdrawn bool
+	// missed is true once this node, as the primary, has not found the data.
+	missed bool
 }
 
 // New loads the records. If that fails, the Node rejects all work on volumes that have a placement.
@@ -61,7 +66,7 @@ func New(cfg Config) *Node {
 	}
 	n := &Node{
 		cfg: cfg, started: time.Now(), notes: map[string]note{}, replan: make(signal, 1), resweep: make(signal, 1),
-		firstCopies: make(chan struct{}, 2), updates: make(chan struct{}, 4),
+		reinspect: make(signal, 1), firstCopies: make(chan struct{}, 2), updates: make(chan struct{}, 4),
 	}
 	all, err := cfg.Store.Load()
 	if err != nil {
@@ -76,16 +81,18 @@ func New(cfg Config) *Node {
 // Changed must be called when Config.Volumes has changed, and when a pod was added to Config.Pods.
 func (n *Node) Changed() {
 	n.replan.raise()
+	n.reinspect.raise()
 	n.leases.wake.raise()
 }
 
-// Run sends generations, renews leases and removes obsolete copies until ctx ends. Fences stay in place.
+// Run sends generations, renews leases, reports lost data and removes obsolete copies until ctx ends. Fences stay in place.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.copies.drain()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return n.runSenders(ctx) })
 	group.Go(func() error { return n.leases.run(ctx) })
 	group.Go(func() error { return n.runSweeps(ctx) })
+	group.Go(func() error { return n.runInspections(ctx) })
 	return group.Wait()
 }
 
@@ -96,13 +103,14 @@ func (n *Node) Status(_ context.Context, request *volumev1.ReplicaServiceStatusR
 	}
 	response := &volumev1.ReplicaServiceStatusResponse{}
 	for _, ref := range request.GetVolumes() {
-		_, r := n.records.find(ref.GetUid())
+		handle, r := n.records.find(ref.GetUid())
+		complete, _ := n.hasCopy(handle, r)
 		seen := n.noted(ref.GetUid())
 		if r.complete() && !seen.current.IsZero() {
 			r.Copy.Time = max(r.Copy.Time, seen.current.UnixNano())
 		}
 		response.Volumes = append(response.Volumes, &volumev1.ReplicaStatus{
-			Complete: r.complete(), Epoch: r.Copy.Epoch, Sequence: r.Copy.Sequence, CurrentUnixNano: r.Copy.Time,
+			Complete: complete, Epoch: r.Copy.Epoch, Sequence: r.Copy.Sequence, CurrentUnixNano: r.Copy.Time,
 			GrantedTerm: r.Granted, Error: seen.failure, LeaseError: seen.leaseFailure,
 		})
 	}

@@ -4,17 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/process/panics"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
@@ -83,10 +79,14 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 	first := make([]bool, len(group))
 	base := n.records.get(group[0].Handle).Copy.Generation
 	for i, v := range group {
-		if err := n.prepare(ctx, v, refs[i].GetLineage()); err != nil {
+		err := n.prepare(ctx, v, refs[i].GetLineage())
+		r := n.records.get(v.Handle)
+		if has, _ := n.hasCopy(v.Handle, r); !has {
+			n.withdraw(ctx, v)
+		}
+		if err != nil {
 			return err
 		}
-		r := n.records.get(v.Handle)
 		if first[i] = !r.complete(); r.Copy.Generation != base {
 			base = ""
 		}
@@ -112,6 +112,9 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 	generation := rand.Text()
 	if err := n.commit(ctx, group, refs, CopyRecord{Generation: generation, Time: at.UnixNano()}); err != nil {
 		return err
+	}
+	if slices.Contains(first, true) {
+		n.reinspect.raise() // A node with a copy looks more often.
 	}
 	n.report(ctx, group, at)
 	return stream.Send(&volumev1.ReplicateResponse{Generation: generation})
@@ -173,31 +176,14 @@ func (n *Node) Confirm(ctx context.Context, request *volumev1.ConfirmRequest) (*
 	}
 	for _, v := range group {
 		r := n.records.get(v.Handle)
-		has, err := n.cfg.Disk.Has(v.Volume, Copy)
-		if !has || r.UID != v.uid() || !r.complete() || r.Copy.Generation != request.GetGeneration() || r.Copy.Epoch != v.Epoch || r.Copy.Retain != retained(v) {
+		has, err := n.hasCopy(v.Handle, r)
+		if !has {
+			n.withdraw(ctx, v)
+		}
+		if !has || r.UID != v.uid() || r.Copy.Generation != request.GetGeneration() || r.Copy.Epoch != v.Epoch || r.Copy.Retain != retained(v) {
 			return &volumev1.ConfirmResponse{}, err
 		}
 	}
 	n.report(ctx, group, at)
 	return &volumev1.ConfirmResponse{Current: true}, nil
-}
-
-// report publishes that the copies equalled the volumes at a time.
-func (n *Node) report(ctx context.Context, group []placed, at time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	for _, v := range group {
-		n.note(v.uid(), func(seen *note) { seen.current, seen.failure = at, "" })
-		if v.Standby != n.cfg.Host || v.pv.Spec.ClaimRef == nil || v.pv.Status.Phase == corev1.VolumeReleased {
-			continue
-		}
-		err := n.cfg.API.SetCondition(ctx, v.pv.Spec.ClaimRef, corev1.PersistentVolumeClaimCondition{
-			Type: localvolume.ConditionStandby, Status: corev1.ConditionTrue, Reason: "Replicated",
-			Message:       fmt.Sprintf("Node %s has a copy of the volume as of the last probe time", n.cfg.Host),
-			LastProbeTime: metav1.NewTime(at), LastTransitionTime: metav1.NewTime(time.Unix(0, n.records.get(v.Handle).Copy.Since)),
-		})
-		if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-			n.cfg.Logger.Warn("updating the standby condition of a PVC failed", "volume", v.pv.Name, "error", err)
-		}
-	}
 }

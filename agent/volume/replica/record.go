@@ -33,6 +33,11 @@ type LiveRecord struct {
 	Epoch int64 `json:"epoch"`
 	// Installing is true if the data may still be in the copy's directory.
 	Installing bool `json:"installing,omitempty"`
+	// Directory is the Directory.ID, Filled is true once the directory was seen with content, and Emptied once it was
+	// seen without content afterwards. An agent that does not know these fields drops them, and they are learned again.
+	Directory string `json:"directory,omitempty"`
+	Filled    bool   `json:"filled,omitempty"`
+	Emptied   bool   `json:"emptied,omitempty"`
 }
 
 // CopyRecord describes a complete copy.
@@ -50,6 +55,8 @@ type CopyRecord struct {
 	Time  int64 `json:"time"`
 	// Retain is true if the data must outlive the PersistentVolume.
 	Retain bool `json:"retain,omitempty"`
+	// Filled is true if the generation has been applied, and is not empty.
+	Filled bool `json:"filled,omitempty"`
 }
 
 func (r Record) held() bool     { return r.Live.Lineage != "" }

@@ -56,7 +56,9 @@ func (n *Node) retire(v placed, lineage string) (kept string, err error) {
 	}
 	superseded := func(own string) bool { return !v.Former[i].Diverged && !v.filling() && descends(lineage, own) }
 	receives := slices.Contains(v.targets(), n.cfg.Host)
-	if kept, err = n.retireLive(v, superseded(n.records.get(v.Handle).Live.Lineage), receives); err != nil || receives {
+	// A directory that returns with a lost disk has the writes that the promotion left behind.
+	liveSuperseded := superseded(n.records.get(v.Handle).Live.Lineage) && !slices.Contains(v.Lost, n.cfg.Host)
+	if kept, err = n.retireLive(v, liveSuperseded, receives); err != nil || receives {
 		return kept, err
 	}
 	keptCopy, err := n.discardCopy(v, !superseded(n.records.get(v.Handle).Copy.Lineage))

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -39,6 +40,7 @@ func (n *Node) lastSent(j job) sent {
 
 func (n *Node) runJob(ctx context.Context, j job) {
 	defer n.sent.Delete(j.route())
+	defer n.noteUnreadable(j, nil)
 	for retry, failures := firstRetry, 0; ; {
 		start := time.Now()
 		paused, err := n.update(ctx, j)
@@ -46,6 +48,7 @@ func (n *Node) runJob(ctx context.Context, j job) {
 			return
 		}
 		n.noteTransfer(j.group, err)
+		n.noteUnreadable(j, err)
 		// A transfer that takes longer than the interval must not pause the pods back to back.
 		wait := max(j.interval-time.Since(start), j.interval/4)
 		if err == nil {
@@ -70,6 +73,16 @@ func (n *Node) runJob(ctx context.Context, j job) {
 		}
 		if sleep(ctx, wait) != nil {
 			return
+		}
+	}
+}
+
+// noteUnreadable remembers whether an I/O error of this node keeps a standby from being updated. Errors of the
+// receiver arrive as text.
+func (n *Node) noteUnreadable(j job, err error) {
+	for _, v := range j.group {
+		if v.Standby == j.target {
+			n.note(v.uid(), func(seen *note) { seen.unreadable = errors.Is(err, syscall.EIO) })
 		}
 	}
 }
@@ -120,7 +133,7 @@ func (n *Node) Seal(ctx context.Context, request *volumev1.SealRequest) (*volume
 			if len(pods) > 0 {
 				return refusal("a pod on node %s still uses PersistentVolume %s", n.cfg.Host, v.pv.Name)
 			}
-			if v, err = n.read(ctx, ref); err != nil {
+			if v, err = n.read(ctx, ref); err != nil || request.GetSkipTransfer() {
 				return err
 			}
 			return n.activate(ctx, v, nil)
@@ -129,6 +142,9 @@ func (n *Node) Seal(ctx context.Context, request *volumev1.SealRequest) (*volume
 			return nil, err
 		}
 		j.group = append(j.group, v)
+	}
+	if request.GetSkipTransfer() {
+		return &volumev1.SealResponse{}, nil
 	}
 	slices.SortFunc(j.group, byHandle)
 	if _, err := n.send(ctx, j, true); err != nil {
@@ -145,7 +161,11 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, _ erro
 		return false, err
 	}
 	defer release()
-	stream, accepted, err := n.open(ctx, j)
+	lineages, err := n.verify(j.group)
+	if err != nil {
+		return false, err
+	}
+	stream, accepted, err := n.open(ctx, j, lineages)
 	if err != nil {
 		return false, err
 	}
@@ -170,6 +190,13 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, _ erro
 		return true, err
 	}
 	defer capture.Release()
+	captured, err := n.verify(j.group)
+	if err != nil {
+		return true, err
+	}
+	if !slices.Equal(captured, lineages) {
+		return true, refusal("a volume's directory was replaced during the transfer")
+	}
 	generation, err := transfer(ctx, stream, capture, len(j.group))
 	if err == nil && !final {
 		n.sent.Store(j.route(), sent{capture, generation})
@@ -180,10 +207,12 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, _ erro
 }
 
 // open starts a stream, and waits until the target has accepted it.
-func (n *Node) open(ctx context.Context, j job) (_ volumev1.ReplicaService_ReplicateClient, accepted *volumev1.ReplicateResponse, _ error) {
+func (n *Node) open(ctx context.Context, j job, lineages []string) (
+	_ volumev1.ReplicaService_ReplicateClient, accepted *volumev1.ReplicateResponse, _ error,
+) {
 	refs := each(j.group, placed.ref)
-	for i, v := range j.group {
-		refs[i].Lineage = n.records.get(v.Handle).Live.Lineage
+	for i, ref := range refs {
+		ref.Lineage = lineages[i]
 	}
 	peer, err := n.cfg.Peer(j.target)
 	if err != nil {

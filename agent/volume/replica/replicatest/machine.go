@@ -18,10 +18,10 @@ import (
 
 // Machine is a disk and a kernel, which outlive a replica.Node. A volume's content is a string.
 type Machine struct {
-	mu          sync.Mutex
-	records     map[string]replica.Record
-	content     map[location]string
-	journals    map[string]string
+	mu sync.Mutex
+	disk
+	unplugged   disk
+	broken      bool
 	aside       []string
 	users       map[string][]string
 	deadlines   map[string]time.Time
@@ -40,7 +40,7 @@ const Torn = "(torn)"
 // NewMachine returns an empty machine.
 func NewMachine() *Machine {
 	return &Machine{
-		content: map[location]string{}, journals: map[string]string{}, users: map[string][]string{},
+		disk: newDisk(), users: map[string][]string{},
 		deadlines: map[string]time.Time{}, hostNetwork: map[string]bool{}, locks: map[string]chan struct{}{},
 	}
 }
@@ -154,20 +154,20 @@ func (p process) change(name string, f func()) error {
 
 func (p process) Load() (records map[string]replica.Record, _ error) {
 	p.do(func() { records = maps.Clone(p.records) })
-	return records, nil
+	return records, p.fault()
 }
 
 func (p process) Save(records map[string]replica.Record) error {
-	return p.change("save", func() { p.records = records })
+	return p.store("save", func() { p.records = records })
 }
 
 func (p process) Has(v replica.Volume, at replica.Place) (bool, error) {
 	_, exists := p.Read(v.Handle, at)
-	return exists, nil
+	return exists, p.fault()
 }
 
 func (p process) Move(v replica.Volume, from, to replica.Place) (path string, failed error) {
-	err := p.change("move", func() {
+	err := p.store("move", func() {
 		content, exists := p.content[location{v.Handle, from}]
 		switch {
 		case !exists && from != replica.Nowhere:
@@ -196,14 +196,14 @@ func (p process) Receive(_ context.Context, v replica.Volume, first bool, peer i
 	if first {
 		return p.writeCopy(v.Handle, content)
 	}
-	return p.change("journal", func() { p.journals[v.Handle] = content })
+	return p.store("journal", func() { p.journals[v.Handle] = content })
 }
 
 func (p process) writeCopy(handle, content string) error {
-	if err := p.change("tear", func() { p.content[location{handle, replica.Copy}] = Torn }); err != nil {
+	if err := p.store("tear", func() { p.content[location{handle, replica.Copy}] = Torn }); err != nil {
 		return err
 	}
-	return p.change("write", func() {
+	return p.store("write", func() {
 		p.content[location{handle, replica.Copy}] = content
 		delete(p.journals, handle)
 	})
@@ -248,7 +248,7 @@ type capture struct {
 
 func (p process) Capture(_ context.Context, handles []string, _ replica.Capture) (replica.Capture, error) {
 	c := capture{machine: p.Machine, handles: handles}
-	err := p.change("capture", func() { c.contents = c.current() })
+	err := p.store("capture", func() { c.contents = c.current() })
 	if err == nil && len(c.contents) < len(handles) {
 		err = errors.New("the volume has no data on this node")
 	}

@@ -1,0 +1,69 @@
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/replica"
+)
+
+// List implements replica.Disk.
+func (d Disk) List() ([]string, error) { return d.Local.Volumes() }
+
+// Inspect implements replica.Disk.
+func (d Disk) Inspect(v replica.Volume, at replica.Place) (replica.Directory, error) {
+	if err := directory.CheckHandle(v.Handle); err != nil {
+		return replica.Directory{}, err
+	}
+	dir := replica.Directory{Path: d.path(v, at)}
+	err := inspect(&dir)
+	var errno unix.Errno
+	if !errors.As(err, &errno) {
+		return dir, err
+	}
+	switch errno {
+	case unix.ENOENT, unix.ENOTDIR:
+		return replica.Directory{Path: dir.Path}, nil
+	case unix.EIO, unix.EROFS, unix.EUCLEAN, unix.EBADMSG, unix.ESTALE, unix.ENOTCONN, unix.ENODEV, unix.ENXIO:
+		return dir, fmt.Errorf("%w: %s: %w", replica.ErrDiskFailed, dir.Path, errno)
+	}
+	return dir, err
+}
+
+func inspect(dir *replica.Directory) error {
+	f, err := os.OpenFile(dir.Path, os.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	fd := int(f.Fd())
+	// After an error, ext4 becomes read-only or shuts down, but still lists directories from its caches.
+	var fs unix.Statfs_t
+	if err := unix.Fstatfs(fd, &fs); err != nil {
+		return err
+	}
+	if fs.Flags&unix.ST_RDONLY != 0 {
+		return unix.EROFS
+	}
+	if _, err := unix.Fgetxattr(fd, "user.muster", nil); errors.Is(err, unix.EIO) {
+		return err
+	}
+	names, err := f.Readdirnames(2)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	dir.Exists = true
+	dir.Empty = len(names) == 0 || slices.Equal(names, []string{"lost+found"})
+	// A new directory often gets the inode number of a deleted one, but never its birth time.
+	var stat unix.Statx_t
+	if unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &stat) == nil && stat.Mask&unix.STATX_BTIME != 0 {
+		dir.ID = fmt.Sprintf("%d.%09d", stat.Btime.Sec, stat.Btime.Nsec)
+	}
+	return nil
+}

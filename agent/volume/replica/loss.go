@@ -1,0 +1,221 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/volumebinding"
+)
+
+const (
+	// inspectInterval is how often a node with a standby or a copy looks at its directories, and idleInspectInterval
+	// how often any other node does.
+	inspectInterval     = 10 * time.Second
+	idleInspectInterval = time.Minute
+	// inspectTimeout bounds the API calls for one volume.
+	inspectTimeout = 10 * time.Second
+	// maxLoss bounds the text of the annotation.
+	maxLoss = 256
+)
+
+// runInspections reports the data that this node has lost, and sets aside data that has returned too late.
+func (n *Node) runInspections(ctx context.Context) error {
+	examined := map[string]bool{}
+	for {
+		interval := idleInspectInterval
+		own := map[string]bool{}
+		for _, pv := range n.cfg.Volumes() {
+			if v := placedOf(pv); v.primary == n.cfg.Host {
+				own[v.Handle] = true
+				n.inspect(ctx, v)
+				if v.Standby != "" {
+					interval = inspectInterval
+				}
+			}
+		}
+		for handle, r := range n.records.all() {
+			if r.complete() {
+				interval = inspectInterval
+				n.inspectCopy(ctx, handle, r)
+			}
+		}
+		examined = n.examineStrays(ctx, own, examined)
+		// The wakeup is shared with idle groups.
+		if err := n.reinspect.wait(ctx, time.Until(time.Now().Truncate(interval).Add(interval))); err != nil {
+			return err
+		}
+	}
+}
+
+// inspect keeps a volume's annotation AnnotationDataLost true. v may be stale.
+func (n *Node) inspect(ctx context.Context, v placed) {
+	if v.pv.DeletionTimestamp != nil && !slices.Contains(v.pv.Finalizers, volumebinding.VolumeProtection) {
+		return // The provisioner is deleting the data.
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	if err := n.reportLoss(ctx, v); err != nil {
+		n.cfg.Logger.Debug("reporting the state of a volume's data failed", "volume", v.pv.Name, "error", err)
+	}
+}
+
+func (n *Node) reportLoss(ctx context.Context, v placed) error {
+	why, err := n.verdict(v)
+	if err != nil || why == v.pv.Annotations[localvolume.AnnotationDataLost] {
+		return err
+	}
+	// The write is conditional on this read, so the second look at the disk is at the current placement's data.
+	if v, err = n.read(ctx, v.ref()); err != nil {
+		return err
+	}
+	if why, err = n.verdict(v); err != nil || why == v.pv.Annotations[localvolume.AnnotationDataLost] {
+		return err
+	}
+	if why != "" {
+		n.warn(v, "VolumeDataLost", "Node %s has lost the volume's data: %s. %s", n.cfg.Host, why, localvolume.LossAdvice(v.pv))
+	}
+	return n.cfg.API.Annotate(ctx, v.pv, map[string]string{localvolume.AnnotationDataLost: why})
+}
+
+// verdict is loss, and also counts files that cannot be read for the standby.
+func (n *Node) verdict(v placed) (why string, err error) {
+	if why, err = n.loss(v); why == "" && n.noted(v.uid()).unreadable {
+		why = "reading the volume's files fails with an I/O error"
+	}
+	return why[:min(len(why), maxLoss)], err
+}
+
+// loss returns why this node lacks the data of a volume whose primary it is, or "". An error means that it cannot tell.
+func (n *Node) loss(v placed) (why string, _ error) {
+	r := n.records.get(v.Handle)
+	if r.UID != v.uid() {
+		r = Record{}
+	}
+	switch {
+	case v.filling(), !made(v) && v.Epoch == 0, r.Live.Installing, r.promotable(v):
+		return "", nil
+	case r.held() && r.Live.Epoch < v.Epoch:
+		return fmt.Sprintf("the disk has the data of epoch %d, but the volume is in epoch %d", r.Live.Epoch, v.Epoch), nil
+	}
+	dir, why, err := n.look(v.Volume, r.Live)
+	if why != "" || err != nil {
+		n.note(v.uid(), func(seen *note) { seen.missed = true })
+		return why, err
+	}
+	if dir.Empty && r.Live.Directory == "" && v.Standby != "" && localvolume.DataLost(v.pv) != "" {
+		return lossReplaced, nil // The records were lost with the directory.
+	}
+	if r.active(v) {
+		// A full disk must not make intact data unavailable. A sender fails in verify.
+		_ = n.track(v, r.Live, dir)
+	}
+	return "", nil
+}
+
+const lossReplaced = "the volume's directory was replaced by an empty directory"
+
+// look inspects a Live directory, and returns why it is not usable as the recorded one.
+func (n *Node) look(v Volume, live LiveRecord) (dir Directory, why string, err error) {
+	dir, err = n.cfg.Disk.Inspect(v, Live)
+	switch {
+	case errors.Is(err, ErrDiskFailed):
+		return dir, err.Error(), nil
+	case err != nil:
+		return dir, "", err
+	case !dir.Exists:
+		return dir, dir.Path + " is missing", nil
+	case dir.Empty && live.replacedBy(dir):
+		return dir, lossReplaced, nil
+	}
+	return dir, "", nil
+}
+
+func (l LiveRecord) replacedBy(dir Directory) bool {
+	return l.Directory != "" && dir.ID != "" && l.Directory != dir.ID
+}
+
+// track records what a Live directory looks like. Another directory starts a new lineage, so that the standby keeps
+// its copy. So does an emptied directory, but only once, because some applications empty their volume all the time.
+func (n *Node) track(v placed, was LiveRecord, dir Directory) error {
+	next := was
+	emptied := was.Filled && dir.Empty && !was.Emptied
+	if emptied || was.replacedBy(dir) {
+		next.Lineage = newLineage()
+	}
+	next.Directory, next.Filled, next.Emptied = dir.ID, was.Filled || !dir.Empty, was.Emptied || emptied
+	if next == was {
+		return nil
+	}
+	return n.records.update(func(all map[string]Record) error {
+		if r := all[v.Handle]; r.Live == was {
+			r.Live = next
+			all[v.Handle] = r
+		}
+		return nil
+	})
+}
+
+// verify returns the lineages of active volumes, or an error if the data of one is lost.
+func (n *Node) verify(group []placed) (lineages []string, _ error) {
+	for _, v := range group {
+		live := n.records.get(v.Handle).Live
+		dir, why, err := n.look(v.Volume, live)
+		if why != "" {
+			n.reinspect.raise()
+			return nil, refusal("the data of PersistentVolume %s is lost: %s", v.pv.Name, why)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if err := n.track(v, live, dir); err != nil {
+			return nil, err
+		}
+		lineages = append(lineages, n.records.get(v.Handle).Live.Lineage)
+	}
+	return lineages, nil
+}
+
+// Intact returns a driver.ErrLost if this node is the primary of a volume and has lost its data.
+func (n *Node) Intact(handle string) error {
+	for _, pv := range n.cfg.Volumes() {
+		if v := placedOf(pv); v.primary == n.cfg.Host && v.Handle == handle {
+			return n.intact(v)
+		}
+	}
+	return nil
+}
+
+func (n *Node) intact(v placed) error {
+	why, err := n.loss(v)
+	if why == "" {
+		return err
+	}
+	n.reinspect.raise()
+	return lostError(v, why)
+}
+
+func lostError(v placed, why string) error {
+	return fmt.Errorf("%w: %s. %s", driver.ErrLost, why, localvolume.LossAdvice(v.pv))
+}
+
+// groupLost reports whether this node has reported the loss of a volume, or of another volume of its group.
+func (n *Node) groupLost(v placed) bool {
+	return localvolume.DataLost(v.pv) != "" || v.Group != "" && slices.ContainsFunc(n.replicated(), func(other placed) bool {
+		return other.Group == v.Group && localvolume.DataLost(other.pv) != ""
+	})
+}
+
+// disarmUnknownTerm is for data that has returned without its record. The primary may have used its first lease of
+// the term already.
+func (n *Node) disarmUnknownTerm(ctx context.Context, v placed) error {
+	if !v.armed() || !n.noted(v.uid()).missed {
+		return nil
+	}
+	return n.cfg.API.Annotate(ctx, v.pv, map[string]string{localvolume.AnnotationDisarmed: strconv.FormatInt(v.Term, 10)})
+}

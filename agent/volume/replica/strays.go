@@ -1,0 +1,64 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+)
+
+// examineStrays sets aside the directories that have returned with their disk after the volume got another primary.
+// It takes and returns the handles that need no further look, because each look is an API call.
+func (n *Node) examineStrays(ctx context.Context, own, examined map[string]bool) map[string]bool {
+	handles, _ := n.cfg.Disk.List() // The inspection of each volume reports a disk that fails.
+	next := map[string]bool{}
+	for _, handle := range handles {
+		if !own[handle] {
+			next[handle] = examined[handle] || n.examineStray(ctx, handle)
+		}
+	}
+	return next
+}
+
+func (n *Node) examineStray(ctx context.Context, handle string) (done bool) {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	err := n.cfg.Mounts.Locked(ctx, handle, func(pods []string) error {
+		r := n.records.get(handle)
+		pv, err := n.cfg.API.Volume(ctx, cmp.Or(r.Name, handle))
+		if err != nil {
+			done = apierrors.IsNotFound(err) || apierrors.IsForbidden(err) // The provisioner reports an orphan.
+			return err
+		}
+		v := placedOf(pv)
+		if len(pods) > 0 || v.primary == n.cfg.Host || v.former(n.cfg.Host) >= 0 || v.filling() {
+			return nil
+		}
+		outdated := slices.Contains(v.Lost, n.cfg.Host)
+		if r.held() {
+			// After a restore of the cluster, the directory can be ahead of the PersistentVolume.
+			outdated = r.UID == v.uid() && r.Live.Epoch < v.Epoch && !r.Live.Installing
+		}
+		if outdated && v.Handle == handle {
+			err = n.setStrayAside(v)
+		}
+		done = err == nil
+		return err
+	})
+	if err != nil && !done {
+		n.cfg.Logger.Debug("examining a directory without a volume failed", "handle", handle, "error", err)
+	}
+	return done
+}
+
+func (n *Node) setStrayAside(v placed) error {
+	if _, err := n.setAside(v, Live); err != nil || !n.records.get(v.Handle).held() {
+		return err
+	}
+	n.leases.forget(v.Handle)
+	if r := n.records.get(v.Handle); !r.complete() && !slices.Contains(v.targets(), n.cfg.Host) {
+		return n.forget(v)
+	}
+	return n.records.edit(v, func(r *Record) { r.Live, r.Fenced = LiveRecord{}, false })
+}
