@@ -25,7 +25,9 @@ import (
 
 const (
 	statusTimeout = 5 * time.Second
-	fenceTimeout  = 2 * model.LeaseDuration
+	// proofTimeout applies to the calls that read the API, but copy no data.
+	proofTimeout = 30 * time.Second
+	fenceTimeout = 2 * model.LeaseDuration
 	// transferTimeout applies to the calls that copy or delete data. The failure of a node cancels them sooner.
 	transferTimeout = time.Hour
 	// maxMessage bounds the text from an agent that ends up in an annotation.
@@ -101,21 +103,22 @@ func (c *Controller) connected(host string, use func(volumev1.ReplicaServiceClie
 // invoke performs a call. Activate stores the primary's lineages in refs, for the step's Retire.
 func invoke(ctx context.Context, agent volumev1.ReplicaServiceClient, call Call, volumes []*corev1.PersistentVolume, refs []*volumev1.ReplicaVolume) (err error) {
 	timeout := transferTimeout
-	if call.Method == Fence {
+	switch call.Method {
+	case Fence:
 		timeout = fenceTimeout
+	case Alive, Unused:
+		timeout = proofTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	switch call.Method {
-	case Alive:
-		_, err = statusOf(ctx, agent, volumes)
 	case HasCopy, Receives:
 		err = hasCopy(ctx, agent, volumes, call.Method == Receives)
-	case Seal:
-		_, err = agent.Seal(ctx, &volumev1.SealRequest{Volumes: refs, Target: decode(volumes[0]).target()})
+	case Seal, Unused:
+		_, err = agent.Seal(ctx, &volumev1.SealRequest{Volumes: refs, Target: decode(volumes[0]).target(), SkipTransfer: call.Method == Unused})
 	case Fence:
 		_, err = agent.Fence(ctx, &volumev1.FenceRequest{Volumes: refs})
-	case Activate:
+	case Activate, Alive:
 		var response *volumev1.ActivateResponse
 		if response, err = agent.Activate(ctx, &volumev1.ActivateRequest{Volumes: refs}); len(response.GetLineages()) == len(refs) {
 			for i, ref := range refs {

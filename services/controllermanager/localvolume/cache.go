@@ -64,7 +64,22 @@ func (c cache) groups(namespace string) []Group {
 	if !c.manages(namespace) {
 		return nil
 	}
-	return Groups(c.Volumes.ByIndex(namespaceIndex, namespace), c.users)
+	groups := Groups(c.Volumes.ByIndex(namespaceIndex, namespace), c.users)
+	claim := func(name string) *corev1.PersistentVolumeClaim {
+		found, _ := c.Claims.Get(namespace, name)
+		return found
+	}
+	for i, g := range groups {
+		for _, pod := range g.Pods {
+			groups[i].Held = append(groups[i].Held, volumebinding.HeldBy(pod, claim, c.volume)...)
+		}
+	}
+	return groups
+}
+
+func (c cache) volume(name string) *corev1.PersistentVolume {
+	found, _ := c.Volumes.Get("", name)
+	return found
 }
 
 // claim returns the PVC that a volume is bound to, or nil.

@@ -57,11 +57,11 @@ func (c *Controller) Inputs() []controller.Input {
 			}
 			return c.ifManaged(namespaceOf(pv))
 		}),
-		// No decision reads more of a PVC than its UID, and each standby updates its PVC once per interval.
+		// No decision reads more of a PVC than whether it was deleted, and each standby updates its PVC once per interval.
 		controller.Reads[*corev1.PersistentVolumeClaim](),
 		controller.News("added and deleted PVCs", func(add func(controller.Request)) func() {
 			return c.cache.Claims.OnChange(func(old, now *corev1.PersistentVolumeClaim) {
-				if old == nil || now == nil || old.UID != now.UID {
+				if old == nil || now == nil || old.UID != now.UID || !old.DeletionTimestamp.Equal(now.DeletionTimestamp) {
 					for _, request := range c.ifManaged(cmp.Or(now, old).Namespace) {
 						add(request)
 					}
@@ -149,7 +149,7 @@ func (s Step) key() string {
 	for _, pv := range s.Write {
 		fmt.Fprint(&b, " ", pv.Annotations[model.AnnotationPlacement])
 	}
-	for _, pods := range [][]*corev1.Pod{s.Evict, s.Delete} {
+	for _, pods := range [][]*corev1.Pod{s.Evict, s.Stop, s.Delete} {
 		for _, pod := range pods {
 			fmt.Fprint(&b, " ", pod.UID)
 		}

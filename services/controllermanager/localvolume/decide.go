@@ -34,12 +34,14 @@ type Method string
 
 // The methods. Those without a comment are the RPCs of ReplicaService.
 const (
-	// Alive succeeds if the agent responds.
+	// Alive succeeds if the primary's agent responds, and has the data.
 	Alive Method = "Alive"
 	// HasCopy succeeds if the node has complete copies of the current epoch.
 	HasCopy Method = "HasCopy"
 	// Receives is HasCopy, but fails while the node's disk is too full to update the copies.
 	Receives Method = "Receives"
+	// Unused is Seal without the transfer.
+	Unused   Method = "Unused"
 	Seal     Method = "Seal"
 	Fence    Method = "Fence"
 	Activate Method = "Activate"
@@ -65,6 +67,8 @@ type Step struct {
 	// Evict lists pods to evict. With DryRun, the step only checks their disruption budgets.
 	Evict  []*corev1.Pod
 	DryRun bool
+	// Stop lists pods to delete gracefully, regardless of their disruption budgets.
+	Stop []*corev1.Pod
 	// Write and Delete form one transaction, which fails if a volume has changed. Delete is forced.
 	Write  []*corev1.PersistentVolume
 	Delete []*corev1.Pod
@@ -98,6 +102,9 @@ func Decide(g Group, cluster Cluster, now time.Time) []Step {
 		d.volumes = append(d.volumes, decode(pv))
 	}
 	steps, busy := d.promotion()
+	if !busy && d.some(volume.doomed) {
+		return d.release()
+	}
 	if !busy {
 		steps, busy = d.move()
 	}
@@ -168,7 +175,7 @@ func (d *decision) podsOn(host string) []*corev1.Pod {
 
 // cleanUp activates the volumes of a new primary, and retires the former nodes.
 func (d *decision) cleanUp() (steps []Step) {
-	if !ready(d.node) {
+	if !ready(d.node) || d.lost() {
 		return nil
 	}
 	// A former node gives up its data only after the primary has confirmed that it has the volume.

@@ -60,6 +60,12 @@ func down(host string) func(*world) {
 	return func(w *world) { w.nodes[host].Status.Conditions[0].Status = corev1.ConditionUnknown }
 }
 
+func leaving(host string) func(*world) {
+	return func(w *world) {
+		w.nodes[host].Spec.Unschedulable, w.nodes[host].Annotations = true, map[string]string{model.AnnotationNoStandbys: "true"}
+	}
+}
+
 // volume builds a volume of 5 bytes on node a from "KEY=VALUE...", where keys lack their domain.
 func volume(name, text string) *corev1.PersistentVolume {
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{UID: types.UID(name)}}
@@ -91,6 +97,7 @@ func TestDecide(t *testing.T) {
 		automatic = `standby=true failover=automatic placement={"standby":"b","term":1} `
 		armed     = `standby=true failover=automatic placement={"standby":"b","term":2,"armed":true} `
 		stopping  = `standby=true placement={"standby":"b","term":1,"move":{"to":"b","stopping":true}} `
+		lost      = `data-lost=gone `
 		promoted  = `evict=0 delete=1 b{epoch:1,term:%d,former:[{node:a,diverged:true}]}$`
 	)
 	cordonEvicted := func(w *world) { w.nodes["a"].Spec.Unschedulable, w.pod.Spec.NodeName = true, "" }
@@ -135,6 +142,19 @@ func TestDecide(t *testing.T) {
 			down("a")(w)
 			w.nodes["a"].Spec.Taints = []corev1.Taint{{Key: corev1.TaintNodeOutOfService}}
 		}, fmt.Sprintf(promoted, 2)},
+
+		"lost, manual":           {manual + lost, nil, ``},
+		"lost keeps its standby": {lost + `placement={"standby":"b"}`, nil, ``},
+		"lost, standby down":     {manual + lost, down("b"), ``},
+		"lost cannot move":       {manual + lost + `move-to=b`, nil, `The move failed: node a has lost the data: gone`},
+		"lost, requested":        {manual + `promote=lost-0|` + manual + lost, nil, `0s [{HasCopy b}] evict=0 delete=0 a{standby:b,term:1,move:{to:b,stopping:true}`},
+		"lost, automatic":        {armed + lost + `disarmed=2`, nil, `15s [{HasCopy b}] evict=0 delete=0 a{standby:b,term:2,armed:true,move:{to:b,stopping:true}}$`},
+		"lost, leased":           {armed + lost, nil, `[{Fence b}] evict=0 delete=1 b{epoch:1,term:3,former:[{node:a,diverged:true}],lost:[a]}$`},
+		"lost, stopped":          {stopping + lost + `promote=0`, func(w *world) { w.pod.DeletionTimestamp = &metav1.Time{} }, `[{Unused a} {HasCopy b}] evict=0 delete=1 b{`},
+		"lost, then down":        {stopping + lost + `promote=lost-0`, down("a"), `a{standby:b,term:1,problem:The promotion failed: node a is no longer Ready`},
+		"data returns":           {stopping + `promote=lost-0`, nil, `a{standby:b,term:1,problem:The promotion failed: node a is Ready`},
+		"standby leaves":         {manual, leaving("b"), `0s [{Alive a}] evict=0 delete=0 a{standby:c,`},
+		"last standby leaves":    {manual, func(w *world) { leaving("b")(w); down("c")(w) }, `[{Alive a}] evict=0 delete=0 a{term:2,former:[{node:b}]}$`},
 
 		"starts":          {`move-to=c|`, nil, `a{move:{to:c},group:pvc-0}c a{move:{to:c},group:pvc-0}$`},
 		"prefers standby": {`move-to=* placement={"standby":"c"}`, nil, `move:{to:c}`},

@@ -16,6 +16,8 @@ type Group struct {
 	Volumes []*corev1.PersistentVolume
 	// Pods use the volumes and have not terminated. They may be unscheduled.
 	Pods []*corev1.Pod
+	// Held are the deleted PVCs, of any kind of volume, that would disappear with the pods.
+	Held []volumebinding.Held
 }
 
 // Groups partitions the local volumes of a namespace. users returns the pods of a volume.
@@ -25,6 +27,9 @@ func Groups(volumes []*corev1.PersistentVolume, users func(*corev1.PersistentVol
 	var groups []Group
 	for _, members := range model.Partition(slices.SortedFunc(slices.Values(volumes), byName), func(pv *corev1.PersistentVolume) (links []link) {
 		host, p := volumebinding.LocalHost(pv), model.PlacementOf(pv)
+		if decode(pv).doomed() {
+			return nil
+		}
 		pods[pv.Name] = users(pv)
 		for _, pod := range pods[pv.Name] {
 			links = append(links, link{host: host, pod: pod.Name})
@@ -72,6 +77,8 @@ func (v volume) filling() bool {
 	return waiting
 }
 
+func (v volume) lost() bool { return model.DataLost(v.PersistentVolume) != "" }
+
 // leased reports whether the primary's pods depend on the standby's lease.
 func (v volume) leased() bool { return v.Armed && !model.Disarmed(v.PersistentVolume) }
 
@@ -104,6 +111,7 @@ func (v volume) edit(change func(*volume)) *corev1.PersistentVolume {
 	}
 	next.forget(volumebinding.LocalHost(next.PersistentVolume))
 	next.Former = next.Former[max(0, len(next.Former)-maxFormer):]
+	next.Lost = next.Lost[max(0, len(next.Lost)-maxFormer):]
 	model.SetPlacement(next.PersistentVolume, next.Placement)
 	return next.PersistentVolume
 }
@@ -121,6 +129,8 @@ func (v *volume) handOver(host string, diverged bool) {
 	if v.Standby == host {
 		v.Standby = ""
 	}
+	v.Lost = slices.DeleteFunc(v.Lost, func(lost string) bool { return lost == host })
+	delete(v.Annotations, model.AnnotationDataLost)
 	delete(v.Annotations, model.AnnotationMoveTo)
 	delete(v.Annotations, model.AnnotationPromote)
 }

@@ -90,6 +90,14 @@ func (d *decision) immovable() string {
 	if d.node == nil {
 		return fmt.Sprintf("node %s has been deleted", d.host)
 	}
+	for _, v := range d.volumes {
+		if v.lost() {
+			return fmt.Sprintf("node %s has lost the data: %s. %s", d.host, model.DataLost(v.PersistentVolume), model.LossAdvice(v.PersistentVolume))
+		}
+	}
+	if len(d.Held) > 0 {
+		return d.Held[0].String()
+	}
 	for _, pod := range d.running() {
 		if metav1.GetControllerOfNoCopy(pod) == nil {
 			return fmt.Sprintf("no controller would recreate pod %s; delete the pod first", pod.Name)
@@ -104,7 +112,7 @@ func (d *decision) immovable() string {
 		}
 	}
 	if other := d.sameHandle(d.host); other != "" {
-		return fmt.Sprintf("PersistentVolume %s uses the same directory; delete that PersistentVolume first", other)
+		return fmt.Sprintf("PersistentVolume %s uses the same directory; set its reclaim policy to Retain and delete it first", other)
 	}
 	return ""
 }

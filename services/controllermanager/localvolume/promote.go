@@ -2,10 +2,20 @@ package localvolume
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
 
 	model "github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/services/controllermanager/podgc"
+)
+
+const (
+	promotionWaiting = "The promotion is waiting: "
+	// lossGrace lets a disk that is mounted late return before its volumes fail over.
+	lossGrace = model.LeaseDuration
 )
 
 // promotion returns the steps of a promotion. busy is false if the group needs none.
@@ -14,49 +24,119 @@ func (d *decision) promotion() (steps []Step, busy bool) {
 	node := d.cluster.Node(standby)
 	requested := d.some(func(v volume) bool { return v.Annotations[model.AnnotationPromote] != "" })
 	if why := d.unpromotable(standby); requested && why != "" {
-		// A request that stayed would apply at a later failure, which no administrator has confirmed.
-		return []Step{d.write(warning("PromotionFailed", "%s%s", model.PromotionFailed, why), func(v *volume) {
-			delete(v.Annotations, model.AnnotationPromote)
-			v.Problem = model.PromotionFailed + why
-		})}, true
+		return []Step{d.failPromotion(why)}, true
 	}
-	var proof Method
-	var cause string
+	if node == nil {
+		return nil, false
+	}
+	automatic := d.automatic() && !node.Spec.Unschedulable && !d.some(volume.doomed)
 	switch {
-	case ready(d.node) || node == nil:
+	case ready(d.node) && d.lost() && (requested || automatic):
+		steps = d.replaceLost(standby, requested)
+	case ready(d.node):
 		return nil, false
 	case requested:
-		proof, cause = HasCopy, "an administrator requested the promotion"
+		steps = []Step{d.promote(standby, "an administrator requested the promotion", Call{HasCopy, standby})}
 	case podgc.OutOfService(d.node):
-		proof, cause = HasCopy, "node "+d.host+" is out of service"
-	case d.all(volume.leased) && d.automatic() && !node.Spec.Unschedulable:
-		proof, cause = Fence, "node "+d.host+" is not Ready and its lease has expired"
+		steps = []Step{d.promote(standby, "node "+d.host+" is out of service", Call{HasCopy, standby})}
+	case automatic && d.all(volume.leased):
+		steps = []Step{d.promote(standby, "node "+d.host+" is not Ready and its lease has expired", Call{Fence, standby})}
 	default:
 		return nil, false
 	}
-	s := d.write(warning("Promoted", "The standby on node %s is now the primary, because %s. Writes that had not reached the standby are missing.", standby, cause),
-		func(v *volume) { v.handOver(standby, true) })
-	s.Calls, s.Delete, s.Waiting = []Call{{proof, standby}}, d.podsOn(d.host), "The promotion is waiting: "
-	return []Step{s}, true
+	if len(d.Held) > 0 {
+		if d.moving() {
+			return nil, false // The move ends first.
+		}
+		return d.report(promotionWaiting + d.Held[0].String()), true
+	}
+	return steps, true
+}
+
+// promote returns the step that makes the standby the primary, once the calls have proven that this is safe.
+func (d *decision) promote(standby, cause string, proofs ...Call) Step {
+	event := warning("Promoted", "The standby on node %s is now the primary, because %s. Writes that had not reached the standby are missing.",
+		standby, cause)
+	lost := d.lost()
+	s := d.write(event, func(v *volume) {
+		if lost && !slices.Contains(v.Lost, d.host) {
+			v.Lost = append(v.Lost, d.host)
+		}
+		if v.doomed() { // The new primary would delete the data.
+			v.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
+		}
+		v.handOver(standby, true)
+	})
+	s.Calls, s.Delete, s.Waiting = proofs, d.podsOn(d.host), promotionWaiting
+	return s
+}
+
+// replaceLost promotes the standby of a Ready primary that has lost data. The pods may still run, so they are stopped
+// as in a move. Pods that hang on the disk never stop, but lose their network if they have a lease.
+func (d *decision) replaceLost(standby string, requested bool) []Step {
+	cause := "node " + d.host + " has lost the data"
+	var s Step
+	switch {
+	case !d.all(func(v volume) bool { return v.target() == standby && v.Move.Stopping }):
+		s = d.write(warning("Promoting", "Stopping the volume's pods, because %s", cause), func(v *volume) {
+			v.Move, v.Problem = &model.Move{To: standby, Stopping: true}, ""
+		})
+		s.Calls, s.Waiting = []Call{{HasCopy, standby}}, promotionWaiting
+		if !requested {
+			s.Delay = lossGrace
+		}
+	case len(d.running()) > 0:
+		s = Step{Volumes: d.Volumes, Stop: d.running(), Waiting: promotionWaiting}
+	default:
+		s = d.promote(standby, cause, Call{Unused, d.host}, Call{HasCopy, standby})
+	}
+	if !d.all(volume.leased) {
+		return []Step{s}
+	}
+	fence := d.promote(standby, cause+" and its lease has expired", Call{Fence, standby})
+	fence.Waiting = "" // Two steps would overwrite each other's problem.
+	return []Step{s, fence}
+}
+
+// failPromotion removes the request. It would otherwise apply at a later failure, which no administrator has confirmed.
+func (d *decision) failPromotion(why string) Step {
+	return d.write(warning("PromotionFailed", "%s%s", model.PromotionFailed, why), func(v *volume) {
+		delete(v.Annotations, model.AnnotationPromote)
+		v.Problem = model.PromotionFailed + why
+		if v.Annotations[model.AnnotationMoveTo] == "" {
+			v.Move = nil // Canceling it in a later step would clear the problem.
+		}
+	})
 }
 
 // unpromotable returns why a requested promotion is rejected, or "".
 func (d *decision) unpromotable(standby string) string {
+	confirmedOff := false
 	for _, v := range d.volumes {
-		if epoch := v.Annotations[model.AnnotationPromote]; epoch != "" && epoch != strconv.FormatInt(v.Epoch, 10) {
+		epoch, onlyLost := strings.CutPrefix(v.Annotations[model.AnnotationPromote], model.PromoteLost)
+		confirmedOff = confirmedOff || epoch != "" && !onlyLost
+		if epoch != "" && epoch != strconv.FormatInt(v.Epoch, 10) {
 			return fmt.Sprintf("the request is for epoch %s, but the volume is in epoch %d", epoch, v.Epoch)
 		}
 	}
 	switch {
-	case ready(d.node):
-		return fmt.Sprintf("node %s is Ready; use `muster volume move`, which loses no writes, or turn the node off first", d.host)
+	case ready(d.node) && !d.lost():
+		return fmt.Sprintf("node %s is Ready and reports no lost data; use `muster volume move`, which loses no writes, "+
+			"or turn the node off first", d.host)
+	case !ready(d.node) && !confirmedOff:
+		return fmt.Sprintf("node %s is no longer Ready, and may still run the pods; turn the node off, and promote the standby again", d.host)
 	case standby == "":
 		return "the volume, or another volume of its pods, has no standby"
 	case d.cluster.Node(standby) == nil:
 		return fmt.Sprintf("the standby's node %s has been deleted", standby)
+	case len(d.Held) > 0:
+		return d.Held[0].String()
 	}
 	return ""
 }
 
 // automatic reports whether every volume has opted in to losing recent writes.
 func (d *decision) automatic() bool { return d.all(func(v volume) bool { return v.policy.Automatic }) }
+
+// lost reports whether the primary has lost the data of some volume.
+func (d *decision) lost() bool { return d.some(volume.lost) }

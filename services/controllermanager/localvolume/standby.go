@@ -26,7 +26,7 @@ func (d *decision) standby() []Step {
 	if len(steps) > 0 && steps[0].Delay <= 0 {
 		return steps
 	}
-	if ready(d.node) {
+	if ready(d.node) && !d.lost() {
 		more, why := d.arm()
 		if steps = append(steps, more...); problem == "" {
 			problem = why
@@ -55,6 +55,8 @@ func (d *decision) assign() (steps []Step, problem string) {
 			return nil, ""
 		}
 		return nil, fmt.Sprintf("Node %s is not Ready. If the node is off, promote the standby with `muster volume promote`", d.host)
+	case d.lost(): // The annotation explains that.
+		return nil, ""
 	case !d.some(func(v volume) bool { return v.policy.Standby }):
 		if d.some(func(v volume) bool { return v.Standby != "" }) {
 			steps = append(steps, d.setStandby("", normal("StandbyRemoved", "The volume no longer requests a standby")))
@@ -62,7 +64,8 @@ func (d *decision) assign() (steps []Step, problem string) {
 		return steps, ""
 	}
 	var delay time.Duration
-	if node != nil {
+	leaving := node != nil && node.Spec.Unschedulable && node.Annotations[model.AnnotationNoStandbys] == "true"
+	if node != nil && !leaving {
 		why := d.mismatch(node)
 		if why == "" && !ready(node) {
 			why, delay = "is not Ready", readiness(node).LastTransitionTime.Add(replaceAfter).Sub(d.now)
@@ -78,6 +81,8 @@ func (d *decision) assign() (steps []Step, problem string) {
 		s := d.setStandby(host, normal("StandbyAssigned", "Node %s keeps the standby copy", host))
 		s.Delay = delay
 		return []Step{s}, problem
+	case leaving:
+		return []Step{d.setStandby("", warning("StandbyRemoved", "The standby's node %s is leaving the cluster", current))}, ""
 	case node == nil:
 		problem = "The volume has no standby: " + why
 		if current != "" {
@@ -90,7 +95,7 @@ func (d *decision) assign() (steps []Step, problem string) {
 func (d *decision) setStandby(host string, event *Event) Step {
 	s := d.write(event, func(v *volume) { v.Standby, v.Armed = host, false })
 	if d.some(func(v volume) bool { return v.Standby != "" }) {
-		s.Calls = []Call{{Alive, d.host}} // The Ready condition lags behind a failure.
+		s.Calls = []Call{{Alive, d.host}} // The Ready condition lags behind a failure, and says nothing about the disk.
 	}
 	return s
 }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	model "github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/sdk"
 )
@@ -56,6 +57,15 @@ func (c *Controller) attempt(ctx context.Context, s Step) (err error) {
 			return err
 		}
 	}
+	if err := c.checkHeld(ctx, slices.Concat(s.Evict, s.Stop, s.Delete)); err != nil {
+		return err
+	}
+	for _, pod := range s.Stop {
+		err := sdk.Delete[*corev1.Pod](ctx, c.cfg.Client, pod.Namespace, pod.Name, sdk.DeleteOptions{UID: pod.UID})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("delete pod %s: %s", pod.Name, sdk.Reason(err))
+		}
+	}
 	for _, pod := range s.Evict {
 		err := sdk.Evict(ctx, c.cfg.Client, pod.Namespace, pod.Name, sdk.DeleteOptions{UID: pod.UID, DryRun: s.DryRun})
 		if s.Otherwise != nil && deniedByBudget(err) {
@@ -66,6 +76,26 @@ func (c *Controller) attempt(ctx context.Context, s Step) (err error) {
 		}
 	}
 	return c.commit(ctx, s)
+}
+
+// checkHeld fails if a pod is all that keeps a deleted PVC. It reads the PVCs, because the cache may lack the deletion.
+func (c *Controller) checkHeld(ctx context.Context, pods []*corev1.Pod) (failed error) {
+	for _, pod := range pods {
+		held := volumebinding.HeldBy(pod, func(name string) *corev1.PersistentVolumeClaim {
+			claim, err := sdk.Get[*corev1.PersistentVolumeClaim](ctx, c.cfg.Client, pod.Namespace, name)
+			if err == nil {
+				return claim
+			}
+			if !apierrors.IsNotFound(err) {
+				failed = fmt.Errorf("get PVC %s: %s", name, sdk.Reason(err))
+			}
+			return nil
+		}, c.cache.volume)
+		if len(held) > 0 {
+			return errors.New(held[0].String())
+		}
+	}
+	return failed
 }
 
 func deniedByBudget(err error) bool {

@@ -9,6 +9,7 @@ import (
 	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
@@ -75,7 +76,7 @@ func (d *decision) release() {
 	switch d.Volume.Spec.PersistentVolumeReclaimPolicy {
 	case corev1.PersistentVolumeReclaimDelete:
 		if volumebinding.LocalHost(d.Volume) != "" {
-			d.Delete = d.Volume.DeletionTimestamp == nil
+			d.Delete = d.Volume.DeletionTimestamp == nil && !d.hasCopies()
 		} else if !externallyDeleted(d.Volume) {
 			d.fail("VolumeFailedDelete", "no provisioner can delete the data of a statically provisioned volume: delete the data and then the PersistentVolume, or set the reclaim policy to Retain")
 		}
@@ -83,6 +84,9 @@ func (d *decision) release() {
 		d.fail("VolumeFailedRecycle", "the reclaim policy Recycle is deprecated and not supported: delete the volume's data and then the PersistentVolume")
 	}
 }
+
+// hasCopies reports whether the controller localvolume has yet to decide on the volume's copies, which may be its only data.
+func (d *decision) hasCopies() bool { return localvolume.PlacementOf(d.Volume).HasCopies() }
 
 // externallyDeleted reports whether an external provisioner or driver deletes the volume.
 func externallyDeleted(volume *corev1.PersistentVolume) bool {
@@ -130,7 +134,7 @@ func drop(volume *corev1.PersistentVolume, finalizer string) bool {
 func (d *decision) protect() {
 	has := slices.Contains(d.Volume.Finalizers, volumebinding.VolumeProtection)
 	switch bound := d.Volume.Status.Phase == corev1.VolumeBound; {
-	case has && !bound && d.Volume.DeletionTimestamp != nil:
+	case has && !bound && d.Volume.DeletionTimestamp != nil && !d.hasCopies():
 		drop(d.Volume, volumebinding.VolumeProtection)
 	case !has && bound && d.Volume.DeletionTimestamp == nil:
 		d.Volume.Finalizers = append(d.Volume.Finalizers, volumebinding.VolumeProtection)

@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/controllermanager/persistentvolume"
 )
@@ -48,5 +49,17 @@ func TestReclaim(t *testing.T) {
 		if free := plan.Volume.Spec.ClaimRef == nil; free != (tc.phase == "Available") {
 			t.Errorf("%s: claim %v", tc.name, plan.Volume.Spec.ClaimRef)
 		}
+	}
+}
+
+func TestVolumeWithCopiesIsNotDeleted(t *testing.T) {
+	v := volumebinding.NewLocal(&corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{UID: "u"}}, &noClass, "n")
+	localvolume.SetPlacement(v, localvolume.Placement{Standby: "m"})
+	if plan := persistentvolume.Decide(v, nil, true); plan.Delete || plan.Volume.Status.Phase != corev1.VolumeReleased {
+		t.Errorf("the volume is %s, deleted %t", plan.Volume.Status.Phase, plan.Delete)
+	}
+	v.DeletionTimestamp = &metav1.Time{}
+	if left := persistentvolume.Decide(v, nil, true).Volume.Finalizers; len(left) != len(v.Finalizers) {
+		t.Errorf("the finalizers are %v", left)
 	}
 }
