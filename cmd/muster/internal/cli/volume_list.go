@@ -30,7 +30,8 @@ func newVolumeList() *cobra.Command {
 		Short:   "List volumes with their usage, standby and last backup",
 		Long: `List each PersistentVolumeClaim (PVC) with its node, size and usage, its standby and
 the age of the standby's copy, and its last backup or the reason why it has none.
-A PersistentVolume without a PVC is listed as pv/NAME.
+A PersistentVolume without a PVC is listed as pv/NAME. Below the table are the current
+problems, such as lost data, a deleted PVC that is still in use, or a failing standby.
 
 You need only permission to list PVCs. The command says which information your
 permissions exclude. Usage comes from the metrics history, and is known only while a

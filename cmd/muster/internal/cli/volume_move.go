@@ -59,7 +59,8 @@ func newVolumeMove() *cobra.Command {
 		Long: `Move the local volume of a PersistentVolumeClaim (PVC) to another node. The data is
 copied while the pods run. The pods are then evicted, as PodDisruptionBudgets allow,
 and start on the new node once the last writes have arrived. The other local volumes
-of these pods move too. Name a PersistentVolume without a PVC as pv/NAME.
+of these pods move too. Name a PersistentVolume without a PVC as pv/NAME. The
+move fails if one of the pods uses a PVC that was deleted, which would end with the pod.
 
 With --node, the command cordons a node and moves all its volumes, one at a time.
 Use this before "kubectl drain".
@@ -110,7 +111,7 @@ func newVolumePromote() *cobra.Command {
 	var confirm cmdline.ConfirmFlags
 	c := &cobra.Command{
 		Use:   "promote PVC",
-		Short: "Make a volume's standby the primary after a node failure",
+		Short: "Make a volume's standby the primary after a node or disk failure",
 		Long: `Make the standby of a PersistentVolumeClaim (PVC) its primary, and start its pods on the
 standby's node. The other local volumes of these pods are promoted too.
 
@@ -118,8 +119,11 @@ If the primary's node is not Ready, the writes since the standby's last update a
 The command shows that time, and asks you to confirm that the node is powered off. A
 node that is only unreachable may still run the pods, so two pods could write.
 
-If the primary's node is Ready, the command moves the volume instead, which loses no
-write and needs no confirmation.
+If the primary's node is Ready but has lost the data, as after a disk failure, the same
+writes are lost. The node can stay on, because its pods are stopped first.
+
+If the primary's node is Ready and has the data, the command moves the volume instead,
+which loses no write and needs no confirmation.
 
 Ctrl-C cancels a promotion that is waiting. You need permission to get, list and patch
 PersistentVolumes, and to list nodes.`,
@@ -150,6 +154,6 @@ PersistentVolumes, and to list nodes.`,
 	}
 	f.add(c, "promotion")
 	confirm.Add(c)
-	c.Flags().Lookup("yes").Usage = "confirm that the primary's node is powered off, and accept the loss of recent writes"
+	c.Flags().Lookup("yes").Usage = "accept the loss of recent writes, and confirm that the primary's node is powered off if it is not Ready"
 	return c
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -34,7 +35,7 @@ type Volume struct {
 	Namespace        string `json:"namespace,omitempty"`
 	PVC              string `json:"pvc,omitempty"`
 	PersistentVolume string `json:"persistentVolume,omitempty"`
-	// Status is the phase, Moving, Promoting or WaitingForData.
+	// Status is the phase, Moving, Promoting, WaitingForData, DataLost or Terminating.
 	Status    string  `json:"status"`
 	Node      string  `json:"node,omitempty"`
 	MovingTo  string  `json:"movingTo,omitempty"`
@@ -43,6 +44,8 @@ type Volume struct {
 	Standby   Standby `json:"standby"`
 	Backup    Backup  `json:"backup"`
 	Problem   string  `json:"problem,omitempty"`
+
+	claimUID types.UID
 }
 
 // Standby describes a volume's standby copy.
@@ -66,8 +69,10 @@ type Backup struct {
 }
 
 const (
-	none    = "None"
-	unknown = "Unknown"
+	none     = "None"
+	unknown  = "Unknown"
+	missing  = "Missing"
+	dataLost = "DataLost"
 )
 
 // List returns the volumes of a namespace, or of all namespaces. Only permission to list PVCs is required.
@@ -95,6 +100,7 @@ func List(ctx context.Context, c *sdk.Client, namespace string, usage func(conte
 	})
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
+	l.addReplicationFailures(ctx, c, namespace)
 	l.addBackups(ctx, c)
 	used, err := usage(ctx, namespace)
 	if err != nil {
@@ -122,13 +128,17 @@ func fromClaim(claim *corev1.PersistentVolumeClaim) *Volume {
 	return &Volume{
 		Namespace: claim.Namespace, PVC: claim.Name, PersistentVolume: claim.Spec.VolumeName, Status: string(claim.Status.Phase),
 		SizeBytes: cmp.Or(volumebinding.Size(claim.Status.Capacity), volumebinding.Size(claim.Spec.Resources.Requests)),
-		Standby:   Standby{State: none, Time: localvolume.StandbyTime(claim)}, Backup: Backup{State: none},
+		Standby:   Standby{State: none, Time: localvolume.StandbyTime(claim)}, Backup: Backup{State: none}, claimUID: claim.UID,
 	}
 }
 
 // join adds the PVCs, and the PersistentVolumes without a PVC.
 func (l *Listing) join(namespace string, claims []*corev1.PersistentVolumeClaim, pvs []*corev1.PersistentVolume) {
 	bound := map[[3]string]*Volume{}
+	byName := map[string]*corev1.PersistentVolume{}
+	for _, pv := range pvs {
+		byName[pv.Name] = pv
+	}
 	for _, claim := range claims {
 		v := fromClaim(claim)
 		l.Volumes, bound[[3]string{v.Namespace, v.PVC, v.PersistentVolume}] = append(l.Volumes, v), v
@@ -145,6 +155,12 @@ func (l *Listing) join(namespace string, claims []*corev1.PersistentVolumeClaim,
 			l.Volumes = append(l.Volumes, v)
 		}
 		v.describe(pv)
+		if v.PVC == "" {
+			v.describeDeletion(nil, pv)
+		}
+	}
+	for i, claim := range claims {
+		l.Volumes[i].describeDeletion(claim, byName[claim.Spec.VolumeName])
 	}
 }
 
@@ -154,11 +170,17 @@ func (v *Volume) describe(pv *corev1.PersistentVolume) {
 	}
 	placement, policy := localvolume.PlacementOf(pv), localvolume.PolicyOf(pv.Annotations)
 	v.Problem = placement.Problem
+	lost := localvolume.DataLost(pv)
+	if lost != "" && !strings.Contains(v.Problem, lost) {
+		v.addProblem(fmt.Sprintf("Node %s has lost the data: %s. %s", v.Node, lost, localvolume.LossAdvice(pv)))
+	}
 	switch _, filling := localvolume.SourceOf(pv); {
 	case filling:
 		v.Status = "WaitingForData"
-	case pv.Annotations[localvolume.AnnotationPromote] != "":
+	case pv.Annotations[localvolume.AnnotationPromote] != "", lost != "" && placement.Move != nil:
 		v.Status = "Promoting"
+	case lost != "":
+		v.Status = dataLost
 	case placement.Move != nil:
 		v.Status, v.MovingTo = "Moving", placement.Move.To
 	case pv.Annotations[localvolume.AnnotationMoveTo] != "":
@@ -169,10 +191,12 @@ func (v *Volume) describe(pv *corev1.PersistentVolume) {
 	switch {
 	case s.Node == "":
 		if s.Time = (time.Time{}); policy.Standby {
-			s.State = "Missing"
+			s.State = missing
 		}
 	case v.PVC == "": // Only a PVC has the time of the copy.
 		s.State = unknown
+	case s.Time.IsZero() && lost != "":
+		s.State = missing
 	case s.Time.IsZero():
 		s.State = "Copying"
 	case time.Since(s.Time) > policy.StaleAfter():
@@ -200,6 +224,7 @@ func (l *Listing) addClaims(ctx context.Context, c *sdk.Client, namespace string
 		if !v.Standby.Time.IsZero() {
 			v.Standby.State = "Replicated"
 		}
+		v.describeDeletion(claim, nil)
 		l.Volumes = append(l.Volumes, v)
 	}
 }

@@ -16,39 +16,87 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// Promote makes a volume's standby the primary. If the primary's node is Ready, that is a move. Otherwise Promote
-// prints what is lost, and continues only if confirm succeeds. With dryRun it only prints.
+// Promote makes a volume's standby the primary. If the primary's node is Ready and has the data, that is a move.
+// Otherwise Promote prints what is lost, and continues only if confirm succeeds. With dryRun it only prints.
 func (o Operator) Promote(ctx context.Context, pv *corev1.PersistentVolume, dryRun bool, confirm func() error) error {
 	from, placement := volumebinding.LocalHost(pv), localvolume.PlacementOf(pv)
 	if placement.Standby == "" {
-		return fmt.Errorf("%s has no standby: if node %s works, use `muster volume move`; otherwise repair the node or restore a backup", title(pv), from)
+		return fmt.Errorf("%s has no standby: if node %s has the data, use `muster volume move`; otherwise repair the node or restore a backup",
+			title(pv), from)
 	}
 	ready, err := o.ready(ctx, from)
 	if err != nil {
 		return err
 	}
-	if ready {
-		o.say("Node %s is Ready, so the volume moves to its standby on node %s. Its pods restart, and no write is lost.", from, placement.Standby)
+	group, err := o.group(ctx, pv)
+	if err != nil {
+		return err
+	}
+	if !ready || lossOf(group) != "" {
+		o.describeLoss(ctx, pv, group, ready)
 		if dryRun {
 			return nil
 		}
-		return o.move(ctx, pv, placement.Standby, func(pv *corev1.PersistentVolume) (string, error) {
-			if ready, err := o.ready(ctx, from); err == nil && !ready { // The condition lags behind a failure.
-				return "", fmt.Errorf("node %s is no longer Ready, so run the command again to promote the standby", from)
-			}
-			return moveProgress(pv)
-		})
+		return o.promote(ctx, pv, ready, confirm)
 	}
-	if err := o.describeLoss(ctx, pv); err != nil || dryRun {
-		return err
+	o.say("Node %s is Ready, so the volume moves to its standby on node %s. Its pods restart, and no write is lost.", from, placement.Standby)
+	if dryRun {
+		return nil
+	}
+	err = o.move(ctx, pv, placement.Standby, func(pv *corev1.PersistentVolume) (string, error) {
+		if ready, err := o.ready(ctx, from); err == nil && !ready { // The condition lags behind a failure.
+			return "", fmt.Errorf("node %s is no longer Ready, so run the command again to promote the standby", from)
+		}
+		return moveProgress(pv)
+	})
+	if err != nil {
+		// The move may be what has made the node notice the loss.
+		if now := o.lostSince(ctx, pv); now != nil {
+			o.say("%s: the volume cannot move", title(pv))
+			return o.Promote(ctx, now, false, confirm)
+		}
+	}
+	return err
+}
+
+// lostSince returns the current volume if it is still in the epoch of pv and its group has lost data, or nil.
+func (o Operator) lostSince(ctx context.Context, pv *corev1.PersistentVolume) *corev1.PersistentVolume {
+	now, err := o.get(ctx, pv.Name)
+	if err != nil || localvolume.PlacementOf(now).Epoch != localvolume.PlacementOf(pv).Epoch {
+		return nil
+	}
+	if group, err := o.group(ctx, now); err != nil || lossOf(group) == "" {
+		return nil
+	}
+	return now
+}
+
+// lossOf describes the first volume of a group whose data is lost, or returns "".
+func lossOf(group []*corev1.PersistentVolume) string {
+	for _, pv := range group {
+		if why := localvolume.DataLost(pv); why != "" {
+			return title(pv) + ": " + why
+		}
+	}
+	return ""
+}
+
+func (o Operator) promote(ctx context.Context, pv *corev1.PersistentVolume, ready bool, confirm func() error) error {
+	placement := localvolume.PlacementOf(pv)
+	value := strconv.FormatInt(placement.Epoch, 10)
+	if ready {
+		value = localvolume.PromoteLost + value
 	}
 	if err := confirm(); err != nil {
 		return err
 	}
-	promoted, err := o.run(ctx, pv, request{noun: "promotion", annotation: localvolume.AnnotationPromote, value: strconv.FormatInt(placement.Epoch, 10),
+	promoted, err := o.run(ctx, pv, request{noun: "promotion", annotation: localvolume.AnnotationPromote, value: value,
 		progress: func(pv *corev1.PersistentVolume) (string, error) {
 			if problem := localvolume.PlacementOf(pv).Problem; strings.HasPrefix(problem, "The promotion is waiting") {
 				return problem, nil
+			}
+			if move := localvolume.PlacementOf(pv).Move; move != nil && move.Stopping {
+				return "stopping the pods on node " + volumebinding.LocalHost(pv), nil
 			}
 			return "checking the copy on node " + placement.Standby, nil
 		}})
@@ -74,13 +122,12 @@ func (o Operator) ready(ctx context.Context, host string) (bool, error) {
 	}), nil
 }
 
-func (o Operator) describeLoss(ctx context.Context, pv *corev1.PersistentVolume) error {
-	group, err := o.group(ctx, pv)
-	if err != nil {
-		return err
+func (o Operator) describeLoss(ctx context.Context, pv *corev1.PersistentVolume, group []*corev1.PersistentVolume, ready bool) {
+	from, state := volumebinding.LocalHost(pv), "is not Ready"
+	if ready {
+		state = "has lost the data of " + lossOf(group)
 	}
-	from := volumebinding.LocalHost(pv)
-	o.say("Node %s is not Ready. The standby on node %s becomes the primary of:", from, localvolume.PlacementOf(pv).Standby)
+	o.say("Node %s %s. The standby on node %s becomes the primary of:", from, state, localvolume.PlacementOf(pv).Standby)
 	for _, v := range group {
 		loss := "the time of its copy is unknown, so any write may be lost; without a complete copy, the promotion waits"
 		if ref := v.Spec.ClaimRef; ref != nil {
@@ -92,7 +139,10 @@ func (o Operator) describeLoss(ctx context.Context, pv *corev1.PersistentVolume)
 		}
 		o.say("  %s: %s", title(v), loss)
 	}
+	if ready {
+		o.say("The pods on node %s are stopped first. If the data returns, the node sets it aside and never mounts it.", from)
+		return
+	}
 	o.say("The pods on node %s are force deleted. If the node returns, it sets its data aside and never mounts it.", from)
 	o.say("By continuing, you confirm that node %s is powered off. If it still runs, two pods may write at the same time.", from)
-	return nil
 }

@@ -51,5 +51,8 @@ func (d *Departure) moveVolumes(ctx context.Context, out io.Writer) error {
 	if o.Client == nil {
 		o.Client = d.asUser
 	}
-	return o.MoveAll(ctx, d.node, "")
+	if err := o.MoveAll(ctx, d.node, ""); err != nil {
+		return err
+	}
+	return o.MoveStandbys(ctx, d.node)
 }

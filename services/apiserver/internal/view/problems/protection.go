@@ -17,12 +17,19 @@ import (
 // firstCopyGrace is how long the first copy to a standby may take.
 const firstCopyGrace = 30 * time.Minute
 
-// standbys reports local volumes whose standby needs attention. It runs after the other rules, because a stale
+// copyTime is the format of the time of a copy.
+const copyTime = time.DateTime + " MST"
+
+// standbys reports local volumes whose data is lost, or whose standby needs attention. It runs after the other rules, because a stale
 // standby explains no failure of a pod.
 func (s *scan) standbys() {
 	for pv := range each[corev1.PersistentVolume](s, volumes, "") {
 		to := pv.Spec.ClaimRef
 		if to == nil || pv.Status.Phase != corev1.VolumeBound || s.namespace != "" && to.Namespace != s.namespace || volumebinding.LocalHost(pv) == "" {
+			continue
+		}
+		if localvolume.DataLost(pv) != "" {
+			s.dataLost(pv)
 			continue
 		}
 		if !localvolume.PolicyOf(pv.Annotations).Standby && localvolume.PlacementOf(pv).Standby == "" {
@@ -39,9 +46,26 @@ func (s *scan) standbys() {
 	}
 }
 
+func (s *scan) dataLost(pv *corev1.PersistentVolume) {
+	claim, _ := get[corev1.PersistentVolumeClaim](s, ref{claims, pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name})
+	if claim == nil {
+		return
+	}
+	p := &problem{cause: "VolumeDataLost", subject: claims.of(claim), health: failing, title: claim.Name + " has lost its data",
+		explanation: fmt.Sprintf("Node %s has lost the volume's data: %s.", volumebinding.LocalHost(pv), localvolume.DataLost(pv)),
+		next:        "Mount the disk or restore the directory if you can. No standby has a copy, so otherwise restore a backup or a snapshot.",
+		command:     shell("muster volume ls -n %s", claim.Namespace)}
+	if standby, copied := localvolume.PlacementOf(pv).Standby, localvolume.StandbyTime(claim); standby != "" && !copied.IsZero() {
+		p.explanation += fmt.Sprintf(" The standby on node %s has a copy as of %s.", standby, copied.UTC().Format(copyTime))
+		p.next = "Mount the disk or restore the directory, which loses no writes. Or promote the standby, which loses the writes after that time."
+		p.command = shell("muster volume promote %s -n %s", claim.Name, claim.Namespace)
+	}
+	s.report(p)
+}
+
 func (s *scan) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) *problem {
 	host, placement, copied := volumebinding.LocalHost(pv), localvolume.PlacementOf(pv), localvolume.StandbyTime(claim)
-	staleAfter, at := localvolume.PolicyOf(pv.Annotations).StaleAfter(), copied.UTC().Format("2006-01-02 15:04:05 MST")
+	staleAfter, at := localvolume.PolicyOf(pv.Annotations).StaleAfter(), copied.UTC().Format(copyTime)
 	const check = "Check both nodes, their free disk space, and the logs of their agents."
 	var p *problem
 	switch down, since := s.hostDown(host); {
@@ -59,7 +83,7 @@ func (s *scan) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.Persist
 			next:        "Add or repair a node that has capacity for the volume and can run its pods."}
 	case placement.Standby != "" && copied.IsZero() && s.past(modified(pv), firstCopyGrace):
 		p = &problem{cause: "StandbyMissing", title: claim.Name + " has no complete standby copy", next: check,
-			explanation: fmt.Sprintf("The first copy from node %s to node %s has not finished.", host, placement.Standby)}
+			explanation: fmt.Sprintf("The full copy from node %s to node %s has not finished.", host, placement.Standby)}
 	case placement.Standby != "" && !copied.IsZero() && s.past(copied, staleAfter):
 		p = &problem{cause: "StandbyStale", since: copied.Add(staleAfter), title: "The standby of " + claim.Name + " is stale", next: check,
 			explanation: fmt.Sprintf("The copy on node %s is from %s. If node %s fails, later writes are lost.", placement.Standby, at, host)}

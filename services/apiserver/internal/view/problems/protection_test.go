@@ -26,6 +26,8 @@ func TestStandbyProblems(t *testing.T) {
 		"stale":                {assigned, "6m", up, []string{"DEGRADED StandbyStale persistentvolumeclaims/data…on node n2 is from 2030-01-10 11:54:00 UTC"}},
 		"no first copy":        {assigned, "", up, []string{"DEGRADED StandbyMissing …has not finished"}},
 		"no node":              {`muster.io/standby: "true", muster.io/placement: '{"problem":"node n2 is cordoned"}'`, "", up, []string{"DEGRADED StandbyMissing …n2 is cordoned"}},
+		"data is lost":         {assigned + ", muster.io/data-lost: gone", "2m", up, []string{"FAILING VolumeDataLost …| muster volume promote data -n shop"}},
+		"only data is lost":    {"muster.io/data-lost: gone", "", up, []string{"FAILING VolumeDataLost …| muster volume ls -n shop"}},
 		"node is down":         {assigned, "2m", down, []string{"FAILING NodeNotReady", promote}},
 		"node is deleted":      {assigned, "2m", node("n2", `{type: Ready, status: "True"}`), []string{promote}},
 	} {

@@ -1,0 +1,83 @@
+package volumeclient
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/sdk"
+)
+
+// addProblem appends a sentence to Problem, unless Problem already says that.
+func (v *Volume) addProblem(text string) {
+	switch {
+	case strings.Contains(v.Problem, text):
+	case v.Problem == "":
+		v.Problem = text
+	default:
+		v.Problem += ". " + text
+	}
+}
+
+// describeDeletion reports a PVC or a PersistentVolume that was deleted, but still exists. Either may be nil.
+func (v *Volume) describeDeletion(claim *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume) {
+	switch {
+	case claim != nil && claim.DeletionTimestamp != nil:
+		owner := metav1.GetControllerOfNoCopy(claim)
+		endsWithPod := owner != nil && owner.Kind == "Pod"
+		if claim.Status.Phase == corev1.ClaimBound && !endsWithPod {
+			v.addProblem(volumebinding.Held{Claim: claim, Volume: pv}.String())
+		}
+	case pv == nil || pv.DeletionTimestamp == nil:
+		return
+	case claim != nil:
+		v.addProblem(fmt.Sprintf("PersistentVolume %s was deleted, and exists only while its PVC does. To keep it, follow %s",
+			pv.Name, volumebinding.RescueGuide))
+	}
+	v.Status = "Terminating"
+}
+
+// addReplicationFailures adds the failed updates that are newer than each standby's copy.
+func (l *Listing) addReplicationFailures(ctx context.Context, c *sdk.Client, namespace string) {
+	events, err := list[*corev1.Event](ctx, c, sdk.ListOptions{Namespace: namespace, FieldSelector: "reason=ReplicationFailed"})
+	if err != nil {
+		l.Notes = append(l.Notes, "Failed updates of standbys are not shown: "+sdk.Reason(err))
+		return
+	}
+	byClaim := map[[2]string][]*corev1.Event{}
+	for _, e := range events {
+		key := [2]string{e.InvolvedObject.Namespace, e.InvolvedObject.Name}
+		byClaim[key] = append(byClaim[key], e)
+	}
+	for _, v := range l.Volumes {
+		if v.Status == dataLost || v.Standby.State == none || v.Standby.State == missing {
+			continue
+		}
+		latest, message := v.Standby.Time, ""
+		for _, e := range byClaim[[2]string{v.Namespace, v.PVC}] {
+			ofStandby := v.Standby.Node == "" || strings.Contains(e.Message, " node "+v.Standby.Node+" ")
+			if at := lastSeen(e); at.After(latest) && ofStandby && e.InvolvedObject.UID == v.claimUID {
+				latest, message = at, e.Message
+			}
+		}
+		if message != "" {
+			v.addProblem("ReplicationFailed: " + message)
+		}
+	}
+}
+
+// lastSeen has the resolution of a condition's time.
+func lastSeen(e *corev1.Event) time.Time {
+	switch {
+	case e.Series != nil:
+		return e.Series.LastObservedTime.Truncate(time.Second)
+	case !e.LastTimestamp.IsZero():
+		return e.LastTimestamp.Time
+	}
+	return e.EventTime.Truncate(time.Second)
+}
