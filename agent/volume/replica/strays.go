@@ -32,17 +32,10 @@ func (n *Node) examineStray(ctx context.Context, handle string) (done bool) {
 			return err
 		}
 		v := placedOf(pv)
-		if len(pods) > 0 || v.primary == n.cfg.Host || v.former(n.cfg.Host) >= 0 || v.filling() {
+		if len(pods) > 0 || v.Handle != handle || !n.outdated(v, r) {
 			return nil
 		}
-		outdated := slices.Contains(v.Lost, n.cfg.Host)
-		if r.held() {
-			// After a restore of the cluster, the directory can be ahead of the PersistentVolume.
-			outdated = r.UID == v.uid() && r.Live.Epoch < v.Epoch && !r.Live.Installing
-		}
-		if outdated && v.Handle == handle {
-			err = n.setStrayAside(v)
-		}
+		err = n.setStrayAside(v)
 		done = err == nil
 		return err
 	})
@@ -50,6 +43,20 @@ func (n *Node) examineStray(ctx context.Context, handle string) (done bool) {
 		n.cfg.Logger.Debug("examining a directory without a volume failed", "handle", handle, "error", err)
 	}
 	return done
+}
+
+// outdated reports whether this node's Live directory is from before a promotion, although the node was retired.
+func (n *Node) outdated(v placed, r Record) bool {
+	if v.primary == n.cfg.Host || v.former(n.cfg.Host) >= 0 || v.filling() {
+		return false
+	}
+	lost := slices.Contains(v.Lost, n.cfg.Host)
+	if !r.held() {
+		return lost
+	}
+	// After a restore of the cluster, the directory can be ahead of the PersistentVolume.
+	earlier := r.UID == v.uid() && r.Live.Epoch < v.Epoch && !r.Live.Installing
+	return earlier && (lost || v.Standby == n.cfg.Host)
 }
 
 func (n *Node) setStrayAside(v placed) error {
