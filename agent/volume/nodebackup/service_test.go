@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/agent/volume/nodebackup"
 	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/agent/volume/space"
@@ -63,6 +64,12 @@ func newNode(t testing.TB) *node {
 	n.conn, n.server = connect(t, nodebackup.New(nodebackup.Config{
 		Local: n.local, InUse: func(handle string) bool { return handle == "mounted" },
 		Fill: space.New(space.Config{Local: n.local}).Fill,
+		Intact: func(handle string) error {
+			if handle == "replaced" {
+				return driver.ErrLost
+			}
+			return nil
+		},
 		Capture: func(_ context.Context, handles []string) (trees []snapshot.Tree, release func(), err error) {
 			time.Sleep(n.captureTime)
 			for _, handle := range handles {
@@ -127,6 +134,14 @@ func TestBackupAndRestore(t *testing.T) {
 	check(t, remote.Restore(t.Context(), n.conn, good, 1<<30, nil))
 	if got, err := os.ReadFile(filepath.Join(n.local.Path("new"), "file")); err != nil || !bytes.Equal(got, content) {
 		t.Errorf("the restored file differs: %v", err)
+	}
+}
+
+func TestLostVolumeIsNotBackedUp(t *testing.T) {
+	n := newNode(t)
+	replaced, _ := n.volume(t, "replaced", 1, restictest.NewMemory())
+	if result := remote.Backup(t.Context(), n.conn, []remote.Volume{replaced}, nil)[0]; !errors.Is(result.Err, remote.ErrNoData) {
+		t.Errorf("Backup = %+v", result)
 	}
 }
 
