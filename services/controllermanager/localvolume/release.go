@@ -51,7 +51,9 @@ func (d *decision) retain() Step {
 	event := warning("VolumeRetained", "The PVC was deleted, but node %s no longer has the data, and another node may have the only copy. "+
 		"The reclaim policy is now Retain. Promote the standby with `muster volume promote pv/%s`, or delete the PersistentVolume",
 		d.host, d.volumes[0].Name)
-	return d.write(event, func(v *volume) { v.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain })
+	return d.write(event, func(v *volume) {
+		v.Spec.PersistentVolumeReclaimPolicy, v.Problem = corev1.PersistentVolumeReclaimRetain, ""
+	})
 }
 
 // setCopiesAside retires the other nodes without the primary's lineage, so that they keep their data.

@@ -24,6 +24,9 @@ const copyTime = time.DateTime + " MST"
 // standby explains no failure of a pod.
 func (s *scan) standbys() {
 	for pv := range each[corev1.PersistentVolume](s, volumes, "") {
+		if pv.Status.Phase == corev1.VolumeReleased && s.namespace == "" {
+			s.releasedStandby(pv)
+		}
 		to := pv.Spec.ClaimRef
 		if to == nil || pv.Status.Phase != corev1.VolumeBound || s.namespace != "" && to.Namespace != s.namespace || volumebinding.LocalHost(pv) == "" {
 			continue
@@ -43,6 +46,21 @@ func (s *scan) standbys() {
 			p.subject, p.command = claims.of(claim), cmp.Or(p.command, claims.of(claim).describe())
 			s.report(p)
 		}
+	}
+}
+
+// releasedStandby reports a volume without a PVC whose standby has the only copy.
+func (s *scan) releasedStandby(pv *corev1.PersistentVolume) {
+	host, standby := volumebinding.LocalHost(pv), localvolume.PlacementOf(pv).Standby
+	if standby == "" || pv.DeletionTimestamp != nil {
+		return
+	}
+	if down, since := s.hostDown(host); down || localvolume.DataLost(pv) != "" {
+		s.report(&problem{cause: "VolumeAwaitsPromotion", subject: volumes.of(pv), since: since,
+			title:       pv.Name + " has only its standby copy",
+			explanation: fmt.Sprintf("The volume's PVC was deleted, and its data on node %s is unavailable. Node %s keeps a copy.", host, standby),
+			next:        "To use the data, promote the standby and bind the volume to a new PVC. Otherwise delete the PersistentVolume.",
+			command:     shell("muster volume promote pv/%s", pv.Name)})
 	}
 }
 

@@ -46,6 +46,14 @@ func TestStandbyProblems(t *testing.T) {
 	}
 }
 
+func TestReleasedVolumeWithOnlyItsStandby(t *testing.T) {
+	source := parse(t, node("n2", `{type: Ready, status: "True"}`),
+		`v1 PersistentVolume /pv meta: {annotations: {muster.io/placement: '{"standby":"n2"}'}}, status: {phase: Released},
+			spec: {csi: {driver: local.muster.io, volumeHandle: pv},
+			nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [n1]}]}]}}}`)
+	expect(t, (&problems.Finder{}).Find(source, nil, now), "DEGRADED VolumeAwaitsPromotion …| muster volume promote pv/pv")
+}
+
 func TestFailedVolumeBackupNamesOnlyVisiblePVCs(t *testing.T) {
 	status := &viewv1.GetControlPlaneResponse{Backups: &backupv1.GetStatusResponse{
 		Places: []*backupv1.Place{{Name: "s3://b", Problem: "the last backup lacks current volume data"}},
