@@ -55,7 +55,8 @@ func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneRespons
 		spaces: map[string]*space{}, backends: map[ref]*problem{}, troubled: map[string]*problem{}, ports: map[servicePort]*problem{}}
 	// Causes come before their effects, so that a rule can attribute a symptom to an earlier problem.
 	for _, rule := range []func(){s.nodes, s.claims, s.pods, s.deployments, s.statefulSets, s.daemonSets, s.jobs, s.cronJobs,
-		s.autoscalers, s.services, s.certificates, s.ingresses, s.gateways, s.httpRoutes, s.apiServices, s.terminations, s.standbys} {
+		s.autoscalers, s.services, s.certificates, s.ingresses, s.gateways, s.httpRoutes, s.apiServices,
+		s.deletedVolumes, s.terminations, s.standbys} {
 		rule()
 	}
 	if f.Namespace == "" {
@@ -93,6 +94,8 @@ type scan struct {
 	lost     []*corev1.Node
 	// spaces has the pods by namespace.
 	spaces map[string]*space
+	// users has the pods by namespace and PVC, for the namespaces that have a deleted PVC.
+	users map[string]map[string][]*corev1.Pod
 	// backends has the reason why a Service has no ready endpoint, which may not have been reported yet.
 	backends map[ref]*problem
 	// ports has the results of numericPort.

@@ -207,7 +207,7 @@ func TestStorageAndFinalizers(t *testing.T) {
 		"provisioning fails":      {list{claim, class, event("PersistentVolumeClaim", "data", "ProvisioningFailed", "no space")}, list{"DEGRADED VolumePending … no space."}},
 		"no provisioner":          {list{claim, class}, list{"DEGRADED VolumePending … disk.example.com"}},
 		"lost":                    {list{"v1 PersistentVolumeClaim shop/data spec: {volumeName: pv1}, status: {phase: Lost}"}, list{"FAILING VolumeLost … pv1"}},
-		"deleted PVC in use":      {list{"v1 PersistentVolumeClaim shop/data meta: {deletionTimestamp: @10m, finalizers: [kubernetes.io/pvc-protection]}"}, list{"DEGRADED StuckTerminating … a pod still uses it"}},
+		"deleted PVC in use":      {list{"v1 PersistentVolumeClaim shop/data meta: {deletionTimestamp: @10m, finalizers: [kubernetes.io/pvc-protection]}"}, list{"DEGRADED StuckTerminating … a pod or a clone still uses it"}},
 		"finalizer and namespace": {list{"v1 Service shop/web " + deleted, "v1 Namespace /shop meta: {deletionTimestamp: @10m}"}, list{"DEGRADED StuckTerminating services/web [Namespace/shop] … a.io/b"}},
 		"namespace":               {list{`v1 Namespace /shop meta: {deletionTimestamp: @10m}, status: {conditions: [{status: "True", message: widgets remain}]}`}, list{"DEGRADED StuckTerminating namespaces/shop … Widgets remain."}},
 		"being deleted":           {list{"v1 Namespace /shop meta: {deletionTimestamp: @1m}"}, nil},

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -18,10 +19,12 @@ func (s *scan) claims() {
 		r := claims.of(claim)
 		switch {
 		case claim.DeletionTimestamp != nil:
+			s.deletedClaim(claim)
 		case claim.Status.Phase == corev1.ClaimLost:
 			s.report(&problem{cause: "VolumeLost", subject: r, health: failing, title: claim.Name + " has lost its volume",
 				explanation: fmt.Sprintf("PersistentVolume %s no longer exists, or is bound to another PersistentVolumeClaim.", claim.Spec.VolumeName),
-				next:        "Create the PersistentVolume again, or replace the PersistentVolumeClaim and restore its data from a backup.", command: r.describe()})
+				next: "Create the PersistentVolume again, or adopt its data with `muster volume adopt`. " +
+					"Replace the PersistentVolumeClaim only after you have checked for a standby, snapshots and backups.", command: r.describe()})
 		case claim.Status.Phase != corev1.ClaimBound && s.past(claim.CreationTimestamp.Time, shortGrace):
 			s.pendingClaim(claim)
 		}
@@ -101,16 +104,16 @@ func (s *scan) stuck(obj metav1.Object) bool {
 
 func (s *scan) stuckObject(k kind, obj metav1.Object) {
 	p := finalizing(k, obj)
-	if slices.Contains(obj.GetFinalizers(), "kubernetes.io/pvc-protection") {
-		p.explanation = "The PersistentVolumeClaim was deleted, but a pod still uses it."
-		p.next = "Delete the pods under \"Used By\" in the description. The volume's data may then be deleted."
+	if slices.Contains(obj.GetFinalizers(), volumebinding.ClaimProtection) {
+		p.explanation = "The PersistentVolumeClaim was deleted, but a pod or a clone still uses it."
+		p.next = "Check the events and \"Used By\" in the description. To keep the data, set the PersistentVolume's reclaim policy to Retain first."
 	} else if volume := as[corev1.PersistentVolume](obj); volume != nil && volume.Status.Phase == corev1.VolumeBound && volume.Spec.ClaimRef != nil {
 		if cause := s.blamed[ref{claims, volume.Spec.ClaimRef.Namespace, volume.Spec.ClaimRef.Name}]; cause != nil {
 			s.blame(cause, p.subject)
-			return
 		}
-		p.explanation = fmt.Sprintf("The PersistentVolume was deleted, but is still bound to %s/%s.", volume.Spec.ClaimRef.Namespace, volume.Spec.ClaimRef.Name)
-		p.next = "Delete that PersistentVolumeClaim when you no longer need its data."
+		return // The volume only waits for its deleted PVC.
+	} else if volume != nil && slices.Contains(volume.Finalizers, volumebinding.LocalData) {
+		p.next = "Check the agent of node " + volumebinding.LocalHost(volume) + ". To keep the data, set the reclaim policy to Retain first."
 	}
 	s.report(p)
 }
