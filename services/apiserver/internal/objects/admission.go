@@ -114,6 +114,22 @@ func (s *Service) admitOperation(ctx context.Context, p *plan, op admission.Oper
 	return runHooks(ctx, hooks, r)
 }
 
+// guardData protects the data of deleted PVCs from the update or deletion of old. options are those of a deletion.
+func guardData(ctx context.Context, p *plan, t Target, obj, old registry.Object, options *metav1.DeleteOptions) error {
+	user, _ := access.UserFrom(ctx)
+	if !admission.GuardsData(user) {
+		return nil
+	}
+	r := admission.Request{
+		Operation: admission.Update, Kind: t.Kind, Namespace: t.Namespace, Name: t.Name,
+		Object: obj, Old: old, View: overlay{p}, Warn: warner(ctx),
+	}
+	if options != nil {
+		r.Operation, r.Options = admission.Delete, options
+	}
+	return admission.GuardData(&r, managerOf(ctx))
+}
+
 // runHooks runs the mutating and validating hooks for a request that skips the plugins.
 func runHooks(ctx context.Context, hooks []admission.Hook, r *admission.Request) error {
 	if _, err := (admitted{hooks: hooks, request: r, seen: r}).mutate(ctx); err != nil {

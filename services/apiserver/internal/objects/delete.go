@@ -80,6 +80,9 @@ func (s *Service) deleteAllowed(ctx context.Context, t Target, o metav1.DeleteOp
 				return Outcome{}, err
 			}
 		}
+		if err := guardData(ctx, p, t, nil, obj, &o); err != nil {
+			return Outcome{}, err
+		}
 		out, err := p.end(ctx, t, was, obj, o, now)
 		if t.keepVersion && t.Kind.GVK != seen.GVK {
 			out.Object.wanted = seen

@@ -39,6 +39,9 @@ func (s *Service) evictStep(ctx context.Context, t Target, sub *registry.Subreso
 		if err := s.admitOperation(ctx, p, admission.Create, t, action, nil, nil); err != nil {
 			return Outcome{}, err
 		}
+		if err := guardData(ctx, p, t, nil, obj, &o); err != nil {
+			return Outcome{}, err
+		}
 		if err := sub.Deletes.Prepare(obj, others{p}, now); err != nil {
 			return Outcome{}, err
 		}

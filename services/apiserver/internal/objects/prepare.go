@@ -113,6 +113,9 @@ func (s *Service) prepareUpdate(ctx context.Context, p *plan, t Target, obj, old
 	if err := p.checkLevel(ctx, t.Kind, obj, old); err != nil {
 		return err
 	}
+	if err := guardData(ctx, p, t, obj, old, nil); err != nil {
+		return err
+	}
 	return admitted.check(ctx)
 }
 

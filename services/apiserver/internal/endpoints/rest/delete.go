@@ -30,7 +30,11 @@ func (h *Handler) delete(w http.ResponseWriter, r *http.Request, t objects.Targe
 	if err != nil {
 		return err
 	}
-	outcome, err := h.objects.Delete(writing(w, r), t, o)
+	ctx := writing(w, r)
+	if manager := r.URL.Query().Get("fieldManager"); manager != "" { // The dashboard identifies itself to admission.
+		ctx = objects.WithManager(ctx, manager)
+	}
+	outcome, err := h.objects.Delete(ctx, t, o)
 	if err != nil {
 		return err
 	}

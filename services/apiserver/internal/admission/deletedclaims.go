@@ -1,0 +1,118 @@
+package admission
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/access"
+	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
+)
+
+// The field managers of Muster's own clients.
+const (
+	dashboardManager = "muster-dashboard"
+	applyManager     = "muster"
+	manifestsManager = "muster-manifests"
+)
+
+// maxHeld limits the PVCs that the warnings of one request name.
+const maxHeld = 10
+
+// GuardsData reports whether GuardData applies to a user's requests. Controllers and nodes act as in Kubernetes.
+func GuardsData(user access.User) bool {
+	role := user.Role()
+	return role != accessv1.Role_ROLE_CONTROLLER_MANAGER && role != accessv1.Role_ROLE_SCHEDULER && role != accessv1.Role_ROLE_NODE
+}
+
+// GuardData protects the data of deleted PVCs that pods still use. It sees the update, deletion or eviction (as a
+// deletion) of r.Old. A change that would destroy such data is rejected if Muster's own client requests it. Any other
+// client gets a warning, because Kubernetes allows the change.
+func GuardData(r *Request, manager string) error {
+	if r.Operation == Delete {
+		warnInUse(r)
+	}
+	ends := endedPods(r)
+	if ends == nil {
+		return nil
+	}
+	rejects := manager == dashboardManager || r.Operation == Update && (manager == applyManager || manager == manifestsManager)
+	held := heldBy(r, ends)
+	if i := slices.IndexFunc(held, volumebinding.Held.Destroys); rejects && i >= 0 {
+		why := fmt.Errorf("%s. To discard the data, delete the pods with kubectl", held[i])
+		return apierrors.NewForbidden(r.Kind.GroupResource(), r.Name, why)
+	}
+	for _, h := range held[:min(len(held), maxHeld)] {
+		r.Warn(h.String())
+	}
+	return nil
+}
+
+// warnInUse tells a client that deletes a PVC or a PersistentVolume in use how to keep the data.
+func warnInUse(r *Request) {
+	switch obj := r.Old.(type) {
+	case *corev1.PersistentVolumeClaim:
+		claim := obj.DeepCopy()
+		claim.DeletionTimestamp = &claim.CreationTimestamp // Any time marks it as deleted.
+		if hasHolder(r, claim, func(pod *corev1.Pod) bool { return pod.DeletionTimestamp == nil }) {
+			r.Warn(volumebinding.Held{Claim: claim, Volume: peekVolume(r, claim.Spec.VolumeName)}.String())
+		}
+	case *corev1.PersistentVolume:
+		to := obj.Spec.ClaimRef
+		if to != nil && obj.Status.Phase == corev1.VolumeBound && obj.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
+			r.Warn(fmt.Sprintf("PersistentVolume %s stays Terminating while PersistentVolumeClaim %s/%s exists, and its data is deleted with that PVC. "+
+				"To keep the data, run `%s`", obj.Name, to.Namespace, to.Name, volumebinding.RetainCommand(obj.Name)))
+		}
+	}
+}
+
+// heldBy returns the deleted PVCs that the selected pods hold. It reads pods only where there is such a PVC.
+func heldBy(r *Request, selected func(*corev1.Pod) bool) (out []volumebinding.Held) {
+	if pod, ok := r.Old.(*corev1.Pod); ok {
+		claim := func(name string) *corev1.PersistentVolumeClaim {
+			return decodeFound[corev1.PersistentVolumeClaim](r.View.Peek("persistentvolumeclaims", pod.Namespace, name))
+		}
+		return volumebinding.HeldBy(pod, claim, func(name string) *corev1.PersistentVolume { return peekVolume(r, name) })
+	}
+	for found := range r.View.List("persistentvolumeclaims", r.Namespace) {
+		claim := decodeFound[corev1.PersistentVolumeClaim](found, true)
+		if claim != nil && claim.DeletionTimestamp != nil && hasHolder(r, claim, selected) {
+			out = append(out, volumebinding.Held{Claim: claim, Volume: peekVolume(r, claim.Spec.VolumeName)})
+		}
+	}
+	return out
+}
+
+// hasHolder reports whether a selected pod holds the deleted PVC.
+func hasHolder(r *Request, claim *corev1.PersistentVolumeClaim, selected func(*corev1.Pod) bool) bool {
+	name := []byte(claim.Name)
+	for found := range r.View.List("pods", claim.Namespace) {
+		if !bytes.Contains(found.Value, name) { // Most pods need not be decoded.
+			continue
+		}
+		if pod := decodeFound[corev1.Pod](found, true); pod != nil && volumebinding.Holds(pod, claim) && selected(pod) {
+			return true
+		}
+	}
+	return false
+}
+
+func peekVolume(r *Request, name string) *corev1.PersistentVolume {
+	return decodeFound[corev1.PersistentVolume](r.View.Peek("persistentvolumes", "", name))
+}
+
+// decodeFound returns nil for an object that is missing or cannot be decoded.
+func decodeFound[T any, P interface {
+	*T
+	Unmarshal(data []byte) error
+}](found Found, exists bool) P {
+	obj := P(new(T))
+	if !exists || obj.Unmarshal(found.Value) != nil {
+		return nil
+	}
+	return obj
+}
