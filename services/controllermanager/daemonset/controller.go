@@ -23,6 +23,7 @@ import (
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 	"github.com/musterhq/muster/services/controllermanager/internal/setrollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
+	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
 
 // The exponential backoff for pods that fail on one node, as in Kubernetes.
@@ -58,7 +59,7 @@ func New(client *sdk.Client, caches *controller.Caches, events podcontrol.Record
 		byNode:  lookup.Nodes(caches),
 		history: history.NewManager(client, caches),
 		control: podcontrol.New(client, pods, events),
-		checks:  setrollout.Manager{Kind: kind.Kind, Client: client, Events: events},
+		checks:  setrollout.Manager{Kind: kind.Kind, Client: client, Events: events, Hold: volumes.NewHolds(caches).Reason},
 		failed:  flowcontrol.NewBackOff(minBackoff, maxBackoff),
 	}
 	c.reconcileDone = lookup.OnDelete(c.sets, c.control.Drop)
@@ -81,6 +82,8 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.For(ownership.OwnersOf[*corev1.Pod](kind.GroupKind(), c.sets.List, selectorOf)),
 		controller.For(ownership.OwnersOf[*appsv1.ControllerRevision](kind.GroupKind(), c.sets.List, selectorOf)),
 		controller.For(c.ofNode),
+		controller.Reads[*corev1.PersistentVolumeClaim](),
+		controller.Reads[*corev1.PersistentVolume](),
 	}
 }
 
@@ -189,7 +192,7 @@ func (c *Controller) observe(ctx context.Context, set *appsv1.DaemonSet, candida
 			return 0
 		},
 	}
-	o.Rollout, err = c.checks.Begin(ctx, set, past, now, func() setrollout.Census { return census(o, past) })
+	o.Rollout, err = c.checks.Begin(ctx, set, past, pods, now, func() setrollout.Census { return census(o, past) })
 	return o, err
 }
 

@@ -101,7 +101,7 @@ func Decide(o Observed) (Plan, error) {
 		}
 	}
 	d.abandon(byNode)
-	if o.Set.Spec.UpdateStrategy.Type == appsv1.RollingUpdateDaemonSetStrategyType && !o.Rollout.Halted() {
+	if o.Set.Spec.UpdateStrategy.Type == appsv1.RollingUpdateDaemonSetStrategyType && !o.Rollout.KeepsPods() {
 		d.roll(nodes, limits.of(int(status.DesiredNumberScheduled)))
 	}
 	d.plan.Status = status.done()

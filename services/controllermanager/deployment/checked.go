@@ -25,6 +25,8 @@ type checked struct {
 	// state is the state of latest, and stable is the set that it names. Both are nil without a checked rollout.
 	state  *model.State
 	stable *appsv1.ReplicaSet
+	// held is why a set was kept larger than its target, or empty.
+	held string
 }
 
 // newChecked returns nil if the Deployment has nothing to do with checked rollouts.

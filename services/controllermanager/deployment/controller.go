@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 	"github.com/musterhq/muster/services/controllermanager/internal/ownership"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
+	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
 
 // Recorder records events.
@@ -36,6 +37,7 @@ type Controller struct {
 	sets        lookup.ByOwner[*appsv1.ReplicaSet]
 	pods        lookup.ByOwner[*corev1.Pod]
 	measurer    *verdict.Measurer
+	holds       volumes.Holds
 }
 
 // New creates the controller. Call it before the caches run.
@@ -45,6 +47,7 @@ func New(client *sdk.Client, caches *controller.Caches, events Recorder) *Contro
 		deployments: controller.Cache[*appsv1.Deployment](caches),
 		sets:        lookup.Owners[*appsv1.ReplicaSet](caches),
 		pods:        lookup.Owners[*corev1.Pod](caches),
+		holds:       volumes.NewHolds(caches),
 	}
 }
 
@@ -63,6 +66,8 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.For(controller.Self[*appsv1.Deployment]),
 		controller.For(ownership.OwnersOf[*appsv1.ReplicaSet](kind.GroupKind(), c.deployments.List, selectorOf)),
 		controller.For(c.ofPod),
+		controller.Reads[*corev1.PersistentVolumeClaim](),
+		controller.Reads[*corev1.PersistentVolume](),
 	}
 }
 
@@ -115,7 +120,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 		// The watch event for this change triggers the next reconcile.
 		return controller.Result{}, ownership.Claim(ctx, c.client, d, kind, sets)
 	}
-	o := Observed{Deployment: d, Sets: sets.Owned, Now: now()}
+	o := Observed{Deployment: d, Sets: sets.Owned, Now: now(), Hold: c.holds.Reason}
 	o.Measure = func(trial string, checks model.Checks) verdict.Measurement {
 		return c.measurer.Measure(d.Namespace, trial, checks)
 	}

@@ -31,6 +31,8 @@ type Observed struct {
 	// Measure returns the latest measurement of a checked rollout. It is called only during a rollout that divides
 	// traffic or has a query.
 	Measure func(trial string, checks model.Checks) verdict.Measurement
+	// Hold returns why a checked rollout must keep some of the pods, or "". It may be nil.
+	Hold func([]*corev1.Pod) string
 }
 
 // Event is an event to record on the deployment.
@@ -67,6 +69,7 @@ type rollout struct {
 	plan   Plan
 
 	measure func(trial string, checks model.Checks) verdict.Measurement
+	hold    func([]*corev1.Pod) string
 	// checked is true if the Deployment has, or had, a rollout policy.
 	checked bool
 	// postponed is true if the template must not get the next revision yet, because that begins a checked rollout.
@@ -75,7 +78,7 @@ type rollout struct {
 
 // Decide returns the next step of the deployment.
 func Decide(o Observed) (Plan, error) {
-	r := &rollout{d: o.Deployment.DeepCopy(), now: o.Now, pods: o.Pods, measure: o.Measure}
+	r := &rollout{d: o.Deployment.DeepCopy(), now: o.Now, pods: o.Pods, measure: o.Measure, hold: o.Hold}
 	for _, rs := range o.Sets {
 		r.old = append(r.old, rs.DeepCopy())
 	}

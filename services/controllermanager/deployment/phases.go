@@ -24,6 +24,7 @@ func (c *checked) run() {
 	}
 	c.divide()
 	c.move(c.limit(), c.targets()...)
+	c.explainHold()
 	if failed(c.state) {
 		c.plan.Delete = beyondHistoryLimit(c.d, slices.DeleteFunc(slices.Clone(c.old), func(rs *appsv1.ReplicaSet) bool {
 			return rs == c.stable || rs == c.latest

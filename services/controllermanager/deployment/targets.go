@@ -106,7 +106,7 @@ func (c *checked) move(limit int32, targets ...target) {
 	if !slices.ContainsFunc(c.all(), func(rs *appsv1.ReplicaSet) bool { return !current(rs) }) {
 		for _, t := range slices.Backward(targets) {
 			if size(t.set) > t.size {
-				c.resize(t.set, min(size(t.set), max(t.size, c.needed(t.set))))
+				c.shrink(t.set, min(size(t.set), max(t.size, c.needed(t.set))))
 			}
 		}
 	}
@@ -149,7 +149,7 @@ func (c *checked) replace(with *appsv1.ReplicaSet) {
 	shrunk := false
 	for _, rs := range active(c.all()) {
 		if rs != with {
-			shrunk = c.resize(rs, 0) || shrunk
+			shrunk = c.shrink(rs, 0) || shrunk
 		}
 	}
 	busy := slices.ContainsFunc(c.all(), func(rs *appsv1.ReplicaSet) bool { return rs != with && !current(rs) })

@@ -76,7 +76,10 @@ func (e eligibility) portable(namespace string, v *corev1.Volume) bool {
 		return v.ConfigMap != nil || v.Secret != nil || v.DownwardAPI != nil || v.Projected != nil || v.Image != nil || v.NFS != nil
 	}
 	claim, ok := e.claims.Get(namespace, v.PersistentVolumeClaim.ClaimName)
-	if !ok || !slices.Contains(claim.Spec.AccessModes, corev1.ReadWriteMany) && !slices.Contains(claim.Spec.AccessModes, corev1.ReadOnlyMany) {
+	if !ok || claim.DeletionTimestamp != nil { // No new pod can use a deleted PVC.
+		return false
+	}
+	if !slices.Contains(claim.Spec.AccessModes, corev1.ReadWriteMany) && !slices.Contains(claim.Spec.AccessModes, corev1.ReadOnlyMany) {
 		return false
 	}
 	// A hostPath or local PersistentVolume can declare any access mode.

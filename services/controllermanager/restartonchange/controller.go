@@ -24,6 +24,7 @@ import (
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
+	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
 
 // repeatAfter is the interval of events about a lasting delay, because events expire.
@@ -39,12 +40,13 @@ type Controller struct {
 	replicaSets  lookup.ByOwner[*appsv1.ReplicaSet]
 	pods         lookup.ByOwner[*corev1.Pod]
 	tracker      *tracker
+	holds        volumes.Holds
 }
 
 // New creates the controller. Call it before the caches run.
 func New(client *sdk.Client, caches *controller.Caches, events podcontrol.Recorder) *Controller {
 	return &Controller{
-		client: client, events: events, tracker: &tracker{client: client},
+		client: client, events: events, tracker: &tracker{client: client}, holds: volumes.NewHolds(caches),
 		deployments: controller.Cache[*appsv1.Deployment](caches), daemonSets: controller.Cache[*appsv1.DaemonSet](caches),
 		statefulSets: controller.Cache[*appsv1.StatefulSet](caches),
 		replicaSets:  lookup.Owners[*appsv1.ReplicaSet](caches), pods: lookup.Owners[*corev1.Pod](caches),
@@ -63,6 +65,8 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.For(annotated[*appsv1.StatefulSet](kindStatefulSet)),
 		controller.For(func(rs *appsv1.ReplicaSet) []controller.Request { return c.ownerOf(rs) }),
 		controller.For(func(pod *corev1.Pod) []controller.Request { return c.ownerOf(pod) }),
+		controller.Reads[*corev1.PersistentVolumeClaim](),
+		controller.Reads[*corev1.PersistentVolume](),
 	}
 }
 

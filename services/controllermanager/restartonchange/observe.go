@@ -1,6 +1,7 @@
 package restartonchange
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +37,7 @@ func (c *Controller) cached(req controller.Request) (w *workload) {
 		for _, owner := range w.owners {
 			pods = append(pods, c.pods.Of(owner)...)
 		}
-		w.setPods(pods)
+		c.complete(w, pods)
 	}
 	return w
 }
@@ -70,8 +71,14 @@ func (c *Controller) fresh(ctx context.Context, cached *workload) (*workload, er
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", cached.kind, err)
 	}
-	w.setPods(pods)
+	c.complete(w, pods)
 	return w, nil
+}
+
+// complete gives the workload its pods, and holds the restart if it could cost the data of a deleted PVC.
+func (c *Controller) complete(w *workload, pods []*corev1.Pod) {
+	w.setPods(pods)
+	w.hold = cmp.Or(c.holds.Reason(w.pods), w.hold)
 }
 
 // listPods returns the workload's pods as they were at a resourceVersion, or as they are if it is empty.

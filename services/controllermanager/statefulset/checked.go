@@ -58,7 +58,7 @@ func (d *decision) stable() Revision {
 }
 
 // updates reports whether the controller replaces pods to change their revision.
-func (d *decision) updates() bool { return rolls(d.Set) && !d.Rollout.Halted() }
+func (d *decision) updates() bool { return rolls(d.Set) && !d.Rollout.KeepsPods() }
 
 func conditions(r *setrollout.Rollout, have []appsv1.StatefulSetCondition) []appsv1.StatefulSetCondition {
 	return setrollout.Conditions(r, have, func(c appsv1.StatefulSetCondition) metav1.Condition {

@@ -23,6 +23,7 @@ import (
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 	"github.com/musterhq/muster/services/controllermanager/internal/setrollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
+	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
 
 // The exponential backoff for replacing an ordinal's terminated pods. Kubernetes has none.
@@ -56,7 +57,7 @@ func New(client *sdk.Client, caches *controller.Caches, events podcontrol.Record
 		pods:    pods,
 		history: history.NewManager(client, caches),
 		control: podcontrol.New(client, pods, events),
-		checks:  setrollout.Manager{Kind: kind.Kind, Client: client, Events: events},
+		checks:  setrollout.Manager{Kind: kind.Kind, Client: client, Events: events, Hold: volumes.NewHolds(caches).Reason},
 		ended:   flowcontrol.NewBackOff(minBackoff, maxBackoff),
 	}
 	c.control.EventMessage = eventMessage
@@ -80,6 +81,7 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.For(ownership.OwnersOf[*corev1.Pod](kind.GroupKind(), c.sets.List, selectorOf)),
 		controller.For(ownership.OwnersOf[*appsv1.ControllerRevision](kind.GroupKind(), c.sets.List, selectorOf)),
 		controller.For(c.ofClaim),
+		controller.Reads[*corev1.PersistentVolume](),
 	}
 }
 
@@ -213,7 +215,7 @@ func (c *Controller) observe(ctx context.Context, set *appsv1.StatefulSet, candi
 			return 0
 		},
 	}
-	o.Rollout, err = c.checks.Begin(ctx, set, past, now, func() setrollout.Census { return census(o) })
+	o.Rollout, err = c.checks.Begin(ctx, set, past, pods, now, func() setrollout.Census { return census(o) })
 	return o, err
 }
 

@@ -40,7 +40,7 @@ func newPod(set *appsv1.StatefulSet, revision Revision, ordinal int) *corev1.Pod
 	pod.Name = podName(set, ordinal)
 	pod.Spec.Hostname, pod.Spec.Subdomain = pod.Name, set.Spec.ServiceName
 	metav1.SetMetaDataLabel(&pod.ObjectMeta, appsv1.StatefulSetRevisionLabel, revision.Name)
-	pod.Spec.Volumes = volumes(set, pod.Spec.Volumes, ordinal)
+	pod.Spec.Volumes = podVolumes(set, pod.Spec.Volumes, ordinal)
 	return identify(pod, ordinal)
 }
 
@@ -55,8 +55,8 @@ func identified(pod *corev1.Pod, ordinal int) bool {
 	return pod.Labels[appsv1.StatefulSetPodNameLabel] == pod.Name && pod.Labels[appsv1.PodIndexLabel] == strconv.Itoa(ordinal)
 }
 
-// volumes returns the pod's PVC volumes, plus the template's volumes that have other names.
-func volumes(set *appsv1.StatefulSet, template []corev1.Volume, ordinal int) []corev1.Volume {
+// podVolumes returns the pod's PVC volumes, plus the template's volumes that have other names.
+func podVolumes(set *appsv1.StatefulSet, template []corev1.Volume, ordinal int) []corev1.Volume {
 	var out []corev1.Volume
 	for _, t := range set.Spec.VolumeClaimTemplates {
 		out = append(out, corev1.Volume{Name: t.Name, VolumeSource: corev1.VolumeSource{

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
@@ -100,7 +101,16 @@ func (d *decision) outdated(ordinal int, pod *corev1.Pod, l limits) bool {
 // may be recovering or migrating its data, so only a pod that has never run is replaced, in its turn.
 // A rollback does not wait for the pods that it replaces.
 func (d *decision) replacesUnready(ordinal int, pod *corev1.Pod) bool {
-	return !podstate.Ready(pod) && (!d.ordered || d.Rollout.RollsBack() || cannotStart(pod) && d.reached(ordinal))
+	return !podstate.Ready(pod) && (!d.ordered || d.Rollout.RollsBack() || cannotStart(pod) && d.reached(ordinal) && !d.holdsClaim(pod))
+}
+
+// holdsClaim reports whether the pod keeps a deleted PVC. Kubernetes never replaces an unready pod of an ordered set,
+// so doing that must not cost any data.
+func (d *decision) holdsClaim(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(volumebinding.ClaimNames(pod), func(name string) bool {
+		claim := d.Claim(name)
+		return claim != nil && volumebinding.Holds(pod, claim)
+	})
 }
 
 // starting lists the waiting reasons of a container that is starting normally.

@@ -34,7 +34,9 @@ type Observed struct {
 	Census  Census
 	// Query returns the result of the policy's query. It is only called while the checks run.
 	Query func() []rollout.Result
-	Now   time.Time
+	// Hold is why the pods must not be replaced, or empty.
+	Hold string
+	Now  time.Time
 }
 
 // Decide returns the next state of the current revision's rollout.
@@ -73,7 +75,20 @@ func Decide(o Observed) (*Rollout, error) {
 			r.succeed("The checks were skipped, because " + why + ".")
 		}
 	}
+	r.explainHold()
 	return r, nil
+}
+
+// explainHold says why the pods that the rollout or its rollback would replace are kept.
+func (r *Rollout) explainHold() {
+	o, reason := r.observed, ""
+	if !r.State.Phase.Final() && o.Census.Done < o.Census.Want || r.RollsBack() && len(o.Census.Pods[r.name]) > 0 {
+		reason = o.Hold
+	}
+	r.State.Message = verdict.WithHold(r.State.Message, reason)
+	if last := stateOf(o.History.Current); reason != "" && (last == nil || last.Message != r.State.Message) {
+		r.event(corev1.EventTypeWarning, verdict.ReasonHeld, verdict.Hold(reason))
+	}
 }
 
 func (r *Rollout) asked(s *rollout.State, action rollout.Action) bool {

@@ -25,11 +25,15 @@ type Manager struct {
 	Events podcontrol.Recorder
 	// Measurer evaluates queries. It may be nil.
 	Measurer *verdict.Measurer
+	// Hold returns why some of the pods must not be replaced, or "".
+	Hold func([]*corev1.Pod) string
 }
 
 // Begin returns the set's rollout, or nil if the set has no valid annotation. Only a set that has one pays for
 // census. Begin may replace revisions in past with later versions.
-func (m *Manager) Begin(ctx context.Context, set sdk.Object, past *history.Plan, now time.Time, census func() Census) (*Rollout, error) {
+func (m *Manager) Begin(
+	ctx context.Context, set sdk.Object, past *history.Plan, pods []*corev1.Pod, now time.Time, census func() Census,
+) (*Rollout, error) {
 	policy, invalid := rollout.Parse(m.Kind, set.GetAnnotations())
 	if len(invalid) > 0 {
 		m.Events.Event(set, corev1.EventTypeWarning, reasonInvalid, "Rollouts are not checked: %v", invalid.ToAggregate())
@@ -41,7 +45,7 @@ func (m *Manager) Begin(ctx context.Context, set sdk.Object, past *history.Plan,
 		return nil, err
 	}
 	return Decide(Observed{
-		Policy: policy, Request: rollout.RequestOf(set), History: past, Census: census(), Now: now,
+		Policy: policy, Request: rollout.RequestOf(set), History: past, Census: census(), Hold: m.Hold(pods), Now: now,
 		Query: func() []rollout.Result {
 			return verdict.Query(policy.Checks, m.Measurer.Measure(set.GetNamespace(), "", policy.Checks))
 		},

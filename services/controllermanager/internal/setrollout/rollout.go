@@ -43,6 +43,9 @@ func (r *Rollout) RollsBack() bool {
 // Halted reports whether the pods must keep their revisions.
 func (r *Rollout) Halted() bool { return r != nil && failed(&r.State) && !r.RollsBack() }
 
+// KeepsPods reports whether no pod may be replaced, because the rollout has halted or a pod holds a deleted PVC.
+func (r *Rollout) KeepsPods() bool { return r != nil && (r.Halted() || r.observed.Hold != "") }
+
 // Withheld reports whether the set's status must not show a complete rollout, because the checks are running or
 // have failed. kubectl and Helm read success from the number of updated pods.
 func (r *Rollout) Withheld() bool {
@@ -82,7 +85,7 @@ func persistent(v corev1.Volume) bool {
 // Replaces reports whether an unready pod is left over from a failed or abandoned attempt. Waiting for such a pod
 // would block the rollback, the retry or the corrected template.
 func (r *Rollout) Replaces(pod *corev1.Pod) bool {
-	return r != nil && !r.Halted() && r.broken[pod.UID]
+	return r != nil && !r.KeepsPods() && r.broken[pod.UID]
 }
 
 // findBroken finds the pods for Replaces. Other unready pods may be recovering or migrating their data.

@@ -1,0 +1,28 @@
+package deployment
+
+import (
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	model "github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
+)
+
+// shrink resizes a set, and reports whether its size changed. A set whose pods hold a deleted PVC shrinks only as far
+// as a user has scaled the Deployment.
+func (c *checked) shrink(rs *appsv1.ReplicaSet, to int32) bool {
+	if least := min(size(rs), desired(c.d)); to < least && c.hold != nil {
+		if reason := c.hold(c.podsOf(rs)); reason != "" {
+			c.held, to = reason, least
+		}
+	}
+	return c.resize(rs, to)
+}
+
+// explainHold says why pods are kept.
+func (c *checked) explainHold() {
+	c.state.Message = verdict.WithHold(c.state.Message, c.held)
+	if last := model.StateOf(c.latest); c.held != "" && (last == nil || last.Message != c.state.Message) {
+		c.event(corev1.EventTypeWarning, verdict.ReasonHeld, "%s", verdict.Hold(c.held))
+	}
+}
