@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -39,6 +40,9 @@ func newExplainPod() *cobra.Command {
 			response, err := pod.Explain(c.Context(), access, client, &schedulerv1.ExplainRequest{Namespace: namespace, Name: args[0]})
 			if err != nil {
 				return err
+			}
+			for _, held := range pod.DeletedClaims(c.Context(), client, cmp.Or(namespace, access.Namespace, "default"), args[0]) {
+				_, _ = fmt.Fprintf(c.ErrOrStderr(), "Warning: %s.\n", held)
 			}
 			return output.Print(c.OutOrStdout(), response, func(out io.Writer) error { return printExplanation(out, response) })
 		},

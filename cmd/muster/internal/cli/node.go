@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -30,7 +32,8 @@ func newNodeRevoke() *cobra.Command {
 		Long: `Revoke the certificate of a node that was stolen, compromised or decommissioned, and
 delete its Node. All servers reject the certificate from then on and close its
 connections. As after kubectl delete node, the node's pods are deleted and its
-local volumes are lost to the cluster.
+local volumes are lost to the cluster. If those pods are all that keeps a deleted
+PVC, its PersistentVolume first gets the reclaim policy Retain.
 
 The machine keeps the Secrets that it has read, the gossip key, and any join token
 in its configuration. The command lists what to replace.
@@ -65,6 +68,9 @@ func revokeNode(c *cobra.Command, flags *accessFlags, request *credentialv1.Revo
 		return grpccall.Wrap("revoke node", err)
 	}
 	_, _ = fmt.Fprintf(out, "node %s is revoked\n", name)
+	if err := retainHeld(ctx, client, name, out); err != nil {
+		return fmt.Errorf("the Node was not deleted, because that could destroy data; run the command again: %w", err)
+	}
 	// While the Node exists, servers call its agent and other nodes route to it.
 	if err := sdk.Delete[*corev1.Node](ctx, client, "", name, sdk.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete Node (retry with `kubectl delete node %s`): %w", name, err)
@@ -78,6 +84,26 @@ If the machine was stolen or compromised:
 `)
 	if slices.Contains(memberNames(ctx, client, access), name) {
 		_, _ = fmt.Fprintf(out, "\nWarning: %[1]s is also a server, and has the CA's key. Run `muster members remove %[1]s` and `muster rotate ca`.\n", name)
+	}
+	return nil
+}
+
+// retainHeld keeps the data that would be destroyed with the node's pods. A revocation must not wait for a rescue.
+func retainHeld(ctx context.Context, client *sdk.Client, node string, out io.Writer) error {
+	all, err := volumeclient.HeldOn(ctx, client, node)
+	if err != nil {
+		return err
+	}
+	retain := map[string]any{"spec": map[string]any{"persistentVolumeReclaimPolicy": corev1.PersistentVolumeReclaimRetain}}
+	for _, held := range all {
+		if held.Destroys() {
+			name := held.Claim.Spec.VolumeName
+			if held.Volume, err = sdk.MergePatch[*corev1.PersistentVolume](ctx, client, "", name, "", retain); err != nil {
+				return fmt.Errorf("retain PersistentVolume %s: %w", name, err)
+			}
+			_, _ = fmt.Fprintf(out, "PersistentVolume %s now has the reclaim policy Retain\n", name)
+		}
+		_, _ = fmt.Fprintf(out, "%s.\n", held)
 	}
 	return nil
 }

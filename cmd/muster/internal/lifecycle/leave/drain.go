@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 )
@@ -59,6 +60,17 @@ func drain(ctx context.Context, client *sdk.Client, node string, out io.Writer) 
 		case <-time.After(evictionRetryInterval):
 		}
 	}
+}
+
+// checkHeld returns an error if removing the node's pods would destroy the data of a deleted PVC.
+func checkHeld(held []volumebinding.Held) error {
+	var errs []error
+	for _, h := range held {
+		if h.Destroys() {
+			errs = append(errs, fmt.Errorf("%s. To discard the data, delete the pods with kubectl", h))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // evict evicts all pods that are not terminating, and returns the rejections.

@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/uninstall"
+	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/membership/quorum"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -52,6 +53,8 @@ type Departure struct {
 	pods      []*corev1.Pod
 	// claims are the PVCs whose volumes are on this machine.
 	claims []string
+	// held are the deleted PVCs that exist only because of the node's pods.
+	held []volumebinding.Held
 	// schedulable counts the other nodes that accept pods.
 	schedulable int
 }
@@ -133,6 +136,9 @@ func (d *Departure) prepareNode(ctx context.Context, m uninstall.Member) error {
 	if d.claims, err = claimsOn(ctx, d.asNode, d.node); err != nil {
 		return err
 	}
+	if d.held, err = volumeclient.HeldOn(ctx, d.asNode, d.node); err != nil {
+		return err
+	}
 	nodes, err := sdk.List[*corev1.Node](ctx, d.asNode, sdk.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("list nodes: %w", err)
@@ -184,10 +190,10 @@ func (d *Departure) Close() {
 	}
 }
 
-// Check returns an error if leaving would remove the last server or lose quorum.
+// Check returns an error if leaving would remove the last server, lose quorum, or destroy the data of a deleted PVC.
 func (d *Departure) Check() error {
 	if d.quorumErr == nil {
-		return nil
+		return checkHeld(d.held)
 	}
 	return fmt.Errorf("%w. `muster uninstall` removes Muster from this machine anyway", d.quorumErr)
 }
@@ -216,7 +222,12 @@ func (d *Departure) Consequences() []string {
 	if len(d.claims) > 0 && d.movesVolumes {
 		out = append(out, fmt.Sprintf("The volumes of these PersistentVolumeClaims move to other nodes first: %s.\nIf a volume cannot move, the machine stays in the cluster.", strings.Join(d.claims, ", ")))
 	} else if len(d.claims) > 0 {
-		out = append(out, fmt.Sprintf("The cluster loses the volumes of these PersistentVolumeClaims, which are on this machine's disk: %s.\nTheir pods stay Pending until you delete and recreate the claims. To keep the volumes, add --move-volumes.", strings.Join(d.claims, ", ")))
+		out = append(out, fmt.Sprintf("The cluster loses the volumes of these PersistentVolumeClaims, which are on this machine's disk: %s.\n"+
+			"Their pods stay Pending until you promote a standby or restore a backup. Their snapshots are on this disk too. "+
+			"To keep the volumes, add --move-volumes.", strings.Join(d.claims, ", ")))
+	}
+	for _, held := range d.held {
+		out = append(out, held.String()+".")
 	}
 	if d.server != "" {
 		out = append(out, d.voters.String())
@@ -250,9 +261,14 @@ func (d *Departure) Then(out io.Writer) []uninstall.Step {
 }
 
 func (d *Departure) movePods(ctx context.Context, out io.Writer, limit time.Duration, force bool) error {
+	// A PVC may have been deleted since the confirmation.
+	held, err := volumeclient.HeldOn(ctx, d.asNode, d.node)
+	if err := errors.Join(err, checkHeld(held)); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	err := drain(ctx, d.asNode, d.node, out)
+	err = drain(ctx, d.asNode, d.node, out)
 	var stuck *stuckError
 	if force && errors.As(err, &stuck) {
 		return nil
