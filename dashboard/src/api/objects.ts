@@ -24,6 +24,7 @@ export interface Selection {
   fieldSelector?: string
 }
 
+/** It also makes the server reject a write that would destroy the data of a deleted PVC. */
 export const fieldManager = 'muster-dashboard'
 
 /** Returns a field selector for a name, which may contain the selector's own punctuation. */
@@ -54,7 +55,10 @@ export const patchObject = async <T = KubeObject>(ref: Ref, patch: object, subre
 
 /** Deletes an object, unless it has been replaced by an object with another UID. */
 export const deleteObject = async (ref: Ref, uid?: string) =>
-  request(await apiPath(ref), { method: 'DELETE', body: { propagationPolicy: 'Background', preconditions: { uid } } })
+  request((await apiPath(ref)) + query({ fieldManager }), {
+    method: 'DELETE',
+    body: { propagationPolicy: 'Background', preconditions: { uid } },
+  })
 
 type WatchEvent<T> =
   { type: 'ADDED' | 'MODIFIED' | 'DELETED' | 'BOOKMARK'; object: T } | { type: 'ERROR'; object: Status }

@@ -16,7 +16,8 @@ import { toast } from '../ui/Toasts'
 /** What is lost with an object, for the resources whose deletion must be confirmed by typing the name. */
 const losses: Record<string, string> = {
   namespaces: 'Every object in the namespace is deleted too. Undo cannot restore the data of its volumes.',
-  persistentvolumeclaims: "Unless the volume's reclaim policy is Retain, its data is deleted permanently.",
+  persistentvolumeclaims:
+    "Unless the volume's reclaim policy is Retain, its data and its standby are deleted permanently when no pod uses it. Check its snapshots and backups first.",
   persistentvolumes: "Unless the volume's reclaim policy is Retain, its data is deleted permanently.",
   secrets: 'Undo cannot restore a Secret, because the history does not keep its values.',
   nodes: "The node's pods are deleted without regard for disruption budgets. Drain the node first.",

@@ -6,8 +6,11 @@ import { drain, type Eviction } from './evictions'
 import { planPod } from './plan'
 
 const api = vi.hoisted(() => ({ request: vi.fn(), listObjects: vi.fn(), patchObject: vi.fn(), apiPath: vi.fn() }))
-vi.mock('../../api/http', () => api)
-vi.mock('../../api/objects', () => api)
+vi.mock('../../api/http', () => ({
+  ...api,
+  query: (values: Record<string, string>) => `?${new URLSearchParams(values)}`,
+}))
+vi.mock('../../api/objects', () => ({ ...api, fieldManager: 'muster-dashboard' }))
 vi.mock('../../api/streams', () => ({}))
 
 beforeEach(() => void vi.useFakeTimers())
@@ -88,6 +91,7 @@ test('gives up on a forbidden eviction', async () => {
   api.request.mockRejectedValue(new ApiError(403, 'forbidden'))
   const { done, after } = start([pod('ReplicaSet')])
   expect(await after(1)).toBe('Failed')
+  expect(api.request.mock.calls[0]?.[0]).toContain('fieldManager=muster-dashboard')
   await done
 })
 

@@ -1,7 +1,7 @@
 import type { Pod } from 'kubernetes-types/core/v1'
 import { toApiError } from '../../api/errors'
-import { request } from '../../api/http'
-import { apiPath, listObjects, patchObject } from '../../api/objects'
+import { query, request } from '../../api/http'
+import { apiPath, fieldManager, listObjects, patchObject } from '../../api/objects'
 import { sleep } from '../../api/remote'
 import { type Consent, consented, type PlannedPod, planPod } from './plan'
 
@@ -25,7 +25,8 @@ async function evict(pod: Eviction, signal: AbortSignal): Promise<Eviction> {
   const deleteOptions = { preconditions: { uid } }
   const body = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { namespace, name }, deleteOptions }
   try {
-    await request(await apiPath({ resource: 'pods', namespace, name }, 'eviction'), { body, signal })
+    const path = await apiPath({ resource: 'pods', namespace, name }, 'eviction')
+    await request(path + query({ fieldManager }), { body, signal })
     return { ...pod, state: 'Terminating', reason: undefined }
   } catch (error) {
     const { code, message, status } = toApiError(error)

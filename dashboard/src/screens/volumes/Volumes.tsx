@@ -14,6 +14,7 @@ import { Card, Page, SimpleTable } from '../../ui/Page'
 import { Empty, Loaded, Notice } from '../../ui/States'
 import { Meter, Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
+import { PromoteButton, useReadyHosts } from './Promote'
 import { describeVolume, type Volume } from './volumes'
 import './volumes.css'
 
@@ -44,6 +45,12 @@ const Claim = ({ namespace, name }: Volume) => (
     {name}
   </Link>
 )
+
+function VolumeStatus({ status, lost, deleted, unprotected }: Volume) {
+  if (!lost && !deleted && !unprotected) return status
+  const text = unprotected ? `${status}, unprotected` : status
+  return <Status health={lost ? 'HEALTH_FAILING' : 'HEALTH_DEGRADED'}>{text}</Status>
+}
 
 const Usage = ({ used, size }: { used: number | undefined; size: number }) =>
   used === undefined ? (
@@ -104,11 +111,19 @@ function VolumeTable({ claims, namespace }: { claims: PersistentVolumeClaim[]; n
     describeVolume(claim, pvByName.get(claim.spec?.volumeName), backupByName.get(claim.spec?.volumeName), Date.now()),
   )
   const unprotected = volumes.filter((v) => v.unprotected).length
+  const deleted = volumes.filter((v) => v.deleted && v.pv?.spec?.persistentVolumeReclaimPolicy !== 'Retain').length
+  const readyHosts = useReadyHosts(volumes.some((v) => v.standby.node))
   const inactive = backups.data?.volumesInactive
   const rows = volumes.filter((v) => `${key(v)} ${v.node ?? ''}`.includes(search.trim().toLowerCase()))
   const shown = `${rows.length > maxRows ? `The first ${maxRows} of ` : ''}${count(rows.length, 'volume')}`
   return (
     <>
+      {deleted > 0 && (
+        <Notice tone="bad">
+          {count(deleted, 'volume is', 'volumes are')} being deleted. To keep the data, set the reclaim policy to Retain
+          before a pod is replaced. The problems in the overview have the commands.
+        </Notice>
+      )}
       {(unprotected > 0 || inactive) && (
         <Notice tone="warn">
           {unprotected > 0 &&
@@ -137,14 +152,19 @@ function VolumeTable({ claims, namespace }: { claims: PersistentVolumeClaim[]; n
           rowKey={key}
           columns={[
             ['Name', (v) => <Claim {...v} />],
-            [
-              'Status',
-              (v) => (v.unprotected ? <Status health="HEALTH_DEGRADED">{v.status}, unprotected</Status> : v.status),
-            ],
+            ['Status', (v) => <VolumeStatus {...v} />],
             ['Node', (v) => v.node ?? '–'],
             ['Size', (v) => (v.size ? formatBytes(v.size) : '–')],
             ['Used', (v) => <Usage used={used.get(key(v))} size={v.size} />],
-            ['Standby', (v) => <Standby {...v} />],
+            [
+              'Standby',
+              (v) => (
+                <>
+                  <Standby {...v} />
+                  <PromoteButton volume={v} readyHosts={readyHosts} />
+                </>
+              ),
+            ],
             ['Backup', (v) => <Backup backup={v.backup} common={inactive} />],
           ]}
         />

@@ -1,7 +1,7 @@
 import type { PersistentVolume, PersistentVolumeClaim } from 'kubernetes-types/core/v1'
 import { expect, test } from 'vitest'
 import type { backup } from '../../api/messages'
-import { describeVolume } from './volumes'
+import { describeVolume, promotionPatch } from './volumes'
 
 const now = Date.parse('2030-01-10T12:00:00Z')
 
@@ -45,4 +45,17 @@ test('a user who sees only the PVC is not told that the volume is unprotected', 
     standby: { state: 'Unknown' },
     unprotected: false,
   })
+})
+
+test('a deleted PVC or PersistentVolume is Terminating', () => {
+  const metadata = { deletionTimestamp: '2030-01-01T00:00:00Z' }
+  expect(describeVolume({ ...claim(), metadata }, undefined, undefined, now).status).toBe('Terminating')
+  expect(describeVolume(claim(), { ...volume({}), metadata }, undefined, now).status).toBe('Terminating')
+})
+
+test('a promotion after a lost disk does not confirm that the node is off', () => {
+  const pv = volume({ ...assigned, 'muster.io/data-lost': 'the directory is missing' })
+  expect(describeVolume(claim(1), pv, undefined, now)).toMatchObject({ status: 'Data lost', lost: true })
+  expect(promotionPatch(pv, true).metadata.annotations).toEqual({ 'muster.io/promote': 'lost-0' })
+  expect(promotionPatch(pv, false).metadata.annotations).toEqual({ 'muster.io/promote': '0' })
 })

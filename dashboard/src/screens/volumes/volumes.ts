@@ -55,6 +55,11 @@ export interface Volume {
   }
   backup?: backup.Volume
   problem?: string
+  pv?: PersistentVolume
+  /** Whether the volume's node has reported that the data is gone. */
+  lost: boolean
+  /** Whether the PVC or its PersistentVolume was deleted. */
+  deleted: boolean
   /** Whether the local volume is known to have neither a backup nor a standby copy. */
   unprotected: boolean
 }
@@ -75,10 +80,14 @@ export function describeVolume(
   const copy = status?.conditions?.find((c) => c.type === 'muster.io/Standby' && c.status === 'True')
   const time = pv && !node ? undefined : copy?.lastProbeTime
   const state = pv ? standbyState(pv, time, now) : time ? 'Replicated' : spec?.volumeName ? 'Unknown' : 'None'
+  const lost = !annotation(pv, 'data-source') && annotation(pv, 'data-lost')
+  const deleted = !!(metadata?.deletionTimestamp ?? pv?.metadata?.deletionTimestamp)
   const activity =
     (annotation(pv, 'data-source') && 'Waiting for data') ||
     (annotation(pv, 'promote') && 'Promoting') ||
-    (move && `Moving to ${move.to}`)
+    (lost && 'Data lost') ||
+    (move && `Moving to ${move.to}`) ||
+    (deleted && 'Terminating')
   return {
     namespace: metadata?.namespace ?? '',
     name: metadata?.name ?? '',
@@ -87,7 +96,16 @@ export function describeVolume(
     size: parseQuantity(status?.capacity?.storage ?? spec?.resources?.requests?.storage),
     standby: { state, node, time, automatic: !!armed && annotation(pv, 'disarmed') !== `${term}` },
     backup,
-    problem,
+    problem: lost ? [`Node ${hostOf(pv)} has lost the data: ${lost}`, problem].filter(Boolean).join('. ') : problem,
+    pv,
+    lost: !!lost,
+    deleted,
     unprotected: !!hostOf(pv) && !!backup && !backup.taken && !time,
   }
+}
+
+/** Requests a promotion. Only the plain epoch confirms that the volume's node is powered off. */
+export function promotionPatch(pv: PersistentVolume | undefined, nodeReady: boolean) {
+  const request = `${nodeReady ? 'lost-' : ''}${placementOf(pv).epoch ?? 0}`
+  return { metadata: { resourceVersion: pv?.metadata?.resourceVersion, annotations: { 'muster.io/promote': request } } }
 }
