@@ -171,6 +171,8 @@ func (d *decision) find() {
 		d.wait(corev1.EventTypeNormal, "FailedBinding", "no persistent volumes available for this claim and no storage class is set")
 	case d.Class == nil:
 		d.wait(corev1.EventTypeWarning, "ProvisioningFailed", "storageclass.storage.k8s.io %q not found", class)
+	case d.requested():
+		d.provisionRequested()
 	case volumebinding.Copies(d.Claim, d.Class):
 		d.provisionLocal()
 	case delayed && (d.Class.Provisioner == volumebinding.LocalProvisioner || !volumehelper.IsDelayBindingProvisioning(d.Claim)):
