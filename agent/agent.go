@@ -28,6 +28,7 @@ import (
 	"github.com/musterhq/muster/agent/uplink"
 	"github.com/musterhq/muster/agent/volume/persistent"
 	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/agent/volume/transfer"
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -62,6 +63,7 @@ type Agent struct {
 	ownVolumes atomic.Pointer[informer.Informer[*corev1.PersistentVolume]]
 	snapshots  *snapshot.Manager
 	replicas   replicas
+	transfers  *transfer.Service
 	// podConfig is set once pods run. Halt needs it after Run has returned.
 	podConfig atomic.Pointer[pod.Config]
 	// manager is set once pods run.
@@ -114,6 +116,7 @@ func New(cfg Config) (*Agent, error) {
 	a.network = a.newNetwork()
 	a.snapshots = a.newSnapshots()
 	a.replicas = a.newReplicas()
+	a.transfers = a.newTransfers()
 	a.stats = a.newStats()
 	a.archive = a.newLogArchive()
 	a.history = a.openHistory(cfg.MetricsHistoryBytes)

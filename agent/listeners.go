@@ -19,6 +19,7 @@ import (
 	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
 	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
 	supportv1 "github.com/musterhq/muster/proto/muster/support/v1"
+	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/sdk/review"
 )
@@ -33,6 +34,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	volumev1.RegisterSnapshotServiceServer(both.GRPC, snapshot.Service{Manager: a.snapshots})
 	volumev1.RegisterNodeBackupServiceServer(both.GRPC, a.newBackups())
 	volumev1.RegisterReplicaServiceServer(both.GRPC, a.replicas.Node)
+	transferv1.RegisterNodeTransferServiceServer(both.GRPC, a.transfers)
 	logsv1.RegisterNodeLogServiceServer(both.GRPC, a.archive)
 	if a.history != nil {
 		seriesv1.RegisterSeriesServiceServer(both.GRPC, timeseries.NewService(a.history))

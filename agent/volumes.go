@@ -104,7 +104,7 @@ func (a *Agent) newVolumes(plugins plugin.Handlers) (*persistent.Volumes, error)
 	plugins[registration.CSIPlugin] = external
 	return persistent.New(persistent.Config{
 		Dir: filepath.Join(a.cfg.DataDir, "mounts"), Local: local, Images: a.cfg.Runtime,
-		CSI: external, Node: a.labels, Gate: a.replicas.Gate,
+		CSI: external, Node: a.labels, Gate: a.transfers.Gate,
 		API: persistent.NewAPI(a.client), Events: a.recorder, Logger: a.cfg.Logger.With("component", "volume"),
 	})
 }
@@ -130,8 +130,9 @@ func (a *Agent) runVolumes(ctx context.Context, volumes *persistent.Volumes) err
 	})
 	group.Go(func() error {
 		return provisioner.New(provisioner.Config{
-			Client: a.client, Local: localVolumes(a.cfg.DataDir), Volumes: own, InUse: volumes.InUse, Reserve: a.evictionReserve,
-			Fill: a.snapshots.Fill, Node: a.node, Events: a.recorder, Logger: a.cfg.Logger.With("component", "volume"),
+			Client: a.client, Local: localVolumes(a.cfg.DataDir), Volumes: own, InUse: volumes.InUse,
+			Reserve: a.snapshots.Space().Withheld, Fill: a.snapshots.Fill,
+			Node: a.node, Events: a.recorder, Logger: a.cfg.Logger.With("component", "volume"),
 		}).Run(ctx)
 	})
 	return group.Wait()

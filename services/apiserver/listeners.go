@@ -86,6 +86,7 @@ func (s *Server) wireGRPC() error {
 	}
 	s.registerUndo()
 	s.registerRestores()
+	s.registerTransfers()
 	s.health = health.NewServer()
 	s.setHealth(healthv1.HealthCheckResponse_NOT_SERVING)
 	s.health.SetServingStatus(clusterv1.ClusterService_ServiceDesc.ServiceName, healthv1.HealthCheckResponse_SERVING)

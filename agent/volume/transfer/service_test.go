@@ -1,0 +1,158 @@
+package transfer_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"google.golang.org/grpc"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/persistent"
+	"github.com/musterhq/muster/agent/volume/space"
+	"github.com/musterhq/muster/agent/volume/transfer"
+	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
+)
+
+const handle = "pvc-uid"
+
+// node has one volume of 64 KiB, and stands in for the API and the replicas.
+type node struct {
+	persistent.API
+	*transfer.Service
+	local directory.Driver
+	pv    *corev1.PersistentVolume
+	pods  []string
+	lost  error
+}
+
+func newNode(t *testing.T) *node {
+	claim := &corev1.PersistentVolumeClaim{}
+	claim.UID, claim.Spec.Resources.Requests = "uid", corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("64Ki")}
+	n := &node{local: directory.Driver{Dir: t.TempDir()}, pv: volumebinding.NewLocal(claim, &storagev1.StorageClass{}, "node")}
+	n.Service = transfer.New(transfer.Config{
+		Host: "node", Local: n.local, API: n, Replicas: replicas{n}, Wake: func(*corev1.PersistentVolume) {},
+		Locked: func(_ context.Context, _ string, do func([]string) error) error { return do(n.pods) },
+		Write:  func(ctx context.Context, _ space.Request, do func(context.Context) error) error { return do(ctx) },
+	})
+	return n
+}
+
+func (n *node) Volume(context.Context, string) (*corev1.PersistentVolume, error) {
+	return n.pv.DeepCopy(), nil
+}
+
+func (n *node) Annotate(_ context.Context, _ string, annotations map[string]string) error {
+	maps.Copy(n.pv.Annotations, annotations)
+	return nil
+}
+
+type replicas struct{ *node }
+
+func (replicas) Gate(context.Context, *corev1.Pod, *corev1.PersistentVolume) error { return nil }
+func (r replicas) Intact(string) error                                             { return r.lost }
+func (replicas) Overwriting(string) error                                            { return nil }
+
+// files lists everything in the volumes directory.
+func (n *node) files() string {
+	var all []string
+	filepath.WalkDir(n.local.Dir, func(path string, _ os.DirEntry, _ error) error {
+		all = append(all, strings.TrimPrefix(path, n.local.Dir))
+		return nil
+	})
+	return strings.Join(all[1:], " ")
+}
+
+// upload is the stream of an import. It calls midway before its last message.
+type upload struct {
+	grpc.ServerStream
+	steps  []*transferv1.ImportRequest
+	midway func()
+}
+
+func (*upload) Context() context.Context              { return context.Background() }
+func (*upload) Send(*transferv1.UnpackResponse) error { return nil }
+
+func (u *upload) Recv() (*transferv1.UnpackRequest, error) {
+	if len(u.steps) == 0 {
+		return nil, io.EOF
+	}
+	if len(u.steps) == 1 && u.midway != nil {
+		u.midway()
+	}
+	step := u.steps[0]
+	u.steps = u.steps[1:]
+	return &transferv1.UnpackRequest{Volume: &transferv1.Volume{ClaimUid: "uid"}, Step: step}, nil
+}
+
+func newUpload(overwrite bool, name string, size int) *upload {
+	var data bytes.Buffer
+	w := tar.NewWriter(&data)
+	w.WriteHeader(&tar.Header{Name: name, Size: int64(size), Mode: 0o755, Uid: os.Geteuid(), Gid: os.Getegid()})
+	w.Write(bytes.Repeat([]byte("x"), size))
+	w.Close()
+	return &upload{steps: []*transferv1.ImportRequest{
+		{Start: &transferv1.ImportStart{Overwrite: overwrite}}, {Data: data.Bytes()}, {Commit: true},
+	}}
+}
+
+func TestImportKeepsPodsOffAndReplacesData(t *testing.T) {
+	n := newNode(t)
+	for i, name := range []string{"old", "new"} {
+		u := newUpload(i > 0, name, 1)
+		u.midway = func() {
+			if n.Gate(t.Context(), &corev1.Pod{}, n.pv) == nil || strings.Contains(n.files(), handle+"/"+name) {
+				t.Errorf("a pod could see half of the import: %s", n.files())
+			}
+		}
+		if err := errors.Join(n.Unpack(u), n.Gate(t.Context(), &corev1.Pod{}, n.pv)); err != nil {
+			t.Fatal(err)
+		}
+		if want := "/" + handle + " /" + handle + "/" + name; n.files() != want || n.pv.Annotations[localvolume.AnnotationPath] == "" {
+			t.Errorf("the node has %q, want %q; annotations %v", n.files(), want, n.pv.Annotations)
+		}
+	}
+}
+
+func TestFailedImportChangesNothing(t *testing.T) {
+	for want, spoil := range map[string]func(*node, *upload){
+		"already has data":    func(_ *node, u *upload) { *u = *newUpload(false, "new", 1) },
+		"volume's size":       func(_ *node, u *upload) { *u = *newUpload(true, "new", 65<<10) },
+		"no files":            func(_ *node, u *upload) { *u = *newUpload(true, "./", 0) },
+		"truncated":           func(_ *node, u *upload) { u.steps[1].Data = u.steps[1].Data[:1024] },
+		"did not commit":      func(_ *node, u *upload) { u.steps = u.steps[:2] },
+		"a pod uses":          func(n *node, _ *upload) { n.pods = []string{"pod"} },
+		"waiting for its":     func(n *node, _ *upload) { localvolume.SetSource(n.pv, localvolume.Source{Backup: true}) },
+		"needs --overwrite":   func(n *node, u *upload) { n.lost, *u = io.EOF, *newUpload(false, "new", 1) },
+		"has moved":           func(n *node, u *upload) { u.midway = func() { n.pv.Spec.NodeAffinity = localvolume.Affinity("other") } },
+		"the PVC was deleted": func(n *node, u *upload) { u.midway = func() { n.pv.Spec.ClaimRef.UID = "other" } },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n, u := newNode(t), newUpload(true, "new", 1)
+			if err := n.Unpack(newUpload(false, "old", 1)); err != nil {
+				t.Fatal(err)
+			}
+			before := n.files()
+			spoil(n, u)
+			if err := n.Unpack(u); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want an error with %q", err, want)
+			}
+			if err := n.Gate(t.Context(), &corev1.Pod{}, n.pv); err != nil || n.files() != before {
+				t.Errorf("%s: the node has %q, and pods get %v", want, n.files(), err)
+			}
+		})
+	}
+}

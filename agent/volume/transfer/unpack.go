@@ -1,0 +1,182 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"syscall"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/agent/volume/persistent"
+	"github.com/musterhq/muster/agent/volume/space"
+	"github.com/musterhq/muster/internal/linux/filetree/archive"
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
+)
+
+// A pod releases its volumes shortly after it has terminated, and an interrupted import once its node notices.
+const (
+	releaseTimeout  = 20 * time.Second
+	releaseInterval = 100 * time.Millisecond
+)
+
+var (
+	errInUse     = errors.New("a pod uses the volume: stop the pod first")
+	errImporting = errors.New("another import into the volume is in progress")
+)
+
+// importer performs one import.
+type importer struct {
+	*Service
+	stream transferv1.NodeTransferService_UnpackServer
+	volume *transferv1.Volume
+	start  *transferv1.ImportStart
+}
+
+// Unpack implements NodeTransferService.
+func (s *Service) Unpack(stream transferv1.NodeTransferService_UnpackServer) error {
+	first, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	i := importer{Service: s, stream: stream, volume: first.GetVolume(), start: first.GetStep().GetStart()}
+	return s.serve(func() error { return i.run(stream.Context()) })
+}
+
+func (i importer) run(ctx context.Context) error {
+	pv, err := i.reserve(ctx)
+	if err != nil {
+		return err
+	}
+	dir := i.cfg.Local.Staging()
+	summary, err := i.stage(ctx, pv, dir)
+	if err == nil {
+		err = i.locked(ctx, i.volume, func(pv *corev1.PersistentVolume, pods []string) error { return i.commit(ctx, pv, pods, dir) })
+	}
+	i.importing.Delete(pv.Spec.CSI.VolumeHandle)
+	i.cfg.Wake(pv)
+	// dir has either the partial import or the former data.
+	if removal := directory.Remove(dir); removal != nil && err == nil {
+		summary.Warnings = append(summary.Warnings, "the former data stays on the node until its agent restarts: "+removal.Error())
+	}
+	if err != nil {
+		return err
+	}
+	return i.stream.Send(&transferv1.UnpackResponse{Summary: summary})
+}
+
+// reserve keeps pods and other imports off the volume.
+func (i importer) reserve(ctx context.Context) (reserved *corev1.PersistentVolume, err error) {
+	for deadline := time.Now().Add(releaseTimeout); ; {
+		err = i.locked(ctx, i.volume, func(pv *corev1.PersistentVolume, pods []string) error {
+			if err := i.check(pv, pods); err != nil {
+				return err
+			}
+			if _, busy := i.importing.LoadOrStore(pv.Spec.CSI.VolumeHandle, true); busy {
+				return errImporting
+			}
+			reserved = pv
+			return nil
+		})
+		busy := errors.Is(err, errInUse) || errors.Is(err, errImporting)
+		if !busy || time.Now().After(deadline) {
+			return reserved, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(releaseInterval):
+		}
+	}
+}
+
+// check returns why the volume's data must not be replaced.
+func (i importer) check(pv *corev1.PersistentVolume, pods []string) error {
+	switch {
+	case len(pods) > 0:
+		return errInUse
+	case i.start.GetOverwrite():
+		return nil
+	}
+	if err := i.cfg.Replicas.Intact(pv.Spec.CSI.VolumeHandle); err != nil {
+		return fmt.Errorf("an import into this volume needs --overwrite, because %w", err)
+	}
+	hasData, err := i.cfg.Local.HasData(pv.Spec.CSI.VolumeHandle)
+	if hasData {
+		return status.Error(codes.AlreadyExists, "the volume already has data: to delete and replace it, add --overwrite")
+	}
+	return err
+}
+
+// stage receives the archive into a new directory, and syncs it.
+func (i importer) stage(ctx context.Context, pv *corev1.PersistentVolume, dir string) (*transferv1.Summary, error) {
+	size := volumebinding.Size(pv.Spec.Capacity)
+	if err := i.cfg.Local.Prepare(dir, size); err != nil {
+		return nil, err
+	}
+	options := archive.Options{
+		Level: archive.Level(i.volume.GetPodSecurity()), StripComponents: int(i.start.GetStripComponents()), Limit: size,
+	}
+	var summary archive.Summary
+	request := space.Request{Kind: space.Volume, Handle: pv.Spec.CSI.VolumeHandle, Paths: []string{dir}}
+	err := i.cfg.Write(ctx, request, func(ctx context.Context) (err error) {
+		if err := i.stream.Send(&transferv1.UnpackResponse{}); err != nil {
+			return err
+		}
+		summary, err = archive.Unpack(ctx, &archive.Receiver{Receive: i.receive}, dir, options)
+		return err
+	})
+	switch {
+	case errors.Is(err, archive.ErrTooLarge), errors.Is(err, syscall.EDQUOT):
+		return nil, status.Errorf(codes.ResourceExhausted,
+			"the files need more than the volume's size of %s: use a larger --size, or expand an existing PVC", volumebinding.Bytes(size))
+	case err != nil:
+		return nil, err
+	case summary.Files == 0:
+		return nil, status.Error(codes.InvalidArgument, "the source has no files to import")
+	}
+	return summaryOf(summary), directory.Sync(dir)
+}
+
+func (i importer) receive() ([]byte, error) {
+	r, err := i.stream.Recv()
+	switch {
+	case errors.Is(err, io.EOF):
+		return nil, status.Error(codes.Aborted, "the client did not commit the import")
+	case r.GetStep().GetCommit():
+		return r.GetStep().GetData(), io.EOF
+	}
+	return r.GetStep().GetData(), err
+}
+
+// commit swaps dir with the volume, which is locked.
+func (i importer) commit(ctx context.Context, pv *corev1.PersistentVolume, pods []string, dir string) error {
+	if err := i.check(pv, pods); err != nil {
+		return err
+	}
+	local := i.cfg.Local
+	volume := driver.Volume{Handle: pv.Spec.CSI.VolumeHandle, Size: volumebinding.Size(pv.Spec.Capacity)}
+	if err := i.cfg.Replicas.Overwriting(volume.Handle); err != nil {
+		return err
+	}
+	// As for a pod's first mount, the path is recorded before the directory has data.
+	if err := local.Stage(ctx, volume, ""); err != nil {
+		return err
+	}
+	if err := i.cfg.API.Annotate(ctx, pv.Name, persistent.Describe(local, volume.Handle)); err != nil {
+		return fmt.Errorf("annotate PersistentVolume with its path: %w", err)
+	}
+	if err := local.Exchange(dir, volume.Handle); err != nil {
+		return err
+	}
+	local.SetClaim(volume.Handle, pv.Spec.ClaimRef.Namespace+"/"+pv.Spec.ClaimRef.Name)
+	_ = local.Grow(ctx, volume) // The PVC may have been expanded meanwhile. A failure leaves the former limit.
+	return nil
+}

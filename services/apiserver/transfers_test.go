@@ -1,0 +1,89 @@
+package apiserver_test
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/poll"
+	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
+	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/services/apiserver"
+)
+
+// addLocalVolume creates the bound PVC default/data on a node whose agent has no services.
+func addLocalVolume(t *testing.T, admin *sdk.Client, nodeKeys *pki.KeyPair) {
+	listener := listen(t)
+	agent := grpc.NewServer(grpc.Creds(credentials.NewTLS(nodeKeys.ServerTLS(tls.RequireAndVerifyClientCert, "h2"))))
+	go func() { _ = agent.Serve(listener) }()
+	t.Cleanup(agent.Stop)
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}}
+	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
+	node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(listener.Addr().(*net.TCPAddr).Port)
+	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "data"}}
+	claim.Spec.AccessModes, claim.Spec.VolumeName = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, "volume"
+	claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Mi")}
+	claim, err := sdk.Create(t.Context(), admin, claim)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pv := volumebinding.NewLocal(claim, &storagev1.StorageClass{}, "n1")
+	pv.Name, claim.Status.Phase = "volume", corev1.ClaimBound
+	_, errNode := sdk.Create(t.Context(), admin, node)
+	_, errVolume := sdk.Create(t.Context(), admin, pv)
+	_, errClaim := sdk.UpdateStatus(t.Context(), admin, claim)
+	if err := errors.Join(errNode, errVolume, errClaim); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTransfersAreAuthorizedAndAudited(t *testing.T) {
+	t.Parallel()
+	auditLog, policy := filepath.Join(t.TempDir(), "audit.log"), filepath.Join(t.TempDir(), "policy.yaml")
+	if err := os.WriteFile(policy, []byte("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	server := startServer(t, func(c *apiserver.Config) { c.Audit = apiserver.AuditConfig{PolicyFile: policy, Path: auditLog} })
+	addLocalVolume(t, server.sdkClient(t), newKeyPair(t, server.authority, pki.NodeIdentity("n1")))
+	admin := server.client(t, pki.AdminIdentity())
+	bindRole(t, admin, "default", "view", rbacv1.Subject{Kind: "User", Name: "viewer"})
+	bindRole(t, admin, "default", "edit", rbacv1.Subject{Kind: "User", Name: "editor"})
+	bindRole(t, admin, "kube-public", "edit", rbacv1.Subject{Kind: "User", Name: "neighbour"})
+
+	for user, want := range map[string]string{"viewer": "forbidden", "neighbour": "forbidden", "editor": "upgrade the node"} {
+		client := transferv1.NewTransferServiceClient(server.sdkClient(t, func(c *sdk.Config) { c.Impersonate.User = user }).Conn())
+		out, errExport := client.Export(t.Context(), &transferv1.ExportRequest{Namespace: "default", Claim: "data"})
+		in, errImport := client.Import(t.Context())
+		if err := errors.Join(errExport, errImport); err != nil {
+			t.Fatal(err)
+		}
+		in.Send(&transferv1.ImportRequest{Start: &transferv1.ImportStart{Namespace: "default", Claim: "data"}})
+		_, errExport = out.Recv()
+		_, errImport = in.Recv()
+		for subresource, err := range map[string]error{"export": errExport, "import": errImport} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s by the %s: got %v, want %q", subresource, user, err, want)
+			}
+			entry := regexp.MustCompile(`"username":"` + user + `".*"name":"data".*"subresource":"` + subresource + `"`)
+			poll.True(t, "the audit log has the "+subresource, func() bool {
+				logged, _ := os.ReadFile(auditLog)
+				return entry.Match(logged)
+			})
+		}
+	}
+}
