@@ -2,6 +2,8 @@ package cli
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -23,6 +25,7 @@ import (
 func newBackupRestore() *cobra.Command {
 	var flags accessFlags
 	var keyFile string
+	var dryRun bool
 	var output cmdline.OutputFlag
 	request := &volumev1.RestoreNamespaceRequest{}
 	c := &cobra.Command{
@@ -31,12 +34,18 @@ func newBackupRestore() *cobra.Command {
 		Long: `Restore a namespace with its objects and volume data, or one PersistentVolumeClaim
 (PVC), from a backup in the server's destination.
 
-Nothing is overwritten: objects and PVCs that exist are left unchanged. Pods wait for
-their data. A volume is restored once a pod that uses it is scheduled, even if you
-interrupt this command. Repeat the command to continue an interrupted restore.
+Each volume gets the data of the newest backup that has it, and its pods wait for that
+data. A volume is restored once a pod that uses it is scheduled, even if you interrupt
+this command. Repeat the command to continue an interrupted restore. Without --pvc,
+--from and --into, a retained volume is bound again instead, because it is newer.
+
+Nothing is overwritten: objects and PVCs that exist are left unchanged. The command
+fails if a volume does not get its data, and restores that volume's workloads stopped.
+Unfinished Jobs are restored suspended, and checked rollouts at their stable revision.
 
 To restore a whole cluster, use ` + "`muster snapshot restore`" + `.`,
-		Example: `  # Restore a deleted namespace
+		Example: `  # Preview the restore of a deleted namespace, and then restore it
+  muster backup restore --namespace shop --dry-run
   muster backup restore --namespace shop
 
   # Restore a PVC alongside the present one
@@ -48,6 +57,8 @@ To restore a whole cluster, use ` + "`muster snapshot restore`" + `.`,
 				return cmdline.UsageError(errors.New("--namespace is required; to restore a whole cluster, use `muster snapshot restore`"))
 			case request.GetTargetClaim() != "" && request.GetClaim() == "":
 				return cmdline.UsageError(errors.New("--as requires --pvc; to restore into another namespace, use --into"))
+			case request.GetKeepExisting() && request.GetClaim() != "":
+				return cmdline.UsageError(errors.New("--keep-existing cannot be combined with --pvc; to restore alongside a PVC, use --as"))
 			}
 			if keyFile != "" {
 				keys, err := backup.ReadKeys(keyFile, backup.KeyFiles{})
@@ -63,16 +74,16 @@ To restore a whole cluster, use ` + "`muster snapshot restore`" + `.`,
 				return err
 			}
 			defer client.Close()
-			stream, err := volumev1.NewRestoreServiceClient(client.Conn()).RestoreNamespace(c.Context(), request)
+			next, err := startRestore(c.Context(), volumev1.NewRestoreServiceClient(client.Conn()), request, dryRun)
 			if err != nil {
 				return grpccall.Wrap("restore", err)
 			}
 			if output.IsTable() {
-				return printRestore(c.OutOrStdout(), cmdline.Progress(c), request, stream.Recv)
+				return printRestore(c.OutOrStdout(), cmdline.Progress(c), request, dryRun, next)
 			}
-			results := restoreResults{Results: []restoreResult{}, index: map[string]int{}}
-			err = printRestore(io.Discard, cmdline.Progress(c), request, func() (*volumev1.RestoreNamespaceResponse, error) {
-				r, err := stream.Recv()
+			results := restoreResults{DryRun: dryRun, Results: []restoreResult{}, index: map[string]int{}}
+			err = printRestore(io.Discard, cmdline.Progress(c), request, dryRun, func() (*volumev1.RestoreNamespaceResponse, error) {
+				r, err := next()
 				if err == nil {
 					results.add(r)
 				}
@@ -88,15 +99,37 @@ To restore a whole cluster, use ` + "`muster snapshot restore`" + `.`,
 	f.StringVar(&request.Claim, "pvc", "", "restore only the PVC with this `NAME`, and its data")
 	f.StringVar(&request.TargetClaim, "as", "", "new `NAME` for the PVC in --pvc")
 	f.StringVar(&request.TargetNamespace, "into", "", "`NAMESPACE` to restore into (default: the one in --namespace)")
-	f.StringVar(&request.Backup, "from", "", "`BACKUP` to restore, from muster backup list (default: the newest that has the namespace or PVC)")
+	f.StringVar(&request.Backup, "from", "", "`BACKUP` to restore, from muster backup list (default: the newest that has the namespace, and the newest that has each volume's data)")
+	f.BoolVar(&request.KeepExisting, "keep-existing", false, "accept the present data of the PVCs that exist, instead of failing for each of them")
+	f.BoolVar(&dryRun, "dry-run", false, "show what would be restored without changing anything")
 	f.StringVar(&keyFile, "key-file", "", "recovery key `FILE`, for a backup of another cluster or of this cluster before its restore")
 	return c
+}
+
+// nextReport returns a restore's next report, or io.EOF.
+type nextReport = func() (*volumev1.RestoreNamespaceResponse, error)
+
+// startRestore uses a separate method for a dry run, because an older server would ignore a field and restore.
+func startRestore(ctx context.Context, client volumev1.RestoreServiceClient, request *volumev1.RestoreNamespaceRequest, dryRun bool) (nextReport, error) {
+	if !dryRun {
+		stream, err := client.RestoreNamespace(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		return stream.Recv, nil
+	}
+	stream, err := client.PreviewRestore(ctx, &volumev1.PreviewRestoreRequest{Restore: request})
+	return func() (*volumev1.RestoreNamespaceResponse, error) {
+		r, err := stream.Recv()
+		return r.GetStep(), err
+	}, err
 }
 
 // restoreResults is the output for scripts: the backup, and the last state of each object.
 type restoreResults struct {
 	Backup  string          `json:"backup,omitempty"`
 	Taken   time.Time       `json:"taken,omitzero"`
+	DryRun  bool            `json:"dryRun,omitempty"`
 	Results []restoreResult `json:"results"`
 	// index maps an object to its result.
 	index map[string]int
@@ -106,6 +139,10 @@ type restoreResult struct {
 	Object  string `json:"object"`
 	State   string `json:"state"`
 	Message string `json:"message,omitempty"`
+	// Note is what the plan said about a PVC whose transfer was reported later.
+	Note string `json:"note,omitempty"`
+	// Manifest is an object that was not created.
+	Manifest json.RawMessage `json:"manifest,omitempty"`
 	// Taken and Bytes describe the data of a PVC.
 	Taken time.Time `json:"taken,omitzero"`
 	Bytes int64     `json:"bytes,omitempty"`
@@ -113,6 +150,7 @@ type restoreResult struct {
 
 func (all *restoreResults) add(r *volumev1.RestoreNamespaceResponse) {
 	result := restoreResult{Object: r.GetSubject(), State: restoreState(r), Message: r.GetMessage(), Bytes: r.GetTotalBytes()}
+	result.Manifest = json.RawMessage(r.GetManifest())
 	if r.GetTaken() != nil {
 		result.Taken = r.GetTaken().AsTime()
 	}
@@ -120,6 +158,9 @@ func (all *restoreResults) add(r *volumev1.RestoreNamespaceResponse) {
 	case r.GetState() == volumev1.RestoreNamespaceResponse_STATE_SELECTED:
 		all.Backup, all.Taken = result.Object, result.Taken
 	case known:
+		if result.Note = all.Results[at].Note; all.Results[at].State == "created" {
+			result.Note = all.Results[at].Message
+		}
 		all.Results[at] = result
 	default:
 		all.index[result.Object], all.Results = len(all.Results), append(all.Results, result)
@@ -131,15 +172,22 @@ func restoreState(r *volumev1.RestoreNamespaceResponse) string {
 }
 
 // printRestore prints results to out and progress to steps. It returns an error if anything was not restored.
-func printRestore(out, steps io.Writer, request *volumev1.RestoreNamespaceRequest, next func() (*volumev1.RestoreNamespaceResponse, error)) error {
-	failures, waiting := 0, map[string]bool{}
+func printRestore(out, steps io.Writer, request *volumev1.RestoreNamespaceRequest, dryRun bool, next nextReport) error {
+	failures, waiting, transferring := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for {
 		r, err := next()
 		switch {
+		case status.Code(err) == codes.Unimplemented && dryRun:
+			return errors.New("the server's version cannot preview a restore: upgrade all servers")
 		case status.Code(err) == codes.Unimplemented:
 			return errors.New("the server's version cannot restore into a running cluster: upgrade all servers")
-		case errors.Is(err, io.EOF) && failures > 0:
-			return fmt.Errorf("the restore is incomplete: %d failed", failures)
+		case errors.Is(err, io.EOF) && len(failures) > 0 && dryRun:
+			return fmt.Errorf("nothing was changed; the restore would be incomplete: %d would fail", len(failures))
+		case errors.Is(err, io.EOF) && len(failures) > 0:
+			return fmt.Errorf("the restore is incomplete: %d failed", len(failures))
+		case errors.Is(err, io.EOF) && dryRun:
+			_, err := fmt.Fprintln(out, "This was a dry run: nothing was changed.")
+			return err
 		case errors.Is(err, io.EOF) && len(waiting) > 0:
 			_, err := fmt.Fprintf(out, "A waiting PVC gets its data when a pod uses it. To follow the restore: kubectl describe pvc -n %s\n", cmp.Or(request.GetTargetNamespace(), request.GetNamespace()))
 			return err
@@ -154,12 +202,20 @@ func printRestore(out, steps io.Writer, request *volumev1.RestoreNamespaceReques
 		switch r.GetState() {
 		case volumev1.RestoreNamespaceResponse_STATE_SELECTED:
 			text = "taken " + taken
+		case volumev1.RestoreNamespaceResponse_STATE_CREATED:
+			if dryRun {
+				text = "would be created"
+			}
+			if r.GetTaken() != nil {
+				text += " for " + bytesize.Format(r.GetTotalBytes()) + " as of " + taken
+			}
 		case volumev1.RestoreNamespaceResponse_STATE_EXISTS:
-			if request.GetClaim() != "" && r.GetMessage() != "" {
-				failures++
+			// A PVC has kept other data instead of the backup's.
+			if transferring[r.GetSubject()] || request.GetClaim() != "" && r.GetMessage() != "" && strings.HasPrefix(r.GetSubject(), "PersistentVolumeClaim/") {
+				failures[r.GetSubject()] = true
 			}
 		case volumev1.RestoreNamespaceResponse_STATE_FAILED:
-			failures++
+			failures[r.GetSubject()] = true
 		case volumev1.RestoreNamespaceResponse_STATE_WAITING:
 			to, waiting[r.GetSubject()] = steps, true
 		case volumev1.RestoreNamespaceResponse_STATE_RESTORING:
@@ -168,6 +224,7 @@ func printRestore(out, steps io.Writer, request *volumev1.RestoreNamespaceReques
 			text = "restored " + bytesize.Format(r.GetTotalBytes()) + " as of " + taken
 		default:
 		}
+		transferring[r.GetSubject()] = r.GetTaken() != nil
 		if r.GetMessage() != "" {
 			text += ": " + r.GetMessage()
 		}

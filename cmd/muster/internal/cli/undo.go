@@ -38,8 +38,9 @@ Only the fields that the change touched are reverted. If one of them has changed
 the undo is rejected. Undoing the deletion of a namespace or a CRD restores its
 contents too.
 
-Secrets and the data of deleted volumes cannot be restored. A workload whose data is
-gone is restored with 0 replicas or suspended, or is skipped. Finished Jobs are skipped.`,
+An undo cannot restore Secrets or the data of deleted volumes: ` + "`muster backup restore`" + `
+gets them from a backup. A workload whose data is gone is restored with 0 replicas or
+suspended, or is skipped. Finished Jobs are skipped.`,
 		Example: `  muster undo 4711
   muster undo deploy/web -n shop
 
@@ -47,7 +48,7 @@ gone is restored with 0 replicas or suspended, or is skipped. Finished Jobs are 
   muster undo namespace/shop
   muster undo namespace/shop --only configmap/settings
 
-  # Create a PersistentVolumeClaim whose data is gone, with an empty volume
+  # Create a PersistentVolumeClaim with an empty volume, if no backup has its data
   muster undo 4711 --skipped --only pvc/data | kubectl create -f -`,
 		Args: cmdline.MaxArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -135,6 +136,9 @@ func (f *undoFlags) undoPart(c *cobra.Command, client history.Client, request *u
 	}
 	if plan.GetRemaining() == 0 {
 		_, _ = fmt.Fprintf(c.ErrOrStderr(), "\nChange %d is undone.\n", plan.GetId())
+		if slices.ContainsFunc(plan.GetNotes(), (*undov1.Note).GetMissing) {
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), `What is listed under "Cannot be restored" is still missing.`)
+		}
 	}
 	return plan.GetRemaining(), nil
 }

@@ -43,6 +43,8 @@ const (
 	RestoreNamespaceResponse_STATE_RESTORING RestoreNamespaceResponse_State = 6
 	// STATE_RESTORED means that a volume has its data.
 	RestoreNamespaceResponse_STATE_RESTORED RestoreNamespaceResponse_State = 7
+	// STATE_SKIPPED means that an object was omitted on purpose, such as a finished Job.
+	RestoreNamespaceResponse_STATE_SKIPPED RestoreNamespaceResponse_State = 8
 )
 
 // Enum value maps for RestoreNamespaceResponse_State.
@@ -56,6 +58,7 @@ var (
 		5: "STATE_WAITING",
 		6: "STATE_RESTORING",
 		7: "STATE_RESTORED",
+		8: "STATE_SKIPPED",
 	}
 	RestoreNamespaceResponse_State_value = map[string]int32{
 		"STATE_UNSPECIFIED": 0,
@@ -66,6 +69,7 @@ var (
 		"STATE_WAITING":     5,
 		"STATE_RESTORING":   6,
 		"STATE_RESTORED":    7,
+		"STATE_SKIPPED":     8,
 	}
 )
 
@@ -93,7 +97,99 @@ func (x RestoreNamespaceResponse_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RestoreNamespaceResponse_State.Descriptor instead.
 func (RestoreNamespaceResponse_State) EnumDescriptor() ([]byte, []int) {
-	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{1, 0}
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{3, 0}
+}
+
+// PreviewRestoreRequest describes a restore.
+type PreviewRestoreRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// restore selects what to restore.
+	Restore       *RestoreNamespaceRequest `protobuf:"bytes,1,opt,name=restore,proto3" json:"restore,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewRestoreRequest) Reset() {
+	*x = PreviewRestoreRequest{}
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewRestoreRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewRestoreRequest) ProtoMessage() {}
+
+func (x *PreviewRestoreRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewRestoreRequest.ProtoReflect.Descriptor instead.
+func (*PreviewRestoreRequest) Descriptor() ([]byte, []int) {
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PreviewRestoreRequest) GetRestore() *RestoreNamespaceRequest {
+	if x != nil {
+		return x.Restore
+	}
+	return nil
+}
+
+// PreviewRestoreResponse reports one step.
+type PreviewRestoreResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// step is what the restore would report before it transfers data.
+	Step          *RestoreNamespaceResponse `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewRestoreResponse) Reset() {
+	*x = PreviewRestoreResponse{}
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewRestoreResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewRestoreResponse) ProtoMessage() {}
+
+func (x *PreviewRestoreResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewRestoreResponse.ProtoReflect.Descriptor instead.
+func (*PreviewRestoreResponse) Descriptor() ([]byte, []int) {
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PreviewRestoreResponse) GetStep() *RestoreNamespaceResponse {
+	if x != nil {
+		return x.Step
+	}
+	return nil
 }
 
 // RestoreNamespaceRequest selects what to restore.
@@ -107,18 +203,21 @@ type RestoreNamespaceRequest struct {
 	TargetNamespace string `protobuf:"bytes,3,opt,name=target_namespace,json=targetNamespace,proto3" json:"target_namespace,omitempty"`
 	// target_claim is the name of the restored PersistentVolumeClaim. It defaults to claim.
 	TargetClaim string `protobuf:"bytes,4,opt,name=target_claim,json=targetClaim,proto3" json:"target_claim,omitempty"`
-	// backup is the backup's file name. It defaults to the newest backup that has the namespace or
-	// the PersistentVolumeClaim.
+	// backup is the backup's file name. By default, the objects come from the newest backup that has
+	// the namespace, and each volume from the newest backup that has its data.
 	Backup string `protobuf:"bytes,5,opt,name=backup,proto3" json:"backup,omitempty"`
 	// keys are additional recovery keys, for the backups of another cluster.
-	Keys          []string `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`
+	Keys []string `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`
+	// keep_existing accepts the present data of the PersistentVolumeClaims that exist. Otherwise each
+	// is reported as STATE_FAILED, unless an earlier call has restored it.
+	KeepExisting  bool `protobuf:"varint,7,opt,name=keep_existing,json=keepExisting,proto3" json:"keep_existing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestoreNamespaceRequest) Reset() {
 	*x = RestoreNamespaceRequest{}
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[0]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -130,7 +229,7 @@ func (x *RestoreNamespaceRequest) String() string {
 func (*RestoreNamespaceRequest) ProtoMessage() {}
 
 func (x *RestoreNamespaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[0]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -143,7 +242,7 @@ func (x *RestoreNamespaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreNamespaceRequest.ProtoReflect.Descriptor instead.
 func (*RestoreNamespaceRequest) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{0}
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RestoreNamespaceRequest) GetNamespace() string {
@@ -188,6 +287,13 @@ func (x *RestoreNamespaceRequest) GetKeys() []string {
 	return nil
 }
 
+func (x *RestoreNamespaceRequest) GetKeepExisting() bool {
+	if x != nil {
+		return x.KeepExisting
+	}
+	return false
+}
+
 // RestoreNamespaceResponse reports one step.
 type RestoreNamespaceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -202,14 +308,16 @@ type RestoreNamespaceResponse struct {
 	// bytes is how much of a volume has been restored.
 	Bytes int64 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// total_bytes is the size of a volume's files.
-	TotalBytes    int64 `protobuf:"varint,6,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	TotalBytes int64 `protobuf:"varint,6,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	// manifest is an object that was not created because that is unsafe, in JSON.
+	Manifest      string `protobuf:"bytes,7,opt,name=manifest,proto3" json:"manifest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestoreNamespaceResponse) Reset() {
 	*x = RestoreNamespaceResponse{}
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[1]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -221,7 +329,7 @@ func (x *RestoreNamespaceResponse) String() string {
 func (*RestoreNamespaceResponse) ProtoMessage() {}
 
 func (x *RestoreNamespaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[1]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -234,7 +342,7 @@ func (x *RestoreNamespaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreNamespaceResponse.ProtoReflect.Descriptor instead.
 func (*RestoreNamespaceResponse) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{1}
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RestoreNamespaceResponse) GetSubject() string {
@@ -279,18 +387,30 @@ func (x *RestoreNamespaceResponse) GetTotalBytes() int64 {
 	return 0
 }
 
+func (x *RestoreNamespaceResponse) GetManifest() string {
+	if x != nil {
+		return x.Manifest
+	}
+	return ""
+}
+
 var File_muster_volume_v1_restore_proto protoreflect.FileDescriptor
 
 const file_muster_volume_v1_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1emuster/volume/v1/restore.proto\x12\x10muster.volume.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\xc7\x01\n" +
+	"\x1emuster/volume/v1/restore.proto\x12\x10muster.volume.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\\\n" +
+	"\x15PreviewRestoreRequest\x12C\n" +
+	"\arestore\x18\x01 \x01(\v2).muster.volume.v1.RestoreNamespaceRequestR\arestore\"X\n" +
+	"\x16PreviewRestoreResponse\x12>\n" +
+	"\x04step\x18\x01 \x01(\v2*.muster.volume.v1.RestoreNamespaceResponseR\x04step\"\xec\x01\n" +
 	"\x17RestoreNamespaceRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05claim\x18\x02 \x01(\tR\x05claim\x12)\n" +
 	"\x10target_namespace\x18\x03 \x01(\tR\x0ftargetNamespace\x12!\n" +
 	"\ftarget_claim\x18\x04 \x01(\tR\vtargetClaim\x12\x16\n" +
 	"\x06backup\x18\x05 \x01(\tR\x06backup\x12\x12\n" +
-	"\x04keys\x18\x06 \x03(\tR\x04keys\"\xa7\x03\n" +
+	"\x04keys\x18\x06 \x03(\tR\x04keys\x12#\n" +
+	"\rkeep_existing\x18\a \x01(\bR\fkeepExisting\"\xd6\x03\n" +
 	"\x18RestoreNamespaceResponse\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12F\n" +
 	"\x05state\x18\x02 \x01(\x0e20.muster.volume.v1.RestoreNamespaceResponse.StateR\x05state\x12\x18\n" +
@@ -298,7 +418,8 @@ const file_muster_volume_v1_restore_proto_rawDesc = "" +
 	"\x05taken\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x1f\n" +
 	"\vtotal_bytes\x18\x06 \x01(\x03R\n" +
-	"totalBytes\"\xa5\x01\n" +
+	"totalBytes\x12\x1a\n" +
+	"\bmanifest\x18\a \x01(\tR\bmanifest\"\xb8\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eSTATE_SELECTED\x10\x01\x12\x11\n" +
@@ -307,9 +428,11 @@ const file_muster_volume_v1_restore_proto_rawDesc = "" +
 	"\fSTATE_FAILED\x10\x04\x12\x11\n" +
 	"\rSTATE_WAITING\x10\x05\x12\x13\n" +
 	"\x0fSTATE_RESTORING\x10\x06\x12\x12\n" +
-	"\x0eSTATE_RESTORED\x10\a2\x84\x01\n" +
+	"\x0eSTATE_RESTORED\x10\a\x12\x11\n" +
+	"\rSTATE_SKIPPED\x10\b2\xf2\x01\n" +
 	"\x0eRestoreService\x12r\n" +
-	"\x10RestoreNamespace\x12).muster.volume.v1.RestoreNamespaceRequest\x1a*.muster.volume.v1.RestoreNamespaceResponse\"\x05\xba\xeb\x18\x01\x020\x01B<Z:github.com/musterhq/muster/proto/muster/volume/v1;volumev1b\x06proto3"
+	"\x10RestoreNamespace\x12).muster.volume.v1.RestoreNamespaceRequest\x1a*.muster.volume.v1.RestoreNamespaceResponse\"\x05\xba\xeb\x18\x01\x020\x01\x12l\n" +
+	"\x0ePreviewRestore\x12'.muster.volume.v1.PreviewRestoreRequest\x1a(.muster.volume.v1.PreviewRestoreResponse\"\x05\xba\xeb\x18\x01\x020\x01B<Z:github.com/musterhq/muster/proto/muster/volume/v1;volumev1b\x06proto3"
 
 var (
 	file_muster_volume_v1_restore_proto_rawDescOnce sync.Once
@@ -324,23 +447,29 @@ func file_muster_volume_v1_restore_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_volume_v1_restore_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_volume_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_muster_volume_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_muster_volume_v1_restore_proto_goTypes = []any{
 	(RestoreNamespaceResponse_State)(0), // 0: muster.volume.v1.RestoreNamespaceResponse.State
-	(*RestoreNamespaceRequest)(nil),     // 1: muster.volume.v1.RestoreNamespaceRequest
-	(*RestoreNamespaceResponse)(nil),    // 2: muster.volume.v1.RestoreNamespaceResponse
-	(*timestamppb.Timestamp)(nil),       // 3: google.protobuf.Timestamp
+	(*PreviewRestoreRequest)(nil),       // 1: muster.volume.v1.PreviewRestoreRequest
+	(*PreviewRestoreResponse)(nil),      // 2: muster.volume.v1.PreviewRestoreResponse
+	(*RestoreNamespaceRequest)(nil),     // 3: muster.volume.v1.RestoreNamespaceRequest
+	(*RestoreNamespaceResponse)(nil),    // 4: muster.volume.v1.RestoreNamespaceResponse
+	(*timestamppb.Timestamp)(nil),       // 5: google.protobuf.Timestamp
 }
 var file_muster_volume_v1_restore_proto_depIdxs = []int32{
-	0, // 0: muster.volume.v1.RestoreNamespaceResponse.state:type_name -> muster.volume.v1.RestoreNamespaceResponse.State
-	3, // 1: muster.volume.v1.RestoreNamespaceResponse.taken:type_name -> google.protobuf.Timestamp
-	1, // 2: muster.volume.v1.RestoreService.RestoreNamespace:input_type -> muster.volume.v1.RestoreNamespaceRequest
-	2, // 3: muster.volume.v1.RestoreService.RestoreNamespace:output_type -> muster.volume.v1.RestoreNamespaceResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 0: muster.volume.v1.PreviewRestoreRequest.restore:type_name -> muster.volume.v1.RestoreNamespaceRequest
+	4, // 1: muster.volume.v1.PreviewRestoreResponse.step:type_name -> muster.volume.v1.RestoreNamespaceResponse
+	0, // 2: muster.volume.v1.RestoreNamespaceResponse.state:type_name -> muster.volume.v1.RestoreNamespaceResponse.State
+	5, // 3: muster.volume.v1.RestoreNamespaceResponse.taken:type_name -> google.protobuf.Timestamp
+	3, // 4: muster.volume.v1.RestoreService.RestoreNamespace:input_type -> muster.volume.v1.RestoreNamespaceRequest
+	1, // 5: muster.volume.v1.RestoreService.PreviewRestore:input_type -> muster.volume.v1.PreviewRestoreRequest
+	4, // 6: muster.volume.v1.RestoreService.RestoreNamespace:output_type -> muster.volume.v1.RestoreNamespaceResponse
+	2, // 7: muster.volume.v1.RestoreService.PreviewRestore:output_type -> muster.volume.v1.PreviewRestoreResponse
+	6, // [6:8] is the sub-list for method output_type
+	4, // [4:6] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_muster_volume_v1_restore_proto_init() }
@@ -354,7 +483,7 @@ func file_muster_volume_v1_restore_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_volume_v1_restore_proto_rawDesc), len(file_muster_volume_v1_restore_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -20,6 +20,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	RestoreService_RestoreNamespace_FullMethodName = "/muster.volume.v1.RestoreService/RestoreNamespace"
+	RestoreService_PreviewRestore_FullMethodName   = "/muster.volume.v1.RestoreService/PreviewRestore"
 )
 
 // RestoreServiceClient is the client API for RestoreService service.
@@ -33,6 +34,9 @@ type RestoreServiceClient interface {
 	// progress of their volumes. The volumes are restored even if the call ends. Repeating a call
 	// continues it.
 	RestoreNamespace(ctx context.Context, in *RestoreNamespaceRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RestoreNamespaceResponse], error)
+	// PreviewRestore reports what RestoreNamespace would do, and changes nothing. It does not run
+	// admission, and does not read the volumes' data.
+	PreviewRestore(ctx context.Context, in *PreviewRestoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PreviewRestoreResponse], error)
 }
 
 type restoreServiceClient struct {
@@ -62,6 +66,25 @@ func (c *restoreServiceClient) RestoreNamespace(ctx context.Context, in *Restore
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RestoreService_RestoreNamespaceClient = grpc.ServerStreamingClient[RestoreNamespaceResponse]
 
+func (c *restoreServiceClient) PreviewRestore(ctx context.Context, in *PreviewRestoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PreviewRestoreResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RestoreService_ServiceDesc.Streams[1], RestoreService_PreviewRestore_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[PreviewRestoreRequest, PreviewRestoreResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RestoreService_PreviewRestoreClient = grpc.ServerStreamingClient[PreviewRestoreResponse]
+
 // RestoreServiceServer is the server API for RestoreService service.
 // All implementations must embed UnimplementedRestoreServiceServer
 // for forward compatibility.
@@ -73,6 +96,9 @@ type RestoreServiceServer interface {
 	// progress of their volumes. The volumes are restored even if the call ends. Repeating a call
 	// continues it.
 	RestoreNamespace(*RestoreNamespaceRequest, grpc.ServerStreamingServer[RestoreNamespaceResponse]) error
+	// PreviewRestore reports what RestoreNamespace would do, and changes nothing. It does not run
+	// admission, and does not read the volumes' data.
+	PreviewRestore(*PreviewRestoreRequest, grpc.ServerStreamingServer[PreviewRestoreResponse]) error
 	mustEmbedUnimplementedRestoreServiceServer()
 }
 
@@ -85,6 +111,9 @@ type UnimplementedRestoreServiceServer struct{}
 
 func (UnimplementedRestoreServiceServer) RestoreNamespace(*RestoreNamespaceRequest, grpc.ServerStreamingServer[RestoreNamespaceResponse]) error {
 	return status.Error(codes.Unimplemented, "method RestoreNamespace not implemented")
+}
+func (UnimplementedRestoreServiceServer) PreviewRestore(*PreviewRestoreRequest, grpc.ServerStreamingServer[PreviewRestoreResponse]) error {
+	return status.Error(codes.Unimplemented, "method PreviewRestore not implemented")
 }
 func (UnimplementedRestoreServiceServer) mustEmbedUnimplementedRestoreServiceServer() {}
 func (UnimplementedRestoreServiceServer) testEmbeddedByValue()                        {}
@@ -118,6 +147,17 @@ func _RestoreService_RestoreNamespace_Handler(srv interface{}, stream grpc.Serve
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RestoreService_RestoreNamespaceServer = grpc.ServerStreamingServer[RestoreNamespaceResponse]
 
+func _RestoreService_PreviewRestore_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(PreviewRestoreRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RestoreServiceServer).PreviewRestore(m, &grpc.GenericServerStream[PreviewRestoreRequest, PreviewRestoreResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RestoreService_PreviewRestoreServer = grpc.ServerStreamingServer[PreviewRestoreResponse]
+
 // RestoreService_ServiceDesc is the grpc.ServiceDesc for RestoreService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -129,6 +169,11 @@ var RestoreService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "RestoreNamespace",
 			Handler:       _RestoreService_RestoreNamespace_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "PreviewRestore",
+			Handler:       _RestoreService_PreviewRestore_Handler,
 			ServerStreams: true,
 		},
 	},

@@ -4,17 +4,21 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/access"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -38,13 +42,21 @@ type cluster struct {
 	id        uint64            // of the change to undo
 	resources map[string]string // by kind; includes the kinds of deleted CRDs
 	claims    map[string]sets.Set[string]
-	bytes     int
+	hosts     sets.Set[string]
+	unread    int  // how many more bytes the plan may read
 	gap       bool // whether records that the plan needed may be missing
 }
 
 func newCluster(ctx context.Context, s *Service) *cluster {
-	return &cluster{Service: s, ctx: ctx, claims: map[string]sets.Set[string]{},
+	return &cluster{Service: s, ctx: ctx, unread: maxReadBytes, claims: map[string]sets.Set[string]{},
 		resources: map[string]string{"PersistentVolumeClaim": "persistentvolumeclaims", "PersistentVolume": "persistentvolumes"}}
+}
+
+// Present returns the cluster as the caller in ctx sees it, without a history, for the plan of a restore.
+func Present(ctx context.Context, o *objects.Service) plan.Cluster {
+	c := newCluster(ctx, &Service{objects: o})
+	c.unread = math.MaxInt // The backup bounds what the plan reads.
+	return c
 }
 
 // Get implements plan.Cluster.
@@ -111,6 +123,22 @@ func (c *cluster) MayPatchStatus(key plan.Key) bool {
 	return ok && c.objects.Authorize(c.ctx, "patch", objects.Target{Kind: kind, Namespace: key.Namespace, Name: key.Name, Subresource: "status"}) == nil
 }
 
+// HasNodeOf implements plan.Cluster.
+func (c *cluster) HasNodeOf(volume *corev1.PersistentVolume) bool {
+	if c.hosts == nil {
+		kind, _ := c.objects.Kinds().ByStoreResource("nodes") // Built-in kinds are always served.
+		nodes, err := c.list(kind, "", 0)
+		if err != nil {
+			return false
+		}
+		c.hosts = sets.New[string]()
+		for _, node := range nodes {
+			c.hosts.Insert(access.HostLabel(node.GetName()))
+		}
+	}
+	return c.hosts.Has(volumebinding.LocalHost(volume))
+}
+
 // Taken implements plan.Cluster.
 func (c *cluster) Taken(claim registry.Claim) bool {
 	if c.claims[claim.Table] == nil {
@@ -133,6 +161,9 @@ func (c *cluster) Later(q plan.Query) iter.Seq2[plan.Change, error] {
 		r.Until = timestamppb.New(q.Until)
 	}
 	return func(yield func(plan.Change, error) bool) {
+		if c.history == nil {
+			return
+		}
 		for change, err := range c.changes(r) {
 			if q.IfAllowed && status.Code(err) == codes.PermissionDenied || !yield(change, err) {
 				return
@@ -202,7 +233,7 @@ func (c *cluster) decode(encoded []byte) (*plan.Object, error) {
 	if len(encoded) == 0 {
 		return nil, nil
 	}
-	if c.bytes += len(encoded); c.bytes > maxReadBytes {
+	if c.unread -= len(encoded); c.unread < 0 {
 		return nil, status.Errorf(codes.ResourceExhausted, "planning the undo exceeds the limit of %d MiB of objects: undo single objects, or restore a backup", maxReadBytes>>20)
 	}
 	o := &plan.Object{}

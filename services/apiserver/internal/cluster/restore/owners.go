@@ -15,18 +15,20 @@ import (
 // returnToOwners gives the restored objects their owner references, with the new UIDs, and their field managers.
 // Otherwise an operator would reject its Secrets and PVCs, and the next server-side apply would conflict with the
 // restore. It also completes the objects of an interrupted call.
-func (n *namespace) returnToOwners(ctx context.Context) error {
+func (n *namespace) returnToOwners(ctx context.Context, steps []plan.Step) error {
 	byUID := map[types.UID]*plan.Object{}
-	for _, m := range n.manifests {
-		byUID[m.UID] = m.Object
+	steps = slices.DeleteFunc(steps, func(s plan.Step) bool { return s.Was == nil })
+	for _, s := range steps {
+		byUID[s.Was.GetUID()] = s.Was
 	}
-	for _, m := range n.manifests {
-		live := n.live(ctx, m.Object)
+	for _, s := range steps {
+		m, managers := s.Was, s.Managers()
+		live := n.live(ctx, m)
 		if live == nil || !slices.ContainsFunc(live.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == manager }) {
 			continue
 		}
 		var owners []metav1.OwnerReference
-		for _, ref := range m.Owners {
+		for _, ref := range m.GetOwnerReferences() {
 			if owner := n.live(ctx, byUID[ref.UID]); owner != nil {
 				ref.UID, ref.Name = owner.GetUID(), owner.GetName()
 				owners = append(owners, ref)
@@ -36,8 +38,8 @@ func (n *namespace) returnToOwners(ctx context.Context) error {
 		if len(owners) > 0 && len(live.GetOwnerReferences()) == 0 {
 			changes = append(changes, n.patch(live, fields{"ownerReferences": owners}, nil))
 		}
-		if len(m.Managers) > 0 { // This is a separate patch, because a write takes over the fields that it changes.
-			changes = append(changes, n.patch(live, fields{"managedFields": m.Managers}, nil))
+		if len(managers) > 0 { // This is a separate patch, because a write takes over the fields that it changes.
+			changes = append(changes, n.patch(live, fields{"managedFields": managers}, nil))
 		}
 		if len(changes) == 0 {
 			continue
@@ -46,7 +48,7 @@ func (n *namespace) returnToOwners(ctx context.Context) error {
 			changes[i].Target.Kind, _ = n.objects.Kinds().ByKind(m.GroupVersionKind()) // It may be a custom resource.
 		}
 		if _, err := n.objects.Transact(ctx, changes, false); err != nil {
-			if err := n.send(&report{Subject: subject(m.Object), State: failed, Message: "its owners were not restored: " + oneLine(err)}); err != nil {
+			if err := n.send(&report{Subject: subject(plan.KeyOf(m)), State: failed, Message: "its owners were not restored: " + oneLine(err)}); err != nil {
 				return err
 			}
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
+	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
@@ -222,14 +223,14 @@ func TestNamespaceIsRestoredIntoAnotherAndNothingIsOverwritten(t *testing.T) {
 		w := newWorld(t)
 		must(t, saveOrigin(w.config.DataDir, w.from.Location, storage.S3Config{}))
 		for into, want := range map[string]int{"default": 0, "copy": 1} {
-			n := &namespace{Service: w.Service, into: into, send: func(r *report) error {
+			n := w.newNamespace(&volumev1.RestoreNamespaceRequest{Namespace: "default", TargetNamespace: into, KeepExisting: true})
+			n.send = func(r *report) error {
 				if r.GetState() == failed {
 					t.Error(r)
 				}
 				return nil
-			}}
-			_, err := n.extract(w.view(), "s", "default", "")
-			must(t, err)
+			}
+			must(t, n.extract(w.view(), "b", &backup.Summary{Server: "s"}))
 			if must(t, n.restore(w.ctx())); len(n.requested) != want {
 				t.Fatalf("into %s: requested %v", into, n.requested)
 			}
@@ -290,8 +291,9 @@ func TestRestoredObjectsReturnToTheirOwners(t *testing.T) {
 		_, err := w.objects.Create(objects.WithManager(w.ctx(), "operator"), objects.Target{Kind: w.target(secret).Kind, Namespace: "default"}, secret, false)
 		must(t, err)
 		w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "release"}, Type: "helm.sh/release.v1"})
-		n := &namespace{Service: w.Service, into: "copy", send: func(*report) error { return nil }}
-		_, err = n.extract(w.view(), "s", "default", "")
+		n := w.newNamespace(&volumev1.RestoreNamespaceRequest{Namespace: "default", TargetNamespace: "copy"})
+		n.send = func(*report) error { return nil }
+		err = n.extract(w.view(), "b", &backup.Summary{Server: "s"})
 		must(t, errors.Join(err, n.restore(w.ctx())))
 
 		got := get[corev1.Secret](w.view(), "secrets", "copy", "password")

@@ -1,16 +1,9 @@
 package restore
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"net/url"
-	"path"
-	"slices"
-	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -18,14 +11,10 @@ import (
 
 	"github.com/musterhq/muster/internal/security/access"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
-	"github.com/musterhq/muster/services/apiserver/backup"
-	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
+	"github.com/musterhq/muster/services/apiserver/internal/undo/plan"
 )
-
-// maxSearched is how many backups are read in search of a namespace or a PVC.
-const maxSearched = 10
 
 type report = volumev1.RestoreNamespaceResponse
 
@@ -38,11 +27,27 @@ const (
 	waiting   = volumev1.RestoreNamespaceResponse_STATE_WAITING
 	restoring = volumev1.RestoreNamespaceResponse_STATE_RESTORING
 	restored  = volumev1.RestoreNamespaceResponse_STATE_RESTORED
+	skipped   = volumev1.RestoreNamespaceResponse_STATE_SKIPPED
 )
 
 // RestoreNamespace implements RestoreService.
-func (s *Service) RestoreNamespace(r *volumev1.RestoreNamespaceRequest, stream grpc.ServerStreamingServer[report]) (err error) {
-	ctx, method := stream.Context(), volumev1.RestoreService_RestoreNamespace_FullMethodName
+func (s *Service) RestoreNamespace(r *volumev1.RestoreNamespaceRequest, stream grpc.ServerStreamingServer[report]) error {
+	ctx := stream.Context()
+	return s.call(ctx, volumev1.RestoreService_RestoreNamespace_FullMethodName, r, func(n *namespace) error {
+		user, _ := access.UserFrom(ctx)
+		file := n.saved.Backups[n.saved.Base()].Name
+		s.config.Logger.Info("restoring from a backup", "file", file, "namespace", r.GetNamespace(), "claim", r.GetClaim(), "into", n.into, "caller", user.Name)
+		n.send = stream.Send
+		if err := n.restore(ctx); err != nil {
+			return err
+		}
+		n.saved, n.data = plan.Restore{}, nil // The transfers may take hours.
+		return s.follow(ctx, n.requested, stream.Send)
+	})
+}
+
+// call audits and validates a call, and passes what the backups have for it to do.
+func (s *Service) call(ctx context.Context, method string, r *volumev1.RestoreNamespaceRequest, do func(*namespace) error) (err error) {
 	query := url.Values{} // It omits the keys.
 	for name, value := range map[string]string{"namespace": r.GetNamespace(), "pvc": r.GetClaim(), "into": r.GetTargetNamespace(), "as": r.GetTargetClaim(), "from": r.GetBackup()} {
 		if value != "" {
@@ -61,95 +66,14 @@ func (s *Service) RestoreNamespace(r *volumev1.RestoreNamespaceRequest, stream g
 	if err != nil {
 		return err
 	}
-	user, _ := access.UserFrom(ctx)
-	s.config.Logger.Info("restoring from a backup", "file", n.file, "namespace", r.GetNamespace(), "claim", r.GetClaim(), "into", n.into, "caller", user.Name)
-	n.send = stream.Send
-	if err := n.restore(ctx); err != nil {
-		return err
-	}
-	return s.follow(ctx, n.requested, stream.Send)
+	return do(n)
 }
 
-// read takes what a call needs from the newest backup that has it.
-func (s *Service) read(ctx context.Context, r *volumev1.RestoreNamespaceRequest) (*namespace, error) {
-	select {
-	case s.reading <- struct{}{}:
-		defer func() { <-s.reading }()
-	case <-ctx.Done():
-		return nil, status.FromContextError(ctx.Err()).Err()
-	}
-	files, err := s.backups(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	var locked error
-	searched := 0
-	for _, file := range files {
-		if searched == maxSearched {
-			break
-		}
-		view, summary, err := backup.Load(file)
-		if errors.As(err, new(*backup.KeyError)) { // Another cluster shares the destination, or used it earlier.
-			locked = cmp.Or(locked, fmt.Errorf("%w: set --key-file to the recovery key of the cluster that wrote it", err))
-			continue
-		} else if err != nil {
-			return nil, status.Errorf(codes.FailedPrecondition, "%v; choose another backup with --from", err)
-		}
-		searched++
-		n := &namespace{Service: s, file: file.Name, taken: summary.Time, as: r.GetTargetClaim(), into: cmp.Or(r.GetTargetNamespace(), r.GetNamespace())}
-		if found, err := n.extract(view, summary.Server, r.GetNamespace(), r.GetClaim()); found || err != nil {
-			return n, err
-		}
-	}
-	what := "namespace " + r.GetNamespace()
-	if r.GetClaim() != "" {
-		what = "PVC " + r.GetNamespace() + "/" + r.GetClaim()
-	}
-	where := fmt.Sprintf("the newest backups (%d searched)", searched)
-	if r.GetBackup() != "" {
-		where = files[0].Name
-	}
-	missing := what + " is not in " + where + ": check the name, or choose a backup with --from"
-	switch {
-	case searched == 0:
-		return nil, status.Error(codes.FailedPrecondition, locked.Error())
-	case locked != nil:
-		missing += "; also, " + locked.Error()
-	}
-	return nil, status.Error(codes.NotFound, missing)
-}
-
-// backups returns the requested backup, or else all automatic backups, newest first.
-func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceRequest) (files []backup.Source, err error) {
-	keys := slices.Clone(s.config.Keys(s.replica.Store().View()))
-	for _, key := range r.GetKeys() {
-		keys = append(keys, backup.Key(key))
-	}
-	destinations, unread := s.destinations()
-	where, newest, hidden := []string{}, map[string]storage.Storage{}, false
-	for _, destination := range slices.Backward(destinations) {
-		found, err := destination.List(ctx, func(name string) bool {
-			_, automatic := backup.ParseName(name)
-			return r.GetBackup() == "" && automatic || r.GetBackup() != "" && name == path.Base(r.GetBackup())
-		})
-		if where = append(where, destination.Location()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			// The destination that the server was restored from has only older backups.
-			unread, hidden = errors.Join(unread, err), hidden || destination == s.config.Destination
-		}
-		for _, f := range found {
-			newest[f.Name] = destination
-		}
-	}
-	for name, destination := range newest {
-		files = append(files, backup.Source{Name: name, Keys: keys, Encrypted: true, Open: func() (io.ReadCloser, error) { return destination.Open(ctx, name) }})
-	}
-	slices.SortFunc(files, func(a, b backup.Source) int { return strings.Compare(b.Name, a.Name) })
-	switch {
-	case unread != nil && len(files) == 0, hidden && r.GetBackup() == "":
-		return nil, status.Errorf(codes.FailedPrecondition, "list the backups: %v", unread)
-	case len(files) == 0:
-		return nil, status.Errorf(codes.NotFound, "server %s has %s in %s: `muster backup list` shows the backups; copy one from another server's directory",
-			s.config.Name, strings.TrimSpace("no backup "+r.GetBackup()), strings.Join(where, " or "))
-	}
-	return files, nil
+// PreviewRestore implements RestoreService.
+func (s *Service) PreviewRestore(r *volumev1.PreviewRestoreRequest, stream grpc.ServerStreamingServer[volumev1.PreviewRestoreResponse]) error {
+	return s.call(stream.Context(), volumev1.RestoreService_PreviewRestore_FullMethodName, r.GetRestore(), func(n *namespace) error {
+		n.dryRun = true
+		n.send = func(step *report) error { return stream.Send(&volumev1.PreviewRestoreResponse{Step: step}) }
+		return n.restore(stream.Context())
+	})
 }

@@ -24,8 +24,8 @@ func (p *planner) collectDeleted() {
 		if pattern, ok := contents(d.Before); ok {
 			p.collectContents(d, pattern)
 		}
-		// The dependents of StatefulSets and of custom resources may have volumes.
-		if key.Kind == statefulSetKind || key.Kind == crdKind || custom(d.Before) {
+		// The dependents of StatefulSets and of custom resources may have volumes, and a checked rollout has its state in them.
+		if key.Kind == statefulSetKind || key.Kind == crdKind || custom(d.Before) || checked(d.Before) {
 			dependentsIn[key.Namespace] = true
 		}
 	}

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -104,7 +106,7 @@ type Query struct {
 	Until    time.Time
 }
 
-// Cluster is what the caller of an undo may read. New calls it from one goroutine, and does not modify the results.
+// Cluster is what the caller of an undo or a restore may read. The planner calls it from one goroutine, and does not modify the results.
 type Cluster interface {
 	// Get returns an object as it is now, or nil if neither it nor its kind exists.
 	Get(key Key, version string) (*Object, error)
@@ -117,6 +119,8 @@ type Cluster interface {
 	Later(q Query) iter.Seq2[Change, error]
 	// MayPatchStatus reports whether the caller may patch the status of an object of a built-in kind.
 	MayPatchStatus(key Key) bool
+	// HasNodeOf reports whether the Node of a local volume exists. Only a restore calls it.
+	HasNodeOf(volume *corev1.PersistentVolume) bool
 	// Taken reports whether a Service has a cluster IP or node port.
 	Taken(claim registry.Claim) bool
 }
@@ -140,6 +144,10 @@ type Step struct {
 	Manager string
 	// Patches are applied in order, after the creation if there is one.
 	Patches []Patch
+	// Was is the former instance of an object that is created or kept.
+	Was *Object
+	// Data is what a restore has to transfer into a PVC.
+	Data *Saved
 }
 
 // Object returns the desired object, or the current one for a deletion.
@@ -153,12 +161,21 @@ type Patch struct {
 
 // Note tells the user about an object.
 type Note struct {
-	// Missing marks what the undo cannot restore. Other notes are warnings.
+	// Missing marks what cannot be restored. Other notes are warnings.
 	Missing bool
-	Key     Key
-	Message string
+	// Harmless means that a restore is complete without what is missing.
+	Harmless bool
+	Key      Key
+	Message  string
 	// Skipped is set if the object could be created, but the user must decide whether that is safe.
 	Skipped *Object
+}
+
+// typed converts an object of a built-in kind.
+func typed[T any](o *Object) *T {
+	out := new(T)
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, out) // The server has validated the object.
+	return out
 }
 
 func text(o *Object, path ...string) string {

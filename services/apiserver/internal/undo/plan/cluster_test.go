@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -22,7 +23,7 @@ import (
 var apiVersions = map[string]string{
 	"Deployment": "apps/v1", "StatefulSet": "apps/v1", "DaemonSet": "apps/v1", "ReplicaSet": "apps/v1", "Job": "batch/v1", "CronJob": "batch/v1",
 	"HorizontalPodAutoscaler": "autoscaling/v2", "CustomResourceDefinition": "apiextensions.k8s.io/v1", "Database": "example.com/v1",
-	"VolumeSnapshot": "snapshot.storage.k8s.io/v1",
+	"ControllerRevision": "apps/v1", "VolumeSnapshot": "snapshot.storage.k8s.io/v1",
 }
 
 // object builds "Kind/name" in the namespace shop. Its UID is its name, unless the fields set another.
@@ -109,6 +110,8 @@ func (w world) Autoscalers(string) ([]*plan.Object, error) {
 
 func (w world) MayPatchStatus(plan.Key) bool { return w.forbidden != "status" }
 
+func (w world) HasNodeOf(*corev1.PersistentVolume) bool { return w.forbidden != "nodes" }
+
 func (w world) Taken(c registry.Claim) bool { return slices.Contains(w.taken, c.Value) }
 
 func (w world) Later(q plan.Query) iter.Seq2[plan.Change, error] {
@@ -128,7 +131,10 @@ func (w world) Later(q plan.Query) iter.Seq2[plan.Change, error] {
 func (w world) describe(t *testing.T, r plan.Request) string {
 	t.Helper()
 	r.Change, r.Now = w.change(0), changeTime.Add(time.Hour)
-	p, err := plan.New(r, w)
+	return w.format(plan.New(r, w))
+}
+
+func (w world) format(p plan.Plan, err error) string {
 	if err != nil {
 		return "error: " + err.Error()
 	}
@@ -144,6 +150,9 @@ func (w world) describe(t *testing.T, r plan.Request) string {
 				line = strings.TrimSpace(line + " " + objectdiff.Summary(d.Before.Object, s.After.Object))
 				break
 			}
+		}
+		if s.Data != nil {
+			line += " from " + s.Data.Snapshot
 		}
 		lines = append(lines, line)
 	}

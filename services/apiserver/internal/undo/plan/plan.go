@@ -1,4 +1,5 @@
-// Package plan decides how to undo a recorded change. It writes nothing, and reads only through Cluster.
+// Package plan decides how to undo a recorded change, and how to restore a namespace from backups. It writes nothing,
+// and reads only through Cluster.
 package plan
 
 import (
@@ -34,15 +35,17 @@ type Request struct {
 	Now     time.Time
 }
 
-// Plan is one transaction that undoes a change.
+// Plan is the steps of an undo or a restore.
 type Plan struct {
 	Steps []Step
 	Notes []Note
+	// Kept has a step without an action for each object that is not created because it exists.
+	Kept []Step
 	// Remaining counts the steps that did not fit. Planning the same undo again continues with them.
 	Remaining int
 }
 
-// Rejection explains why a change cannot be undone.
+// Rejection explains why a change cannot be undone, or a backup cannot be restored.
 type Rejection string
 
 func (r Rejection) Error() string { return string(r) }
@@ -53,11 +56,15 @@ type planner struct {
 	cluster Cluster
 	err     error // the first one; later decisions are discarded
 
-	deleted  []*Object             // what the change deleted, directly or not, as it was before
+	deleted  []*Object             // what the change deleted, directly or not, or what the backups have
 	byUID    map[types.UID]*Object // the same objects
 	byKey    map[Key]*Object
 	restored map[Key]*Object // by earlier steps
 	implied  map[Key]bool    // the dependents and PVCs of the selected objects
+
+	backup  *Restore // nil in an undo
+	choices []choice
+	intact  map[Key]bool // the existing PVCs that a restore accepts
 
 	claimsBelow map[*Object][]Key              // by top owner; computed on first use
 	autoscalers map[string][]*Object           // by namespace; read on first use
@@ -66,8 +73,7 @@ type planner struct {
 
 // New plans an undo. The error is a Rejection, or an error of the cluster.
 func New(r Request, cluster Cluster) (Plan, error) {
-	p := &planner{Request: r, cluster: cluster, byUID: map[types.UID]*Object{}, byKey: map[Key]*Object{}, restored: map[Key]*Object{},
-		autoscalers: map[string][]*Object{}, secretUsers: map[string]map[string][]string{}}
+	p := newPlanner(r, cluster)
 	p.collectDeleted()
 	p.extendSelection()
 	p.restoreAll()
@@ -83,15 +89,24 @@ func New(r Request, cluster Cluster) (Plan, error) {
 	if p.err != nil {
 		return Plan{}, p.err
 	}
+	p.sortSteps()
+	p.warnOfTools()
+	p.fit()
+	return p.Plan, p.err
+}
+
+func newPlanner(r Request, cluster Cluster) *planner {
+	return &planner{Request: r, cluster: cluster, byUID: map[types.UID]*Object{}, byKey: map[Key]*Object{}, restored: map[Key]*Object{},
+		autoscalers: map[string][]*Object{}, secretUsers: map[string]map[string][]string{}}
+}
+
+func (p *planner) sortSteps() {
 	slices.SortStableFunc(p.Steps, func(a, b Step) int {
 		if a.Action == Delete || b.Action == Delete {
 			return cmp.Or(cmp.Compare(a.Action, b.Action), byRank(b.Object(), a.Object()))
 		}
 		return byRank(a.Object(), b.Object())
 	})
-	p.warnOfTools()
-	p.fit()
-	return p.Plan, p.err
 }
 
 // extendSelection adds what belongs to the selected objects, so that a workload returns with its volumes.
@@ -256,5 +271,7 @@ func (p *planner) missing(key Key, format string, args ...any) {
 // skip omits an object that is unsafe to create, and offers its manifest instead.
 func (p *planner) skip(o *Object, format string, args ...any) {
 	p.missing(KeyOf(o), format, args...)
-	p.Notes[len(p.Notes)-1].Skipped = o
+	p.lastNote().Skipped = o
 }
+
+func (p *planner) lastNote() *Note { return &p.Notes[len(p.Notes)-1] }

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/objectdiff"
 )
@@ -26,10 +27,11 @@ func (p *planner) restoreAll() {
 	var existing []string
 	for _, o := range p.withContainers(wanted) {
 		key := KeyOf(o)
-		// Only the undo can return a PVC to its volume. An ephemeral volume ends with its pod.
-		if ref := metav1.GetControllerOf(o); ref != nil && (key.Kind != claimKind || ephemeral(o)) {
+		if ref := metav1.GetControllerOf(o); ref != nil && p.leftToController(o) {
 			if key.Kind == secretKind {
 				p.missing(key, "The values of Secrets are never recorded. Its controller, %s %s, may create it again with other values.", ref.Kind, ref.Name)
+			} else if p.backup != nil && key.Kind == claimKind && p.choiceOf(key).data.Snapshot != "" {
+				p.missing(key, "Not restored, because each pod gets a new ephemeral volume.%s", p.alternatives(p.choiceOf(key)))
 			} else if len(p.deleted) == 1 {
 				p.warn(key, "Not restored, because its controller, %s %s, replaces it if needed.", ref.Kind, ref.Name)
 			}
@@ -40,15 +42,32 @@ func (p *planner) restoreAll() {
 			return
 		case live == nil:
 			p.restore(key, o)
-		case live.GetDeletionTimestamp() != nil:
+		case live.GetDeletionTimestamp() == nil:
+			existing = append(existing, key.String())
+			p.Kept = append(p.Kept, Step{Before: live, Was: o})
+			if p.backup != nil && key.Kind == claimKind {
+				p.Kept[len(p.Kept)-1].Data = p.keep(live)
+			}
+		case p.backup == nil, key.Kind == claimKind, key.Kind == namespaceKind:
 			p.rejectTerminating(live)
 		default:
-			existing = append(existing, key.String())
+			p.missing(key, "Not restored, because it is still terminating. Restore again after `kubectl wait --for=delete %s`.", key.argument())
 		}
 	}
-	if len(existing) > 0 {
+	if len(existing) > 0 && p.backup == nil {
 		p.warn(Key{}, "Objects that exist again are left unchanged: %s.", list(existing))
 	}
+}
+
+// leftToController reports whether an object's controller can create the object again, with its content.
+func (p *planner) leftToController(o *Object) bool {
+	switch KeyOf(o).Kind {
+	case claimKind:
+		return ephemeral(o) && (p.backup == nil || p.backup.Claim == "") // Such a volume ends with its pod.
+	case secretKind, "ConfigMap":
+		return p.backup == nil
+	}
+	return true
 }
 
 // withContainers adds the deleted Namespaces and CRDs that the objects need.
@@ -63,22 +82,16 @@ func (p *planner) withContainers(objects []*Object) []*Object {
 	return append(needed, objects...)
 }
 
-func (p *planner) rejectTerminating(live *Object) {
-	key, hint := KeyOf(live), ""
-	if key.Kind == claimKind || key.Kind == namespaceKind {
-		hint = ". To keep the data of a PersistentVolumeClaim that still exists, set the reclaim policy of its PersistentVolume to Retain now"
-	}
-	p.reject("%s is still terminating, and a deletion cannot be canceled: run the undo again after `kubectl wait --for=delete %s`%s", key, key.argument(), hint)
-}
-
 // restore plans the creation of one deleted object, unless that is impossible or unsafe.
 func (p *planner) restore(key Key, was *Object) {
 	o, ok := manifest(was), true
+	step := Step{Action: Create, After: o, Was: was, Manager: manager}
 	p.requireNamespace(key)
 	switch key.Kind {
 	case secretKind:
-		p.missingSecret(was)
-		return
+		if ok = p.backup != nil; !ok {
+			p.missingSecret(was)
+		}
 	case "Node":
 		p.warn(key, "Not restored, because a node's agent registers it.")
 		return
@@ -91,7 +104,11 @@ func (p *planner) restore(key Key, was *Object) {
 		p.missing(key, "Not restored, because a deleted snapshot cannot be taken again. If its deletion policy was Retain, import its data with a pre-provisioned VolumeSnapshotContent.")
 		return
 	case claimKind:
-		ok = p.rebind(o)
+		if p.backup != nil {
+			step.Data, ok = p.provide(o)
+		} else {
+			ok = p.rebind(o)
+		}
 	case serviceKind:
 		p.releaseTaken(o, nil)
 		if len(items(was, "status", "loadBalancer", "ingress")) > 0 {
@@ -104,8 +121,7 @@ func (p *planner) restore(key Key, was *Object) {
 		return
 	}
 	p.restored[key] = o
-	step := Step{Action: Create, After: o, Manager: manager}
-	owners := slices.DeleteFunc(was.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == "status" })
+	owners := step.Managers()
 	// The history shows the manager of a transaction's first write as its client.
 	if len(p.Steps) > 0 && len(owners) == 1 && owners[0].Operation == metav1.ManagedFieldsOperationUpdate {
 		step.Manager = owners[0].Manager
@@ -113,6 +129,11 @@ func (p *planner) restore(key Key, was *Object) {
 		step.Patches = ownersPatch(owners)
 	}
 	p.Steps = append(p.Steps, step)
+}
+
+// Managers returns the field managers that a restored object gets back.
+func (s Step) Managers() []metav1.ManagedFieldsEntry {
+	return slices.DeleteFunc(s.Was.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == "status" })
 }
 
 // requireNamespace rejects an object whose namespace was deleted by another change.
@@ -144,6 +165,11 @@ func manifest(was *Object) *Object {
 		}))
 	}
 	switch KeyOf(o).Kind {
+	case claimKind:
+		for _, name := range []string{volumehelper.AnnBindCompleted, volumehelper.AnnBoundByController, volumehelper.AnnSelectedNode,
+			volumehelper.AnnStorageProvisioner, volumehelper.AnnBetaStorageProvisioner} {
+			unset(o, "metadata", "annotations", name)
+		}
 	case jobKind:
 		if field(o, "spec", "manualSelector") == true {
 			break

@@ -70,16 +70,7 @@ func (p *planner) requireData(live, want *Object) {
 	if lost := p.lost(slices.DeleteFunc(needed, func(c Key) bool { return slices.Contains(mounted, c) })); len(lost) > 0 {
 		p.reject("%s would start pods without the data of %s: undo the deletion of the volume first, or change the object with kubectl", key, list(lost))
 	}
-	if key.Kind != statefulSetKind || reflect.DeepEqual(field(live, "spec", "template"), field(want, "spec", "template")) {
-		return
-	}
-	// Only its pod keeps a deleted PVC, and the StatefulSet creates an empty PVC for the next pod.
-	for _, claim := range claimsOf(want) {
-		if o := p.peek(claim); o != nil && o.GetDeletionTimestamp() != nil {
-			p.reject("replacing the pods of %s would complete the deletion of %s: set the reclaim policy of its PersistentVolume to Retain, "+
-				"scale the StatefulSet to 0, and undo that deletion first", key, claim)
-		}
-	}
+	p.protectHeld(live, want)
 }
 
 // skipMissedRuns returns the patch that keeps a CronJob from making up for the time in which it did not run.
@@ -179,6 +170,7 @@ func (p *planner) remove(key Key, created *Object) {
 		})
 		p.warn(key, "Everything in it is deleted too. The values of Secrets and the data of volumes cannot be restored afterward.")
 	}
+	p.protectHeld(live, nil)
 	switch key.Kind {
 	case secretKind:
 		p.warn(key, "Its values cannot be restored afterward.")
@@ -189,7 +181,7 @@ func (p *planner) remove(key Key, created *Object) {
 	case snapshotKind, contentKind:
 		p.warn(key, "The snapshot's data is deleted permanently, unless its deletion policy is Retain.")
 	case claimKind, volumeKind:
-		p.warn(key, "The volume's data is deleted permanently, unless its reclaim policy is Retain.")
+		p.warn(key, "The volume's data is deleted permanently, with its standby, unless its reclaim policy is Retain.")
 	}
 	p.Steps = append(p.Steps, Step{Action: Delete, Before: live})
 }

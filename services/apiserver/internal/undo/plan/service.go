@@ -24,6 +24,7 @@ func (p *planner) releaseTaken(o, live *Object) {
 		return p.cluster.Taken(registry.Claim{Table: service.ClusterIPTable, Value: fmt.Sprint(ip)})
 	}) {
 		p.missing(key, "The cluster IP %s is now in use, so the Service gets a new one.", text(o, "spec", "clusterIP"))
+		p.lastNote().Harmless = true
 		unset(o, "spec", "clusterIP")
 		unset(o, "spec", "clusterIPs")
 	}
@@ -33,6 +34,7 @@ func (p *planner) releaseTaken(o, live *Object) {
 			return p.cluster.Taken(registry.Claim{Table: service.NodePortTable, Value: fmt.Sprintf("%s/%v", protocol, port)})
 		}) {
 			p.missing(key, "The node port %v is now in use, so the Service gets a new one.", port)
+			p.lastNote().Harmless = true
 			delete(fields, name)
 		}
 	}

@@ -1,14 +1,17 @@
 package plan
 
 import (
-	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	volumehelper "k8s.io/component-helpers/storage/volume"
+
+	"github.com/musterhq/muster/internal/model/localvolume"
 )
 
 // clockSkew bounds the difference between the clocks of servers. Closer events are ordered by the history.
@@ -36,23 +39,39 @@ func (p *planner) retainedTooLate(volume *Object) (late bool) {
 	return late
 }
 
-// rebind plans the return of a PVC to its volume. It skips the PVC if the data is gone, because waiting pods would
-// start on a new, empty volume.
+// rebind plans the return of a deleted PVC to its volume. It skips the PVC if the data is gone, because waiting pods
+// would start on a new, empty volume.
 func (p *planner) rebind(claim *Object) bool {
-	for _, name := range []string{volumehelper.AnnBindCompleted, volumehelper.AnnBoundByController, volumehelper.AnnSelectedNode,
-		volumehelper.AnnStorageProvisioner, volumehelper.AnnBetaStorageProvisioner} {
-		unset(claim, "metadata", "annotations", name)
+	if neverHadData(claim) {
+		return true
 	}
+	key := KeyOf(claim)
+	volume, reason := p.retainedVolume(claim)
+	if reason != "" {
+		unset(claim, "spec", "volumeName")
+		unset(claim, "metadata", "annotations", localvolume.AnnotationRestore)
+		p.skip(claim, "Not restored, because %s. If a backup has the data, do not create the PVC: run `muster backup restore -n %s --pvc %s`.",
+			reason, key.Namespace, key.Name)
+		return false
+	}
+	if pv := typed[corev1.PersistentVolume](volume); localvolume.DataLost(pv) != "" {
+		p.missing(key, "The node of %s has lost the data. %s.", KeyOf(volume), localvolume.LossAdvice(pv))
+	}
+	p.reserve(volume, claim)
+	return true
+}
+
+// retainedVolume returns the volume that a PVC can be bound to again, or why there is none.
+func (p *planner) retainedVolume(claim *Object) (volume *Object, reason string) {
 	key := Key{Kind: volumeKind, Name: text(claim, "spec", "volumeName")}
-	if key.Name == "" {
-		return true // It never had a volume.
+	if key.Name == "" || claim.GetAnnotations()[localvolume.AnnotationRestore] != "" {
+		return nil, "it was still waiting for a backup's data"
 	}
-	volume, reason := p.get(key, "v1"), ""
-	switch {
+	switch volume = p.get(key, "v1"); {
 	case apierrors.IsForbidden(p.err):
 		p.err, reason = nil, "you may not read %s. If the volume was retained, an administrator can bind it again by undoing the same ID"
 	case volume == nil || volume.GetDeletionTimestamp() != nil:
-		reason = "%s was deleted. Unless its reclaim policy was Retain, the data is gone"
+		reason = "%s was deleted. If its reclaim policy was Retain, `muster volume adopt` lists the data"
 	case !retained(volume):
 		reason = "%s is being deleted with its data, because its reclaim policy is not Retain"
 	case field(volume, "spec", "claimRef") != nil &&
@@ -60,17 +79,17 @@ func (p *planner) rebind(claim *Object) bool {
 		reason = "%s now belongs to another PersistentVolumeClaim"
 	case p.retainedTooLate(volume):
 		reason = "%s was released before its reclaim policy became Retain, so its data may be gone. If the data is intact, bind the volume with kubectl"
+	default:
+		return volume, ""
 	}
-	if reason != "" {
-		unset(claim, "spec", "volumeName")
-		p.skip(claim, "Not restored, because "+reason+".", key)
-		return false
-	}
-	// Without a UID, the reference reserves the volume for the new PVC.
+	return nil, fmt.Sprintf(reason, key)
+}
+
+// reserve plans that only a new PVC of this name can bind to a volume. For that, the reference has no UID.
+func (p *planner) reserve(volume, claim *Object) {
 	reserved := volume.DeepCopy()
 	set(reserved, map[string]any{"apiVersion": "v1", "kind": claimKind, "namespace": claim.GetNamespace(), "name": claim.GetName()}, "spec", "claimRef")
 	p.update(volume, reserved, nil)
-	return true
 }
 
 // lost returns the names of the PVCs that will not have the data that they had at the time of the change.
@@ -83,11 +102,27 @@ func (p *planner) lost(claims []Key) (names []string) {
 	return names
 }
 
+// restoredFromBackup reports whether an administrator has given a PVC a backup's data, or its pods wait for that data.
+func (p *planner) restoredFromBackup(claim *Object) bool {
+	if claim.GetAnnotations()[localvolume.AnnotationRestore] != "" {
+		return true
+	}
+	name := text(claim, "spec", "volumeName")
+	if name == "" {
+		return false
+	}
+	volume := p.peek(Key{Kind: volumeKind, Name: name})
+	return volume != nil && volume.GetAnnotations()[AnnotationRestoredFrom] != ""
+}
+
 func (p *planner) hasData(key Key) bool {
 	if p.restored[key] != nil {
 		return true
 	}
 	live, was := p.get(key, "v1"), p.byKey[key]
+	if p.backup != nil {
+		return p.intact[key] || p.backup.KeepExisting && was == nil && live != nil
+	}
 	if live != nil && p.ownerIsDeleted(live) {
 		p.rejectTerminating(live) // The garbage collector is about to delete it. Its volume may be retained.
 	}
@@ -97,8 +132,11 @@ func (p *planner) hasData(key Key) bool {
 		return false
 	}
 	volume := text(live, "spec", "volumeName")
+	if p.restoredFromBackup(live) {
+		return true
+	}
 	if was != nil {
-		return cmp.Or(text(was, "spec", "volumeName"), volume) == volume
+		return neverHadData(was) || text(was, "spec", "volumeName") == volume && volume != ""
 	}
 	// A PVC that was created after the change has old data only if it asked for its volume by name.
 	if volume != "" && live.GetAnnotations()[volumehelper.AnnBoundByController] == "" {

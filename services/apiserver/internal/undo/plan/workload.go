@@ -78,8 +78,10 @@ func (p *planner) makeSafe(o, was *Object) bool {
 	key := KeyOf(o)
 	if finished(was) {
 		p.skip(o, "Not restored, because it had finished and would run again.")
+		p.lastNote().Harmless = true
 		return false
 	}
+	danger := p.useProvenRevision(o, was)
 	if target := p.stoppedTarget(o); target != "" {
 		p.skip(o, "Not restored, because it could start %s.", target)
 		return false
@@ -99,26 +101,53 @@ func (p *planner) makeSafe(o, was *Object) bool {
 			}
 		}
 	}
-	_, scalable := field(o, "spec", "replicas").(int64)
-	suspendable := key.Kind == jobKind || key.Kind == cronJobKind
-	resume := fmt.Sprintf(`kubectl patch %s -p '{"spec":{"suspend":false}}'`, key.argument())
 	switch {
-	case len(lost) == 0:
-		if key.Kind == jobKind && field(o, "spec", "suspend") != true {
-			set(o, true, "spec", "suspend")
-			p.warn(key, "Restored suspended, because it would start from the beginning. To run it: %s", resume)
-		}
-		return true
-	case suspendable:
+	case len(lost) > 0:
+		return p.stop(o, "without the data of "+list(lost), "After you have restored the data", "it would start without the data of "+list(lost))
+	case danger != "" && !atZero(o):
+		return p.stop(o, "because "+danger, "After you have checked the template", danger)
+	}
+	return p.avoidRerun(o, was)
+}
+
+// stop restores a workload without pods, or skips it and returns false. The phrases explain either result.
+func (p *planner) stop(o *Object, stoppedWhy, startWhen, skippedWhy string) bool {
+	key := KeyOf(o)
+	replicas, scalable := field(o, "spec", "replicas").(int64)
+	switch {
+	case key.Kind == jobKind || key.Kind == cronJobKind:
 		set(o, true, "spec", "suspend")
-		p.missing(key, "Restored suspended, without the data of %s. After you have restored the data: %s", list(lost), resume)
-	case scalable && podSpecPath(key.Kind) != nil && !deletesWhenScaled(o):
-		p.missing(key, "Restored with 0 replicas, without the data of %s. After you have restored the data: kubectl scale %s --replicas=%d",
-			list(lost), key.argument(), field(o, "spec", "replicas"))
+		p.missing(key, "Restored suspended, %s. %s: %s", stoppedWhy, startWhen, resumeCommand(key))
+	case scalable && podSpecPath(key.Kind) != nil && !deletesWhenScaled(o) && p.starter(o) == "":
 		set(o, int64(0), "spec", "replicas")
+		p.missing(key, "Restored with 0 replicas, %s. %s: kubectl scale %s --replicas=%d", stoppedWhy, startWhen, key.argument(), replicas)
 	default:
-		p.skip(o, "Not restored, because it would start without the data of %s.", list(lost))
+		p.skip(o, "Not restored, because %s.", skippedWhy)
 		return false
+	}
+	return true
+}
+
+func resumeCommand(key Key) string {
+	return fmt.Sprintf(`kubectl patch %s -p '{"spec":{"suspend":false}}'`, key.argument())
+}
+
+// avoidRerun keeps unfinished work from starting again on data that it has partly processed. It returns false if the
+// object must be skipped for that.
+func (p *planner) avoidRerun(o, was *Object) bool {
+	switch key := KeyOf(o); {
+	case key.Kind == jobKind && field(o, "spec", "suspend") != true:
+		set(o, true, "spec", "suspend")
+		p.warn(key, "Restored suspended, because it would start from the beginning. To run it: %s", resumeCommand(key))
+	case key.Kind == cronJobKind && len(items(was, "status", "active")) > 0:
+		p.warn(key, "Its unfinished run is not repeated, and may have left its work half done.")
+	case key.Kind == podKind && slices.Contains([]string{"Never", "OnFailure"}, text(o, "spec", "restartPolicy")):
+		if claims := claimsOf(o); len(claims) > 0 { // A pod cannot be suspended.
+			p.skip(o, "Not restored, because it runs to completion, and would start from the beginning on the data of %s.", claims[0])
+			p.lastNote().Harmless = true
+			return false
+		}
+		p.warn(key, "Its containers start from the beginning.")
 	}
 	return true
 }
