@@ -82,7 +82,11 @@ To restore a whole cluster, use ` + "`muster snapshot restore`" + `.`,
 				return printRestore(c.OutOrStdout(), cmdline.Progress(c), request, dryRun, next)
 			}
 			results := restoreResults{DryRun: dryRun, Results: []restoreResult{}, index: map[string]int{}}
-			err = printRestore(io.Discard, cmdline.Progress(c), request, dryRun, func() (*volumev1.RestoreNamespaceResponse, error) {
+			steps := c.ErrOrStderr() // Standard output has only the document.
+			if cmdline.Progress(c) == io.Discard {
+				steps = io.Discard
+			}
+			err = printRestore(io.Discard, steps, request, dryRun, func() (*volumev1.RestoreNamespaceResponse, error) {
 				r, err := next()
 				if err == nil {
 					results.add(r)
