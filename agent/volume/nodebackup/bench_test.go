@@ -93,6 +93,7 @@ func ownPeak(b *testing.B) (kib int64) {
 	return kib
 }
 
+// command runs a program and returns its peak memory in KiB, which Linux reports as at least that of this process.
 func command(b *testing.B, name string, args ...string) (peak int64) {
 	cmd := exec.CommandContext(b.Context(), name, args...)
 	cmd.Env = append(os.Environ(), "RESTIC_PASSWORD="+password)

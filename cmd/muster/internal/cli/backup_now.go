@@ -17,6 +17,8 @@ func newBackupNow() *cobra.Command {
 		Short: "Take a backup to every destination and verify it",
 		Long: `Take a backup to every destination, and wait for the test restore of each. The
 command shows the progress of the volumes, and lists those that are not covered.
+It fails if the backup of a local volume fails or has to be skipped. It also repairs
+repositories in which damage was found.
 
 The backup counts toward --backup-keep, and the schedule restarts from it. The servers
 finish the backup even if you interrupt this command.
