@@ -58,6 +58,9 @@ func (m *Manager) letGo(ctx context.Context, shadows []*shadow, drop bool) {
 			m.discard(s.Dir)
 		}
 	}
+	if slices.ContainsFunc(shadows, func(s *shadow) bool { return s.subvolume }) {
+		m.cfg.Space.Reclaim()
+	}
 	// Delete these first, so that one large volume does not cost the others their shadows.
 	if m.hasIdleShadow() && !m.cfg.Space.MayCache(context.WithoutCancel(ctx)) {
 		m.emptyShadows(func(s *shadow) bool { return slices.Contains(shadows, s) })

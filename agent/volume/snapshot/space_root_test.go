@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/volume/space"
 )
 
 // store writes a file of a volume in place, durably.
@@ -26,6 +27,20 @@ func (r *rig) store(volume, name string, mebibytes int) {
 		r.must(err)
 	}
 	r.must(f.Sync())
+}
+
+func TestBtrfsCountsWritesThatAreNotSynced(t *testing.T) {
+	r := newRig(t, mountDisk(t, "btrfs", "400M"))
+	r.write("a", "")
+	lease, err := r.Space().Begin(t.Context(), space.Request{Kind: space.Journal})
+	r.must(err)
+	defer lease.End()
+	before, err := lease.Ensure(0)
+	r.must(err)
+	r.must(os.WriteFile(filepath.Join(r.local.Path("a"), "data"), make([]byte, 32<<20), 0o600))
+	if after, _ := lease.Ensure(0); before-after < 30<<20 {
+		t.Errorf("%d bytes were free before the write, and %d after it", before, after)
+	}
 }
 
 func TestAVolumeKeepsItsSpace(t *testing.T) {

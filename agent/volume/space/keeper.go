@@ -20,7 +20,7 @@ type Config struct {
 	Copies func() []Grant
 	// Reserve returns how many bytes of a disk must stay free so that no pod is evicted.
 	Reserve func(ctx context.Context, disk runtime.Disk) int64
-	// Disk defaults to runtime.DiskOf.
+	// Disk measures the free space. Tests replace it.
 	Disk func(dir string) (runtime.Disk, error)
 }
 
@@ -58,7 +58,7 @@ func New(cfg Config) *Keeper {
 		cfg.Reserve = func(context.Context, runtime.Disk) int64 { return 0 }
 	}
 	if cfg.Disk == nil {
-		cfg.Disk = runtime.DiskOf
+		cfg.Disk = diskOf
 	}
 	return &Keeper{cfg: cfg, cache: noCache{}, measured: map[string]measurement{}}
 }
