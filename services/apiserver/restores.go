@@ -29,6 +29,7 @@ func (s *Server) registerRestores() {
 		Inherits: func(server string) bool {
 			return s.replica.IsLeader() && !slices.ContainsFunc(s.replica.Members(), func(m replica.Member) bool { return m.ID == server })
 		},
+		Failed: s.backups.RestoreFailed,
 		Audit:  s.beginAudit,
 		Logger: s.config.Logger.With("component", "restore"),
 	})

@@ -24,6 +24,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/auth/defaultroles"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster/bootstrap"
+	"github.com/musterhq/muster/services/apiserver/internal/cluster/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/conversion"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/defaults"
@@ -83,7 +84,7 @@ func (s *Server) wire() (err error) {
 		Kinds: kinds, Define: customresource.Decoder(converters.Converter), Replica: s.replica, Authorizer: s.authorizer,
 		VirtualHandlers: answers, Measures: s.metricsHandlers(), Fields: fields,
 		Admission: admission.Options{
-			TokenVolume: s.accounts != nil, DefaultTolerations: s.config.DefaultTolerations, Hooks: hooks,
+			TokenVolume: s.accounts != nil, DefaultTolerations: s.config.DefaultTolerations, Hooks: append(hooks, restore.Guard{}),
 			DashboardPort: admission.DashboardPort(s.config.DashboardPort),
 		},
 		Now: s.config.Now, Logger: s.logger,

@@ -43,7 +43,7 @@ const (
 // NewLocal returns the local PersistentVolume for a PVC that LocalSupports accepts. host is the node's hostname
 // label. If Copies is true, the caller sets the volume's source.
 func NewLocal(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass, host string) *corev1.PersistentVolume {
-	name := "pvc-" + string(claim.UID)
+	name := LocalName(claim.UID)
 	volume := &corev1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{
 			Name:        name,

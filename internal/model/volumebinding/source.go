@@ -1,9 +1,12 @@
 package volumebinding
 
 import (
+	"strings"
+
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -16,10 +19,26 @@ const SnapshotGroup = "snapshot.storage.k8s.io"
 // values are taken separately.
 const LabelSnapshotSet = "muster.io/snapshot-set"
 
+const localPrefix = "pvc-"
+
 // Restores reports whether a PVC's new volume gets its data from a backup. That overrides the PVC's data source,
 // which described the original volume.
 func Restores(claim *corev1.PersistentVolumeClaim) bool {
 	return metav1.HasAnnotation(claim.ObjectMeta, localvolume.AnnotationRestore)
+}
+
+// LocalName returns the name of the local volume that is provisioned for a PVC.
+func LocalName(claim types.UID) string { return localPrefix + string(claim) }
+
+// ProvisionedFor is the inverse of LocalName. For any other name, the result is no PVC's UID.
+func ProvisionedFor(volume string) types.UID {
+	return types.UID(strings.TrimPrefix(volume, localPrefix))
+}
+
+// CanBind reports whether a PVC may bind to an existing volume. A PVC that Restores gets a new volume even if another
+// is reserved for it, because that volume lacks the backup's data.
+func CanBind(claim *corev1.PersistentVolumeClaim, volume string) bool {
+	return !Restores(claim) || volume == LocalName(claim.UID)
 }
 
 // SourceSnapshot returns the VolumeSnapshot in the PVC's namespace that is the PVC's data source, or "".
@@ -53,7 +72,7 @@ func Copies(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass) 
 }
 
 // NeedsData reports whether a PVC's local volume must start with data. Such a PVC binds to an existing volume
-// only if the volume is reserved for it.
+// only if the volume is reserved for it, and CanBind allows that.
 func NeedsData(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass) bool {
 	return Copies(claim, class) || class != nil && class.Provisioner == LocalProvisioner && Restores(claim)
 }

@@ -151,7 +151,9 @@ func without(claim *corev1.PersistentVolumeClaim, finalizer string) *corev1.Pers
 // find binds the PVC to an existing volume, or provisions one.
 func (d *decision) find() {
 	delayed := d.Class != nil && ptr.Deref(d.Class.VolumeBindingMode, storagev1.VolumeBindingImmediate) == storagev1.VolumeBindingWaitForFirstConsumer
-	fitting := slices.DeleteFunc(slices.Clone(d.Free), func(v *corev1.PersistentVolume) bool { return !volumehelper.CheckAccessModes(d.Claim, v) })
+	fitting := slices.DeleteFunc(slices.Clone(d.Free), func(v *corev1.PersistentVolume) bool {
+		return !volumehelper.CheckAccessModes(d.Claim, v) || !volumebinding.CanBind(d.Claim, v.Name)
+	})
 	for _, v := range fitting {
 		if volumehelper.IsVolumeBoundToClaim(v, d.Claim) && volumehelper.CheckVolumeModeMismatches(&d.Claim.Spec, &v.Spec) {
 			d.event(corev1.EventTypeWarning, "VolumeMismatch", "Cannot bind PersistentVolume %q to requested PersistentVolumeClaim due to incompatible volumeMode.", v.Name)

@@ -74,8 +74,9 @@ func newBackupStatus() *cobra.Command {
 		Use:   "status",
 		Short: "Show whether backups are current and restorable",
 		Long: `Show, for each backup destination, the time of the last backup, the result of its test
-restore, and the time of the next backup. List every PersistentVolume that the backups
-do not cover, and why. With -o json, the output includes all volumes.
+restore, and the time of the next backup. List every volume that the backups do not
+cover, and why, including the PVCs that wait for a restore. With -o json, the output
+includes all volumes.
 
 The command exits with status 1 if a backup of the cluster or of a volume failed, or if
 a backup failed its test restore or is overdue.`,

@@ -150,8 +150,8 @@ func (a adoption) adopt(ctx context.Context, client *sdk.Client, found []orphan,
 		return fmt.Errorf("StorageClass %s does not provision local volumes: choose another --storage-class", a.class)
 	}
 	if other, err := sdk.Get[*corev1.PersistentVolume](ctx, client, "", handle); err == nil {
-		return fmt.Errorf("node %s has another copy, which PersistentVolume %s uses: copy the files that you need, "+
-			"or delete that volume and its PVC first", volumebinding.LocalHost(other), handle)
+		return fmt.Errorf("node %s has another copy, which PersistentVolume %s uses: compare the copies, and copy "+
+			"the files that you need; deleting that volume's PVC can delete its data and its standby", volumebinding.LocalHost(other), handle)
 	}
 	pv := volumebinding.NewLocal(claim, class, access.HostLabel(found[0].node))
 	pv.Name, pv.Spec.CSI.VolumeHandle, pv.Spec.PersistentVolumeReclaimPolicy = handle, handle, corev1.PersistentVolumeReclaimRetain
@@ -159,7 +159,7 @@ func (a adoption) adopt(ctx context.Context, client *sdk.Client, found []orphan,
 	pv.Annotations["muster.io/path"] = found[0].dir + "/" + handle
 	_, err = client.Transact(ctx, sdk.CreateOp(pv), sdk.CreateOp(claim))
 	if apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("%w: choose another --pvc, or delete the existing PVC if you do not need its data", err)
+		return fmt.Errorf("%w: choose another --pvc; deleting the existing PVC can delete its data and its standby", err)
 	}
 	return err
 }

@@ -136,11 +136,12 @@ func (c *Claims) add(pod *corev1.Pod, volume *corev1.Volume, k key) (blocked, re
 	case claim.Status.Phase == corev1.ClaimLost:
 		return lost(claim)
 	case claim.DeletionTimestamp != nil:
-		return fmt.Sprintf("persistentvolumeclaim %q is being deleted", k.Name), fmt.Sprintf("recreate the PersistentVolumeClaim %q once its other pods have terminated", k.Name)
+		return fmt.Sprintf("persistentvolumeclaim %q is being deleted", k.Name),
+			"keep the PersistentVolumeClaim's other pods, whose removal can delete its data, and follow " + volumebinding.RescueGuide
 	}
 	if volume.Ephemeral != nil {
 		if err := ephemeral.VolumeIsForPod(pod, claim); err != nil {
-			return err.Error(), fmt.Sprintf("delete the PersistentVolumeClaim %q, or rename the pod's volume", k.Name)
+			return err.Error(), fmt.Sprintf("rename the pod's volume, or delete the PersistentVolumeClaim %q and with it its data", k.Name)
 		}
 	}
 	if _, pending := c.volumeCache.pending[k]; pending {
@@ -174,7 +175,7 @@ func (c *Claims) add(pod *corev1.Pod, volume *corev1.Volume, k key) (blocked, re
 
 func lost(claim *corev1.PersistentVolumeClaim) (blocked, remedy string) {
 	return fmt.Sprintf("persistentvolumeclaim %q bound to non-existent persistentvolume %q", claim.Name, claim.Spec.VolumeName),
-		fmt.Sprintf("restore the PersistentVolume %q, or recreate the PersistentVolumeClaim %q", claim.Spec.VolumeName, claim.Name)
+		fmt.Sprintf("recreate the PersistentVolume %q, or get its data with `muster volume adopt` or `muster backup restore`", claim.Spec.VolumeName)
 }
 
 func (c *Claims) addUnbound(claim *corev1.PersistentVolumeClaim) (blocked, remedy string) {
@@ -228,7 +229,7 @@ func (b *Cache) candidates(claim *corev1.PersistentVolumeClaim) []*corev1.Persis
 	var out []*corev1.PersistentVolume
 	for _, to := range volumebinding.Offers(claim) {
 		for _, v := range b.free[to] {
-			if v.Spec.ClaimRef == nil || volumehelper.IsVolumeBoundToClaim(v, claim) {
+			if (v.Spec.ClaimRef == nil || volumehelper.IsVolumeBoundToClaim(v, claim)) && volumebinding.CanBind(claim, v.Name) {
 				out = append(out, v)
 			}
 		}

@@ -37,11 +37,11 @@ result:
   * The node of ` + "`muster start`" + ` rejoins automatically if its data still exists.
     Restore into DIR/server, where DIR is that command's data directory.
 
-If the backup includes volumes, the images of the built-in registry are restored too.
-A node that returns with its volumes keeps their data, and a node that returns without
-them gets the data from the backup. Pods wait for their data. The volumes of a Node
-that you delete are restored on other nodes. If no old machine returns, use
---new-machines.
+A volume keeps its data on the node that has it, even if the volume has moved since the
+backup. If no node has the data, the volume gets it from the backup. Pods wait for their
+data. The volumes of a Node that you delete are restored on other nodes. If no old
+machine returns, use --new-machines. The command names the volumes whose data the backup
+lacks. If the backup includes volumes, the images of the built-in registry are restored.
 
 The cluster keeps its CIDRs and DNS domain, and objects keep their resourceVersion.
 New resource versions start far ahead of any that a client has seen, so old watches
@@ -118,6 +118,8 @@ address. Otherwise, restart each agent with --join TOKEN to give it the new addr
 Additional servers must join with a token and an empty data directory.
 `
 	newerVolumes = `
+Run ` + "`kubectl delete node NAME`" + ` for each machine that is lost, because volumes may wait for it.
+
 Volumes created after the backup keep their data on their nodes, but have no PersistentVolume.
 Once the nodes are back, list them before you deploy their workloads again:
   muster volume adopt

@@ -37,7 +37,8 @@ func QueryBackups(ctx context.Context, server datadir.Member, host string) (Back
 		return Backups{}, false
 	}
 	defer conn.Close()
-	status, _ := backupv1.NewBackupServiceClient(conn).GetStatus(ctx, &backupv1.GetStatusRequest{}) // Another check reports errors.
+	// Another check reports errors.
+	status, _ := backupv1.NewBackupServiceClient(conn).GetStatus(ctx, &backupv1.GetStatusRequest{Volumes: true})
 	return EvaluateBackups(status, server.Name)
 }
 
@@ -58,8 +59,23 @@ func EvaluateBackups(status *backupv1.GetStatusResponse, server string) (Backups
 			b.Detail += "; " + backup.Reminder
 		}
 	}
+	if detached := withoutVolume(status); len(detached) > 0 {
+		b.Status = Warning
+		b.Detail += fmt.Sprintf("; new backups lack the data of %d PVC(s) without a PersistentVolume, such as %s: see `muster backup`",
+			len(detached), detached[0])
+	}
 	if place.GetProblem() != "" {
 		b.Status, b.Detail = Warning, place.GetProblem()
 	}
 	return b, true
+}
+
+// withoutVolume returns the PVCs that wait for a restore, or have lost their PersistentVolume.
+func withoutVolume(status *backupv1.GetStatusResponse) (names []string) {
+	for _, v := range status.GetVolumes() {
+		if v.GetName() == "" {
+			names = append(names, v.GetNamespace()+"/"+v.GetClaim())
+		}
+	}
+	return names
 }

@@ -211,7 +211,7 @@ func (s *Service) step(ctx context.Context) error {
 func (s *Service) announce(ctx context.Context, view state.View, known record[server], p record[destination]) error {
 	known.value = s.own
 	if p.revision == 0 {
-		p.value.Since = time.Now()
+		p.value.Since, p.value.Files = time.Now(), s.existing(ctx)
 	}
 	operations := []*storev1.Operation{known.put(), p.put()}
 	used, members := map[string]bool{s.own.Place: true}, s.servers(view)

@@ -7,17 +7,20 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
+	"github.com/musterhq/muster/services/apiserver/internal/cluster/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// volume is a PersistentVolume as backups see it.
+// volume is a PersistentVolume as backups see it, or a PVC that has data but no PersistentVolume, and so no name.
 type volume struct {
 	name, namespace, claim string
 	// handle is empty unless the volume is local and keeps its backups.
@@ -30,6 +33,10 @@ type volume struct {
 	// skipped is the state of a volume that is not backed up, and reason explains it.
 	skipped backupv1.VolumeState
 	reason  string
+	// lost is why the node has lost the data, or "".
+	lost string
+	// awaited is the backup that a pending restore sends to the volume.
+	awaited backup.Volume
 }
 
 // title names the volume in messages.
@@ -53,11 +60,12 @@ func each[T any, P interface {
 	}
 }
 
-// volumesIn returns all PersistentVolumes, ordered by PVC.
+// volumesIn returns all PersistentVolumes, and the PVCs whose data is elsewhere, ordered by PVC.
 func volumesIn(view state.View) (volumes []volume) {
-	if view.Count("persistentvolumes", "") == 0 {
+	if view.Count("persistentvolumes", "")+view.Count("persistentvolumeclaims", "") == 0 {
 		return nil
 	}
+	awaited := restore.Awaited(view)
 	nodes := map[string]*corev1.Node{}
 	// A node can change its labels, and the node of a volume gets the key of the volume's repository.
 	each(view, "nodes", func(n *corev1.Node) { nodes[access.HostLabel(n.Name)] = n })
@@ -66,12 +74,46 @@ func volumesIn(view state.View) (volumes []volume) {
 		if owner := metav1.GetControllerOfNoCopy(c); owner != nil && owner.APIVersion == "v1" && owner.Kind == "Pod" {
 			ephemeral[c.Namespace+"/"+c.Name+"/"+c.Spec.VolumeName] = true
 		}
+		if v, ok := withoutVolume(view, c, awaited[c.UID]); ok {
+			volumes = append(volumes, v)
+		}
 	})
-	each(view, "persistentvolumes", func(pv *corev1.PersistentVolume) { volumes = append(volumes, classify(pv, nodes, ephemeral)) })
+	each(view, "persistentvolumes", func(pv *corev1.PersistentVolume) {
+		volumes = append(volumes, classify(pv, nodes, ephemeral).awaiting(awaited[pv.UID]))
+	})
 	slices.SortFunc(volumes, func(a, b volume) int {
 		return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.claim, b.claim), cmp.Compare(a.name, b.name))
 	})
 	return volumes
+}
+
+// withoutVolume returns a PVC that has no PersistentVolume, but has data in a backup or on a node.
+func withoutVolume(view state.View, claim *corev1.PersistentVolumeClaim, awaited backup.Volume) (volume, bool) {
+	if _, ok := view.Get(state.Key{Resource: "persistentvolumes", Name: claim.Spec.VolumeName}); ok {
+		return volume{}, false
+	}
+	v := volume{namespace: claim.Namespace, claim: claim.Name, skipped: backupv1.VolumeState_VOLUME_STATE_UNPROTECTED}
+	switch {
+	case awaited.Snapshot != "":
+		v = v.awaiting(awaited)
+	case metav1.HasAnnotation(claim.ObjectMeta, volumehelper.AnnBindCompleted):
+		v.reason = "PersistentVolume " + claim.Spec.VolumeName + " does not exist"
+		if claim.Spec.VolumeName == volumebinding.LocalName(claim.UID) {
+			v.handle = claim.Spec.VolumeName // Its last backup may be the only copy.
+		}
+	case volumebinding.Restores(claim):
+		v.reason = "the PVC waits for a restore that was not requested: run `muster backup restore`"
+	}
+	return v, v.reason != ""
+}
+
+// awaiting returns the volume as one that waits for a backup, if there is one.
+func (v volume) awaiting(data backup.Volume) volume {
+	if data.Snapshot != "" {
+		v.awaited, v.skipped = data, backupv1.VolumeState_VOLUME_STATE_PENDING
+		v.reason = "waiting for a restore: keep " + data.Location + "/" + data.Repository + ", which may have the only copy of the data"
+	}
+	return v
 }
 
 // classify decides whether a volume is backed up.
@@ -95,7 +137,7 @@ func classify(pv *corev1.PersistentVolume, nodes map[string]*corev1.Node, epheme
 	case !volumerepo.ValidHandle(pv.Spec.CSI.VolumeHandle):
 		return skip(unprotected, "the volume handle %.100q cannot name a repository", pv.Spec.CSI.VolumeHandle)
 	}
-	v.handle, v.node = pv.Spec.CSI.VolumeHandle, nodes[v.host]
+	v.handle, v.node, v.lost = pv.Spec.CSI.VolumeHandle, nodes[v.host], localvolume.DataLost(pv)
 	if _, waiting := localvolume.SourceOf(pv); waiting {
 		return skip(backupv1.VolumeState_VOLUME_STATE_PENDING, "the volume is waiting for its data")
 	}

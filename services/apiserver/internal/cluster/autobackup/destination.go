@@ -85,7 +85,7 @@ func (p destination) last() file {
 
 // due returns when the next backup is scheduled.
 func (p destination) due(every time.Duration) time.Time {
-	if len(p.Files) == 0 {
+	if len(p.Files) == 0 || p.last().Taken.Before(p.Since) && p.Proven.IsZero() { // Files that were only found do not count.
 		return p.Since.Add(min(every, firstAfter))
 	}
 	return p.last().Taken.Add(every)

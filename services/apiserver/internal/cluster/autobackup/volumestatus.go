@@ -1,6 +1,7 @@
 package autobackup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -46,16 +47,18 @@ func (s *Service) describeVolumes(view state.View) (out []*backupv1.Volume) {
 		}
 	}
 	for _, v := range volumesIn(view) {
-		last := newest[v.handle]
+		last := cmp.Or(v.awaited, newest[v.handle])
 		status := &backupv1.Volume{Name: v.name, Namespace: v.namespace, Claim: v.claim, Taken: stamp(last.Taken), Size: last.Size, Snapshot: last.Snapshot}
 		if last.Snapshot != "" {
 			status.Repository = last.Location + "/" + last.Repository
 		}
 		switch {
-		case inactive != "" && v.handle != "":
+		case inactive != "" && v.handle != "" && v.name != "" && v.awaited.Snapshot == "":
 			status.State, status.Reason = backupv1.VolumeState_VOLUME_STATE_UNPROTECTED, inactive
 		case v.reason != "":
 			status.State, status.Reason = v.skipped, v.reason
+		case v.lost != "":
+			status.State, status.Reason = backupv1.VolumeState_VOLUME_STATE_FAILED, "node "+v.host+" has lost its data: "+v.lost
 		case failures[v.handle] != "":
 			status.State, status.Reason = backupv1.VolumeState_VOLUME_STATE_FAILED, failures[v.handle]
 		case v.unused && last.Snapshot == "":

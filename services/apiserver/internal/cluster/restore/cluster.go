@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,7 +17,6 @@ import (
 
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/model/localvolume"
-	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/restic"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -46,9 +48,14 @@ func (c Cluster) Preparer(ctx context.Context, server, dataDir string) func(stat
 			return err
 		}
 		data := backup.Volumes(before, saved.Server)
-		if err := c.requestVolumes(ctx, w, server, data); err != nil {
+		if err := c.rescue(ctx, w); err != nil {
+			return fmt.Errorf("keep the deleted volumes that are in use: %w", err)
+		}
+		lacking, err := c.requestVolumes(ctx, w, server, data)
+		if err != nil {
 			return fmt.Errorf("prepare the volumes: %w", err)
 		}
+		defer func() { c.warnOfMissing(lacking) }()
 		if c.NewMachines {
 			if err := c.deleteNodes(ctx, w); err != nil {
 				return fmt.Errorf("delete the old Nodes: %w", err)
@@ -58,7 +65,9 @@ func (c Cluster) Preparer(ctx context.Context, server, dataDir string) func(stat
 		}
 		if len(data) == 0 {
 			c.report("the backup has no volume data and no images: load the images of the built-in registry again with `muster image load`")
-			return nil
+			if len(Pinned(store.View())) == 0 {
+				return nil
+			}
 		}
 		from, err := storage.New(c.From)
 		if err == nil {
@@ -67,10 +76,7 @@ func (c Cluster) Preparer(ctx context.Context, server, dataDir string) func(stat
 		if err != nil {
 			return fmt.Errorf("record the backup's destination: %w", err)
 		}
-		if err := checkSnapshots(ctx, from, store.View()); err != nil {
-			c.report("warning: volume data is missing from %s, so only nodes that still have their data can start its pods. "+
-				"Restore again with --volumes-from, or set backup-to on this server:\n%v", from.Location(), err)
-		}
+		lacking = append(lacking, c.checkSnapshots(ctx, from, store.View())...)
 		if images, ok := data[backup.RegistryHandle]; ok {
 			c.report("restoring the images of the built-in registry")
 			if err := restoreImages(ctx, from, images, dataDir); err != nil {
@@ -83,69 +89,7 @@ func (c Cluster) Preparer(ctx context.Context, server, dataDir string) func(stat
 
 func (c Cluster) report(format string, args ...any) { _, _ = fmt.Fprintf(c.Out, format+"\n", args...) }
 
-// requestVolumes makes every volume that has a backup wait until its node is known to have data.
-func (c Cluster) requestVolumes(ctx context.Context, w writer, server string, data map[string]backup.Volume) error {
-	view, pending := w.replica.Store().View(), map[string]bool{}
-	for r := range requests(view) { // The backup was taken during a restore.
-		if s, _ := locate(view, r); s.volume != nil {
-			pending[s.volume.Name] = true
-		}
-		r.Server, r.Searched = server, false
-		if err := w.apply(ctx, r.put()...); err != nil {
-			return err
-		}
-	}
-	for pv := range list[corev1.PersistentVolume](view, volumes, "") {
-		if volumebinding.LocalHost(pv) == "" || pv.DeletionTimestamp != nil {
-			continue
-		}
-		name, operations := "PersistentVolume "+pv.Name, []*storev1.Operation{}
-		r := newRequest(server, data[pv.Spec.CSI.VolumeHandle], pv)
-		for _, former := range localvolume.PlacementOf(pv).Former {
-			r.Former = append(r.Former, former.Node)
-		}
-		settle(pv)
-		r.Original, r.Epoch = ref{Name: pv.Name, UID: pv.UID}, localvolume.PlacementOf(pv).Epoch
-		if to := pv.Spec.ClaimRef; to != nil && to.UID != "" {
-			name, r.Claim = "PVC "+to.Namespace+"/"+to.Name, ref{Namespace: to.Namespace, Name: to.Name, UID: to.UID}
-		}
-		switch {
-		case pending[pv.Name]:
-			c.report("%s: continues an earlier restore", name)
-		case r.Data.Snapshot == "":
-			c.report("%s: not in the backup; only node %s has its data", name, volumebinding.LocalHost(pv))
-		default:
-			c.report("%s: backed up at %s", name, formatTime(r.Data.Taken))
-			localvolume.SetSource(pv, localvolume.Source{Backup: true})
-			operations = append(operations, r.put()...)
-		}
-		put, err := rewrite(view, volumes, pv)
-		if err == nil {
-			err = w.apply(ctx, append(operations, put)...)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
-
-// unusedTerm returns a failover term above those that nodes may have used since a backup with the term was. The clock
-// makes the result differ when the same backup is restored again.
-func unusedTerm(was int64) int64 { return max(was+1<<20, time.Now().UnixMilli()) }
-
-// settle cancels what was in progress at the time of the backup. The volume may have moved since, so that a
-// former node has the newest data.
-func settle(pv *corev1.PersistentVolume) {
-	delete(pv.Annotations, localvolume.AnnotationMoveTo)
-	delete(pv.Annotations, localvolume.AnnotationPromote)
-	if _, ok := pv.Annotations[localvolume.AnnotationPlacement]; ok || localvolume.PolicyOf(pv.Annotations).Standby {
-		p := localvolume.PlacementOf(pv)
-		localvolume.SetPlacement(pv, localvolume.Placement{Epoch: p.Epoch, Standby: p.Standby, Term: unusedTerm(p.Term), Group: p.Group})
-	}
-}
 
 // markNodes lets each agent tell a volume that the backup lacks from a deleted volume, whose standby copy it removes.
 func (w writer) markNodes(ctx context.Context) error {
@@ -186,23 +130,42 @@ func (c Cluster) deleteNodes(ctx context.Context, w writer) error {
 	return nil
 }
 
-// checkSnapshots returns an error for each of the first few requests whose data is not in a destination.
-func checkSnapshots(ctx context.Context, from storage.Storage, view state.View) error {
-	const maxErrors = 5
-	tree, err := from.Tree()
-	if err != nil {
-		return err
-	}
-	defer tree.Close()
-	var missing []error
+// checkSnapshots reports the requests whose data cannot be read, and returns their titles.
+func (c Cluster) checkSnapshots(ctx context.Context, from storage.Storage, view state.View) (missing []string) {
+	var unreachable error
 	for r := range requests(view) {
-		if _, _, err := findSnapshot(ctx, tree, r.Data); err != nil {
-			if missing = append(missing, err); len(missing) == maxErrors {
-				break
-			}
+		if !r.hasBackup() {
+			continue
+		}
+		err := unreachable
+		if err == nil {
+			err = withSnapshot(ctx, []storage.Storage{from}, r.Data, nil)
+		}
+		if errors.Is(err, storage.ErrStalled) || errors.As(err, new(net.Error)) && storage.IsS3(from.Location()) {
+			unreachable = err // Each further attempt would take as long.
+		}
+		if err != nil {
+			c.report("warning: %s: %s", r.title(), oneLine(err))
+			missing = append(missing, r.title())
 		}
 	}
-	return errors.Join(missing...)
+	if len(missing) > 0 {
+		c.report("warning: volume data is missing from %s. Restore again with --volumes-from, or set backup-to on this server", from.Location())
+	}
+	return missing
+}
+
+// warnOfMissing names the volumes that the backup cannot restore.
+func (c Cluster) warnOfMissing(titles []string) {
+	if len(titles) == 0 {
+		return
+	}
+	consequence := "Each keeps its data if the node that has the data rejoins, so keep the nodes' disks"
+	if c.NewMachines {
+		consequence = "Their pods do not start without the data, so keep the old machines' disks"
+	}
+	slices.Sort(titles)
+	c.report("warning: these volumes cannot be restored from this backup: %s. %s.", strings.Join(titles, ", "), consequence)
 }
 
 func restoreImages(ctx context.Context, from storage.Storage, images backup.Volume, dataDir string) error {

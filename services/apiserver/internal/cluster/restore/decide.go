@@ -1,6 +1,8 @@
 package restore
 
 import (
+	"time"
+
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -14,55 +16,116 @@ type action int
 
 const (
 	wait    action = iota
+	mark           // make the pods wait again, because a client has removed an annotation
 	fill           // send the data to the node
 	search         // look for the volume of a deleted node on the other nodes
+	trace          // look for data that no backup and no node has, on nodes that join
 	replace        // let the scheduler place a new volume
-	finish         // the volume has data
+	finish         // the nodes are responsible for the volume's data
+	inherit        // continue with the PVC that has replaced the request's PVC
 	discard        // nothing is left to restore into
 )
+
+// traceFor is how long after a restore of the cluster a joining node is searched for the data of an empty volume.
+const traceFor = 24 * time.Hour
 
 // step is an action with the objects that it applies to. Each may be nil.
 type step struct {
 	action action
-	// reason explains a wait.
+	// reason explains a wait or a discard.
 	reason string
 	claim  *corev1.PersistentVolumeClaim
 	volume *corev1.PersistentVolume
 	node   *corev1.Node
 }
 
-// decide returns a request's next step.
+// decide returns a request's next step. It concludes nothing about a volume's data from a missing annotation.
 func decide(view state.View, r request) step {
 	s, original := locate(view, r)
 	switch {
-	case s.volume == nil && s.claim != nil && s.claim.Spec.VolumeName == "":
+	case s.volume == nil && s.claim != nil && s.claim.Spec.VolumeName != "":
+		s.reason = "PersistentVolume " + s.claim.Spec.VolumeName + " is missing, or is not bound to the PVC"
+	case s.volume == nil && s.claim != nil && !volumebinding.Restores(s.claim):
+		s.action = mark
+	case s.volume == nil && s.claim != nil:
 		s.reason = "no pod that uses the PVC has been scheduled"
-		return s
-	case s.volume == nil || s.volume.DeletionTimestamp != nil:
-		s.action = discard
+	case s.volume == nil, s.volume.DeletionTimestamp != nil && !s.bound():
+		return decideDeleted(view, r, s)
+	case volumebinding.LocalHost(s.volume) == "", s.volume.Name != r.Original.Name && s.volume.Name != volumebinding.LocalName(r.Claim.UID):
+		s.action, s.reason = discard, "the PVC was bound to the existing PersistentVolume "+s.volume.Name
+	default:
+		return decideVolume(view, r, s, original)
+	}
+	return s
+}
+
+func (s step) bound() bool { return s.claim != nil && s.claim.Spec.VolumeName == s.volume.Name }
+
+// decideDeleted returns the step of a request whose PVC or volume was deleted. The step has the PVC's successor, if any.
+func decideDeleted(view state.View, r request, s step) step {
+	s.action, s.reason = discard, "the PVC or its volume was deleted"
+	successor := get[corev1.PersistentVolumeClaim](view, claims, r.Claim.Namespace, r.Claim.Name)
+	if successor == nil {
 		return s
 	}
+	if _, requested := load(view, string(successor.UID)); requested {
+		return s
+	}
+	s.claim = successor
+	created, _ := view.Get(state.Key{Resource: table, Name: r.id()})
+	namespace, _ := view.Get(state.Key{Resource: "namespaces", Name: r.Claim.Namespace})
+	if r.passesOn(created, namespace) && successor.Annotations[localvolume.AnnotationRestore] == r.Data.Snapshot {
+		s.action = inherit
+	}
+	return s
+}
+
+// passesOn reports whether a new PVC with the same name may continue a request. A recreated namespace may belong to
+// someone else, and the successor of an original would get older data than was deleted.
+func (r request) passesOn(stored, namespace *state.Entry) bool {
+	return r.hasBackup() && r.Original.UID == "" && stored != nil && namespace != nil && namespace.CreateRevision < stored.CreateRevision
+}
+
+// decideVolume returns the step of a request that has its volume.
+func decideVolume(view state.View, r request, s step, original bool) step {
 	host, placement := volumebinding.LocalHost(s.volume), localvolume.PlacementOf(s.volume)
 	source, _ := localvolume.SourceOf(s.volume)
+	released := !source.Backup && !r.hasBackup() && r.Searched
 	s.node = nodeOf(view, host)
 	switch {
-	case !source.Backup, original && placement.Epoch > r.Epoch: // The new primary has brought its data.
+	case original && placement.Epoch > r.Epoch: // The new primary admits pods only to the data that it has brought.
 		s.action = finish
+	case released && (s.node == nil || time.Since(localvolume.KnownSince(s.node)) > traceFor):
+		s.action = finish
+	case released:
+		s.action = trace
+	case !source.Backup:
+		s.action = mark
 	case s.node != nil && ready(s.node):
 		s.action = fill
 	case s.node != nil:
-		s.reason = "node " + host + " is not ready: start it, or delete the Node to restore the volume elsewhere"
-	case original && !r.Searched && view.Count("nodes", "") > 0:
+		s.reason = "node " + host + " is not ready: " + r.lostNodeAdvice()
+	case r.mayBeElsewhere() && view.Count("nodes", "") > 0:
 		s.action = search
 	case original && nodeOf(view, placement.Standby) != nil:
 		s.reason = "node " + host + " was deleted, and the standby on node " + placement.Standby +
-			" may be newer than the backup: run `muster volume promote`, or delete that Node too"
-	case s.claim == nil || s.claim.Spec.VolumeName != s.volume.Name:
+			" may have the newest data: run `muster volume promote`, or delete that Node too"
+	case !r.hasBackup():
+		s.action = trace
+	case !s.bound():
 		s.reason = "node " + host + " was deleted, and the volume has no PVC: bind a PVC to restore the volume elsewhere"
 	default:
 		s.action = replace
 	}
 	return s
+}
+
+// lostNodeAdvice says what to do about a volume's node that does not respond.
+func (r request) lostNodeAdvice() string {
+	if r.hasBackup() {
+		return "start or rejoin it, or delete the Node to restore the volume elsewhere"
+	}
+	return "start or rejoin it, because the backup lacks the volume's data; if the node is lost, delete the Node"
 }
 
 // locate finds a request's PVC and PersistentVolume, and reports whether that is the one that was backed up.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/restic"
@@ -87,18 +88,35 @@ func findSnapshot(ctx context.Context, tree storage.Tree, data backup.Volume) (r
 	}
 	backend := volumerepo.Backend(tree, data.Repository)
 	if _, err = backend.Load(ctx, restic.FileName("snapshots", id), 0, 0); errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("snapshot %.8s is not in %s", data.Snapshot, data.Repository)
+		err = fmt.Errorf("snapshot %.8s is not in %s: %w", data.Snapshot, data.Repository, fs.ErrNotExist)
 	}
 	return backend, id, err
 }
 
-// withSnapshot calls use with the first of the destinations that has a volume's snapshot.
+// withFirstLocation adds the directory that a volume's backup was written to, if this machine has it. A restore that was
+// pending in a backup may need a destination of an earlier cluster.
+func withFirstLocation(destinations []storage.Storage, data backup.Volume) []storage.Storage {
+	if !filepath.IsAbs(data.Location) || slices.ContainsFunc(destinations, func(d storage.Storage) bool { return d.Location() == data.Location }) {
+		return destinations
+	}
+	if _, err := os.Stat(filepath.Join(data.Location, data.Repository)); err != nil {
+		return destinations
+	}
+	first, err := storage.New(storage.Config{Location: data.Location})
+	if err != nil {
+		return destinations
+	}
+	return append(slices.Clip(destinations), first)
+}
+
+// withSnapshot calls use with the first of the destinations that has a volume's snapshot. If use is nil, it only
+// looks for the snapshot.
 func withSnapshot(ctx context.Context, destinations []storage.Storage, data backup.Volume, use func(*restic.Repository, restic.ID) error) (missing error) {
 	if data.Password == "" {
 		return errors.New("the cluster was restored from an unencrypted snapshot, which lacks the password of the volume's backup: " +
-			"restore an encrypted backup, or delete the PVC and run `muster backup restore`")
+			"restore an encrypted backup, or get the data with `muster backup restore --pvc NAME --as NEW-NAME`")
 	}
-	for _, destination := range destinations {
+	for _, destination := range withFirstLocation(destinations, data) {
 		tree, err := destination.Tree()
 		if err != nil {
 			missing = errors.Join(missing, fmt.Errorf("%s: %w", destination.Location(), err))
@@ -109,6 +127,9 @@ func withSnapshot(ctx context.Context, destinations []storage.Storage, data back
 		if err != nil {
 			missing = errors.Join(missing, fmt.Errorf("%s: %w", destination.Location(), err))
 			continue
+		}
+		if use == nil {
+			return nil
 		}
 		repository, err := restic.Open(ctx, backend, data.Password)
 		if err != nil {

@@ -2,23 +2,51 @@ package restore
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// podTimeout is how long a call waits for pods that use the remaining PVCs.
-const podTimeout = 5 * time.Second
+const (
+	// podTimeout is how long a call waits for pods that use the remaining PVCs.
+	podTimeout = 5 * time.Second
+	// keepOutcomes is how long a call may take to read the outcome of a request.
+	keepOutcomes = time.Hour
+)
+
+// outcome is how this server has ended a request.
+type outcome struct {
+	state   volumev1.RestoreNamespaceResponse_State
+	message string
+	at      time.Time
+}
+
+// conclude records an outcome. It is called before the request is deleted, and counts from then on.
+func (s *Service) conclude(r request, as volumev1.RestoreNamespaceResponse_State, message string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.outcomes, func(_ string, o outcome) bool { return time.Since(o.at) > keepOutcomes })
+	s.outcomes[r.id()] = outcome{as, message, time.Now()}
+}
 
 // follow reports the progress of requests until each has finished, has failed, or has no pod.
 func (s *Service) follow(ctx context.Context, open []request, send func(*report) error) error {
+	if len(open) == 0 {
+		return nil
+	}
+	if _, err := s.replica.Read(ctx); err != nil { // The local state must have the requests.
+		return status.Error(codes.Unavailable, err.Error())
+	}
 	sent, active := map[string]*report{}, time.Now()
 	for {
 		view := s.replica.Store().View()
@@ -56,14 +84,20 @@ func (s *Service) progress(view state.View, r request) (out *report, unused bool
 	if known := s.jobs[r.id()]; known != nil {
 		j = *known
 	}
+	ended, known := s.outcomes[r.id()]
 	s.mu.Unlock()
+	_, pending := load(view, r.id())
 	switch next := decide(view, r); {
-	case next.action == finish:
+	case !pending && !known:
+		out.State, out.Message = failed, "another server has ended the restore: `kubectl describe pvc` shows the result"
+	case !pending && ended.state == restored:
 		out.State, out.Bytes = restored, r.Data.Size
+	case !pending:
+		out.State, out.Message = ended.state, ended.message
 	case next.action == discard:
-		out.State, out.Message = failed, "the PVC or its volume was deleted"
+		out.State, out.Message = failed, next.reason
 	case j.err != nil && j.cancel == nil:
-		out.State, out.Message = failed, oneLine(j.err)+" (the server keeps trying until you delete the PVC)"
+		out.State, out.Message = failed, oneLine(j.err)+" (the server keeps trying until you delete the PVC, which has no data yet)"
 	case next.action == wait:
 		out.State, out.Message, unused = waiting, next.reason, next.volume == nil
 		for pod := range list[corev1.Pod](view, "pods", r.Claim.Namespace) {

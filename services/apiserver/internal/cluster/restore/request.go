@@ -40,10 +40,12 @@ type ref struct {
 // their owners cannot choose.
 type request struct {
 	// Server can read the backup's destination, and performs the restore.
-	Server string        `json:"server"`
-	Data   backup.Volume `json:"data"`
-	Claim  ref           `json:"claim,omitzero"`
+	Server string `json:"server"`
+	// Data has no snapshot if the backup lacks the volume. The request then only looks for the data on the nodes.
+	Data  backup.Volume `json:"data"`
+	Claim ref           `json:"claim,omitzero"`
 	// Original is the PersistentVolume that was backed up, if the cluster still has it, and Epoch was its epoch.
+	// It has only a name if the volume did not exist yet, but may have been created and used since.
 	Original ref   `json:"original,omitzero"`
 	Epoch    int64 `json:"epoch,omitempty"`
 	// Former lists the nodes that had outdated data of the original. Searched means that no other node has its data.
@@ -73,6 +75,20 @@ func (r request) id() string {
 	return string(r.Claim.UID)
 }
 
+// title names the request's volume in messages.
+func (r request) title() string {
+	if r.Claim.Name == "" {
+		return "PersistentVolume " + r.Original.Name
+	}
+	return "PVC " + r.Claim.Namespace + "/" + r.Claim.Name
+}
+
+// hasBackup reports whether a backup has the volume's data.
+func (r request) hasBackup() bool { return r.Data.Snapshot != "" }
+
+// mayBeElsewhere reports whether a node other than the volume's may have the data.
+func (r request) mayBeElsewhere() bool { return r.Original.Name != "" && !r.Searched }
+
 // put stores the password separately, because unencrypted snapshots include the requests.
 func (r request) put() []*storev1.Operation {
 	password := &storev1.Operation{
@@ -97,7 +113,13 @@ func (r request) remove() []*storev1.Operation {
 	}
 }
 
-func requestOf(view state.View, id string) (r request, ok bool) {
+// requestOf returns a request for the data of a backup.
+func requestOf(view state.View, id string) (request, bool) {
+	r, ok := load(view, id)
+	return r, ok && r.hasBackup()
+}
+
+func load(view state.View, id string) (r request, ok bool) {
 	if e, ok := view.Get(state.Key{Resource: cluster.RestorePasswordsTable, Name: id}); ok {
 		r.Data.Password = string(e.Value())
 	}
@@ -108,7 +130,7 @@ func requestOf(view state.View, id string) (r request, ok bool) {
 func requests(view state.View) iter.Seq[request] {
 	return func(yield func(request) bool) {
 		for e := range view.List(table, "") {
-			if r, ok := requestOf(view, e.Key.Name); ok && !yield(r) {
+			if r, ok := load(view, e.Key.Name); ok && !yield(r) {
 				return
 			}
 		}
@@ -118,10 +140,28 @@ func requests(view state.View) iter.Seq[request] {
 // Pinned returns the IDs of the restic snapshots that unfinished restores need.
 func Pinned(view state.View) map[string]bool {
 	ids := map[string]bool{}
-	for r := range requests(view) {
-		ids[r.Data.Snapshot] = true
+	for _, data := range Awaited(view) {
+		ids[data.Snapshot] = true
 	}
 	return ids
+}
+
+// Awaited returns the backups that unfinished restores need, without their passwords. The key is the UID of the
+// PersistentVolume that waits, or of the PVC while it has none.
+func Awaited(view state.View) map[types.UID]backup.Volume {
+	awaited := map[types.UID]backup.Volume{}
+	for r := range requests(view) {
+		if !r.hasBackup() {
+			continue
+		}
+		waiting := r.Claim.UID
+		if s, _ := locate(view, r); s.volume != nil {
+			waiting = s.volume.UID
+		}
+		r.Data.Password = ""
+		awaited[waiting] = r.Data
+	}
+	return awaited
 }
 
 // message is a pointer to a built-in kind.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
@@ -30,6 +31,11 @@ const (
 	maxTransfers = 6
 	// writeTimeout bounds a step other than a transfer.
 	writeTimeout = 30 * time.Second
+	// recreateWithin is how long a request outlives its PVC, for a client that deletes and recreates the PVC.
+	recreateWithin = 10 * time.Second
+	// registerWithin is how long after the server's start nodes that are newer than the backup may still register,
+	// before data counts as missing.
+	registerWithin = 15 * time.Second
 )
 
 // Nodes calls the agents. Its methods are called concurrently, and block until they finish or ctx ends.
@@ -53,6 +59,8 @@ type Config struct {
 	Keys func(state.View) []backup.Key
 	// Inherits reports whether this server takes over another server's requests. It does not block.
 	Inherits func(server string) bool
+	// Failed, if set, learns why a transfer from a backup has failed.
+	Failed func(context.Context, backup.Volume, error)
 	// Audit records a call in the audit log, and returns the function that records its result.
 	Audit  func(context.Context, audit.Call) func(error)
 	Logger *slog.Logger
@@ -67,8 +75,13 @@ type Service struct {
 	// reading admits one call at a time, because each holds a backup's state in memory.
 	reading chan struct{}
 
-	mu   sync.Mutex
-	jobs map[string]*job // by request
+	// started is when Run began.
+	started time.Time
+
+	mu sync.Mutex
+	// jobs and outcomes are by request.
+	jobs     map[string]*job
+	outcomes map[string]outcome
 }
 
 // job is the progress of a request.
@@ -84,17 +97,27 @@ type job struct {
 	// reported is the last event about a wait or a failure.
 	reported   string
 	reportedAt time.Time
+	// deletedAt is when the request was first seen without its PVC.
+	deletedAt time.Time
+	// Only the running step writes the following fields. sent is the volume that a completed transfer has filled, and
+	// searched is the number of Nodes in the last search that found nothing.
+	sent     types.UID
+	searched int
 }
 
 // New returns a Service.
 func New(config Config) *Service {
-	return &Service{writer: writer{config.Objects, config.Replica}, config: config, reading: make(chan struct{}, 1), jobs: map[string]*job{}}
+	return &Service{
+		writer: writer{config.Objects, config.Replica}, config: config, reading: make(chan struct{}, 1),
+		jobs: map[string]*job{}, outcomes: map[string]outcome{},
+	}
 }
 
 // Run performs this server's requests until ctx ends. Failures are reported and retried.
 func (s *Service) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
+	s.started = time.Now()
 	ctx, store := asServer(ctx, s.config.Name), s.replica.Store()
 	for ctx.Err() == nil {
 		view := store.View()
@@ -129,6 +152,7 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 				j.cancel()
 			}
 		case time.Now().Before(j.next), next.action == wait && !j.due(next.reason), next.action == fill && s.busy(next.node):
+		case next.action == trace && j.searched == view.Count("nodes", ""), next.action == discard && next.claim == nil && j.lingers():
 		default:
 			work, cancel := context.WithCancel(ctx)
 			j.cancel, j.step, j.bytes = cancel, next, 0
@@ -146,6 +170,14 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 
 func (j *job) due(message string) bool {
 	return message != j.reported || time.Since(j.reportedAt) > eventInterval
+}
+
+// lingers reports whether a deleted PVC may still be recreated. The first call starts that period.
+func (j *job) lingers() bool {
+	if j.deletedAt.IsZero() {
+		j.deletedAt = time.Now()
+	}
+	return time.Since(j.deletedAt) < recreateWithin
 }
 
 // busy reports whether another transfer to a node would exceed a limit.

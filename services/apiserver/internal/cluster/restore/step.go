@@ -9,14 +9,11 @@ import (
 	"time"
 	"unicode"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/internal/restic"
-	"github.com/musterhq/muster/internal/restic/remote"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -24,13 +21,16 @@ import (
 // attempt performs a step and records its result.
 func (s *Service) attempt(ctx context.Context, r request, j *job, planned step) {
 	err := s.perform(ctx, r.id(), j, planned.action)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || errors.Is(err, errChanged) {
 		err = nil
 	}
-	reason, kind, message, limit := "RestoreWaiting", corev1.EventTypeNormal, planned.reason, maxBackoff
-	if errors.As(err, new(waitError)) {
+	reason, kind, message, limit := "RestoreWaiting", corev1.EventTypeNormal, "", maxBackoff
+	switch {
+	case planned.action == wait:
+		message = planned.reason
+	case errors.As(err, new(waitError)):
 		message, limit = err.Error(), maxWait
-	} else if err != nil {
+	case err != nil:
 		reason, kind, message = "RestoreFailed", corev1.EventTypeWarning, oneLine(err)
 		s.config.Logger.Warn("volume restore failed", "volume", r.Data.Handle, "error", err)
 	}
@@ -63,60 +63,60 @@ func (s *Service) perform(ctx context.Context, id string, j *job, planned action
 	if err != nil {
 		return err
 	}
-	r, ok := requestOf(view, id)
-	switch now := decide(view, r); {
-	case !ok || now.action != planned:
+	r, ok := load(view, id)
+	if !ok {
 		return nil
+	}
+	switch now := decide(view, r); {
+	case now.action != planned:
+		return nil
+	case planned == mark:
+		return s.mark(brief, view, r, now)
 	case planned == fill:
 		return s.fill(ctx, view, r, j, now)
 	case planned == search:
-		return s.search(ctx, view, r, now)
+		return s.search(ctx, view, r, j, now)
+	case planned == trace:
+		return s.trace(ctx, view, r, j, now)
 	case planned == replace:
-		s.event(brief, now, corev1.EventTypeNormal, "RestoreRescheduled", "Node "+volumebinding.LocalHost(now.volume)+" was deleted, so the volume is restored on another node")
+		message := "Node " + volumebinding.LocalHost(now.volume) + " was deleted, so the volume is restored on another node"
+		s.event(brief, now, corev1.EventTypeNormal, "RestoreRescheduled", message)
 		return s.replace(brief, view, r, now)
 	case planned == finish:
-		return s.finish(brief, r, now)
+		s.conclude(r, exists, "the volume keeps the data that is on its node")
+		return s.release(brief, r, now, r.remove())
+	case planned == inherit:
+		return s.inherit(brief, r, now)
+	default:
+		return s.discard(brief, view, r, now)
 	}
-	return s.apply(brief, r.remove()...)
 }
 
-// fill restores a volume unless its node has data. The node is asked first, so that it does not depend on the backup.
-func (s *Service) fill(ctx context.Context, view state.View, r request, j *job, to step) error {
-	handle, taken := to.volume.Spec.CSI.VolumeHandle, formatTime(r.Data.Taken)
-	kept, err := s.hasData(ctx, to.node, to.volume)
-	if status.Code(err) == codes.Unavailable { // A restored Node is Ready before its machine has rejoined.
-		return waitError("node " + to.node.Name + " does not respond: start or rejoin it, or delete the Node to restore the volume elsewhere (" + oneLine(err) + ")")
+// inherit passes a request on to the PVC that has replaced its PVC.
+func (s *Service) inherit(ctx context.Context, r request, to step) error {
+	next := r
+	next.Claim.UID, next.Original = to.claim.UID, ref{}
+	s.conclude(r, failed, "the PVC was recreated, and the new PVC waits for the data")
+	return s.apply(ctx, append(next.put(), r.remove()...)...)
+}
+
+// discard ends a request that has restored nothing.
+func (s *Service) discard(ctx context.Context, view state.View, r request, at step) error {
+	s.conclude(r, failed, at.reason)
+	if !r.hasBackup() {
+		return s.apply(ctx, r.remove()...)
 	}
-	if err != nil {
-		return fmt.Errorf("node %s: %w", to.node.Name, err)
+	about := at
+	if about.claim == nil && r.Claim.Name != "" {
+		about.claim = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: r.Claim.Namespace, Name: r.Claim.Name, UID: r.Claim.UID}}
 	}
-	if !kept {
-		if to.volume.UID == r.Original.UID && !r.Searched {
-			return s.search(ctx, view, r, to)
-		}
-		destinations, unread := s.destinations()
-		err := withSnapshot(ctx, destinations, r.Data, func(repository *restic.Repository, id restic.ID) error {
-			size := volumebinding.Bytes((r.Data.Size + 1<<20 - 1) >> 20 << 20)
-			s.event(ctx, to, corev1.EventTypeNormal, "Restoring", fmt.Sprintf("Restoring %s from the backup of %s on node %s", size, taken, to.node.Name))
-			volume := remote.Volume{Handle: handle, Repository: repository, Snapshot: id}
-			return s.config.Nodes.Restore(ctx, to.node, volume, volumebinding.Size(to.volume.Spec.Capacity), func(p restic.Progress) {
-				s.mu.Lock()
-				defer s.mu.Unlock()
-				j.bytes = p.Bytes
-			})
-		})
-		if kept = errors.Is(err, remote.ErrHasData); err != nil && !kept {
-			return errors.Join(err, unread)
-		}
+	s.event(ctx, about, corev1.EventTypeWarning, "RestoreCancelled", fmt.Sprintf(
+		"The data from the backup of %s was not restored, because %s. To get the data, run `muster backup restore`", formatTime(r.Data.Taken), at.reason))
+	if at.claim == nil || at.claim.UID != r.Claim.UID {
+		return s.apply(ctx, r.remove()...)
 	}
-	reason, message := "Restored", "Restored the data from the backup of "+taken
-	if kept {
-		reason, message = "RestoreSkipped", "Node "+to.node.Name+" keeps the volume's data, which is newer than the backup of "+taken
-	}
-	s.event(ctx, to, corev1.EventTypeNormal, reason, message)
-	brief, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
-	return s.finish(brief, r, to)
+	delete(at.claim.Annotations, localvolume.AnnotationRestore)
+	return s.store(ctx, view, step{claim: at.claim}, r.remove()...)
 }
 
 func (s *Service) hasData(ctx context.Context, node *corev1.Node, pv *corev1.PersistentVolume) (bool, error) {

@@ -39,7 +39,7 @@ func asServer(ctx context.Context, name string) context.Context {
 func (w writer) apply(ctx context.Context, operations ...*storev1.Operation) error {
 	result, err := w.replica.Apply(ctx, &storev1.Transaction{Operations: operations})
 	if err == nil && result.GetFailedOperation() >= 0 {
-		return errors.New("the volume or its PVC changed concurrently")
+		return errChanged
 	}
 	return err
 }
@@ -127,6 +127,7 @@ func (w writer) replace(ctx context.Context, view state.View, r request, s step)
 	if r.Original.UID == s.volume.UID {
 		next = newRequest(r.Server, r.Data, s.volume)
 	}
+	next.Original = ref{}
 	next.Claim = ref{Namespace: s.claim.Namespace, Name: s.claim.Name, UID: s.claim.UID}
 	claim := awaiting(view, s.claim, s.volume, r.Data.Snapshot)
 	unbind, err := rewrite(view, claims, claim)
@@ -190,23 +191,66 @@ func awaiting(view state.View, claim *corev1.PersistentVolumeClaim, was *corev1.
 	return claim
 }
 
-// finish lets the pods use a volume that has its data, and deletes the request.
-func (w writer) finish(ctx context.Context, r request, s step) error {
-	annotations, spec := fields{localvolume.AnnotationSource: nil}, fields{}
-	if r.Original.UID != s.volume.UID {
-		for name, value := range r.Policy {
-			annotations[name] = value
+// errChanged means that a step has to be planned again.
+var errChanged = errors.New("the volume or its PVC changed concurrently")
+
+// store writes the PVC and the volume of a step, which were read from view, in one transaction with other operations.
+func (w writer) store(ctx context.Context, view state.View, s step, operations ...*storev1.Operation) error {
+	if s.claim != nil {
+		put, err := rewrite(view, claims, s.claim)
+		if err != nil {
+			return err
 		}
-		if r.Reclaim == corev1.PersistentVolumeReclaimRetain {
-			spec["persistentVolumeReclaimPolicy"] = r.Reclaim
+		operations = append(operations, put)
+	}
+	if s.volume != nil {
+		put, err := rewrite(view, volumes, s.volume)
+		if err != nil {
+			return err
 		}
+		operations = append(operations, put)
 	}
-	changes := []objects.Change{w.patch(s.volume, fields{"annotations": annotations}, spec)}
-	if s.claim != nil && metav1.HasAnnotation(s.claim.ObjectMeta, localvolume.AnnotationRestore) {
-		changes = append(changes, w.patch(s.claim, fields{"annotations": fields{localvolume.AnnotationRestore: nil}}, nil))
+	return w.apply(ctx, operations...)
+}
+
+// mark makes the pods of a volume, or of a PVC that has none yet, wait for the data.
+func (w writer) mark(ctx context.Context, view state.View, r request, s step) error {
+	if s.volume != nil {
+		localvolume.SetSource(s.volume, localvolume.Source{Backup: true})
+	} else {
+		metav1.SetMetaDataAnnotation(&s.claim.ObjectMeta, localvolume.AnnotationRestore, r.Data.Snapshot)
 	}
-	if _, err := w.objects.Transact(ctx, changes, false); err != nil {
+	return w.store(ctx, view, s)
+}
+
+// release lets the pods use a volume, in one transaction with the operations that end or change its request.
+func (w writer) release(ctx context.Context, r request, at step, operations []*storev1.Operation) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	view, err := w.replica.Read(ctx) // A transfer takes long.
+	if err != nil {
 		return err
 	}
-	return w.apply(ctx, r.remove()...)
+	s, original := locate(view, r)
+	if s.volume == nil || s.volume.UID != at.volume.UID || volumebinding.LocalHost(s.volume) != volumebinding.LocalHost(at.volume) {
+		return errChanged
+	}
+	delete(s.volume.Annotations, localvolume.AnnotationSource)
+	if !original {
+		r.applyPolicy(s.volume)
+	}
+	if s.claim != nil {
+		delete(s.claim.Annotations, localvolume.AnnotationRestore)
+	}
+	return w.store(ctx, view, s, operations...)
+}
+
+// applyPolicy gives a new volume the policies of the original.
+func (r request) applyPolicy(pv *corev1.PersistentVolume) {
+	for name, value := range r.Policy {
+		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, name, value)
+	}
+	if r.Reclaim == corev1.PersistentVolumeReclaimRetain {
+		pv.Spec.PersistentVolumeReclaimPolicy = r.Reclaim
+	}
 }

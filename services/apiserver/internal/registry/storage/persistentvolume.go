@@ -38,7 +38,9 @@ func PersistentVolume() *registry.Kind {
 				protect(obj, volumebinding.LocalData)
 			}
 		},
+		PrepareUpdate: keepSource,
 		PrepareStatusUpdate: func(obj, old *corev1.PersistentVolume) {
+			keepSource(obj, old)
 			if obj.Status.Phase != old.Status.Phase && validators.Equal(obj.Status.LastPhaseTransitionTime, old.Status.LastPhaseTransitionTime) {
 				setPhaseTransition(obj)
 			}

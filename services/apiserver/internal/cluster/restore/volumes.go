@@ -1,0 +1,154 @@
+package restore
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
+	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+// rescue revokes the deletion of the PVCs and PersistentVolumes that were still in use. The restore replaces pods,
+// which would complete the deletion.
+func (c Cluster) rescue(ctx context.Context, w writer) error {
+	view := w.replica.Store().View()
+	for claim := range list[corev1.PersistentVolumeClaim](view, claims, "") {
+		pv := get[corev1.PersistentVolume](view, volumes, "", claim.Spec.VolumeName)
+		switch {
+		case pv == nil, pv.Spec.ClaimRef == nil, pv.Spec.ClaimRef.UID != claim.UID:
+			continue
+		case claim.DeletionTimestamp == nil && pv.DeletionTimestamp == nil, claim.DeletionTimestamp != nil && !held(view, claim):
+			continue
+		}
+		c.report("PVC %s/%s: the PVC or its volume was Terminating but in use, and is no longer marked for deletion", claim.Namespace, claim.Name)
+		claim.DeletionTimestamp, claim.DeletionGracePeriodSeconds = nil, nil
+		pv.DeletionTimestamp, pv.DeletionGracePeriodSeconds = nil, nil
+		if err := w.store(ctx, view, step{claim: claim, volume: pv}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// held reports whether a pod keeps a deleted PVC in a namespace that stays.
+func held(view state.View, claim *corev1.PersistentVolumeClaim) bool {
+	if ns := get[corev1.Namespace](view, "namespaces", "", claim.Namespace); ns == nil || ns.DeletionTimestamp != nil {
+		return false
+	}
+	for pod := range list[corev1.Pod](view, "pods", claim.Namespace) {
+		if volumebinding.Holds(pod, claim) {
+			return true
+		}
+	}
+	return false
+}
+
+// requestVolumes makes every local volume wait until a node is known to have its data. It returns the titles of the
+// volumes that had data, but have no backup.
+func (c Cluster) requestVolumes(ctx context.Context, w writer, server string, data map[string]backup.Volume) (lacking []string, err error) {
+	pending, err := c.resume(ctx, w, server)
+	if err != nil {
+		return nil, err
+	}
+	view := w.replica.Store().View()
+	for pv := range list[corev1.PersistentVolume](view, volumes, "") {
+		host := volumebinding.LocalHost(pv)
+		if host == "" || pv.DeletionTimestamp != nil {
+			continue
+		}
+		r, resumed := pending[pv.Name]
+		if !resumed {
+			r.Data = data[pv.Spec.CSI.VolumeHandle]
+		} else if r.Original.UID != pv.UID {
+			r.applyPolicy(pv)
+		}
+		r = originalRequest(server, r, pv)
+		switch {
+		case resumed:
+		case r.hasBackup():
+			c.report("%s: backed up at %s", r.title(), formatTime(r.Data.Taken))
+		case pv.Annotations[localvolume.AnnotationPath] == "":
+			c.report("%s: had no data at the time of the backup", r.title())
+		default:
+			c.report("%s: not in the backup; its data was on node %s", r.title(), host)
+			lacking = append(lacking, r.title())
+		}
+		settle(pv)
+		var operations []*storev1.Operation
+		if r.hasBackup() || searchable(view, pv) {
+			localvolume.SetSource(pv, localvolume.Source{Backup: true})
+			operations = r.put()
+		}
+		if err := w.store(ctx, view, step{volume: pv}, operations...); err != nil {
+			return nil, err
+		}
+	}
+	return lacking, nil
+}
+
+// resume takes over the restores that were pending in the backup. Each may have finished since, and its volume may have
+// been used on any node. It deletes the requests that have a PersistentVolume, and returns them by the volume's name.
+func (c Cluster) resume(ctx context.Context, w writer, server string) (map[string]request, error) {
+	view, pending := w.replica.Store().View(), map[string]request{}
+	for r := range requests(view) {
+		s, _ := locate(view, r)
+		operations := r.remove()
+		if r.hasBackup() && (s.volume != nil || s.claim != nil) {
+			c.report("%s: continues an earlier restore from the backup of %s", r.title(), formatTime(r.Data.Taken))
+		}
+		switch {
+		case !r.hasBackup():
+		case s.volume != nil:
+			pending[s.volume.Name] = r
+		case s.claim != nil:
+			r.Server, r.Searched, r.Original = server, c.NewMachines, ref{Name: volumebinding.LocalName(r.Claim.UID)}
+			operations = r.put()
+		}
+		if err := w.apply(ctx, operations...); err != nil {
+			return nil, err
+		}
+	}
+	return pending, nil
+}
+
+// originalRequest returns the request for a volume of the backup, with the data and the former nodes of earlier.
+func originalRequest(server string, earlier request, pv *corev1.PersistentVolume) request {
+	r, placement := newRequest(server, earlier.Data, pv), localvolume.PlacementOf(pv)
+	r.Original, r.Epoch, r.Former = ref{Name: pv.Name, UID: pv.UID}, placement.Epoch, earlier.Former
+	for _, former := range placement.Former {
+		r.Former = append(r.Former, former.Node)
+	}
+	if to := pv.Spec.ClaimRef; to != nil && to.UID != "" {
+		r.Claim = ref{Namespace: to.Namespace, Name: to.Name, UID: to.UID}
+	}
+	return r
+}
+
+// searchable reports whether the nodes can be searched for a volume that has no backup. A volume that waits for a
+// snapshot or a clone keeps waiting for that.
+func searchable(view state.View, pv *corev1.PersistentVolume) bool {
+	source, waiting := localvolume.SourceOf(pv)
+	node := nodeOf(view, volumebinding.LocalHost(pv))
+	return view.Level() >= level && (!waiting || source.Backup) && (node == nil || handlesData(node))
+}
+
+// unusedTerm returns a failover term above those that nodes may have used since a backup with the term was. The clock
+// makes the result differ when the same backup is restored again.
+func unusedTerm(was int64) int64 { return max(was+1<<20, time.Now().UnixMilli()) }
+
+// settle cancels what was in progress at the time of the backup. The volume may have moved since, so that a
+// former node has the newest data.
+func settle(pv *corev1.PersistentVolume) {
+	delete(pv.Annotations, localvolume.AnnotationMoveTo)
+	delete(pv.Annotations, localvolume.AnnotationPromote)
+	delete(pv.Annotations, localvolume.AnnotationDataLost) // The node reports that again if it is still true.
+	if _, ok := pv.Annotations[localvolume.AnnotationPlacement]; ok || localvolume.PolicyOf(pv.Annotations).Standby {
+		p := localvolume.PlacementOf(pv)
+		localvolume.SetPlacement(pv, localvolume.Placement{Epoch: p.Epoch, Standby: p.Standby, Term: unusedTerm(p.Term), Group: p.Group})
+	}
+}
