@@ -54,7 +54,8 @@ func TestRestartOnChangeKeepsADeletedClaim(t *testing.T) {
 }
 
 func TestCheckedDeploymentKeepsADeletedClaim(t *testing.T) {
-	for _, strategy := range []appsv1.DeploymentStrategyType{appsv1.RecreateDeploymentStrategyType, appsv1.RollingUpdateDeploymentStrategyType} {
+	strategies := []appsv1.DeploymentStrategyType{appsv1.RecreateDeploymentStrategyType, appsv1.RollingUpdateDeploymentStrategyType}
+	for _, strategy := range strategies {
 		inWorld(t, func(w *world) {
 			d := web(4, "v1")
 			d.Annotations = map[string]string{rollout.StrategyAnnotation: "rolling"}

@@ -64,8 +64,9 @@ func warnInUse(r *Request) {
 	case *corev1.PersistentVolume:
 		to := obj.Spec.ClaimRef
 		if to != nil && obj.Status.Phase == corev1.VolumeBound && obj.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
-			r.Warn(fmt.Sprintf("PersistentVolume %s stays Terminating while PersistentVolumeClaim %s/%s exists, and its data is deleted with that PVC. "+
-				"To keep the data, run `%s`", obj.Name, to.Namespace, to.Name, volumebinding.RetainCommand(obj.Name)))
+			r.Warn(fmt.Sprintf("PersistentVolume %s stays Terminating while PersistentVolumeClaim %s/%s exists, "+
+				"and its data is deleted with that PVC. To keep the data, run `%s`",
+				obj.Name, to.Namespace, to.Name, volumebinding.RetainCommand(obj.Name)))
 		}
 	}
 }

@@ -34,7 +34,8 @@ func TestDataOfDeletedClaimsIsGuarded(t *testing.T) {
 		return response.StatusCode, strings.Join(response.Header.Values("Warning"), " ")
 	}
 	owned := func(name, kind, owner, spec string) string {
-		const format = `{"metadata":{"name":%q,"ownerReferences":[{"apiVersion":"apps/v1","kind":%q,"name":%q,"uid":"1","controller":true}]},"spec":{%s}}`
+		const format = `{"metadata":{"name":%q,
+			"ownerReferences":[{"apiVersion":"apps/v1","kind":%q,"name":%q,"uid":"1","controller":true}]},"spec":{%s}}`
 		return fmt.Sprintf(format, name, kind, owner, spec)
 	}
 	call("POST", "/api/v1/nodes", `{"metadata":{"name":"n"}}`)
@@ -88,7 +89,8 @@ func TestDataOfDeletedClaimsIsGuarded(t *testing.T) {
 	}
 
 	call("PATCH", pv, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
-	if code, text := call("PATCH", set+"?fieldManager=muster-dashboard", restart); code != http.StatusOK || !strings.Contains(text, "retained") {
+	code, text := call("PATCH", set+"?fieldManager=muster-dashboard", restart)
+	if code != http.StatusOK || !strings.Contains(text, "retained") {
 		t.Errorf("with Retain: %d %s", code, text)
 	}
 }

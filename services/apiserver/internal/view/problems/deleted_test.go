@@ -33,5 +33,6 @@ func TestDeletedVolumesInUse(t *testing.T) {
 
 	c := parse(t, claim(deleted), volume("", "Delete"), user)
 	c.only = "shop"
-	expect(t, (&problems.Finder{Namespace: "shop"}).Find(c, nil, now), "DEGRADED DeletedClaimInUse … unless the reclaim policy is Retain."+retain)
+	finder := problems.Finder{Namespace: "shop"}
+	expect(t, finder.Find(c, nil, now), "DEGRADED DeletedClaimInUse … unless the reclaim policy is Retain."+retain)
 }

@@ -106,7 +106,8 @@ func (s *scan) stuckObject(k kind, obj metav1.Object) {
 	p := finalizing(k, obj)
 	if slices.Contains(obj.GetFinalizers(), volumebinding.ClaimProtection) {
 		p.explanation = "The PersistentVolumeClaim was deleted, but a pod or a clone still uses it."
-		p.next = "Check the events and \"Used By\" in the description. To keep the data, set the PersistentVolume's reclaim policy to Retain first."
+		p.next = "Check the events and \"Used By\" in the description. " +
+			"To keep the data, set the PersistentVolume's reclaim policy to Retain first."
 	} else if volume := as[corev1.PersistentVolume](obj); volume != nil && volume.Status.Phase == corev1.VolumeBound && volume.Spec.ClaimRef != nil {
 		if cause := s.blamed[ref{claims, volume.Spec.ClaimRef.Namespace, volume.Spec.ClaimRef.Name}]; cause != nil {
 			s.blame(cause, p.subject)
