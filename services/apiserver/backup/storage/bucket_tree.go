@@ -65,7 +65,8 @@ func (t *bucketTree) request(ctx context.Context, name string, do func(ctx conte
 func outOfSpace(r minio.ErrorResponse) bool {
 	text := strings.ToLower(r.Code + " " + r.Message)
 	says := func(word string) bool { return strings.Contains(text, word) }
-	return r.StatusCode == http.StatusInsufficientStorage || slices.ContainsFunc([]string{"quota", "storagefull", "cap exceeded", "no space"}, says)
+	words := []string{"quota", "storagefull", "cap exceeded", "no space"}
+	return r.StatusCode == http.StatusInsufficientStorage || slices.ContainsFunc(words, says)
 }
 
 // Save implements Tree.

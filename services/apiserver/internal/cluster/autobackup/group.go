@@ -156,6 +156,7 @@ func (r *volumeRun) backUpImages(ctx context.Context, to remote.Volume) (result 
 	if err := r.config.Data.FetchImages(ctx); err != nil {
 		r.logger.Warn("fetching images for the backup failed: it lacks these images", "place", r.own.Place, "error", err)
 	}
-	result.Snapshot, result.Total, result.Err = to.Repository.Backup(ctx, r.config.Data.ImagesDir, restic.Snapshot{Parent: to.Snapshot, Hostname: to.Hostname})
+	snapshot := restic.Snapshot{Parent: to.Snapshot, Hostname: to.Hostname}
+	result.Snapshot, result.Total, result.Err = to.Repository.Backup(ctx, r.config.Data.ImagesDir, snapshot)
 	return result
 }
