@@ -122,7 +122,7 @@ func TestRestoreConsidersTheCluster(t *testing.T) {
 		"repeated": {Restore: good, live: objects{shop, bound("w"), volume("w", plan.AnnotationRestoredFrom+": old")},
 			want: lines(start, note("An earlier restore"))},
 		"terminating PVC": {Restore: good, live: objects{shop, terminating(bound("v"))}, fails: true,
-			want: lines("error: " + claim0 + " is still terminating, and a deletion cannot be canceled: run the restore again…")},
+			want: lines("error: " + claim0 + " is still terminating, and a deletion cannot be canceled. PersistentVolumeClaim shop/d-db-0 was deleted…")},
 		"terminating namespace": {Restore: good, live: objects{terminating(shop)}, fails: true, want: lines("error: namespace/shop is still terminating…")},
 	})
 }

@@ -11,7 +11,6 @@ import (
 	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
-	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
 // AnnotationRestoredFrom on a PersistentVolume is the snapshot that a restore has completely transferred into it.
@@ -46,7 +45,7 @@ func (v version) String() string {
 	if v.data.Snapshot == "" {
 		return "no data"
 	}
-	return fmt.Sprintf("%s as of %s", volumebinding.Bytes(v.data.Size), formatTime(v.data.Taken))
+	return fmt.Sprintf("%d bytes as of %s", v.data.Size, formatTime(v.data.Taken))
 }
 
 // sameVolume reports whether two PVCs have had one continuous set of data.

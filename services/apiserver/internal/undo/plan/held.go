@@ -43,7 +43,7 @@ func (p *planner) rejectTerminating(live *Object) {
 		operation = "restore"
 	}
 	if held := p.held(live); held != "" {
-		hint = ". " + held
+		p.reject("%s is still terminating, and a deletion cannot be canceled. %s. Run the %s again when the PVC is gone", key, held, operation)
 	} else if key.Kind == claimKind || key.Kind == namespaceKind {
 		hint = ". To keep the data of a PersistentVolumeClaim that still exists, set the reclaim policy of its PersistentVolume to Retain now"
 	}
