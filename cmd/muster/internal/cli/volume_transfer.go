@@ -126,7 +126,8 @@ such as device files, is omitted with a warning.`,
 	flags.BoolVar(&start.Overwrite, "overwrite", false, "delete the data that the volume has, once the import is complete")
 	flags.StringVar(&start.Size, "size", "", "create the PVC with this `SIZE`, such as 10Gi, if it does not exist")
 	flags.StringVar(&start.StorageClass, "storage-class", "", "`NAME` of the StorageClass of a new PVC (default: the default class)")
-	flags.StringVar(&start.Node, "node", "", "`NAME` of the node for a PVC that has no volume yet (default: the node with the most free space)")
+	flags.StringVar(&start.Node, "node", "",
+		"`NAME` of the node for a PVC that has no volume yet (default: the node with the most free space)")
 	flags.Uint32Var(&start.StripComponents, "strip-components", 0, "remove this `NUMBER` of leading directories from each path in the source")
 	return c
 }

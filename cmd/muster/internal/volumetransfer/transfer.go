@@ -72,7 +72,8 @@ func Import(ctx context.Context, client transferv1.TransferServiceClient, start 
 	case err != nil && sendErr == nil:
 		return result, cmp.Or(context.Cause(ctx), err)
 	case committed && (code == codes.Unavailable || code == codes.Canceled):
-		return result, fmt.Errorf("%w. The volume has either all of the new data or none of it: repeat the import to be sure", explain(ctx, failure))
+		const advice = "The volume has either all of the new data or none of it: repeat the import to be sure"
+		return result, fmt.Errorf("%w. %s", explain(ctx, failure), advice)
 	case failure != nil:
 		return result, explain(ctx, failure)
 	}
