@@ -90,7 +90,7 @@ func TestResticAcceptsARepairedRepository(t *testing.T) {
 	backend := restictest.Directory(t.TempDir())
 	dir, _, newer := twoSnapshots(t, backend)
 	repo := initRepository(t, backend)
-	for kind, how := range map[string]string{"data": "alter the start", "index": "truncate", "snapshots": "alter the end"} {
+	for kind, how := range map[string]string{"data": "alter the start", "index": "truncate"} {
 		files, _ := list(t, backend, kind)
 		for _, f := range files {
 			harm(t, backend, f.Name, how)

@@ -14,6 +14,17 @@ func (r *Repository) Check(ctx context.Context, snapshots ...ID) error {
 	})
 }
 
+// HasContent reports whether a snapshot has a file that is not empty. It takes no lock.
+func (r *Repository) HasContent(ctx context.Context, snapshot ID) (bool, error) {
+	_, used, err := r.reachable(ctx, []ID{snapshot})
+	for k := range used {
+		if k.Type == dataBlob {
+			return true, nil
+		}
+	}
+	return false, err
+}
+
 // reachable returns the blobs that snapshots need, and fails if any of them is missing.
 func (r *Repository) reachable(ctx context.Context, snapshots []ID) (*reader, map[blobKey]location, error) {
 	var trees []ID

@@ -17,8 +17,6 @@ const (
 	markName = "muster/damaged"
 	// cursorName records how far the rotating verification has come.
 	cursorName = "muster/verified"
-	// quarantineDir holds the files of snapshots that cannot be read.
-	quarantineDir = "muster/quarantine"
 )
 
 // markTimeout bounds the saving of a mark, which outlives the caller's context.
@@ -32,13 +30,14 @@ type mark struct {
 	After ID `json:"after,omitzero"`
 }
 
-// fileInText finds the name of a file in an error. An error from a node consists only of text.
+// fileInText finds the name of a pack or an index file in an error. An error from a node consists only of text.
 var fileInText = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(data/[0-9a-f]{2}|index|snapshots)/[0-9a-f]{64}`)
+	return regexp.MustCompile(`(data/[0-9a-f]{2}|index)/[0-9a-f]{64}`)
 })
 
-// Mark records in the repository that a file is damaged, if cause is ErrDamaged and names a file. Until Repair has run,
-// Check then fails. Data that is in no index needs no mark, because no backup relies on it.
+// Mark records in the repository that a file is damaged, if cause is ErrDamaged and names a pack or an index file.
+// Until Repair has run, Check then fails. A damaged snapshot, and data that is in no index, need no mark, because no backup
+// relies on them.
 func (r *Repository) Mark(ctx context.Context, cause error) error {
 	if !errors.Is(cause, ErrDamaged) {
 		return nil

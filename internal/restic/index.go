@@ -147,6 +147,9 @@ func (x *index) has(k blobKey) bool {
 	return ok
 }
 
+// notIndexed identifies the error for a blob that no index lists, also in the text of a node's error.
+const notIndexed = "is in no index"
+
 func (x *index) find(k blobKey) (location, error) {
 	switch l, ok := x.first[k]; {
 	case ok:
@@ -154,7 +157,7 @@ func (x *index) find(k blobKey) (location, error) {
 	case x.damage != nil:
 		return l, x.damage
 	default:
-		return l, damaged("%s blob %.8s is in no index", k.Type, k.ID)
+		return l, damaged("%s blob %.8s %s", k.Type, k.ID, notIndexed)
 	}
 }
 

@@ -65,7 +65,9 @@ func (r *Repository) Reading(ctx context.Context, fn func(context.Context) error
 	ran := false
 	lockErr := r.locked(ctx, reading, func(ctx context.Context) error {
 		ran = true
-		return fn(ctx)
+		err := fn(ctx)
+		r.readopt(ctx, err)
+		return err
 	})
 	if ran {
 		return r.marking(ctx, lockErr)

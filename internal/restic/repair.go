@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // packsPerCheckpoint is how many packs a repair reads before it records its progress.
@@ -25,9 +26,6 @@ func (r *Repository) Repair(ctx context.Context) error {
 func (r *Repository) repairMarked(ctx context.Context) error {
 	var m mark
 	if marked, err := r.loadNote(ctx, markName, &m); !marked || err != nil {
-		return err
-	}
-	if err := r.quarantineSnapshots(ctx); err != nil {
 		return err
 	}
 	stored, err := r.list(ctx, dataDir)
@@ -50,6 +48,14 @@ func (r *Repository) repairMarked(ctx context.Context) error {
 	return r.backend.Remove(ctx, markName)
 }
 
+// readopt indexes the packs that are intact again, if err reports data that is in no index. The next attempt then finds
+// a pack that was put back, or that a repair could not read. A deleted volume has no backup that would do this.
+func (r *Repository) readopt(ctx context.Context, err error) {
+	if errors.Is(err, ErrDamaged) && strings.Contains(err.Error(), notIndexed) {
+		_ = r.reindex(ctx, nil) // The caller reports err.
+	}
+}
+
 // countUpTo returns how many of the sorted IDs are not greater than last.
 func countUpTo(sorted []ID, last ID) int {
 	n, found := slices.BinarySearchFunc(sorted, last, ID.compare)
@@ -57,26 +63,6 @@ func countUpTo(sorted []ID, last ID) int {
 		n++
 	}
 	return n
-}
-
-// quarantineSnapshots moves altered snapshot files aside, because they make pruning and restic fail.
-func (r *Repository) quarantineSnapshots(ctx context.Context) error {
-	files, err := r.list(ctx, snapshotsDir)
-	if err != nil {
-		return err
-	}
-	for id := range files {
-		data, err := r.backend.Load(ctx, FileName(snapshotsDir, id), 0, 0)
-		if err == nil && sha256.Sum256(data) != id {
-			if err = r.backend.Save(ctx, FileName(quarantineDir, id), data); err == nil {
-				err = r.remove(ctx, snapshotsDir, id)
-			}
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("check snapshot %.8s: %w", id, err)
-		}
-	}
-	return nil
 }
 
 func (r *Repository) repairPacks(ctx context.Context, ids []ID) error {

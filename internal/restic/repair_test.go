@@ -133,6 +133,31 @@ func TestLostDataDoesNotRestartTheRepair(t *testing.T) {
 	check(t, repo.Check(t.Context(), id))
 }
 
+func TestFilesThatArePutBackAreUsedAgain(t *testing.T) {
+	base := restictest.NewMemory()
+	dir, _, newer := twoSnapshots(t, base)
+	for _, kind := range []string{"data", "snapshots"} {
+		m := base.Clone()
+		repo := initRepository(t, m)
+		files, _ := list(t, m, kind)
+		for _, f := range files {
+			harm(t, m, f.Name, "alter the start")
+		}
+		check(t, m.Save(t.Context(), "muster/damaged", nil))
+		check(t, repo.Repair(t.Context()))
+		if err := repo.Prune(t.Context(), nil); !errors.Is(err, restic.ErrDamaged) {
+			t.Errorf("%s: Prune = %v", kind, err)
+		}
+		check(t, repo.KnownDamage(t.Context()))
+		for _, f := range files {
+			data, err := base.Load(t.Context(), f.Name, 0, 0)
+			check(t, errors.Join(err, m.Save(t.Context(), f.Name, data)))
+		}
+		_ = repo.Restore(t.Context(), newer, t.TempDir()) // The first attempt finds the packs.
+		wantRestored(t, repo, newer, describe(t, dir))
+	}
+}
+
 func TestInitReplacesADamagedConfig(t *testing.T) {
 	for how := range harms {
 		m := restictest.NewMemory()

@@ -150,7 +150,8 @@ func TestDamage(t *testing.T) {
 			case "remove":
 				check(t, m.Remove(t.Context(), f.Name))
 			}
-			if err := repo.Restore(t.Context(), newer, target); err == nil {
+			// A restore that fails indexes lost packs again, so it gets a copy.
+			if err := initRepository(t, m.Clone()).Restore(t.Context(), newer, target); err == nil {
 				wantTree(t, target, describe(t, dir))
 				check(t, repo.Prune(t.Context(), []restic.ID{older}))
 				wantRestored(t, repo, newer, describe(t, dir))
@@ -162,7 +163,7 @@ func TestDamage(t *testing.T) {
 				continue // Only reading the data reveals it.
 			}
 			_, before := list(t, m, "data")
-			checkErr, pruneErr := repo.Check(t.Context(), newer), repo.Prune(t.Context(), nil)
+			checkErr, pruneErr := initRepository(t, m.Clone()).Check(t.Context(), newer), repo.Prune(t.Context(), nil)
 			if _, after := list(t, m, "data"); !errors.Is(checkErr, restic.ErrDamaged) || !errors.Is(pruneErr, restic.ErrDamaged) || after != before {
 				t.Fatalf("%s %s: Check = %v, Prune = %v, and %d of %d bytes remain", kind, f.Name, checkErr, pruneErr, after, before)
 			}

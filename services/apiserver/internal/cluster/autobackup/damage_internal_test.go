@@ -130,3 +130,22 @@ func TestDamageOutlastsOtherFailures(t *testing.T) {
 		}
 	})
 }
+
+func TestDamagedSnapshotKeepsTheDataOfADeletedVolume(t *testing.T) {
+	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+		w.addVolume("a", "n")
+		w.write(50_000)
+		s, _ := w.start("s1", t.TempDir(), 0, true)
+		w.now(s)
+		last := w.record("a")
+		file := w.path("pvc-a/snapshots/" + last.Snapshot)
+		intact := must(os.ReadFile(file))
+		w.deleteVolume("a")
+		w.alter("a", "snapshots/*")
+		failed := w.restore(last)
+		w.now(s)
+		if err := errors.Join(os.WriteFile(file, intact, 0o600), w.restore(last)); err != nil || failed == nil {
+			t.Errorf("the restore returned %v with the damaged file, and %v with the intact file", failed, err)
+		}
+	})
+}
