@@ -16,6 +16,8 @@ import (
 type Retention struct {
 	// Handles are the volumes that keep their repository and its newest snapshot.
 	Handles map[string]bool
+	// Empty are the volumes whose last backup has no data. They also keep their newest snapshot with data.
+	Empty map[string]bool
 	// Snapshots holds IDs in hex.
 	Snapshots map[string]bool
 	// Expired reports whether a backup of the cluster has been deleted. An inventory that is not named after a
@@ -74,6 +76,11 @@ func (s Set) pruneRepository(ctx context.Context, handle string, keep Retention)
 	if err != nil {
 		return err
 	}
+	if keep.Empty[handle] {
+		if err := keepLastData(ctx, repository, snapshots, keep); err != nil {
+			return err
+		}
+	}
 	if keep.Handles[handle] && len(snapshots) > 0 {
 		// The recorded ID is not enough: `restic tag` changes it.
 		snapshots = snapshots[:len(snapshots)-1]
@@ -92,6 +99,22 @@ func (s Set) pruneRepository(ctx context.Context, handle string, keep Retention)
 		}
 	}
 	return s.removeIfEmpty(ctx, handle, keep)
+}
+
+// keepLastData retains the newest of the snapshots that has data, and newer ones that are damaged and so may have data.
+func keepLastData(ctx context.Context, repository *restic.Repository, snapshots []restic.Snapshot, keep Retention) error {
+	for _, snapshot := range slices.Backward(snapshots) {
+		switch has, err := repository.HasContent(ctx, snapshot.ID); {
+		case errors.Is(err, restic.ErrDamaged):
+			keep.Snapshots[snapshot.ID.String()] = true
+		case err != nil:
+			return err
+		case has:
+			keep.Snapshots[snapshot.ID.String()] = true
+			return nil
+		}
+	}
+	return nil
 }
 
 // Forget removes snapshots and the data that no snapshot needs. It repairs a repository whose damage prevents that.

@@ -20,6 +20,8 @@ const (
 	verifyTime = 2 * time.Minute
 	// inspectTimeout bounds the check of a volume's last snapshot after damage was found in another.
 	inspectTimeout = time.Minute
+	// verifyFailed begins the error of a verification that could not read the destination.
+	verifyFailed = "verify stored data"
 )
 
 // isDamage reports whether an error means that files of a repository are missing or altered.
@@ -146,7 +148,7 @@ func (r *volumeRun) verify(ctx context.Context) (unverified error) {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("verify stored data: %w", err)
+		return fmt.Errorf("%s: %w", verifyFailed, err)
 	}
 	return nil
 }

@@ -18,10 +18,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// errEmptied rejects a snapshot that would displace the last ones with data.
-var errEmptied = errors.New("the volume is empty, but its last backup has data: check that its disk is mounted, or restore it. " +
-	"If it was emptied on purpose, create any file in it")
-
 // backUpGroup records new snapshots for all volumes of a group or for none, so that the records are of one instant.
 func (r *volumeRun) backUpGroup(ctx, work context.Context, group []volume) error {
 	view := r.config.Replica.Store().View() // A restore may have found damage since the pass began.
@@ -40,7 +36,7 @@ func (r *volumeRun) backUpGroup(ctx, work context.Context, group []volume) error
 		failure = cmp.Or(context.Cause(work), failure)
 	}
 	full := errors.Is(failure, storage.ErrFull)
-	if full || errors.Is(failure, errEmptied) {
+	if full {
 		for i, result := range results {
 			failure = errors.Join(failure, r.discard(ctx, group[i].handle, result.Snapshot.ID))
 		}
@@ -139,8 +135,6 @@ func accept(ctx context.Context, v volume, last backup.Volume, repository *resti
 		return nil
 	case result.Err != nil:
 		return result.Err
-	case result.Total.Files == 1 && last.Size > 0: // The volume's root counts as a file.
-		return errEmptied
 	}
 	return repository.Check(ctx, result.Snapshot.ID)
 }

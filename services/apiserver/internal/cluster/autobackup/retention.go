@@ -88,11 +88,15 @@ func (s *Service) pruneVolumes(ctx context.Context, p destination) error {
 		// Another server may still be writing its backup.
 		return !exists[name.String()] && (s.ours(name.String()) || time.Since(name.Time) > attemptTimeout)
 	}}
+	keep.Empty = map[string]bool{}
 	if s.config.Data.Pinned != nil {
 		maps.Copy(keep.Snapshots, s.config.Data.Pinned(view))
 	}
 	for _, v := range backup.AllVolumes(view) {
 		keep.Handles[v.Handle], keep.Snapshots[v.Snapshot] = true, true
+		if v.Snapshot != "" && v.Size == 0 {
+			keep.Empty[v.Handle] = true
+		}
 	}
 	repositories, err := s.openRepositories()
 	if err != nil {

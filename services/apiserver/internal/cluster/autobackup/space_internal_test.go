@@ -103,24 +103,27 @@ func TestDestinationLeavesGrantedSpace(t *testing.T) {
 	}
 }
 
-func TestEmptiedVolumeKeepsItsLastBackup(t *testing.T) {
+func TestEmptiedVolumeIsBackedUpAndKeepsItsLastData(t *testing.T) {
 	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.write(100)
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.now(s)
-		good := w.record("a").Snapshot
+		w.now(s)
+		good := w.record("a")
 		must(0, os.Remove(filepath.Join(w.disk, "file")))
 		for range 4 {
 			w.now(s)
 		}
-		w.expect(s, "a=FAILED")
-		if w.record("a").Snapshot != good || !slices.Equal(w.snapshots("a"), []string{good}) {
-			t.Errorf("the snapshots are %v, want %s", w.snapshots("a"), good)
-		}
-		w.write(0)
-		w.now(s)
 		w.expect(s, "a=PROTECTED")
+		if err := w.restore(good); err != nil || w.record("a").Size != 0 || len(w.snapshots("a")) != 4 {
+			t.Errorf("restoring the last data returned %v; the record is %v, and the snapshots are %v", err, w.record("a"), w.snapshots("a"))
+		}
+		w.write(100)
+		w.now(s)
+		if slices.Contains(w.snapshots("a"), good.Snapshot) {
+			t.Error("the old data is kept although the volume has new data")
+		}
 	})
 }
 
