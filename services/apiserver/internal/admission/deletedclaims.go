@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
 // The field managers of Muster's own clients.
@@ -41,7 +42,10 @@ func GuardData(r *Request, manager string) error {
 		return nil
 	}
 	rejects := manager == dashboardManager || r.Operation == Update && (manager == applyManager || manager == manifestsManager)
-	held := heldBy(r, ends)
+	held := slices.DeleteFunc(heldBy(r, ends), func(h volumebinding.Held) bool {
+		namespace, _ := r.View.Peek("namespaces", "", h.Claim.Namespace)
+		return isDeleted(namespace) // Its data is meant to be deleted.
+	})
 	if i := slices.IndexFunc(held, volumebinding.Held.Destroys); rejects && i >= 0 {
 		why := fmt.Errorf("%s. To discard the data, delete the pods with kubectl", held[i])
 		return apierrors.NewForbidden(r.Kind.GroupResource(), r.Name, why)
@@ -80,8 +84,10 @@ func heldBy(r *Request, selected func(*corev1.Pod) bool) (out []volumebinding.He
 		return volumebinding.HeldBy(pod, claim, func(name string) *corev1.PersistentVolume { return peekVolume(r, name) })
 	}
 	for found := range r.View.List("persistentvolumeclaims", r.Namespace) {
-		claim := decodeFound[corev1.PersistentVolumeClaim](found, true)
-		if claim != nil && claim.DeletionTimestamp != nil && hasHolder(r, claim, selected) {
+		if !isDeleted(found) {
+			continue
+		}
+		if claim := decodeFound[corev1.PersistentVolumeClaim](found, true); claim != nil && hasHolder(r, claim, selected) {
 			out = append(out, volumebinding.Held{Claim: claim, Volume: peekVolume(r, claim.Spec.VolumeName)})
 		}
 	}
@@ -100,6 +106,12 @@ func hasHolder(r *Request, claim *corev1.PersistentVolumeClaim, selected func(*c
 		}
 	}
 	return false
+}
+
+// isDeleted reports whether an object has a deletion timestamp, without decoding the object.
+func isDeleted(found Found) bool {
+	timestamp, _ := wire.Field(found.Value, wire.Metadata, wire.DeletionTimestamp)
+	return len(timestamp) > 0
 }
 
 func peekVolume(r *Request, name string) *corev1.PersistentVolume {
