@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -69,6 +70,33 @@ func TestCheckedDeploymentKeepsADeletedClaim(t *testing.T) {
 	}
 }
 
+// The new pods do not use the PVC, so nothing else stops the rollout.
+func TestPromotionKeepsADeletedClaim(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := web(1, "v1")
+		d.Annotations = map[string]string{rollout.StrategyAnnotation: "rolling", rollout.ObserveAnnotation: "5s"}
+		kept := deleteClaimInUse(w, d, &d.Spec.Template, func() {})
+		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Template.Spec.Volumes = nil })
+		kept("RolloutHeld")
+	})
+}
+
+func TestReturnToTheStableRevisionKeepsADeletedClaim(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := web(1, "v1")
+		d.Annotations = map[string]string{rollout.StrategyAnnotation: "rolling", rollout.ObserveAnnotation: "manual"}
+		d.Spec.Strategy = appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}
+		kept := deleteClaimInUse(w, d, &d.Spec.Template, func() {
+			change(w, "web", func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Image = "v2" })
+			w.awaitEvent("RolloutAwaitingApproval", "")
+		})
+		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Image = "v1" })
+		kept("RolloutHeld")
+		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
+		w.within(time.Minute, "a scale-down removes the pods", func() bool { return len(activePods(w, "web")) == 0 })
+	})
+}
+
 func TestRollbackKeepsADeletedClaim(t *testing.T) {
 	inWorld(t, func(w *world) {
 		set := database(1, "v1")
@@ -81,5 +109,21 @@ func TestRollbackKeepsADeletedClaim(t *testing.T) {
 		abort := rollout.Request{Action: rollout.Abort, Position: current.State.Position(current.Name)}
 		change(w, "db", func(set *appsv1.StatefulSet) { set.Annotations[rollout.RequestAnnotation] = abort.String() })
 		kept("RolloutHeld")
+	})
+}
+
+func TestFastFailoverKeepsADeletedClaim(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.manage("a")
+		n1 := w.node(1)
+		createClaims(w)
+		pods := deploy(w, map[string]workload{"rwx": {withClaim("nfs-rwx"), 300}})
+		change(w, "nfs-rwx", func(claim *corev1.PersistentVolumeClaim) { claim.Finalizers = []string{volumebinding.ClaimProtection} })
+		remove[*corev1.PersistentVolumeClaim](w, "default", "nfs-rwx")
+		failNode(w, n1)
+		time.Sleep(time.Minute)
+		if now := activePods(w, "rwx"); !slices.Equal(now, []string{pods["rwx"]}) {
+			t.Errorf("pod %s became %v", pods["rwx"], now)
+		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	model "github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
 
 // checked is the working state of Decide for a Deployment that has a rollout policy, or ReplicaSets with the state
@@ -81,6 +82,11 @@ func (c *checked) step() (handled bool, err error) {
 		c.report()
 	case c.plan.Create != nil:
 		c.report() // The ordinary rollout scales the new set once it exists.
+	case !c.d.Spec.Paused && c.holdOfOthers() != "":
+		// An ordinary rollout, such as a return to the stable set, would replace the pods.
+		c.move(desired(c.d)+maxSurge(c.d), target{c.latest, desired(c.d)})
+		c.event(corev1.EventTypeWarning, verdict.ReasonHeld, "%s", verdict.Hold(c.holdOfOthers()))
+		c.report()
 	default:
 		return false, nil
 	}

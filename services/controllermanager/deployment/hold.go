@@ -19,6 +19,19 @@ func (c *checked) shrink(rs *appsv1.ReplicaSet, to int32) bool {
 	return c.resize(rs, to)
 }
 
+// holdOfOthers returns why the pods of a set other than the latest must stay, or "".
+func (c *checked) holdOfOthers() (reason string) {
+	if c.hold == nil || c.policy == nil {
+		return ""
+	}
+	for _, rs := range active(c.all()) {
+		if rs != c.latest {
+			reason = max(reason, c.hold(c.podsOf(rs)))
+		}
+	}
+	return reason
+}
+
 // explainHold says why pods are kept.
 func (c *checked) explainHold() {
 	c.state.Message = verdict.WithHold(c.state.Message, c.held)

@@ -169,7 +169,10 @@ func (c *checked) finishPromotion(outcome model.Outcome) {
 		promoted := c.requested(model.Promote) || c.requested(model.PromoteFull)
 		done = c.weight() == 100 && (c.passed(s.Until.Time) && outcome != model.Unknown || promoted) && done
 	}
-	if !done {
+	if done {
+		c.held = c.holdOfOthers() // The rollout cannot end while it keeps old pods.
+	}
+	if !done || c.held != "" {
 		s.Message = c.waitingFor(outcome)
 		return
 	}
