@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -24,7 +25,11 @@ func (e *terminatingError) Error() string {
 	if len(e.finalizers) == 0 {
 		return "the existing object is being deleted"
 	}
-	return "the existing object is being deleted and is waiting for finalizers: " + strings.Join(e.finalizers, ", ")
+	text := "the existing object is being deleted and is waiting for finalizers: " + strings.Join(e.finalizers, ", ")
+	if slices.Contains(e.finalizers, volumebinding.ClaimProtection) || slices.Contains(e.finalizers, volumebinding.VolumeProtection) {
+		text += ". To keep its data, follow " + volumebinding.RescueGuide + " before you delete a pod or a finalizer"
+	}
+	return text
 }
 
 // maxParallelGets limits concurrent requests for existing objects.

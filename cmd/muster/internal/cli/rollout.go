@@ -114,7 +114,7 @@ func rolloutAction(c *cobra.Command, action func() rollout.Action) *cobra.Comman
 			if err != nil {
 				return err
 			}
-			return show(s)
+			return cmp.Or(show(s), s.Held())
 		})
 	}
 	f.add(c, time.Minute, "how long to wait for the controller to act; 0 disables the limit")

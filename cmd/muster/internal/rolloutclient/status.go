@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
 // Target names a workload.
@@ -89,6 +90,14 @@ func (s Status) Err() error {
 		return fmt.Errorf("%s exceeded its progress deadline: find the cause with `muster status -n %s`", s.Target, s.Namespace)
 	}
 	return nil
+}
+
+// Held returns an error if the rollout, or its rollback, keeps pods because they use a deleted PVC.
+func (s Status) Held() error {
+	if !strings.Contains(s.Message, volumebinding.RescueGuide) {
+		return nil
+	}
+	return fmt.Errorf("the pods of %s were not replaced, because they use a deleted PVC: follow %s", s.Target, volumebinding.RescueGuide)
 }
 
 // Done reports whether the rollout has succeeded or failed.
