@@ -223,5 +223,10 @@ func (n *Node) settle(v placed) error {
 		return err
 	}
 	// This also repeats a failed save, which may have committed a journal that is about to be replaced.
-	return n.records.edit(v, func(r *Record) { r.Copy.Journaled, r.Copy.Filled = false, !dir.Empty })
+	return n.records.edit(v, func(r *Record) {
+		if dir.replaces(r.Copy.Directory) { // A disk was mounted, so the content is of an unknown generation.
+			r.Copy.Generation = ""
+		}
+		r.Copy.Journaled, r.Copy.Filled, r.Copy.Directory = false, !dir.Empty, dir.ID
+	})
 }

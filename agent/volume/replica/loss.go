@@ -130,22 +130,21 @@ func (n *Node) look(v Volume, live LiveRecord) (dir Directory, why string, err e
 		return dir, "", err
 	case !dir.Exists:
 		return dir, dir.Path + " is missing", nil
-	case dir.Empty && live.replacedBy(dir):
+	case dir.Empty && live.Filled && dir.replaces(live.Directory):
 		return dir, lossReplaced, nil
 	}
 	return dir, "", nil
 }
 
-func (l LiveRecord) replacedBy(dir Directory) bool {
-	return l.Directory != "" && dir.ID != "" && l.Directory != dir.ID
-}
+// replaces reports whether a directory is known not to be the one with an ID.
+func (d Directory) replaces(id string) bool { return id != "" && d.ID != "" && d.ID != id }
 
 // track records what a Live directory looks like. Another directory starts a new lineage, so that the standby keeps
 // its copy. So does an emptied directory, but only once, because some applications empty their volume all the time.
 func (n *Node) track(v placed, was LiveRecord, dir Directory) error {
 	next := was
 	emptied := was.Filled && dir.Empty && !was.Emptied
-	if emptied || was.replacedBy(dir) {
+	if emptied || dir.replaces(was.Directory) {
 		next.Lineage = newLineage()
 	}
 	next.Directory, next.Filled, next.Emptied = dir.ID, was.Filled || !dir.Empty, was.Emptied || emptied

@@ -137,3 +137,31 @@ func TestStandbyWithoutItsCopySaysSo(t *testing.T) {
 		})
 	}
 }
+
+func TestAnOlderCopyThatReturnsIsUpdated(t *testing.T) {
+	runWithCopy(t, "idle volume", func(t *testing.T, r *rig, _, b *node) {
+		b.Unplug()
+		r.write("a", "2")
+		time.Sleep(3 * time.Minute)
+		r.expect("b", replica.Copy, "2")
+		b.Replug()
+		time.Sleep(3 * time.Minute)
+		r.expect("b", replica.Copy, "2")
+	})
+}
+
+func TestAnEmptyVolumeMayGetAnotherDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, "x")
+		a := r.nodes["a"]
+		a.Write("x", "")
+		r.place("a", localvolume.Placement{Standby: "b"})
+		time.Sleep(time.Minute)
+		a.Lose("x", replica.Live)
+		a.Write("x", "")
+		time.Sleep(time.Minute)
+		if err := a.mount("pod"); err != nil || r.loss() != "" {
+			t.Errorf("the loss is %q, and the mount returned %v", r.loss(), err)
+		}
+	})
+}

@@ -127,6 +127,7 @@ func (n *Node) commit(ctx context.Context, group []placed, refs []*volumev1.Repl
 			r, next := all[v.Handle], generation
 			next.Lineage, next.Epoch, next.Sequence = refs[i].GetLineage(), v.Epoch, r.Copy.Sequence+1
 			next.Journaled, next.Since, next.Retain = r.complete(), cmp.Or(r.Copy.Since, time.Now().UnixNano()), retained(v)
+			next.Directory = r.Copy.Directory
 			r.Copy = next
 			all[v.Handle] = r
 		}
@@ -181,6 +182,9 @@ func (n *Node) Confirm(ctx context.Context, request *volumev1.ConfirmRequest) (*
 			n.withdraw(ctx, v)
 		}
 		if !has || r.UID != v.uid() || r.Copy.Generation != request.GetGeneration() || r.Copy.Epoch != v.Epoch || r.Copy.Retain != retained(v) {
+			return &volumev1.ConfirmResponse{}, err
+		}
+		if dir, err := n.cfg.Disk.Inspect(v.Volume, Copy); err != nil || dir.replaces(r.Copy.Directory) {
 			return &volumev1.ConfirmResponse{}, err
 		}
 	}

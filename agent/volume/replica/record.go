@@ -57,6 +57,8 @@ type CopyRecord struct {
 	Retain bool `json:"retain,omitempty"`
 	// Filled is true if the generation has been applied, and is not empty.
 	Filled bool `json:"filled,omitempty"`
+	// Directory is the ID of the directory that has the generation.
+	Directory string `json:"directory,omitempty"`
 }
 
 func (r Record) held() bool     { return r.Live.Lineage != "" }

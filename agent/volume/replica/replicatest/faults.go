@@ -19,6 +19,8 @@ type disk struct {
 	journals map[string]string
 	// replaced counts how often a Live directory was lost, which identifies the directory.
 	replaced map[string]int
+	// serial identifies the copies' directories.
+	serial int
 }
 
 func newDisk() disk {
@@ -36,7 +38,12 @@ func (m *Machine) Lose(handle string, at replica.Place) {
 }
 
 // Unplug takes all directories and records away, as when a disk is not mounted.
-func (m *Machine) Unplug() { m.do(func() { m.unplugged, m.disk = m.disk, newDisk() }) }
+func (m *Machine) Unplug() {
+	m.do(func() {
+		m.unplugged, m.disk = m.disk, newDisk()
+		m.serial = m.unplugged.serial + 1
+	})
+}
 
 // Replug mounts the unplugged disk again, which hides what was stored since.
 func (m *Machine) Replug() { m.do(func() { m.disk, m.unplugged = m.unplugged, newDisk() }) }
@@ -65,6 +72,9 @@ func (p process) Inspect(v replica.Volume, at replica.Place) (dir replica.Direct
 	p.do(func() {
 		content, exists := p.content[location{v.Handle, at}]
 		dir = replica.Directory{Path: v.Handle, Exists: exists, Empty: exists && content == "", ID: strconv.Itoa(p.replaced[v.Handle])}
+		if at == replica.Copy {
+			dir.ID = strconv.Itoa(p.serial)
+		}
 	})
 	return dir, p.fault()
 }
