@@ -28,6 +28,7 @@ func (a *Agent) newSnapshots() *snapshot.Manager {
 	})
 	return snapshot.New(snapshot.Config{
 		Local: local, Freezer: a.podFreezer, Space: keeper, Logger: a.cfg.Logger.With("component", "snapshot"),
+		Intact: func(handle string) error { return a.replicas.Intact(handle) },
 		Users: func(handle string) (pods []string, known bool) {
 			if volumes := a.volumes.Load(); volumes != nil {
 				return volumes.Users(handle), true

@@ -49,6 +49,8 @@ type Config struct {
 	Awaited func(snapshot string) (awaited, known bool)
 	// Freezer returns the freezer of a pod's cgroup, or fs.ErrNotExist if the pod has none.
 	Freezer func(ctx context.Context, podUID string) (cgroup.Freezer, error)
+	// Intact, if set, returns a driver.ErrLost for a volume whose data is lost, even if it has a directory.
+	Intact func(handle string) error
 	// Space permits the copies. New makes the shadows its cache.
 	Space *space.Keeper
 	// PauseLimit defaults to the constant.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/driver"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -90,7 +91,7 @@ func toStatus(err error) error {
 	for cause, code := range map[error]codes.Code{
 		ErrNoData: codes.NotFound, ErrNoSpace: codes.ResourceExhausted, ErrTooBusy: codes.FailedPrecondition,
 		errNested: codes.FailedPrecondition, errNeeded: codes.FailedPrecondition, errOtherVolume: codes.AlreadyExists,
-		errInProgress: codes.Aborted, errStarting: codes.Unavailable,
+		errInProgress: codes.Aborted, errStarting: codes.Unavailable, driver.ErrLost: codes.NotFound,
 	} {
 		if errors.Is(err, cause) {
 			return status.Error(code, err.Error())

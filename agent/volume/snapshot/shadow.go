@@ -35,13 +35,18 @@ func (m *Manager) hold(handle string) *shadow {
 	defer m.mu.Unlock()
 	switch kept := m.shadows[handle]; {
 	case fresh.subvolume:
-	case kept == nil || kept.emptied:
+	case kept == nil || kept.emptied || !kept.held && missing(kept.Dir):
 		m.shadows[handle] = fresh
 	case !kept.held:
 		kept.held = true
 		return kept
 	}
 	return fresh
+}
+
+func missing(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // letGo ends the use of shadows. With drop, their content is invalid or not worth its space.
@@ -115,10 +120,7 @@ func (m *Manager) emptyShadows(selected func(*shadow) bool) {
 
 // sweep deletes the shadows that are no longer worth their space, and reports whether any remain.
 func (m *Manager) sweep(ctx context.Context) bool {
-	stale := func(s *shadow) bool {
-		_, err := os.Lstat(s.source)
-		return errors.Is(err, fs.ErrNotExist) || time.Since(s.used) > shadowLifetime
-	}
+	stale := func(s *shadow) bool { return missing(s.source) || time.Since(s.used) > shadowLifetime }
 	m.emptyShadows(stale)
 	if m.hasIdleShadow() && !m.cfg.Space.MayCache(ctx) {
 		_ = m.Release()

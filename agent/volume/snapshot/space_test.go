@@ -3,6 +3,7 @@ package snapshot_test
 import (
 	"context"
 	"errors"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -114,4 +115,18 @@ func TestALargeVolumeDoesNotStopOtherCaptures(t *testing.T) {
 	r.pod = nil
 	_, release := r.capture("small")
 	release()
+}
+
+func TestAShadowMayBeDeletedByHand(t *testing.T) {
+	r := newRig(t, t.TempDir())
+	r.write("a", "one")
+	poll.True(t, "the idle volume counts as unchanged", func() bool {
+		trees, release := r.capture("a")
+		release()
+		return r.Unchanged(t.Context(), trees[0])
+	})
+	r.must(os.RemoveAll(r.local.Path(".captures")))
+	trees, release := r.capture("a")
+	defer release()
+	r.expect(trees[0].Dir, "one")
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/filetree"
 )
@@ -30,10 +31,8 @@ func (m *Manager) take(ctx context.Context, targets []*target, request space.Req
 	defer func() { m.noteResult(targets, err) }()
 	roots := make([]fs.FileInfo, len(targets))
 	for i, t := range targets {
-		if roots[i], err = os.Stat(t.source); errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("volume %s: %w", t.Handle, ErrNoData)
-		} else if err != nil {
-			return nil, err
+		if roots[i], err = m.root(t); err != nil {
+			return nil, fmt.Errorf("volume %s: %w", t.Handle, err)
 		}
 		if err := os.MkdirAll(filepath.Dir(t.Dir), 0o700); err != nil {
 			return nil, err
@@ -57,6 +56,20 @@ func (m *Manager) take(ctx context.Context, targets []*target, request space.Req
 		return nil, cmp.Or(lease.End(), err)
 	}
 	return lease, nil
+}
+
+// root returns the directory of a volume that has its data.
+func (m *Manager) root(t *target) (fs.FileInfo, error) {
+	if m.cfg.Intact != nil {
+		if err := m.cfg.Intact(t.Handle); errors.Is(err, driver.ErrLost) {
+			return nil, err
+		}
+	}
+	root, err := os.Stat(t.source)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, ErrNoData
+	}
+	return root, err
 }
 
 // takeLasting is take for targets that stay.
