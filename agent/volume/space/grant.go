@@ -25,6 +25,8 @@ const (
 type Grant struct {
 	Handle, Dir string
 	Size        int64
+	// isCopy is true for the copy of another node's volume.
+	isCopy bool
 }
 
 // usage is a directory's size in bytes. shared is the part that a snapshot or a clone also refers to. Overwriting
@@ -46,7 +48,11 @@ func (k *Keeper) grants() (grants []Grant, known bool) {
 			grants = append(grants, Grant{Handle: handle, Dir: k.cfg.Local.Path(handle), Size: size})
 		}
 	}
-	return append(grants, k.cfg.Copies()...), known
+	for _, g := range k.cfg.Copies() {
+		g.isCopy = true
+		grants = append(grants, g)
+	}
+	return grants, known
 }
 
 // total returns the sum of the sizes. If that much is free, no volume needs to be measured.
@@ -62,6 +68,19 @@ func (k *Keeper) promised(ctx context.Context, grants []Grant, exact bool) (sum 
 		sum = min(sum+used.promised(min(grants[i].Size, maxSum)), maxSum)
 	}
 	return sum
+}
+
+// fit reports whether all grants can be used up within free bytes.
+func (k *Keeper) fit(ctx context.Context, grants []Grant, free int64) bool {
+	return total(grants) <= free || k.promised(ctx, grants, false) <= free
+}
+
+// largestPromise returns the most that one grant can still take.
+func (k *Keeper) largestPromise(ctx context.Context, grants []Grant) (largest int64) {
+	for i := range grants {
+		largest = max(largest, k.promised(ctx, grants[i:i+1], false))
+	}
+	return largest
 }
 
 // measure returns the usage of each grant. Unless exact is set, that of a volume with many files may be old.

@@ -68,16 +68,25 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 	}
 	l := &Lease{keeper: k, request: r, reserve: k.cfg.Reserve(ctx, disk)}
 	grants, known := k.grants()
+	free := disk.Available + k.cache.Size() - l.reserve
 	switch r.Kind {
 	case Journal:
 		l.floor = max(l.reserve, margin(disk.Capacity))
+		l.strict = !k.fit(ctx, grants, free) && k.fit(ctx, l.others(grants), free)
 	case Capture:
 		l.floor = captureFloor(disk.Available, disk.Capacity, l.reserve, r.Bytes)
 	case Snapshot:
 		if !known {
 			return nil, ErrStarting
 		}
-		l.floor, l.strict = max(l.reserve, min(margin(disk.Capacity), k.promised(ctx, grants, false))), true
+		promised := k.promised(ctx, grants, false)
+		l.floor, l.strict = max(l.reserve, min(margin(disk.Capacity), promised)), true
+		if promised <= free {
+			break
+		}
+		if keep := max(ample, k.largestPromise(ctx, grants)); keep < free {
+			l.floor, l.strict = l.reserve+keep, false
+		}
 	case Volume, Copy:
 		others := k.promised(ctx, l.others(grants), false)
 		all := others
@@ -85,14 +94,16 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 			all = k.promised(ctx, grants, false)
 		}
 		l.floor = max(l.reserve, min(margin(disk.Capacity), others))
-		l.strict = all <= disk.Available+k.cache.Size()-l.reserve
+		l.strict = all <= free
 	}
 	return l, nil
 }
 
-// others omits the grant that the lease's data belongs to.
+// others omits the grant that the lease's data belongs to. A journal yields only to the node's own volumes.
 func (l *Lease) others(grants []Grant) []Grant {
-	return slices.DeleteFunc(slices.Clone(grants), func(g Grant) bool { return g.Handle == l.request.Handle })
+	return slices.DeleteFunc(slices.Clone(grants), func(g Grant) bool {
+		return g.Handle == l.request.Handle || g.isCopy && l.request.Kind == Journal
+	})
 }
 
 // Ensure returns an error unless need more bytes fit, if necessary without the cache. Otherwise at least spare

@@ -14,7 +14,7 @@ const (
 	// metadataSpace is what a capture that needs almost no space may use of a disk that is already short,
 	// so that the disk's volumes can still be backed up and moved.
 	metadataSpace = 64 << 20
-	// ample is the free space at which an overcommitted disk keeps its cache.
+	// ample is the free space at which an overcommitted disk keeps its cache and takes snapshots.
 	ample = 10 << 30
 )
 
@@ -24,9 +24,11 @@ type Kind int
 const (
 	// Capture data borrows the space that volumes have not used yet.
 	Capture Kind = iota
-	// Journal data also borrows space. It makes a copy grow, so it gets none below the eviction threshold.
+	// Journal data makes a copy grow, so it gets no space below the eviction threshold. If the disk is large enough
+	// for its volumes but not also for its copies, a journal leaves the volumes' space free. Otherwise it borrows.
 	Journal
-	// Snapshot data stays and cannot be recreated, so it uses only space that no volume was granted.
+	// Snapshot data stays and cannot be recreated, so it uses only space that no volume was granted. An
+	// overcommitted disk has none. There it leaves ample space, and enough for any one volume to grow to its size.
 	Snapshot
 	// Volume data fills a volume, and leaves the other volumes' space free. On an overcommitted disk that is
 	// impossible, and rejecting the data would stop restores, so it only leaves a margin.

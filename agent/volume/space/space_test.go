@@ -176,3 +176,52 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		t.Errorf("beyond the quota: %v", err)
 	}
 }
+
+func TestAStandbyDoesNotGrowIntoGrantedSpace(t *testing.T) {
+	for name, test := range map[string]struct {
+		volume, standby int64
+		fits            bool
+	}{
+		"all grants fit":              {300, 90, true},
+		"only the volume fits":        {300, 200, false},
+		"not even the volume fits":    {900, 200, true},
+		"the volume leaves the space": {200, 900, true},
+	} {
+		r := newRig(t, nil)
+		r.Keeper = space.New(space.Config{
+			Local: r.local, Disk: func(string) (runtime.Disk, error) { return r.disk(), nil },
+			Grants: func() (map[string]int64, bool) { return map[string]int64{"a": test.volume * unit}, true },
+			Copies: func() []space.Grant {
+				return []space.Grant{{Handle: "b", Dir: r.local.Path(".b"), Size: test.standby * unit}}
+			},
+		})
+		request := space.Request{Kind: space.Journal, Handle: "b", Bytes: 150 * unit}
+		err := r.Write(t.Context(), request, func(context.Context) error { return nil })
+		if (err == nil) != test.fits {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestSnapshotsOnALargeOvercommittedDisk(t *testing.T) {
+	const gi = 1 << 30
+	for name, test := range map[string]struct {
+		sizes map[string]int64
+		bytes int64
+		fits  bool
+	}{
+		"a small snapshot":          {map[string]int64{"a": 8 * gi, "b": 8 * gi, "c": 8 * gi, "d": 8 * gi}, gi, true},
+		"10 GiB stay free":          {map[string]int64{"a": 8 * gi, "b": 8 * gi, "c": 8 * gi, "d": 8 * gi}, 21 * gi, false},
+		"any one volume can grow":   {map[string]int64{"a": 25 * gi, "b": 25 * gi}, 6 * gi, false},
+		"grants that fit stay free": {map[string]int64{"a": 14 * gi, "b": 14 * gi}, 3 * gi, false},
+	} {
+		keeper := space.New(space.Config{
+			Local: directory.Driver{Dir: t.TempDir()}, Grants: func() (map[string]int64, bool) { return test.sizes, true },
+			Disk: func(string) (runtime.Disk, error) { return runtime.Disk{Capacity: 40 * gi, Available: 30 * gi}, nil },
+		})
+		err := keeper.Write(t.Context(), space.Request{Kind: space.Snapshot, Bytes: test.bytes}, func(context.Context) error { return nil })
+		if (err == nil) != test.fits {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
