@@ -34,6 +34,8 @@ type Lease struct {
 	floor int64
 	// strict is true if the data must also leave the volumes' grants free.
 	strict bool
+	// ownOnly is true if not all grants fit on the disk. Then only the node's own volumes count, and not its copies.
+	ownOnly bool
 
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -69,10 +71,12 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 	l := &Lease{keeper: k, request: r, reserve: k.cfg.Reserve(ctx, disk)}
 	grants, known := k.grants()
 	free := disk.Available + k.cache.Size() - l.reserve
+	l.ownOnly = r.Kind != Capture && !k.fit(ctx, grants, free)
+	grants = l.counted(grants)
 	switch r.Kind {
 	case Journal:
 		l.floor = max(l.reserve, margin(disk.Capacity))
-		l.strict = !k.fit(ctx, grants, free) && k.fit(ctx, l.others(grants), free)
+		l.strict = l.ownOnly && k.fit(ctx, grants, free)
 	case Capture:
 		l.floor = captureFloor(disk.Available, disk.Capacity, l.reserve, r.Bytes)
 	case Snapshot:
@@ -99,11 +103,13 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 	return l, nil
 }
 
-// others omits the grant that the lease's data belongs to. A journal yields only to the node's own volumes.
+func (l *Lease) counted(grants []Grant) []Grant {
+	return slices.DeleteFunc(slices.Clone(grants), func(g Grant) bool { return g.isCopy && l.ownOnly })
+}
+
+// others omits the grant that the lease's data belongs to.
 func (l *Lease) others(grants []Grant) []Grant {
-	return slices.DeleteFunc(slices.Clone(grants), func(g Grant) bool {
-		return g.Handle == l.request.Handle || g.isCopy && l.request.Kind == Journal
-	})
+	return slices.DeleteFunc(l.counted(grants), func(g Grant) bool { return g.Handle == l.request.Handle })
 }
 
 // Ensure returns an error unless need more bytes fit, if necessary without the cache. Otherwise at least spare

@@ -177,15 +177,18 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 	}
 }
 
-func TestAStandbyDoesNotGrowIntoGrantedSpace(t *testing.T) {
+func TestAStandbyCostsNoVolumeItsSpace(t *testing.T) {
 	for name, test := range map[string]struct {
+		kind            space.Kind
 		volume, standby int64
 		fits            bool
 	}{
-		"all grants fit":              {300, 90, true},
-		"only the volume fits":        {300, 200, false},
-		"not even the volume fits":    {900, 200, true},
-		"the volume leaves the space": {200, 900, true},
+		"all grants fit":              {space.Journal, 300, 90, true},
+		"only the volume fits":        {space.Journal, 300, 200, false},
+		"not even the volume fits":    {space.Journal, 900, 200, true},
+		"the volume leaves the space": {space.Journal, 200, 900, true},
+		"a snapshot in spare space":   {space.Snapshot, 200, 900, true},
+		"a restore in granted space":  {space.Volume, 300, 900, false},
 	} {
 		r := newRig(t, nil)
 		r.Keeper = space.New(space.Config{
@@ -195,7 +198,7 @@ func TestAStandbyDoesNotGrowIntoGrantedSpace(t *testing.T) {
 				return []space.Grant{{Handle: "b", Dir: r.local.Path(".b"), Size: test.standby * unit}}
 			},
 		})
-		request := space.Request{Kind: space.Journal, Handle: "b", Bytes: 150 * unit}
+		request := space.Request{Kind: test.kind, Handle: "new", Bytes: 150 * unit}
 		err := r.Write(t.Context(), request, func(context.Context) error { return nil })
 		if (err == nil) != test.fits {
 			t.Errorf("%s: %v", name, err)
