@@ -42,9 +42,9 @@ type cluster struct {
 	id        uint64            // of the change to undo
 	resources map[string]string // by kind; includes the kinds of deleted CRDs
 	claims    map[string]sets.Set[string]
-	hosts     sets.Set[string]
-	unread    int  // how many more bytes the plan may read
-	gap       bool // whether records that the plan needed may be missing
+	hosts     map[string]bool // whether the Node is ready
+	unread    int             // how many more bytes the plan may read
+	gap       bool            // whether records that the plan needed may be missing
 }
 
 func newCluster(ctx context.Context, s *Service) *cluster {
@@ -123,20 +123,25 @@ func (c *cluster) MayPatchStatus(key plan.Key) bool {
 	return ok && c.objects.Authorize(c.ctx, "patch", objects.Target{Kind: kind, Namespace: key.Namespace, Name: key.Name, Subresource: "status"}) == nil
 }
 
-// HasNodeOf implements plan.Cluster.
-func (c *cluster) HasNodeOf(volume *corev1.PersistentVolume) bool {
+// NodeOf implements plan.Cluster.
+func (c *cluster) NodeOf(volume *corev1.PersistentVolume) (exists, ready bool) {
+	host := volumebinding.LocalHost(volume)
+	if host == "" {
+		return true, true
+	}
 	if c.hosts == nil {
 		kind, _ := c.objects.Kinds().ByStoreResource("nodes") // Built-in kinds are always served.
 		nodes, err := c.list(kind, "", 0)
 		if err != nil {
-			return false
+			return false, false
 		}
-		c.hosts = sets.New[string]()
+		c.hosts = map[string]bool{}
 		for _, node := range nodes {
-			c.hosts.Insert(access.HostLabel(node.GetName()))
+			c.hosts[access.HostLabel(node.GetName())] = plan.HasCondition(node, "Ready")
 		}
 	}
-	return c.hosts.Has(volumebinding.LocalHost(volume))
+	ready, exists = c.hosts[host]
+	return exists, ready
 }
 
 // Taken implements plan.Cluster.

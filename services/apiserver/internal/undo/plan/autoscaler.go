@@ -12,7 +12,7 @@ import (
 func scalesFromZero(o *Object) bool {
 	// An operator such as KEDA creates an HPA, and scales from zero itself.
 	return text(o, "spec", "scaleTargetRef", "name") != "" && (o.GetKind() != "HorizontalPodAutoscaler" ||
-		field(o, "spec", "minReplicas") == int64(0) || hasCondition(o, "ScaledToZero") || metav1.GetControllerOf(o) != nil)
+		field(o, "spec", "minReplicas") == int64(0) || HasCondition(o, "ScaledToZero") || metav1.GetControllerOf(o) != nil)
 }
 
 func atZero(o *Object) bool { return field(o, "spec", "replicas") == int64(0) }

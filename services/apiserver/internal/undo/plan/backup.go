@@ -13,7 +13,7 @@ type Backup struct {
 	Name string
 	// Namespace is nil if the backup has only released volumes of the namespace.
 	Namespace *Object
-	// Objects needs only the PVCs and Secrets if a newer backup is Whole.
+	// Objects needs only the PVCs and Secrets if a newer backup is Usable.
 	Objects []*Object
 	// Volumes is indexed by VolumeID.
 	Volumes map[string]Saved
@@ -21,6 +21,14 @@ type Backup struct {
 
 // Whole reports whether the backup has the namespace from before its deletion began.
 func (b Backup) Whole() bool { return b.Namespace != nil && b.Namespace.GetDeletionTimestamp() == nil }
+
+// Usable reports whether the backup is Whole and has more than a new namespace gets, so that it is not of an empty
+// successor of the lost namespace.
+func (b Backup) Usable() bool {
+	return b.Whole() && slices.ContainsFunc(b.Objects, func(o *Object) bool {
+		return !derived(o) && (o.GetKind() != "ServiceAccount" || o.GetName() != "default")
+	})
+}
 
 // Restore describes a restore from backups.
 type Restore struct {
@@ -42,8 +50,10 @@ type Restore struct {
 
 // Base returns the index of the backup whose objects are restored.
 func (r *Restore) Base() int {
-	if at := slices.IndexFunc(r.Backups, Backup.Whole); at >= 0 {
-		return at
+	for _, good := range []func(Backup) bool{Backup.Usable, Backup.Whole} {
+		if at := slices.IndexFunc(r.Backups, good); at >= 0 {
+			return at
+		}
 	}
 	return slices.IndexFunc(r.Backups, func(b Backup) bool { return b.Namespace != nil })
 }
@@ -113,6 +123,8 @@ func (p *planner) neededClaims(namespace string) map[Key]bool {
 		for _, key := range p.claimsWhenStarted(running) {
 			if !needed[key] && p.byKey[key] == nil && p.get(key, "v1") == nil {
 				p.missing(key, "Not restored, because %s. %s needs it.%s", p.absence("this PVC"), KeyOf(o), p.retainedFor(key, ""))
+				// A stopped workload may never have had the PVC. If the workload exists, an undo may have stopped it for that PVC.
+				p.lastNote().Harmless = len(claimsOf(o)) == 0 && !p.backup.Chosen && p.get(KeyOf(o), o.GroupVersionKind().Version) == nil
 			}
 			needed[key] = true
 		}

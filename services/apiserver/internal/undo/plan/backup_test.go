@@ -32,7 +32,8 @@ func backups(all ...plan.Backup) plan.Restore { return plan.Restore{Backups: all
 
 type restoreScenario struct {
 	plan.Restore
-	live objects
+	live      objects
+	nodesDown bool
 	// want has the steps, without the namespace, and the notes.
 	want  []string
 	fails bool
@@ -41,7 +42,7 @@ type restoreScenario struct {
 func runRestores(t *testing.T, scenarios map[string]restoreScenario) {
 	for name, s := range scenarios {
 		t.Run(name, func(t *testing.T) {
-			w := world{live: s.live}
+			w := world{live: s.live, nodesDown: s.nodesDown}
 			for _, o := range s.live {
 				if o.GetKind() == "PersistentVolume" {
 					s.Volumes = append(s.Volumes, o)
@@ -92,10 +93,16 @@ func TestRestoreChoosesTheData(t *testing.T) {
 		"restored successor":    {Restore: backups(restoredCopy, good), want: lines(from("new"), start)},
 		"no data": {Restore: backups(saved("new", -1, db, bound("v"))), fails: true,
 			want: lines(start, note("Not restored, because the backups lack its data"), "note statefulset/db: Restored with 0 replicas…")},
-		"no PVC": {Restore: backups(saved("new", 0, database(0, ""))), fails: true, want: lines(start, note("Not restored, because the backups lack this PVC"))},
-		"deleted with its workload": {Restore: backups(saved("new", 0), good), live: objects{shop}, fails: true,
+		"no PVC after an undo": {Restore: backups(saved("new", 0, database(0, ""))), live: objects{shop, database(0, "")}, fails: true,
+			want: lines(note("Not restored, because the backups lack this PVC"))},
+		"never started": {Restore: backups(saved("new", 0, database(0, ""))),
+			want: lines(start, note("Not restored, because the backups lack this PVC"))},
+		"empty namespace": {Restore: backups(saved("new", 0, object("ServiceAccount/default"), object("ConfigMap/kube-root-ca.crt")), good),
+			live: objects{shop}, want: lines(from("old"), start)},
+		"deleted with its workload": {Restore: backups(saved("new", 0, password), good), live: objects{shop, password}, fails: true,
 			want: lines(note("Not restored, because it was deleted before the newest backup"))},
-		"deleted before the namespace": {Restore: backups(saved("new", 0), good), want: lines(note("Not restored, because it was deleted before"))},
+		"deleted before the namespace": {Restore: backups(saved("new", 0, password), good),
+			want: lines("create secret/password", note("Not restored, because it was deleted before"))},
 	})
 }
 
@@ -107,12 +114,30 @@ func TestRestoreConsidersTheCluster(t *testing.T) {
 	chosen.Chosen, accepting.KeepExisting = true, true
 	volume := func(name, annotations string) *plan.Object {
 		return object("PersistentVolume/"+name, "metadata: {annotations: {"+annotations+"}}",
-			"spec: {persistentVolumeReclaimPolicy: Retain, claimRef: {namespace: shop, name: d-db-0, uid: v}}")
+			"spec: {persistentVolumeReclaimPolicy: Retain, claimRef: {namespace: shop, name: d-db-0, uid: "+name+"}}")
 	}
+	unsaved, waiting := backups(saved("old", -1, database(1, ""), bound("v"))), good
+	waiting.Awaited = map[string]string{"d-db-0": "other"}
+	annotated, recreated := bound("v"), bound("v")
+	annotated.SetAnnotations(map[string]string{"muster.io/restore": "old"})
+	recreated.SetUID("again")
+	const reserve = "update persistentvolume/v…"
 	named := note("It gets the backup's data. The retained persistentvolume/v belonged to this PVC")
 	runRestores(t, map[string]restoreScenario{
 		"retained": {Restore: good, live: objects{shop, volume("v", "")},
 			want: lines("update persistentvolume/v…", "create "+claim0, start, note("It is bound to the retained persistentvolume/v again"))},
+		"retained on a node that is down": {Restore: good, live: objects{volume("v", "")}, nodesDown: true, fails: true,
+			want: lines(reserve, "create "+claim0, start, note("It is bound to the retained persistentvolume/v, whose node is not ready"))},
+		"retained on a lost disk, without a backup": {Restore: unsaved, live: objects{volume("v", "muster.io/data-lost: gone")}, fails: true,
+			want: lines(reserve, "create "+claim0, start, note("The node of persistentvolume/v has lost the data"))},
+		"names a released volume": {Restore: good, live: objects{shop, recreated, volume("v", "")}, fails: true,
+			want: lines(start, note("Not restored, because it exists, and cannot bind"), stopped)},
+		"volume is missing": {Restore: accepting, live: objects{shop, bound("v")}, fails: true,
+			want: lines(start, note("Not restored, because it exists, and persistentvolume/v does not"), stopped)},
+		"outdated annotation": {Restore: accepting, live: objects{shop, annotated, volume("v", "")},
+			want: lines(start, note("It keeps its present data"))},
+		"after the restore of the cluster": {Restore: waiting, live: objects{shop, bound("v"), volume("v", "")}, fails: true,
+			want: lines(start, note("Not restored, because it is waiting for another restore"), stopped)},
 		"retained, with --from":    {Restore: chosen, live: objects{volume("v", "")}, want: lines(from("old"), start, named)},
 		"retained on a lost disk":  {Restore: good, live: objects{volume("v", "muster.io/data-lost: gone")}, want: lines(from("old"), start, named)},
 		"original exists":          {Restore: good, live: objects{shop, bound("v"), volume("v", "")}, fails: true, want: lines(start, note("Not restored, because it exists"))},
@@ -132,6 +157,17 @@ func TestRestoreRepeatsNoWork(t *testing.T) {
 	runRestores(t, map[string]restoreScenario{
 		"Job": {Restore: backups(saved("b", 0, object("Job/j"))), want: lines("create job/j", "note job/j: Restored suspended…")},
 		"pod": {Restore: backups(saved("b", 9, bound("v"), pod)), want: lines(from("b"), "note pod/migrate: Not restored, because it runs to completion…")},
+	})
+}
+
+func TestRestoreReportsRolloutsThatWereHeldBack(t *testing.T) {
+	canary := object("StatefulSet/db", "spec: {replicas: 3, updateStrategy: {rollingUpdate: {partition: 2}}}",
+		"status: {currentRevision: a, updateRevision: b}")
+	runRestores(t, map[string]restoreScenario{
+		"partition": {Restore: backups(saved("b", 0, canary)), fails: true,
+			want: lines("create statefulset/db", "note statefulset/db: Restored with 0 replicas, because a partition…")},
+		"paused": {Restore: backups(saved("b", 0, object("Deployment/web", "spec: {paused: true}"))),
+			want: lines("create deployment/web", "note deployment/web: It is paused…")},
 	})
 }
 

@@ -119,8 +119,8 @@ type Cluster interface {
 	Later(q Query) iter.Seq2[Change, error]
 	// MayPatchStatus reports whether the caller may patch the status of an object of a built-in kind.
 	MayPatchStatus(key Key) bool
-	// HasNodeOf reports whether the Node of a local volume exists. Only a restore calls it.
-	HasNodeOf(volume *corev1.PersistentVolume) bool
+	// NodeOf reports the state of a local volume's Node. Both are true for other volumes. Only a restore calls it.
+	NodeOf(volume *corev1.PersistentVolume) (exists, ready bool)
 	// Taken reports whether a Service has a cluster IP or node port.
 	Taken(claim registry.Claim) bool
 }

@@ -31,8 +31,10 @@ func (p *planner) provide(claim *Object) (data *Saved, ok bool) {
 	name, saved := text(claim, "spec", "volumeName"), c.data.Snapshot != ""
 	if !p.backup.Copy && name != "" && (p.backup.wantsNewest() || !saved) {
 		if volume, reason := p.retainedVolume(claim); reason == "" && (!saved || p.readable(volume)) {
-			p.reserve(volume, claim)
-			p.warn(key, "It is bound to the retained %s again, whose data is at least as new as the backup's.%s", KeyOf(volume), p.retainedFor(key, name))
+			if p.reserve(volume, claim) {
+				p.warn(key, "It is bound to the retained %s again, whose data is at least as new as the backup's.%s",
+					KeyOf(volume), p.retainedFor(key, name))
+			}
 			return nil, true
 		}
 	}
@@ -64,7 +66,8 @@ func (p *planner) readable(volume *Object) bool {
 	if _, waiting := localvolume.SourceOf(pv); waiting || localvolume.DataLost(pv) != "" {
 		return false
 	}
-	return p.cluster.HasNodeOf(pv)
+	exists, _ := p.cluster.NodeOf(pv)
+	return exists
 }
 
 // retainedFor returns a sentence for each retained volume that belonged to a PVC's name, except one.
@@ -83,36 +86,50 @@ func (p *planner) retainedFor(claim Key, except string) (sentences string) {
 func (p *planner) keep(live *Object) *Saved {
 	key := KeyOf(live)
 	c := p.choiceOf(key)
-	awaited, marked := p.backup.Awaited[key.Name], live.GetAnnotations()[localvolume.AnnotationRestore]
+	name, pv := text(live, "spec", "volumeName"), &corev1.PersistentVolume{}
+	var volume *Object
+	if name != "" {
+		volume = p.get(Key{Kind: volumeKind, Name: name}, "v1")
+	}
+	if volume != nil {
+		pv = typed[corev1.PersistentVolume](volume)
+	}
+	awaited, marked := p.backup.Awaited[key.Name], markedFor(live, volume)
 	if c.has(awaited) || awaited == "" && marked != "" && marked == c.data.Snapshot {
 		p.intact[key] = true
 		return &c.data
-	}
-	pv := &corev1.PersistentVolume{}
-	if name := text(live, "spec", "volumeName"); name != "" {
-		if volume := p.get(Key{Kind: volumeKind, Name: name}, "v1"); volume != nil {
-			pv = typed[corev1.PersistentVolume](volume)
-		}
 	}
 	original, whole := sameVolume(live, c.claim), p.backup.Claim == ""
 	replaced := !original || c.rival != nil && !sameVolume(live, c.rival.claim)
 	restoredFrom := pv.Annotations[AnnotationRestoredFrom]
 	switch {
+	case awaited != "" && name != "":
+		p.missing(key, "Not restored, because it is waiting for another restore: see `kubectl describe %s`. "+
+			"After the restore of a cluster, its node or standby may have newer data, which deleting the PVC would delete.%s",
+			key.argument(), p.alternatives(c))
 	case awaited != "":
 		p.missing(key, "Not restored, because it is waiting for the data of another backup. It has no data yet: delete it, and restore again.")
 	case localvolume.DataLost(pv) != "":
 		p.missing(key, "Not restored, because it exists, and its node has lost the data. %s.%s", localvolume.LossAdvice(pv), p.alternatives(c))
+	case name != "" && volume == nil:
+		p.missing(key, "Not restored, because it exists, and persistentvolume/%s does not. A node may still have the data: "+
+			"see `muster volume adopt`.%s", name, p.alternatives(c))
+	case volume != nil && !mayBind(pv, live):
+		p.missing(key, "Not restored, because it exists, and cannot bind to %s, whose claimRef names another PVC or an earlier PVC of "+
+			"this name. It has no volume: delete it, and restore again.", KeyOf(volume))
 	case whole && marked == "" && c.data.Snapshot == "" && (p.backup.KeepExisting || neverHadData(c.claim)):
 		p.intact[key] = true
-	case marked != "", pv.Name == "" && !neverHadData(live), neverHadData(live) && !neverHadData(c.claim):
+	case marked != "", neverHadData(live) && !neverHadData(c.claim):
 		p.missing(key, "Not restored, because it exists without a volume. It has no data: stop what creates it, delete it, and restore again.%s",
 			p.retainedFor(key, ""))
 	case whole && c.has(restoredFrom) && (!original || restoredFrom == c.data.Snapshot):
 		p.intact[key] = true
 		p.warn(key, "An earlier restore gave it the backup's data. It keeps the changes since then.")
-	case p.backup.wantsNewest() && original && c.rival == nil && live.GetUID() != c.claim.GetUID():
+	case p.backup.wantsNewest() && volume != nil && original && c.rival == nil && live.GetUID() != c.claim.GetUID():
 		p.intact[key] = true
-		p.warn(key, "It is bound to its retained persistentvolume/%s, whose data is at least as new as the backup's.", pv.Name)
+		if p.available(volume, key) {
+			p.warn(key, "It is bound to its retained %s, whose data is at least as new as the backup's.", KeyOf(volume))
+		}
 	case p.backup.KeepExisting:
 		p.intact[key] = true
 		p.warn(key, "It keeps its present data.")
@@ -134,6 +151,12 @@ func (p *planner) keep(live *Object) *Saved {
 		}
 	}
 	return nil
+}
+
+// mayBind reports whether a volume is free, or is bound to or reserved for a PVC.
+func mayBind(pv *corev1.PersistentVolume, claim *Object) bool {
+	ref := pv.Spec.ClaimRef
+	return ref == nil || ref.Namespace == claim.GetNamespace() && ref.Name == claim.GetName() && (ref.UID == "" || ref.UID == claim.GetUID())
 }
 
 // alternatives returns sentences that say how to get the saved data of an existing PVC.

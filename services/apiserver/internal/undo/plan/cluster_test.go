@@ -67,6 +67,7 @@ type world struct {
 	history   []plan.Delta // one change each, with IDs from 1
 	live      []*plan.Object
 	taken     []string
+	nodesDown bool
 	forbidden string // a kind, "status" or "autoscalers"
 }
 
@@ -110,7 +111,7 @@ func (w world) Autoscalers(string) ([]*plan.Object, error) {
 
 func (w world) MayPatchStatus(plan.Key) bool { return w.forbidden != "status" }
 
-func (w world) HasNodeOf(*corev1.PersistentVolume) bool { return w.forbidden != "nodes" }
+func (w world) NodeOf(*corev1.PersistentVolume) (exists, ready bool) { return true, !w.nodesDown }
 
 func (w world) Taken(c registry.Claim) bool { return slices.Contains(w.taken, c.Value) }
 

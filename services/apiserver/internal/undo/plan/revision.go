@@ -99,6 +99,9 @@ func (p *planner) useProvenRevision(o, was *Object) (danger string) {
 		if open != nil || checked(was) && slices.ContainsFunc(items(was, "status", "conditions"), unproven) {
 			return "its template had not passed the rollout's checks, and the stable revision is unknown"
 		}
+		if heldAtPartition(was) {
+			return "a partition had kept its template from some of its pods, and all pods of a new StatefulSet run the template"
+		}
 		return ""
 	}
 	if hasTemplate(o, proven) {
@@ -113,6 +116,12 @@ func (p *planner) useProvenRevision(o, was *Object) (danger string) {
 		return "revision " + latest.GetName() + " may have changed its data, and the stable revision may be unable to read that data"
 	}
 	return ""
+}
+
+// heldAtPartition reports whether some pods of a StatefulSet were kept at an earlier revision.
+func heldAtPartition(o *Object) bool {
+	partition, _ := field(o, "spec", "updateStrategy", "rollingUpdate", "partition").(int64)
+	return partition > 0 && text(o, "status", "currentRevision") != text(o, "status", "updateRevision")
 }
 
 // unproven reports whether a workload's condition shows a rollout that has not passed its checks.

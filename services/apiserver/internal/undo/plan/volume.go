@@ -54,9 +54,6 @@ func (p *planner) rebind(claim *Object) bool {
 			reason, key.Namespace, key.Name)
 		return false
 	}
-	if pv := typed[corev1.PersistentVolume](volume); localvolume.DataLost(pv) != "" {
-		p.missing(key, "The node of %s has lost the data. %s.", KeyOf(volume), localvolume.LossAdvice(pv))
-	}
 	p.reserve(volume, claim)
 	return true
 }
@@ -85,11 +82,31 @@ func (p *planner) retainedVolume(claim *Object) (volume *Object, reason string) 
 	return nil, fmt.Sprintf(reason, key)
 }
 
-// reserve plans that only a new PVC of this name can bind to a volume. For that, the reference has no UID.
-func (p *planner) reserve(volume, claim *Object) {
+// reserve plans that only a new PVC of this name can bind to a volume. For that, the reference has no UID. It
+// reports whether the volume's data is available.
+func (p *planner) reserve(volume, claim *Object) bool {
 	reserved := volume.DeepCopy()
 	set(reserved, map[string]any{"apiVersion": "v1", "kind": claimKind, "namespace": claim.GetNamespace(), "name": claim.GetName()}, "spec", "claimRef")
 	p.update(volume, reserved, nil)
+	return p.available(volume, KeyOf(claim))
+}
+
+// available reports whether pods can use the data of a retained volume now. If not, it adds a note about the PVC.
+func (p *planner) available(volume *Object, claim Key) bool {
+	pv := typed[corev1.PersistentVolume](volume)
+	if localvolume.DataLost(pv) != "" {
+		p.missing(claim, "The node of %s has lost the data. %s.", KeyOf(volume), localvolume.LossAdvice(pv))
+		return false
+	}
+	if p.backup == nil { // The caller of an undo may be unable to read Nodes.
+		return true
+	}
+	_, ready := p.cluster.NodeOf(pv)
+	if !ready {
+		p.missing(claim, "It is bound to the retained %s, whose node is not ready or was deleted, so its pods wait. "+
+			"Start that node, or look for a standby in `muster volume ls`.%s", KeyOf(volume), p.alternatives(p.choiceOf(claim)))
+	}
+	return ready
 }
 
 // lost returns the names of the PVCs that will not have the data that they had at the time of the change.
@@ -104,15 +121,22 @@ func (p *planner) lost(claims []Key) (names []string) {
 
 // restoredFromBackup reports whether an administrator has given a PVC a backup's data, or its pods wait for that data.
 func (p *planner) restoredFromBackup(claim *Object) bool {
-	if claim.GetAnnotations()[localvolume.AnnotationRestore] != "" {
-		return true
+	var volume *Object
+	if name := text(claim, "spec", "volumeName"); name != "" {
+		volume = p.peek(Key{Kind: volumeKind, Name: name})
 	}
-	name := text(claim, "spec", "volumeName")
-	if name == "" {
-		return false
+	return markedFor(claim, volume) != "" || volume != nil && volume.GetAnnotations()[AnnotationRestoredFrom] != ""
+}
+
+// markedFor returns the snapshot that a PVC's pods wait for, or "". The volume may be nil. Anyone may annotate a PVC, or
+// apply an old manifest, so the annotation means nothing once the volume has stopped waiting.
+func markedFor(claim, volume *Object) string {
+	if volume != nil {
+		if source, _ := localvolume.SourceOf(typed[corev1.PersistentVolume](volume)); !source.Backup {
+			return ""
+		}
 	}
-	volume := p.peek(Key{Kind: volumeKind, Name: name})
-	return volume != nil && volume.GetAnnotations()[AnnotationRestoredFrom] != ""
+	return claim.GetAnnotations()[localvolume.AnnotationRestore]
 }
 
 func (p *planner) hasData(key Key) bool {

@@ -86,7 +86,10 @@ func (p *planner) makeSafe(o, was *Object) bool {
 		p.skip(o, "Not restored, because it could start %s.", target)
 		return false
 	}
-	if hasCondition(was, "ScaledToZero") {
+	if key.Kind == "Deployment.apps" && field(o, "spec", "paused") == true {
+		p.warn(key, "It is paused, so it starts no pods. Check its template, and run: kubectl rollout resume %s", key.argument())
+	}
+	if HasCondition(was, "ScaledToZero") {
 		p.warn(key, "It had scaled its target to 0 replicas, and resumes only after you scale the target up.")
 	}
 	lost := p.lost(claimsOf(o))
@@ -157,7 +160,8 @@ func deletesWhenScaled(o *Object) bool {
 	return text(o, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") == "Delete"
 }
 
-func hasCondition(o *Object, types ...any) bool {
+// HasCondition reports whether one of the given conditions of an object is true.
+func HasCondition(o *Object, types ...any) bool {
 	return slices.ContainsFunc(items(o, "status", "conditions"), func(c map[string]any) bool {
 		return c["status"] == "True" && slices.Contains(types, c["type"])
 	})
@@ -169,11 +173,11 @@ func finished(o *Object) bool {
 	case podKind:
 		return slices.Contains([]string{"Succeeded", "Failed"}, text(o, "status", "phase"))
 	case jobKind:
-		return hasCondition(o, "Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
+		return HasCondition(o, "Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
 	}
 	// These are the conventions of workflows, pipeline runs, backups and restores.
 	return custom(o) && (slices.Contains([]string{"Succeeded", "Completed", "Failed"}, text(o, "status", "phase")) ||
-		hasCondition(o, "Succeeded", "Complete", "Completed") || text(o, "status", "completionTime") != "")
+		HasCondition(o, "Succeeded", "Complete", "Completed") || text(o, "status", "completionTime") != "")
 }
 
 // dependentClaims returns the PVCs of what an operator had created for a custom resource.
