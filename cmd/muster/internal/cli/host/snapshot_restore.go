@@ -2,6 +2,7 @@ package host
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -41,7 +42,9 @@ A volume keeps its data on the node that has it, even if the volume has moved si
 backup. If no node has the data, the volume gets it from the backup. Pods wait for their
 data. The volumes of a Node that you delete are restored on other nodes. If no old
 machine returns, use --new-machines. The command names the volumes whose data the backup
-lacks. If the backup includes volumes, the images of the built-in registry are restored.
+lacks. With --new-machines, it then fails after it has restored everything else, unless
+those volumes are excluded from backups. If the backup includes volumes, the images of the
+built-in registry are restored.
 
 The cluster keeps its CIDRs and DNS domain, and objects keep their resourceVersion.
 New resource versions start far ahead of any that a client has seen, so old watches
@@ -58,6 +61,8 @@ for a test copy, or after a security breach.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return from.Read(c, args[0], identity.DataDir, identity.KeyFiles, func(source backup.Source) error {
 				data := apiserver.ClusterRestore{From: from.Volumes(args[0]), NewMachines: newMachines, Out: c.OutOrStdout()}
+				var lost []string
+				data.Lost = func(title string) { lost = append(lost, title) }
 				restored, err := identity.Restore(c.Context(), source, keep, data)
 				if err != nil {
 					return err
@@ -71,6 +76,10 @@ for a test copy, or after a security breach.`,
 				}
 				_, err = fmt.Fprintf(c.OutOrStdout(), "restored revision %d: %d objects; new revisions start at %d\n\n"+next,
 					restored.Saved.Revision, restored.Saved.Objects(), restored.Revision, identity.Name, identity.DataDir, identity.AdvertiseAddress+keyFileFlag(identity.KeyFiles), identity.Kubeconfig())
+				if len(lost) > 0 {
+					return fmt.Errorf("the cluster's objects were restored, and you can start the server, but the backup cannot restore "+
+						"the data of %s: keep the old machines' disks, or use another backup", strings.Join(lost, ", "))
+				}
 				return err
 			})
 		},

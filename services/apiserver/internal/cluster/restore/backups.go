@@ -46,7 +46,7 @@ func (s *Service) read(ctx context.Context, r *volumev1.RestoreNamespaceRequest)
 		case errors.As(err, new(*backup.KeyError)): // Another cluster shares the destination, or used it earlier.
 			locked = cmp.Or(locked, fmt.Errorf("%w: set --key-file to the recovery key of the cluster that wrote it", err))
 			continue
-		case err != nil && n.found && slices.ContainsFunc(n.saved.Backups, plan.Backup.Whole):
+		case err != nil && slices.ContainsFunc(n.saved.Backups, plan.Backup.Usable):
 			n.unread = cmp.Or(n.unread, err)
 		case err != nil:
 			return nil, status.Errorf(codes.FailedPrecondition, "%v; choose another backup with --from", err)

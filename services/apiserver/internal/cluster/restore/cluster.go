@@ -36,6 +36,14 @@ type Cluster struct {
 	NewMachines bool
 	// Out receives the report.
 	Out io.Writer
+	// Lost, if set, learns the title of each volume that should be in the backup, and whose data stays on the old machines.
+	Lost func(title string)
+}
+
+func (c Cluster) lose(title string) {
+	if c.NewMachines && c.Lost != nil {
+		c.Lost(title)
+	}
 }
 
 // Preparer returns the backup.Founder.Prepare of a server. Data that cannot be restored is reported, and is no
@@ -147,6 +155,7 @@ func (c Cluster) checkSnapshots(ctx context.Context, from storage.Storage, view 
 		if err != nil {
 			c.report("warning: %s: %s", r.title(), oneLine(err))
 			missing = append(missing, r.title())
+			c.lose(r.title())
 		}
 	}
 	if len(missing) > 0 {

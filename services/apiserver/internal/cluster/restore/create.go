@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -144,11 +143,6 @@ func (n *namespace) requestData(ctx context.Context, name, snapshot string) erro
 	default:
 		r = n.data[snapshot].request
 		r.Claim = ref{Namespace: live.Namespace, Name: live.Name, UID: live.UID}
-		// The volume gets these annotations when the transfer is complete.
-		annotations := map[string]string{}
-		maps.Copy(annotations, r.Policy)
-		annotations[plan.AnnotationRestoredFrom] = snapshot
-		r.Policy = annotations
 	}
 	if err := n.apply(ctx, r.put()...); err != nil {
 		return err

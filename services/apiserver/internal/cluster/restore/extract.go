@@ -63,7 +63,7 @@ func (n *namespace) entries(view state.View) iter.Seq[*state.Entry] {
 		if ns == nil {
 			return
 		}
-		older := slices.ContainsFunc(n.saved.Backups, plan.Backup.Whole)
+		older := slices.ContainsFunc(n.saved.Backups, plan.Backup.Usable)
 		seen := slices.ContainsFunc(n.saved.Backups, func(b plan.Backup) bool { return b.Whole() && b.Namespace.GetUID() == ns.UID })
 		for e := range view.All() {
 			var wanted bool
@@ -87,7 +87,9 @@ func (n *namespace) entries(view state.View) iter.Seq[*state.Entry] {
 func (n *namespace) extractVolumes(view state.View, server string) map[string]plan.Saved {
 	saved, data := map[string]plan.Saved{}, backup.Volumes(view, server)
 	add := func(id string, r request, pv *corev1.PersistentVolume, restored bool) {
-		n.data[r.Data.Snapshot] = claimData{r, pv}
+		if _, newer := n.data[r.Data.Snapshot]; !newer {
+			n.data[r.Data.Snapshot] = claimData{r, pv}
+		}
 		retained := pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
 		saved[id] = plan.Saved{Snapshot: r.Data.Snapshot, Taken: r.Data.Taken, Size: r.Data.Size, Restored: restored, Retained: retained}
 	}

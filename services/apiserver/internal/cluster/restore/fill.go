@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -14,6 +15,7 @@ import (
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+	"github.com/musterhq/muster/services/apiserver/internal/undo/plan"
 )
 
 // fill restores a volume unless a node has data. The nodes are asked first, so that they do not depend on the backup.
@@ -36,6 +38,9 @@ func (s *Service) fill(ctx context.Context, view state.View, r request, j *job, 
 	}
 	s.event(ctx, to, corev1.EventTypeNormal, "Restored", "Restored the data from the backup of "+formatTime(r.Data.Taken))
 	s.conclude(r, restored, "")
+	annotations := map[string]string{plan.AnnotationRestoredFrom: r.Data.Snapshot}
+	maps.Copy(annotations, r.Policy)
+	r.Policy = annotations
 	return s.release(ctx, r, to, r.remove())
 }
 

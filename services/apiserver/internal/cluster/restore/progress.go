@@ -47,6 +47,10 @@ func (s *Service) follow(ctx context.Context, open []request, send func(*report)
 	if _, err := s.replica.Read(ctx); err != nil { // The local state must have the requests.
 		return status.Error(codes.Unavailable, err.Error())
 	}
+	open, err := s.dropUnreadable(ctx, open, send)
+	if err != nil {
+		return err
+	}
 	sent, active := map[string]*report{}, time.Now()
 	for {
 		view := s.replica.Store().View()
@@ -76,9 +80,34 @@ func (s *Service) follow(ctx context.Context, open []request, send func(*report)
 	}
 }
 
+// dropUnreadable reports the requests whose snapshots cannot be found, and returns the others. A PVC without a pod
+// would otherwise seem to wait for data that never comes.
+func (s *Service) dropUnreadable(ctx context.Context, all []request, send func(*report) error) (readable []request, err error) {
+	destinations, _ := s.destinations() // The backups were read from one of the others.
+	for _, r := range all {
+		missing := withSnapshot(ctx, destinations, r.Data, nil)
+		if missing == nil {
+			readable = append(readable, r)
+		} else if err := send(&report{Subject: r.subject(), State: failed, Message: r.retrying(missing)}); err != nil {
+			return nil, err
+		}
+	}
+	return readable, nil
+}
+
+func (r request) subject() string { return "PersistentVolumeClaim/" + r.Claim.Name }
+
+// retrying describes a failure that does not end a request.
+func (r request) retrying(err error) string {
+	if r.Original.Name != "" { // After the restore of a cluster, a node may have newer data.
+		return oneLine(err) + " (the server keeps trying)"
+	}
+	return oneLine(err) + " (the server keeps trying until you delete the PVC, which has no data yet)"
+}
+
 // progress returns the state of a request, and whether it waits for a pod to be created.
 func (s *Service) progress(view state.View, r request) (out *report, unused bool) {
-	out = &report{Subject: "PersistentVolumeClaim/" + r.Claim.Name, State: restoring, Taken: timestamppb.New(r.Data.Taken), TotalBytes: r.Data.Size}
+	out = &report{Subject: r.subject(), State: restoring, Taken: timestamppb.New(r.Data.Taken), TotalBytes: r.Data.Size}
 	s.mu.Lock()
 	var j job
 	if known := s.jobs[r.id()]; known != nil {
@@ -97,11 +126,14 @@ func (s *Service) progress(view state.View, r request) (out *report, unused bool
 	case next.action == discard:
 		out.State, out.Message = failed, next.reason
 	case j.err != nil && j.cancel == nil:
-		out.State, out.Message = failed, oneLine(j.err)+" (the server keeps trying until you delete the PVC, which has no data yet)"
+		out.State, out.Message = failed, r.retrying(j.err)
 	case next.action == wait:
 		out.State, out.Message, unused = waiting, next.reason, next.volume == nil
 		for pod := range list[corev1.Pod](view, "pods", r.Claim.Namespace) {
-			unused = unused && !slices.Contains(volumebinding.ClaimNames(pod), r.Claim.Name)
+			// Only the scheduler provisions a volume, so a pod that has a node, such as a finished one, does not count.
+			if pod.Spec.NodeName == "" && slices.Contains(volumebinding.ClaimNames(pod), r.Claim.Name) {
+				unused = false
+			}
 		}
 	default:
 		out.Bytes = j.bytes

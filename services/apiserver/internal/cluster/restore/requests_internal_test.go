@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +22,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
+	"github.com/musterhq/muster/services/apiserver/internal/undo/plan"
 )
 
 // inGuardedWorld runs a test in a world whose writes pass the Guard.
@@ -89,6 +91,9 @@ func (w *world) expectEnd(r request, transferred bool) {
 	got, _ := w.progress(w.view(), r)
 	if (got.GetState() == restored) != transferred || w.reported("Restored") != transferred || (len(w.filled) > 0) != transferred {
 		w.t.Errorf("filled %v, and reported %v", w.filled, got)
+	}
+	if pv := w.volume("default"); metav1.HasAnnotation(pv.ObjectMeta, plan.AnnotationRestoredFrom) != transferred {
+		w.t.Errorf("the volume's annotations: %v", pv.Annotations)
 	}
 	if w.view().Count(table, "") > 0 {
 		w.t.Errorf("the request has not ended: %v", got)
@@ -276,4 +281,68 @@ func TestPendingCloneSurvivesAReplacedVolume(t *testing.T) {
 			t.Error("the volume no longer waits")
 		}
 	})
+}
+
+// followed returns the last report about a request.
+func (w *world) followed(r request) (last *report) {
+	ctx, cancel := context.WithTimeout(w.ctx(), 2*podTimeout)
+	defer cancel()
+	must(w.t, w.follow(ctx, []request{r}, func(now *report) error {
+		last = now
+		return nil
+	}))
+	return last
+}
+
+func TestDormantClaimWaitsOnlyForDataThatExists(t *testing.T) {
+	inGuardedWorld(t, func(t *testing.T, w *world) {
+		finished := get[corev1.Pod](w.view(), "pods", "default", "db")
+		r := w.dormant()
+		w.create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "finished"}, Spec: finished.Spec})
+		if got := w.followed(r); got.GetState() != waiting {
+			t.Errorf("with the snapshot: %v", got)
+		}
+		must(t, os.RemoveAll(w.from.Location))
+		if got := w.followed(r); got.GetState() != failed {
+			t.Errorf("without the snapshot: %v", got)
+		}
+	})
+}
+
+func TestVolumeWithoutBackupDoesNotWaitForTransfers(t *testing.T) {
+	node := &corev1.Node{}
+	s := New(Config{})
+	s.jobs["other"] = &job{cancel: func() {}, step: step{action: fill, node: node}, transfers: true}
+	if s.busy(node, false) || !s.busy(node, true) {
+		t.Error("only a transfer waits for another")
+	}
+}
+
+func TestOnlyDataThatStaysOnOldMachinesIsLost(t *testing.T) {
+	exclude := func(w *world) {
+		w.forgetBackup()
+		w.force(func(s step) { s.volume.Annotations[localvolume.AnnotationBackup] = "false" })
+	}
+	for name, c := range map[string]struct {
+		prepare           func(*world)
+		newMachines, lost bool
+	}{
+		"backed up":     {func(*world) {}, true, false},
+		"not backed up": {(*world).forgetBackup, true, true},
+		"no repository": {func(w *world) { must(w.t, os.RemoveAll(w.from.Location)) }, true, true},
+		"excluded":      {exclude, true, false},
+		"same machines": {(*world).forgetBackup, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inGuardedWorld(t, func(t *testing.T, w *world) {
+				c.prepare(w)
+				lost := false
+				cluster := Cluster{From: w.from, NewMachines: c.newMachines, Out: t.Output(), Lost: func(string) { lost = true }}
+				must(t, cluster.Preparer(t.Context(), "s", w.config.DataDir)(w.view(), w.replica.Store(), &backup.Summary{}))
+				if lost != c.lost {
+					t.Errorf("lost: %t", lost)
+				}
+			})
+		})
+	}
 }

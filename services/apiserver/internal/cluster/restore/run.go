@@ -29,6 +29,8 @@ const (
 	eventInterval = 30 * time.Minute
 	// maxTransfers limits the concurrent transfers of a server. An agent accepts one at a time.
 	maxTransfers = 6
+	// maxQueries limits the concurrent steps that fill a volume without a backup. They only query nodes.
+	maxQueries = 32
 	// writeTimeout bounds a step other than a transfer.
 	writeTimeout = 30 * time.Second
 	// recreateWithin is how long a request outlives its PVC, for a client that deletes and recreates the PVC.
@@ -90,6 +92,8 @@ type job struct {
 	cancel context.CancelFunc
 	step   step
 	bytes  int64
+	// transfers is true if the request has a backup to send.
+	transfers bool
 	// err is why the last step failed. No step starts before next.
 	err     error
 	backoff time.Duration
@@ -143,7 +147,7 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 			continue
 		}
 		if own[r.id()] = true; s.jobs[r.id()] == nil {
-			s.jobs[r.id()] = &job{}
+			s.jobs[r.id()] = &job{transfers: r.hasBackup()}
 		}
 		switch j, next := s.jobs[r.id()], decide(view, r); {
 		case j.cancel != nil:
@@ -151,7 +155,7 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 			if j.step.action == fill && next.action != fill && (next.action != wait || next.node == nil) {
 				j.cancel()
 			}
-		case time.Now().Before(j.next), next.action == wait && !j.due(next.reason), next.action == fill && s.busy(next.node):
+		case time.Now().Before(j.next), next.action == wait && !j.due(next.reason), next.action == fill && s.busy(next.node, j.transfers):
 		case next.action == trace && j.searched == view.Count("nodes", ""), next.action == discard && next.claim == nil && j.lingers():
 		default:
 			work, cancel := context.WithCancel(ctx)
@@ -180,15 +184,18 @@ func (j *job) lingers() bool {
 	return time.Since(j.deletedAt) < recreateWithin
 }
 
-// busy reports whether another transfer to a node would exceed a limit.
-func (s *Service) busy(node *corev1.Node) bool {
+// busy reports whether another transfer to a node, or another query, would exceed a limit.
+func (s *Service) busy(node *corev1.Node, transfers bool) bool {
 	all, toNode := 0, 0
 	for _, j := range s.jobs {
-		if j.cancel != nil && j.step.action == fill {
+		if j.cancel != nil && j.step.action == fill && j.transfers == transfers {
 			if all++; j.step.node.Name == node.Name {
 				toNode++
 			}
 		}
+	}
+	if !transfers {
+		return all >= maxQueries
 	}
 	return all >= maxTransfers || toNode > 0
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -77,6 +78,9 @@ func (c Cluster) requestVolumes(ctx context.Context, w writer, server string, da
 		default:
 			c.report("%s: not in the backup; its data was on node %s", r.title(), host)
 			lacking = append(lacking, r.title())
+			if !excluded(view, r, pv) {
+				c.lose(r.title())
+			}
 		}
 		settle(pv)
 		var operations []*storev1.Operation
@@ -89,6 +93,19 @@ func (c Cluster) requestVolumes(ctx context.Context, w writer, server string, da
 		}
 	}
 	return lacking, nil
+}
+
+// excluded reports whether a volume's owner wanted no backup: the volume says so, or it ends with its pod.
+func excluded(view state.View, r request, pv *corev1.PersistentVolume) bool {
+	if localvolume.PolicyOf(pv.Annotations).SkipBackup {
+		return true
+	}
+	claim := get[corev1.PersistentVolumeClaim](view, claims, r.Claim.Namespace, r.Claim.Name)
+	if claim == nil {
+		return false
+	}
+	owner := metav1.GetControllerOfNoCopy(claim)
+	return owner != nil && owner.Kind == "Pod"
 }
 
 // resume takes over the restores that were pending in the backup. Each may have finished since, and its volume may have
