@@ -346,3 +346,18 @@ func TestOnlyDataThatStaysOnOldMachinesIsLost(t *testing.T) {
 		})
 	}
 }
+
+func TestPodsFollowAVolumeAfterAnInterruptedStep(t *testing.T) {
+	inGuardedWorld(t, func(t *testing.T, w *world) {
+		w.addNode("new")
+		w.restoreCluster(false)
+		w.force(func(s step) {
+			s.volume.Spec.NodeAffinity = localvolume.Affinity("new")
+			localvolume.SetPlacement(s.volume, localvolume.Placement{Epoch: 1})
+		})
+		w.run()
+		if pod := get[corev1.Pod](w.view(), "pods", "default", "db"); pod.Spec.NodeName != "" || w.waits("default") {
+			t.Errorf("the pod is on %q: %v", pod.Spec.NodeName, w.volume("default"))
+		}
+	})
+}

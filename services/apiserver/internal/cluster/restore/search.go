@@ -112,7 +112,8 @@ func (s *Service) trace(ctx context.Context, view state.View, r request, j *job,
 }
 
 // relocate makes a node that has a volume's data its primary. That node's epoch is at least the new one, so its
-// agent accepts the data. The former nodes set their data aside.
+// agent accepts the data. The former nodes set their data aside. The step that ends the request reschedules the pods,
+// because this one may be cancelled as soon as the volume has changed.
 func (s *Service) relocate(ctx context.Context, view state.View, at step, host string, former []localvolume.Former) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
@@ -129,5 +130,5 @@ func (s *Service) relocate(ctx context.Context, view state.View, at step, host s
 		return err
 	}
 	s.event(ctx, at, corev1.EventTypeNormal, "RestoreSkipped", "The volume has moved to node "+host+" since the backup, and keeps its data there")
-	return s.rescheduleUsers(ctx, view, at.claim)
+	return nil
 }

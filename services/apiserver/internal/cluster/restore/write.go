@@ -101,13 +101,10 @@ func (w writer) reschedule(ctx context.Context, pod *corev1.Pod) error {
 	return nil
 }
 
-// rescheduleUsers reschedules the pods that use a PVC, which may be nil.
-func (w writer) rescheduleUsers(ctx context.Context, view state.View, claim *corev1.PersistentVolumeClaim) error {
-	if claim == nil {
-		return nil
-	}
+// rescheduleUsers reschedules the pods that use a PVC, except those on the node with a hostname label.
+func (w writer) rescheduleUsers(ctx context.Context, view state.View, claim *corev1.PersistentVolumeClaim, except string) error {
 	for pod := range list[corev1.Pod](view, "pods", claim.Namespace) {
-		if slices.Contains(volumebinding.ClaimNames(pod), claim.Name) {
+		if access.HostLabel(pod.Spec.NodeName) != except && slices.Contains(volumebinding.ClaimNames(pod), claim.Name) {
 			// The step of the pod's other volume, or a controller, may have been faster.
 			if err := w.reschedule(ctx, pod); err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 				return err
@@ -120,7 +117,7 @@ func (w writer) rescheduleUsers(ctx context.Context, view state.View, claim *cor
 // replace deletes the PersistentVolume of a deleted node, and makes its PVC unbound. The API does not allow
 // that, but recreating the PVC would let its StatefulSet create an empty one first.
 func (w writer) replace(ctx context.Context, view state.View, r request, s step) error {
-	if err := w.rescheduleUsers(ctx, view, s.claim); err != nil {
+	if err := w.rescheduleUsers(ctx, view, s.claim, ""); err != nil {
 		return err
 	}
 	next := r
@@ -234,6 +231,12 @@ func (w writer) release(ctx context.Context, r request, at step, operations []*s
 	s, original := locate(view, r)
 	if s.volume == nil || s.volume.UID != at.volume.UID || volumebinding.LocalHost(s.volume) != volumebinding.LocalHost(at.volume) {
 		return errChanged
+	}
+	// The volume may have been found on another node. Removing the pods of a deleted PVC would delete the volume.
+	if s.claim != nil && s.claim.DeletionTimestamp == nil {
+		if err := w.rescheduleUsers(ctx, view, s.claim, volumebinding.LocalHost(s.volume)); err != nil {
+			return err
+		}
 	}
 	delete(s.volume.Annotations, localvolume.AnnotationSource)
 	if !original {
