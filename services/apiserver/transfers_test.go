@@ -87,3 +87,43 @@ func TestTransfersAreAuthorizedAndAudited(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedImportKeepsThePVCOfAnExistingVolume(t *testing.T) {
+	t.Parallel()
+	admin := startServer(t).sdkClient(t)
+	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "class"}, Provisioner: volumebinding.LocalProvisioner}
+	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "existing"}}
+	pv.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+	pv.Spec.Capacity = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Mi")}
+	pv.Spec.NFS = &corev1.NFSVolumeSource{Server: "nfs.invalid", Path: "/"}
+	_, errClass := sdk.Create(t.Context(), admin, class)
+	_, errVolume := sdk.Create(t.Context(), admin, pv)
+	in, errImport := transferv1.NewTransferServiceClient(admin.Conn()).Import(t.Context())
+	if err := errors.Join(errClass, errVolume, errImport); err != nil {
+		t.Fatal(err)
+	}
+	start := &transferv1.ImportStart{Namespace: "default", Claim: "data", Size: "1Mi", StorageClass: class.Name}
+	in.Send(&transferv1.ImportRequest{Start: start})
+
+	var claim *corev1.PersistentVolumeClaim
+	var err error
+	poll.True(t, "the import has created the PVC", func() bool {
+		claim, err = sdk.Get[*corev1.PersistentVolumeClaim](t.Context(), admin, "default", "data")
+		return err == nil
+	})
+	claim.Spec.VolumeName = pv.Name
+	if claim, err = sdk.Update(t.Context(), admin, claim); err != nil {
+		t.Fatal(err)
+	}
+	claim.Status.Phase = corev1.ClaimBound
+	if _, err := sdk.UpdateStatus(t.Context(), admin, claim); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := in.Recv(); err == nil || !strings.Contains(err.Error(), "not a local volume") {
+		t.Fatalf("the import returned %v", err)
+	}
+	claim, err = sdk.Get[*corev1.PersistentVolumeClaim](t.Context(), admin, "default", "data")
+	if err != nil || claim.DeletionTimestamp != nil {
+		t.Errorf("the PVC was deleted, so the volume's reclaim policy applies: %v", err)
+	}
+}

@@ -64,7 +64,7 @@ type replicas struct{ *node }
 
 func (replicas) Gate(context.Context, *corev1.Pod, *corev1.PersistentVolume) error { return nil }
 func (r replicas) Intact(string) error                                             { return r.lost }
-func (replicas) Overwriting(string) error                                            { return nil }
+func (replicas) Overwriting(string) error                                          { return nil }
 
 // files lists everything in the volumes directory.
 func (n *node) files() string {
@@ -134,6 +134,7 @@ func TestFailedImportChangesNothing(t *testing.T) {
 		"no files":            func(_ *node, u *upload) { *u = *newUpload(true, "./", 0) },
 		"truncated":           func(_ *node, u *upload) { u.steps[1].Data = u.steps[1].Data[:1024] },
 		"did not commit":      func(_ *node, u *upload) { u.steps = u.steps[:2] },
+		"read-only":           func(n *node, _ *upload) { n.pv.Spec.MountOptions = []string{"ro"} },
 		"a pod uses":          func(n *node, _ *upload) { n.pods = []string{"pod"} },
 		"waiting for its":     func(n *node, _ *upload) { localvolume.SetSource(n.pv, localvolume.Source{Backup: true}) },
 		"needs --overwrite":   func(n *node, u *upload) { n.lost, *u = io.EOF, *newUpload(false, "new", 1) },

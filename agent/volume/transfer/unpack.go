@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"syscall"
 	"time"
 
@@ -100,6 +101,8 @@ func (i importer) reserve(ctx context.Context) (reserved *corev1.PersistentVolum
 // check returns why the volume's data must not be replaced.
 func (i importer) check(pv *corev1.PersistentVolume, pods []string) error {
 	switch {
+	case pv.Spec.CSI.ReadOnly, slices.Contains(pv.Spec.MountOptions, "ro"):
+		return errors.New("the PersistentVolume is read-only for pods, and therefore for an import")
 	case len(pods) > 0:
 		return errInUse
 	case i.start.GetOverwrite():

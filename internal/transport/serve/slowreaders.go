@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"net"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 // enough, because gRPC keeps its queued data.
 type Readers struct {
 	limit  time.Duration
+	limits map[string]time.Duration // by full method name
 	unread unread
 
 	mu    sync.Mutex
@@ -22,8 +24,14 @@ type Readers struct {
 
 // NewReaders returns Readers that give a client limit to read each message.
 func NewReaders(limit time.Duration) *Readers {
-	return &Readers{limit: limit, unread: unread{maxBytes: maxUnread, callers: map[string]*backlogged{}, answers: map[string]map[*unreadResponse]struct{}{}}, conns: map[string]net.Conn{}}
+	return &Readers{
+		limit: limit, limits: map[string]time.Duration{}, conns: map[string]net.Conn{},
+		unread: unread{maxBytes: maxUnread, callers: map[string]*backlogged{}, answers: map[string]map[*unreadResponse]struct{}{}},
+	}
 }
+
+// Allow sets another limit for a streaming method. Call it before the server starts.
+func (r *Readers) Allow(method string, limit time.Duration) { r.limits[method] = limit }
 
 // Listen wraps lis to track its connections.
 func (r *Readers) Listen(lis net.Listener) net.Listener { return &readersListener{lis, r} }
@@ -61,14 +69,14 @@ func (c *readersConn) Close() error {
 }
 
 // Watch is a stream interceptor that closes a client's connection if a send blocks for too long.
-func (r *Readers) Watch(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+func (r *Readers) Watch(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	p, ok := peer.FromContext(stream.Context())
 	if !ok {
 		return handler(srv, stream)
 	}
 	address := p.Addr.String()
-	s := &readersStream{ServerStream: stream, limit: r.limit}
-	s.guard = time.AfterFunc(r.limit, func() { r.end(address) })
+	s := &readersStream{ServerStream: stream, limit: cmp.Or(r.limits[info.FullMethod], r.limit)}
+	s.guard = time.AfterFunc(s.limit, func() { r.end(address) })
 	s.guard.Stop()
 	defer s.guard.Stop()
 	return handler(srv, s)

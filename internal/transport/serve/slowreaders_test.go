@@ -78,3 +78,22 @@ func TestReaders(t *testing.T) {
 		}
 	})
 }
+
+func TestReadersAllowAMethodMoreTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		readers := serve.NewReaders(time.Minute)
+		readers.Allow(clusterv1.ClusterService_WatchLiveness_FullMethodName, time.Hour)
+		server := grpc.NewServer(grpc.StreamInterceptor(readers.Watch))
+		service := talkative{ended: make(chan error, 1)}
+		clusterv1.RegisterClusterServiceServer(server, service)
+		client := clusterv1.NewClusterServiceClient(serveInMemory(t, server, readers).connect(t))
+		start := time.Now()
+		if _, err := client.WatchLiveness(t.Context(), &clusterv1.WatchLivenessRequest{}); err != nil {
+			t.Fatal(err)
+		}
+		<-service.ended
+		if waited := time.Since(start); waited < time.Hour {
+			t.Errorf("the stream ended after %v", waited)
+		}
+	})
+}

@@ -5,6 +5,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -52,6 +54,14 @@ func TestFormats(t *testing.T) {
 			t.Errorf("%s would be overwritten", name)
 		}
 		if stored, _ := os.ReadFile(path); strings.HasPrefix(name, "a.tar.") {
+			// bsdtar pads what it writes to a pipe.
+			withZeros := slices.Concat(stored, make([]byte, 9000))
+			if got, err := readSource(t, Standard, withZeros); err != nil || !bytes.Equal(got, whole) {
+				t.Errorf("%s with padding: %v", name, err)
+			}
+			if _, err := readSource(t, Standard, append(withZeros, 1)); err == nil {
+				t.Errorf("%s: data after the end was accepted", name)
+			}
 			stored[len(stored)-1]++
 			if _, err := readSource(t, Standard, stored); err == nil {
 				t.Errorf("%s: a wrong checksum was accepted", name)
@@ -65,5 +75,17 @@ func TestOtherInputIsRejectedEarly(t *testing.T) {
 		if _, err := OpenSource(Standard, strings.NewReader(input), &Progress{}); err == nil {
 			t.Errorf("%.20q was accepted", input)
 		}
+	}
+}
+
+func TestSkippedMountsAreReported(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux skips mount points")
+	}
+	if got := skippedMounts("/"); !strings.Contains(strings.Join(got, "\n"), `"/proc"`) {
+		t.Errorf("the warnings for / are %q", got)
+	}
+	if got := skippedMounts(t.TempDir()); len(got) > 0 {
+		t.Errorf("the warnings for an empty directory are %q", got)
 	}
 }

@@ -12,9 +12,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+	"github.com/moby/sys/mountinfo"
 
 	"github.com/musterhq/muster/internal/linux/filetree"
 	"github.com/musterhq/muster/internal/linux/filetree/archive"
@@ -53,7 +57,7 @@ func OpenSource(path string, stdin io.Reader, progress *Progress) (*Source, erro
 			s.Close()
 			return nil, err
 		case info.IsDir():
-			s.dir, err = filepath.EvalSymlinks(path)
+			s.dir, err = realPath(path)
 			return s, err
 		case info.Mode().IsRegular():
 			progress.total.Store(info.Size())
@@ -64,6 +68,15 @@ func OpenSource(path string, stdin io.Reader, progress *Progress) (*Source, erro
 		return nil, err
 	}
 	return s, nil
+}
+
+// realPath returns a path as the mount table has it.
+func realPath(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(path)
 }
 
 // Close releases the source.
@@ -87,7 +100,7 @@ func (s *Source) openArchive(r io.Reader) error {
 	if r, err = s.decompress(start); err != nil {
 		return err
 	}
-	s.archive = bufio.NewReaderSize(r, bufferSize)
+	s.archive = bufio.NewReaderSize(&padded{decoder: r, input: s.archive}, bufferSize)
 	if start, err = s.archive.Peek(blockSize); err != nil && !errors.Is(err, io.EOF) {
 		return readError(err)
 	}
@@ -136,7 +149,24 @@ func (s *Source) writeTo(ctx context.Context, w io.Writer, progress *Progress) (
 	case err != nil:
 		return nil, err
 	}
-	return summary.Warnings(), archive.End(w)
+	return append(summary.Warnings(), skippedMounts(s.dir)...), archive.End(w)
+}
+
+// skippedMounts describes the mount points in a directory, which archive.Pack omits on Linux.
+func skippedMounts(dir string) (warnings []string) {
+	if runtime.GOOS != "linux" {
+		return nil
+	}
+	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(strings.TrimSuffix(dir, "/")))
+	if err != nil {
+		return []string{"omitted any file systems that are mounted in the directory: " + err.Error()}
+	}
+	for _, m := range mounts {
+		if m.Mountpoint != dir {
+			warnings = append(warnings, fmt.Sprintf("omitted the mount point %q (send an archive to include it)", m.Mountpoint))
+		}
+	}
+	return slices.Compact(warnings)
 }
 
 func readError(err error) error {

@@ -101,6 +101,63 @@ func TestSparseFilesWithGNUTar(t *testing.T) {
 	treetest.Equal(t, dir, source)
 }
 
+func TestHugeHoles(t *testing.T) {
+	source := t.TempDir()
+	for name, size := range map[string]int64{"a": 60 << 20, "b": 60 << 20, "huge": 8 << 40, "z": 1} {
+		f, err := os.Create(filepath.Join(source, name))
+		treetest.Must(t, err, f.Truncate(size))
+		_, err = f.WriteAt([]byte("x"), size/2)
+		treetest.Must(t, err, f.Close())
+	}
+	archives := map[string][]byte{"Pack": pack(t, source)}
+	if size := len(archives["Pack"]); size > 64<<20 {
+		t.Errorf("the archive has %d bytes, so it stores the holes of several files", size)
+	}
+	for _, format := range []string{"--format=gnu", "--sparse-version=0.0", "--sparse-version=0.1", "--sparse-version=1.0"} {
+		data, err := gnuTar(t, nil, "-cSf-", "--format=posix", format, "-C", source, ".")
+		treetest.Must(t, err)
+		archives[format] = data
+	}
+	for format, data := range archives {
+		dir, summary, err := unpack(t, data, archive.Options{Limit: 1 << 20})
+		treetest.Must(t, err)
+		f, err := os.Open(filepath.Join(dir, "huge"))
+		treetest.Must(t, err)
+		middle := make([]byte, 3)
+		_, err = f.ReadAt(middle, 4<<40-1)
+		treetest.Must(t, err, f.Close())
+		if string(middle) != "\x00x\x00" || summary.Files != 4 || summary.Bytes != 8<<40+120<<20+1 {
+			t.Errorf("%s: read %q, with the summary %+v", format, middle, summary)
+		}
+	}
+}
+
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) {
+	clear(p)
+	return len(p), nil
+}
+
+func TestEndlessZerosFail(t *testing.T) {
+	var header bytes.Buffer
+	treetest.Must(t, tar.NewWriter(&header).WriteHeader(&tar.Header{Name: "bomb", Size: 1 << 40}))
+	for _, start := range [][]byte{header.Bytes(), build(t, tar.Header{Name: "file"})} {
+		r := io.MultiReader(bytes.NewReader(start), zeros{})
+		if _, err := archive.Unpack(t.Context(), r, t.TempDir(), archive.Options{Limit: 1 << 30}); err == nil {
+			t.Error("the archive was accepted")
+		}
+	}
+}
+
+func TestBinaryNamesAreDeclared(t *testing.T) {
+	source := t.TempDir()
+	treetest.Must(t, os.WriteFile(filepath.Join(source, "caf\xe9"), nil, 0o600))
+	if !bytes.Contains(pack(t, source), []byte("hdrcharset=BINARY")) {
+		t.Error("the archive claims that the name is UTF-8")
+	}
+}
+
 func TestAnyOrder(t *testing.T) {
 	then := time.Unix(1e9, 0)
 	dir, _, err := unpack(t, build(t,

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/musterhq/muster/internal/linux/filetree"
 )
@@ -50,6 +51,9 @@ func headerOf(e filetree.Entry) *tar.Header {
 		if e.Mode&bit != 0 {
 			h.Mode |= 0o1000 << i
 		}
+	}
+	if !utf8.ValidString(e.Path) || !utf8.ValidString(e.Target) || !utf8.ValidString(e.LinkTo) {
+		h.PAXRecords["hdrcharset"] = "BINARY" // bsdtar fails otherwise.
 	}
 	switch {
 	case h.Typeflag == 0:

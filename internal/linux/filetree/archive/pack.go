@@ -22,6 +22,8 @@ type packer struct {
 	tar     *tar.Writer
 	buffer  []byte
 	summary Summary
+	// zeros is the total size of the holes that were stored as zeros.
+	zeros int64
 }
 
 // Pack writes the tree at dir as a PAX archive without the end marker, which End adds. It fails if a file changes
@@ -68,7 +70,7 @@ func (p *packer) add(e filetree.Entry, open func() (*os.File, error)) error {
 }
 
 func (p *packer) addContent(h *tar.Header, f *os.File) (err error) {
-	if data := sparseData(f, h.Size); data != nil {
+	if data := p.sparseData(f, h.Size); data != nil {
 		err = p.addSparse(*h, f, data)
 	} else if err = p.tar.WriteHeader(h); err == nil {
 		err = p.copy(p.tar, f, filetree.Extent{Length: h.Size})

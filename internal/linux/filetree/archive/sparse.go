@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	// minHoles is the total size of the holes from which a file is stored as sparse. BusyBox cannot read that format,
-	// so it is used only where it saves much.
-	minHoles = 64 << 20
+	// maxZeros is how much of its files' holes an archive stores as zeros. BusyBox cannot read the sparse format, so it
+	// is used only where it saves much.
+	maxZeros = 64 << 20
+	// minSparse is the size up to which a file is not searched for holes.
+	minSparse = 64 << 10
 	// maxExtents keeps the map of a file below the 1 MiB that a tar.Reader accepts.
 	maxExtents = 16 << 10
 	// sparseRecord begins the PAX records of GNU's sparse format.
@@ -22,8 +24,8 @@ const (
 )
 
 // sparseData returns the ranges to store of a sparse file, or nil for another file. The last range ends at size.
-func sparseData(f *os.File, size int64) []filetree.Extent {
-	if size < minHoles {
+func (p *packer) sparseData(f *os.File, size int64) []filetree.Extent {
+	if size <= minSparse {
 		return nil
 	}
 	var data []filetree.Extent
@@ -39,7 +41,8 @@ func sparseData(f *os.File, size int64) []filetree.Extent {
 			data = append(data, x)
 		}
 	}
-	if holes < minHoles {
+	if holes < maxZeros-p.zeros {
+		p.zeros += holes
 		return nil
 	}
 	return append(data, filetree.Extent{Offset: end, Length: size - end})

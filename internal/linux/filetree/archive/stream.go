@@ -8,11 +8,12 @@ import (
 	"slices"
 )
 
-// messageSize is how much of an archive one message carries.
-const messageSize = 256 << 10
+// messageSize is how much of an archive one message carries. For a message above 32 KiB, gRPC clears a buffer of 1 MiB
+// at each hop.
+const messageSize = 32<<10 - 64
 
-// NewSender returns a writer that divides an archive into messages. send may keep its argument. The caller flushes
-// the writer.
+// NewSender returns a writer that divides an archive into messages. send must not keep its argument. The caller
+// flushes the writer.
 func NewSender(send func([]byte) error) *bufio.Writer {
 	return bufio.NewWriterSize(sender(send), messageSize)
 }
@@ -22,7 +23,7 @@ type sender func([]byte) error
 // Write implements io.Writer.
 func (send sender) Write(p []byte) (int, error) {
 	for part := range slices.Chunk(p, messageSize) {
-		if err := send(slices.Clone(part)); err != nil {
+		if err := send(part); err != nil {
 			return 0, err
 		}
 	}
@@ -54,7 +55,7 @@ func (r *Receiver) Read(p []byte) (int, error) {
 // Copy copies an archive. If r fails between two entries, Copy adds an entry without its content, because tar
 // programs would accept the partial archive otherwise.
 func Copy(w io.Writer, r io.Reader) error {
-	out := bufio.NewWriterSize(w, messageSize)
+	out := bufio.NewWriterSize(w, bufferSize)
 	in := &stopper{Reader: r}
 	entries := tar.NewReader(io.TeeReader(in, out))
 	var err error

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 
@@ -18,6 +19,10 @@ const (
 	nameSize = 32
 	// endSize is the length of the zeros that end an archive.
 	endSize = 2 * blockSize
+	// Headers and zeros take no space, so an archive may be this much longer than Options.Limit.
+	lengthFactor, lengthMargin = 4, 1 << 30
+	// maxPadding bounds the zeros after the end marker.
+	maxPadding = 64 << 20
 )
 
 var (
@@ -38,7 +43,7 @@ type Options struct {
 
 type unpacker struct {
 	Options
-	in      *zeroCounter
+	in      *counter
 	tar     *tar.Reader
 	tree    *filetree.Extractor
 	buffer  []byte
@@ -55,7 +60,10 @@ func Unpack(ctx context.Context, r io.Reader, dir string, o Options) (Summary, e
 		return Summary{}, err
 	}
 	defer tree.Close()
-	in := &zeroCounter{Reader: r}
+	in := &counter{Reader: r, left: math.MaxInt64}
+	if o.Limit > 0 && o.Limit < (math.MaxInt64-lengthMargin)/lengthFactor {
+		in.left = lengthFactor*o.Limit + lengthMargin
+	}
 	u := &unpacker{Options: o, in: in, tar: tar.NewReader(in), tree: tree, buffer: make([]byte, bufferSize)}
 	for err == nil {
 		err = u.next(ctx)
@@ -104,7 +112,10 @@ func (u *unpacker) next(ctx context.Context) error {
 		e.UID, e.GID = uint32(os.Geteuid()), uint32(os.Getegid())
 	}
 	u.summary.count(e)
-	u.used += nameSize
+	u.used += nameSize + int64(len(e.Target))
+	for _, x := range e.Xattrs {
+		u.used += int64(len(x.Value))
+	}
 	if e.HasContent() {
 		err = u.create(ctx, e)
 	} else {
@@ -121,13 +132,49 @@ func (u *unpacker) create(ctx context.Context, e filetree.Entry) error {
 	if err != nil {
 		return err
 	}
-	for offset := int64(0); offset < e.Size && err == nil; offset += bufferSize {
-		part := u.buffer[:min(bufferSize, e.Size-offset)]
-		if _, err = io.ReadFull(u.tar, part); err == nil {
-			err = u.write(ctx, f, part, offset)
+	return errors.Join(u.fill(ctx, f, e.Size), f.Close())
+}
+
+func (u *unpacker) fill(ctx context.Context, f *filetree.File, size int64) error {
+	data, sparse := storedRanges(u.tar)
+	if !sparse {
+		return u.copy(ctx, f, u.tar, filetree.Extent{Length: size})
+	}
+	// The ranges follow each other in the archive, and a new reader continues after them.
+	u.tar = tar.NewReader(u.in)
+	var stored int64
+	for _, x := range data {
+		if err := u.copy(ctx, f, u.in, x); err != nil {
+			return err
+		}
+		stored += x.Length
+	}
+	return readFull(u.in, padding(stored))
+}
+
+func (u *unpacker) copy(ctx context.Context, f *filetree.File, r io.Reader, x filetree.Extent) error {
+	if x.Length > u.in.left {
+		return ErrTooLarge
+	}
+	for done := int64(0); done < x.Length; done += bufferSize {
+		part := u.buffer[:min(bufferSize, x.Length-done)]
+		if err := readFull(r, part); err != nil {
+			return err
+		}
+		if err := u.write(ctx, f, part, x.Offset+done); err != nil {
+			return err
 		}
 	}
-	return errors.Join(err, f.Close())
+	return nil
+}
+
+// readFull never returns io.EOF, which after zeros would pass for the end of the archive.
+func readFull(r io.Reader, p []byte) error {
+	_, err := io.ReadFull(r, p)
+	if errors.Is(err, io.EOF) {
+		return io.ErrUnexpectedEOF
+	}
+	return err
 }
 
 func (u *unpacker) write(ctx context.Context, f *filetree.File, part []byte, offset int64) error {
@@ -159,7 +206,7 @@ func (u *unpacker) skipPadding() error {
 	for {
 		n, err := u.in.Read(u.buffer)
 		switch {
-		case !filetree.IsZero(u.buffer[:n]):
+		case !filetree.IsZero(u.buffer[:n]), u.in.zeros > maxPadding:
 			return errors.New("the archive has data after its end: it is damaged, or several archives were concatenated")
 		case errors.Is(err, io.EOF):
 			return nil
@@ -169,18 +216,25 @@ func (u *unpacker) skipPadding() error {
 	}
 }
 
-// zeroCounter counts the bytes of the latest reads that returned only zeros. A tar.Reader does not distinguish the
-// end marker from an input that ends between two entries.
-type zeroCounter struct {
+// counter counts the bytes of an archive.
+type counter struct {
 	io.Reader
-	zeros int
+	// left is how many bytes may follow. It ends a compression bomb.
+	left int64
+	// zeros is the length of the latest reads that returned only zeros. A tar.Reader does not distinguish the end
+	// marker from an input that ends between two entries.
+	zeros int64
 }
 
 // Read implements io.Reader.
-func (z *zeroCounter) Read(p []byte) (int, error) {
-	n, err := z.Reader.Read(p)
-	if z.zeros += n; !filetree.IsZero(p[:n]) {
-		z.zeros = 0
+func (c *counter) Read(p []byte) (int, error) {
+	if c.left < 0 {
+		return 0, ErrTooLarge
+	}
+	n, err := c.Reader.Read(p)
+	c.left -= int64(n)
+	if c.zeros += int64(n); !filetree.IsZero(p[:n]) {
+		c.zeros = 0
 	}
 	return n, err
 }

@@ -245,6 +245,9 @@ func (i *importer) neverUsed(ctx context.Context) bool {
 	if err != nil || c.Spec.VolumeName == "" {
 		return err == nil
 	}
+	if volumebinding.ProvisionedFor(c.Spec.VolumeName) != c.UID {
+		return false // An existing volume was waiting for a PVC, and its reclaim policy could delete its data.
+	}
 	pv, err := read(ctx, i.Service, &corev1.PersistentVolume{}, "", c.Spec.VolumeName)
 	return err == nil && pv.Annotations[localvolume.AnnotationPath] == ""
 }

@@ -18,6 +18,8 @@ type AccessFlags struct {
 	Kubeconfig, Context string
 	command             *cobra.Command // the command that the flags were added to
 	AllowTokens         bool           // accept a bearer token in place of a client certificate
+	// KeepServer disables the failover from a slow server, which would end a stream that cannot be resumed.
+	KeepServer bool
 }
 
 // Add adds the flags to c.
@@ -78,6 +80,9 @@ func (f *AccessFlags) DialTo(access kubeconfig.Access) (*sdk.Client, error) {
 		if _, err := config.Token(f.command.Context()); err != nil {
 			return nil, fmt.Errorf("log in: %w", err)
 		}
+	}
+	if f.KeepServer {
+		config.ProbeInterval = -1
 	}
 	config.StatsHandler = callTracerFor(f.command)
 	return sdk.Dial(config)
