@@ -103,10 +103,13 @@ func (r Leftovers) RemovePods(ctx context.Context) error {
 	return runtime.Purge(ctx, r.DataDir, grace)
 }
 
+// DiscardCaptures deletes the temporary copies of volumes, and the data of interrupted restores and imports.
+func (r Leftovers) DiscardCaptures() error { return agent.DiscardCaptures(r.agentDir()) }
+
 // Unmount unmounts the pods' volumes and keeps their contents. A disk that the user mounted for all volumes
 // stays mounted.
 func (r Leftovers) Unmount() error {
-	errs := []error{agent.UnexposeVolumes(r.agentDir(), kubeletDir), agent.DiscardCaptures(r.agentDir())}
+	errs := []error{agent.UnexposeVolumes(r.agentDir(), kubeletDir), r.DiscardCaptures()}
 	for _, dir := range []string{filepath.Join(r.agentDir(), "pods"), filepath.Join(r.agentDir(), "binds"), filepath.Join(r.agentDir(), "mounts"), filepath.Join(r.runtimeDir(), "pods")} {
 		entries, err := os.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

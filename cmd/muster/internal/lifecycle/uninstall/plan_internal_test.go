@@ -196,6 +196,11 @@ func TestVolumesStay(t *testing.T) {
 			os.WriteFile(filepath.Join(volumes, "pvc-1", "file"), nil, 0o600), os.WriteFile(filepath.Join(member, "agent", "other"), nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
+		for _, temporary := range []string{".captures/copy", ".new-import"} {
+			if err := os.MkdirAll(filepath.Join(volumes, temporary), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
 		machine, err := Find(t.Context(), dir, "")
 		if err != nil || len(machine.Volumes) != 1 {
 			t.Fatalf("found %+v, %v", machine, err)
@@ -211,6 +216,9 @@ func TestVolumesStay(t *testing.T) {
 		machine.Volumes = nil // as if a pod had written to it only since
 		if err := machine.removeData(options); deleted != (err == nil) {
 			t.Errorf("deleted %t: %v", deleted, err)
+		}
+		if hidden, _ := filepath.Glob(filepath.Join(volumes, ".*")); len(hidden) > 0 {
+			t.Errorf("deleted %t: temporary copies stay: %v", deleted, hidden)
 		}
 		_, err = os.Stat(filepath.Join(volumes, "pvc-1", "file"))
 		_, otherErr := os.Stat(filepath.Join(member, "agent", "other"))

@@ -102,6 +102,9 @@ func (e *LeftError) Error() string {
 
 // removeData deletes the members' directories, and their parent if it is then empty.
 func (m Machine) removeData(o Options) error {
+	if m.Node != nil {
+		_ = m.Node.DiscardCaptures() // The volumes directory may stay. A failed disk must not stop the removal.
+	}
 	keep := ""
 	if m.Node != nil && !o.Volumes {
 		// Pods may have written to them since Find.
