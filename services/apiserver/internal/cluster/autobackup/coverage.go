@@ -30,6 +30,8 @@ type volume struct {
 	node *corev1.Node
 	// unused is set until the node has created the volume's directory.
 	unused bool
+	// released is set once the PVC is gone. Another PVC may then have the same name.
+	released bool
 	// skipped is the state of a volume that is not backed up, and reason explains it.
 	skipped backupv1.VolumeState
 	reason  string
@@ -41,7 +43,7 @@ type volume struct {
 
 // title names the volume in messages.
 func (v volume) title() string {
-	if v.claim == "" {
+	if v.claim == "" || v.released {
 		return v.name
 	}
 	return v.namespace + "/" + v.claim
@@ -123,6 +125,7 @@ func classify(pv *corev1.PersistentVolume, nodes map[string]*corev1.Node, epheme
 	if ref := pv.Spec.ClaimRef; ref != nil {
 		v.namespace, v.claim = ref.Namespace, ref.Name
 	}
+	v.released = pv.Status.Phase == corev1.VolumeReleased
 	skip := func(as backupv1.VolumeState, format string, args ...any) volume {
 		v.skipped, v.reason = as, fmt.Sprintf(format, args...)
 		return v
@@ -138,6 +141,9 @@ func classify(pv *corev1.PersistentVolume, nodes map[string]*corev1.Node, epheme
 		return skip(unprotected, "the volume handle %.100q cannot name a repository", pv.Spec.CSI.VolumeHandle)
 	}
 	v.handle, v.node, v.lost = pv.Spec.CSI.VolumeHandle, nodes[v.host], localvolume.DataLost(pv)
+	if v.released && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
+		return skip(backupv1.VolumeState_VOLUME_STATE_EXCLUDED, "the volume is being deleted with its PVC")
+	}
 	if _, waiting := localvolume.SourceOf(pv); waiting {
 		return skip(backupv1.VolumeState_VOLUME_STATE_PENDING, "the volume is waiting for its data")
 	}

@@ -68,6 +68,9 @@ func (s *Service) describeVolumes(view state.View) (out []*backupv1.Volume) {
 		default:
 			status.State = backupv1.VolumeState_VOLUME_STATE_PROTECTED
 		}
+		if v.released && status.State == backupv1.VolumeState_VOLUME_STATE_FAILED {
+			status.Reason = "the retained PersistentVolume " + v.name + " of a former PVC: " + status.Reason
+		}
 		out = append(out, status)
 	}
 	return out
@@ -77,12 +80,20 @@ func (s *Service) describeVolumes(view state.View) (out []*backupv1.Volume) {
 // returns nil if there are none.
 func volumeFailures(view state.View, place string) error {
 	var failures []string
-	for _, r := range backup.AllVolumes(view) {
-		if r.Place == place && r.Error != "" {
-			failures = append(failures, titleOf(r)+": "+r.Error)
+	volumes := volumesIn(view)
+	// A volume that was deleted during the backup has not failed.
+	titles := map[string]string{backup.RegistryHandle: registryTitle}
+	for _, v := range volumes {
+		if v.skipped != backupv1.VolumeState_VOLUME_STATE_EXCLUDED {
+			titles[v.handle] = v.title()
 		}
 	}
-	for _, v := range volumesIn(view) {
+	for _, r := range backup.AllVolumes(view) {
+		if title, exists := titles[r.Handle]; exists && r.Place == place && r.Error != "" {
+			failures = append(failures, title+": "+r.Error)
+		}
+	}
+	for _, v := range volumes {
 		if v.host != "" && v.skipped == backupv1.VolumeState_VOLUME_STATE_UNPROTECTED {
 			failures = append(failures, v.title()+": "+v.reason)
 		}
