@@ -84,17 +84,8 @@ func (a *Agent) wakeVolumeUsers(old, now *corev1.PersistentVolume) {
 		before = old.Annotations
 	}
 	changed := func(key string) bool { return before[key] != now.Annotations[key] }
-	if !changed(localvolume.AnnotationSource) && !changed(localvolume.AnnotationPlacement) {
-		return
-	}
-	claim := now.Spec.ClaimRef
-	for _, pod := range a.pods.List() {
-		if pod.Namespace == claim.Namespace && slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-			name, _ := volumebinding.ClaimName(pod, &v)
-			return name == claim.Name
-		}) {
-			a.manager.Load().RetryVolumes(string(pod.UID))
-		}
+	if changed(localvolume.AnnotationSource) || changed(localvolume.AnnotationPlacement) {
+		a.retryMounts(now)
 	}
 }
 
