@@ -2,6 +2,7 @@ package provisioner
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"strconv"
 	"time"
@@ -14,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
@@ -33,10 +35,8 @@ func (c *Controller) publishCapacity(ctx context.Context) error {
 	if node == nil {
 		return nil
 	}
-	free, promised, err := c.freeCapacity(ctx)
-	if err != nil {
-		return err
-	}
+	// A disk that fails is published without capacity, so that it attracts no volume, restore or standby.
+	free, promised, failure := c.freeCapacity(ctx)
 	want := &storagev1.CSIStorageCapacity{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: metav1.NamespaceSystem, Name: volumebinding.CapacityName(node.Name),
@@ -49,13 +49,13 @@ func (c *Controller) publishCapacity(ctx context.Context) error {
 		want.Annotations = map[string]string{volumebinding.AnnotationPromised: promised}
 	}
 	if c.published != nil && time.Since(c.publishedAt) < republishInterval && same(c.published, want) {
-		return nil
+		return failure
 	}
 	if err := c.write(ctx, want); err != nil {
 		return err
 	}
 	c.published, c.publishedAt = want, time.Now()
-	return nil
+	return failure
 }
 
 func (c *Controller) write(ctx context.Context, want *storagev1.CSIStorageCapacity) error {
@@ -96,6 +96,9 @@ func (c *Controller) freeCapacity(ctx context.Context) (free int64, promised str
 func (c *Controller) available(ctx context.Context) (int64, error) {
 	if err := os.MkdirAll(c.cfg.Local.Dir, 0o711); err != nil {
 		return 0, err
+	}
+	if err := directory.Probe(c.cfg.Local.Dir); err != nil {
+		return 0, fmt.Errorf("check %s: %w", c.cfg.Local.Dir, err)
 	}
 	disk, err := runtime.DiskOf(c.cfg.Local.Dir)
 	if err != nil {

@@ -40,6 +40,20 @@ func TestCapacityExcludesTheEvictionReserve(t *testing.T) {
 	})
 }
 
+func TestAnUnusableDiskHasNoCapacity(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		r.hear()
+		if err := errors.Join(os.RemoveAll(r.local.Dir), os.WriteFile(r.local.Dir, nil, 0o600)); err != nil {
+			r.Fatal(err)
+		}
+		r.hear()
+		report, err := sdk.Get[*storagev1.CSIStorageCapacity](r.Context(), r.client, metav1.NamespaceSystem, volumebinding.CapacityName("n1"))
+		if err != nil || !report.Capacity.IsZero() {
+			r.Errorf("the node reports %+v, %v", report, err)
+		}
+	})
+}
+
 func TestOvercommitIsReported(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		a := sized(r.make("a", "a", corev1.PersistentVolumeReclaimDelete), usable*2/3)

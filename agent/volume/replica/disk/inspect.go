@@ -42,16 +42,7 @@ func inspect(dir *replica.Directory) error {
 		return err
 	}
 	defer f.Close()
-	fd := int(f.Fd())
-	// After an error, ext4 becomes read-only or shuts down, but still lists directories from its caches.
-	var fs unix.Statfs_t
-	if err := unix.Fstatfs(fd, &fs); err != nil {
-		return err
-	}
-	if fs.Flags&unix.ST_RDONLY != 0 {
-		return unix.EROFS
-	}
-	if _, err := unix.Fgetxattr(fd, "user.muster", nil); errors.Is(err, unix.EIO) {
+	if err := directory.Probe(dir.Path); err != nil {
 		return err
 	}
 	names, err := f.Readdirnames(2)
@@ -62,7 +53,7 @@ func inspect(dir *replica.Directory) error {
 	dir.Empty = len(names) == 0 || slices.Equal(names, []string{"lost+found"})
 	// A new directory often gets the inode number of a deleted one, but never its birth time.
 	var stat unix.Statx_t
-	if unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &stat) == nil && stat.Mask&unix.STATX_BTIME != 0 {
+	if unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &stat) == nil && stat.Mask&unix.STATX_BTIME != 0 {
 		dir.ID = fmt.Sprintf("%d.%09d", stat.Btime.Sec, stat.Btime.Nsec)
 	}
 	return nil
