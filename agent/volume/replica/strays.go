@@ -40,7 +40,7 @@ func (n *Node) examineStray(ctx context.Context, handle string) (done bool) {
 		return err
 	})
 	if err != nil && !done {
-		n.cfg.Logger.Debug("examining a directory without a volume failed", "handle", handle, "error", err)
+		n.cfg.Logger.Debug("examining a directory without a volume failed", "volume", handle, "error", err)
 	}
 	return done
 }
