@@ -100,6 +100,7 @@ func List(ctx context.Context, c *sdk.Client, namespace string, usage func(conte
 	})
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
+	l.addNodeFailures(ctx, c)
 	l.addReplicationFailures(ctx, c, namespace)
 	l.addBackups(ctx, c)
 	used, err := usage(ctx, namespace)
@@ -248,10 +249,13 @@ func (l *Listing) addBackups(ctx context.Context, c *sdk.Client) {
 		if b.GetTaken() != nil {
 			backup.Time = b.GetTaken().AsTime()
 		}
-		known[b.GetName()] = backup
+		// A PVC that waits for a restore may have no PersistentVolume.
+		known[cmp.Or(b.GetName(), b.GetNamespace()+"/"+b.GetClaim())] = backup
 	}
 	for _, v := range l.Volumes {
-		if v.PersistentVolume != "" {
+		if backup, ok := known[v.Namespace+"/"+v.PVC]; ok {
+			v.Backup = backup
+		} else if v.PersistentVolume != "" {
 			v.Backup = cmp.Or(known[v.PersistentVolume], Backup{State: unknown})
 		}
 	}

@@ -92,3 +92,35 @@ func TestMoveStandbys(t *testing.T) {
 		requested("")
 	})
 }
+
+func TestListNamesTheFailedNodeOfAVolumeWithoutAStandby(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.place("a", "", placement{})
+		if got := f.list(); strings.Contains(got, "no standby") {
+			t.Errorf("a Ready node is reported:\n%s", got)
+		}
+		f.setReady(corev1.ConditionUnknown)
+		if got := f.list(); !strings.Contains(got, "\nshop/a: Node n1 is not Ready, and the volume has no standby") {
+			t.Errorf("the failed node is not reported:\n%s", got)
+		}
+		f.must(nil, sdk.Delete[*corev1.Node](f.t.Context(), f.Client, "", "n1", sdk.DeleteOptions{}))
+		if got := f.list(); !strings.Contains(got, "\nshop/a: Node n1 was deleted") {
+			t.Errorf("the deleted node is not reported:\n%s", got)
+		}
+	})
+}
+
+func TestDrainExplainsAReleasedVolumeWithoutData(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.place("b", "n2", placement{})
+		f.place("a", "", placement{})
+		f.lose("a")
+		released := map[string]any{"spec": map[string]any{"persistentVolumeReclaimPolicy": "Retain"}}
+		f.must(sdk.MergePatch[*volume](f.t.Context(), f.Client, "", "pvc-a", "", released))
+		released = map[string]any{"status": map[string]any{"phase": "Released"}}
+		f.must(sdk.MergePatch[*volume](f.t.Context(), f.Client, "", "pvc-a", "status", released))
+		if err := f.MoveAll(f.t.Context(), "n1", ""); err == nil || !strings.Contains(err.Error(), "kubectl delete pv pvc-a") {
+			t.Errorf("the error is %v", err)
+		}
+	})
+}

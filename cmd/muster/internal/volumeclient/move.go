@@ -61,6 +61,11 @@ func deleting(pv *corev1.PersistentVolume) bool {
 		pv.Status.Phase == corev1.VolumeReleased && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
 }
 
+// abandoned reports whether a volume has no PVC, no data and no standby.
+func abandoned(pv *corev1.PersistentVolume) bool {
+	return pv.Status.Phase == corev1.VolumeReleased && localvolume.DataLost(pv) != "" && !localvolume.PlacementOf(pv).HasCopies()
+}
+
 // lossless returns an error if a volume has left a node by a promotion.
 func lossless(pv *corev1.PersistentVolume, from string) error {
 	if !slices.Contains(localvolume.PlacementOf(pv).Former, localvolume.Former{Node: from, Diverged: true}) {
@@ -128,6 +133,9 @@ func (o Operator) leave(ctx context.Context, name, host, to string) error {
 		return err
 	case deleting(pv):
 		return nil
+	case volumebinding.LocalHost(pv) == host && abandoned(pv):
+		return fmt.Errorf("%s has no PVC and no standby, and node %s has lost its data: mount the disk, or give up the data with "+
+			"`kubectl delete pv %s`; its backups stay until they expire", title(pv), host, pv.Name)
 	case volumebinding.LocalHost(pv) == host:
 		return o.Move(ctx, pv, to)
 	}

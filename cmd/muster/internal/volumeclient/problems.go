@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -40,6 +41,31 @@ func (v *Volume) describeDeletion(claim *corev1.PersistentVolumeClaim, pv *corev
 			pv.Name, volumebinding.RescueGuide))
 	}
 	v.Status = "Terminating"
+}
+
+// addNodeFailures reports the volumes without a standby whose node is unavailable. The controller reports the others.
+func (l *Listing) addNodeFailures(ctx context.Context, c *sdk.Client) {
+	nodes, err := list[*corev1.Node](ctx, c, sdk.ListOptions{})
+	if apierrors.IsForbidden(err) {
+		return
+	} else if err != nil {
+		l.Notes = append(l.Notes, "Failed nodes are not shown: "+sdk.Reason(err))
+		return
+	}
+	byHost := map[string]*corev1.Node{}
+	for _, node := range nodes {
+		byHost[node.Labels[corev1.LabelHostname]] = node
+	}
+	for _, v := range l.Volumes {
+		if v.Node == "" || v.Standby.Node != "" || v.Standby.State != none && v.Standby.State != missing {
+			continue
+		}
+		if node := byHost[v.Node]; node == nil {
+			v.addProblem("Node " + v.Node + " was deleted, and the volume has no standby. Rejoin the machine, or restore a backup")
+		} else if !isReady(node) {
+			v.addProblem("Node " + v.Node + " is not Ready, and the volume has no standby")
+		}
+	}
 }
 
 // addReplicationFailures adds the failed updates that are newer than each standby's copy.

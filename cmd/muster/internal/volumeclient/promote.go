@@ -115,11 +115,13 @@ func (o Operator) ready(ctx context.Context, host string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("check node %s: %w", host, err)
 	}
-	return slices.ContainsFunc(nodes, func(node *corev1.Node) bool {
-		return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-		})
-	}), nil
+	return slices.ContainsFunc(nodes, isReady), nil
+}
+
+func isReady(node *corev1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	})
 }
 
 func (o Operator) describeLoss(ctx context.Context, pv *corev1.PersistentVolume, group []*corev1.PersistentVolume, ready bool) {
