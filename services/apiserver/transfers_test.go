@@ -72,7 +72,7 @@ func TestTransfersAreAuthorizedAndAudited(t *testing.T) {
 		if err := errors.Join(errExport, errImport); err != nil {
 			t.Fatal(err)
 		}
-		in.Send(&transferv1.ImportRequest{Start: &transferv1.ImportStart{Namespace: "default", Claim: "data"}})
+		_ = in.Send(&transferv1.ImportRequest{Start: &transferv1.ImportStart{Namespace: "default", Claim: "data"}})
 		_, errExport = out.Recv()
 		_, errImport = in.Recv()
 		for subresource, err := range map[string]error{"export": errExport, "import": errImport} {
@@ -103,7 +103,7 @@ func TestFailedImportKeepsThePVCOfAnExistingVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := &transferv1.ImportStart{Namespace: "default", Claim: "data", Size: "1Mi", StorageClass: class.Name}
-	in.Send(&transferv1.ImportRequest{Start: start})
+	_ = in.Send(&transferv1.ImportRequest{Start: start})
 
 	var claim *corev1.PersistentVolumeClaim
 	var err error

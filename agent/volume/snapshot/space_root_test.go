@@ -34,7 +34,7 @@ func TestBtrfsCountsWritesThatAreNotSynced(t *testing.T) {
 	r.write("a", "")
 	lease, err := r.Space().Begin(t.Context(), space.Request{Kind: space.Journal})
 	r.must(err)
-	defer lease.End()
+	defer func() { _ = lease.End() }()
 	before, err := lease.Ensure(0)
 	r.must(err)
 	r.must(os.WriteFile(filepath.Join(r.local.Path("a"), "data"), make([]byte, 32<<20), 0o600))

@@ -79,7 +79,7 @@ func (k *Keeper) Write(ctx context.Context, r Request, do func(context.Context) 
 	if err != nil {
 		return err
 	}
-	defer lease.End()
+	defer func() { _ = lease.End() }()
 	if err := lease.Do(do); err != nil {
 		return err
 	}

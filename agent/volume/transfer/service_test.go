@@ -69,7 +69,7 @@ func (replicas) Overwriting(string) error                                       
 // files lists everything in the volumes directory.
 func (n *node) files() string {
 	var all []string
-	filepath.WalkDir(n.local.Dir, func(path string, _ os.DirEntry, _ error) error {
+	_ = filepath.WalkDir(n.local.Dir, func(path string, _ os.DirEntry, _ error) error {
 		all = append(all, strings.TrimPrefix(path, n.local.Dir))
 		return nil
 	})
@@ -101,8 +101,8 @@ func (u *upload) Recv() (*transferv1.UnpackRequest, error) {
 func newUpload(overwrite bool, name string, size int) *upload {
 	var data bytes.Buffer
 	w := tar.NewWriter(&data)
-	w.WriteHeader(&tar.Header{Name: name, Size: int64(size), Mode: 0o755, Uid: os.Geteuid(), Gid: os.Getegid()})
-	w.Write(bytes.Repeat([]byte("x"), size))
+	_ = w.WriteHeader(&tar.Header{Name: name, Size: int64(size), Mode: 0o755, Uid: os.Geteuid(), Gid: os.Getegid()})
+	_, _ = w.Write(bytes.Repeat([]byte("x"), size))
 	w.Close()
 	return &upload{steps: []*transferv1.ImportRequest{
 		{Start: &transferv1.ImportStart{Overwrite: overwrite}}, {Data: data.Bytes()}, {Commit: true},

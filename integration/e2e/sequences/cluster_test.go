@@ -28,7 +28,7 @@ func TestSequences(t *testing.T) {
 	runSequences(t, randtest.Seed(t), plan{nodes: 2, sequences: 8, rounds: 2, steps: 3})
 }
 
-// plan is the size of a run on one cluster. Each round begins with a backup. A restore searches only ten backups.
+// plan is the size of a run on one cluster. Each round begins with a backup.
 type plan struct {
 	nodes, sequences, rounds, steps int
 	nodeFailures                    bool
@@ -150,7 +150,7 @@ func (c *cluster) each(do func(*sequence)) {
 		}
 		wg.Go(func() {
 			if do(s); s.err != nil {
-				s.kubectl("get", "pods,pvc,events")
+				_ = s.kubectl("get", "pods,pvc,events") // The log has the result.
 				c.t.Errorf("seed %d, sequence %s, class %s: %v\n%s", c.seed, s.namespace, s.class, s.err, strings.Join(s.log, "\n"))
 			}
 		})

@@ -186,8 +186,9 @@ func (s *sequence) check() error {
 	if err := s.settle(); err != nil {
 		return err
 	}
-	// The second look finds a directory that was renamed during the first.
-	if err := s.checkCopies(s.copies(s.namespace, "*") | s.copies(s.namespace, "*")); err != nil || !s.now.running() {
+	onDisks := s.copies(s.namespace, "*")
+	onDisks |= s.copies(s.namespace, "*") // The second look finds a directory that was renamed during the first.
+	if err := s.checkCopies(onDisks); err != nil || !s.now.running() {
 		return err
 	}
 	out, err := s.shell("find /data -type f -exec cat {} +")

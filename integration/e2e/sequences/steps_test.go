@@ -119,7 +119,7 @@ func (s *sequence) deleteVolume() error {
 // replaceClaim does what `helm upgrade --force` does to a PVC that waits for a restore. The server may reject that.
 func (s *sequence) replaceClaim() error {
 	manifest := fmt.Sprintf("apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: %s}\n"+claimSpec, claimName, s.class)
-	s.run(harness.OwnKubectl(), manifest, "replace", "-f", "-")
+	_, _ = s.run(harness.OwnKubectl(), manifest, "replace", "-f", "-")
 	return nil
 }
 
