@@ -23,6 +23,8 @@ const (
 	classIndex = "volume attributes class"
 	// levelRetry is the delay before the finalizer is added again. The API server drops it below feature level 3.
 	levelRetry = 15 * time.Minute
+	// cacheLag is the delay before a class is checked again if the caches lacked one of its users.
+	cacheLag = time.Second
 )
 
 // Controller maintains the protection finalizer.
@@ -93,6 +95,10 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	case i < 0 && class.DeletionTimestamp == nil:
 		class.Finalizers, result.RequeueAfter = append(class.Finalizers, volumebinding.AttributesProtection), levelRetry
 	case i >= 0 && class.DeletionTimestamp != nil && len(c.claims.ByIndex(classIndex, req.Name))+len(c.volumes.ByIndex(classIndex, req.Name)) == 0:
+		// The caches may lack a PVC or a volume that was created just before the deletion.
+		if used, err := c.inUse(ctx, req.Name); used || err != nil {
+			return controller.Result{RequeueAfter: cacheLag}, err
+		}
 		class.Finalizers = slices.Delete(class.Finalizers, i, i+1)
 	default:
 		return result, nil
@@ -102,4 +108,24 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 		return result, fmt.Errorf("update the finalizers of VolumeAttributesClass %s: %w", req.Name, err)
 	}
 	return result, nil
+}
+
+// inUse asks the API server whether a PVC or a PersistentVolume refers to a class.
+func (c *Controller) inUse(ctx context.Context, class string) (bool, error) {
+	if used, err := anyRefers(ctx, c.client, ofClaim, class); used || err != nil {
+		return used, err
+	}
+	return anyRefers(ctx, c.client, ofVolume, class)
+}
+
+func anyRefers[T sdk.Object](ctx context.Context, client *sdk.Client, classes func(T) []string, class string) (bool, error) {
+	for obj, err := range sdk.All[T](ctx, client, sdk.ListOptions{}) {
+		if err != nil {
+			return false, fmt.Errorf("list the users of VolumeAttributesClass %s: %w", class, err)
+		}
+		if slices.Contains(classes(obj), class) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
