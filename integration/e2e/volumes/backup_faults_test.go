@@ -19,6 +19,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/testing/poll"
 )
 
 // change writes new data to the volume.
@@ -60,6 +61,8 @@ func TestBackupsSurviveDirectoryFaults(t *testing.T) {
 	c.kubectl.Do(t, harness.Step{Args: "describe pvc copy", Want: "the repository is damaged", Poll: true})
 	c.kubectl.Do(t, harness.Step{Args: "delete pod/reader pvc/copy"})
 	c.kubectl.Do(t, harness.Step{Args: "get pv -o name", Want: `^\S+\s*$`, Poll: true})
+	// The restore keeps its snapshot until it is clear that no client recreates the PVC.
+	c.kubectl.Do(t, harness.Step{Args: "get events --field-selector reason=RestoreCancelled", Want: "persistentvolumeclaim/copy", Poll: true})
 	for range 3 {
 		c.backup(false, saved, "now")
 	}
@@ -156,6 +159,10 @@ func TestBackupsSurviveKillsAndBucketFaults(t *testing.T) {
 	kill(http.MethodDelete, "/index/", "server1") // while pruning
 	c.backup(true, "", "now")
 	restart("server1")
+	poll.True(t, "the server releases the lease of its killed process", func() bool {
+		out, _ := harness.Run(t.Context(), "", harness.Muster(), "backup", "--kubeconfig", c.Kubeconfig())
+		return !strings.Contains(out, "running on server1")
+	})
 	c.backup(true, "the last backup was interrupted")
 	c.backup(false, saved, "now")
 
