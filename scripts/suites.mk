@@ -96,8 +96,9 @@ bench-ingress: build ## Compare the ingress proxy with nginx, HAProxy and Caddy;
 	@scripts/debian-file nginx usr/sbin/nginx && scripts/debian-file haproxy usr/sbin/haproxy && scripts/debian-file caddy usr/bin/caddy
 	go run ./integration/cmd/bench-ingress $(ARGS)
 
-bench-volumes: setup ## Compare the backup, restore and import of volumes with restic and tar; needs root and 8 GiB in TMPDIR
-	go test -run - -bench Throughput -benchtime 1x -timeout 30m ./agent/volume/nodebackup $(ARGS)
+bench-volumes: setup images ## Compare the backup, restore and import of volumes with restic and tar; needs root and 8 GiB in TMPDIR
+	go test -run - -bench Throughput -benchtime 1x -timeout 30m ./agent/volume/nodebackup
+	go test -tags e2e,long -run - -bench Import -benchtime 1x -timeout 30m ./integration/e2e/volumes
 
 chaos-sim: ## Inject faults in virtual time and check linearizability; SEEDS=100, or SEED=N for one run
 	@go run ./integration/cmd/chaos sim -seeds $(or $(SEEDS),100) -seed $(or $(SEED),0)
