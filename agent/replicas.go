@@ -45,7 +45,7 @@ func (a *Agent) newReplicas() replicas {
 		},
 		Caller: func(ctx context.Context) string {
 			user, _ := access.UserFrom(ctx)
-			return access.HostLabel(user.NodeName())
+			return hostOf(user.NodeName(), a.nodes.List())
 		},
 		Describe: func(handle string) map[string]string { return persistent.Describe(local, handle) },
 		Warn: func(pv *corev1.PersistentVolume, reason, message string) {
@@ -84,17 +84,22 @@ func (a *Agent) runReplicas(ctx context.Context, own *informer.Informer[*corev1.
 	return a.replicas.Run(ctx)
 }
 
+// hostOf returns the host that a node may act for, or "".
+func hostOf(node string, nodes []*corev1.Node) string {
+	host, owner := access.HostLabel(node), ""
+	if n := access.HostOwner(host, nodes); n != nil {
+		owner = n.Name
+	}
+	if !access.ActsAsHost(node, owner) {
+		return ""
+	}
+	return host
+}
+
 // findAgent returns the name and the agent's address of the node with a hostname label.
 func (a *Agent) findAgent(host string) (node, address string, err error) {
-	n, found := a.nodes.Get("", host)
-	if !found {
-		for _, other := range a.nodes.List() {
-			if access.HostLabel(other.Name) == host {
-				n, found = other, true
-			}
-		}
-	}
-	if !found || nodelink.AgentAddress(n) == "" {
+	n := access.HostOwner(host, a.nodes.List())
+	if n == nil || nodelink.AgentAddress(n) == "" {
 		return "", "", fmt.Errorf("node %s is not registered", host)
 	}
 	var self nodelink.Link

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/security/access"
 )
 
 // keyClaim is a node's claim to a key, and verdict the result of its verification.
@@ -73,9 +74,7 @@ func (m *Manager) updateEncryptedPeers(ctx context.Context, net *network.Network
 // Nodes write their own key and addresses, and choose their pod CIDR if they register with one, so each claim is
 // checked against the others.
 func (s surroundings) selectPeers(nodes []*corev1.Node, verify func(keyClaim) (wgtypes.Key, bool)) ([]network.Peer, map[string]nodelink.Link) {
-	nodes = slices.SortedFunc(slices.Values(nodes), func(x, y *corev1.Node) int {
-		return cmp.Or(x.CreationTimestamp.Compare(y.CreationTimestamp.Time), cmp.Compare(x.Name, y.Name))
-	})
+	nodes = slices.SortedFunc(slices.Values(nodes), access.CompareSeniority)
 	links := map[string]nodelink.Link{}
 	var own []netip.Addr
 	if i := slices.IndexFunc(nodes, func(n *corev1.Node) bool { return n.Name == s.name }); i >= 0 {
@@ -93,13 +92,13 @@ func (s surroundings) selectPeers(nodes []*corev1.Node, verify func(keyClaim) (w
 		usable[n.Name] = addresses
 	}
 	var peers []network.Peer
-	cidrs, keys := []netip.Prefix{s.podCIDR}, map[wgtypes.Key]bool{}
+	cidrs, keys := cidrClaims{}, map[wgtypes.Key]bool{}
+	cidrs.claim(s.podCIDR)
 	for _, n := range nodes {
 		p, ok := completePeer(n, s.plan)
-		if !ok || n.Name == s.name || slices.ContainsFunc(cidrs, p.PodCIDR.Overlaps) || !s.plan.PodCIDR.Contains(p.PodCIDR.Addr()) || p.PodCIDR.IsSingleIP() {
+		if !ok || n.Name == s.name || !s.plan.PodCIDR.Contains(p.PodCIDR.Addr()) || p.PodCIDR.IsSingleIP() || !cidrs.claim(p.PodCIDR) {
 			continue
 		}
-		cidrs = append(cidrs, p.PodCIDR)
 		state := overlayOf(n)
 		if state.Key == "" {
 			p.Overlay = state.overlay

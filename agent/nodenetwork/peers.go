@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/version"
 )
 
@@ -72,13 +73,45 @@ func (m *Manager) updatePeers(ctx context.Context, net *network.Network) error {
 	if m.encryption != nil {
 		return errors.Join(publishErr, m.updateEncryptedPeers(ctx, net, nodes))
 	}
-	var peers []network.Peer
-	for _, n := range nodes {
-		if p, ok := completePeer(n, m.cfg.Plan); ok {
+	return errors.Join(publishErr, net.SyncPeers(ctx, plainPeers(nodes, m.cfg.NodeName, m.podCIDR, m.cfg.Plan)))
+}
+
+// plainPeers returns the peers of a node without encryption. A node can choose its pod CIDR when it registers, so it
+// gets no route for a CIDR that overlaps this node's or an older node's.
+func plainPeers(nodes []*corev1.Node, self string, own netip.Prefix, plan clusternetwork.Plan) (peers []network.Peer) {
+	cidrs := cidrClaims{}
+	cidrs.claim(own)
+	for _, n := range slices.SortedFunc(slices.Values(nodes), access.CompareSeniority) {
+		if p, ok := completePeer(n, plan); ok && n.Name != self && cidrs.claim(p.PodCIDR) {
 			peers = append(peers, p)
 		}
 	}
-	return errors.Join(publishErr, net.SyncPeers(ctx, peers))
+	return peers
+}
+
+// cidrClaims maps each claimed CIDR to true, and each wider CIDR that contains a claimed one to false.
+type cidrClaims map[netip.Prefix]bool
+
+// claim adds a CIDR, unless it overlaps an earlier one.
+func (c cidrClaims) claim(cidr netip.Prefix) bool {
+	if _, overlaps := c[cidr.Masked()]; overlaps {
+		return false
+	}
+	var wider []netip.Prefix
+	for bits := cidr.Bits() - 1; bits >= 0; bits-- {
+		parent := netip.PrefixFrom(cidr.Addr(), bits).Masked()
+		if claimed, known := c[parent]; claimed {
+			return false
+		} else if known {
+			break // No wider CIDR is claimed.
+		}
+		wider = append(wider, parent)
+	}
+	for _, parent := range wider {
+		c[parent] = false
+	}
+	c[cidr.Masked()] = true
+	return true
 }
 
 // completePeer adds the secondary IP family to peerOf. It returns false until the node can have pods.

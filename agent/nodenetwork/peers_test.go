@@ -2,8 +2,10 @@ package nodenetwork
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -11,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
@@ -86,5 +89,18 @@ func TestReadyPeers(t *testing.T) {
 	}
 	if got != "dea" {
 		t.Errorf("the peers of c are %q, want d, e and a", got)
+	}
+}
+
+func TestANewerNodeCannotTakeAPodCIDR(t *testing.T) {
+	var nodes []*corev1.Node
+	for i, cidr := range []string{"10.42.0.0/24", "10.42.1.0/24", "10.42.1.0/24", "10.42.1.128/25", "10.42.0.0/16", "10.42.0.0/25", "10.42.2.0/24"} {
+		n := member(fmt.Sprint("n", 9-i), fmt.Sprint("192.0.2.", i+1), cidr)
+		n.CreationTimestamp = metav1.Unix(int64(i+1), 0)
+		nodes = slices.Insert(nodes, 0, n)
+	}
+	peers := plainPeers(nodes, "n9", netip.MustParsePrefix("10.42.0.0/24"), clusternetwork.Plan{})
+	if len(peers) != 2 || peers[0].Node != "n8" || peers[1].Node != "n3" {
+		t.Errorf("peers %v, want n8 and n3", peers)
 	}
 }

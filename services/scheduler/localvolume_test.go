@@ -65,11 +65,11 @@ func TestStandbysNeedAndUseCapacity(t *testing.T) {
 			t.Errorf("the policy is %+v", policy)
 		}
 
-		volume = f.place(volume, "a.host", localvolume.Placement{Standby: "b.host"})
+		volume = f.place(volume, "a", localvolume.Placement{Standby: "b"})
 		time.Sleep(time.Second)
 		create(f, with(pod("q", "1"), "plain"))
 		f.expectWaiting("q", "did not have enough free storage")
-		f.place(volume, "a.host", localvolume.Placement{})
+		f.place(volume, "a", localvolume.Placement{})
 		f.expectOn("q", "b")
 	})
 }
@@ -83,14 +83,14 @@ func TestPodsWaitForAMoveAndFollowTheVolume(t *testing.T) {
 		f.start("s")
 		create(f, with(pod("p", "1"), "data"))
 		f.expectOn("p", "a")
-		volume := f.place(f.volumes()[0], "a.host", localvolume.Placement{Move: &localvolume.Move{To: "b.host", Stopping: true}})
+		volume := f.place(f.volumes()[0], "a", localvolume.Placement{Move: &localvolume.Move{To: "b", Stopping: true}})
 		if err := sdk.Delete[*corev1.Pod](f.Context(), f.client, "default", "p", sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
 		create(f, with(pod("q", "1"), "data"))
 		f.expectWaiting("q", "is being moved to another node")
-		f.place(volume, "b.host", localvolume.Placement{Epoch: 1})
+		f.place(volume, "b", localvolume.Placement{Epoch: 1})
 		f.expectOn("q", "b")
 	})
 }
@@ -100,7 +100,7 @@ func TestClaimsThatNeedDataGetNoEmptyVolume(t *testing.T) {
 		clone, restored := claim("clone", "local", "1Gi"), claim("restored", "local", "1Gi")
 		clone.Spec.DataSource = &corev1.TypedLocalObjectReference{Kind: "PersistentVolumeClaim", Name: "original"}
 		restored.Spec.DataSource, restored.Annotations = clone.Spec.DataSource, map[string]string{localvolume.AnnotationRestore: "yes"}
-		free := volumebinding.NewLocal(claim("", "local", "1Gi"), local(), "old.host")
+		free := volumebinding.NewLocal(claim("", "local", "1Gi"), local(), "old")
 		free.Name, free.Spec.ClaimRef, free.Status.Phase = "free", nil, corev1.VolumeAvailable
 		create(f, free)
 		create(f, disk("old"))
@@ -121,4 +121,31 @@ func TestClaimsThatNeedDataGetNoEmptyVolume(t *testing.T) {
 			t.Errorf("the source is %+v", source)
 		}
 	})
+}
+
+func TestOnlyTheOwnerOfAHostGetsItsVolumes(t *testing.T) {
+	for _, name := range []string{"b", "a" + strings.Repeat("-", 63) + "b"} {
+		inBubble(t, func(f *fixture) {
+			create(f, disk("a"))
+			create(f, room("a", "10Gi"))
+			create(f, local())
+			create(f, claim("bound", "local", "1Gi"), claim("new", "local", "1Gi"))
+			f.start("s")
+			create(f, with(pod("first", "1"), "bound"))
+			time.Sleep(time.Second)
+			impostor := node(name, "128")
+			impostor.Labels[corev1.LabelHostname] = "a"
+			create(f, impostor)
+			if err := sdk.Delete[*corev1.Pod](f.Context(), f.client, "default", "first", sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}); err != nil {
+				t.Fatal(err)
+			}
+			for _, claim := range []string{"bound", "new"} {
+				create(f, with(pod(claim, "100"), claim)) // Only the impostor has that many CPUs.
+				time.Sleep(time.Second)
+				if got := f.pod(claim); got.Spec.NodeName != "" || condition(got) == "" {
+					t.Errorf("the pod with the %s PVC is on node %q", claim, got.Spec.NodeName)
+				}
+			}
+		})
+	}
 }

@@ -23,7 +23,7 @@ import (
 // disk is a node with a host name, by which its volumes are found.
 func disk(name string) *corev1.Node {
 	n := node(name, "64")
-	n.Labels[corev1.LabelHostname] = name + ".host"
+	n.Labels[corev1.LabelHostname] = name
 	return n
 }
 
@@ -32,7 +32,7 @@ func room(node, size string) *storagev1.CSIStorageCapacity {
 	return &storagev1.CSIStorageCapacity{
 		ObjectMeta:       metav1.ObjectMeta{Namespace: "kube-system", Name: "local-" + node, Annotations: map[string]string{volumebinding.AnnotationPromised: "0"}},
 		StorageClassName: volumebinding.LocalClass, Capacity: ptr.To(resource.MustParse(size)),
-		NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: node + ".host"}},
+		NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: node}},
 	}
 }
 
@@ -131,7 +131,7 @@ func TestLocalVolumesAreCreatedWithTheBinding(t *testing.T) {
 			t.Fatalf("%d volumes", len(all))
 		}
 		v := all[0]
-		if v.Name != "pvc-"+string(c.UID) || volumebinding.LocalHost(v) != "b.host" || v.Status.Phase != corev1.VolumeBound || v.Spec.ClaimRef.UID != c.UID {
+		if v.Name != "pvc-"+string(c.UID) || volumebinding.LocalHost(v) != "b" || v.Status.Phase != corev1.VolumeBound || v.Spec.ClaimRef.UID != c.UID {
 			t.Errorf("volume %+v", v)
 		}
 		if !volumebinding.Bound(c) || c.Spec.VolumeName != v.Name || !c.Status.Capacity.Storage().Equal(resource.MustParse("5Gi")) {
@@ -274,7 +274,7 @@ func TestVolumeIsNotWrittenFromTwoNodes(t *testing.T) {
 		time.Sleep(time.Second)
 		at := f.pod("old").Spec.NodeName
 		next := with(pod("new", "1"), "data")
-		next.Spec.NodeSelector = map[string]string{corev1.LabelHostname: map[string]string{"a": "b.host", "b": "a.host"}[at]}
+		next.Spec.NodeSelector = map[string]string{corev1.LabelHostname: map[string]string{"a": "b", "b": "a"}[at]}
 		create(f, next)
 		time.Sleep(time.Minute)
 		if err := sdk.Delete[*corev1.Pod](f.Context(), f.client, "default", "old", sdk.DeleteOptions{}); err != nil {
@@ -308,7 +308,7 @@ func TestReadWriteOnceClaimOnSeveralNodes(t *testing.T) {
 		f.start("s")
 		for _, node := range []string{"a", "b", "c"} {
 			p := with(pod(node, "1"), "data")
-			p.Spec.NodeSelector = map[string]string{corev1.LabelHostname: node + ".host"}
+			p.Spec.NodeSelector = map[string]string{corev1.LabelHostname: node}
 			if node == "c" {
 				p.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "logs", UID: "logs", Controller: ptr.To(true)}}
 			}
@@ -414,7 +414,7 @@ func TestVolumesOutliveTheirScheduler(t *testing.T) {
 				t.Fatalf("pod %d on %q: %s; claim %+v", i, p.Spec.NodeName, condition(p), c.Status)
 			}
 		}
-		if len(of) != pods || len(f.volumes()) != pods || used["a.host"] > 25<<30 || used["b.host"] > 25<<30 || used["c.host"] > 25<<30 {
+		if len(of) != pods || len(f.volumes()) != pods || used["a"] > 25<<30 || used["b"] > 25<<30 || used["c"] > 25<<30 {
 			t.Errorf("%d volumes for %d claims, %v bytes by host", len(f.volumes()), len(of), used)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
@@ -59,8 +60,8 @@ func (c *Controller) ofClaim(claim *corev1.PersistentVolumeClaim) []controller.R
 
 // ofNode returns the terminating local volumes of a deleted node.
 func (c *Controller) ofNode(node *corev1.Node) []controller.Request {
-	host := node.Labels[corev1.LabelHostname]
-	if host == "" || c.cache.HasHost(host) {
+	host := access.HostLabel(node.Name)
+	if c.cache.HasHost(host) {
 		return nil
 	}
 	var out []controller.Request

@@ -1,6 +1,7 @@
 package volumesnapshot
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/security/access"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -38,15 +40,10 @@ func hostsOf(c *snapshotv1.VolumeSnapshotContent) []string {
 func (s *served) nodeChanges() controller.Input {
 	return controller.News(sdk.TypeNameOf[*corev1.Node](), func(add func(controller.Request)) func() {
 		return s.nodes.OnChange(func(old, now *corev1.Node) {
-			if old != nil && now != nil && canList(old) == canList(now) && old.Status.NodeInfo.BootID == now.Status.NodeInfo.BootID &&
-				old.Labels[corev1.LabelHostname] == now.Labels[corev1.LabelHostname] {
+			if old != nil && now != nil && canList(old) == canList(now) && old.Status.NodeInfo.BootID == now.Status.NodeInfo.BootID {
 				return
 			}
-			for _, node := range []*corev1.Node{old, now} {
-				if node != nil {
-					add(controller.Request{Name: node.Labels[corev1.LabelHostname]})
-				}
-			}
+			add(controller.Request{Name: access.HostLabel(cmp.Or(now, old).Name)})
 		})
 	})
 }

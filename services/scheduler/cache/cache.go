@@ -69,6 +69,7 @@ func (c *Cache) SetNode(node *corev1.Node) {
 		i, _ := slices.BinarySearchFunc(c.sorted, node.Name, byName)
 		c.sorted = slices.Insert(c.sorted, i, n)
 	}
+	c.volumeCache.SetNode(node.Name, node)
 	if n.Set(node) {
 		c.placer.Restart()
 	}
@@ -83,6 +84,7 @@ func (c *Cache) RemoveNode(name string) {
 		return
 	}
 	n.Set(nil)
+	c.volumeCache.SetNode(name, nil)
 	c.deviceCache.RemoveNode(name)
 	c.placer.Restart()
 	if i, found := slices.BinarySearchFunc(c.sorted, name, byName); found {

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -52,15 +53,11 @@ func (l *Listing) addNodeFailures(ctx context.Context, c *sdk.Client) {
 		l.Notes = append(l.Notes, "Failed nodes are not shown: "+sdk.Reason(err))
 		return
 	}
-	byHost := map[string]*corev1.Node{}
-	for _, node := range nodes {
-		byHost[node.Labels[corev1.LabelHostname]] = node
-	}
 	for _, v := range l.Volumes {
 		if v.Node == "" || v.Standby.Node != "" || v.Standby.State != none && v.Standby.State != missing {
 			continue
 		}
-		if node := byHost[v.Node]; node == nil {
+		if node := access.HostOwner(v.Node, nodes); node == nil {
 			v.addProblem("Node " + v.Node + " was deleted, and the volume has no standby. Rejoin the machine, or restore a backup")
 		} else if !isReady(node) {
 			v.addProblem("Node " + v.Node + " is not Ready, and the volume has no standby")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -109,13 +110,14 @@ func (o Operator) promote(ctx context.Context, pv *corev1.PersistentVolume, read
 	return err
 }
 
-// ready reports whether a Ready node has a hostname label.
+// ready reports whether the node that a host refers to is Ready.
 func (o Operator) ready(ctx context.Context, host string) (bool, error) {
-	nodes, err := list[*corev1.Node](ctx, o.Client, sdk.ListOptions{LabelSelector: corev1.LabelHostname + "=" + host})
+	nodes, err := list[*corev1.Node](ctx, o.Client, sdk.ListOptions{})
 	if err != nil {
 		return false, fmt.Errorf("check node %s: %w", host, err)
 	}
-	return slices.ContainsFunc(nodes, isReady), nil
+	node := access.HostOwner(host, nodes)
+	return node != nil && isReady(node), nil
 }
 
 func isReady(node *corev1.Node) bool {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/corefile"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -110,5 +110,12 @@ func (g graph) IsLocal(node, volume string) bool { return isLocalVolume(g.store.
 
 func isLocalVolume(view state.View, node, volume string) bool {
 	e, ok := view.Get(state.Key{Resource: "persistentvolumes", Name: volume})
-	return ok && slices.Contains(e.Index(), volumebinding.HostField+"="+access.HostLabel(node)) // as the objects are indexed
+	host, own := enrollment.HostOf(view, node)
+	return ok && own && slices.Contains(e.Index(), volumebinding.HostField+"="+host) // as the objects are indexed
+}
+
+// IsHost reports whether a host, as local volumes name it, refers to the node.
+func (g graph) IsHost(node, host string) bool {
+	own, ok := enrollment.HostOf(g.store.View(), node)
+	return ok && own == host
 }

@@ -9,14 +9,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
-	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
 // receives reports whether a node is a volume's standby, or the target of its move.
-func receives(p localvolume.Placement, node string) bool {
-	host := access.HostLabel(node)
-	return p.Standby == host || p.Move != nil && p.Move.To == host
+func (g graph) receives(p localvolume.Placement, node string) bool {
+	return g.IsHost(node, p.Standby) || p.Move != nil && g.IsHost(node, p.Move.To)
 }
 
 // MayHaveCopy reports whether a volume's placement names the node, or the volume does not exist. A node must be
@@ -31,9 +29,9 @@ func (g graph) MayHaveCopy(node, volume string) bool {
 		return false
 	}
 	p := localvolume.PlacementOf(&pv)
-	host := access.HostLabel(node)
-	former := slices.ContainsFunc(p.Former, func(f localvolume.Former) bool { return f.Node == host })
-	return receives(p, node) || former || slices.Contains(p.Lost, host)
+	former := slices.ContainsFunc(p.Former, func(f localvolume.Former) bool { return g.IsHost(node, f.Node) })
+	lost := slices.ContainsFunc(p.Lost, func(host string) bool { return g.IsHost(node, host) })
+	return g.receives(p, node) || former || lost
 }
 
 // ReceivesClaim reports whether the node receives copies of a PVC's volume.
@@ -41,7 +39,7 @@ func (g graph) ReceivesClaim(node, namespace, name string) bool {
 	view := g.store.View()
 	var pv corev1.PersistentVolume
 	return stored(view, "persistentvolumes", "", volumeOf(view, namespace, name), &pv) &&
-		boundTo(&pv, namespace, name) && receives(localvolume.PlacementOf(&pv), node)
+		boundTo(&pv, namespace, name) && g.receives(localvolume.PlacementOf(&pv), node)
 }
 
 // restrictedReceiver allows a node that only has a copy of a PVC's volume to report on that copy.

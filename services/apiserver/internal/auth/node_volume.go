@@ -30,6 +30,9 @@ func (a *Authorizer) nodeVolumes(r Request) (bool, string) {
 	node := r.User.NodeName()
 	switch r.Verb {
 	case "list", "watch":
+		if why := a.lacksHost(node); why != "" {
+			return false, why
+		}
 		if r.Fields != nil {
 			if host, ok := r.Fields.RequiresExactMatch(volumebinding.HostField); ok && host == access.HostLabel(node) {
 				return true, ""
@@ -48,9 +51,17 @@ func (a *Authorizer) nodeVolumes(r Request) (bool, string) {
 	return a.nodeGets(r)
 }
 
+// lacksHost returns why a node can have no local volumes, or "".
+func (a *Authorizer) lacksHost(node string) string {
+	if host := access.HostLabel(node); !a.graph.IsHost(node, host) {
+		return fmt.Sprintf("local volumes on the host %q belong to the oldest Node whose name is shortened to that, which is not %q", host, node)
+	}
+	return ""
+}
+
 // restrictedVolume allows a node only to record where a volume's data is, that the data is complete, lost or
 // deleted, and that the node runs without a lease.
-func restrictedVolume(node string, old, obj metav1.Object) string {
+func (a *Authorizer) restrictedVolume(node string, old, obj metav1.Object) string {
 	was, _ := old.(*corev1.PersistentVolume)
 	now, _ := obj.(*corev1.PersistentVolume)
 	if was == nil || now == nil {
@@ -58,7 +69,7 @@ func restrictedVolume(node string, old, obj metav1.Object) string {
 	}
 	// The request may have been authorized before a promotion. A former primary that could still disarm the
 	// volume would lift its fence.
-	if volumebinding.LocalHost(was) != access.HostLabel(node) {
+	if !a.graph.IsHost(node, volumebinding.LocalHost(was)) {
 		return unrelated(node)
 	}
 	if slices.Contains(now.Finalizers, volumebinding.LocalData) && !slices.Contains(was.Finalizers, volumebinding.LocalData) {
@@ -95,7 +106,7 @@ func (a *Authorizer) nodeCapacity(r Request) (bool, string) {
 }
 
 // restrictedCapacity prevents a node from publishing capacity for other nodes.
-func restrictedCapacity(node string, obj metav1.Object) string {
+func (a *Authorizer) restrictedCapacity(node string, obj metav1.Object) string {
 	capacity, _ := obj.(*storagev1.CSIStorageCapacity)
 	if capacity == nil {
 		return ""
@@ -104,5 +115,5 @@ func restrictedCapacity(node string, obj metav1.Object) string {
 	if capacity.Name != volumebinding.CapacityName(node) || !equality.Semantic.DeepEqual(capacity.NodeTopology, own) {
 		return fmt.Sprintf("node %q can only publish its own storage capacity, named %s", node, volumebinding.CapacityName(node))
 	}
-	return ""
+	return a.lacksHost(node)
 }

@@ -90,7 +90,7 @@ func (a *Authorizer) restrictNodeWrite(r Request, old, obj metav1.Object) string
 		if r.Verb == "delete" && was != nil && r.Name == node {
 			return restrictedDeletion(node, was)
 		}
-		return restrictedNode(node, r.Name, was, now)
+		return cmp.Or(restrictedNode(node, r.Name, was, now), a.restrictedHostname(node, was, now))
 	case "events", "events.events.k8s.io":
 		for _, o := range []metav1.Object{old, obj} {
 			if event, ok := o.(*corev1.Event); ok && event != nil && event.Source.Host != node {
@@ -112,9 +112,9 @@ func (a *Authorizer) restrictNodeWrite(r Request, old, obj metav1.Object) string
 	case "persistentvolumeclaims":
 		return cmp.Or(restrictedClaim(r, node, old, obj), a.restrictedReceiver(r, node, old, obj))
 	case "persistentvolumes":
-		return restrictedVolume(node, old, obj)
+		return a.restrictedVolume(node, old, obj)
 	case "csistoragecapacities.storage.k8s.io":
-		return restrictedCapacity(node, obj)
+		return a.restrictedCapacity(node, obj)
 	}
 	return ""
 }

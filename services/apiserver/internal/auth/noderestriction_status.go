@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
 )
 
 // nodePodStatus allows a node to update the status of its pods, but not their labels, which selectors depend
@@ -96,6 +98,21 @@ func restrictedNode(node, name string, was, now *corev1.Node) string {
 	}
 	if labels := reservedChanges(was.Labels, now.Labels); len(labels) > 0 {
 		return "is not allowed to modify labels: " + strings.Join(labels, ", ")
+	}
+	return ""
+}
+
+// restrictedHostname prevents a node from attracting the pods that select another node by its hostname label.
+func (a *Authorizer) restrictedHostname(node string, was, now *corev1.Node) string {
+	if now == nil {
+		return ""
+	}
+	host := now.Labels[corev1.LabelHostname]
+	if host == access.HostLabel(node) || was != nil && was.Labels[corev1.LabelHostname] == host {
+		return ""
+	}
+	if owner := enrollment.HostOwner(a.store.View(), host); owner != "" {
+		return fmt.Sprintf("node %q is not allowed to take the label %s of node %q", node, corev1.LabelHostname, owner)
 	}
 	return ""
 }

@@ -57,7 +57,13 @@ func (s *Service) claimNode(view state.View, r *clusterv1.JoinRequest, t token, 
 	case !record.Revoked && s.alive(name):
 		return status.Errorf(codes.AlreadyExists, "node %q is in the cluster and alive: choose another --name, or stop its agent if this machine replaces it", name)
 	}
-	if previous, generation, ok := s.proven(view, r, *record); ok {
+	previous, generation, proven := s.proven(view, r, *record)
+	// A registered node keeps its certificate, so that its pods are managed. Authorization denies it the rival's volumes.
+	if rival := enrollment.Rival(view, name); rival != "" && !(proven && enrollment.NodeExists(view, name)) {
+		return status.Errorf(codes.AlreadyExists, "node %q would have the same hostname label as node %q, because labels are cut to 63 characters: "+
+			"choose a --name that differs earlier", name, rival)
+	}
+	if proven {
 		record.Generation, record.Keys, record.Revoked = generation, []string{previous, key}, false
 		return nil
 	}

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -123,4 +125,30 @@ func TestARemovedServerCannotDisplaceItsSuccessor(t *testing.T) {
 	if status.Code(err) != codes.AlreadyExists {
 		t.Errorf("the removed server adds itself: %v", err)
 	}
+}
+
+func TestAJoinNeedsAnUnusedHostnameLabel(t *testing.T) {
+	f, long := withNode(t, 3), strings.Repeat("a", 63)
+	joins := func(name string, want bool) {
+		t.Helper()
+		_, err := join.Join(t.Context(), join.Request{Token: f.token(t), Role: node, Name: name})
+		if (err == nil) != want || err != nil && !strings.Contains(err.Error(), "same hostname label") {
+			t.Errorf("join as %s: %v", name, err)
+		}
+	}
+	joins("n1"+strings.Repeat("-", 62)+"b", false)
+	joins("n1-b", true)
+	joins(long+"1", true)
+	registration := &storev1.Key{Resource: "nodes", Name: long + "1"}
+	f.apply(t, &storev1.Operation{Key: registration, Action: storev1.Action_ACTION_PUT})
+	joins(long+"2", false)
+	joins(long, false)
+
+	volume := &storev1.Key{Resource: "persistentvolumes", Name: "pv"}
+	f.apply(t, &storev1.Operation{Key: volume, Action: storev1.Action_ACTION_PUT, Index: []string{volumebinding.HostField + "=" + long}})
+	f.apply(t, &storev1.Operation{Key: registration, Action: storev1.Action_ACTION_DELETE})
+	joins(long+"2", false)
+	joins(long+"1", true)
+	f.apply(t, &storev1.Operation{Key: volume, Action: storev1.Action_ACTION_DELETE})
+	joins(long+"2", true)
 }

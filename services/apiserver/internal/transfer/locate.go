@@ -2,13 +2,13 @@ package transfer
 
 import (
 	"context"
-	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/access"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -53,15 +53,15 @@ func (s *Service) locate(ctx context.Context, claim *claim) (at location, err er
 	if err != nil {
 		return at, err
 	}
-	i := slices.IndexFunc(nodes, func(n *corev1.Node) bool { return n.Labels[corev1.LabelHostname] == host })
-	if i < 0 {
+	node := access.HostOwner(host, nodes)
+	if node == nil {
 		return at, rejection("the volume is on node %s, which no longer exists: `muster volume ls` shows its standby and its last backup", host)
 	}
 	namespace, err := read(ctx, s, &corev1.Namespace{}, "", claim.Namespace)
 	if err != nil {
 		return at, err
 	}
-	return location{nodes[i], &transferv1.Volume{
+	return location{node, &transferv1.Volume{
 		Name: pv.Name, Uid: string(pv.UID), ClaimUid: string(claim.UID), PodSecurity: admission.EnforcedLevel(namespace),
 	}}, nil
 }

@@ -136,7 +136,8 @@ func (c *cluster) NodeOf(volume *corev1.PersistentVolume) (exists, ready bool) {
 			return false, false
 		}
 		c.hosts = map[string]bool{}
-		for _, node := range nodes {
+		slices.SortFunc(nodes, access.CompareSeniority)
+		for _, node := range slices.Backward(nodes) { // A host's owner comes last.
 			c.hosts[access.HostLabel(node.GetName())] = plan.HasCondition(node, "Ready")
 		}
 	}

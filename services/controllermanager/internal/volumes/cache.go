@@ -2,9 +2,6 @@
 package volumes
 
 import (
-	"slices"
-	"strings"
-
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	volumehelper "k8s.io/component-helpers/storage/volume"
@@ -63,7 +60,7 @@ func NewCache(caches *controller.Caches) Cache {
 		}
 		return inNamespace(claim.Namespace, volumebinding.SourceSnapshot(claim))
 	})
-	c.nodes.AddIndex(hostIndex, func(n *corev1.Node) []string { return nonEmpty(n.Labels[corev1.LabelHostname]) })
+	c.nodes.AddIndex(hostIndex, func(n *corev1.Node) []string { return []string{access.HostLabel(n.Name)} })
 	c.capacity.AddIndex(hostIndex, func(r *storagev1.CSIStorageCapacity) []string {
 		if r.StorageClassName != volumebinding.LocalClass || r.NodeTopology == nil {
 			return nil
@@ -138,16 +135,9 @@ func (c Cache) On(host string) []*corev1.PersistentVolume {
 // HasHost reports whether any node has the host name.
 func (c Cache) HasHost(host string) bool { return len(c.nodes.ByIndex(hostIndex, host)) > 0 }
 
-// NodeOf returns the node of a hostname label, or nil. The label must match the node's name, because a node can
-// change its labels. Of several nodes with long names, NodeOf prefers one that is Ready.
-func (c Cache) NodeOf(host string) (found *corev1.Node) {
-	nodes := slices.SortedFunc(slices.Values(c.nodes.ByIndex(hostIndex, host)), func(a, b *corev1.Node) int { return strings.Compare(a.Name, b.Name) })
-	for _, node := range nodes {
-		if access.HostLabel(node.Name) == host && (found == nil || !ready(found)) {
-			found = node
-		}
-	}
-	return found
+// NodeOf returns the node that a host refers to, or nil.
+func (c Cache) NodeOf(host string) *corev1.Node {
+	return access.HostOwner(host, c.nodes.ByIndex(hostIndex, host))
 }
 
 // Available returns the unallocated capacity of a host's local storage. Standbys and the targets of moves
@@ -164,11 +154,12 @@ func (c Cache) Available(host string) int64 {
 	return volumebinding.LocalAvailable(report, allocated)
 }
 
-// Nodes returns the nodes on which local volumes can be provisioned.
+// Nodes returns the nodes on which local volumes can be provisioned. Each one's hostname label is its host.
 func (c Cache) Nodes() []*corev1.Node {
 	var out []*corev1.Node
 	for _, n := range c.nodes.List() {
-		if n.Labels[corev1.LabelHostname] != "" && !n.Spec.Unschedulable && ready(n) {
+		owner := c.NodeOf(n.Labels[corev1.LabelHostname])
+		if owner != nil && owner.Name == n.Name && !n.Spec.Unschedulable && ready(n) {
 			out = append(out, n)
 		}
 	}

@@ -81,7 +81,7 @@ func (c *Claims) choose(node *corev1.Node) string {
 		return reasonOldAgent
 	}
 	for _, v := range c.bound {
-		if c.culprit = v.Name; volumehelper.CheckNodeAffinity(v, node.Labels) != nil {
+		if c.culprit = v.Name; c.volumeCache.isElsewhere(v, node) || volumehelper.CheckNodeAffinity(v, node.Labels) != nil {
 			return reasonAffinity
 		}
 		if !inZone(v, node) {
@@ -98,8 +98,8 @@ func (c *Claims) choose(node *corev1.Node) string {
 			if err != nil {
 				return reasonNone // Validation rejects invalid selectors.
 			}
-			if o.chosen = v; v != nil {
-				if chosen == nil {
+			if v != nil && !c.volumeCache.isElsewhere(v, node) {
+				if o.chosen = v; chosen == nil {
 					chosen = map[string]*corev1.PersistentVolume{}
 				}
 				chosen[v.Name] = v
@@ -132,7 +132,7 @@ func (b *Cache) provisions(o *unbound, node *corev1.Node, size *int64) string {
 	}
 	wanted := volumebinding.Size(o.claim.Spec.Resources.Requests)
 	if o.class.Provisioner == volumebinding.LocalProvisioner {
-		if node.Labels[corev1.LabelHostname] == "" {
+		if !b.isHost(node, node.Labels[corev1.LabelHostname]) {
 			return reasonNone
 		}
 		if volumebinding.NeedsVolumeData(o.claim, o.class) && !hasVolumeData(node) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/csimigration"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/access"
 )
 
 // key is a claim's namespace and name.
@@ -31,10 +32,12 @@ type Cache struct {
 	free map[string]map[string]*corev1.PersistentVolume
 	// allocated is the total size of each node's local volumes and standbys, by hostname.
 	allocated map[string]int64
-	classes   map[string]*storagev1.StorageClass
-	drivers   map[string]*storagev1.CSIDriver
-	reports   reports
-	users     map[key]int // the number of assigned pods that use each PVC
+	// hosts has the nodes by the hostname label of their names.
+	hosts   map[string][]*corev1.Node
+	classes map[string]*storagev1.StorageClass
+	drivers map[string]*storagev1.CSIDriver
+	reports reports
+	users   map[key]int // the number of assigned pods that use each PVC
 	// usedOn counts those pods by node.
 	usedOn  map[key]map[string]int
 	assumed map[types.UID][]Binding
@@ -52,7 +55,7 @@ type Cache struct {
 func NewCache() *Cache {
 	return &Cache{
 		claims: map[key]*corev1.PersistentVolumeClaim{}, volumes: map[string]*corev1.PersistentVolume{},
-		free: map[string]map[string]*corev1.PersistentVolume{}, allocated: map[string]int64{},
+		free: map[string]map[string]*corev1.PersistentVolume{}, allocated: map[string]int64{}, hosts: map[string][]*corev1.Node{},
 		classes: map[string]*storagev1.StorageClass{}, drivers: map[string]*storagev1.CSIDriver{}, reports: newReports(),
 		users: map[key]int{}, usedOn: map[key]map[string]int{}, assumed: map[types.UID][]Binding{}, pending: map[key]types.UID{},
 		rejected: map[key]map[string]int{}, translated: map[string]*corev1.PersistentVolume{}, csiNodes: map[string]*storagev1.CSINode{},
@@ -121,6 +124,29 @@ func (b *Cache) allocate(volume *corev1.PersistentVolume, sign int64) {
 			delete(b.allocated, host)
 		}
 	}
+}
+
+// SetNode records a Node, or its deletion if node is nil.
+func (b *Cache) SetNode(name string, node *corev1.Node) {
+	host := access.HostLabel(name)
+	b.hosts[host] = slices.DeleteFunc(b.hosts[host], func(n *corev1.Node) bool { return n.Name == name })
+	if node != nil {
+		b.hosts[host] = append(b.hosts[host], node)
+	} else if len(b.hosts[host]) == 0 {
+		delete(b.hosts, host)
+	}
+}
+
+// isHost reports whether a local volume's host refers to the node. The node's label does not prove that.
+func (b *Cache) isHost(node *corev1.Node, host string) bool {
+	rivals := b.hosts[host]
+	return access.HostLabel(node.Name) == host && (len(rivals) < 2 || access.HostOwner(host, rivals).Name == node.Name)
+}
+
+// isElsewhere reports whether a volume is a local volume of another node.
+func (b *Cache) isElsewhere(volume *corev1.PersistentVolume, node *corev1.Node) bool {
+	host := volumebinding.LocalHost(volume)
+	return host != "" && !b.isHost(node, host)
 }
 
 // SetClass records a StorageClass change.

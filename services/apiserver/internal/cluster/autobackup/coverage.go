@@ -12,10 +12,10 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/internal/security/access"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
+	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -70,7 +70,11 @@ func volumesIn(view state.View) (volumes []volume) {
 	awaited := restore.Awaited(view)
 	nodes := map[string]*corev1.Node{}
 	// A node can change its labels, and the node of a volume gets the key of the volume's repository.
-	each(view, "nodes", func(n *corev1.Node) { nodes[access.HostLabel(n.Name)] = n })
+	each(view, "nodes", func(n *corev1.Node) {
+		if host, own := enrollment.HostOf(view, n.Name); own {
+			nodes[host] = n
+		}
+	})
 	ephemeral := map[string]bool{} // by the names of the PVC and its volume
 	each(view, "persistentvolumeclaims", func(c *corev1.PersistentVolumeClaim) {
 		if owner := metav1.GetControllerOfNoCopy(c); owner != nil && owner.APIVersion == "v1" && owner.Kind == "Pod" {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -155,15 +155,7 @@ func locate(view state.View, r request) (s step, original bool) {
 
 // nodeOf returns the node with a hostname label, or nil.
 func nodeOf(view state.View, host string) *corev1.Node {
-	if node := get[corev1.Node](view, "nodes", "", host); node != nil || host == "" {
-		return node
-	}
-	for e := range view.List("nodes", "") {
-		if access.HostLabel(e.Key.Name) == host {
-			return get[corev1.Node](view, "nodes", "", e.Key.Name)
-		}
-	}
-	return nil
+	return get[corev1.Node](view, "nodes", "", enrollment.HostOwner(view, host))
 }
 
 func ready(node *corev1.Node) bool {

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -27,12 +28,16 @@ func (e waitError) Error() string { return string(e) }
 func (s *Service) search(ctx context.Context, view state.View, r request, j *job, at step) error {
 	var found []string
 	for node := range list[corev1.Node](view, "nodes", "") {
+		host, own := enrollment.HostOf(view, node.Name)
+		if !own {
+			continue
+		}
 		has, err := s.received(ctx, r, node, at.volume)
 		if err != nil {
 			return err
 		}
 		if has {
-			found = append(found, access.HostLabel(node.Name))
+			found = append(found, host)
 		}
 	}
 	switch {

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 
+	"github.com/musterhq/muster/internal/security/access"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
@@ -25,7 +26,43 @@ func (s *scan) nodes() {
 			s.troubled[node.Name], s.lost = s.report(p), append(s.lost, node)
 		}
 	}
+	s.nameCollisions()
 }
+
+// nameCollisions reports the nodes that have the hostname label of an older node. Only a shortened name can collide.
+func (s *scan) nameCollisions() {
+	s.shortened = map[string][]*corev1.Node{}
+	for item := range s.source.Items(nodes.resource, "") {
+		name := item.Summary().Name
+		if host := access.HostLabel(name); host != name {
+			s.shortened[host] = append(s.shortened[host], as[corev1.Node](item.Object()))
+		}
+	}
+	for host := range s.shortened {
+		owner := s.hostOwner(host)
+		for _, node := range s.withHost(host) {
+			if node.Name == owner.Name {
+				continue
+			}
+			s.report(&problem{cause: "NodeNameCollision", subject: nodes.of(node), since: node.CreationTimestamp.Time,
+				title: "Node " + node.Name + " has the hostname label of another node",
+				explanation: "Labels are cut to 63 characters. The local volumes of that label belong to the older node " + owner.Name +
+					", so this node can have none.",
+				next:    "Revoke the node if you do not know the machine. Otherwise drain it, and join it again with a shorter --name.",
+				command: nodes.of(node).describe()})
+		}
+	}
+}
+
+// withHost returns the nodes whose names have a hostname label.
+func (s *scan) withHost(host string) []*corev1.Node {
+	if node, _ := get[corev1.Node](s, ref{kind: nodes, name: host}); node != nil {
+		return append([]*corev1.Node{node}, s.shortened[host]...)
+	}
+	return s.shortened[host]
+}
+
+func (s *scan) hostOwner(host string) *corev1.Node { return access.HostOwner(host, s.withHost(host)) }
 
 func (s *scan) nodeProblem(node *corev1.Node) (found *problem) {
 	scarce := map[corev1.NodeConditionType]string{corev1.NodeMemoryPressure: "memory", corev1.NodeDiskPressure: "disk space", corev1.NodePIDPressure: "process IDs"}

@@ -92,6 +92,8 @@ type scan struct {
 	// troubled has the problem of each node, by name. lost are the nodes that have a problem.
 	troubled map[string]*problem
 	lost     []*corev1.Node
+	// shortened has the nodes whose names are longer than their hostname label, by that label.
+	shortened map[string][]*corev1.Node
 	// spaces has the pods by namespace.
 	spaces map[string]*space
 	// users has the pods by namespace and PVC, for the namespaces that have a deleted PVC.

@@ -116,19 +116,14 @@ func (s *scan) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.Persist
 
 // hostDown reports whether the node with a hostname label is not ready or has been deleted, and since when.
 func (s *scan) hostDown(host string) (bool, time.Time) {
-	if i := slices.IndexFunc(s.lost, func(n *corev1.Node) bool { return n.Labels[corev1.LabelHostname] == host }); i >= 0 {
-		p := s.troubled[s.lost[i].Name]
+	node := s.hostOwner(host)
+	if node == nil {
+		return s.source.MayList(nodes.resource, ""), time.Time{}
+	}
+	if p := s.troubled[node.Name]; p != nil {
 		return p.cause == nodeNotReady, p.since
 	}
-	if _, missing := get[corev1.Node](s, ref{kind: nodes, name: host}); !missing {
-		return false, time.Time{}
-	}
-	for node := range each[corev1.Node](s, nodes, "") { // A long name differs from its label.
-		if node.Labels[corev1.LabelHostname] == host {
-			return false, time.Time{}
-		}
-	}
-	return true, time.Time{}
+	return false, time.Time{}
 }
 
 // blameVolumes adds the PVCs whose backup has failed to the problem of a destination.

@@ -250,3 +250,15 @@ func TestServicesAndRoutes(t *testing.T) {
 		"APIService without pods": {list{api, web, pod("web-1", "", onNode, crashed("exitCode: 1"))}, list{"FAILING CrashLoop deployments.apps/web [Service/web APIService/v1.a.io Pod/web-1]"}},
 	}.run(t)
 }
+
+func TestNodeNameCollisions(t *testing.T) {
+	long := "a" + strings.Repeat("-", 63)
+	node := func(name, age string) string {
+		return "v1 Node /" + name + " meta: {creationTimestamp: @" + age + "}, status: {conditions: [{type: Ready, status: 'True'}]}"
+	}
+	rules{
+		"alone":       {list{node(long+"b", "1h"), node("b", "1h")}, nil},
+		"newer long":  {list{node("a", "2h"), node(long+"b", "1h")}, list{"DEGRADED NodeNameCollision nodes/" + long + "b … the older node a,"}},
+		"newer short": {list{node("a", "1h"), node(long+"b", "2h")}, list{"DEGRADED NodeNameCollision nodes/a … the older node " + long + "b,"}},
+	}.run(t)
+}
