@@ -31,7 +31,7 @@ var services = []struct{ unit, command string }{{"muster", "start"}, {"muster-se
 
 // referencePages returns the generated pages by file name.
 func referencePages() map[string]string {
-	return map[string]string{"commands.md": commandsPage(), "configuration.md": configurationPage()}
+	return map[string]string{"commands.md": commandsPage(), "configuration.md": configurationPage(), "annotations.md": annotationsPage()}
 }
 
 func writeReference(dir string) error {

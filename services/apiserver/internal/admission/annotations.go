@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -28,9 +29,6 @@ const maxAnnotationErrors = 20
 func checkAnnotations(r *Request) error {
 	if isGenerated(r.Object) {
 		return nil
-	}
-	if _, isPod := r.Object.(*corev1.Pod); !isPod && podsleep.Enabled(r.Object.GetAnnotations()) && (r.Old == nil || !podsleep.Enabled(r.Old.GetAnnotations())) {
-		r.Warn(fmt.Sprintf("%s has no effect here: move it to %s", rollout.Path(podsleep.Annotation), templateAnnotations(r.Object)))
 	}
 	errs := annotationErrors(r.Kind, r.Object)
 	if len(errs) > 0 && r.Old != nil {
@@ -56,15 +54,14 @@ func isGenerated(obj registry.Object) bool {
 	return false
 }
 
-func templateAnnotations(obj registry.Object) *field.Path {
-	spec := field.NewPath("spec")
+func templatePath(obj registry.Object) *field.Path {
 	switch obj.(type) {
 	case *corev1.PodTemplate:
-		return field.NewPath("template", "metadata", "annotations")
+		return field.NewPath("template")
 	case *batchv1.CronJob:
-		spec = spec.Child("jobTemplate", "spec")
+		return field.NewPath("spec", "jobTemplate", "spec", "template")
 	}
-	return spec.Child("template", "metadata", "annotations")
+	return field.NewPath("spec", "template")
 }
 
 func annotationErrors(k *registry.Kind, obj registry.Object) (errs field.ErrorList) {
@@ -84,7 +81,7 @@ func annotationErrors(k *registry.Kind, obj registry.Object) (errs field.ErrorLi
 	if template == nil || len(template.Annotations) == 0 {
 		return errs
 	}
-	path := templateAnnotations(obj)
+	path := templatePath(obj).Child("metadata", "annotations")
 	for _, key := range workloadKeys(template.Annotations) {
 		errs = append(errs, field.Forbidden(path.Key(key), "belongs in metadata.annotations of a Deployment, DaemonSet or StatefulSet, not in the pod template"))
 	}
@@ -155,37 +152,8 @@ func queryProblem(query string) string {
 
 // suggest names the known annotation that is closest to key, or all of them if none is close.
 func suggest(key string, known []string) string {
-	best, least := "", 4
-	for _, candidate := range known {
-		distance := editDistance(key, candidate)
-		if option := strings.TrimPrefix(key, rollout.StrategyAnnotation); len(option) > 3 && strings.Contains(candidate, option) {
-			distance = min(distance, 3) // A word is missing, as in rollout-header.
-		}
-		if distance < least {
-			best, least = candidate, distance
-		}
+	if best := metakey.Closest(key, known); best != "" {
+		return "did you mean " + best + "?"
 	}
-	if best == "" {
-		return "the known annotations are " + strings.Join(slices.Sorted(slices.Values(known)), ", ")
-	}
-	return "did you mean " + best + "?"
-}
-
-// editDistance returns the Levenshtein distance. Validation has limited keys to 317 bytes.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0]++
-		for j := range len(b) {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
+	return "the known annotations are " + strings.Join(slices.Sorted(slices.Values(known)), ", ")
 }

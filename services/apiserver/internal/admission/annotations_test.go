@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -68,7 +69,48 @@ func TestChangedAnnotationsAreChecked(t *testing.T) {
 	}
 }
 
-func TestMisplacedSleepAnnotationWarns(t *testing.T) {
-	expect(t, admit(t, stored(t, namespace("")), annotated(t, "deployment", "annotations: {~sleep-after: 1m}", ""), nil),
-		outcome{warnings: []string{"metadata.annotations[muster.io/sleep-after] has no effect here: move it to spec.template.metadata.annotations"}})
+func TestKeysWithoutAnEffectWarn(t *testing.T) {
+	const (
+		claim    = "set it on the PersistentVolume, or use a StorageClass with the parameter "
+		scraped  = `prometheus.io/scrape: "true", prometheus.io/port: "80"`
+		template = "move it to spec.template.metadata.annotations"
+	)
+	for _, c := range []struct{ kind, meta, spec, want string }{
+		{"deployment", "annotations: {~sleep-after: 1m}", "", "metadata.annotations[muster.io/sleep-after] has no effect here: " + template},
+		{"deployment", "annotations: {~record-metrics: a}", "", template},
+		{"deployment", "annotations: {~Rollout: canary}", "", "is unknown: did you mean muster.io/rollout?"},
+		{"deployment", "annotations: {~restart-on-changes: x}", "", "did you mean muster.io/restart-on-change?"},
+		{"deployment", "annotations: {~sleep: 1m}", "", "did you mean muster.io/sleep-after? If so, " + template},
+		{"deployment", "annotations: {muster.dev/rollout: canary}", "", "did you mean muster.io/rollout?"},
+		{"deployment", "annotations: {muster.io.rollout: canary}", "", "did you mean muster.io/rollout?"},
+		{"deployment", "annotations: {~colour: red}", "", "is unknown, and has no effect"},
+		{"deployment", "labels: {~rollout: canary}", "", "metadata.labels[muster.io/rollout] has no effect here: move it to metadata.annotations"},
+		{"deployment", "annotations: {~rollout: canary, ~rollout-state: x, muster.example.com/team: a}, labels: {muster: a}", "", ""},
+		{"deployment", "", "template: {metadata: {annotations: {~sleepAfter: 1m}}}", "did you mean muster.io/sleep-after?"},
+		{"deployment", "", "template: {metadata: {annotations: {~record-metrics: a}}}", "the pod has no metrics endpoint"},
+		{"deployment", "", `template: {metadata: {annotations: {~record-metrics: "a, b", ` + scraped + "}}}", ""},
+		{"deployment", "", `template: {metadata: {annotations: {~record-metrics: "http_*", ` + scraped + "}}}", `"http_*" is not recorded`},
+		{"replicaset", "annotations: {~rollout: canary}", "", ""},
+		{"statefulset", "", "volumeClaimTemplates: [{metadata: {annotations: {~standby: x}}}]", "volumeClaimTemplates[0].metadata"},
+		{"cronjob", "", "jobTemplate: {metadata: {annotations: {~sleep-after: 1m}}}", "move it to spec.jobTemplate.spec.template.metadata"},
+		{"pod", "", "volumes: [{name: a, ephemeral: {volumeClaimTemplate: {metadata: {annotations: {~backup: x}}, spec: {}}}}]", claim + "backup"},
+		{"persistentvolumeclaim", "annotations: {~standby: x}", "", claim + "standby"},
+		{"persistentvolumeclaim", "annotations: {~standbyInterval: x}", "", claim + "standbyInterval"},
+		{"persistentvolumeclaim", "annotations: {~move-to: x}", "", "Muster writes this annotation on the PersistentVolume"},
+		{"persistentvolume", "annotations: {~failover: automatic}", "", "has no effect without the annotation muster.io/standby"},
+		{"persistentvolume", `annotations: {~failover: automatic, ~standby: "true"}`, "", ""},
+		{"service", "annotations: {~health-check-interval: 1s}", "", "muster.io/health-check-path is required"},
+		{"service", "annotations: {~healthcheck-path: /}", "", "did you mean muster.io/health-check-path?"},
+		{"ingress", "annotations: {~health-check-path: /}", "", "set it on the Service"},
+		{"ingress", "annotations: {~share-hosts-with: a b}", "", `"a b" is not a namespace`},
+		{"node", `annotations: {~ingress: "true"}`, "", "move it to metadata.labels"},
+		{"node", `labels: {~ingress: "True"}`, "", "use true or false"},
+	} {
+		obj := annotated(t, c.kind, c.meta, c.spec)
+		kind, _ := kinds.Of(obj)
+		got := admission.KeyWarnings(kind, obj)
+		if c.want == "" && got != nil || c.want != "" && (len(got) != 1 || !strings.Contains(got[0], c.want)) {
+			t.Errorf("%s {%s} {%s}: got %q, want %q", c.kind, c.meta, c.spec, got, c.want)
+		}
+	}
 }

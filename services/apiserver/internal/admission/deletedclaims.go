@@ -24,8 +24,8 @@ const (
 // maxHeld limits the PVCs that the warnings of one request name.
 const maxHeld = 10
 
-// GuardsData reports whether GuardData applies to a user's requests. Controllers and nodes act as in Kubernetes.
-func GuardsData(user access.User) bool {
+// ActsForUser reports whether GuardData and KeyWarnings apply to a caller. Controllers and nodes act as in Kubernetes.
+func ActsForUser(user access.User) bool {
 	role := user.Role()
 	return role != accessv1.Role_ROLE_CONTROLLER_MANAGER && role != accessv1.Role_ROLE_SCHEDULER && role != accessv1.Role_ROLE_NODE
 }

@@ -117,7 +117,7 @@ func (s *Service) admitOperation(ctx context.Context, p *plan, op admission.Oper
 // guardData protects the data of deleted PVCs from the update or deletion of old. options are those of a deletion.
 func guardData(ctx context.Context, p *plan, t Target, obj, old registry.Object, options *metav1.DeleteOptions) error {
 	user, _ := access.UserFrom(ctx)
-	if !admission.GuardsData(user) {
+	if !admission.ActsForUser(user) {
 		return nil
 	}
 	r := admission.Request{

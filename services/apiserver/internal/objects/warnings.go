@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -48,7 +50,7 @@ func warner(ctx context.Context) func(string) {
 // warnCreated sends the client the kind's warnings about a new object.
 func warnCreated(ctx context.Context, k *registry.Kind, obj registry.Object) {
 	emit(ctx, k.CreateWarnings, obj)
-	emit(ctx, k.Warnings, obj)
+	warnAlways(ctx, k, obj)
 }
 
 // warnChanged sends the client the kind's warnings about an updated object. They include creation warnings
@@ -60,7 +62,15 @@ func warnChanged(ctx context.Context, k *registry.Kind, obj, old registry.Object
 			return slices.DeleteFunc(k.CreateWarnings(obj), func(text string) bool { return slices.Contains(before, text) })
 		}, obj)
 	}
+	warnAlways(ctx, k, obj)
+}
+
+// warnAlways sends the warnings that are repeated with every write. Components only copy the annotations of users.
+func warnAlways(ctx context.Context, k *registry.Kind, obj registry.Object) {
 	emit(ctx, k.Warnings, obj)
+	if user, _ := access.UserFrom(ctx); admission.ActsForUser(user) {
+		emit(ctx, func(obj registry.Object) []string { return admission.KeyWarnings(k, obj) }, obj)
+	}
 }
 
 func emit(ctx context.Context, about func(registry.Object) []string, obj registry.Object) {

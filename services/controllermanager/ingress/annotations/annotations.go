@@ -15,13 +15,14 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/metakey"
 )
 
 const (
 	// Prefix is the prefix of ingress-nginx's annotations.
 	Prefix = "nginx.ingress.kubernetes.io/"
 	// ShareHosts lists the namespaces whose Ingresses may add paths to the hosts of this one; * is all.
-	ShareHosts = "muster.io/share-hosts-with"
+	ShareHosts = ingressconfig.ShareHostsKey
 )
 
 // Support is the support level of an annotation.
@@ -93,7 +94,7 @@ func Parse(ing *networkingv1.Ingress, objects Objects, nginx bool) *Settings {
 			s.read(a, strings.TrimSpace(ing.Annotations[key]))
 		case ours:
 			s.unknown(key, "is unknown: check its spelling, or remove it")
-		case ingressconfig.IsMusterAnnotation(key):
+		case metakey.InDomain(key):
 			s.own(key)
 		case key == allowHTTP, key == kongProtocols: // ForcesTLS reads these.
 		case ofOthers().MatchString(key), ofProxies().MatchString(key) && guards(key, ing.Annotations[key]):

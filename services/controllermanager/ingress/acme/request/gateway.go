@@ -8,6 +8,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/metakey"
 )
 
 // OfGateway returns a Gateway's certificate requests regardless of its class, or nil if it has no certificate
@@ -30,7 +31,7 @@ func OfListenerSet(s *gatewayv1.ListenerSet) *Requester {
 func ofListeners(a *Requester, listeners []gatewayv1.Listener) *Requester {
 	defaultIssuer, all := a.Object.GetAnnotations()[Key]
 	for _, key := range slices.Sorted(maps.Keys(a.Object.GetAnnotations())) {
-		if ingressconfig.IsMusterAnnotation(key) && key != Key && key != RetryKey {
+		if metakey.InDomain(key) && key != Key && key != RetryKey {
 			a.reject("unknown annotation %s: a %s supports %s and %s", key, a.Kind, Key, RetryKey)
 		}
 	}
