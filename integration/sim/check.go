@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -243,4 +245,16 @@ func (c *Cluster) onceEach(ctx context.Context) error {
 		return fmt.Errorf("pods that no node runs: %v", bound)
 	}
 	return nil
+}
+
+// Connect returns a gRPC connection with an identity to a server's or an agent's port. It is closed when the test ends.
+func (c *Cluster) Connect(id pki.Identity, address string) *grpc.ClientConn {
+	config := c.keyPair(id).PeerTLS(func(pki.Identity) error { return nil }, "h2")
+	conn, err := grpc.NewClient("passthrough:///"+address,
+		grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithContextDialer(c.Net.Dialer(clientHost)))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { _ = conn.Close() })
+	return conn
 }

@@ -1,0 +1,160 @@
+package sim_test
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/musterhq/muster/internal/model/metakey"
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
+	"github.com/musterhq/muster/sdk"
+)
+
+// keyWriters classifies every annotation and label by who may set it on their own objects: a node on its Node, volume
+// or pod, an editor in their namespace, both, or neither. "~" stands for "muster.io/".
+var keyWriters = map[string]string{
+	"editor": `~rollout ~rollout-on-failure ~rollout-steps ~rollout-observe ~rollout-switch-back ~rollout-preview-header
+		~rollout-preview-cookie ~rollout-preview-host ~rollout-max-restarts ~rollout-ready-timeout ~rollout-max-latency ~rollout-query
+		~rollout-request ~rollout-state ~restart-on-change ~restore ~provision-on ~certificate ~certificate-retry ~share-hosts-with
+		~health-check-path ~health-check-interval ~health-check-timeout ~health-check-host ~health-check-ports ~front-of
+		~issuer ~seal ~acme-for ~former-token-sha256 ~routes-of ~routes-by ~front ~applied ~volume ~volume-attachment ~volume-lock`,
+	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~wireguard-key
+		~wireguard-key-proof ~path ~size-limit ~disarmed ~data-lost ~promised upgrade.~order upgrade.~report`,
+	"editor node": `~sleep-after ~record-metrics ~restart-state ~replaces ~agent-versions`,
+	// The role "edit" includes snapshots only with Muster's snapshot API, and never includes EndpointSlices.
+	"": `~backup ~standby ~standby-interval ~failover ~move-on-drain ~placement ~move-to ~promote ~data-source ~restored-from
+		~ingress ~default-storage-class ~default-snapshot-class ~node ~snapshot-batch
+		~snapshot-set ~local-snapshot ~rollout-side ~rollout-traffic ~may-sleep ~external-ips`,
+}
+
+// No intruder can set a key on the victim's objects. On their own objects, they can set the keys above, and a value that
+// names the victim changes nothing of the victim's.
+func TestNoKeyReachesAnothersObjects(t *testing.T) {
+	withTenants(t, func(t *testing.T, c tenants) {
+		c.defineKinds(t)
+		kinds := c.kinds(t)
+		before := c.victimState(t, kinds)
+		for _, key := range metakey.Keys() {
+			if key.Form != metakey.Annotation && key.Form != metakey.Label {
+				continue
+			}
+			if key.On == nil {
+				key.On = []string{"Service"}
+			}
+			writers := map[string]bool{}
+			for _, kind := range key.On {
+				for who := range c.intruders {
+					if c.sets(t, who, key, kinds[kind], "victim") {
+						t.Errorf("%s may set %s on the victim's %s", who, key.Name, kind)
+					}
+					if who != "twin" && c.sets(t, who, key, kinds[kind], "own") {
+						writers[who] = true
+					}
+				}
+			}
+			got := strings.Join(slices.Sorted(maps.Keys(writers)), " ")
+			if !slices.Contains(strings.Fields(keyWriters[got]), strings.Replace(key.Name, "muster.io/", "~", 1)) {
+				t.Errorf("%s can be set by %q on their own objects: if that is safe, classify it so", key.Name, got)
+			}
+		}
+		time.Sleep(20 * time.Second)
+		if after := c.victimState(t, kinds); !maps.Equal(before, after) {
+			t.Errorf("the victim's objects changed from\n%v\nto\n%v", before, after)
+		}
+	})
+}
+
+// sets sets a key on a tenant's object of a kind, and reports whether that passed authorization. The object may be
+// missing, and the value invalid.
+func (c tenants) sets(t *testing.T, who string, key metakey.Key, kind sdk.Kind, tenant string) (allowed bool) {
+	pv := c.volumes[tenant]
+	namespace, name, node := tenant, "x", volumebinding.LocalHost(pv)
+	switch kind.Kind {
+	case "Node":
+		name = node
+	case "PersistentVolume":
+		name = pv.Name
+	case "Namespace":
+		name = tenant
+	case "CSIStorageCapacity":
+		namespace, name = "kube-system", volumebinding.CapacityName(node)
+	}
+	if !kind.Namespaced {
+		namespace = ""
+	}
+	subresources := []string{""}
+	if kind.Kind == "Pod" || kind.Kind == "Node" {
+		subresources = append(subresources, "status")
+	}
+	value := "node1"
+	if key.Form == metakey.Annotation && kind.Namespaced && kind.Kind != "PersistentVolumeClaim" {
+		value = "victim/x"
+	} else if valid, ok := volumeValues[key.Name]; ok {
+		value = valid
+	}
+	patch := fmt.Appendf(nil, `{"metadata":{"%ss":{%q:%q}}}`, key.Form, key.Name, value)
+	for _, subresource := range subresources {
+		_, err := c.objects(c.intruders[who]).Patch(t.Context(), &apiv1.PatchRequest{
+			Key:         &apiv1.ObjectKey{Type: kind.Type, Namespace: namespace, Name: name},
+			Subresource: subresource, Type: apiv1.PatchType_PATCH_TYPE_MERGE, Patch: patch,
+		})
+		switch status.Code(err) {
+		case codes.PermissionDenied:
+		case codes.OK, codes.InvalidArgument, codes.NotFound:
+			allowed = true
+		default:
+			t.Fatalf("%s sets %s on %s: %v", who, key.Name, kind.Kind, err)
+		}
+	}
+	return allowed
+}
+
+// volumeValues are valid, because a PersistentVolume is validated before a node's change of it is authorized.
+var volumeValues = map[string]string{
+	"muster.io/backup": "false", "muster.io/standby": "false", "muster.io/standby-interval": "1h", "muster.io/failover": "manual",
+	"muster.io/move-on-drain": "true", "muster.io/placement": `{"standby":"node1"}`, "muster.io/promote": "0", "muster.io/disarmed": "0",
+	"muster.io/data-source": `{"backup":true}`,
+}
+
+// defineKinds creates minimal CRDs for the kinds in the table that are not built in.
+func (c tenants) defineKinds(t *testing.T) {
+	for _, crd := range [][3]string{
+		{"Gateway", "gateway", "Namespaced"}, {"ListenerSet", "gateway", "Namespaced"},
+		{"VolumeSnapshot", "snapshot", "Namespaced"}, {"VolumeSnapshotContent", "snapshot", "Cluster"},
+	} {
+		group := map[string]string{"gateway": "gateway.networking.k8s.io", "snapshot": "snapshot.storage.k8s.io"}[crd[1]]
+		c.apply(t, fmt.Sprintf(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition,
+ metadata: {name: %[1]ss.%[2]s, annotations: {api-approved.kubernetes.io: unapproved}},
+ spec: {group: %[2]s, scope: %[4]s, names: {plural: %[1]ss, kind: %[3]s},
+  versions: [{name: v0, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`, strings.ToLower(crd[0]), group, crd[0], crd[2]))
+		c.Eventually(time.Minute, func(ctx context.Context) error {
+			_, err := sdk.DynamicOf(c.Client, schema.GroupVersionKind{Group: group, Version: "v0", Kind: crd[0]}).List(ctx, sdk.ListOptions{})
+			return err
+		})
+	}
+}
+
+// victimState returns the metadata of the victim's objects, and where its volume is.
+func (c tenants) victimState(t *testing.T, kinds map[string]sdk.Kind) map[string]string {
+	pv := must(sdk.Get[*corev1.PersistentVolume](t.Context(), c.Client, "", c.volumes["victim"].Name))
+	state := map[string]string{"volume": fmt.Sprint(pv.Annotations, volumebinding.LocalHost(pv))}
+	for name, kind := range kinds {
+		if !kind.Namespaced || kind.Kind == "Event" || !slices.Contains(kind.Verbs, "watch") {
+			continue
+		}
+		for _, o := range must(sdk.MetadataOf(c.Client, kind.Type).List(t.Context(), sdk.ListOptions{Namespace: "victim"})).Items {
+			state[name+"/"+o.Name] = fmt.Sprint(o.UID, o.Generation, o.Labels, o.Annotations)
+		}
+	}
+	return state
+}
