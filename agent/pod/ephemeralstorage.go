@@ -81,10 +81,10 @@ func exceeded(pod *corev1.Pod, used Disk) string {
 // limits by causing one.
 func (w *worker) disk(ctx context.Context, pod *corev1.Pod, all bool) (Disk, error) {
 	if !all {
-		volumes, err := volume.Usage(w.volumesDir(), pod, volume.HasDiskLimit)
+		volumes, err := volume.Usage(ctx, w.volumesDir(), pod, volume.HasDiskLimit)
 		return Disk{Volumes: volumes}, err
 	}
-	volumes, err := volume.Usage(w.volumesDir(), pod, volume.OnNodeDisk)
+	volumes, err := volume.Usage(ctx, w.volumesDir(), pod, volume.OnNodeDisk)
 	layers, layersErr := w.cfg.Runtime.WritableLayers(ctx, w.uid)
 	used := Disk{Layers: layers, Logs: map[string]safedir.Size{}, Volumes: volumes}
 	err = errors.Join(err, layersErr)

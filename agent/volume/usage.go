@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,7 +13,7 @@ import (
 
 // Usage measures the pod's volumes that each selects, by name; dir is as in Make. On error it also returns
 // the partial result.
-func Usage(dir string, pod *corev1.Pod, each func(*corev1.Volume) bool) (map[string]safedir.Size, error) {
+func Usage(ctx context.Context, dir string, pod *corev1.Pod, each func(*corev1.Volume) bool) (map[string]safedir.Size, error) {
 	used := map[string]safedir.Size{}
 	var errs []error
 	for i := range pod.Spec.Volumes {
@@ -20,7 +21,7 @@ func Usage(dir string, pod *corev1.Pod, each func(*corev1.Volume) bool) (map[str
 		if !each(v) {
 			continue
 		}
-		size, err := safedir.Usage(place(dir, v))
+		size, err := safedir.UsageContext(ctx, place(dir, v))
 		if err != nil && !errors.Is(err, os.ErrNotExist) { // It may not have been created yet.
 			errs = append(errs, fmt.Errorf("measure volume %q: %w", v.Name, err))
 		}

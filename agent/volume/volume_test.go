@@ -298,7 +298,7 @@ func TestUsage(t *testing.T) {
 	pod := podWith(corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: &limit}})
 	check := func(large bool, inodes int64) {
 		t.Helper()
-		all, err := volume.Usage(dir, pod, volume.HasDiskLimit)
+		all, err := volume.Usage(t.Context(), dir, pod, volume.HasDiskLimit)
 		if used := all["v"]; err != nil || (used.Bytes > limit.Value()) != large || used.Inodes != inodes {
 			t.Errorf("uses %+v, %v; want more than %v: %t, and %d inodes", all, err, &limit, large, inodes)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/linux/filetree"
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // Backup stores a directory on this machine as a new snapshot, with the Parent, Hostname and Tags of s. It fails
@@ -35,12 +36,14 @@ func (r *Repository) Backup(ctx context.Context, dir string, s Snapshot) (saved 
 // A file is not read if the parent tree, which may be zero, has it with the same inode, size, mtime and ctime.
 // progress is called often, and must not block.
 func (r *Repository) SaveTree(ctx context.Context, dir string, parent ID, progress func(Progress)) (tree ID, err error) {
-	rd, err := r.newReader(ctx)
+	memory := budget.Open(ctx)
+	defer memory.Close()
+	rd, err := r.newReader(ctx, memory)
 	if err != nil {
 		return ID{}, err
 	}
-	b := &backup{reader: rd, links: map[string][]ID{}, zeros: zeroIDs{}, progress: progress}
-	added, err := r.write(ctx, rd.index, func(ctx context.Context, w *writer) error {
+	b := &backup{reader: rd, links: map[string]content{}, zeros: zeroIDs{}, progress: progress}
+	added, err := r.write(ctx, memory, rd.index, func(ctx context.Context, w *writer) error {
 		b.writer = w
 		if err := b.enter(ctx, node{}, parent); err != nil {
 			return err
@@ -53,7 +56,7 @@ func (r *Repository) SaveTree(ctx context.Context, dir string, parent ID, progre
 		if err := b.leave(ctx, 1); err != nil {
 			return err
 		}
-		tree, err = w.put(ctx, treeBlob, b.stack[0].text.finish())
+		tree, err = b.stack[0].listing.save(ctx)
 		return err
 	})
 	if err != nil {
@@ -71,19 +74,27 @@ type backup struct {
 	// stack has the snapshot's top tree, and then the directories from the root to the current entry.
 	stack []directory
 	// links has the content of files that have more names, by their first path.
-	links    map[string][]ID
+	links    map[string]content
 	cutter   cutter
 	zeros    zeroIDs
 	done     Progress
 	progress func(Progress)
+	// open and previous are the weights of the stack's listings and of its previous nodes.
+	open, previous int64
+	// repeated is the sum of the nodes' repeatedBytes.
+	repeated int64
 }
 
 // directory is a directory whose entries are being stored.
 type directory struct {
-	node node
-	text treeText
+	node    node
+	listing listing
+	// weight is that of the listing. below is the largest sum of weights on a path that starts in a subdirectory, which a
+	// restore holds in addition.
+	weight, below int64
 	// previous has the nodes of this directory in the parent snapshot.
-	previous []node
+	previous       []*node
+	previousWeight int64
 }
 
 func (b *backup) advance(files, bytes int64) {
@@ -91,18 +102,58 @@ func (b *backup) advance(files, bytes int64) {
 	b.progress(b.done)
 }
 
-func (b *backup) enter(ctx context.Context, n node, previous ID) (err error) {
-	d := directory{node: n}
+func (b *backup) enter(ctx context.Context, n node, previous ID) error {
+	if last := len(b.stack) - 1; last >= 0 {
+		b.stack[last].listing.pause()
+	}
+	d := directory{node: n, listing: listing{writer: b.writer}}
 	if previous != (ID{}) {
-		if d.previous, err = b.reader.tree(ctx, previous); errors.Is(err, ErrDamaged) {
+		switch err := b.recall(ctx, &d, previous); {
+		case errors.Is(err, ErrDamaged):
 			// The files are read again, and the new snapshot must not depend on this tree or its subtrees.
 			b.writer.distrustTrees.Store(true)
-		} else if err != nil {
+			d.previous = nil
+		case errors.Is(err, budget.ErrExceeded): // The remaining files are read again.
+		case err != nil:
 			return err
 		}
 	}
 	b.stack = append(b.stack, d)
 	return nil
+}
+
+// recall loads the previous nodes of a directory.
+func (b *backup) recall(ctx context.Context, d *directory, tree ID) error {
+	return b.reader.scan(ctx, tree, func(n *node) error {
+		n.Attributes, n.LinkTarget, n.RawLinkTarget = nil, "", nil
+		weight := n.weight()
+		if b.previous+weight > maxOpenBytes/2 {
+			return errOpen
+		}
+		if err := b.reader.memory.Take(weight); err != nil {
+			return err
+		}
+		b.previous += weight
+		d.previous, d.previousWeight = append(d.previous, n), d.previousWeight+weight
+		return nil
+	})
+}
+
+// add appends a node to the listing of the innermost directory.
+func (b *backup) add(n *node, additionalLink bool) error {
+	d, weight := &b.stack[len(b.stack)-1], n.weight()
+	if b.repeated += n.repeatedBytes(additionalLink); b.repeated > maxRepeatedBytes {
+		return errRepeated
+	}
+	if b.open+weight+d.below > maxOpenBytes {
+		return errOpen
+	}
+	if err := b.reader.memory.Take(weight); err != nil {
+		return err
+	}
+	b.open += weight
+	d.weight += weight
+	return d.listing.add(n)
 }
 
 // leave stores directories until depth of them remain.
@@ -111,8 +162,12 @@ func (b *backup) leave(ctx context.Context, depth int) (err error) {
 		last := len(b.stack) - 1
 		d := b.stack[last]
 		b.stack = slices.Delete(b.stack, last, last+1)
-		if d.node.Subtree, err = b.writer.put(ctx, treeBlob, d.text.finish()); err == nil {
-			err = b.stack[last-1].text.add(&d.node)
+		b.open -= d.weight
+		b.previous -= d.previousWeight
+		b.reader.memory.Release(d.weight + d.previousWeight)
+		b.stack[last-1].below = max(b.stack[last-1].below, d.weight+d.below)
+		if d.node.Subtree, err = d.listing.save(ctx); err == nil {
+			err = b.add(&d.node, false)
 		}
 	}
 	return err
@@ -129,8 +184,9 @@ func (b *backup) visit(ctx context.Context, e filetree.Entry, open func() (*os.F
 	b.advance(1, 0)
 	n, d := nodeOf(name, e), &b.stack[depth-1]
 	var old node
-	if i, ok := slices.BinarySearchFunc(d.previous, name, func(n node, name string) int { return strings.Compare(string(n.Name), name) }); ok {
-		old = d.previous[i]
+	byName := func(n *node, name string) int { return strings.Compare(string(n.Name), name) }
+	if i, ok := slices.BinarySearchFunc(d.previous, name, byName); ok {
+		old = *d.previous[i]
 	}
 	switch {
 	case n.Type == dirNode:
@@ -139,7 +195,7 @@ func (b *backup) visit(ctx context.Context, e filetree.Entry, open func() (*os.F
 	case e.LinkTo != "":
 		n.Content = b.links[e.LinkTo]
 	case n.Size == 0:
-		n.Content = []ID{}
+		n.Content = content{}
 	case b.unchanged(&n, &old):
 		n.Content = old.Content
 		b.advance(0, n.Size)
@@ -147,18 +203,19 @@ func (b *backup) visit(ctx context.Context, e filetree.Entry, open func() (*os.F
 		n.Content, err = b.saveFile(ctx, open, n.Size)
 	}
 	if err == nil {
-		err = d.text.add(&n)
+		err = b.add(&n, e.LinkTo != "")
+	}
+	if err == nil && e.HasContent() && e.Links > 1 {
+		b.links[e.Path] = n.Content
+		err = b.reader.memory.Take(int64(keyCost + runCost*len(n.Content)))
 	}
 	if err != nil {
 		return fmt.Errorf("back up %.200q: %w", e.Path, err)
-	}
-	if e.HasContent() && e.Links > 1 {
-		b.links[e.Path] = n.Content
 	}
 	return nil
 }
 
 func (b *backup) unchanged(n, old *node) bool {
 	return old.Type == fileNode && old.Inode == n.Inode && old.Size == n.Size && old.ModTime.Equal(n.ModTime) && old.ChangeTime.Equal(n.ChangeTime) &&
-		!slices.ContainsFunc(old.Content, func(id ID) bool { return !b.reader.index.has(blobKey{id, dataBlob}) })
+		!slices.ContainsFunc(old.Content, func(r run) bool { return !b.reader.index.has(blobKey{r.id, dataBlob}) })
 }

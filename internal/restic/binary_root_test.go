@@ -64,6 +64,7 @@ func TestResticReadsOurRepository(t *testing.T) {
 	dir, older, newer := twoSnapshots(t, backend)
 	repo := initRepository(t, backend)
 	writeEveryType(t, dir)
+	writeWide(t, dir)
 	id, _ := backUp(t, repo, dir, newer)
 	check(t, repo.Prune(t.Context(), []restic.ID{older}))
 	if out := run(t, backend, "check", "--read-data"); strings.Contains(out, "non-critical") {

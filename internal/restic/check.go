@@ -1,6 +1,11 @@
 package restic
 
-import "context"
+import (
+	"cmp"
+	"context"
+
+	"github.com/musterhq/muster/internal/process/budget"
+)
 
 // Check verifies that every tree and blob of the given snapshots is in a pack of the right size. It reads
 // indexes and trees, but no file content. It also fails while the repository has a mark.
@@ -9,14 +14,18 @@ func (r *Repository) Check(ctx context.Context, snapshots ...ID) error {
 		if err := r.KnownDamage(ctx); err != nil {
 			return err
 		}
-		_, _, err := r.reachable(ctx, snapshots)
+		memory := budget.Open(ctx)
+		defer memory.Close()
+		_, _, err := r.reachable(ctx, memory, snapshots)
 		return err
 	})
 }
 
 // HasContent reports whether a snapshot has a file that is not empty. It takes no lock.
 func (r *Repository) HasContent(ctx context.Context, snapshot ID) (bool, error) {
-	_, used, err := r.reachable(ctx, []ID{snapshot})
+	memory := budget.Open(ctx)
+	defer memory.Close()
+	_, used, err := r.reachable(ctx, memory, []ID{snapshot})
 	for k := range used {
 		if k.Type == dataBlob {
 			return true, nil
@@ -26,7 +35,7 @@ func (r *Repository) HasContent(ctx context.Context, snapshot ID) (bool, error) 
 }
 
 // reachable returns the blobs that snapshots need, and fails if any of them is missing.
-func (r *Repository) reachable(ctx context.Context, snapshots []ID) (*reader, map[blobKey]location, error) {
+func (r *Repository) reachable(ctx context.Context, memory *budget.Account, snapshots []ID) (*reader, map[blobKey]location, error) {
 	var trees []ID
 	for _, id := range snapshots {
 		s, err := r.Snapshot(ctx, id)
@@ -35,36 +44,54 @@ func (r *Repository) reachable(ctx context.Context, snapshots []ID) (*reader, ma
 		}
 		trees = append(trees, s.Tree)
 	}
-	rd, err := r.newReader(ctx)
+	rd, err := r.newReader(ctx, memory)
 	if err != nil {
 		return nil, nil, err
 	}
 	used := map[blobKey]location{}
-	for len(trees) > 0 {
-		k := blobKey{trees[len(trees)-1], treeBlob}
-		trees = trees[:len(trees)-1]
-		if _, done := used[k]; done {
-			continue
-		}
-		if ctx.Err() != nil {
-			return nil, nil, context.Cause(ctx)
-		}
-		nodes, err := rd.tree(ctx, k.ID)
-		if err != nil {
+	for _, tree := range trees {
+		if err := rd.collect(ctx, tree, used); err != nil {
 			return nil, nil, err
-		}
-		used[k] = rd.index.first[k]
-		for _, n := range nodes {
-			if n.Type == dirNode {
-				trees = append(trees, n.Subtree)
-			}
-			for _, id := range n.Content {
-				k := blobKey{id, dataBlob}
-				if used[k], err = rd.index.find(k); err != nil {
-					return nil, nil, err
-				}
-			}
 		}
 	}
 	return rd, used, nil
+}
+
+// collect adds the blobs of a snapshot's tree to used, and skips the subtrees that are in it.
+func (r *reader) collect(ctx context.Context, top ID, used map[blobKey]location) error {
+	var pending []location
+	use := func(k blobKey) error {
+		if _, done := used[k]; done {
+			return nil
+		}
+		l, err := r.index.find(k)
+		if err != nil {
+			return err
+		}
+		if used[k] = l; k.Type == treeBlob {
+			pending = append(pending, l)
+		}
+		return r.memory.Take(keyCost)
+	}
+	visit := func(n *node) error {
+		for _, run := range n.Content {
+			if err := use(blobKey{run.id, dataBlob}); err != nil {
+				return err
+			}
+		}
+		if n.Type != dirNode {
+			return nil
+		}
+		return use(blobKey{n.Subtree, treeBlob})
+	}
+	err := use(blobKey{top, treeBlob})
+	for excess := int64(0); len(pending) > 0 && err == nil; {
+		l := pending[len(pending)-1]
+		pending = pending[:len(pending)-1]
+		if excess += max(l.plainSize()-plausibleRatio*int64(l.Length), 0); excess > maxExcessBytes {
+			return errExcess
+		}
+		err = cmp.Or(context.Cause(ctx), r.scan(ctx, l.ID, visit))
+	}
+	return err
 }

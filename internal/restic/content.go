@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 
@@ -21,7 +20,7 @@ const (
 	// largeZeros is the blob that stands for large holes, which are not read.
 	largeZeros = chunker.MaxSize
 	// maxFileBlobs is the number of IDs that fit in a tree.
-	maxFileBlobs = maxBlobSize / (2*len(ID{}) + 3)
+	maxFileBlobs = maxBlobSize / idText
 )
 
 // zeroIDs remembers the IDs of blobs of zeros, by size.
@@ -37,7 +36,7 @@ func (z zeroIDs) of(size int64) ID {
 // cutter is the state for cutting a file into blobs.
 type cutter struct {
 	chunker *chunker.Chunker
-	content []ID
+	content content
 	// pending has the IDs that follow content, which workers are computing.
 	pending []chan ID
 	// stored has the sizes of the blobs of zeros that were passed to the writer.
@@ -51,14 +50,16 @@ func (c *cutter) settle(ctx context.Context, keep int) error {
 		if err != nil {
 			return err
 		}
-		c.content = append(c.content, id)
+		if c.content = c.content.add(id, 1); len(c.content) > maxFileBlobs {
+			return errTooLarge
+		}
 	}
 	return nil
 }
 
-func (b *backup) saveFile(ctx context.Context, open func() (*os.File, error), size int64) ([]ID, error) {
+func (b *backup) saveFile(ctx context.Context, open func() (*os.File, error), size int64) (content, error) {
 	if size/largeZeros > int64(maxFileBlobs) {
-		return nil, fmt.Errorf("the file's size, including holes, exceeds the limit of %d TiB", int64(maxFileBlobs)*largeZeros>>40)
+		return nil, errFileSize
 	}
 	f, err := open()
 	if err != nil {
@@ -71,25 +72,27 @@ func (b *backup) saveFile(ctx context.Context, open func() (*os.File, error), si
 	b.cutter.content = nil
 	var at int64
 	for e := range filetree.Extents(f, size) {
-		if !e.Hole || e.Length < smallZeros+largeZeros {
+		if !e.Hole || e.Length < 2*smallZeros {
 			continue
 		}
 		if err := b.saveRange(ctx, f, at, e.Offset); err != nil {
 			return nil, err
 		}
-		at = e.Offset
-		for zeros := int64(smallZeros); at+zeros <= e.Offset+e.Length; at, zeros = at+zeros, largeZeros {
-			if err := b.saveZeros(ctx, zeros); err != nil {
-				return nil, err
-			}
+		// The hole starts with the small blob, and its last bytes are read with the data that follows.
+		rest := e.Length - smallZeros
+		err := errors.Join(b.saveZeros(ctx, smallZeros, 1), b.saveZeros(ctx, largeZeros, rest/largeZeros),
+			b.saveZeros(ctx, smallZeros, rest%largeZeros/smallZeros))
+		if err != nil {
+			return nil, err
 		}
+		at = e.Offset + e.Length - rest%smallZeros
 	}
 	err = b.saveRange(ctx, f, at, size)
 	return b.cutter.content, err
 }
 
 // saveSmall hashes in the caller's goroutine, which then need not wait for a worker.
-func (b *backup) saveSmall(ctx context.Context, f *os.File, size int64) ([]ID, error) {
+func (b *backup) saveSmall(ctx context.Context, f *os.File, size int64) (content, error) {
 	data, err := b.writer.buffer(ctx)
 	if err != nil {
 		return nil, err
@@ -102,13 +105,16 @@ func (b *backup) saveSmall(ctx context.Context, f *os.File, size int64) ([]ID, e
 	}
 	b.advance(0, size)
 	id := sha256.Sum256(data)
-	return []ID{id}, send(ctx, b.writer.jobs, job{data: data, id: id, pooled: true})
+	return content{{id, 1}}, send(ctx, b.writer.jobs, job{data: data, id: id, pooled: true})
 }
 
-func (b *backup) saveZeros(ctx context.Context, size int64) error {
+func (b *backup) saveZeros(ctx context.Context, size, count int64) error {
+	if count == 0 {
+		return nil
+	}
 	c, id := &b.cutter, b.zeros.of(size)
-	c.content = append(c.content, id)
-	b.advance(0, size)
+	c.content = c.content.add(id, count)
+	b.advance(0, size*count)
 	if c.stored[size] {
 		return nil
 	}

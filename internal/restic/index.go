@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // blobType distinguishes file content from directory listings. A pack has blobs of one type.
@@ -54,7 +56,24 @@ func (b *blob) end() int64 { return int64(b.Offset) + int64(b.Length) }
 
 // fits reports whether a pack of that size can hold the blob.
 func (b *blob) fits(size int64) bool {
-	return b.end() <= size && b.plainSize() >= 0 && b.plainSize() <= maxBlobSize
+	limit := int64(maxBlobSize)
+	if b.Type == dataBlob {
+		limit = largeZeros
+	}
+	plain := b.plainSize()
+	return b.end() <= size && plain >= 0 && plain <= limit && int64(b.Length) <= 2*plain+1024
+}
+
+// streamed reports whether the blob is a tree that stays compressed in memory.
+func (b *blob) streamed() bool { return b.Type == treeBlob && b.Uncompressed > 4*frameText }
+
+// job returns the job that stores the blob again, given the result of reader.decode.
+func (b *blob) job(decoded []byte) job {
+	j := job{typ: b.Type, id: b.ID, data: decoded}
+	if b.streamed() {
+		j.uncompressed = b.Uncompressed
+	}
+	return j
 }
 
 func (b *blob) plainSize() int64 {
@@ -93,7 +112,7 @@ func newIndex(stored map[ID]int64) *index {
 	return &index{first: map[blobKey]location{}, others: map[blobKey][]location{}, stored: stored}
 }
 
-func (r *Repository) loadIndex(ctx context.Context) (_ *index, err error) {
+func (r *Repository) loadIndex(ctx context.Context, memory *budget.Account) (_ *index, err error) {
 	x := newIndex(nil)
 	if x.files, err = r.list(ctx, indexDir); err != nil {
 		return nil, err
@@ -101,8 +120,14 @@ func (r *Repository) loadIndex(ctx context.Context) (_ *index, err error) {
 	if x.stored, err = r.list(ctx, dataDir); err != nil {
 		return nil, err
 	}
+	if err := memory.Take(fileCost * int64(len(x.files)+len(x.stored))); err != nil {
+		return nil, err
+	}
 	seen := map[ID]*pack{}
 	for id := range x.files {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
 		var file indexFile
 		if err := r.loadJSON(ctx, indexDir, id, &file); errors.Is(err, ErrDamaged) {
 			x.damage = err
@@ -113,6 +138,9 @@ func (r *Repository) loadIndex(ctx context.Context) (_ *index, err error) {
 		for _, p := range file.Packs {
 			if p == nil || seen[p.ID] != nil && slices.Equal(seen[p.ID].Blobs, p.Blobs) {
 				continue
+			}
+			if err := memory.Take(fileCost + blobCost*int64(len(p.Blobs))); err != nil {
+				return nil, err
 			}
 			seen[p.ID] = p
 			x.add(p)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 const (
@@ -26,7 +28,9 @@ func (r *Repository) Prune(ctx context.Context, forget []ID) error {
 		if err != nil {
 			return err
 		}
-		rd, used, err := r.reachable(ctx, slices.Collect(maps.Keys(snapshots)))
+		memory := budget.Open(ctx)
+		defer memory.Close()
+		rd, used, err := r.reachable(ctx, memory, slices.Collect(maps.Keys(snapshots)))
 		if err != nil {
 			return err
 		}
@@ -108,7 +112,7 @@ func packsExcept(stored map[ID]int64, keep []*pack) []ID {
 }
 
 func (r *Repository) repack(ctx context.Context, rd *reader, packs []*pack, used map[blobKey]location) error {
-	_, err := r.write(ctx, new(index), func(ctx context.Context, w *writer) error {
+	_, err := r.write(ctx, rd.memory, new(index), func(ctx context.Context, w *writer) error {
 		for _, p := range packs {
 			var batch []location
 			var size int64
@@ -124,7 +128,7 @@ func (r *Repository) repack(ctx context.Context, rd *reader, packs []*pack, used
 					return err
 				}
 				for _, l := range batch {
-					if err := send(ctx, w.jobs, job{typ: l.Type, data: plain[l.blobKey], id: l.ID}); err != nil {
+					if err := send(ctx, w.jobs, l.job(plain[l.blobKey])); err != nil {
 						return err
 					}
 				}

@@ -1,16 +1,20 @@
 package restic
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 const (
@@ -24,18 +28,22 @@ const (
 	batchBytes = 2 << 20
 )
 
-// reader loads blobs and verifies their IDs. Only tree is not safe for concurrent use.
+// reader loads blobs and verifies their IDs. Only scan is not safe for concurrent use.
 type reader struct {
 	repo    *Repository
 	index   *index
 	decoder *zstd.Decoder
+	memory  *budget.Account
+	// text buffers the tree that is being scanned.
+	text *bufio.Reader
 	// cache has the latest packs of trees, oldest first.
 	cache []openPack
 }
 
-func (r *Repository) newReader(ctx context.Context) (*reader, error) {
-	x, err := r.loadIndex(ctx)
-	return &reader{repo: r, index: x, decoder: newDecoder(maxWorkers)}, err
+func (r *Repository) newReader(ctx context.Context, memory *budget.Account) (*reader, error) {
+	x, err := r.loadIndex(ctx, memory)
+	decoder := newDecoder(maxWorkers, zstd.WithDecodeAllCapLimit(true))
+	return &reader{repo: r, index: x, decoder: decoder, memory: memory, text: bufio.NewReaderSize(nil, 64<<10)}, err
 }
 
 func (r *reader) loadRange(ctx context.Context, p *pack, start, end int64) ([]byte, error) {
@@ -50,17 +58,36 @@ func (r *reader) loadRange(ctx context.Context, p *pack, start, end int64) ([]by
 	return data, nil
 }
 
-// decode overwrites sealed.
+// decode verifies a blob and returns its content, which for a streamed blob stays compressed. It overwrites sealed.
 func (r *reader) decode(l location, sealed []byte) (plain []byte, err error) {
 	plain, ok := r.repo.key.open(sealed)
-	if ok && l.Uncompressed != 0 {
-		// The decoder is faster with a little spare capacity.
-		plain, err = r.decoder.DecodeAll(plain, make([]byte, 0, l.Uncompressed+16))
+	switch {
+	case !ok:
+	case l.streamed():
+		ok = expandsTo(plain, l.blob)
+	default:
+		if l.Uncompressed != 0 {
+			// The decoder is faster with a little spare capacity.
+			plain, err = r.decoder.DecodeAll(plain, make([]byte, 0, l.Uncompressed+16))
+		}
+		ok = err == nil && int64(len(plain)) == l.plainSize() && sha256.Sum256(plain) == l.ID
 	}
-	if !ok || err != nil || int64(len(plain)) != l.plainSize() || sha256.Sum256(plain) != l.ID {
+	if !ok {
 		return nil, damaged("blob %.8s in %s does not match its checksum", l.ID, FileName(dataDir, l.pack.ID))
 	}
 	return plain, nil
+}
+
+// expand returns a stream, which the caller closes.
+func expand(compressed []byte) *zstd.Decoder {
+	return must(zstd.NewReader(bytes.NewReader(compressed), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(8<<20)))
+}
+
+func expandsTo(compressed []byte, b *blob) bool {
+	stream, digest := expand(compressed), sha256.New()
+	defer stream.Close()
+	size, err := io.Copy(digest, io.LimitReader(stream, b.plainSize()+1))
+	return err == nil && size == b.plainSize() && ID(digest.Sum(nil)) == b.ID
 }
 
 // intact returns the first copy of a blob that is not damaged.
@@ -128,19 +155,38 @@ func (r *reader) loadRun(ctx context.Context, run []location, into [][]byte) err
 	return nil
 }
 
-// tree loads a directory's nodes. It caches packs, which avoids one request for each directory.
-func (r *reader) tree(ctx context.Context, id ID) ([]node, error) {
-	k := blobKey{id, treeBlob}
+// scan calls visit for each node of a directory. visit may keep the node, and must not call scan.
+func (r *reader) scan(ctx context.Context, id ID, visit func(*node) error) error {
+	l, decoded, err := r.loadTree(ctx, blobKey{id, treeBlob})
+	if err != nil {
+		return err
+	}
+	var text io.Reader = bytes.NewReader(decoded)
+	if l.streamed() {
+		stream := expand(decoded)
+		defer stream.Close()
+		text = stream
+	}
+	r.text.Reset(text)
+	defer r.text.Reset(nil)
+	if err = scanTree(ctx, r.text, visit); errors.Is(err, errMalformed) {
+		return damaged("tree %.8s cannot be decoded", id)
+	}
+	return err
+}
+
+// loadTree is like intact. It caches packs, which avoids one request for each directory.
+func (r *reader) loadTree(ctx context.Context, k blobKey) (location, []byte, error) {
 	l, err := r.index.find(k)
 	if err != nil {
-		return nil, err
+		return l, nil, err
 	}
 	if size := r.index.stored[l.pack.ID]; size <= 2*int64(packSize(treeBlob)) {
 		i := slices.IndexFunc(r.cache, func(p openPack) bool { return p.ID == l.pack.ID })
 		if i < 0 {
 			file, err := r.loadRange(ctx, l.pack, 0, size)
 			if err != nil {
-				return nil, err
+				return l, nil, err
 			}
 			if len(r.cache) == cachedPacks {
 				r.cache = slices.Delete(r.cache, 0, 1)
@@ -148,12 +194,8 @@ func (r *reader) tree(ctx context.Context, id ID) ([]node, error) {
 			i, r.cache = len(r.cache), append(r.cache, openPack{*l.pack, file})
 		}
 		if text, err := r.decode(l, bytes.Clone(r.cache[i].file[l.Offset:l.end()])); err == nil {
-			return parseTree(id, text)
+			return l, text, nil
 		}
 	}
-	_, text, err := r.intact(ctx, k)
-	if err != nil {
-		return nil, err
-	}
-	return parseTree(id, text)
+	return r.intact(ctx, k)
 }

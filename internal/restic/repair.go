@@ -10,6 +10,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // packsPerCheckpoint is how many packs a repair reads before it records its progress.
@@ -86,7 +88,9 @@ func unreadable(err error) bool { return errors.Is(err, ErrDamaged) || errors.Is
 // reindex replaces the index with one that has only intact packs. It reads the altered packs and those that the index
 // lacks or omits, and copies their intact blobs to new packs.
 func (r *Repository) reindex(ctx context.Context, altered map[ID]bool) error {
-	rd, err := r.newReader(ctx)
+	memory := budget.Open(ctx)
+	defer memory.Close()
+	rd, err := r.newReader(ctx, memory)
 	if err != nil {
 		return err
 	}
@@ -100,11 +104,14 @@ func (r *Repository) reindex(ctx context.Context, altered map[ID]bool) error {
 		if altered[p.ID] {
 			listed[p.ID] = p.Blobs
 		} else {
+			if err := memory.Take(keyCost * int64(len(p.Blobs))); err != nil {
+				return err
+			}
 			sound.add(p)
 		}
 	}
 	var adopted []*pack
-	_, err = r.write(ctx, sound, func(ctx context.Context, w *writer) error {
+	_, err = r.write(ctx, memory, sound, func(ctx context.Context, w *writer) error {
 		for _, id := range packsExcept(old.stored, sound.packs) {
 			intact, err := salvage(ctx, rd, w, &pack{ID: id, Blobs: listed[id]})
 			if err != nil {
@@ -141,10 +148,13 @@ func salvage(ctx context.Context, rd *reader, w *writer, p *pack) (intact *pack,
 	if blobs := parseHeader(file, rd.repo.key); blobs != nil {
 		p.Blobs = blobs
 		if sha256.Sum256(file) == p.ID && p.fits(int64(len(file))) {
-			return p, nil
+			return p, rd.memory.Take(blobCost * int64(len(blobs)))
 		}
 	}
 	for _, b := range p.Blobs {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
 		if !b.fits(int64(len(file))) {
 			continue
 		}
@@ -152,7 +162,7 @@ func salvage(ctx context.Context, rd *reader, w *writer, p *pack) (intact *pack,
 		if err != nil {
 			continue
 		}
-		if err := send(ctx, w.jobs, job{typ: b.Type, data: plain, id: b.ID}); err != nil {
+		if err := send(ctx, w.jobs, b.job(plain)); err != nil {
 			return nil, err
 		}
 	}

@@ -1,6 +1,7 @@
 package restic
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -207,9 +208,11 @@ func (r *Repository) loadJSON(ctx context.Context, dir string, id ID, into any) 
 	}
 	text, ok := r.key.open(sealed)
 	if ok && len(text) > 0 && text[0] == compressedJSON {
-		text, err = newDecoder(1).DecodeAll(text[1:], nil)
+		// IDs do not compress, so a file that expands much further is not genuine.
+		limit := min(1<<20+32*uint64(len(text)), maxJSONText)
+		text, err = newDecoder(1, zstd.WithDecoderMaxMemory(limit)).DecodeAll(text[1:], nil)
 	}
-	if !ok || err != nil || json.Unmarshal(text, into) != nil {
+	if !ok || err != nil || bytes.Count(text, []byte{','}) > maxJSONValues || json.Unmarshal(text, into) != nil {
 		return damaged("%s cannot be decoded", FileName(dir, id))
 	}
 	return nil
@@ -222,8 +225,8 @@ func newEncoder(concurrency int) *zstd.Encoder {
 }
 
 // newDecoder returns a decoder for DecodeAll, which starts no goroutine and needs no closing.
-func newDecoder(concurrency int) *zstd.Decoder {
-	return must(zstd.NewReader(nil, zstd.WithDecoderConcurrency(concurrency), zstd.WithDecoderMaxMemory(maxBlobSize)))
+func newDecoder(concurrency int, limit zstd.DOption) *zstd.Decoder {
+	return must(zstd.NewReader(nil, zstd.WithDecoderConcurrency(concurrency), limit))
 }
 
 func must[T any](value T, err error) T {

@@ -2,11 +2,13 @@ package restic
 
 import (
 	"context"
+	"errors"
 	"path"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/musterhq/muster/internal/linux/filetree"
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 const (
@@ -30,11 +32,13 @@ func (r *Repository) Restore(ctx context.Context, snapshot ID, dir string) error
 
 // RestoreTree is like Restore for a snapshot's tree, and takes no lock. progress is called often, and must not block.
 func (r *Repository) RestoreTree(ctx context.Context, tree ID, dir string, progress func(Progress)) error {
-	rd, err := r.newReader(ctx)
+	memory := budget.Open(ctx)
+	defer memory.Close()
+	rd, err := r.newReader(ctx, memory)
 	if err != nil {
 		return err
 	}
-	top, err := rd.tree(ctx, tree)
+	top, _, err := rd.nodes(ctx, tree)
 	if err != nil {
 		return err
 	}
@@ -50,7 +54,7 @@ func (r *Repository) RestoreTree(ctx context.Context, tree ID, dir string, progr
 	p := &planner{reader: rd, group: group, batches: make(chan *batch, batchesAhead), next: new(batch), links: map[inode]string{}, zeros: zeroIDs{}}
 	group.Go(func() error {
 		defer close(p.batches)
-		if err := p.visit(ctx, filetree.Root, &top[0]); err != nil {
+		if err := p.visit(ctx, filetree.Root, top[0]); err != nil {
 			return err
 		}
 		return p.flush(ctx)
@@ -65,16 +69,26 @@ func (r *Repository) RestoreTree(ctx context.Context, tree ID, dir string, progr
 	return builder.Flush()
 }
 
-// step creates an entry, or else appends a blob to the latest entry.
+// nodes loads a directory. The caller releases its weight.
+func (r *reader) nodes(ctx context.Context, tree ID) (nodes []*node, weight int64, err error) {
+	err = r.scan(ctx, tree, func(n *node) error {
+		nodes, weight = append(nodes, n), weight+n.weight()
+		return r.memory.Take(n.weight())
+	})
+	return nodes, weight, err
+}
+
+// step creates an entry, or else appends a blob or a hole to the latest entry.
 type step struct {
 	entry *filetree.Entry
 	blob  location
+	hole  int64
 }
 
 // batch is a sequence of steps whose blobs are loaded together.
 type batch struct {
 	steps []step
-	// wanted has the blobs that are not holes, and size is their size.
+	// wanted has the blobs that are not holes, and size is the memory for them and for the entries.
 	wanted []location
 	size   int64
 	loaded chan map[blobKey][]byte
@@ -97,14 +111,20 @@ func (p *planner) visit(ctx context.Context, at string, n *node) error {
 	if id := (inode{n.DeviceID, n.Inode}); n.Links > 1 && n.Type != dirNode {
 		if e.LinkTo = p.links[id]; e.LinkTo == "" {
 			p.links[id] = at
+			if err := p.reader.memory.Take(int64(keyCost + len(at))); err != nil {
+				return err
+			}
 		}
 	}
-	if _, err := p.order.Next(e); err != nil {
+	if _, err := p.order.Next(e); errors.Is(err, budget.ErrExceeded) {
+		return err
+	} else if err != nil {
 		return damaged("%v", err)
 	}
 	if n.Type != typeName(n.Mode) {
 		return damaged("the mode of %.200q does not match its type", at)
 	}
+	p.next.size += int64(len(at)) + n.attributeWeight()
 	if err := p.add(ctx, step{entry: &e}); err != nil {
 		return err
 	}
@@ -114,32 +134,30 @@ func (p *planner) visit(ctx context.Context, at string, n *node) error {
 	if n.Type != dirNode {
 		return nil
 	}
-	children, err := p.reader.tree(ctx, n.Subtree)
+	children, weight, err := p.reader.nodes(ctx, n.Subtree)
 	for i := 0; i < len(children) && err == nil; i++ {
 		name := string(children[i].Name)
 		if !filetree.ValidName(name) {
 			return damaged("%.200q has an entry with the invalid name %.80q", at, name)
 		}
-		err = p.visit(ctx, path.Join(at, name), &children[i])
+		err = p.visit(ctx, path.Join(at, name), children[i])
 	}
+	p.reader.memory.Release(weight)
 	return err
 }
 
 func (p *planner) addContent(ctx context.Context, at string, n *node) error {
 	var total int64
-	for _, id := range n.Content {
-		l, err := p.reader.index.find(blobKey{id, dataBlob})
+	for _, r := range n.Content {
+		l, err := p.reader.index.find(blobKey{r.id, dataBlob})
 		if err != nil {
 			return err
 		}
 		size := l.plainSize()
-		if total += size; total > n.Size {
+		if total += size * r.count; total > n.Size {
 			break
 		}
-		if hole := (size == smallZeros || size == largeZeros) && id == p.zeros.of(size); !hole {
-			p.next.wanted, p.next.size = append(p.next.wanted, l), p.next.size+size
-		}
-		if err := p.add(ctx, step{blob: l}); err != nil {
+		if err := p.addRun(ctx, l, r.count); err != nil {
 			return err
 		}
 	}
@@ -147,6 +165,18 @@ func (p *planner) addContent(ctx context.Context, at string, n *node) error {
 		return damaged("the content of %.200q does not match its size", at)
 	}
 	return nil
+}
+
+func (p *planner) addRun(ctx context.Context, l location, count int64) (err error) {
+	size := l.plainSize()
+	if size == 0 || (size == smallZeros || size == largeZeros) && l.ID == p.zeros.of(size) {
+		return p.add(ctx, step{hole: size * count})
+	}
+	for ; count > 0 && err == nil; count-- {
+		p.next.wanted, p.next.size = append(p.next.wanted, l), p.next.size+size
+		err = p.add(ctx, step{blob: l})
+	}
+	return err
 }
 
 func (p *planner) add(ctx context.Context, s step) error {
@@ -195,7 +225,9 @@ func build(ctx context.Context, builder *filetree.Builder, batches <-chan *batch
 			return err
 		}
 		for _, s := range b.steps {
-			if s.entry == nil {
+			if s.entry == nil && s.blob.blob == nil {
+				offset, done.Bytes = offset+s.hole, done.Bytes+s.hole
+			} else if s.entry == nil {
 				_, err = file.WriteAt(blobs[s.blob.blobKey], offset)
 				offset, done.Bytes = offset+s.blob.plainSize(), done.Bytes+s.blob.plainSize()
 			} else if closeFile(); err == nil {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // syncMap is a minimal Backend. This package's internal tests cannot import restictest.
@@ -50,25 +52,25 @@ func TestRestoreRejectsInvalidTrees(t *testing.T) {
 		"repeated name": {link, {Name: "a", Type: fileNode}},
 		"wrong mode":    {{Name: "a", Type: fileNode, Mode: fs.ModeDir}},
 		"wrong size":    {{Name: "a", Type: fileNode, Size: 1}},
-		"missing blob":  {{Name: "a", Type: fileNode, Size: 1, Content: []ID{{1}}}},
+		"missing blob":  {{Name: "a", Type: fileNode, Size: 1, Content: content{{ID{1}, 1}}}},
 	} {
 		repo, err := Init(t.Context(), new(syncMap), "password")
 		if err != nil {
 			t.Fatal(err)
 		}
 		var top ID
-		_, err = repo.write(t.Context(), new(index), func(ctx context.Context, w *writer) (err error) {
-			var inner, outer treeText
+		_, err = repo.write(t.Context(), budget.Open(budget.WithPool(t.Context(), 1<<30)), new(index), func(ctx context.Context, w *writer) (err error) {
+			inner, outer := listing{writer: w}, listing{writer: w}
 			for _, n := range nodes {
 				if err := inner.add(&n); err != nil {
 					return err
 				}
 			}
-			id, _ := w.put(ctx, treeBlob, inner.finish())
+			id, _ := inner.save(ctx)
 			if err := outer.add(&node{Name: rootName, Type: dirNode, Mode: fs.ModeDir | 0o755, Subtree: id}); err != nil {
 				return err
 			}
-			top, err = w.put(ctx, treeBlob, outer.finish())
+			top, err = outer.save(ctx)
 			return err
 		})
 		dir := filepath.Join(t.TempDir(), "volume")

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // ErrAllRead means that a Sampler has read every pack.
@@ -67,7 +69,9 @@ type sample struct {
 }
 
 func (s *Sampler) plan(ctx context.Context) ([]sample, error) {
-	x, err := s.repo.loadIndex(ctx)
+	memory := budget.Open(ctx)
+	defer memory.Close()
+	x, err := s.repo.loadIndex(ctx, memory)
 	if err != nil {
 		return nil, err
 	}

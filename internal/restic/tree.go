@@ -1,8 +1,7 @@
 package restic
 
 import (
-	"encoding/json"
-	"fmt"
+	"bytes"
 	"io/fs"
 	"strconv"
 	"time"
@@ -34,8 +33,8 @@ type node struct {
 	Attributes    []attribute `json:"extended_attributes,omitempty"`
 	Device        uint64      `json:"device,omitempty"`
 	// Content is not nil for a file, even if the file is empty.
-	Content []ID `json:"content"`
-	Subtree ID   `json:"subtree,omitzero"`
+	Content content `json:"content"`
+	Subtree ID      `json:"subtree,omitzero"`
 }
 
 type attribute struct {
@@ -59,43 +58,56 @@ func (n *fileName) UnmarshalText(text []byte) error {
 	return err
 }
 
-func parseTree(id ID, text []byte) ([]node, error) {
-	var tree struct {
-		Nodes []node `json:"nodes"`
-	}
-	if json.Unmarshal(text, &tree) != nil {
-		return nil, damaged("tree %.8s cannot be decoded", id)
-	}
-	return tree.Nodes, nil
+// idText is the length of an ID in a listing, with its quotes and a comma.
+const idText = 2*len(ID{}) + 3
+
+// content has a file's blobs. A hole of terabytes is one run. Only a listing encodes a content that is not empty.
+type content []run
+
+type run struct {
+	id    ID
+	count int64
 }
 
-// treeText encodes a directory's nodes, which are added in the order of their names.
-type treeText []byte
-
-const treeStart = `{"nodes":[`
-
-var errTooLarge = fmt.Errorf("the directory's listing exceeds the limit of %d MiB: move some of its files to subdirectories", maxBlobSize>>20)
-
-func (t *treeText) add(n *node) error {
-	text, err := json.Marshal(n)
-	if err != nil {
-		return err
+func (c content) add(id ID, count int64) content {
+	if last := len(c) - 1; last >= 0 && c[last].id == id {
+		c[last].count += count
+		return c
 	}
-	if len(*t)+len(text) > maxBlobSize-2*len(treeStart) {
-		return errTooLarge
+	return append(c, run{id, count})
+}
+
+func (c content) count() (blobs int64) {
+	for _, r := range c {
+		blobs += r.count
 	}
-	if len(*t) == 0 {
-		*t = append(*t, treeStart...)
-	} else {
-		*t = append(*t, ',')
+	return blobs
+}
+
+// UnmarshalJSON reads an array from a scanner, in which a number repeats the preceding ID.
+func (c *content) UnmarshalJSON(text []byte) error {
+	if string(text) == "null" {
+		return nil
 	}
-	*t = append(*t, text...)
+	text = bytes.Trim(text, "[]")
+	*c = make(content, 0, min(bytes.Count(text, []byte{'"'})/2, len(text)/idText+1))
+	if len(text) == 0 {
+		return nil
+	}
+	var id ID
+	for element := range bytes.SplitSeq(text, []byte{','}) {
+		if hex, quoted := bytes.CutPrefix(element, []byte{'"'}); quoted && id.UnmarshalText(bytes.TrimSuffix(hex, []byte{'"'})) == nil {
+			*c = c.add(id, 1)
+			continue
+		}
+		repeats, err := strconv.ParseInt(string(element), 10, 32)
+		if err != nil || repeats < 1 || len(*c) == 0 {
+			return errMalformed
+		}
+		*c = c.add(id, repeats)
+	}
+	if c.count() > int64(maxFileBlobs) {
+		return errMalformed
+	}
 	return nil
-}
-
-func (t treeText) finish() []byte {
-	if len(t) == 0 {
-		t = append(t, treeStart...)
-	}
-	return append(t, "]}\n"...)
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 const (
@@ -30,6 +32,8 @@ type job struct {
 	hashed chan<- ID
 	// pooled is true if data came from buffer.
 	pooled bool
+	// uncompressed is the blob's size if data is compressed already.
+	uncompressed uint32
 }
 
 // openPack is a pack in memory.
@@ -41,6 +45,7 @@ type openPack struct {
 // writer hashes, compresses, encrypts and uploads blobs in parallel.
 type writer struct {
 	repo    *Repository
+	memory  *budget.Account
 	encoder *zstd.Encoder
 	// existing has the blobs that need not be stored.
 	existing *index
@@ -63,10 +68,12 @@ type writer struct {
 }
 
 // write runs produce with a writer. When it returns nil, all blobs are stored and indexed.
-func (r *Repository) write(ctx context.Context, existing *index, produce func(context.Context, *writer) error) (added int64, err error) {
+func (r *Repository) write(
+	ctx context.Context, memory *budget.Account, existing *index, produce func(context.Context, *writer) error,
+) (added int64, err error) {
 	workers := min(runtime.GOMAXPROCS(0), maxWorkers)
 	w := &writer{
-		repo: r, encoder: newEncoder(workers), existing: existing, seen: map[blobKey]bool{},
+		repo: r, memory: memory, encoder: newEncoder(workers), existing: existing, seen: map[blobKey]bool{},
 		jobs: make(chan job, 1), uploads: make(chan *openPack),
 		chunks: make(chan []byte, workers+2), files: make(chan []byte, maxUploads+1),
 	}
@@ -123,9 +130,9 @@ func (w *writer) put(ctx context.Context, typ blobType, data []byte) (ID, error)
 
 func (w *writer) packAll(ctx context.Context, workers int) error {
 	defer close(w.uploads)
-	var group errgroup.Group
+	group, working := errgroup.WithContext(ctx)
 	for range workers {
-		group.Go(func() error { return w.work(ctx) })
+		group.Go(func() error { return w.work(working) })
 	}
 	if err := group.Wait(); err != nil {
 		return err
@@ -142,15 +149,31 @@ func (w *writer) packAll(ctx context.Context, workers int) error {
 
 func (w *writer) work(ctx context.Context) error {
 	var compressed []byte
-	for j := range w.jobs {
+	for {
+		// A worker that fails must end the others, although the producer may be waiting and not close the channel.
+		var j job
+		var more bool
+		select {
+		case j, more = <-w.jobs:
+		case <-ctx.Done():
+		}
+		if !more {
+			return context.Cause(ctx)
+		}
 		if j.hashed != nil {
 			j.id = sha256.Sum256(j.data)
 			j.hashed <- j.id
 		}
 		if b := (blob{blobKey: blobKey{j.id, j.typ}}); w.claim(b.blobKey) {
+			// The blob counts as it will in the index, so that a backup fails rather than its restore.
+			if err := w.memory.Take(blobCost); err != nil {
+				return err
+			}
 			content := j.data
-			if compressed = w.encoder.EncodeAll(j.data, compressed[:0]); len(compressed) < len(content) {
-				content, b.Uncompressed = compressed, uint32(len(j.data))
+			if b.Uncompressed = j.uncompressed; b.Uncompressed == 0 {
+				if compressed = w.encoder.EncodeAll(j.data, compressed[:0]); len(compressed) < len(content) {
+					content, b.Uncompressed = compressed, uint32(len(j.data))
+				}
 			}
 			if err := w.append(ctx, b, content); err != nil {
 				return err
@@ -160,7 +183,6 @@ func (w *writer) work(ctx context.Context) error {
 			w.chunks <- j.data
 		}
 	}
-	return nil
 }
 
 // claim reports whether the caller must store a blob.

@@ -88,11 +88,11 @@ func (Driver) Unpublish(_ context.Context, _ driver.Volume, target string) error
 func (Driver) Unstage(context.Context, driver.Volume, string) error { return nil }
 
 // Measure implements driver.Driver.
-func (d Driver) Measure(_ context.Context, v driver.Volume, _ string) (driver.Usage, error) {
+func (d Driver) Measure(ctx context.Context, v driver.Volume, _ string) (driver.Usage, error) {
 	if err := CheckHandle(v.Handle); err != nil {
 		return driver.Usage{}, err
 	}
-	return measure(d.Path(v.Handle))
+	return measure(ctx, d.Path(v.Handle))
 }
 
 // Grow implements driver.Driver.

@@ -39,8 +39,8 @@ func (Existing) Unpublish(_ context.Context, _ driver.Volume, target string) err
 func (Existing) Unstage(context.Context, driver.Volume, string) error { return nil }
 
 // Measure implements driver.Driver.
-func (Existing) Measure(_ context.Context, v driver.Volume, _ string) (driver.Usage, error) {
-	return measure(v.Handle)
+func (Existing) Measure(ctx context.Context, v driver.Volume, _ string) (driver.Usage, error) {
+	return measure(ctx, v.Handle)
 }
 
 // Grow implements driver.Driver. The administrator manages the directory's size.

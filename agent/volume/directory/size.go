@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"context"
 	"errors"
 
 	"golang.org/x/sys/unix"
@@ -32,7 +33,7 @@ func (d Driver) Limited(handle string) error {
 }
 
 // measure reads a directory's usage from its project quota if it has one, and walks its files otherwise.
-func measure(dir string) (driver.Usage, error) {
+func measure(ctx context.Context, dir string) (driver.Usage, error) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return driver.Usage{}, err
@@ -52,7 +53,7 @@ func measure(dir string) (driver.Usage, error) {
 	if !errors.Is(err, errors.ErrUnsupported) {
 		return u, err
 	}
-	size, err := safedir.Usage(dir)
+	size, err := safedir.UsageContext(ctx, dir)
 	u.Used, u.FilesUsed = size.Bytes, size.Inodes
 	return u, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/internal/process/budget"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -92,6 +93,7 @@ func toStatus(err error) error {
 		ErrNoData: codes.NotFound, ErrNoSpace: codes.ResourceExhausted, ErrTooBusy: codes.FailedPrecondition,
 		errNested: codes.FailedPrecondition, errNeeded: codes.FailedPrecondition, errOtherVolume: codes.AlreadyExists,
 		errInProgress: codes.Aborted, errStarting: codes.Unavailable, driver.ErrLost: codes.NotFound,
+		budget.ErrExceeded: codes.FailedPrecondition,
 	} {
 		if errors.Is(err, cause) {
 			return status.Error(code, err.Error())

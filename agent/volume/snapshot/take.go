@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/filetree"
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 const (
@@ -47,10 +48,13 @@ func (m *Manager) take(ctx context.Context, targets []*target, request space.Req
 		return nil, err
 	}
 	err = lease.Do(func(ctx context.Context) error {
-		if err := m.converge(ctx, targets); err != nil {
-			return err
+		ctx, cancel := budget.WithTime(ctx, request.Bytes)
+		defer cancel()
+		err := m.converge(ctx, targets)
+		if err == nil {
+			err = finishAll(ctx, targets, roots)
 		}
-		return finishAll(ctx, targets, roots)
+		return budget.Explain(ctx, err)
 	})
 	if err != nil {
 		return nil, cmp.Or(lease.End(), err)

@@ -123,7 +123,7 @@ func usageOf(ctx context.Context, dir string, shares bool) (used usage) {
 	if counted, err := projectquota.Usage(dir); err == nil {
 		used.bytes = counted.Bytes
 	} else {
-		size, _ := safedir.Usage(dir)
+		size, _ := safedir.UsageContext(ctx, dir)
 		used.bytes = size.Bytes
 	}
 	if shares && eachFile(ctx, dir, func(f *os.File) { used.shared += sharedBytes(f) }) != nil {

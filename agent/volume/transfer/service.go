@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/internal/linux/filetree/archive"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/budget"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 )
 
@@ -137,8 +138,9 @@ func (s *Service) Pack(r *transferv1.PackRequest, stream transferv1.NodeTransfer
 
 func (s *Service) pack(ctx context.Context, v *transferv1.Volume, send func(*transferv1.PackResponse) error) error {
 	var handle string
+	var size int64
 	err := s.locked(ctx, v, func(pv *corev1.PersistentVolume, _ []string) error {
-		handle = pv.Spec.CSI.VolumeHandle
+		handle, size = pv.Spec.CSI.VolumeHandle, volumebinding.Size(pv.Spec.Capacity)
 		return s.cfg.Replicas.Intact(handle)
 	})
 	if err != nil {
@@ -149,13 +151,18 @@ func (s *Service) pack(ctx context.Context, v *transferv1.Volume, send func(*tra
 		return err
 	}
 	defer release()
+	ctx, cancel := budget.WithTime(ctx, size)
+	defer cancel()
 	out := archive.NewSender(func(data []byte) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		return send(&transferv1.PackResponse{Part: &transferv1.ExportResponse{Data: data}})
 	})
 	summary, err := archive.Pack(ctx, out, trees[0].Dir, archive.Level(v.GetPodSecurity()))
 	// A capture that became invalid explains a failed read.
 	if err := cmp.Or(trees[0].Verify(ctx), err); err != nil {
-		return err
+		return budget.Explain(ctx, err)
 	}
 	if err := cmp.Or(archive.End(out), out.Flush()); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
@@ -134,6 +135,7 @@ func TestFailedImportChangesNothing(t *testing.T) {
 		"no files":            func(_ *node, u *upload) { *u = *newUpload(true, "./", 0) },
 		"truncated":           func(_ *node, u *upload) { u.steps[1].Data = u.steps[1].Data[:1024] },
 		"did not commit":      func(_ *node, u *upload) { u.steps = u.steps[:2] },
+		"sent no data":        func(_ *node, u *upload) { u.midway = func() { time.Sleep(2 * time.Hour) } },
 		"read-only":           func(n *node, _ *upload) { n.pv.Spec.MountOptions = []string{"ro"} },
 		"a pod uses":          func(n *node, _ *upload) { n.pods = []string{"pod"} },
 		"waiting for its":     func(n *node, _ *upload) { localvolume.SetSource(n.pv, localvolume.Source{Backup: true}) },
@@ -154,6 +156,7 @@ func TestFailedImportChangesNothing(t *testing.T) {
 			if err := n.Gate(t.Context(), &corev1.Pod{}, n.pv); err != nil || n.files() != before {
 				t.Errorf("%s: the node has %q, and pods get %v", want, n.files(), err)
 			}
+			time.Sleep(2 * time.Hour) // A silent client's Recv returns.
 		})
 	}
 }

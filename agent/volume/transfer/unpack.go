@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/filetree/archive"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/budget"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 )
 
@@ -28,7 +29,11 @@ const (
 	releaseInterval = 100 * time.Millisecond
 )
 
+// silenceLimit is how long an import waits for data.
+const silenceLimit = time.Hour
+
 var (
+	errSilent    = budget.Exceeded("the client has sent no data for %v: check the source of the import", silenceLimit)
 	errInUse     = errors.New("a pod uses the volume: stop the pod first")
 	errImporting = errors.New("another import into the volume is in progress")
 )
@@ -133,8 +138,10 @@ func (i importer) stage(ctx context.Context, pv *corev1.PersistentVolume, dir st
 		if err := i.stream.Send(&transferv1.UnpackResponse{}); err != nil {
 			return err
 		}
-		summary, err = archive.Unpack(ctx, &archive.Receiver{Receive: i.receive}, dir, options)
-		return err
+		ctx, cancel := budget.WithTime(ctx, size)
+		defer cancel()
+		summary, err = archive.Unpack(ctx, &archive.Receiver{Receive: func() ([]byte, error) { return i.await(ctx) }}, dir, options)
+		return budget.Explain(ctx, err)
 	})
 	switch {
 	case errors.Is(err, archive.ErrTooLarge), errors.Is(err, syscall.EDQUOT):
@@ -146,6 +153,25 @@ func (i importer) stage(ctx context.Context, pv *corev1.PersistentVolume, dir st
 		return nil, status.Error(codes.InvalidArgument, "the source has no files to import")
 	}
 	return summaryOf(summary), directory.Sync(dir)
+}
+
+// await is like receive, but gives up on a silent client, which would keep the volume and one of the node's transfers.
+func (i importer) await(ctx context.Context) ([]byte, error) {
+	var data []byte
+	done := make(chan error, 1)
+	go func() { // The end of the call interrupts Recv.
+		var err error
+		data, err = i.receive()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return data, err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case <-time.After(silenceLimit):
+		return nil, errSilent
+	}
 }
 
 func (i importer) receive() ([]byte, error) {

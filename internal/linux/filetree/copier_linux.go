@@ -40,6 +40,9 @@ func (c *copier) copy(ctx context.Context, to *File, from *os.File) error {
 	segments, ctx := errgroup.WithContext(ctx)
 	segments.Go(func() error {
 		for x := range Extents(from, to.entry.Size) {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
 			if x.Hole {
 				if err := to.Punch(x.Offset, x.Length); err != nil {
 					return err

@@ -14,6 +14,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // Root is the path of a tree's top directory.
@@ -26,6 +28,24 @@ const (
 	MaxXattrBytes = 1 << 20  // bytes of the names and values of one file's attributes
 	// MaxNameBytes covers the names in a directory and its ancestors, and the paths of all hard-linked files.
 	MaxNameBytes = 256 << 20
+	// MaxOpenXattrBytes covers the attributes of a directory and its ancestors.
+	MaxOpenXattrBytes = 32 << 20
+	// MaxEntries is the number of names in a tree.
+	MaxEntries = 50_000_000
+	// maxChanged is how many entries may change between the start of a walk and their visit. A pod could otherwise
+	// extend the tree ahead of the walk forever.
+	maxChanged = 1_000_000
+)
+
+var (
+	// ErrEntries reports that a tree exceeds MaxEntries.
+	ErrEntries = budget.Exceeded("the volume exceeds the limit of %d million files: split the volume", MaxEntries/1_000_000)
+	// ErrPath reports that a path exceeds MaxDepth or MaxPath.
+	ErrPath = budget.Exceeded("the path exceeds %d components or %d bytes: move the directory up, or shorten the names", MaxDepth, MaxPath)
+
+	errXattrs     = budget.Exceeded("extended attributes exceed %d bytes: remove some of them", MaxXattrBytes)
+	errOpenXattrs = budget.Exceeded(
+		"the extended attributes of a directory and its ancestors exceed %d MiB: remove some of them", MaxOpenXattrBytes>>20)
 )
 
 // ErrChanged reports that a file was removed, replaced or leased while it was read.
@@ -62,6 +82,14 @@ type Entry struct {
 type Xattr struct {
 	Name  string
 	Value []byte
+}
+
+// xattrCost estimates the memory of the entry's attributes.
+func (e Entry) xattrCost() (bytes int) {
+	for _, x := range e.Xattrs {
+		bytes += len(x.Name) + len(x.Value) + 48
+	}
+	return bytes
 }
 
 // Stamp identifies a version of a file in a tree that is at rest.
@@ -136,7 +164,7 @@ func (e Entry) validate() error {
 	case e.Size < 0:
 		return errors.New("negative size")
 	case size > MaxXattrBytes:
-		return fmt.Errorf("extended attributes exceed %d bytes", MaxXattrBytes)
+		return errXattrs
 	case e.LinkTo != "" && (e.Mode.IsDir() || !validPath(e.LinkTo) || !before(e.LinkTo, e.Path)):
 		return errors.New("invalid hard link")
 	}
@@ -166,10 +194,15 @@ func wrap(op, path string, err error) error {
 // Order checks that untrusted entries are valid and arrive in the order of
 // Walk. The zero value expects the root.
 type Order struct {
-	open []position
+	open    []position
+	entries int
 }
 
-type position struct{ dir, last string }
+type position struct {
+	dir, last string
+	// xattrs is the cost of the attributes of dir and its ancestors.
+	xattrs int
+}
 
 // Next accepts an entry and returns the number of components of its path.
 func (o *Order) Next(e Entry) (depth int, err error) {
@@ -188,8 +221,19 @@ func (o *Order) Next(e Entry) (depth int, err error) {
 	default:
 		return 0, wrap("check", e.Path, errors.New("entry is repeated, out of order or outside a directory"))
 	}
-	if e.Mode.IsDir() {
-		o.open = append(o.open, position{dir: e.Path})
+	if o.entries++; o.entries > MaxEntries+1 { // The root does not count.
+		return 0, ErrEntries
 	}
+	if !e.Mode.IsDir() {
+		return depth, nil
+	}
+	next := position{dir: e.Path, xattrs: e.xattrCost()}
+	if depth > 0 {
+		next.xattrs += o.open[depth-1].xattrs
+	}
+	if next.xattrs > MaxOpenXattrBytes {
+		return 0, wrap("check", e.Path, errOpenXattrs)
+	}
+	o.open = append(o.open, next)
 	return depth, nil
 }

@@ -2,7 +2,6 @@ package filetree
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -12,11 +11,14 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 var (
-	errMount  = errors.New("is a mount point")
-	errNames  = fmt.Errorf("file names exceed %d MiB", MaxNameBytes>>20)
+	errMount = errors.New("is a mount point")
+	errNames = budget.Exceeded(
+		"file names and the paths of hard links exceed %d MiB: split large directories, or remove hard links", MaxNameBytes>>20)
 	errNoProc = errors.New("/proc is not mounted")
 )
 
@@ -73,15 +75,42 @@ func (d directory) descend(path string) (directory, error) {
 	if path == Root {
 		return at, nil
 	}
-	for name := range strings.SplitSeq(path, "/") {
-		next, err := at.child(name)
+	for path != "" {
+		next, rest, err := at.step(path)
 		at.close()
 		if err != nil {
 			return next, err
 		}
-		at = next
+		at, path = next, rest
 	}
 	return at, nil
+}
+
+// step opens the start of a path, and returns the rest. It lets the kernel resolve many components at a time, because a
+// tree can have millions of hard links to a file that is thousands of directories deep.
+func (d directory) step(path string) (_ directory, rest string, _ error) {
+	if start := path[:min(len(path), unix.PathMax-1)]; strings.Contains(start, "/") {
+		if start != path {
+			start = start[:strings.LastIndexByte(start, '/')]
+		}
+		fd, err := unix.Openat2(d.fd, start, &unix.OpenHow{
+			Flags:   unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC,
+			Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_XDEV,
+		})
+		if err == nil {
+			opened := directory{fd, d.fileSystem}
+			defer opened.close()
+			next, err := opened.child(".")
+			return next, strings.TrimPrefix(path[len(start):], "/"), err
+		}
+		if replaced(err) {
+			return directory{}, "", err
+		}
+	}
+	// This explains a mount point, and works before Linux 5.6.
+	name, rest, _ := strings.Cut(path, "/")
+	next, err := d.child(name)
+	return next, rest, err
 }
 
 func (d directory) close() { _ = unix.Close(d.fd) }
@@ -105,9 +134,20 @@ func (d directory) procPath(name string) string {
 
 // names returns the sorted names. It can be called once.
 func (d directory) names() ([]string, error) {
+	size := 0
+	return d.list(func(bytes int) error {
+		if size += bytes; size > MaxNameBytes {
+			return errNames
+		}
+		return nil
+	})
+}
+
+// list is like names, and calls hold with the memory that more names take.
+func (d directory) list(hold func(bytes int) error) ([]string, error) {
 	var names []string
 	buf := make([]byte, 8<<10)
-	for size := 0; size <= MaxNameBytes; {
+	for {
 		n, err := unix.Getdents(d.fd, buf)
 		if errors.Is(err, unix.EINTR) {
 			continue
@@ -117,10 +157,11 @@ func (d directory) names() ([]string, error) {
 			slices.Sort(names)
 			return slices.Compact(names), nil
 		}
-		size += n
+		if err := hold(n); err != nil {
+			return nil, err
+		}
 		_, _, names = unix.ParseDirent(buf[:n], -1, names)
 	}
-	return nil, errNames
 }
 
 // stat describes a file, or d itself if name is empty, without its path, target

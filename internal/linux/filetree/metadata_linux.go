@@ -68,7 +68,7 @@ func (p place) xattrs() ([]Xattr, error) {
 			return nil, err
 		}
 		if size += len(name) + len(value); size > MaxXattrBytes {
-			return nil, fmt.Errorf("extended attributes exceed %d bytes", MaxXattrBytes)
+			return nil, errXattrs
 		}
 		xattrs = append(xattrs, Xattr{name, value})
 	}

@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // Mirror keeps a copy of a tree up to date. It remembers in memory which files
@@ -81,6 +83,9 @@ func addStamp(digest hash.Hash, e Entry) {
 	_, _ = digest.Write(b)
 }
 
+// fileCost is the memory in bytes for a file in Mirror.copied and pass.claimed.
+const fileCost = 120
+
 // pass is one update of the copy.
 type pass struct {
 	*Mirror
@@ -89,6 +94,7 @@ type pass struct {
 	files   *errgroup.Group
 	copier  *copier
 	stamps  hash.Hash
+	memory  *budget.Account
 	// claimed has the files of the copy that already stand for a source file.
 	claimed map[inodeID]bool
 
@@ -114,7 +120,11 @@ func (m *Mirror) sync(ctx context.Context, frozen bool) (Stats, error) {
 	files, ctx := errgroup.WithContext(ctx)
 	p := &pass{
 		Mirror: m, frozen: frozen, builder: builder, files: files, copier: newCopier(m.Reserve),
-		stamps: sha256.New(), claimed: map[inodeID]bool{},
+		stamps: sha256.New(), claimed: map[inodeID]bool{}, memory: budget.Open(ctx),
+	}
+	defer p.memory.Close()
+	if err := p.memory.Take(int64(cap(p.copier.buffers)) * 2 * chunkSize); err != nil {
+		return Stats{}, err
 	}
 	files.SetLimit(cap(p.copier.buffers) + 1)
 	var stats Stats
@@ -163,6 +173,9 @@ func (p *pass) visit(ctx context.Context, e Entry, source place, stats *Stats) (
 }
 
 func (p *pass) visitFile(ctx context.Context, e Entry, source place, stats *Stats) error {
+	if err := p.memory.Take(fileCost); err != nil {
+		return err
+	}
 	target, old, err := p.builder.advance(e)
 	if err != nil {
 		return err

@@ -3,11 +3,13 @@ package filetree
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // Walk calls visit for the root and for everything in it: a directory before
@@ -15,10 +17,14 @@ import (
 // files that disappear meanwhile. If visit returns fs.SkipDir for a directory,
 // Walk skips the content. Any other error ends the walk and is returned.
 func Walk(ctx context.Context, dir string, visit WalkFunc) error {
+	var order Order // What is read must also be accepted when it is written.
 	w := walker{visit: func(e Entry, p place) error {
 		if err := p.complete(&e); errors.Is(err, ErrChanged) && !e.Mode.IsDir() {
 			return errOmit
 		} else if err != nil {
+			return err
+		}
+		if _, err := order.Next(e); err != nil {
 			return err
 		}
 		return visit(e, func() (*os.File, error) { return p.open(e) })
@@ -29,12 +35,19 @@ func Walk(ctx context.Context, dir string, visit WalkFunc) error {
 // errOmit is a visitor's report that it skipped a file that disappeared.
 var errOmit = errors.New("omit file")
 
+var errGrowing = budget.Exceeded(
+	"more than %d million files changed while the volume was read: try again when its pods write less", maxChanged/1_000_000)
+
 type walker struct {
 	// visit receives entries without Target and Xattrs.
 	visit func(Entry, place) error
 	links map[inodeID]string
 	// held estimates the memory for names and links.
-	held int
+	held   int
+	memory *budget.Account
+	// entries counts the names, and changed those with a ctime after started.
+	entries, changed int
+	started          time.Time
 	// raced is set once a file has been omitted because it changed.
 	raced bool
 }
@@ -45,8 +58,39 @@ func (w *walker) run(ctx context.Context, dir string) error {
 		return err
 	}
 	defer root.close()
-	w.links = map[inodeID]string{}
+	w.links, w.memory, w.started = map[inodeID]string{}, budget.Open(ctx), kernelTime()
+	defer w.memory.Close()
 	return w.directory(ctx, root, Root, 0)
+}
+
+func (w *walker) hold(bytes int) error {
+	if w.held+bytes > MaxNameBytes {
+		return errNames
+	}
+	if err := w.memory.Take(int64(bytes)); err != nil {
+		return err
+	}
+	w.held += bytes
+	return nil
+}
+
+func (w *walker) release(bytes int) {
+	w.held -= bytes
+	w.memory.Release(int64(bytes))
+}
+
+func (w *walker) count(e Entry) error {
+	// A ctime in the future stems from a clock that was set back.
+	if e.ChangeTime.After(w.started) && !e.ChangeTime.After(time.Now()) {
+		w.changed++
+	}
+	switch w.entries++; {
+	case w.entries > MaxEntries:
+		return ErrEntries
+	case w.changed > maxChanged:
+		return errGrowing
+	}
+	return nil
 }
 
 func (w *walker) directory(ctx context.Context, d directory, path string, depth int) error {
@@ -63,22 +107,24 @@ func (w *walker) directory(ctx context.Context, d directory, path string, depth 
 	} else if err != nil {
 		return err
 	}
-	names, err := d.names()
+	size := 0
+	defer func() { w.release(size) }()
+	names, err := d.list(func(bytes int) error {
+		if size == 0 {
+			bytes += len(path)
+		}
+		if err := w.hold(bytes); err != nil {
+			return err
+		}
+		size += bytes
+		return ctx.Err()
+	})
 	if errors.Is(err, unix.ENOENT) && depth > 0 {
 		w.raced = true
 	} else if err != nil {
 		return wrap("list", path, err)
 	}
-	size := 0
 	for _, name := range names {
-		size += len(name) + 16
-	}
-	w.held += size
-	defer func() { w.held -= size }()
-	for _, name := range names {
-		if w.held > MaxNameBytes {
-			return wrap("list", path, errNames)
-		}
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -93,9 +139,12 @@ func (w *walker) directory(ctx context.Context, d directory, path string, depth 
 
 func (w *walker) file(ctx context.Context, p place, path string, depth int) error {
 	if depth > MaxDepth || len(path) > MaxPath {
-		return wrap("read", path, fmt.Errorf("path exceeds %d components or %d bytes", MaxDepth, MaxPath))
+		return wrap("read", path, ErrPath)
 	}
 	e, err := p.stat(p.name)
+	if err == nil {
+		err = w.count(e)
+	}
 	var child directory
 	if err == nil && e.Mode.IsDir() {
 		child, err = p.child(p.name)
@@ -120,7 +169,7 @@ func (w *walker) file(ctx context.Context, p place, path string, depth int) erro
 	}
 	if e.Links > 1 && e.LinkTo == "" {
 		w.links[e.id()] = path
-		w.held += len(path) + 48
+		return wrap("read", path, w.hold(len(path)+48))
 	}
 	return nil
 }

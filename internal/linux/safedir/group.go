@@ -55,10 +55,10 @@ type groupChange struct {
 
 func (c *groupChange) directory(d *directory, depth int) error {
 	if depth > maxNesting {
-		return fmt.Errorf("directories are nested deeper than %d", maxNesting)
+		return errNesting
 	}
 	for {
-		names, err := d.Readdirnames(batch)
+		names, err := d.Readdirnames(walkBatch)
 		if errors.Is(err, io.EOF) {
 			return c.file(d.fd(), groupDir)
 		}

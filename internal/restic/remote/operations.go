@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
+	"github.com/musterhq/muster/internal/process/budget"
 	"github.com/musterhq/muster/internal/process/gctuner"
 	"github.com/musterhq/muster/internal/restic"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -27,11 +28,15 @@ const (
 	silenceLimit = time.Minute
 	// minWeight is the memory that an operation counts as at least, which limits a node to 16 operations.
 	minWeight = restic.MaxFileSize / 16
+	// A node may list or save spareFiles times, and save one more file for each minAverageFile bytes. The server holds the
+	// names of a repository's files in memory. An agent lists twice, and all but its last packs have at least 512 KiB.
+	spareFiles, minAverageFile = 64, 256 << 10
 )
 
 var (
 	errSilent    = fmt.Errorf("the node's agent has not responded for %v", silenceLimit)
 	errProtocol  = errors.New("the node's agent sent an invalid message")
+	errManyFiles = budget.Exceeded("the node's agent exceeds the limit of %d listings and small files: check the node", spareFiles)
 	errForbidden = errors.New("a node may not perform this operation")
 )
 
@@ -42,6 +47,9 @@ type transfer struct {
 	progress func(restic.Progress)
 	// finish is called exactly once.
 	finish func(tree restic.ID, err error)
+
+	// files counts the listings and saved files, and saved their bytes.
+	files, saved int64
 
 	mu sync.Mutex
 	// failure is the first error of the backend, of which the node knows only the text.
@@ -55,6 +63,27 @@ func (t *transfer) end(tree restic.ID, err error) {
 	}
 	t.mu.Unlock()
 	t.finish(tree, err)
+}
+
+// admit counts an operation, and returns the memory that it may take.
+func (t *transfer) admit(op *volumev1.TransferOperation) (weight int64, err error) {
+	weight = max(op.GetLength(), minWeight)
+	switch op.GetVerb() {
+	case volumev1.TransferVerb_TRANSFER_VERB_LIST:
+		weight = restic.MaxFileSize
+		t.files++
+	case volumev1.TransferVerb_TRANSFER_VERB_SAVE:
+		// An index file is loaded without a length, and must fit the smallest weight.
+		if path.Dir(op.GetName()) == "index" && weight > minWeight || int64(len(op.GetData())) > op.GetLength() {
+			return 0, errProtocol
+		}
+		t.files++
+		t.saved += op.GetLength()
+	}
+	if t.files > spareFiles+t.saved/minAverageFile {
+		return 0, errManyFiles
+	}
+	return weight, nil
 }
 
 // operator performs a node's operations.
@@ -149,7 +178,10 @@ func (o *operator) start(ctx context.Context, volume uint32, t *transfer, op *vo
 	if op.GetOffset() < 0 || op.GetLength() < 0 || op.GetLength() > restic.MaxFileSize {
 		return errProtocol
 	}
-	weight := max(op.GetLength(), minWeight)
+	weight, err := t.admit(op)
+	if err != nil {
+		return err
+	}
 	if err := o.memory.Acquire(ctx, weight); err != nil {
 		return err
 	}

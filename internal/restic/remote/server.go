@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/budget"
 	"github.com/musterhq/muster/internal/restic"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
@@ -117,6 +118,8 @@ func Restore(ctx context.Context, conn grpc.ClientConnInterface, volume Volume, 
 	if progress == nil {
 		progress = func(restic.Progress) {}
 	}
+	ctx, cancel := budget.WithTime(ctx, size)
+	defer cancel()
 	return volume.Repository.Reading(ctx, func(ctx context.Context) error {
 		snapshot, err := volume.Repository.Snapshot(ctx, volume.Snapshot)
 		if err != nil {

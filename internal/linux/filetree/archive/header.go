@@ -127,7 +127,7 @@ func cleanPath(path string, strip int) (string, error) {
 	case slices.Contains(names, ".."):
 		return "", errors.New(`a path must not contain ".."`)
 	case len(path) > filetree.MaxPath || len(names) > filetree.MaxDepth:
-		return "", fmt.Errorf("the path exceeds %d components or %d bytes", filetree.MaxDepth, filetree.MaxPath)
+		return "", filetree.ErrPath
 	case len(names) < strip:
 		return "", nil
 	case len(names) == strip:

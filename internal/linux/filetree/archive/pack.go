@@ -69,8 +69,12 @@ func (p *packer) add(e filetree.Entry, open func() (*os.File, error)) error {
 	return nil
 }
 
-func (p *packer) addContent(h *tar.Header, f *os.File) (err error) {
-	if data := p.sparseData(f, h.Size); data != nil {
+func (p *packer) addContent(h *tar.Header, f *os.File) error {
+	data, err := p.sparseData(f, h.Size)
+	if err != nil {
+		return err
+	}
+	if data != nil {
 		err = p.addSparse(*h, f, data)
 	} else if err = p.tar.WriteHeader(h); err == nil {
 		err = p.copy(p.tar, f, filetree.Extent{Length: h.Size})

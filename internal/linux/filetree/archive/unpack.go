@@ -195,6 +195,9 @@ func (u *unpacker) write(ctx context.Context, f *filetree.File, part []byte, off
 
 // checkLimit does not rely on a project quota, which many disks lack and ext4 does not enforce for root.
 func (u *unpacker) checkLimit() error {
+	if max(u.summary.Files, u.tree.Directories) > filetree.MaxEntries {
+		return filetree.ErrEntries
+	}
 	if u.Limit > 0 && u.used+u.tree.Directories*pageSize > u.Limit {
 		return ErrTooLarge
 	}

@@ -1,9 +1,11 @@
 package delta
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/musterhq/muster/internal/linux/filetree"
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // checker rejects records that Apply would fail on, before they are committed.
@@ -12,6 +14,8 @@ type checker struct {
 	started bool
 	// size is the length of the current file, and done how much of it has passed.
 	size, done int64
+	// queried is the end of the last query. A sender must not have a range hashed repeatedly.
+	queried int64
 	// files has a hash of each path that a hard link may name.
 	files map[[16]byte]struct{}
 }
@@ -25,22 +29,26 @@ func (c *checker) next(r record) error {
 	case r.kind == kindEnd:
 		return nil
 	case r.length == 0 || r.offset < c.done || r.offset > c.size || r.length > c.size-r.offset,
-		r.kind == kindQuery && r.length > windowSize:
+		r.kind == kindQuery && (r.length > windowSize || r.offset < c.queried):
 		return fmt.Errorf("%w: invalid range", ErrCorrupt)
-	case r.kind != kindQuery:
+	case r.kind == kindQuery:
+		c.queried = r.offset + r.length
+	default:
 		c.done = r.offset + r.length
 	}
 	return nil
 }
 
 func (c *checker) entry(e filetree.Entry) error {
-	if _, err := c.order.Next(e); err != nil {
+	if _, err := c.order.Next(e); errors.Is(err, budget.ErrExceeded) {
+		return err
+	} else if err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if !c.started {
 		c.started, c.files = true, map[[16]byte]struct{}{}
 	}
-	if c.size, c.done = 0, 0; e.HasContent() {
+	if c.size, c.done, c.queried = 0, 0, 0; e.HasContent() {
 		c.size = e.Size
 	}
 	if e.LinkTo != "" {

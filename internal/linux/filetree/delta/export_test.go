@@ -22,6 +22,7 @@ func InvalidStreams() map[string][]byte {
 		"data for directory": {root, {kind: kindData, length: 1, data: []byte{1}}},
 		"beyond the end":     {root, file, {kind: kindHole, offset: 1, length: math.MaxInt64}},
 		"overlap":            {root, file, {kind: kindHole, length: 2}, {kind: kindHole, offset: 1, length: 2}},
+		"repeated query":     {root, file, {kind: kindQuery, length: 2}, {kind: kindQuery, offset: 1, length: 2}},
 		"large query":        {root, file, {kind: kindQuery, length: 1 << 39}},
 	} {
 		var buf bytes.Buffer

@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"github.com/musterhq/muster/internal/linux/filetree"
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // ErrBase reports that the copy is not the generation that the sender assumed.
@@ -47,6 +48,8 @@ type sink interface {
 // first copy is durable. When it fails, it leaves no journal.
 func Receive(ctx context.Context, stream io.ReadWriter, to Destination) (Stats, error) {
 	r := receiver{in: decoder{r: stream}, out: encoder{w: stream}, to: to, claimed: map[[2]uint64]bool{}}
+	r.memory = budget.Open(ctx)
+	defer r.memory.Close()
 	if err := r.run(ctx); err != nil {
 		return r.stats, fmt.Errorf("receive tree: %w", err)
 	}
@@ -54,13 +57,14 @@ func Receive(ctx context.Context, stream io.ReadWriter, to Destination) (Stats, 
 }
 
 type receiver struct {
-	in    decoder
-	out   encoder
-	to    Destination
-	sink  sink
-	tree  *filetree.Reader
-	check checker
-	stats Stats
+	in     decoder
+	out    encoder
+	to     Destination
+	sink   sink
+	tree   *filetree.Reader
+	check  checker
+	stats  Stats
+	memory *budget.Account
 	// claimed has the hard-linked files of the copy that an entry already edits.
 	claimed map[[2]uint64]bool
 	// old is the copy's version of the current file, or nil.
@@ -69,6 +73,9 @@ type receiver struct {
 }
 
 func (r *receiver) run(ctx context.Context) (err error) {
+	if err := r.memory.Take(windowSize + maxFrame); err != nil {
+		return err
+	}
 	if r.tree, err = filetree.NewReader(r.to.Dir); err != nil {
 		return err
 	}
@@ -108,7 +115,7 @@ func (r *receiver) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return ctx.Err()
+	return context.Cause(ctx)
 }
 
 func (r *receiver) finish() error {
@@ -133,6 +140,9 @@ func (r *receiver) closeOld() {
 // decision, because a replay sees a copy that is partly updated.
 func (r *receiver) entry(rec record) error {
 	r.closeOld()
+	if err := r.memory.Take(fileCost); err != nil {
+		return err
+	}
 	r.stats.Entries++
 	e, unchanged := rec.entry, rec.kind == kindUnchanged
 	if e.HasContent() {

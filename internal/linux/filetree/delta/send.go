@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/musterhq/muster/internal/linux/filetree"
+	"github.com/musterhq/muster/internal/process/budget"
 )
 
 // Index remembers the files of a generation that was sent.
@@ -53,10 +54,18 @@ func (s *sender) run(ctx context.Context, dir string) error {
 	if err := s.out.write(record{kind: kindVersion, offset: version}); err != nil {
 		return err
 	}
+	memory := budget.Open(ctx)
+	defer memory.Close()
+	if err := memory.Take(windowSize + maxFrame); err != nil {
+		return err
+	}
 	err := filetree.Walk(ctx, dir, func(e filetree.Entry, open func() (*os.File, error)) error {
 		s.stats.Entries++
 		if !e.HasContent() {
 			return s.out.write(record{kind: kindEntry, entry: e})
+		}
+		if err := memory.Take(fileCost); err != nil {
+			return err
 		}
 		s.stats.Size += e.Size
 		key := hashKey(fmt.Append(nil, e.Stamp(), e.Path))

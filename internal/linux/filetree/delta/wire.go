@@ -30,6 +30,8 @@ const (
 	// A frame is sent when it reaches frameSize. One more record must fit in maxFrame.
 	frameSize = 256 << 10
 	maxFrame  = 2 << 20
+	// fileCost is the memory in bytes with which each side remembers a file.
+	fileCost = 48
 )
 
 // The kinds of records. DESIGN.md describes their fields.

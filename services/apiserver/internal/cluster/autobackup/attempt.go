@@ -43,11 +43,15 @@ func (s *Service) attempt(ctx context.Context, p record[destination], task task,
 	}
 	work, done := context.WithCancel(ctx)
 	var renewing sync.WaitGroup
-	renewing.Go(func() { s.renew(work) })
+	var superseded bool
+	renewing.Go(func() {
+		superseded = s.renew(work)
+		done()
+	})
 	s.work(work, &p, task)
 	done()
 	renewing.Wait()
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || superseded {
 		return nil // The attempt stays open, and is retried.
 	}
 	p.value.Open, p.value.Files = false, p.value.Files[:min(len(p.value.Files), maxFiles)]
@@ -81,9 +85,8 @@ func (s *Service) acquire(t record[lease]) *storev1.Operation {
 	return put
 }
 
-// renew renews the lease until ctx ends. If the lease is lost, the work continues: concurrent backups only
-// cost memory.
-func (s *Service) renew(ctx context.Context) {
+// renew renews the lease until ctx ends, or another server has taken it. An expired lease alone does not end the work.
+func (s *Service) renew(ctx context.Context) (superseded bool) {
 	interval := leaseDuration / 4
 	if s.backsUpVolumes() {
 		interval = progressInterval
@@ -93,11 +96,13 @@ func (s *Service) renew(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
-			return
+			return false
 		case <-tick.C:
 		}
 		if t := read[lease](s.config.Replica.Store().View(), leaseKey); t.value.Server == s.config.Name {
 			_, _ = s.apply(ctx, s.acquire(t))
+		} else if t.value.Server != "" {
+			return true
 		}
 	}
 }

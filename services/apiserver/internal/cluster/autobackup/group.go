@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/musterhq/muster/internal/restic"
@@ -27,6 +28,8 @@ func (r *volumeRun) backUpGroup(ctx, work context.Context, group []volume) error
 	}
 	work, cancel := r.timeSlice(work)
 	defer cancel()
+	work, stop := r.whileExists(work, group)
+	defer stop()
 	began := time.Now()
 	results, failure := r.transfer(work, group, records)
 	if errors.Is(failure, storage.ErrStalled) {
@@ -60,6 +63,28 @@ func (r *volumeRun) backUpGroup(ctx, work context.Context, group []volume) error
 		}
 	})
 	return nil
+}
+
+// whileExists returns a context that ends when a volume of the group is deleted. The second pass takes the other volumes.
+func (r *volumeRun) whileExists(ctx context.Context, group []volume) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for store := r.config.Replica.Store(); ctx.Err() == nil; {
+			view := store.View()
+			for _, v := range group {
+				_, exists := view.Get(state.Key{Resource: "persistentvolumes", Name: v.name})
+				if !exists && v.handle != backup.RegistryHandle {
+					cancel(fmt.Errorf("the volume of %s was deleted during the backup", v.title()))
+				}
+			}
+			store.WaitChange(ctx, "persistentvolumes", view.Revision())
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		watching.Wait()
+	}
 }
 
 // describeFailure returns the error for a record. The damage of the last snapshot stays in it until a backup succeeds.

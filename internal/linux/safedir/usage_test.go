@@ -1,0 +1,35 @@
+package safedir_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/musterhq/muster/internal/linux/safedir"
+)
+
+func TestDeepDirectoriesHideNoOtherFiles(t *testing.T) {
+	dir := t.TempDir()
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.Close()
+	deep := strings.Repeat("d/", 2048)
+	if err := errors.Join(root.MkdirAll("a/"+deep, 0o700), root.MkdirAll("b/"+deep, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if size, err := safedir.Usage(dir); size.Inodes != 2*2049 || err == nil {
+		t.Errorf("got %v, %v", size, err)
+	}
+	if size, err := safedir.Usage(dir + "/a"); size.Inodes != 2048 || err != nil {
+		t.Errorf("at the limit: %v, %v", size, err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if size, err := safedir.UsageContext(ctx, dir); size.Inodes != 0 || !errors.Is(err, context.Canceled) {
+		t.Errorf("after a cancellation: %v, %v", size, err)
+	}
+}
