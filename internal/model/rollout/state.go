@@ -62,6 +62,8 @@ type State struct {
 	Measured metav1.Time `json:"measured,omitzero"`
 	// Message is a sentence about the phase. After a failure, it gives the cause.
 	Message string `json:"message,omitempty"`
+	// Held is set while the rollout or its rollback keeps pods because they use a deleted PVC. Message names the PVC.
+	Held bool `json:"held,omitempty"`
 	// Results are the latest results of the checks, and those of the verdict once there is one.
 	Results []Result `json:"results,omitempty"`
 

@@ -34,7 +34,7 @@ func (c *checked) holdOfOthers() (reason string) {
 
 // explainHold says why pods are kept.
 func (c *checked) explainHold() {
-	c.state.Message = verdict.WithHold(c.state.Message, c.held)
+	verdict.SetHold(c.state, c.held)
 	if last := model.StateOf(c.latest); c.held != "" && (last == nil || last.Message != c.state.Message) {
 		c.event(corev1.EventTypeWarning, verdict.ReasonHeld, "%s", verdict.Hold(c.held))
 	}

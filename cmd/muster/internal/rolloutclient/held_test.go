@@ -3,17 +3,14 @@ package rolloutclient_test
 import (
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/musterhq/muster/cmd/muster/internal/rolloutclient"
-	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/model/rollout"
 )
 
 func TestHeldRollbackIsAnError(t *testing.T) {
-	held := volumebinding.Held{Claim: &corev1.PersistentVolumeClaim{}}
-	for message, want := range map[string]bool{held.String(): true, "A user aborted the rollout.": false} {
-		if err := (rolloutclient.Status{Message: message}).Held(); (err != nil) != want {
-			t.Errorf("%s: %v", message, err)
+	for state, want := range map[*rollout.State]bool{{Held: true}: true, {}: false, nil: false} {
+		if err := (rolloutclient.Status{State: state}).Held(); (err != nil) != want {
+			t.Errorf("%+v: %v", state, err)
 		}
 	}
 }

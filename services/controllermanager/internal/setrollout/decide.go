@@ -85,7 +85,7 @@ func (r *Rollout) explainHold() {
 	if !r.State.Phase.Final() && o.Census.Done < o.Census.Want || r.RollsBack() && len(o.Census.Pods[r.name]) > 0 {
 		reason = o.Hold
 	}
-	r.State.Message = verdict.WithHold(r.State.Message, reason)
+	verdict.SetHold(&r.State, reason)
 	if last := stateOf(o.History.Current); reason != "" && (last == nil || last.Message != r.State.Message) {
 		r.event(corev1.EventTypeWarning, verdict.ReasonHeld, verdict.Hold(reason))
 	}
