@@ -54,6 +54,9 @@ func checkLimits(r *Request) error {
 	if r.Object.GetDeletionTimestamp() != nil && r.Operation == Update {
 		return nil
 	}
+	if keepsSize(r) {
+		return nil
+	}
 	ranges, err := limitRanges(r)
 	if err != nil {
 		return err
@@ -71,6 +74,14 @@ func checkLimits(r *Request) error {
 		}
 	}
 	return nil
+}
+
+// keepsSize reports whether a request updates a PVC without changing its size. Kubernetes checks that update too, so a
+// restored PVC that is older than the LimitRange could never be bound.
+func keepsSize(r *Request) bool {
+	claim, isClaim := r.Object.(*corev1.PersistentVolumeClaim)
+	old, existed := r.Old.(*corev1.PersistentVolumeClaim)
+	return isClaim && existed && claim.Spec.Resources.Requests.Storage().Equal(*old.Spec.Resources.Requests.Storage())
 }
 
 // DefaultLimits sets the default requests and limits of l in the pod's containers that have

@@ -76,3 +76,18 @@ spec: {limits: [{type: PersistentVolumeClaim, max: {storage: 2Gi}, min: {storage
 		expect(t, admit(t, v, claim, nil), outcome{err: want})
 	}
 }
+
+func TestClaimThatPredatesALimitCanBeBoundButNotResized(t *testing.T) {
+	v := stored(t, `limitrange
+metadata: {namespace: ns, name: storagelimits}
+spec: {limits: [{type: PersistentVolumeClaim, max: {storage: 2Gi}}]}`)
+	old := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	old.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("5Gi")}
+	bound, resized := old.DeepCopy(), old.DeepCopy()
+	bound.Spec.VolumeName = "v"
+	expect(t, admit(t, v, bound, old), outcome{})
+	resized.Spec.Resources.Requests[corev1.ResourceStorage] = resource.MustParse("6Gi")
+	if admit(t, v, resized, old).err == "" {
+		t.Error("the PVC has grown beyond the limit")
+	}
+}
