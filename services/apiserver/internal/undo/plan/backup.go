@@ -99,9 +99,14 @@ func (p *planner) collectSaved() {
 		return
 	}
 	needed := p.neededClaims(base.Namespace.GetName())
+	earlier := func(c choice) bool { return c.lastSeen > at && !needed[KeyOf(c.claim)] }
+	// If nothing else was lost, a PVC that only older backups have may be the very loss that the user wants to repair.
+	otherLoss := p.lostSince(base.Namespace) || slices.ContainsFunc(p.choices, func(c choice) bool {
+		return !earlier(c) && c.data.Snapshot != "" && !ephemeral(c.claim) && p.lostSince(c.claim)
+	})
 	for _, c := range p.choices {
-		if c.lastSeen > at && !needed[KeyOf(c.claim)] {
-			p.omitEarlier(c, base.Namespace)
+		if earlier(c) {
+			p.omitEarlier(c, base.Name, otherLoss)
 		}
 	}
 	p.addEarlierSecrets(base.Namespace)
@@ -150,7 +155,7 @@ func (p *planner) absence(what string) string {
 }
 
 // omitEarlier drops a PVC that was deleted before the base backup, and that no workload needs.
-func (p *planner) omitEarlier(c choice, namespace *Object) {
+func (p *planner) omitEarlier(c choice, base string, harmless bool) {
 	key := KeyOf(c.claim)
 	p.deleted = slices.DeleteFunc(p.deleted, func(o *Object) bool { return o == c.claim })
 	delete(p.byKey, key)
@@ -159,9 +164,15 @@ func (p *planner) omitEarlier(c choice, namespace *Object) {
 	}
 	p.missing(key, "Not restored, because it was deleted before the newest backup, and no workload uses it. "+
 		"To restore it with the objects of its time, add --from %s. To restore only the PVC, add --pvc %s.", c.backup, key.Name)
-	// If the namespace has survived, this PVC may be the very loss that the user wants to repair.
-	live := p.get(KeyOf(namespace), "v1")
-	p.lastNote().Harmless = live == nil || live.GetUID() != namespace.GetUID()
+	if p.lastNote().Harmless = harmless; !harmless {
+		p.lastNote().Message += fmt.Sprintf(" If you deleted it on purpose, add --from %s.", base)
+	}
+}
+
+// lostSince reports whether a saved Namespace or PVC has been deleted, also if a restore has since created it again.
+func (p *planner) lostSince(saved *Object) bool {
+	live := p.get(KeyOf(saved), "v1")
+	return live == nil || live.GetUID() != saved.GetUID()
 }
 
 // addEarlierSecrets adds the Secrets that were lost with an earlier namespace of the same name, because an undo

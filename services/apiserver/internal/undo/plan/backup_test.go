@@ -76,6 +76,7 @@ func TestRestoreChoosesTheData(t *testing.T) {
 	user := object("Deployment/api", "spec: {template: {spec: {volumes: [{secret: {secretName: password}}]}}}")
 	undone := saved("new", 0, user)
 	undone.Namespace = object("Namespace/shop", "metadata: {uid: again}")
+	withObsolete := saved("old", 9, db, bound("v"), object("PersistentVolumeClaim/obsolete", "metadata: {uid: o}, spec: {volumeName: o}"))
 	const ambiguous = "error: " + claim0 + " was emptied or replaced between the backups, so choose its data: --from new…"
 	runRestores(t, map[string]restoreScenario{
 		"terminating PVC":       {Restore: backups(saved("new", 9, db, terminating(bound("v")))), want: lines(from("new"), start)},
@@ -101,6 +102,8 @@ func TestRestoreChoosesTheData(t *testing.T) {
 			live: objects{shop}, want: lines(from("old"), start)},
 		"deleted with its workload": {Restore: backups(saved("new", 0, password), good), live: objects{shop, password}, fails: true,
 			want: lines(note("Not restored, because it was deleted before the newest backup"))},
+		"deleted before another PVC": {Restore: backups(saved("new", 9, db, bound("v")), withObsolete), live: objects{shop},
+			want: lines(from("new"), start, "note persistentvolumeclaim/obsolete: Not restored, because it was deleted before…")},
 		"deleted before the namespace": {Restore: backups(saved("new", 0, password), good),
 			want: lines("create secret/password", note("Not restored, because it was deleted before"))},
 	})
