@@ -93,12 +93,26 @@ func (n *namespace) restoreObject(ctx context.Context, step plan.Step, out *repo
 		}
 	case *rbacv1.RoleBinding:
 		for i, subject := range o.Subjects {
-			if subject.Namespace == n.saved.Namespace {
-				o.Subjects[i].Namespace = n.into
-			}
+			o.Subjects[i] = moveSubject(subject, n.saved.Namespace, n.into)
 		}
 	}
 	return false, n.create(ctx, target, obj)
+}
+
+// moveSubject returns a subject that names the ServiceAccounts of the namespace to, instead of those of from. Otherwise
+// the original's pods would get the permissions in a copy, and the copy's pods would lack them.
+func moveSubject(s rbacv1.Subject, from, to string) rbacv1.Subject {
+	const users, groups = "system:serviceaccount:", "system:serviceaccounts:"
+	account, isAccount := strings.CutPrefix(s.Name, users+from+":")
+	switch {
+	case s.Namespace == from && s.Kind == rbacv1.ServiceAccountKind:
+		s.Namespace = to
+	case s.Kind == rbacv1.UserKind && isAccount:
+		s.Name = users + to + ":" + account
+	case s.Kind == rbacv1.GroupKind && s.Name == groups+from:
+		s.Name = groups + to
+	}
+	return s
 }
 
 // release removes the cluster-wide allocations from a Service.

@@ -1,10 +1,12 @@
 package restore
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -60,6 +62,38 @@ func TestRetainedVolumeIsBoundAgain(t *testing.T) {
 		r := w.restoreClaimFrom(saved, "default", false)
 		if pv := w.volume("default"); r.GetState() != created || pv == nil || pv.Name != name || pv.Spec.ClaimRef.UID != "" || len(Pinned(w.view())) > 0 {
 			t.Errorf("%v: %v", r, pv)
+		}
+	})
+}
+
+func TestCopyGrantsItsOwnServiceAccounts(t *testing.T) {
+	for _, c := range []struct{ kind, namespace, name, want string }{
+		{"ServiceAccount", "shop", "app", "copy/app"},
+		{"ServiceAccount", "other", "app", "other/app"},
+		{"User", "", "system:serviceaccount:shop:app", "/system:serviceaccount:copy:app"},
+		{"User", "", "system:serviceaccount:shop2:app", "/system:serviceaccount:shop2:app"},
+		{"Group", "", "system:serviceaccounts:shop", "/system:serviceaccounts:copy"},
+		{"Group", "", "system:serviceaccounts:shop2", "/system:serviceaccounts:shop2"},
+	} {
+		got := moveSubject(rbacv1.Subject{Kind: c.kind, Namespace: c.namespace, Name: c.name}, "shop", "copy")
+		if got.Namespace+"/"+got.Name != c.want {
+			t.Errorf("%v: %v", c, got)
+		}
+	}
+}
+
+func TestWaitingRestoreSaysWhyItsPodHasNoNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.restoreCluster(true)
+		pod := get[corev1.Pod](w.view(), "pods", "default", "db")
+		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "no node matches"}}
+		put, err := rewrite(w.view(), "pods", pod)
+		must(t, err)
+		must(t, w.apply(w.ctx(), put))
+		r, _ := requestOf(w.view(), string(w.claim("default").UID))
+		if got, _ := w.progress(w.view(), r); !strings.Contains(got.GetMessage(), "pod db: no node matches") {
+			t.Errorf("the report: %v", got)
 		}
 	})
 }

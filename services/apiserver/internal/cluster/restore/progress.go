@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -132,11 +133,21 @@ func (s *Service) progress(view state.View, r request) (out *report, unused bool
 		for pod := range list[corev1.Pod](view, "pods", r.Claim.Namespace) {
 			// Only the scheduler provisions a volume, so a pod that has a node, such as a finished one, does not count.
 			if pod.Spec.NodeName == "" && slices.Contains(volumebinding.ClaimNames(pod), r.Claim.Name) {
-				unused = false
+				out.Message, unused = next.reason+whyUnscheduled(pod), false
 			}
 		}
 	default:
 		out.Bytes = j.bytes
 	}
 	return out, unused
+}
+
+// whyUnscheduled returns what the scheduler has said about a pod, as an addition to a message, or "".
+func whyUnscheduled(pod *corev1.Pod) string {
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Message != "" {
+			return " (pod " + pod.Name + ": " + oneLine(errors.New(c.Message)) + ")"
+		}
+	}
+	return ""
 }
