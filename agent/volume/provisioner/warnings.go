@@ -2,7 +2,6 @@ package provisioner
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -74,19 +73,17 @@ func (c *Controller) warnOfOrphans(ctx context.Context, node *corev1.Node, cache
 		return err
 	}
 	for i, handle := range orphans {
-		if claim := c.cfg.Local.Claim(handle); claim != "" {
-			orphans[i] = fmt.Sprintf("%s (PVC %s)", handle, claim)
-		}
+		orphans[i] = localvolume.Orphan{Handle: handle, Claim: c.cfg.Local.Claim(handle)}.String()
 	}
 	c.cfg.Logger.Warn("found volume data without a PersistentVolume", "directory", c.cfg.Local.Dir, "volumes", orphans)
 	// `muster volume adopt` reads these messages, so none may be truncated.
-	head := fmt.Sprintf("No PersistentVolume refers to %d of the directories in %s. Adopt them with `muster volume adopt`, or delete them: ", len(orphans), c.cfg.Local.Dir)
+	head := localvolume.OrphansHead(len(orphans), c.cfg.Local.Dir)
 	for len(orphans) > 0 {
 		n, size := 1, len(head)+len(orphans[0])
 		for ; n < len(orphans) && size+len(", ")+len(orphans[n]) <= maxEventMessage; n++ {
 			size += len(", ") + len(orphans[n])
 		}
-		c.cfg.Events.Event(node, corev1.EventTypeWarning, "OrphanedVolumes", "%s%s", head, strings.Join(orphans[:n], ", "))
+		c.cfg.Events.Event(node, corev1.EventTypeWarning, localvolume.ReasonOrphaned, "%s%s", head, strings.Join(orphans[:n], ", "))
 		orphans = orphans[n:]
 	}
 	return nil

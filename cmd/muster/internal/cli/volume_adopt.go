@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
@@ -101,15 +100,9 @@ func listOrphans(ctx context.Context, client *sdk.Client) ([]orphan, error) {
 
 // parseOrphans reads the events of the agent's provisioner.
 func parseOrphans(events []*corev1.Event) (found []orphan) {
-	message := regexp.MustCompile(`directories in (.+)\. Adopt .*: (.+)$`)
 	for _, e := range events {
-		parts := message.FindStringSubmatch(e.Message)
-		if parts == nil {
-			continue
-		}
-		for item := range strings.SplitSeq(parts[2], ", ") {
-			handle, claim, _ := strings.Cut(item, " (PVC ")
-			found = append(found, orphan{handle, e.InvolvedObject.Name, parts[1], strings.TrimSuffix(claim, ")")})
+		for _, o := range localvolume.ParseOrphans(e.Message) {
+			found = append(found, orphan{o.Handle, e.InvolvedObject.Name, o.Dir, o.Claim})
 		}
 	}
 	slices.SortFunc(found, func(a, b orphan) int { return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.handle, b.handle)) })
@@ -150,8 +143,8 @@ func (a adoption) adopt(ctx context.Context, client *sdk.Client, found []orphan,
 		return fmt.Errorf("StorageClass %s does not provision local volumes: choose another --storage-class", a.class)
 	}
 	if other, err := sdk.Get[*corev1.PersistentVolume](ctx, client, "", handle); err == nil {
-		return fmt.Errorf("node %s has another copy, which PersistentVolume %s uses: compare the copies, and copy "+
-			"the files that you need; deleting that volume's PVC can delete its data and its standby", volumebinding.LocalHost(other), handle)
+		return fmt.Errorf("node %s has another copy, which PersistentVolume %s uses: follow %s; "+
+			"deleting that volume's PVC can delete its data and its standby", volumebinding.LocalHost(other), handle, localvolume.SecondCopyGuide)
 	}
 	pv := volumebinding.NewLocal(claim, class, access.HostLabel(found[0].node))
 	pv.Name, pv.Spec.CSI.VolumeHandle, pv.Spec.PersistentVolumeReclaimPolicy = handle, handle, corev1.PersistentVolumeReclaimRetain

@@ -81,7 +81,7 @@ func (w *world) forgetBackup() {
 
 func (w *world) reported(reason string) bool {
 	events := slices.Collect(list[corev1.Event](w.view(), "events", "default"))
-	return slices.ContainsFunc(events, func(e *corev1.Event) bool { return e.Reason == reason })
+	return slices.ContainsFunc(events, func(e *corev1.Event) bool { return e.Reason == reason && strings.HasPrefix(e.Name, "data.") })
 }
 
 // expectEnd runs the service, and checks what a client and the events say about a request.

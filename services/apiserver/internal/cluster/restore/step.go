@@ -11,6 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/rand"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -138,7 +140,7 @@ func (s *Service) destinations() ([]storage.Storage, error) {
 func (s *Service) event(ctx context.Context, about step, kind, reason, message string) {
 	now := metav1.Now()
 	event := &corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, GenerateName: "restore-"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault},
 		Type:       kind, Reason: reason, Message: message, Source: corev1.EventSource{Component: "restore", Host: s.config.Name},
 		FirstTimestamp: now, LastTimestamp: now, Count: 1,
 	}
@@ -151,11 +153,19 @@ func (s *Service) event(ctx context.Context, about step, kind, reason, message s
 	default:
 		return
 	}
+	event.Name = eventName(event.InvolvedObject.Name, now.Time)
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	if _, err := s.objects.Create(ctx, s.target(event), event, false); err != nil {
 		s.config.Logger.Debug("recording the restore event failed", "volume", event.InvolvedObject.Name, "error", err)
 	}
+}
+
+// eventName returns the object's name, a dot and the time. `muster status` finds and orders events by that convention.
+func eventName(object string, at time.Time) string {
+	suffix := fmt.Sprintf(".%016x%s", at.UnixNano(), rand.String(4))
+	object = object[:min(len(object), validation.DNS1123SubdomainMaxLength-len(suffix))]
+	return strings.TrimRight(object, ".-") + suffix
 }
 
 // oneLine limits an error, which may quote a node or a bucket, to one line without terminal escapes.

@@ -54,9 +54,9 @@ func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneRespons
 	s := &scan{source: source, namespace: f.Namespace, now: now, found: map[string]*problem{}, blamed: map[ref]*problem{},
 		spaces: map[string]*space{}, backends: map[ref]*problem{}, troubled: map[string]*problem{}, ports: map[servicePort]*problem{}}
 	// Causes come before their effects, so that a rule can attribute a symptom to an earlier problem.
-	for _, rule := range []func(){s.nodes, s.claims, s.pods, s.deployments, s.statefulSets, s.daemonSets, s.jobs, s.cronJobs,
+	for _, rule := range []func(){s.nodes, s.restores, s.claims, s.pods, s.deployments, s.statefulSets, s.daemonSets, s.jobs, s.cronJobs,
 		s.autoscalers, s.services, s.certificates, s.ingresses, s.gateways, s.httpRoutes, s.apiServices,
-		s.deletedVolumes, s.terminations, s.standbys} {
+		s.deletedVolumes, s.terminations, s.standbys, s.secondCopies} {
 		rule()
 	}
 	if f.Namespace == "" {

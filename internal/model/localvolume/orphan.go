@@ -1,0 +1,51 @@
+package localvolume
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// ReasonOrphaned is the reason of a Node's event that lists the volume directories that no PersistentVolume of the node has.
+const ReasonOrphaned = "OrphanedVolumes"
+
+// SecondCopyGuide names the procedure for an orphan whose PersistentVolume is on another node.
+const SecondCopyGuide = `"Recover a second copy of a volume" in the manual`
+
+// Orphan is a directory in such an event.
+type Orphan struct {
+	// Dir is the node's volumes directory, and Handle the name of the volume's directory in it.
+	Dir, Handle string
+	// Claim is the PVC that used the volume last, as NAMESPACE/NAME, or "".
+	Claim string
+}
+
+// String returns the orphan's item in the event's list.
+func (o Orphan) String() string {
+	if o.Claim == "" {
+		return o.Handle
+	}
+	return fmt.Sprintf("%s (PVC %s)", o.Handle, o.Claim)
+}
+
+// OrphansHead begins the event's message. The items follow, separated by ", ". Clients of other versions parse the message.
+func OrphansHead(count int, dir string) string {
+	return fmt.Sprintf("No PersistentVolume refers to %d of the directories in %s. Adopt them with `muster volume adopt`. "+
+		"After a restore they may have the newest data, so check before you delete them: ", count, dir)
+}
+
+var orphansMessage = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`directories in (.+)\. Adopt .*: (.+)$`) })
+
+// ParseOrphans returns the directories that the event's message lists.
+func ParseOrphans(message string) (orphans []Orphan) {
+	parts := orphansMessage().FindStringSubmatch(message)
+	if parts == nil {
+		return nil
+	}
+	for item := range strings.SplitSeq(parts[2], ", ") {
+		handle, claim, _ := strings.Cut(item, " (PVC ")
+		orphans = append(orphans, Orphan{Dir: parts[1], Handle: handle, Claim: strings.TrimSuffix(claim, ")")})
+	}
+	return orphans
+}
