@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -12,14 +13,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup"
 )
 
-func newSnapshotRestore() *cobra.Command {
-	var identity server.Identity
-	var from cmdline.BackupSourceFlags
-	var keep, newMachines bool
-	c := &cobra.Command{
-		Use:   "restore FILE",
-		Short: "Restore a snapshot as the first server of a new cluster",
-		Long: `Create the data directory of a new cluster's first server from a snapshot. The data
+const aboutSnapshotRestore = `Create the data directory of a new cluster's first server from a snapshot. The data
 directory must be empty or not exist.
 
 ` + cmdline.AboutBackupSource + `
@@ -54,33 +48,23 @@ With --keep-identity, the cluster keeps the CA and keys from an encrypted backup
 kubeconfigs, tokens and nodes continue to work. Stop all servers of the old cluster
 first. An old server that reaches the restored server stops permanently, but servers
 that cannot reach it would keep controlling the same nodes. Do not use --keep-identity
-for a test copy, or after a security breach.`,
+for a test copy, or after a security breach.`
+
+func newSnapshotRestore() *cobra.Command {
+	var identity server.Identity
+	var from cmdline.BackupSourceFlags
+	var keep, newMachines bool
+	c := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Restore a snapshot as the first server of a new cluster",
+		Long:  aboutSnapshotRestore,
 		Example: `  muster snapshot restore monday.snap --data-dir /var/lib/muster/server --advertise-address 10.0.0.1
   muster server --data-dir /var/lib/muster/server --advertise-address 10.0.0.1`,
 		Args: cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return from.Read(c, args[0], identity.DataDir, identity.KeyFiles, func(source backup.Source) error {
 				data := apiserver.ClusterRestore{From: from.Volumes(args[0]), NewMachines: newMachines, Out: c.OutOrStdout()}
-				var lost []string
-				data.Lost = func(title string) { lost = append(lost, title) }
-				restored, err := identity.Restore(c.Context(), source, keep, data)
-				if err != nil {
-					return err
-				}
-				next := afterRestore + newerVolumes
-				switch {
-				case newMachines:
-					next = afterNewMachines
-				case keep:
-					next = afterKeepIdentity + newerVolumes
-				}
-				_, err = fmt.Fprintf(c.OutOrStdout(), "restored revision %d: %d objects; new revisions start at %d\n\n"+next,
-					restored.Saved.Revision, restored.Saved.Objects(), restored.Revision, identity.Name, identity.DataDir, identity.AdvertiseAddress+keyFileFlag(identity.KeyFiles), identity.Kubeconfig())
-				if len(lost) > 0 {
-					return fmt.Errorf("the cluster's objects were restored, and you can start the server, but the backup cannot restore "+
-						"the data of %s: keep the old machines' disks, or use another backup", strings.Join(lost, ", "))
-				}
-				return err
+				return restoreCluster(c.Context(), &identity, source, keep, data)
 			})
 		},
 	}
@@ -93,6 +77,31 @@ for a test copy, or after a security breach.`,
 	c.MarkFlagsMutuallyExclusive("keep-identity", "cluster-name")
 	inheritFromService(c, serviceConfig, "name", "advertise-address", "encryption-key-file")
 	return c
+}
+
+// restoreCluster restores a snapshot, and prints the next steps to data.Out.
+func restoreCluster(ctx context.Context, identity *server.Identity, source backup.Source, keep bool, data apiserver.ClusterRestore) error {
+	var lost []string
+	data.Lost = func(title string) { lost = append(lost, title) }
+	restored, err := identity.Restore(ctx, source, keep, data)
+	if err != nil {
+		return err
+	}
+	next := afterRestore + newerVolumes
+	switch {
+	case data.NewMachines:
+		next = afterNewMachines
+	case keep:
+		next = afterKeepIdentity + newerVolumes
+	}
+	address := identity.AdvertiseAddress + keyFileFlag(identity.KeyFiles)
+	_, err = fmt.Fprintf(data.Out, "restored revision %d: %d objects; new revisions start at %d\n\n"+next,
+		restored.Saved.Revision, restored.Saved.Objects(), restored.Revision, identity.Name, identity.DataDir, address, identity.Kubeconfig())
+	if len(lost) > 0 {
+		return fmt.Errorf("the cluster's objects were restored, and you can start the server, but the backup cannot restore "+
+			"the data of %s: keep the old machines' disks, or use another backup", strings.Join(lost, ", "))
+	}
+	return err
 }
 
 // Instructions that are printed after a restore.
@@ -128,6 +137,8 @@ Additional servers must join with a token and an empty data directory.
 `
 	newerVolumes = `
 Run ` + "`kubectl delete node NAME`" + ` for each machine that is lost, because volumes may wait for it.
+First rejoin the nodes that joined after the backup. A volume that has moved to such a node
+otherwise gets the backup's older data, and ` + "`muster status`" + ` then reports the newer copy.
 
 Volumes created after the backup keep their data on their nodes, but have no PersistentVolume.
 Once the nodes are back, list them before you deploy their workloads again:
