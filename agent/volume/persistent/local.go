@@ -41,6 +41,22 @@ func (s *Volumes) Users(handle string) []string {
 	return slices.Compact(pods)
 }
 
+// Writable reports whether a pod can write to a local volume without passing the checks of Mount again. Records
+// outlast a reboot, so a user may be a pod that only waits for the volume's data. running reports whether a pod
+// may have a running container.
+func (s *Volumes) Writable(handle string, running func(podUID string) bool) bool {
+	return slices.ContainsFunc(s.users(localID(handle), ""), func(at mountKey) bool {
+		return s.isReady(at) || running(at.pod)
+	})
+}
+
+func (s *Volumes) isReady(at mountKey) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.records[at]
+	return r != nil && r.ready
+}
+
 // admit returns why a pod cannot mount a local volume yet.
 func (s *Volumes) admit(ctx context.Context, pod *corev1.Pod, pv *corev1.PersistentVolume) error {
 	if _, waiting := pv.Annotations[localvolume.AnnotationSource]; waiting {

@@ -31,11 +31,50 @@ func (b boundVolume) Volume(context.Context, string) (*corev1.PersistentVolume, 
 
 func (boundVolume) Annotate(context.Context, string, map[string]string) error { return nil }
 
-func TestPodsWaitForTheDataAndTheGate(t *testing.T) {
-	pv := &corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{
+func localPV() *corev1.PersistentVolume {
+	return &corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{
 		ClaimRef:               &corev1.ObjectReference{Name: "data"},
 		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: volumebinding.LocalDriver, VolumeHandle: "a"}},
 	}}
+}
+
+func mountLocal(ctx context.Context, s *Volumes) error {
+	_, err := s.Mount(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "pod"}}, &corev1.Volume{
+		Name: "v", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}},
+	})
+	return err
+}
+
+func TestAPodThatWaitsAfterARebootDoesNotBlockTheRestore(t *testing.T) {
+	cfg := Config{
+		Dir: t.TempDir(), Local: directory.Driver{Dir: t.TempDir()}, API: boundVolume{localPV()},
+		Node: func() map[string]string { return nil },
+	}
+	running, exited := func(string) bool { return true }, func(string) bool { return false }
+	before, err := New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := mountLocal(t.Context(), before); err != nil {
+		t.Fatal(err)
+	}
+	if !before.Writable("a", exited) {
+		t.Error("a pod that can restart its container with the volume does not count")
+	}
+	after, err := New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !after.Writable("a", running) {
+		t.Error("a pod that has outlived the agent does not count")
+	}
+	if after.Writable("a", exited) {
+		t.Error("a pod that must mount the volume again counts")
+	}
+}
+
+func TestPodsWaitForTheDataAndTheGate(t *testing.T) {
+	pv := localPV()
 	local, gate := directory.Driver{Dir: t.TempDir()}, errors.New("closed")
 	s, err := New(Config{
 		Dir: t.TempDir(), Local: local, API: boundVolume{pv}, Node: func() map[string]string { return nil },
@@ -44,12 +83,7 @@ func TestPodsWaitForTheDataAndTheGate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	mount := func() error {
-		_, err := s.Mount(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "pod"}}, &corev1.Volume{
-			Name: "v", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}},
-		})
-		return err
-	}
+	mount := func() error { return mountLocal(t.Context(), s) }
 	localvolume.SetSource(pv, localvolume.Source{Snapshot: "s"})
 	if err := mount(); err == nil || !strings.Contains(err.Error(), "waiting for its data from a snapshot") {
 		t.Errorf("with a source: %v", err)
