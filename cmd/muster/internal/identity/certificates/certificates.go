@@ -163,9 +163,16 @@ func ofMember(m datadir.Member) []Certificate {
 	}
 	authorities, err := read(caFile)
 	if err != nil {
+		if _, noSpare := spareCA(m); m.Kind == datadir.Server && noSpare != nil {
+			remedy = SharedRemedy
+		}
 		return []Certificate{damaged(caFile, err, remedy)} // The others cannot be verified.
 	}
 	out := describeAll(authorities, caFile, "muster rotate finish")
+	if m.Kind == datadir.Server {
+		// Nothing can be renewed without the CA's key, and Worst returns the first damaged file.
+		out = append(out, damagedKeys(m)...)
+	}
 	for _, name := range pairsOf[m.Kind] {
 		pair, err := join.LoadPair(m.Dir, name)
 		if err != nil {
@@ -178,20 +185,22 @@ func ofMember(m datadir.Member) []Certificate {
 		}
 		out = append(out, c)
 	}
-	if m.Kind == datadir.Server {
-		out = append(out, ofServer(m)...)
-	}
-	return out
+	return append(out, ofAdmin(m)...)
 }
 
-// ofServer describes a server's kubeconfig, and its shared keys if they are damaged.
-func ofServer(m datadir.Member) (out []Certificate) {
+// damagedKeys describes the shared keys of a server that are damaged.
+func damagedKeys(m datadir.Member) (out []Certificate) {
 	if _, err := pki.LoadCA(join.PKIDir(m.Dir)); err != nil {
 		out = append(out, damaged(filepath.Join(join.PKIDir(m.Dir), "ca.key"), err, SharedRemedy))
 	}
 	if _, err := provision.ServiceAccountKey(m.Dir); err != nil {
 		out = append(out, damaged(provision.ServiceAccountKeyFile(m.Dir), err, SharedRemedy))
 	}
+	return out
+}
+
+// ofAdmin describes the kubeconfig in a server's directory.
+func ofAdmin(m datadir.Member) (out []Certificate) {
 	if path, ok := adminFile(m); ok {
 		if access, err := kubeconfig.LoadUser(path, ""); err != nil {
 			out = append(out, damaged(path, err, renewRemedy))

@@ -49,22 +49,16 @@ func Repair(m datadir.Member, addresses []string, repaired func(file string, cau
 	return nil
 }
 
-// repairCA loads the CA. The administrator's kubeconfig has a copy of its certificate.
+// repairCA loads the CA, and replaces its certificate if that is damaged.
 func repairCA(m datadir.Member, repaired func(string, error)) (*pki.CA, error) {
-	dir := join.PKIDir(m.Dir)
-	ca, cause := pki.LoadCA(dir)
+	ca, cause := pki.LoadCA(join.PKIDir(m.Dir))
 	if cause == nil {
 		return ca, nil
 	}
 	if errors.Is(cause, fs.ErrPermission) {
 		return nil, fmt.Errorf("%w: run the server as the user who owns %s", cause, m.Dir)
 	}
-	path, _ := adminFile(m)
-	key, _ := os.ReadFile(filepath.Join(dir, "ca.key"))
-	access, err := kubeconfig.Load(path)
-	if err == nil {
-		ca, err = pki.ParseCA(access.KeyPair.CAPEM(), key)
-	}
+	ca, err := spareCA(m)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the server's identity is damaged; %s", cause, SharedRemedy)
 	}
@@ -73,6 +67,20 @@ func repairCA(m datadir.Member, repaired func(string, error)) (*pki.CA, error) {
 	}
 	repaired(fileOf(m.Dir, "ca"), cause)
 	return ca, nil
+}
+
+// spareCA returns a server's CA from its key and the copy of its certificate in the administrator's kubeconfig.
+func spareCA(m datadir.Member) (*pki.CA, error) {
+	key, err := os.ReadFile(filepath.Join(join.PKIDir(m.Dir), "ca.key"))
+	if err != nil {
+		return nil, err
+	}
+	path, _ := adminFile(m)
+	access, err := kubeconfig.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	return pki.ParseCA(access.KeyPair.CAPEM(), key)
 }
 
 // isForeign reports whether all of a server's certificates are intact and signed by another CA.

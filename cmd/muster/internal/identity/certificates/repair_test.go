@@ -46,6 +46,23 @@ func TestDamagedFilesOfAServer(t *testing.T) {
 	}
 }
 
+func TestRenewalIsAdvisedOnlyIfItWorks(t *testing.T) {
+	for _, files := range [][]string{
+		{"pki/ca.crt"}, {"pki/ca.crt", "pki/server.key"}, {"pki/server.crt", "kubeconfig"},
+		{"pki/ca.crt", "kubeconfig"}, {"pki/ca.crt", "pki/ca.key"}, {"pki/server.crt", "pki/ca.key"},
+	} {
+		m := newServer(t)
+		for _, file := range files {
+			must(t, os.Truncate(filepath.Join(m.Dir, file), 100))
+		}
+		remedy := worstOf(t, m).Remedy()
+		err := repair(m)
+		if needsCopy := remedy == certificates.SharedRemedy; needsCopy != (err != nil) {
+			t.Errorf("%v: the remedy is %q, and the repair returns %v", files, remedy, err)
+		}
+	}
+}
+
 func TestARepairKeepsNamesAndGeneration(t *testing.T) {
 	m := newServer(t)
 	m.Generation = 7
