@@ -52,3 +52,10 @@ func TestRetry(t *testing.T) {
 		})
 	}
 }
+
+func TestAnUnreachableNodeIsNotBlamedOnTheServers(t *testing.T) {
+	raw := `node c does not respond: connection error: desc = "transport: Error while dialing: dial tcp 10.0.0.3:10250: i/o timeout"`
+	if got, want := Simplify(raw), "node c does not respond: dial tcp 10.0.0.3:10250: i/o timeout"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -220,6 +220,7 @@ func (i *Identity) reuseToken(logger *slog.Logger, token string) error {
 			logger.Info("the join token of another cluster is ignored, because this server was restored from a backup", "server", m.Name)
 			return nil
 		}
+		return fmt.Errorf("%w. If this server has only missed a CA rotation or a restore, move %s away instead", err, i.DataDir)
 	}
 	return err
 }

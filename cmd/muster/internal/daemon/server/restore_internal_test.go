@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/internal/membership/join"
@@ -26,7 +27,8 @@ func TestARestoredServerStartsWithItsOldConfiguration(t *testing.T) {
 	if err := identity.Init(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := identity.ensure(t.Context(), logger, token, false); !errors.Is(err, join.ErrOtherCluster) {
+	if _, err := identity.ensure(t.Context(), logger, token, false); !errors.Is(err, join.ErrOtherCluster) ||
+		!strings.Contains(err.Error(), "missed a CA rotation") {
 		t.Errorf("a server that formed its own cluster: %v", err)
 	}
 }

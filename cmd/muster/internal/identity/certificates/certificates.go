@@ -88,7 +88,7 @@ const (
 	// SharedRemedy is for a damaged file that all servers have in common.
 	SharedRemedy = "copy the damaged file (ca.crt, ca.key or service-account.key) from another server's pki directory; " +
 		"without another server, run `muster snapshot restore --keep-identity`"
-	clockRemedy = "correct this machine's clock"
+	clockRemedy = "correct this machine's clock; if the clock is correct, restore a backup as a new cluster with `muster snapshot restore`"
 )
 
 // Remedy says what to do about a certificate that is not OK.
@@ -234,6 +234,9 @@ func Worst(all []Certificate) Certificate {
 		return Certificate{}
 	}
 	rank := func(c Certificate) int {
+		if c.IsCA && c.Status == NotYetValid { // It blocks every renewal and repair.
+			return -1
+		}
 		return slices.Index([]Status{Damaged, NotYetValid, Expired, Expiring, OK}, c.Status)
 	}
 	return slices.MinFunc(all, func(a, b Certificate) int { return cmp.Or(rank(a)-rank(b), a.Expires.Compare(b.Expires)) })

@@ -29,7 +29,7 @@ func Repair(m datadir.Member, addresses []string, repaired func(file string, cau
 	}
 	// With a wrong clock, good certificates would be replaced by bad ones.
 	if err := ca.CheckDates(); err != nil {
-		return fmt.Errorf("the cluster's CA cannot be used: %w: %s; if the clock is correct, restore a backup as a new cluster with `muster snapshot restore`", err, clockRemedy)
+		return fmt.Errorf("the cluster's CA cannot be used: %w: %s", err, clockRemedy)
 	}
 	if isForeign(m, ca) {
 		return fmt.Errorf("the server's identity is damaged: the CA in %s signed none of its certificates: restore the cluster's ca.crt and ca.key", join.PKIDir(m.Dir))

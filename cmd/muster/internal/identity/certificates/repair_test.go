@@ -95,6 +95,9 @@ func TestCertificatesFromTheFuture(t *testing.T) {
 		if err := repair(m); err == nil || !strings.Contains(err.Error(), "correct this machine's clock") {
 			t.Errorf("before the CA is valid: %v", err)
 		}
+		if remedy := worstOf(t, m).Remedy(); strings.Contains(remedy, "renew") {
+			t.Errorf("before the CA is valid, the remedy is %q", remedy)
+		}
 	})
 	at(101*day, func(t *testing.T) {
 		if got := worstOf(t, m); got.Status != certificates.NotYetValid {
