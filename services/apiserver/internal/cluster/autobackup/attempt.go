@@ -110,7 +110,7 @@ func (s *Service) renew(ctx context.Context) (superseded bool) {
 // work runs a task. The volumes go first, so that the state in the backup names their snapshots.
 func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 	p, volumes := &r.value, s.backsUpVolumes()
-	if !s.mounted(ctx, p) {
+	if !s.mounted(ctx, p) || !s.responds(ctx, p) {
 		return
 	}
 	if task == backUp {

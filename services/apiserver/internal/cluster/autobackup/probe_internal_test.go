@@ -1,0 +1,32 @@
+package autobackup
+
+import (
+	"context"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Open waits like a request whose packets are dropped, if the world's fault is "drop".
+func (f faulty) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	if f.has("drop") {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return f.Storage.Open(ctx, name)
+}
+
+func TestABlockedBucketFailsWithinAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		w.fail("drop")
+		s, _ := w.start("s1", t.TempDir(), time.Hour, true)
+		w.now(s)
+		w.pass(probeTimeout)
+		expectProblem(t, s, "no firewall blocks server s1")
+		w.fail("")
+		w.now(s)
+		expectProblem(t, s, "")
+	})
+}
