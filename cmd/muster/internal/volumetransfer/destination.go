@@ -32,9 +32,15 @@ func NewDestination(path string, stdout io.Writer, overwrite bool) (Destination,
 	}
 	format, err := formatOf(path)
 	info, missing := os.Stat(path)
+	parent := filepath.Dir(filepath.Clean(path))
+	_, noParent := os.Stat(parent)
 	switch {
+	case path == "":
+		return nil, errors.New("the destination is empty: name an archive, a directory, or - for standard output")
 	case missing != nil && !errors.Is(missing, fs.ErrNotExist):
 		return nil, missing
+	case missing != nil && noParent != nil:
+		return nil, fmt.Errorf("directory %s does not exist: create it first", parent)
 	case missing == nil && info.IsDir():
 		return newDirectory(path)
 	case err != nil:
@@ -131,7 +137,7 @@ func writeDirectory(ctx context.Context, path string, r io.Reader) ([]string, er
 	if err != nil {
 		return nil, fmt.Errorf("%w: name a new directory in one that you can write to", err)
 	}
-	defer os.RemoveAll(private)
+	defer removeAll(private)
 	dir := filepath.Join(private, "data")
 	// An existing directory is reused, because it may be the working directory.
 	err = os.Rename(path, dir)
@@ -151,10 +157,41 @@ func writeDirectory(ctx context.Context, path string, r io.Reader) ([]string, er
 		err = filetree.Flush(dir)
 	}
 	if err == nil {
-		err = os.Rename(dir, path)
+		err = moveDirectory(dir, path)
 	}
 	if err != nil && existed {
 		_ = os.Mkdir(path, 0o755)
 	}
 	return summary.Warnings(), err
+}
+
+// moveDirectory also moves a read-only directory, which only root can rename into another parent.
+func moveDirectory(from, to string) error {
+	dir, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	info, err := dir.Stat()
+	if err != nil {
+		return err
+	}
+	if err := dir.Chmod(info.Mode() | 0o200); err != nil {
+		return err
+	}
+	return cmp.Or(os.Rename(from, to), dir.Chmod(info.Mode()))
+}
+
+// removeAll also removes read-only directories from a private tree.
+func removeAll(private string) {
+	if os.RemoveAll(private) == nil {
+		return
+	}
+	_ = filepath.WalkDir(private, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() {
+			_ = os.Chmod(path, 0o700)
+		}
+		return nil
+	})
+	_ = os.RemoveAll(private)
 }

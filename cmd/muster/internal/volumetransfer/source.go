@@ -28,6 +28,8 @@ const (
 	// Standard is the path that means standard input or output.
 	Standard = "-"
 
+	singleFile = ": to import a single file, put it into a directory"
+
 	blockSize  = 512
 	bufferSize = 256 << 10
 	// maxWindow is the memory that a zstd archive may require. It is the default limit of the zstd command.
@@ -105,7 +107,7 @@ func (s *Source) openArchive(r io.Reader) error {
 		return readError(err)
 	}
 	if !isTar(start) {
-		return errors.New("the compressed input is not a tar archive")
+		return errors.New("the compressed input is not a tar archive" + singleFile)
 	}
 	return nil
 }
@@ -131,7 +133,7 @@ func (s *Source) decompress(start []byte) (io.Reader, error) {
 	case has("\xfd7zXZ"):
 		return nil, errors.New("xz is not supported: use `xz -dc FILE | muster volume import PVC -`")
 	}
-	return nil, errors.New("the input is not a tar archive, uncompressed or with gzip, zstd or bzip2")
+	return nil, errors.New("the input is not a tar archive, uncompressed or with gzip, zstd or bzip2" + singleFile)
 }
 
 // writeTo writes the source as an uncompressed archive, and returns warnings.
