@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"path/filepath"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,7 +16,7 @@ func (a *Agent) newTransfers() *transfer.Service {
 	return transfer.New(transfer.Config{
 		Host: access.HostLabel(a.cfg.NodeName), Local: localVolumes(a.cfg.DataDir), API: persistent.NewAPI(a.client),
 		Replicas: a.replicas.Node, Locked: volumeMounts{a}.Locked, Capture: a.snapshots.Capture, Write: a.snapshots.Space().Write,
-		Wake: a.retryMounts,
+		PodsDir: filepath.Join(a.cfg.DataDir, "pods"), Wake: a.retryMounts,
 	})
 }
 

@@ -48,6 +48,8 @@ type Config struct {
 	Locked  func(ctx context.Context, handle string, do func(pods []string) error) error
 	Capture func(ctx context.Context, handles []string) ([]snapshot.Tree, func(), error)
 	Write   func(ctx context.Context, r space.Request, do func(context.Context) error) error
+	// PodsDir has a directory for each pod's UID, which is deleted with the pod.
+	PodsDir string
 	// Wake lets the pods that have waited for an import retry their mounts.
 	Wake func(pv *corev1.PersistentVolume)
 }
@@ -59,18 +61,12 @@ type Service struct {
 	slots chan struct{}
 	// importing has the handles of the volumes that are being imported into.
 	importing sync.Map
+	// gate keeps an import from ending while a pod is being marked as waiting for it.
+	gate sync.Mutex
 }
 
 // New returns a Service.
 func New(cfg Config) *Service { return &Service{cfg: cfg, slots: make(chan struct{}, maxTransfers)} }
-
-// Gate implements persistent.Gate. It keeps pods off a volume during an import, and then defers to Replicas.
-func (s *Service) Gate(ctx context.Context, pod *corev1.Pod, pv *corev1.PersistentVolume) error {
-	if _, busy := s.importing.Load(pv.Spec.CSI.VolumeHandle); busy {
-		return errors.New("the volume is waiting for `muster volume import` to finish")
-	}
-	return s.cfg.Replicas.Gate(ctx, pod, pv)
-}
 
 // serve runs a transfer, and converts its error.
 func (s *Service) serve(transfer func() error) error {

@@ -34,22 +34,29 @@ const handle = "pvc-uid"
 type node struct {
 	persistent.API
 	*transfer.Service
-	local directory.Driver
-	pv    *corev1.PersistentVolume
-	pods  []string
-	lost  error
+	local   directory.Driver
+	pv      *corev1.PersistentVolume
+	pods    []string
+	lost    error
+	podsDir string
 }
 
 func newNode(t *testing.T) *node {
 	claim := &corev1.PersistentVolumeClaim{}
 	claim.UID, claim.Spec.Resources.Requests = "uid", corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("64Ki")}
 	n := &node{local: directory.Driver{Dir: t.TempDir()}, pv: volumebinding.NewLocal(claim, &storagev1.StorageClass{}, "node")}
+	n.podsDir = t.TempDir()
+	n.restart()
+	return n
+}
+
+func (n *node) restart() {
 	n.Service = transfer.New(transfer.Config{
-		Host: "node", Local: n.local, API: n, Replicas: replicas{n}, Wake: func(*corev1.PersistentVolume) {},
+		PodsDir: n.podsDir,
+		Host:    "node", Local: n.local, API: n, Replicas: replicas{n}, Wake: func(*corev1.PersistentVolume) {},
 		Locked: func(_ context.Context, _ string, do func([]string) error) error { return do(n.pods) },
 		Write:  func(ctx context.Context, _ space.Request, do func(context.Context) error) error { return do(ctx) },
 	})
-	return n
 }
 
 func (n *node) Volume(context.Context, string) (*corev1.PersistentVolume, error) {
@@ -115,11 +122,11 @@ func TestImportKeepsPodsOffAndReplacesData(t *testing.T) {
 	for i, name := range []string{"old", "new"} {
 		u := newUpload(i > 0, name, 1)
 		u.midway = func() {
-			if n.Gate(t.Context(), &corev1.Pod{}, n.pv) == nil || strings.Contains(n.files(), handle+"/"+name) {
+			if n.Gate(t.Context(), newPod("early"), n.pv) == nil || strings.Contains(n.files(), handle+"/"+name) {
 				t.Errorf("a pod could see half of the import: %s", n.files())
 			}
 		}
-		if err := errors.Join(n.Unpack(u), n.Gate(t.Context(), &corev1.Pod{}, n.pv)); err != nil {
+		if err := errors.Join(n.Unpack(u), n.Gate(t.Context(), newPod("early"), n.pv)); err != nil {
 			t.Fatal(err)
 		}
 		if want := "/" + handle + " /" + handle + "/" + name; n.files() != want || n.pv.Annotations[localvolume.AnnotationPath] == "" {

@@ -66,7 +66,7 @@ func (i importer) run(ctx context.Context) error {
 	if err == nil {
 		err = i.locked(ctx, i.volume, func(pv *corev1.PersistentVolume, pods []string) error { return i.commit(ctx, pv, pods, dir) })
 	}
-	i.importing.Delete(pv.Spec.CSI.VolumeHandle)
+	i.finish(pv.Spec.CSI.VolumeHandle, err == nil)
 	i.cfg.Wake(pv)
 	// dir has either the partial import or the former data.
 	if removal := directory.Remove(dir); removal != nil && err == nil {
