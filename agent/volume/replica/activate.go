@@ -224,9 +224,6 @@ func (n *Node) settle(v placed) error {
 	}
 	// This also repeats a failed save, which may have committed a journal that is about to be replaced.
 	return n.records.edit(v, func(r *Record) {
-		if dir.replaces(r.Copy.Directory) { // A disk was mounted, so the content is of an unknown generation.
-			r.Copy.Generation = ""
-		}
 		r.Copy.Journaled, r.Copy.Filled, r.Copy.Directory = false, !dir.Empty, dir.ID
 	})
 }

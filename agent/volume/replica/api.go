@@ -32,6 +32,10 @@ func (a clusterAPI) Annotate(ctx context.Context, pv *corev1.PersistentVolume, a
 	return err
 }
 
+func (a clusterAPI) Claim(ctx context.Context, claim *corev1.ObjectReference) (*corev1.PersistentVolumeClaim, error) {
+	return sdk.Get[*corev1.PersistentVolumeClaim](ctx, a.client, claim.Namespace, claim.Name)
+}
+
 func (a clusterAPI) SetCondition(ctx context.Context, claim *corev1.ObjectReference, condition corev1.PersistentVolumeClaimCondition) error {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"uid": claim.UID},

@@ -15,40 +15,100 @@ import (
 // reportTimeout bounds the updates of a group's PVCs.
 const reportTimeout = 10 * time.Second
 
-// hasCopy reports whether the disk still has the complete copy that a record describes.
+// hasCopy reports whether the disk still has the complete copy that a record describes. Another directory, as on a
+// disk that was mounted again, is of an unknown age, and may be incomplete.
 func (n *Node) hasCopy(handle string, r Record) (bool, error) {
 	if !r.complete() {
 		return false, nil
 	}
 	dir, err := n.cfg.Disk.Inspect(Volume{Handle: handle}, Copy)
-	return err == nil && dir.Exists && !(dir.Empty && r.Copy.Filled), err
+	return err == nil && dir.Exists && !(dir.Empty && r.Copy.Filled) && !dir.replaces(r.Copy.Directory), err
 }
 
-// inspectCopy withdraws the report of a copy that the disk has lost.
+// inspectCopy corrects the report of a copy that the disk has lost, or has replaced with an older one.
 func (n *Node) inspectCopy(ctx context.Context, handle string, r Record) {
 	has, err := n.hasCopy(handle, r)
-	if has || err != nil && !errors.Is(err, ErrDiskFailed) || n.noted(r.UID).withdrawn {
+	seen := n.noted(r.UID)
+	switch {
+	case err != nil && !errors.Is(err, ErrDiskFailed):
+		return
+	case has && (seen.compared || !seen.current.IsZero()):
+		return
+	case !has && seen.withdrawn == lackOf(err, true):
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	// A generation that was committed meanwhile may have emptied the copy.
-	if pv, err := n.cfg.API.Volume(ctx, r.Name); err == nil && string(pv.UID) == r.UID && n.records.get(handle).Copy == r.Copy {
-		n.withdraw(ctx, placedOf(pv))
+	pv, unreadable := n.cfg.API.Volume(ctx, r.Name)
+	switch {
+	case unreadable != nil || string(pv.UID) != r.UID:
+	case n.records.get(handle).Copy != r.Copy: // A generation that was committed meanwhile may have emptied the copy.
+	case has:
+		n.compareReport(ctx, placedOf(pv), r.Copy)
+	default:
+		n.withdraw(ctx, placedOf(pv), lackOf(err, true))
 	}
 }
 
-// withdraw publishes that this node has no complete copy.
-func (n *Node) withdraw(ctx context.Context, v placed) {
-	if n.noted(v.uid()).withdrawn {
+// compareReport is for a copy that this process has not reported yet. If the agent was started with another disk,
+// the PVC may have the time of a copy that is no longer there.
+func (n *Node) compareReport(ctx context.Context, v placed, own CopyRecord) {
+	if n.isReporter(v) && own.Epoch == v.Epoch {
+		claim, err := n.cfg.API.Claim(ctx, v.pv.Spec.ClaimRef)
+		if err != nil {
+			return
+		}
+		c := localvolume.StandbyCondition(claim)
+		ofOtherCopy := c.Status == corev1.ConditionTrue && c.LastTransitionTime.Unix() != time.Unix(0, own.Since).Unix()
+		if ofOtherCopy && n.noted(v.uid()).current.IsZero() && !n.publish(ctx, v, time.Unix(0, own.Time)) {
+			return
+		}
+	}
+	n.note(v.uid(), func(seen *note) { seen.compared = true })
+}
+
+// lackOf returns the reason for a missing copy. err is the result of inspecting its directory.
+func lackOf(err error, hadCopy bool) string {
+	switch {
+	case errors.Is(err, ErrDiskFailed):
+		return localvolume.ReasonDiskFailed
+	case hadCopy:
+		return localvolume.ReasonCopyLost
+	}
+	return localvolume.ReasonNoCopy
+}
+
+// withdrawIfMissing reports whether this node has a complete copy, and publishes why if it has none.
+func (n *Node) withdrawIfMissing(ctx context.Context, v placed, hadCopy bool) bool {
+	if has, _ := n.hasCopy(v.Handle, n.records.get(v.Handle)); has {
+		return true
+	}
+	_, err := n.cfg.Disk.Inspect(v.Volume, Copy)
+	repaired := n.noted(v.uid()).withdrawn == localvolume.ReasonDiskFailed
+	n.withdraw(ctx, v, lackOf(err, hadCopy || repaired || n.records.broken != nil))
+	return false
+}
+
+// withdraw publishes that this node has no complete copy. Another attempt does not hide the failure of the last one.
+func (n *Node) withdraw(ctx context.Context, v placed, reason string) {
+	if was := n.noted(v.uid()).withdrawn; was == reason || was != "" && reason == localvolume.ReasonNoCopy {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	done := n.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
-		Status: corev1.ConditionFalse, Reason: "NoCopy", Message: fmt.Sprintf("Node %s has no complete copy of the volume", n.cfg.Host),
-	})
-	n.note(v.uid(), func(seen *note) { seen.withdrawn = done })
+	text := "has no complete copy of the volume"
+	switch reason {
+	case localvolume.ReasonCopyLost:
+		text = "no longer has a complete copy of the volume"
+	case localvolume.ReasonDiskFull:
+		text = "has " + localvolume.CopyDiskFull
+	case localvolume.ReasonDiskFailed:
+		text = "has a failed disk"
+	}
+	message := fmt.Sprintf("Node %s %s", n.cfg.Host, text)
+	if n.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{Status: corev1.ConditionFalse, Reason: reason, Message: message}) {
+		n.note(v.uid(), func(seen *note) { seen.withdrawn = reason })
+	}
 }
 
 // report publishes that the copies equalled the volumes at a time.
@@ -56,18 +116,28 @@ func (n *Node) report(ctx context.Context, group []placed, at time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	for _, v := range group {
-		n.note(v.uid(), func(seen *note) { seen.current, seen.failure, seen.withdrawn = at, "", false })
-		n.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
-			Status: corev1.ConditionTrue, Reason: "Replicated",
-			Message:       fmt.Sprintf("Node %s has a copy of the volume as of the last probe time", n.cfg.Host),
-			LastProbeTime: metav1.NewTime(at), LastTransitionTime: metav1.NewTime(time.Unix(0, n.records.get(v.Handle).Copy.Since)),
-		})
+		n.note(v.uid(), func(seen *note) { seen.current, seen.failure, seen.withdrawn = at, "", "" })
+		n.publish(ctx, v, at)
 	}
+}
+
+// publish writes the time of a copy. The time of the transition identifies the copy.
+func (n *Node) publish(ctx context.Context, v placed, at time.Time) bool {
+	return n.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
+		Status: corev1.ConditionTrue, Reason: "Replicated",
+		Message:       fmt.Sprintf("Node %s has a copy of the volume as of the last probe time", n.cfg.Host),
+		LastProbeTime: metav1.NewTime(at), LastTransitionTime: metav1.NewTime(time.Unix(0, n.records.get(v.Handle).Copy.Since)),
+	})
+}
+
+// isReporter reports whether this node writes the ConditionStandby of a volume's PVC.
+func (n *Node) isReporter(v placed) bool {
+	return v.Standby == n.cfg.Host && v.pv.Spec.ClaimRef != nil && v.pv.Status.Phase != corev1.VolumeReleased
 }
 
 // setCondition writes the PVC's ConditionStandby if this node is the standby, and reports whether nothing is left to do.
 func (n *Node) setCondition(ctx context.Context, v placed, condition corev1.PersistentVolumeClaimCondition) bool {
-	if v.Standby != n.cfg.Host || v.pv.Spec.ClaimRef == nil || v.pv.Status.Phase == corev1.VolumeReleased {
+	if !n.isReporter(v) {
 		return true
 	}
 	condition.Type = localvolume.ConditionStandby

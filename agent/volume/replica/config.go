@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/localvolume"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -47,6 +48,8 @@ type API interface {
 	// Annotate adds annotations, provided that the PersistentVolume still has the resource version of pv.
 	// An empty value removes the annotation.
 	Annotate(ctx context.Context, pv *corev1.PersistentVolume, annotations map[string]string) error
+	// Claim reads a PVC.
+	Claim(ctx context.Context, claim *corev1.ObjectReference) (*corev1.PersistentVolumeClaim, error)
 	// SetCondition adds or replaces one condition of a PVC.
 	SetCondition(ctx context.Context, claim *corev1.ObjectReference, condition corev1.PersistentVolumeClaimCondition) error
 }
@@ -96,6 +99,9 @@ type Directory struct {
 
 // ErrDiskFailed means that a file system returns I/O errors, or has become read-only.
 var ErrDiskFailed = errors.New("the disk has failed")
+
+// ErrFull means that a transfer does not fit on the disk.
+var ErrFull = errors.New(localvolume.CopyDiskFull)
 
 // Disk holds the data. A method that succeeds has made its change durable.
 type Disk interface {

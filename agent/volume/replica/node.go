@@ -35,7 +35,7 @@ type Node struct {
 	copies, sends locks
 	// firstCopies and updates limit concurrent transfers. They are separate so that a first copy, which can take
 	// hours, delays no update.
-	firstCopies, updates       chan struct{}
+	firstCopies, updates       *slots
 	replan, resweep, reinspect signal
 	// sent holds the last sent of each route.
 	sent sync.Map
@@ -52,9 +52,12 @@ type note struct {
 	granted, current time.Time
 	// failure and leaseFailure are for Status.
 	failure, leaseFailure string
-	// unreadable is true if the last update of the standby failed with an I/O error of this node, and withdrawn if the
-	// PVC says that this node has no copy.
-	unreadable, withdrawn bool
+	// withdrawn is the reason with which the PVC says that this node has no copy.
+	withdrawn string
+	// compared is true once the PVC is known not to describe a copy on another disk.
+	compared bool
+	// unreadable is true if the last update of the standby failed with an I/O error of this node.
+	unreadable bool
 	// missed is true once this node, as the primary, has not found the data.
 	missed bool
 }
@@ -66,7 +69,7 @@ func New(cfg Config) *Node {
 	}
 	n := &Node{
 		cfg: cfg, started: time.Now(), notes: map[string]note{}, replan: make(signal, 1), resweep: make(signal, 1),
-		reinspect: make(signal, 1), firstCopies: make(chan struct{}, 2), updates: make(chan struct{}, 4),
+		reinspect: make(signal, 1), firstCopies: newSlots(3), updates: newSlots(4),
 	}
 	all, err := cfg.Store.Load()
 	if err != nil {

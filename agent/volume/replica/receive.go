@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/process/panics"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
@@ -79,14 +81,13 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 	first := make([]bool, len(group))
 	base := n.records.get(group[0].Handle).Copy.Generation
 	for i, v := range group {
+		hadCopy := n.records.get(v.Handle).complete()
 		err := n.prepare(ctx, v, refs[i].GetLineage())
-		r := n.records.get(v.Handle)
-		if has, _ := n.hasCopy(v.Handle, r); !has {
-			n.withdraw(ctx, v)
-		}
+		n.withdrawIfMissing(ctx, v, hadCopy)
 		if err != nil {
 			return err
 		}
+		r := n.records.get(v.Handle)
 		if first[i] = !r.complete(); r.Copy.Generation != base {
 			base = ""
 		}
@@ -103,6 +104,9 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 			receive: func() (frame, error) { return stream.Recv() },
 		}
 		if err := n.cfg.Disk.Receive(ctx, v.Volume, first[i], p); err != nil {
+			if first[i] && errors.Is(err, ErrFull) {
+				n.withdraw(ctx, v, localvolume.ReasonDiskFull)
+			}
 			return fmt.Errorf("receive %s on node %s: %w", v.pv.Name, n.cfg.Host, err)
 		}
 		if err := p.finish(); err != nil {
@@ -177,15 +181,9 @@ func (n *Node) Confirm(ctx context.Context, request *volumev1.ConfirmRequest) (*
 	}
 	for _, v := range group {
 		r := n.records.get(v.Handle)
-		has, err := n.hasCopy(v.Handle, r)
-		if !has {
-			n.withdraw(ctx, v)
-		}
+		has := n.withdrawIfMissing(ctx, v, r.complete())
 		if !has || r.UID != v.uid() || r.Copy.Generation != request.GetGeneration() || r.Copy.Epoch != v.Epoch || r.Copy.Retain != retained(v) {
-			return &volumev1.ConfirmResponse{}, err
-		}
-		if dir, err := n.cfg.Disk.Inspect(v.Volume, Copy); err != nil || dir.replaces(r.Copy.Directory) {
-			return &volumev1.ConfirmResponse{}, err
+			return &volumev1.ConfirmResponse{}, nil
 		}
 	}
 	n.report(ctx, group, at)

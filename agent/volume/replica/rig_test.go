@@ -38,6 +38,7 @@ type rig struct {
 	mu       sync.Mutex
 	volumes  map[string]*corev1.PersistentVolume
 	probed   map[string]time.Time
+	reported map[string]corev1.PersistentVolumeClaimCondition
 	apiDelay time.Duration // of each API call
 }
 
@@ -62,6 +63,7 @@ type process struct {
 // newRig creates a group of volumes on node a, with the content "NAME 1".
 func newRig(t *testing.T, names ...string) *rig {
 	r := &rig{t: t, nodes: map[string]*node{}, volumes: map[string]*corev1.PersistentVolume{}, probed: map[string]time.Time{}}
+	r.reported = map[string]corev1.PersistentVolumeClaimCondition{}
 	for _, host := range []string{"a", "b", "c"} {
 		r.nodes[host] = &node{Machine: replicatest.NewMachine(), rig: r, host: host}
 	}
@@ -300,7 +302,15 @@ func (n *node) Annotate(ctx context.Context, pv *corev1.PersistentVolume, annota
 
 func (n *node) SetCondition(ctx context.Context, claim *corev1.ObjectReference, condition corev1.PersistentVolumeClaimCondition) error {
 	return n.call(ctx, func() error {
-		n.rig.probed[claim.Name] = condition.LastProbeTime.Time
+		n.rig.probed[claim.Name], n.rig.reported[claim.Name] = condition.LastProbeTime.Time, condition
+		return nil
+	})
+}
+
+func (n *node) Claim(ctx context.Context, ref *corev1.ObjectReference) (*corev1.PersistentVolumeClaim, error) {
+	claim := &corev1.PersistentVolumeClaim{}
+	return claim, n.call(ctx, func() error {
+		claim.Status.Conditions = append(claim.Status.Conditions, n.rig.reported[ref.Name])
 		return nil
 	})
 }

@@ -32,6 +32,14 @@ type sent struct {
 // route identifies the target and the volumes of a job.
 func (j job) route() string { return j.target + "/" + strings.Join(handles(j.group), "/") }
 
+// namespace returns the namespace of the job's PVCs.
+func (j job) namespace() string {
+	if claim := j.group[0].pv.Spec.ClaimRef; claim != nil {
+		return claim.Namespace
+	}
+	return ""
+}
+
 func (n *Node) lastSent(j job) sent {
 	value, _ := n.sent.Load(j.route())
 	last, _ := value.(sent)
@@ -174,12 +182,11 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, _ erro
 		if accepted.GetFirst() {
 			slots = n.firstCopies
 		}
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-		case <-ctx.Done():
-			return false, context.Cause(ctx)
+		leave, err := slots.take(ctx, j.namespace())
+		if err != nil {
+			return false, err
 		}
+		defer leave()
 	}
 	base := n.lastSent(j)
 	if base.generation != accepted.GetGeneration() {

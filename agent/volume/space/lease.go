@@ -142,6 +142,29 @@ func (l *Lease) balance(need int64, exact bool) (balance, error) {
 	return b, err
 }
 
+// Keep returns an error unless borrowed data of a size, which is on the disk, may stay. It must leave free what the
+// other grants are promised, or at least the node's own volumes, unless that was impossible without the data too.
+func (l *Lease) Keep(bytes int64) error {
+	k := l.keeper
+	disk, err := k.disk()
+	if err != nil {
+		return err
+	}
+	grants, _ := k.grants()
+	others := slices.DeleteFunc(grants, func(g Grant) bool { return g.Handle == l.request.Handle })
+	own := slices.DeleteFunc(slices.Clone(others), func(g Grant) bool { return g.isCopy })
+	b := balance{dir: k.cfg.Local.Dir, available: disk.Available + k.cache.Size(), floor: l.reserve}
+	for _, protected := range [][]Grant{others, own} {
+		if k.fit(l.ctx, protected, b.available-b.floor) {
+			return nil
+		}
+		if b.promised = k.promised(l.ctx, protected, true); b.missing() <= bytes {
+			return b.err()
+		}
+	}
+	return nil
+}
+
 // Do calls write with a context that ends when the lease is revoked, and then checks that the data may stay.
 func (l *Lease) Do(write func(context.Context) error) error {
 	err := write(l.ctx)

@@ -73,6 +73,11 @@ func (c cache) groups(namespace string) []Group {
 		for _, pod := range g.Pods {
 			groups[i].Held = append(groups[i].Held, volumebinding.HeldBy(pod, claim, c.volume)...)
 		}
+		for _, pv := range g.Volumes {
+			if bound := c.claim(pv); bound != nil && model.StandbyLack(bound) != "" {
+				groups[i].Lacks = append(groups[i].Lacks, model.StandbyLack(bound))
+			}
+		}
 	}
 	return groups
 }

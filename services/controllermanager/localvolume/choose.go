@@ -13,6 +13,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"k8s.io/klog/v2"
 
+	model "github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
@@ -26,7 +27,7 @@ func (d *decision) choose(unfit func(host string) string, standby bool) (host, w
 	var reasons []string
 	for _, node := range slices.SortedFunc(slices.Values(d.cluster.Nodes()), byName) {
 		candidate := node.Labels[corev1.LabelHostname]
-		if candidate == d.host {
+		if candidate == d.host || standby && candidate == d.standbyHost() {
 			continue
 		}
 		why := unfit(candidate)
@@ -70,6 +71,8 @@ func (d *decision) unfit(host string) string {
 		return "is not Ready"
 	case node.Spec.Unschedulable:
 		return "is cordoned"
+	case host == d.standbyHost() && slices.Contains(d.Lacks, model.ReasonDiskFailed):
+		return "has a failed disk"
 	case !slices.Contains(node.Status.DeclaredFeatures, nodefeatures.VolumeData):
 		return "needs a newer version of Muster"
 	case !slices.Contains(d.node.Status.DeclaredFeatures, nodefeatures.VolumeData):

@@ -57,11 +57,12 @@ func (c *Controller) Inputs() []controller.Input {
 			}
 			return c.ifManaged(namespaceOf(pv))
 		}),
-		// No decision reads more of a PVC than whether it was deleted, and each standby updates its PVC once per interval.
+		// Each standby updates its PVC once per interval, which concerns no decision.
 		controller.Reads[*corev1.PersistentVolumeClaim](),
-		controller.News("added and deleted PVCs", func(add func(controller.Request)) func() {
+		controller.News("added and deleted PVCs, and failed standbys", func(add func(controller.Request)) func() {
 			return c.cache.Claims.OnChange(func(old, now *corev1.PersistentVolumeClaim) {
-				if old == nil || now == nil || old.UID != now.UID || !old.DeletionTimestamp.Equal(now.DeletionTimestamp) {
+				if old == nil || now == nil || old.UID != now.UID || !old.DeletionTimestamp.Equal(now.DeletionTimestamp) ||
+					model.StandbyLack(old) != model.StandbyLack(now) {
 					for _, request := range c.ifManaged(cmp.Or(now, old).Namespace) {
 						add(request)
 					}

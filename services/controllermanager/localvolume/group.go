@@ -18,6 +18,8 @@ type Group struct {
 	Pods []*corev1.Pod
 	// Held are the deleted PVCs, of any kind of volume, that would disappear with the pods.
 	Held []volumebinding.Held
+	// Lacks has a reason of model.StandbyLack for each volume of which the standby reports no complete copy.
+	Lacks []string
 }
 
 // Groups partitions the local volumes of a namespace. users returns the pods of a volume.

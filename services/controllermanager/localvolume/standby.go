@@ -67,6 +67,9 @@ func (d *decision) assign() (steps []Step, problem string) {
 	leaving := node != nil && node.Spec.Unschedulable && node.Annotations[model.AnnotationNoStandbys] == "true"
 	if node != nil && !leaving {
 		why := d.mismatch(node)
+		if why == "" {
+			why, delay = d.diskFault()
+		}
 		if why == "" && !ready(node) {
 			why, delay = "is not Ready", readiness(node).LastTransitionTime.Add(replaceAfter).Sub(d.now)
 		}
@@ -90,6 +93,18 @@ func (d *decision) assign() (steps []Step, problem string) {
 		}
 	}
 	return nil, problem
+}
+
+// diskFault returns why the standby's disk cannot keep the group, or "", and how long to wait for a repair. A full
+// disk is left only if it has no copy of any volume.
+func (d *decision) diskFault() (why string, wait time.Duration) {
+	switch {
+	case slices.Contains(d.Lacks, model.ReasonDiskFailed):
+		return "has a failed disk", lossGrace
+	case slices.Contains(d.Lacks, model.ReasonDiskFull) && len(d.Lacks) == len(d.volumes):
+		return "has " + model.CopyDiskFull, replaceAfter
+	}
+	return "", 0
 }
 
 func (d *decision) setStandby(host string, event *Event) Step {

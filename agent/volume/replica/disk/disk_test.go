@@ -66,7 +66,7 @@ func transfer(t *testing.T, d disk.Disk, v replica.Volume, content string, first
 func TestAFirstCopyLeavesGrantedSpace(t *testing.T) {
 	v := replica.Volume{Handle: "pvc-1", Size: 1 << 20}
 	d := newDisk(t, t.TempDir(), 2<<20, map[string]int64{"other": 2<<20 - 100<<10})
-	if err := transfer(t, d, v, strings.Repeat("x", 1<<20), true); !errors.Is(err, disk.ErrFull) {
+	if err := transfer(t, d, v, strings.Repeat("x", 1<<20), true); !errors.Is(err, replica.ErrFull) {
 		t.Errorf("got %v", err)
 	}
 	if has, err := d.Has(v, replica.Copy); has || err != nil {
@@ -75,6 +75,30 @@ func TestAFirstCopyLeavesGrantedSpace(t *testing.T) {
 	must(t, transfer(t, d, v, "small", true))
 	if grants := disk.Grants(d.Local); len(grants) != 1 || grants[0].Size != v.Size {
 		t.Errorf("the copies were granted %v", grants)
+	}
+}
+
+func TestOnlyACopyWithinItsSizeBorrowsGrantedSpace(t *testing.T) {
+	const ki = 1 << 10
+	for name, test := range map[string]struct {
+		size, other int64
+		fits        bool
+	}{
+		"oversized, in granted space":   {100 * ki, 7800 * ki, false},
+		"oversized, in spare space":     {100 * ki, 6000 * ki, true},
+		"oversized, when overcommitted": {100 * ki, 9000 * ki, true},
+		"within its size":               {2000 * ki, 7800 * ki, true},
+	} {
+		d, v := newDisk(t, t.TempDir(), 8000*ki, map[string]int64{"other": test.other}), replica.Volume{Handle: "pvc-1", Size: test.size}
+		must(t, transfer(t, d, v, "small", true))
+		err := transfer(t, d, v, strings.Repeat("x", 1000*ki), false)
+		if (err == nil) != test.fits || err != nil && !errors.Is(err, replica.ErrFull) {
+			t.Errorf("%s: %v", name, err)
+		}
+		if !test.fits {
+			must(t, d.Apply(v))
+			expect(t, filepath.Join(d.Local.Dir, disk.CopiesDir, v.Handle, "data"), "small")
+		}
 	}
 }
 
@@ -99,7 +123,7 @@ func TestLifeOfACopy(t *testing.T) {
 	must(t, send("two", false))
 	expect(t, copyDir, "one")
 	must(t, errors.Join(d.Apply(v), d.Apply(v)))
-	if err := send(strings.Repeat("x", 1<<20), false); !errors.Is(err, disk.ErrFull) {
+	if err := send(strings.Repeat("x", 1<<20), false); !errors.Is(err, replica.ErrFull) {
 		t.Errorf("a transfer beyond the reserve returned %v", err)
 	}
 	if handles, err := d.Local.Volumes(); err != nil || len(handles) > 0 {

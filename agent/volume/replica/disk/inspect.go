@@ -23,6 +23,9 @@ func (d Disk) Inspect(v replica.Volume, at replica.Place) (replica.Directory, er
 	}
 	dir := replica.Directory{Path: d.path(v, at)}
 	err := inspect(&dir)
+	if errors.Is(err, unix.ENOENT) { // A failed disk can still tell that a name is missing.
+		err = directory.Probe(d.Local.Dir)
+	}
 	var errno unix.Errno
 	if !errors.As(err, &errno) {
 		return dir, err

@@ -15,14 +15,13 @@ import (
 	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/linux/filetree/delta"
-	"github.com/musterhq/muster/internal/model/localvolume"
 )
 
 // reserveStep is how many bytes a transfer stores before it measures the free space again.
 const reserveStep = 16 << 20
 
-// ErrFull means that a transfer does not fit on the disk.
-var ErrFull = errors.New(localvolume.CopyDiskFull)
+// blockSize is the most that a file takes beyond its length.
+const blockSize = 4 << 10
 
 // Snapshots is the part of snapshot.Manager that Disk uses.
 type Snapshots interface {
@@ -91,23 +90,31 @@ func (d Disk) Receive(ctx context.Context, v replica.Volume, first bool, peer io
 	}
 	// While a journal is applied, the copy can hold files of two generations.
 	limit(to.Dir, 2*min(v.Size, math.MaxInt64/4))
-	err = d.receive(ctx, request, peer, to)
+	err = d.receive(ctx, request, v.Size, peer, to)
 	if shortage, ok := errors.AsType[*space.Shortage](err); ok {
 		// An incomplete copy is kept only after other errors, for the next attempt.
-		return errors.Join(fmt.Errorf("%w: %s", ErrFull, shortage.Detail), directory.Remove(request.Paths[0]))
+		return errors.Join(fmt.Errorf("%w: %s", replica.ErrFull, shortage.Detail), directory.Remove(request.Paths[0]))
 	}
 	return err
 }
 
-func (d Disk) receive(ctx context.Context, request space.Request, peer io.ReadWriter, to delta.Destination) error {
+func (d Disk) receive(ctx context.Context, request space.Request, size int64, peer io.ReadWriter, to delta.Destination) error {
 	lease, err := d.Space.Begin(ctx, request)
 	if err != nil {
 		return err
 	}
 	to.Reserve = reserve(lease, to.Journal != "")
 	err = lease.Do(func(ctx context.Context) error {
-		_, err := delta.Receive(ctx, peer, to)
-		return err
+		tree, err := delta.Receive(ctx, peer, to)
+		if err != nil || to.Journal == "" || tree.Size/blockSize+tree.Entries <= size/blockSize {
+			return err
+		}
+		// The volume may have outgrown its size, so the copy would keep the space that the journal has borrowed.
+		journal, err := os.Stat(to.Journal)
+		if err != nil {
+			return err
+		}
+		return lease.Keep(journal.Size())
 	})
 	return cmp.Or(lease.End(), err)
 }

@@ -51,6 +51,9 @@ func (m *Machine) Replug() { m.do(func() { m.disk, m.unplugged = m.unplugged, ne
 // Break makes all access to the disk fail, or work again.
 func (m *Machine) Break(broken bool) { m.do(func() { m.broken = broken }) }
 
+// Fill makes transfers to the disk fail for lack of space, or work again.
+func (m *Machine) Fill(full bool) { m.do(func() { m.full = full }) }
+
 func (m *Machine) fault() (err error) {
 	m.do(func() {
 		if m.broken {

@@ -20,13 +20,13 @@ import (
 type Machine struct {
 	mu sync.Mutex
 	disk
-	unplugged   disk
-	broken      bool
-	aside       []string
-	users       map[string][]string
-	deadlines   map[string]time.Time
-	hostNetwork map[string]bool
-	locks       map[string]chan struct{}
+	unplugged    disk
+	broken, full bool
+	aside        []string
+	users        map[string][]string
+	deadlines    map[string]time.Time
+	hostNetwork  map[string]bool
+	locks        map[string]chan struct{}
 }
 
 type location struct {
@@ -192,6 +192,10 @@ func (p process) Receive(_ context.Context, v replica.Volume, first bool, peer i
 	var content string
 	if err := json.NewDecoder(peer).Decode(&content); err != nil {
 		return err
+	}
+	var full bool
+	if p.do(func() { full = p.full }); full {
+		return replica.ErrFull
 	}
 	if first {
 		return p.writeCopy(v.Handle, content)
