@@ -133,6 +133,8 @@ func (n *Node) commit(ctx context.Context, group []placed, refs []*volumev1.Repl
 			next.Journaled, next.Since, next.Retain = r.complete(), cmp.Or(r.Copy.Since, time.Now().UnixNano()), retained(v)
 			next.Directory = r.Copy.Directory
 			r.Copy = next
+			// After a restore of the cluster, the Live directory can be ahead of the volume. It must not pass for the next epoch.
+			r.Live.Epoch = min(r.Live.Epoch, v.Epoch)
 			all[v.Handle] = r
 		}
 		return ctx.Err()
