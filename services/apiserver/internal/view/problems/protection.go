@@ -85,6 +85,7 @@ func (s *scan) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.Persist
 	host, placement, copied := volumebinding.LocalHost(pv), localvolume.PlacementOf(pv), localvolume.StandbyTime(claim)
 	staleAfter, at := localvolume.PolicyOf(pv.Annotations).StaleAfter(), copied.UTC().Format(copyTime)
 	const check = "Check both nodes, their free disk space, and the logs of their agents."
+	lack := localvolume.StandbyLack(claim)
 	var p *problem
 	switch down, since := s.hostDown(host); {
 	case down && placement.Standby != "" && !copied.IsZero():
@@ -99,6 +100,12 @@ func (s *scan) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.Persist
 		p = &problem{cause: "StandbyMissing", title: claim.Name + " has no standby",
 			explanation: fmt.Sprintf("The volume requests a standby, but only node %s has its data.", host),
 			next:        "Add or repair a node that has capacity for the volume and can run its pods."}
+	case placement.Standby != "" && lack != "" && lack != localvolume.ReasonNoCopy:
+		p = &problem{cause: "StandbyMissing", title: claim.Name + " has no complete standby copy", next: check,
+			explanation: sentence(localvolume.StandbyCondition(claim).Message)}
+		if strings.HasPrefix(placement.Problem, "The standby's node ") { // It repeats the explanation.
+			return p
+		}
 	case placement.Standby != "" && copied.IsZero() && s.past(modified(pv), firstCopyGrace):
 		p = &problem{cause: "StandbyMissing", title: claim.Name + " has no complete standby copy", next: check,
 			explanation: fmt.Sprintf("The full copy from node %s to node %s has not finished.", host, placement.Standby)}

@@ -25,6 +25,7 @@ func TestStandbyProblems(t *testing.T) {
 		"long interval":        {assigned + ", muster.io/standby-interval: 1h", "70m", up, nil},
 		"stale":                {assigned, "6m", up, []string{"DEGRADED StandbyStale persistentvolumeclaims/data…on node n2 is from 2030-01-10 11:54:00 UTC"}},
 		"no first copy":        {assigned, "", up, []string{"DEGRADED StandbyMissing …has not finished"}},
+		"failed disk":          {assigned, "DiskFailed", up, []string{"DEGRADED StandbyMissing …Node n2 has a failed disk."}},
 		"no node":              {`muster.io/standby: "true", muster.io/placement: '{"problem":"node n2 is cordoned"}'`, "", up, []string{"DEGRADED StandbyMissing …n2 is cordoned"}},
 		"data is lost":         {assigned + ", muster.io/data-lost: gone", "2m", up, []string{"FAILING VolumeDataLost …| muster volume promote data -n shop"}},
 		"only data is lost":    {"muster.io/data-lost: gone", "", up, []string{"FAILING VolumeDataLost …| muster volume ls -n shop"}},
@@ -33,7 +34,9 @@ func TestStandbyProblems(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			condition := ""
-			if c.age != "" {
+			if c.age == "DiskFailed" {
+				condition = `{type: muster.io/Standby, status: "False", reason: DiskFailed, message: Node n2 has a failed disk}`
+			} else if c.age != "" {
 				condition = `{type: muster.io/Standby, status: "True", lastProbeTime: @` + c.age + `}`
 			}
 			source := parse(t, c.node, `v1 PersistentVolumeClaim shop/data spec: {volumeName: pv}, status: {phase: Bound, conditions: [`+condition+`]}`,
