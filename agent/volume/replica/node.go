@@ -240,6 +240,14 @@ func each[T any](group []placed, of func(placed) T) []T {
 
 func handles(group []placed) []string { return each(group, func(v placed) string { return v.Handle }) }
 
+func totalSize(group []placed) (sum int64) {
+	const maxSize = 1 << 50 // The sum must not overflow.
+	for _, v := range group {
+		sum += min(v.Size, maxSize)
+	}
+	return sum
+}
+
 // signal wakes a loop. Its capacity is 1.
 type signal chan struct{}
 

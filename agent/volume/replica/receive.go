@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/process/budget"
 	"github.com/musterhq/muster/internal/process/panics"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
@@ -54,6 +55,8 @@ func (n *Node) Replicate(stream volumev1.ReplicaService_ReplicateServer) error {
 	if err != nil {
 		return err
 	}
+	ctx, cancel := budget.WithTime(ctx, totalSize(group))
+	defer cancel()
 	// Only returning from the handler interrupts the stream's Recv and Send. Run waits for the lock.
 	done := make(chan error, 1)
 	go func() {

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/budget"
 	"github.com/musterhq/muster/internal/process/panics"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
@@ -169,6 +170,8 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, _ erro
 		return false, err
 	}
 	defer release()
+	ctx, cancel := budget.WithTime(ctx, totalSize(j.group))
+	defer cancel()
 	lineages, err := n.verify(j.group)
 	if err != nil {
 		return false, err
