@@ -11,7 +11,8 @@ import (
 	"strings"
 
 	kubeletv1 "k8s.io/kubelet/config/v1"
-	"sigs.k8s.io/yaml"
+
+	"github.com/musterhq/muster/internal/userfile"
 )
 
 // The API groups of the configuration and of the providers' protocol.
@@ -70,13 +71,13 @@ func configFiles(config string) (files []string, err error) {
 }
 
 func readConfig(file string) ([]kubeletv1.CredentialProvider, error) {
-	text, err := os.ReadFile(file)
+	text, err := userfile.Read(file)
 	if err != nil {
 		return nil, err
 	}
 	var config kubeletv1.CredentialProviderConfig
-	if err := yaml.UnmarshalStrict(text, &config); err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+	if err := userfile.Unmarshal(text, file, &config); err != nil {
+		return nil, err
 	}
 	if config.Kind != "CredentialProviderConfig" || !knownVersion(config.APIVersion, configGroup) {
 		return nil, fmt.Errorf("%s: expected kind CredentialProviderConfig and apiVersion %s/v1", file, configGroup)

@@ -102,10 +102,34 @@ check_machine() {
 	fi
 }
 
+# decode_config prints the configuration as UTF-8.
+decode_config() {
+	case $(od -An -tx1 -N2 $config | tr -d ' ') in
+	fffe | ??00) iconv -f UTF-16LE -t UTF-8 $config ;;
+	feff | 00??) iconv -f UTF-16BE -t UTF-8 $config ;;
+	*) cat $config ;;
+	esac
+}
+
+# read_config also removes byte order marks, carriage returns and a no-break space after a key.
+read_config() {
+	[ ! -f $config ] || decode_config | LC_ALL=C sed -E 's/^\xef\xbb\xbf//; s/\r$//; s/\r/\n/g; s/^([a-z0-9-]+:)\xc2\xa0/\1 /'
+}
+
+# expand_data_dir reads data_dir as Muster does: as typed if that exists, or else without typographic quotes and with ~ expanded.
+expand_data_dir() {
+	if [ ! -e "/$data_dir" ]; then
+		home=~root
+		data_dir=$(printf %s "$data_dir" | sed -E 's/^(“|„|‘|«)//; s/(”|“|’|»)$//; s,^(~|~root|\$HOME|\$\{HOME\})/,'"$home"'/,')
+	fi
+	data_dir=/${data_dir#/}
+}
+
 # find_data sets data_dir, and sets member to the service that fits the data in it, if there is any.
 find_data() {
-	data_dir=$({ cat $config 2>/dev/null && echo; printf %s "$settings"; } | sed -nE 's/^data-dir: *["'\'']?([^"'\''#]*[^"'\''#[:space:]]).*/\1/p' | tail -n 1)
+	data_dir=$({ read_config && echo; printf %s "$settings"; } | sed -nE 's/^data-dir: *["'\'']?([^"'\''#]*[^"'\''#[:space:]]).*/\1/p' | tail -n 1)
 	data_dir=${data_dir:-/var/lib/muster} member=''
+	expand_data_dir
 	# muster.service has a directory for each role. The other services use data-dir directly.
 	server_dir=$data_dir/server node_dir=$data_dir/agent
 	if [ -e "$data_dir/kubeconfig" ]; then server_dir=$data_dir; elif [ -e "$data_dir/membership.json" ]; then node_dir=$data_dir; fi
@@ -115,6 +139,7 @@ find_data() {
 
 # choose_service keeps the role of a machine that is already set up.
 choose_service() {
+	[ ! -f $config ] || decode_config >/dev/null || fail "$config cannot be converted from UTF-16; save it with UTF-8 encoding"
 	find_data
 	case $role in node) service=muster-agent ;; server) service=muster-server ;; both) service=muster ;; *) service=${member:-muster} ;; esac
 	replaced=''
@@ -128,10 +153,10 @@ choose_service() {
 			fail "this machine already runs $unit.service; omit --role, or run \`systemctl disable --now $unit\` first"
 		fi
 	done
-	if [ -n "$member" ] && [ -n "$token" ] && ! grep -qsxF "join: $token" $config; then
+	if [ -n "$member" ] && [ -n "$token" ] && ! read_config | grep -qxF "join: $token"; then
 		fail "this machine already belongs to a cluster; omit --join, or delete its cluster data with \`muster uninstall\` first"
 	fi
-	[ "$service" != muster-agent ] || [ -n "$token$member" ] || grep -qs '^join:' $config ||
+	[ "$service" != muster-agent ] || [ -n "$token$member" ] || read_config | grep -q '^join:' ||
 		fail "a node needs --join TOKEN; run \`muster token create --role node\` on a server"
 }
 
@@ -201,13 +226,15 @@ configure() {
 	for key in $(printf %s "$settings" | cut -d: -f1); do
 		muster "$command" --help | grep -Eq -e "^ +(-., )?--$key( |\$)" || fail "--set $key: unknown key; the keys are the flags in \`muster $command --help\`"
 	done
-	if [ -z "$token$member" ] && grep -q '^join:' $config; then
+	if [ -z "$token$member" ] && read_config | grep -q '^join:'; then
 		say "joining with the token in $config; to create a new cluster instead, remove its join line"
 	fi
 	[ -z "$token" ] || settings="${settings}join: $token
 "
 	[ -n "$settings" ] || return 0
-	[ -z "$(tail -c 1 $config)" ] || echo >>$config
+	# The new lines are UTF-8, so the rest of the file must be too.
+	kept=$(read_config)
+	printf '%s\n' "$kept" >$config
 	printf %s "$settings" | while IFS= read -r setting; do
 		! grep -qxF "$setting" $config || continue
 		# This drops the key's old value, including the indented lines of a list or a map.

@@ -13,6 +13,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/musterhq/muster/internal/userfile"
 	"github.com/musterhq/muster/services/apiserver/internal/store/keyring"
 )
 
@@ -70,8 +71,9 @@ func ParseKeys(from io.Reader, wrapping keyring.Files) (keys []Key, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+	for i, line := range strings.Split(string(userfile.Text(text)), "\n") {
+		// A key is ASCII, and its checksum verifies the result.
+		if line = userfile.ASCII(userfile.Trim(line)); line == "" || line[0] == '#' {
 			continue
 		}
 		if _, err := Key(line).parse(); err != nil {

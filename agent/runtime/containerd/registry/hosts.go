@@ -14,6 +14,8 @@ import (
 
 	"github.com/containerd/containerd/v2/core/remotes/docker/config"
 	"github.com/pelletier/go-toml/v2"
+
+	"github.com/musterhq/muster/internal/userfile"
 )
 
 // hostDir finds a registry's configuration directory, and fails the pull if its hosts.toml is invalid.
@@ -47,6 +49,13 @@ func checkHosts(path string) error {
 	if err := toml.NewDecoder(bytes.NewReader(content)).EnableUnmarshalerInterface().Decode(&file); err != nil {
 		if at := (*toml.DecodeError)(nil); errors.As(err, &at) {
 			line, _ := at.Position()
+			// containerd reads the file itself, so it cannot be converted here.
+			if text := userfile.Text(content); line == 1 && len(text) > 0 && text[0] != content[0] {
+				return fmt.Errorf("%s:1: the file has a byte order mark or is UTF-16; save it as UTF-8 without a byte order mark", path)
+			}
+			if text := strings.Split(string(content), "\n"); line <= len(text) && userfile.Lookalike(text[line-1]) != "" {
+				return fmt.Errorf("%s:%d: the line contains %s", path, line, userfile.Lookalike(text[line-1]))
+			}
 			return fmt.Errorf("%s:%d: %w", path, line, err)
 		}
 		return fmt.Errorf("%s: %w", path, err)

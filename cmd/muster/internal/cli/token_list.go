@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/userfile"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -101,7 +102,7 @@ func readToken(c *cobra.Command, args []string) error {
 		if err != nil {
 			return fmt.Errorf("read token: %w", err)
 		}
-		args[i] = strings.ToValidUTF8(strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff")), "?")
+		args[i] = strings.ToValidUTF8(strings.TrimSpace(string(userfile.Text(content))), "?")
 	}
 	return nil
 }

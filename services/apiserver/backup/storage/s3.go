@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/musterhq/muster/internal/transport/egress"
+	"github.com/musterhq/muster/internal/userfile"
 )
 
 const (
@@ -132,7 +133,8 @@ func readFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	return io.ReadAll(io.LimitReader(file, maxFileSize))
+	raw, err := io.ReadAll(io.LimitReader(file, maxFileSize))
+	return userfile.Text(raw), err
 }
 
 // The keys in a credentials file.
@@ -146,12 +148,12 @@ const (
 // Errors quote nothing, because any line may be a secret.
 func parseCredentials(text string) (map[string]string, error) {
 	keys := map[string]string{}
-	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || strings.ContainsAny(line[:1], "#;[") {
 			continue
 		}
 		name, value, _ := strings.Cut(line, "=")
-		name = strings.ToLower(strings.TrimSpace(name))
+		name = strings.ToLower(strings.TrimSpace(strings.TrimPrefix(userfile.ASCII(name), "export ")))
 		if name != keyID && name != keySecret && name != keyToken {
 			return nil, fmt.Errorf("line %d is not `NAME = VALUE` for %s, %s or %s", i+1, keyID, keySecret, keyToken)
 		}

@@ -22,7 +22,7 @@ func FuzzPolicy(f *testing.F) {
 		f.Add(head+rules, "get", "pods", "log", "/api")
 	}
 	f.Fuzz(func(t *testing.T, text, verb, resource, sub, path string) {
-		policy, err := readPolicy([]byte(text))
+		policy, err := readPolicy([]byte(text), "policy.yaml")
 		if err != nil {
 			return
 		}

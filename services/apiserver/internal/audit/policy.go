@@ -4,15 +4,14 @@ package audit
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
-	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/internal/userfile"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 )
 
@@ -24,32 +23,35 @@ var (
 // LoadPolicy reads a policy file. Unknown fields are an error, because missing audit events are noticed too
 // late.
 func LoadPolicy(file string) (*auditv1.Policy, error) {
-	text, err := os.ReadFile(file)
+	text, err := userfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("read audit policy: %w", err)
 	}
-	policy, err := readPolicy(text)
-	if err != nil {
+	return readPolicy(text, file)
+}
+
+func readPolicy(text []byte, file string) (*auditv1.Policy, error) {
+	policy := new(auditv1.Policy)
+	if err := userfile.Unmarshal(text, file, policy); err != nil {
+		return nil, fmt.Errorf("read audit policy: %w", err)
+	}
+	if err := checkPolicy(policy); err != nil {
 		return nil, fmt.Errorf("read audit policy %s: %w", file, err)
 	}
 	return policy, nil
 }
 
-func readPolicy(text []byte) (*auditv1.Policy, error) {
-	policy := new(auditv1.Policy)
-	if err := yaml.UnmarshalStrict(text, policy); err != nil {
-		return nil, err
-	}
+func checkPolicy(policy *auditv1.Policy) error {
 	if policy.APIVersion != auditv1.SchemeGroupVersion.String() || policy.Kind != "Policy" {
-		return nil, fmt.Errorf("the file has kind %q and apiVersion %q, but must be a Policy of %q", policy.Kind, policy.APIVersion, auditv1.SchemeGroupVersion)
+		return fmt.Errorf("the file has kind %q and apiVersion %q, but must be a Policy of %q", policy.Kind, policy.APIVersion, auditv1.SchemeGroupVersion)
 	}
 	if err := validatePolicy(policy).ToAggregate(); err != nil {
-		return nil, err
+		return err
 	}
 	if len(policy.Rules) == 0 {
-		return nil, errors.New("loaded illegal policy with 0 rules")
+		return errors.New("loaded illegal policy with 0 rules")
 	}
-	return policy, nil
+	return nil
 }
 
 func validatePolicy(policy *auditv1.Policy) field.ErrorList {

@@ -6,12 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
-	"strconv"
-	"strings"
 
 	goyaml "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
+
+	"github.com/musterhq/muster/internal/userfile"
 )
 
 // document is one YAML document, or a sequence of JSON objects.
@@ -24,7 +23,7 @@ type document struct {
 
 // Parse returns the objects in the content of a file. Errors begin with name and the line.
 func (s Source) Parse(raw []byte, name string) ([]Manifest, error) {
-	text, err := Decode(raw, name)
+	text, err := userfile.Decode(raw, name)
 	if err != nil {
 		return nil, err
 	}
@@ -100,9 +99,6 @@ func firstContentLine(document []byte, from int) int {
 	return from
 }
 
-// yamlLine matches the line number in a YAML error.
-var yamlLine = regexp.MustCompile(`(?s)^.*?line (\d+): `)
-
 func (d document) readYAML(name string) ([]Manifest, error) {
 	raw, err := d.toJSON(d.text)
 	if err != nil {
@@ -116,7 +112,7 @@ func (d document) readYAML(name string) ([]Manifest, error) {
 	}
 	out, err := parse(raw, fmt.Sprintf("%s:%d", name, firstContentLine(d.text, d.from)))
 	if err != nil {
-		return nil, fmt.Errorf("%w%s", err, d.hiddenKey())
+		return nil, fmt.Errorf("%w%s", err, userfile.HiddenKey(d.text, d.from))
 	}
 	return out, nil
 }
@@ -150,12 +146,8 @@ func (d document) yamlError(name string) error {
 	if err == nil {
 		return fmt.Errorf("%s:%d: invalid YAML", name, d.from)
 	}
-	at, text := firstContentLine(d.text, d.from), strings.TrimPrefix(err.Error(), "yaml: ")
-	if found := yamlLine.FindStringSubmatch(text); found != nil {
-		at, _ = strconv.Atoi(found[1])
-		text = text[len(found[0]):]
-	}
-	return fmt.Errorf("%s:%d: invalid YAML: %s%s", name, at, text, d.cause(at))
+	at, text := userfile.SplitError(err, firstContentLine(d.text, d.from))
+	return fmt.Errorf("%s:%d: invalid YAML: %s%s", name, at, text, userfile.Cause(d.text, d.from, at))
 }
 
 // readJSON reads a sequence of JSON objects.

@@ -138,7 +138,7 @@ func UnknownFlag(c *cobra.Command, err error) error {
 	}
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
-		return UsageError(err)
+		return UsageError(InvalidValue(err))
 	}
 	dashes := "--"
 	if len(unknown.GetSpecifiedName()) == 1 {

@@ -52,7 +52,7 @@ error, both as JSON lines. These environment variables configure it:
 				return err
 			}
 			// Settings are environment variables because the controller owns the DaemonSet's arguments.
-			accessLog, err := strconv.ParseBool(cmp.Or(os.Getenv("MUSTER_ACCESS_LOG"), "true"))
+			accessLog, err := strconv.ParseBool(cmdline.Boolean(cmp.Or(os.Getenv("MUSTER_ACCESS_LOG"), "true")))
 			if err != nil {
 				return cmdline.UsageError(errors.New("MUSTER_ACCESS_LOG must be true or false"))
 			}

@@ -4,8 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -91,12 +90,10 @@ func runUninstall(c *cobra.Command, machine uninstall.Machine, steps []uninstall
 	return err
 }
 
-var hasToken = regexp.MustCompile(`(?m)^join(-file)?:`)
-
 // leftoverTokenNote returns a warning if the configuration file still has a join token.
 func leftoverTokenNote(path string) string {
-	content, err := os.ReadFile(path)
-	if err != nil || !hasToken.Match(content) {
+	entries, _ := readConfig(path)
+	if !slices.ContainsFunc(entries, func(e configEntry) bool { return e.name == "join" || e.name == "join-file" }) {
 		return ""
 	}
 	return fmt.Sprintf(" %s still contains a join token, so the service would try to rejoin the same cluster. To create a new cluster, remove the `join` line.", path)

@@ -3,7 +3,6 @@ package host
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -65,7 +64,7 @@ not become healthy, it rolls back, even after a reboot.`,
 			}
 			if file != "" && !c.Flags().Changed("data-dir") {
 				// An invalid file must not prevent a rollback.
-				if err := readDataDir(file, &config.DataDir); err != nil {
+				if err := inherit(c, file, "data-dir"); err != nil {
 					config.Logger.Warn("configuration file is unreadable; using the default data directory", "file", file, "error", err)
 				}
 			}
@@ -80,21 +79,4 @@ not become healthy, it rolls back, even after a reboot.`,
 	c.Flags().BoolVar(&check, "check", false, "only check that this binary can run as the upgrader, and exit")
 	logs.add(c)
 	return c
-}
-
-func readDataDir(file string, dir *string) error {
-	content, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	entries, err := parseConfig(content)
-	for _, entry := range entries {
-		if entry.key.Value == "data-dir" {
-			*dir = entry.value.Value
-		}
-	}
-	return err
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/internal/userfile"
 )
 
 // files expands a path to files. Unlike `muster apply`, it walks a whole repository, where many files are not
@@ -46,8 +46,5 @@ var ingressKind = regexp.MustCompile(`(?m)^kind: *["']?Ingress\b|"kind": *"Ingre
 // hasIngress reports whether an unparsable file may be a template of an Ingress.
 func hasIngress(file string) bool {
 	text, err := os.ReadFile(file)
-	if decoded, err := manifest.Decode(text, file); err == nil {
-		text = decoded
-	}
-	return err != nil || ingressKind.Match(text)
+	return err != nil || ingressKind.Match(userfile.Text(text))
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -16,10 +14,9 @@ import (
 	"k8s.io/apiserver/pkg/apis/apiserver/install"
 	"k8s.io/apiserver/pkg/apis/apiserver/validation"
 	"k8s.io/apiserver/pkg/authentication/cel"
-)
 
-// fileLimit is in bytes, and is enough for 64 issuers with a CA bundle each.
-const fileLimit = 4 << 20
+	"github.com/musterhq/muster/internal/userfile"
+)
 
 // probed are the paths that nodes probe, without credentials, to find a server for kubectl.
 var probed = []string{"/livez", "/readyz"}
@@ -30,32 +27,19 @@ func reserved(name string) bool {
 	return strings.HasPrefix(name, "system:") || strings.HasPrefix(name, "muster:")
 }
 
-func read(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, fileLimit+1))
-	if len(content) > fileLimit {
-		return nil, fmt.Errorf("the file is larger than %d MiB", fileLimit>>20)
-	}
-	return content, err
-}
-
 // parse decodes and validates the file as Kubernetes does. own is the issuer of service account tokens.
-func parse(content []byte, compiler cel.Compiler, own string) (*api.AuthenticationConfiguration, error) {
+func parse(content []byte, name string, compiler cel.Compiler, own string) (*api.AuthenticationConfiguration, error) {
 	if len(bytes.TrimSpace(content)) == 0 {
 		return nil, errors.New("the file is empty")
 	}
 	scheme := runtime.NewScheme()
 	install.Install(scheme)
-	decoded, err := runtime.Decode(serializer.NewCodecFactory(scheme, serializer.EnableStrict).UniversalDecoder(), content)
+	decoded, err := runtime.Decode(serializer.NewCodecFactory(scheme, serializer.EnableStrict).UniversalDecoder(), userfile.SkipEmptyDocuments(content))
 	if runtime.IsMissingKind(err) || runtime.IsMissingVersion(err) || runtime.IsNotRegisteredError(err) {
-		return nil, errKind // The library's error quotes the whole file.
+		return nil, fmt.Errorf("%w%s", errKind, userfile.HiddenKey(content, 1)) // The library's error quotes the whole file.
 	}
 	if err != nil {
-		return nil, err
+		return nil, userfile.Explain(content, name, err)
 	}
 	config, ok := decoded.(*api.AuthenticationConfiguration)
 	if !ok {

@@ -17,9 +17,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
-	"sigs.k8s.io/yaml"
 
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
+
+	"github.com/musterhq/muster/internal/userfile"
 )
 
 const (
@@ -91,9 +92,11 @@ func (s *Issuers) clientSecrets() (secrets map[string]string, err error) {
 	if s.config.SecretsFile == "" {
 		return nil, nil
 	}
-	content, err := read(s.config.SecretsFile)
-	if err == nil && yaml.UnmarshalStrict(content, &secrets) != nil {
-		err = errors.New("each line must have the form ISSUER_URL: SECRET") // The library's error may quote a secret.
+	content, err := userfile.Read(s.config.SecretsFile)
+	if err == nil && userfile.Unmarshal(content, s.config.SecretsFile, &secrets) != nil {
+		// Other errors may quote a secret.
+		_, syntax := userfile.Documents(content, s.config.SecretsFile)
+		err = errors.Join(errors.New("each line must have the form ISSUER_URL: SECRET, with each issuer once"), syntax)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--dashboard-oidc-secrets %s: %w", s.config.SecretsFile, err)

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/cel"
 
 	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/userfile"
 )
 
 // reloadInterval is how often the file is read. Unlike inotify, polling also notices a replaced file or
@@ -66,14 +67,14 @@ func Open(config Config) (*Issuers, error) {
 
 // load returns the file's rules, or old if the file is unchanged. Unchanged issuers keep their fetched keys.
 func (s *Issuers) load(old *rules) (*rules, error) {
-	content, err := read(s.config.File)
+	content, err := userfile.Read(s.config.File)
 	if err != nil {
 		return nil, err
 	}
 	if old.content != nil && bytes.Equal(content, old.content) {
 		return old, nil
 	}
-	config, err := parse(content, s.compiler, s.config.Own)
+	config, err := parse(content, s.config.File, s.compiler, s.config.Own)
 	if err != nil {
 		return nil, err
 	}
