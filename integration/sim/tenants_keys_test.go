@@ -31,7 +31,7 @@ var keyWriters = map[string]string{
 	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~wireguard-key
 		~wireguard-key-proof ~path ~size-limit ~disarmed ~data-lost ~promised upgrade.~order upgrade.~report`,
 	"editor node": `~sleep-after ~record-metrics ~restart-state ~replaces ~agent-versions`,
-	// The role "edit" includes snapshots only with Muster's snapshot API, and never includes EndpointSlices.
+	// The role "edit" includes neither snapshots nor EndpointSlices.
 	"": `~backup ~standby ~standby-interval ~failover ~move-on-drain ~placement ~move-to ~promote ~data-source ~restored-from
 		~ingress ~default-storage-class ~default-snapshot-class ~node ~snapshot-batch
 		~snapshot-set ~local-snapshot ~rollout-side ~rollout-traffic ~may-sleep ~external-ips`,

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli"
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/host"
 )
 
@@ -212,7 +213,7 @@ func configurationPage() string {
 
 // yamlType names the YAML value that the configuration file accepts for a flag.
 func yamlType(f *pflag.Flag) string {
-	if f.Annotations[host.ListAnnotation] != nil {
+	if f.Annotations[cmdline.ListAnnotation] != nil {
 		return "list"
 	}
 	names := map[string]string{"stringSlice": "list", "stringToString": "map", "bool": "boolean", "int": "integer", "uint16": "integer", "duration": "duration"}

@@ -69,12 +69,10 @@ func (e configEntry) set(flags *pflag.FlagSet, values []string) error {
 
 func (e configEntry) problem(err error) error { return fmt.Errorf("%s: %s: %w", e.at, e.name, err) }
 
-// ListAnnotation marks string flags that take comma-separated values, for which the file also accepts a list.
-const ListAnnotation = cmdline.ListAnnotation
-
+// acceptList lets the file give a list for string flags that take comma-separated values.
 func acceptList(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
-		flags.Lookup(name).Annotations = map[string][]string{ListAnnotation: {"true"}}
+		flags.Lookup(name).Annotations = map[string][]string{cmdline.ListAnnotation: {"true"}}
 	}
 }
 
@@ -155,7 +153,7 @@ func convert(f *pflag.Flag, value *yaml.Node) ([]string, error) {
 			return nil, fmt.Errorf("line %d is not a single value", part.Line)
 		}
 	}
-	if f.Annotations[ListAnnotation] != nil {
+	if f.Annotations[cmdline.ListAnnotation] != nil {
 		return []string{strings.Join(items, ",")}, nil
 	}
 	for i, item := range items {
