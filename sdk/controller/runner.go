@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -19,8 +21,11 @@ type RunnerConfig struct {
 	Controllers []Controller
 	// Caches are the caches that the controllers use. The caller must run them.
 	Caches *Caches
-	// Workers is the number of workers per controller. The default is 4.
+	// Workers is the number of workers per controller. The default is 4. Namespaces with queued keys take turns.
 	Workers int
+	// SpareWorkers is how many more keys a controller may reconcile at a time, each of a namespace that has no
+	// other key in progress. Slow keys in up to this many namespaces then cannot block any other namespace.
+	SpareWorkers int
 	// BaseDelay and MaxDelay bound the backoff of a failing key. The defaults are 5 ms and 1 minute.
 	BaseDelay, MaxDelay time.Duration
 	// Logger logs failed reconciliations. Nil disables logging.
@@ -111,42 +116,38 @@ func (l *loop) run(ctx context.Context, cfg RunnerConfig) error {
 			return nil
 		}
 	}
-	queue := workqueue.NewTypedRateLimitingQueue(
-		workqueue.NewTypedItemExponentialFailureRateLimiter[Request](cfg.BaseDelay, cfg.MaxDelay))
-	l.begin(queue)
+	queue, order := newQueue(cfg)
+	l.begin(order)
 	defer l.end()
 	for _, in := range l.inputs {
 		defer in.attach(cfg.Caches, queue.Add)()
 	}
-	var g errgroup.Group
-	// Many controllers never get a request, so the other workers start with the first one.
-	g.Go(func() error {
-		req, stopped := queue.Get()
-		if stopped {
-			return nil
+	// Many controllers never get a request, so a worker starts only when all others are busy.
+	var workers sync.WaitGroup
+	var idle atomic.Int32
+	var work func()
+	work = func() {
+		for {
+			req, stopped := queue.Get()
+			if stopped {
+				return
+			}
+			if idle.Add(-1) == 0 {
+				idle.Add(1)
+				workers.Go(work)
+			}
+			l.once(ctx, queue, req)
+			idle.Add(1)
+			order.finish(req)
+			queue.Done(req)
 		}
-		for range cfg.Workers - 1 {
-			g.Go(func() error { l.work(ctx, queue); return nil })
-		}
-		l.once(ctx, queue, req)
-		queue.Done(req)
-		l.work(ctx, queue)
-		return nil
-	})
+	}
+	idle.Add(1)
+	workers.Go(work)
 	<-ctx.Done()
 	queue.ShutDown()
-	return g.Wait()
-}
-
-func (l *loop) work(ctx context.Context, queue workqueue.TypedRateLimitingInterface[Request]) {
-	for {
-		req, stopped := queue.Get()
-		if stopped {
-			return
-		}
-		l.once(ctx, queue, req)
-		queue.Done(req)
-	}
+	workers.Wait()
+	return nil
 }
 
 func (l *loop) once(ctx context.Context, queue workqueue.TypedRateLimitingInterface[Request], req Request) {

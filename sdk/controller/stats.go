@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/client-go/util/workqueue"
 )
 
 // Stats holds a controller's statistics, as reported by ControllerService.
@@ -31,7 +30,7 @@ type loop struct {
 	log        *slog.Logger
 
 	mu                 sync.Mutex
-	queue              workqueue.TypedRateLimitingInterface[Request]
+	queue              *fairOrder
 	reconciled, errors int64
 	failing            map[Request]failure
 }
@@ -41,7 +40,7 @@ type failure struct {
 	at   time.Time
 }
 
-func (l *loop) begin(q workqueue.TypedRateLimitingInterface[Request]) {
+func (l *loop) begin(q *fairOrder) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queue = q
@@ -87,7 +86,7 @@ func (l *loop) snapshot() Stats {
 		s.Inputs = append(s.Inputs, in.Type())
 	}
 	if l.queue != nil {
-		s.Queued = l.queue.Len()
+		s.Queued = l.queue.waiting()
 	}
 	for _, f := range l.failing {
 		if f.at.After(s.LastErrorTime) {

@@ -67,6 +67,9 @@ const leaseName = "kube-controller-manager"
 // defaultMaskSize gives a node 256 addresses, as in Kubernetes.
 const defaultMaskSize = 24
 
+// spareWorkers is how many namespaces with slow objects a controller tolerates before the others wait.
+const spareWorkers = 12
+
 // DefaultTerminatedPodThreshold is Kubernetes' default for --terminated-pod-gc-threshold.
 const DefaultTerminatedPodThreshold = 12500
 
@@ -168,7 +171,7 @@ func New(cfg Config) (*Manager, error) {
 	m.recorder(collectorAccount) // The collector starts later, but Run starts only the recorders that exist.
 	var err error
 	m.runner, err = controller.NewRunner(controller.RunnerConfig{
-		Controllers: m.controllers(), Caches: m.caches, Workers: cfg.Workers, Logger: cfg.Logger,
+		Controllers: m.controllers(), Caches: m.caches, Workers: cfg.Workers, SpareWorkers: spareWorkers, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("controller manager: %w", err)

@@ -117,7 +117,7 @@ func (m *Manager) collectKinds(ctx context.Context, all []sdk.Kind) error {
 	caches := controller.NewCaches(controller.CachesConfig{Client: m.cfg.Client, Logger: m.cfg.Logger, TrackMutations: m.cfg.TrackMutations, OmitManagedFields: true})
 	runner, err := controller.NewRunner(controller.RunnerConfig{
 		Controllers: []controller.Controller{garbagecollector.New(m.client(collectorAccount), caches, m.recorder(collectorAccount), m.deletedOwners, all)},
-		Caches:      caches, Workers: m.cfg.Workers, Logger: m.cfg.Logger,
+		Caches:      caches, Workers: m.cfg.Workers, SpareWorkers: spareWorkers, Logger: m.cfg.Logger,
 	})
 	if err != nil {
 		return fmt.Errorf("garbage collector: %w", err)

@@ -26,6 +26,8 @@ const (
 	syncPeriod = 2 * time.Second
 	// writeInterval is how often the status is updated if only the metrics changed.
 	writeInterval = 15 * time.Second
+	// readTimeout limits the reading of all metrics of an autoscaler, which can list any number of them.
+	readTimeout = 30 * time.Second
 )
 
 // Controller applies the results of Decide.
@@ -106,17 +108,19 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 
 // evaluate calls Decide, and scales the target if necessary.
 func (c *Controller) evaluate(ctx context.Context, hpa *autoscalingv2.HorizontalPodAutoscaler, m *state) (Plan, error) {
+	reading, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
 	o := Observed{
 		Autoscaler: hpa, History: m.History, Now: time.Now(),
 		Usage: func(s labels.Selector) ([]*metricsv1beta1.PodMetrics, error) {
-			page, err := sdk.List[*metricsv1beta1.PodMetrics](ctx, c.client, sdk.ListOptions{Namespace: hpa.Namespace, LabelSelector: s.String()})
+			page, err := sdk.List[*metricsv1beta1.PodMetrics](reading, c.client, sdk.ListOptions{Namespace: hpa.Namespace, LabelSelector: s.String()})
 			if err != nil {
 				return nil, err
 			}
 			return page.Items, nil
 		},
 		Read: func(m *autoscalingv2.MetricSpec, pods labels.Selector) (Reading, error) {
-			return c.metrics.read(ctx, hpa.Namespace, m, pods)
+			return c.metrics.read(reading, hpa.Namespace, m, pods)
 		},
 	}
 	typ, scale, err := c.targets.scale(ctx, hpa)

@@ -28,7 +28,7 @@ const (
 func (s *served) syncContent(ctx context.Context, req controller.Request) (time.Duration, error) {
 	content, ok := s.contents.Get("", req.Name)
 	switch {
-	case !ok || !isLocal(content):
+	case !ok || !isLocal(content) || content.Spec.VolumeSnapshotRef.Namespace != req.Namespace:
 		return 0, nil
 	case content.DeletionTimestamp != nil:
 		return s.deleteContent(ctx, content)

@@ -30,7 +30,7 @@ const (
 	contentCRD  = "volumesnapshotcontents." + snapshotv1.GroupName
 	snapshotCRD = "volumesnapshots." + snapshotv1.GroupName
 
-	// workers limits concurrent calls to agents, which may take minutes.
+	// workers limits concurrent calls to agents, which may take minutes. As many again are spare, for other namespaces.
 	workers = 32
 )
 
@@ -115,7 +115,9 @@ func (c *Controller) installed() (count int) {
 func (c *Controller) serve(ctx context.Context) error {
 	caches := controller.NewCaches(controller.CachesConfig{Client: c.cfg.Client, Logger: c.cfg.Logger})
 	s := newServed(c, caches)
-	runner, err := controller.NewRunner(controller.RunnerConfig{Controllers: s.loops(), Caches: caches, Workers: workers, Logger: c.cfg.Logger})
+	runner, err := controller.NewRunner(controller.RunnerConfig{
+		Controllers: s.loops(), Caches: caches, Workers: workers, SpareWorkers: workers, Logger: c.cfg.Logger,
+	})
 	if err != nil {
 		return err
 	}

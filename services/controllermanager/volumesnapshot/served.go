@@ -99,9 +99,12 @@ func (s *served) loops() []controller.Controller {
 			}),
 		}, s.syncSnapshot},
 		loop{"volumesnapshotcontent", []controller.Input{
-			controller.For(controller.Self[*snapshotv1.VolumeSnapshotContent]),
+			// A content's key has its snapshot's namespace, which is charged for the work.
+			controller.For(func(c *snapshotv1.VolumeSnapshotContent) []controller.Request {
+				return []controller.Request{{Namespace: c.Spec.VolumeSnapshotRef.Namespace, Name: c.Name}}
+			}),
 			controller.For(func(v *snapshotv1.VolumeSnapshot) []controller.Request {
-				return []controller.Request{{Name: contentName(v)}}
+				return []controller.Request{{Namespace: v.Namespace, Name: contentName(v)}}
 			}),
 			from(s.cache.Volumes, s.ofVolume),
 		}, s.syncContent},
@@ -164,7 +167,7 @@ func (s *served) ofVolume(volume *corev1.PersistentVolume) (out []controller.Req
 		}
 	}
 	for _, snapshot := range snapshots {
-		out = append(out, controller.Request{Name: contentName(snapshot)})
+		out = append(out, controller.Request{Namespace: snapshot.Namespace, Name: contentName(snapshot)})
 	}
 	return out
 }

@@ -24,6 +24,21 @@ type waitQueue struct {
 	waiting        []controller.Request
 }
 
+// pop removes the first waiting key, and moves the other keys of its namespace to the end, so that namespaces take turns.
+func (l *waitQueue) pop() controller.Request {
+	first := l.waiting[0]
+	var others, same []controller.Request
+	for _, key := range l.waiting[1:] {
+		if key.Namespace == first.Namespace {
+			same = append(same, key)
+		} else {
+			others = append(others, key)
+		}
+	}
+	l.waiting = append(others, same...)
+	return first
+}
+
 // subscribe resets the limiter when leadership starts.
 func (t *orderLimiter) subscribe(wake func(controller.Request)) (remove func()) {
 	t.mu.Lock()
@@ -87,8 +102,7 @@ func (t *orderLimiter) next() {
 	for directory, l := range t.servers {
 		switch {
 		case l.running < l.limit && len(l.waiting) > 0:
-			t.wake(l.waiting[0])
-			l.waiting = l.waiting[1:]
+			t.wake(l.pop())
 		case l.running == 0:
 			delete(t.servers, directory)
 		}

@@ -29,3 +29,14 @@ func TestUnresponsiveIssuerLeavesAWorkerAndLosesNoKey(t *testing.T) {
 		t.Errorf("woken: %v", woken)
 	}
 }
+
+func TestNamespacesTakeTurnsAtAnIssuer(t *testing.T) {
+	l := waitQueue{waiting: []controller.Request{{Namespace: "a"}, {Namespace: "a"}, {Namespace: "a"}, {Namespace: "b"}, {Namespace: "b"}}}
+	var order string
+	for len(l.waiting) > 0 {
+		order += l.pop().Namespace
+	}
+	if order != "ababa" {
+		t.Errorf("the order is %s", order)
+	}
+}

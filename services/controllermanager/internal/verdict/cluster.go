@@ -71,6 +71,9 @@ func (c *Cluster) query(ctx context.Context, namespace, query string) (string, e
 		}
 	}
 	err := c.get(ctx, queryTimeout, "/prometheus/namespaces/"+namespace+"/api/v1/query", url.Values{"query": {query}, "limit": {"1"}}, &response)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "", fmt.Errorf("no result within the limit of %s: select fewer series or a shorter range", queryTimeout)
+	}
 	if err != nil {
 		return "", err
 	}

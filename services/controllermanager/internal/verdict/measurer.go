@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/process/fair"
 )
 
 // Interval is how often a controller calls Measure during a step.
@@ -23,15 +24,15 @@ const (
 	idleTimeout = 10 * time.Second
 	// proxyGrace is how long a proxy that is ready but unreadable holds a step, if other proxies can be read.
 	proxyGrace = 30 * time.Second
-	// maxReads limits the concurrent requests to proxies.
-	maxReads = 64
+	// maxReads limits the concurrent requests to proxies. spareReads are for namespaces that have none in progress.
+	maxReads, spareReads = 64, 16
 )
 
 // Measurer reads the ingress proxies' counts and evaluates queries, only while Measure is being called. It is safe
 // for concurrent use.
 type Measurer struct {
 	cluster *Cluster
-	slots   chan struct{}
+	slots   *fair.Slots
 	running sync.WaitGroup
 
 	mu      sync.Mutex
@@ -66,7 +67,7 @@ func (s *source[T]) current(period time.Duration) bool {
 
 // NewMeasurer returns a Measurer. It measures only while Run is running.
 func NewMeasurer(cluster *Cluster) *Measurer {
-	return &Measurer{cluster: cluster, slots: make(chan struct{}, maxReads), watches: map[subject]*watch{}}
+	return &Measurer{cluster: cluster, slots: fair.NewSlots(maxReads, spareReads), watches: map[subject]*watch{}}
 }
 
 // Run returns when ctx has ended and all reads have stopped. It may then be called again.
@@ -143,8 +144,11 @@ func (m *Measurer) refresh(ctx context.Context, of subject, w *watch) {
 		}
 		w.proxies[pod.Name] = s
 		s.start(m, w.period, func() (rollout.Counts, error) {
-			m.slots <- struct{}{} // Every holder returns when ctx ends.
-			defer func() { <-m.slots }()
+			release, err := m.slots.Acquire(ctx, of.namespace)
+			if err != nil {
+				return rollout.Counts{}, err
+			}
+			defer release()
 			return m.cluster.counts(ctx, pod.Name, of.namespace, of.trial)
 		})
 	}
