@@ -1,7 +1,9 @@
 package timeseries
 
 import (
+	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -122,25 +124,37 @@ func (h *head) finishFlush(written bool) {
 	}
 }
 
-// scan visits the series that match a selector. visit must not keep the slice of chunks.
-func (h *head) scan(sel *selector, visit visitor) error {
+// scan visits the series that match a selector. visit must not keep the slice of chunks. Matching can be slow, so it
+// does not hold the lock.
+func (h *head) scan(ctx context.Context, sel *selector, visit visitor) error {
+	matching := slices.DeleteFunc(h.candidates(sel), func(s *activeSeries) bool { return ctx.Err() != nil || !sel.matches(s.labels) })
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, s := range matching {
+		if len(s.chunks) == 0 {
+			continue
+		}
+		if err := visit(s.labels, s.snapshot()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// candidates returns the series of the selected namespaces.
+func (h *head) candidates(sel *selector) (list []*activeSeries) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	allowed := sel.values(namespaceLabel)
 	for namespace, peers := range h.namespaces {
-		if allowed != nil && !slices.Contains(allowed, namespace) {
-			continue
-		}
-		for _, s := range peers {
-			if len(s.chunks) == 0 || !sel.matches(s.labels) {
-				continue
-			}
-			if err := visit(s.labels, s.snapshot()); err != nil {
-				return err
-			}
+		if allowed == nil || slices.Contains(allowed, namespace) {
+			list = slices.AppendSeq(slices.Grow(list, len(peers)), maps.Values(peers))
 		}
 	}
-	return nil
+	return list
 }
 
 // Batch records the samples of one sampler. It is not safe for concurrent use.

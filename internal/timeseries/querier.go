@@ -78,7 +78,7 @@ func (s *Store) scan(ctx context.Context, sel *selector, visit visitor) (warning
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return warnings, s.head.scan(sel, func(l labels.Labels, chunks []chunk) error {
+	return warnings, s.head.scan(ctx, sel, func(l labels.Labels, chunks []chunk) error {
 		return visit(l, slices.DeleteFunc(chunks, func(c chunk) bool { return c.maxt < mint || c.mint > maxt }))
 	})
 }

@@ -3,20 +3,26 @@ package timeseries
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 	"github.com/prometheus/prometheus/util/annotations"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
+
+	"github.com/musterhq/muster/internal/process/fair"
 )
 
 const (
-	// concurrentCalls bounds the service's memory. Additional calls wait.
-	concurrentCalls = 4
+	// sharedCalls and spareCalls bound the service's memory. Additional calls wait, and tenants take turns.
+	sharedCalls, spareCalls = 2, 4
+	// tenantKey is the metadata that names a call's tenant.
+	tenantKey = "muster-tenant-bin"
 	// messageBytes is the size at which a response is sent.
 	messageBytes = 256 << 10
 	// maxMatchers and maxMatcherBytes bound the cost of compiling and evaluating a selector.
@@ -27,12 +33,17 @@ const (
 type Service struct {
 	seriesv1.UnimplementedSeriesServiceServer
 	queryable storage.Queryable
-	slots     chan struct{}
+	slots     *fair.Slots
 }
 
 // NewService returns a Service that serves the float samples of a Queryable.
 func NewService(queryable storage.Queryable) *Service {
-	return &Service{queryable: queryable, slots: make(chan struct{}, concurrentCalls)}
+	return &Service{queryable: queryable, slots: fair.NewSlots(sharedCalls, spareCalls)}
+}
+
+// WithTenant returns a context under which remote stores charge their calls to a tenant.
+func WithTenant(ctx context.Context, tenant string) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, tenantKey, tenant)
 }
 
 // Select streams the matching series.
@@ -84,12 +95,12 @@ func (s *Service) Labels(ctx context.Context, request *seriesv1.LabelsRequest) (
 
 // query runs a call in a concurrency slot, and converts its error to a gRPC status.
 func (s *Service) query(ctx context.Context, sel *seriesv1.Selector, run func(storage.Querier, []*labels.Matcher) error) error {
-	select {
-	case s.slots <- struct{}{}:
-		defer func() { <-s.slots }()
-	case <-ctx.Done():
-		return status.FromContextError(ctx.Err()).Err()
+	tenant := strings.Join(metadata.ValueFromIncomingContext(ctx, tenantKey), "")
+	release, err := s.slots.Acquire(ctx, tenant)
+	if err != nil {
+		return status.FromContextError(err).Err()
 	}
+	defer release()
 	matchers, err := parseMatchers(sel.GetMatchers())
 	if err != nil {
 		return err

@@ -80,20 +80,20 @@ func compilePattern(pattern string) (*regexp.Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
-	if instructions(parsed) > maxProgram {
+	if Instructions(parsed) > maxProgram {
 		return nil, fmt.Errorf("it exceeds the limit of %d instructions; use smaller repetition counts", maxProgram)
 	}
 	return regexp.Compile(pattern)
 }
 
-// instructions estimates the size of a compiled expression. Compiling first could allocate 128 MB.
-func instructions(r *syntax.Regexp) int {
+// Instructions estimates the size of a compiled expression. Compiling first could allocate 128 MB.
+func Instructions(r *syntax.Regexp) int {
 	n := 1
 	if r.Op == syntax.OpLiteral {
 		n = len(r.Rune)
 	}
 	for _, sub := range r.Sub {
-		n += instructions(sub)
+		n += Instructions(sub)
 	}
 	if r.Op == syntax.OpRepeat {
 		n *= max(r.Min, r.Max, 1)

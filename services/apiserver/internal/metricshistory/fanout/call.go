@@ -60,6 +60,9 @@ func each[T any](ctx context.Context, q *querier, members []Member, mint, maxt i
 			continue
 		}
 		group.Go(func() error {
+			if m.Connect == nil {
+				defer Meter(ctx)()
+			}
 			var result T
 			err := q.with(running, m, mint, maxt, func(ctx context.Context, from storage.Querier) (err error) {
 				result, err = call(ctx, m, from)

@@ -15,9 +15,7 @@ import (
 	"github.com/prometheus/prometheus/storage"
 
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/internal/timeseries"
 	"github.com/musterhq/muster/internal/version"
-	"github.com/musterhq/muster/services/apiserver/internal/metricshistory/fanout"
 )
 
 // prefix is the path below which the API is served. Below prefix + "namespaces/NAME/", it sees only that namespace.
@@ -41,7 +39,8 @@ type Handler struct {
 	source func(user access.User, namespace string) (storage.Queryable, error)
 	parser parser.Parser
 	engine func() *promql.Engine // created by the first query
-	queue  *queue
+	// Rollouts have a dedicated queue, so that users cannot delay them.
+	users, rollouts *queue
 }
 
 // New returns a Handler. source returns the series that a user may read, or an Error.
@@ -50,10 +49,15 @@ func New(source func(user access.User, namespace string) (storage.Queryable, err
 	engine := sync.OnceValue(func() *promql.Engine {
 		return promql.NewEngine(promql.EngineOpts{
 			Parser: p, MaxSamples: maxSamples, Timeout: maxDuration, EnableAtModifier: true, EnableNegativeOffset: true,
+			EnableQueryCost:          true, // Otherwise the engine notices a cancellation only between series.
 			NoStepSubqueryIntervalFn: func(int64) int64 { return defaultSubqueryStep.Milliseconds() },
 		})
 	})
-	return &Handler{source: source, parser: p, queue: newQueue(), engine: engine}
+	return &Handler{
+		source: source, parser: p, engine: engine,
+		users:    newQueue("user", userSpare, userCores, userCredit),
+		rollouts: newQueue("namespace", rolloutSpare, rolloutCores, rolloutCredit),
+	}
 }
 
 // call is one request in progress.
@@ -108,12 +112,8 @@ func (c *call) serve() (err error) {
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), timeout)
 	defer cancel()
-	leave, err := c.queue.enter(ctx, user.Name)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	return endpoint(timeseries.WithBudget(ctx, fanout.MaxBytes))
+	queue, tenant := c.queueOf(user, namespace)
+	return queue.run(ctx, tenant, endpoint)
 }
 
 // splitPath returns the namespace in a request's path, if there is one, and the endpoint's path.

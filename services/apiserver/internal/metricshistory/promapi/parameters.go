@@ -75,6 +75,8 @@ func (c *call) expression() string {
 	text := c.r.Form.Get("query")
 	if len(text) > maxQueryLength {
 		c.invalid("query", fmt.Errorf("the query exceeds the limit of %d KiB", maxQueryLength>>10))
+	} else if err := checkPatterns(text); err != nil {
+		c.invalid("query", err)
 	}
 	return text
 }
@@ -84,6 +86,10 @@ func (c *call) selectors() [][]*labels.Matcher {
 	texts := c.r.Form["match[]"]
 	if len(texts) > maxSelectors || len(strings.Join(texts, "")) > maxQueryLength {
 		c.invalid("match[]", fmt.Errorf("the selectors exceed the limit of %d selectors or %d KiB", maxSelectors, maxQueryLength>>10))
+		return nil
+	}
+	if err := checkPatterns(texts...); err != nil {
+		c.invalid("match[]", err)
 		return nil
 	}
 	all, err := c.parser.ParseMetricSelectors(texts)

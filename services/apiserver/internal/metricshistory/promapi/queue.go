@@ -4,84 +4,91 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"sync"
+	"runtime"
+	"time"
 
+	"github.com/musterhq/muster/internal/process/fair"
+	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/timeseries"
+	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
+	"github.com/musterhq/muster/services/apiserver/internal/metricshistory/fanout"
 )
 
-// The limits on concurrent queries. A dashboard sends all its panels' queries at once, so most of them wait.
+// The limits of a queue. A dashboard sends all its panels' queries at once, so most of them wait.
 const (
-	maxRunning        = 4
-	maxRunningPerUser = 2
-	maxPending        = 512
-	maxPendingPerUser = 64
+	sharedSlots = 2
+	// Rollout queries have more spare slots, because their timeout is too short for a wait.
+	userSpare, rolloutSpare = 2, 6
+	maxPending              = 512
+	maxPendingPerTenant     = 64
 )
 
-// queue bounds the running and waiting queries. Seats of API Priority and Fairness are too plentiful to bound
-// the memory of queries.
+// A queue's part of the server's cores, and the CPU time by which a tenant may be ahead of its share.
+const (
+	userCores, userCredit       = 1.0 / 2, 30 * time.Second
+	rolloutCores, rolloutCredit = 1.0 / 8, 2 * time.Second
+)
+
+// queue shares memory and CPU time among the queries of tenants. Seats of API Priority and Fairness are too
+// plentiful for that, and charge all rollout queries to the controller manager.
 type queue struct {
-	running chan struct{}
-
-	mu      sync.Mutex
-	pending int // running or waiting
-	users   map[string]*userQueue
+	tenants string // what a tenant is, for errors
+	pending fair.Quota
+	slots   *fair.Slots
+	cpu     fair.Budget // in seconds
 }
 
-type userQueue struct {
-	running chan struct{}
-	pending int
+func newQueue(tenants string, spare int, cores float64, credit time.Duration) *queue {
+	return &queue{
+		tenants: tenants, slots: fair.NewSlots(sharedSlots, spare),
+		pending: fair.Quota{Size: maxPending, PerTenant: maxPendingPerTenant},
+		cpu:     fair.Budget{Rate: cores * float64(runtime.GOMAXPROCS(0)), Credit: credit.Seconds()},
+	}
 }
 
-func newQueue() *queue {
-	return &queue{running: make(chan struct{}, maxRunning), users: map[string]*userQueue{}}
+// queueOf returns a request's queue and tenant. The controller manager queries on behalf of the namespace in the path.
+func (h *Handler) queueOf(user access.User, namespace string) (*queue, string) {
+	if user.Role() == accessv1.Role_ROLE_CONTROLLER_MANAGER {
+		return h.rollouts, namespace
+	}
+	return h.users, fair.TenantOf(user.Name)
 }
 
-// enter waits until the user's query may run. The caller must call leave afterwards.
-func (q *queue) enter(ctx context.Context, user string) (leave func(), err error) {
-	own, err := q.join(user)
+// run waits for the tenant's turn, and calls work within the budgets.
+func (q *queue) run(ctx context.Context, tenant string, work func(context.Context) error) error {
+	if err := q.checkCPU(tenant); err != nil {
+		return err
+	}
+	if !q.pending.Take(tenant) {
+		return tooMany("the query exceeds the limit of %d pending queries for each %s, or its share of %d for each server; try again later",
+			maxPendingPerTenant, q.tenants, maxPending)
+	}
+	defer q.pending.Return(tenant)
+	fairness.ReleaseSeat(ctx) // Waiting queries must not delay other API requests.
+	release, err := q.slots.Acquire(ctx, tenant)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var held []chan struct{}
-	leave = func() {
-		for _, slots := range held {
-			<-slots
-		}
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		q.pending--
-		if own.pending--; own.pending == 0 {
-			delete(q.users, user)
-		}
+	defer release()
+	if err := q.checkCPU(tenant); err != nil { // The queries ahead have been charged by now.
+		return err
 	}
-	for _, slots := range []chan struct{}{own.running, q.running} {
-		if len(slots) == cap(slots) {
-			fairness.ReleaseSeat(ctx) // Waiting queries must not delay other API requests.
-		}
-		select {
-		case slots <- struct{}{}:
-			held = append(held, slots)
-		case <-ctx.Done():
-			leave()
-			return nil, ctx.Err()
-		}
-	}
-	return leave, nil
+	ctx = timeseries.WithTenant(ctx, q.tenants+" "+tenant)
+	ctx = timeseries.WithBudget(ctx, fanout.MaxBytes)
+	ctx = fanout.WithCharge(ctx, func(used time.Duration) { q.cpu.Charge(tenant, used.Seconds()) })
+	defer fanout.Meter(ctx)()
+	return withinMemory(ctx, liveHeap, work)
 }
 
-func (q *queue) join(user string) (*userQueue, error) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	own := q.users[user]
-	if own == nil {
-		own = &userQueue{running: make(chan struct{}, maxRunningPerUser)}
+func (q *queue) checkCPU(tenant string) error {
+	if q.cpu.Allows(tenant) {
+		return nil
 	}
-	if own.pending >= maxPendingPerUser || q.pending >= maxPending {
-		return nil, &Error{http.StatusTooManyRequests, "unavailable",
-			fmt.Sprintf("the query exceeds the limit of %d pending queries for each user or %d for each server; try again later", maxPendingPerUser, maxPending)}
-	}
-	q.users[user] = own
-	own.pending++
-	q.pending++
-	return own, nil
+	return tooMany("this %s's recent queries exceed its share of the server's CPU time by more than %gs; simplify them, or try again later",
+		q.tenants, q.cpu.Credit)
+}
+
+func tooMany(format string, args ...any) error {
+	return &Error{http.StatusTooManyRequests, "unavailable", fmt.Sprintf(format, args...)}
 }

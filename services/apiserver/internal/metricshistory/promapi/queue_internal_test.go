@@ -1,0 +1,57 @@
+package promapi
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestCPUBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := New(nil)
+		for q, credit := range map[*queue]float64{h.users: 30, h.rollouts: 2} {
+			run := func(tenant string) error {
+				return q.run(t.Context(), tenant, func(context.Context) error { return nil })
+			}
+			if q.cpu.Charge("a", credit-0.1); run("a") != nil {
+				t.Errorf("a %s is rejected below the credit", q.tenants)
+			}
+			q.cpu.Charge("a", 0.2)
+			if err := run("a"); err == nil || !strings.Contains(err.Error(), "share of the server's CPU time") || run("b") != nil {
+				t.Errorf("above the credit, a %s gets %v, and another %v", q.tenants, err, run("b"))
+			}
+			if time.Sleep(time.Second); run("a") != nil {
+				t.Errorf("a %s does not recover", q.tenants)
+			}
+		}
+	})
+}
+
+func TestWorkIsCharged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue("user", 1, 1, 0)
+		err := q.run(t.Context(), "a", func(context.Context) error { return checkPatterns(strings.Repeat(`"a+" `, 3000)) })
+		if err != nil || q.cpu.Allows("a") {
+			t.Errorf("the work was free: %v", err)
+		}
+	})
+}
+
+func TestHeapGrowth(t *testing.T) {
+	for growth, want := range map[uint64]error{maxHeapGrowth: nil, maxHeapGrowth + 1: errMemory} {
+		synctest.Test(t, func(t *testing.T) {
+			begin := time.Now()
+			heap := func() uint64 { return 1<<30 + growth*uint64(min(1, time.Since(begin)/time.Second)) }
+			err := withinMemory(t.Context(), heap, func(ctx context.Context) error {
+				time.Sleep(2 * time.Second)
+				return ctx.Err()
+			})
+			if !errors.Is(err, want) {
+				t.Errorf("a growth of %d bytes gives %v", growth, err)
+			}
+		})
+	}
+}
