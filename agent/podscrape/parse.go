@@ -80,6 +80,8 @@ func parse(body io.Reader, names []string) (map[string]*scraped, error) {
 	switch err := scanner.Err(); {
 	case errors.Is(err, bufio.ErrTooLong):
 		return nil, fmt.Errorf("a line exceeds the limit of %d KiB", maxLine>>10)
+	case errors.Is(err, errShare):
+		return nil, err
 	case err != nil:
 		return nil, errors.New("the response was cut off, or took too long")
 	case limited.N == 0:

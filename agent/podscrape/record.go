@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/internal/model/custommetric"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/workload"
+	"github.com/musterhq/muster/internal/process/fair"
 )
 
 const (
@@ -23,9 +24,9 @@ const (
 	maxAnnotated     = 20
 	recordInterval   = 15 * time.Second
 	// A pod and the node may record this many distinct series in each budgetPeriod. Counting over a period
-	// also bounds a pod whose labels keep changing.
+	// also bounds a pod whose labels keep changing. One namespace can have half of the node's series.
 	maxRecordedPerPod  = 200
-	maxRecordedPerNode = 5000
+	maxRecordedPerNode = 10000
 	budgetPeriod       = time.Hour
 )
 
@@ -40,9 +41,16 @@ type Batch interface {
 type recorder struct {
 	since   time.Time // the start of the budget period
 	series  map[uint64]bool
+	shares  *fair.Quota // by namespace
 	perPod  map[types.UID]int
 	warned  map[types.UID]bool
 	failing bool
+}
+
+// reset starts a budget period.
+func (r *recorder) reset(now time.Time) {
+	r.since, r.series, r.perPod, r.warned = now, map[uint64]bool{}, map[types.UID]int{}, map[types.UID]bool{}
+	r.shares = &fair.Quota{Size: maxRecordedPerNode}
 }
 
 // PodChanged must be called when a pod of the node is created or updated. It does not block.
@@ -107,7 +115,7 @@ func (s *Scraper) record(ctx context.Context, now time.Time) {
 	}
 	r := &s.recorder
 	if now.Sub(r.since) >= budgetPeriod {
-		r.since, r.series, r.perPod, r.warned = now, map[uint64]bool{}, map[types.UID]int{}, map[types.UID]bool{}
+		r.reset(now)
 	}
 	s.cfg.History.Begin(now)
 	for pod, t := range targets {
@@ -131,7 +139,7 @@ func (s *Scraper) recordable() map[*corev1.Pod]*target {
 		}
 		names := strings.FieldsFunc(pod.Annotations[recordAnnotation], func(r rune) bool { return r == ',' || r <= ' ' })
 		if names = slices.DeleteFunc(names, func(name string) bool { return !validName(name) }); len(names) > 0 {
-			if _, err := s.want(pod, endpoint, names[:min(len(names), maxAnnotated)]); err != nil {
+			if _, err := s.want(pod.Namespace, pod, endpoint, names[:min(len(names), maxAnnotated)]); err != nil {
 				s.signal() // After an agent restart, a pod is running before its address is known.
 			}
 		}
@@ -168,7 +176,7 @@ func (s *Scraper) recordPod(pod *corev1.Pod, t *target) {
 // admit reports whether a series is within the budgets.
 func (s *Scraper) admit(pod *corev1.Pod, l labels.Labels) bool {
 	r, hash := &s.recorder, l.Hash()
-	if !r.series[hash] && r.perPod[pod.UID] < maxRecordedPerPod && len(r.series) < maxRecordedPerNode {
+	if !r.series[hash] && r.perPod[pod.UID] < maxRecordedPerPod && r.shares.Take(pod.Namespace) {
 		r.series[hash] = true
 		r.perPod[pod.UID]++
 	}

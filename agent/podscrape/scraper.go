@@ -30,6 +30,7 @@ import (
 	"github.com/musterhq/muster/internal/model/custommetric"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/process/fair"
 	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
 )
 
@@ -55,7 +56,8 @@ type Scraper struct {
 	cfg       Config
 	transport *http.Transport
 	wake      chan struct{}
-	recorder  recorder // used only by Run
+	bytes     fair.Budget // of responses, by namespace
+	recorder  recorder    // used only by Run
 
 	mu      sync.Mutex
 	targets map[targetKey]*target
@@ -79,6 +81,7 @@ func New(cfg Config) *Scraper {
 		// As for probes, the certificate is not verified: the pod is on this node, and gets no credentials.
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 	}}
+	s.bytes.Rate, s.bytes.Credit = bytesPerSecond, bytesCredit
 	s.life, s.end = context.WithCancel(context.Background())
 	return s
 }
@@ -142,7 +145,7 @@ func (s *Scraper) Read(ctx context.Context, r *podscrapev1.ReadRequest) (*podscr
 	var reads sync.WaitGroup
 	for i, name := range r.GetPods() {
 		reads.Go(func() {
-			reading, err := s.readPod(ctx, name, q)
+			reading, err := s.readPod(ctx, r.GetNamespace(), name, q)
 			if err != nil {
 				reading = &podscrapev1.Reading{Error: err.Error()}
 			}
@@ -153,7 +156,7 @@ func (s *Scraper) Read(ctx context.Context, r *podscrapev1.ReadRequest) (*podscr
 	return &podscrapev1.ReadResponse{Readings: readings}, nil
 }
 
-func (s *Scraper) readPod(ctx context.Context, name string, q query) (*podscrapev1.Reading, error) {
+func (s *Scraper) readPod(ctx context.Context, tenant, name string, q query) (*podscrapev1.Reading, error) {
 	pod, ok := s.cfg.Pod(q.podNamespace, name)
 	if !ok {
 		return nil, errors.New("the node does not know the pod yet")
@@ -165,7 +168,7 @@ func (s *Scraper) readPod(ctx context.Context, name string, q query) (*podscrape
 	if err != nil {
 		return nil, err
 	}
-	t, err := s.want(pod, endpoint, q.names)
+	t, err := s.want(tenant, pod, endpoint, q.names)
 	if err != nil {
 		return nil, err
 	}
@@ -190,8 +193,9 @@ func wait(ctx context.Context, done <-chan struct{}, limit time.Duration) {
 	}
 }
 
-// want registers an interest in a pod's metrics, and returns the target that holds them.
-func (s *Scraper) want(pod *corev1.Pod, e custommetric.Endpoint, names []string) (*target, error) {
+// want registers an interest in a pod's metrics, and returns the target that holds them. tenant is the namespace
+// that has the interest, which for an ingress proxy is not the pod's.
+func (s *Scraper) want(tenant string, pod *corev1.Pod, e custommetric.Endpoint, names []string) (*target, error) {
 	key, ok := s.keyOf(pod, e)
 	if !ok {
 		return nil, errors.New("the pod has no IP address in the pod network")
@@ -201,7 +205,7 @@ func (s *Scraper) want(pod *corev1.Pod, e custommetric.Endpoint, names []string)
 	t := s.targets[key]
 	if t == nil {
 		namespace, name := pod.Namespace, pod.Name
-		t = &target{url: key.url, metrics: map[string]*metric{}, maySleep: func() bool {
+		t = &target{url: key.url, tenant: tenant, metrics: map[string]*metric{}, maySleep: func() bool {
 			now, ok := s.cfg.Pod(namespace, name)
 			return ok && podsleep.Enabled(now.Annotations)
 		}}

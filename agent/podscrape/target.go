@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/transport/quiet"
 	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
 )
@@ -30,11 +32,18 @@ const (
 	interestTTL = time.Minute
 	// maxNames is how many metric names a target tracks. The least recently requested are dropped first.
 	maxNames = 64
+	// bytesPerSecond is the average rate at which the node reads responses, which bounds the CPU time for parsing.
+	// A namespace may be ahead of its share by bytesCredit.
+	bytesPerSecond, bytesCredit = 16 << 20, 64 << 20
 )
+
+var errShare = fmt.Errorf("the responses of the namespace's pods exceed its share of the node's limit of %d MiB a second: expose fewer metrics",
+	bytesPerSecond>>20)
 
 // target is the scrape state of one URL of one pod.
 type target struct {
 	url      string
+	tenant   string      // the namespace that is charged
 	maySleep func() bool // whether the pod has the annotation for sleep
 
 	mu       sync.Mutex
@@ -105,6 +114,9 @@ func (t *target) finish(found map[string]*scraped, err error) {
 
 // fetch scrapes a target. It calls the transport directly, which follows no redirects.
 func (s *Scraper) fetch(t *target, names []string) (map[string]*scraped, error) {
+	if !s.bytes.Allows(t.tenant) {
+		return nil, errShare
+	}
 	ctx, cancel := context.WithTimeout(quiet.When(s.life, t.maySleep), scrapeTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, t.url, nil)
@@ -126,7 +138,23 @@ func (s *Scraper) fetch(t *target, names []string) (map[string]*scraped, error) 
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("HTTP status %d", response.StatusCode)
 	}
-	return parse(response.Body, names)
+	return parse(chargedReader{response.Body, &s.bytes, t.tenant}, names)
+}
+
+// chargedReader fails when its tenant has exceeded the budget.
+type chargedReader struct {
+	body   io.Reader
+	budget *fair.Budget
+	tenant string
+}
+
+func (r chargedReader) Read(p []byte) (int, error) {
+	if !r.budget.Allows(r.tenant) {
+		return 0, errShare
+	}
+	n, err := r.body.Read(p)
+	r.budget.Charge(r.tenant, float64(n))
+	return n, err
 }
 
 // read returns the value of the first of the names that the pod exposes. See sources.

@@ -9,10 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/musterhq/muster/agent/logs"
+	"github.com/musterhq/muster/internal/process/fair"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )
 
@@ -59,9 +59,11 @@ type Archive struct {
 	cfg  Config
 	wake chan struct{}
 	// turn is held while a search reads a block, so that all searches together use at most one core.
-	turn chan struct{}
+	turn *fair.Slots
 	// openFiles counts the files that searches are reading.
-	openFiles atomic.Int32
+	openFiles fair.Quota
+	// running counts the searches. Like turn and openFiles, it is shared among namespaces.
+	running fair.Quota
 	// held is the size at which the disk became low on space, or 0. It belongs to Run.
 	held int64
 
@@ -77,7 +79,10 @@ type Archive struct {
 
 // New returns an Archive, and removes the temporary files of an earlier process.
 func New(cfg Config) *Archive {
-	a := &Archive{cfg: cfg, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), pods: map[string]*pod{}, searches: map[*search]bool{}}
+	a := &Archive{
+		cfg: cfg, wake: make(chan struct{}, 1), pods: map[string]*pod{}, searches: map[*search]bool{},
+		turn: fair.NewSlots(1, 0), openFiles: fair.Quota{Size: maxOpenFiles}, running: fair.Quota{Size: maxSearches},
+	}
 	a.report(os.RemoveAll(a.tempDir()))
 	return a
 }

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// maxSearches is how many searches a node serves at a time.
-	maxSearches = 64
+	// maxSearches is how many searches a node serves at a time. One namespace can have half of them.
+	maxSearches = 128
 	// A following search looks for new lines after followInterval, or later if listing the files takes long.
 	followInterval    = 200 * time.Millisecond
 	maxFollowInterval = 2 * time.Second
@@ -62,9 +62,11 @@ func (a *Archive) Scan(r *logsv1.ScanRequest, stream logsv1.NodeLogService_ScanS
 	if r.GetCreatedSince() != nil {
 		s.createdSince = r.GetCreatedSince().AsTime()
 	}
-	if !a.register(s) {
-		return status.Errorf(codes.ResourceExhausted, "the node's limit of %d concurrent log searches is reached", maxSearches)
+	if !a.running.Take(q.GetNamespace()) {
+		return status.Errorf(codes.ResourceExhausted, "the namespace's share of the node's limit of %d concurrent log searches is reached", maxSearches)
 	}
+	defer a.running.Return(q.GetNamespace())
+	a.register(s)
 	defer func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -91,17 +93,13 @@ func nanos(t *timestamppb.Timestamp, unset int64) int64 {
 }
 
 // register offers a search the current pods, and from then on every new pod, however briefly it exists.
-func (a *Archive) register(s *search) bool {
+func (a *Archive) register(s *search) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.searches) >= maxSearches {
-		return false
-	}
 	a.searches[s] = true
 	for _, p := range a.pods {
 		s.offer(p)
 	}
-	return true
 }
 
 // offer needs Archive.mu.

@@ -20,8 +20,8 @@ const (
 	maxLine = 64 << 10
 	// partialWait is how long a following search waits for the rest of a line.
 	partialWait = time.Second
-	// maxOpenFiles bounds the memory of all searches, because each open file has a block.
-	maxOpenFiles = 1024
+	// maxOpenFiles bounds the memory of all searches, because each open file has a block. One namespace can have half.
+	maxOpenFiles = 2048
 )
 
 // line is a complete line. Its text may point into a block.
@@ -73,15 +73,19 @@ func (s *search) advance(src *source) (bool, error) {
 
 // fill reads one block. A file that cannot be read is skipped with a warning.
 func (s *search) fill(src *source) (err error) {
-	select {
-	case s.a.turn <- struct{}{}:
-		defer func() { <-s.a.turn }()
-	case <-s.ctx.Done():
-		return status.FromContextError(s.ctx.Err()).Err()
+	namespace := s.query.GetNamespace()
+	release, err := s.a.turn.Acquire(s.ctx, namespace)
+	if err != nil {
+		return status.FromContextError(err).Err()
 	}
+	defer release()
 	if src.in == nil {
-		if src.in, err = s.a.open(src.pod.Pod, src.file); err == nil && s.a.openFiles.Add(1) > maxOpenFiles {
-			return status.Errorf(codes.ResourceExhausted, "searches exceed the node's limit of %d open log files; select fewer pods", maxOpenFiles)
+		if !s.a.openFiles.Take(namespace) {
+			return status.Errorf(codes.ResourceExhausted,
+				"searches exceed the namespace's share of the node's limit of %d open log files; select fewer pods", maxOpenFiles)
+		}
+		if src.in, err = s.a.open(src.pod.Pod, src.file); src.in == nil {
+			s.a.openFiles.Return(namespace)
 		}
 	}
 	var block []byte
@@ -158,7 +162,7 @@ func (src *source) take() *logsv1.Line {
 func (s *search) close(src *source) {
 	if src.in != nil {
 		src.in.file.Close()
-		s.a.openFiles.Add(-1)
+		s.a.openFiles.Return(s.query.GetNamespace())
 	}
 	src.in, src.lines, src.spare = nil, nil, nil
 }

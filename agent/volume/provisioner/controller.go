@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/sdk"
 )
@@ -63,6 +64,8 @@ type Controller struct {
 	cfg  Config
 	wake chan struct{}
 	wg   sync.WaitGroup
+	// copies admits the fills, by namespace.
+	copies *fair.Slots
 
 	// published is the capacity that was written at publishedAt.
 	published   *storagev1.CSIStorageCapacity
@@ -81,7 +84,10 @@ type Controller struct {
 
 // New returns a Controller.
 func New(cfg Config) *Controller {
-	return &Controller{cfg: cfg, wake: make(chan struct{}, 1), busy: map[types.UID]bool{}, sized: map[types.UID]int64{}, fills: map[types.UID]backoff{}}
+	return &Controller{
+		cfg: cfg, wake: make(chan struct{}, 1), copies: fair.NewSlots(sharedCopies, spareCopies),
+		busy: map[types.UID]bool{}, sized: map[types.UID]int64{}, fills: map[types.UID]backoff{},
+	}
 }
 
 // Run reconciles until ctx ends.

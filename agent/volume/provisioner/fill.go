@@ -20,6 +20,9 @@ import (
 // maxFillBackoff bounds the delay between attempts to fill a volume. Each may copy the volume and pause pods.
 const maxFillBackoff = 5 * time.Minute
 
+// A node fills sharedCopies volumes at a time, and spareCopies more for namespaces that have none in progress.
+const sharedCopies, spareCopies = 4, 4
+
 // backoff is when a failed task may run again.
 type backoff struct {
 	delay time.Duration
@@ -35,6 +38,15 @@ func fillsItself(pv *corev1.PersistentVolume) bool {
 // fill gives a volume the data of its snapshot or source volume, and then lets its pods start. It rereads the
 // PersistentVolume, because the pods may have started and emptied the volume since the cache was updated.
 func (c *Controller) fill(ctx context.Context, cached *corev1.PersistentVolume) error {
+	var namespace string
+	if ref := cached.Spec.ClaimRef; ref != nil {
+		namespace = ref.Namespace
+	}
+	release, err := c.copies.Acquire(ctx, namespace)
+	if err != nil {
+		return err
+	}
+	defer release()
 	pv, err := sdk.Get[*corev1.PersistentVolume](ctx, c.cfg.Client, "", cached.Name)
 	if apierrors.IsNotFound(err) || err == nil && (pv.UID != cached.UID || !fillsItself(pv)) {
 		c.postponeFill(cached) // Do not repeat the request until the cache has caught up.
