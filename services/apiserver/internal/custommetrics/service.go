@@ -31,6 +31,9 @@ import (
 // node no longer prevents every autoscaler in the cluster from scaling down.
 const proxyGrace = 5 * time.Minute
 
+// maxSelector limits a metric selector in bytes, because the agents match it against every series of every pod.
+const maxSelector = 4096
+
 // Service reads metrics. It is safe for concurrent use.
 type Service struct {
 	objects *objects.Service
@@ -73,6 +76,9 @@ func (s *Service) read(ctx context.Context, q query, object registry.Object) (re
 	}
 	if !model.LegacyValidation.IsValidMetricName(q.metric) {
 		return result{}, notFound("%.200q is not a valid metric name in Prometheus' format. If it comes from an adapter, such as KEDA, install the adapter's APIService", q.metric)
+	}
+	if len(q.series) > maxSelector {
+		return result{}, apierrors.NewBadRequest(fmt.Sprintf("the metric selector exceeds the limit of %d bytes", maxSelector))
 	}
 	if _, err := labels.Parse(q.series); err != nil {
 		return result{}, apierrors.NewBadRequest("invalid metric selector: " + err.Error())

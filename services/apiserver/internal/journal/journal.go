@@ -17,6 +17,7 @@ import (
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 
+	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
@@ -78,7 +79,7 @@ type Journal struct {
 	config  Config
 	store   *state.Store
 	logger  *slog.Logger
-	queries chan struct{} // has an element for each running query
+	queries *fair.Slots // has an element for each running query
 
 	// mu guards the rest. It is held for the disk operations of at most one file, and never across the network.
 	mu         sync.Mutex
@@ -99,7 +100,7 @@ func New(config Config) (*Journal, error) {
 	}
 	j := &Journal{
 		config: config, store: config.Replica.Store(), logger: config.Logger.With("component", "journal"),
-		queries: make(chan struct{}, maxQueries), tombstones: &record.Tombstones{},
+		queries: fair.NewSlots(maxQueries-spareQueries, spareQueries), tombstones: &record.Tombstones{},
 	}
 	if !config.Enabled() {
 		if err := os.RemoveAll(config.Dir); err != nil {

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/process/fair"
+	"github.com/musterhq/muster/internal/security/access"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/journal/record"
@@ -23,6 +25,7 @@ import (
 // Limits of queries.
 const (
 	maxQueries             = 4 // at a time
+	spareQueries           = 2 // of those, for users who have no other
 	queueTimeout           = 5 * time.Second
 	readTimeout            = 10 * time.Second
 	defaultLimit, maxLimit = 100, 1000
@@ -107,14 +110,11 @@ type page interface {
 
 // search fills a page with records, newest first, and returns the token of the next page and the gaps.
 func (j *Journal) search(ctx context.Context, q query, p page) (next string, gaps []*historyv1.Gap, err error) {
-	select {
-	case j.queries <- struct{}{}:
-		defer func() { <-j.queries }()
-	case <-time.After(queueTimeout):
-		return "", nil, status.Errorf(codes.ResourceExhausted, "the limit of %d concurrent history queries is reached: try again", maxQueries)
-	case <-ctx.Done():
-		return "", nil, context.Cause(ctx)
+	release, err := j.awaitTurn(ctx)
+	if err != nil {
+		return "", nil, err
 	}
+	defer release()
 	behind := j.record()
 	if behind != nil && !errors.Is(behind, state.ErrTooOld) {
 		return "", nil, behind
@@ -133,6 +133,20 @@ func (j *Journal) search(ctx context.Context, q query, p page) (next string, gap
 	// The gaps come last, because the scan may have found a damaged file, or lost one to eviction.
 	err = j.locked(func() error { gaps = q.gaps(j.log, recorded); return nil })
 	return next, gaps, err
+}
+
+func (j *Journal) awaitTurn(ctx context.Context) (release func(), err error) {
+	user, _ := access.UserFrom(ctx)
+	waiting, cancel := context.WithTimeout(ctx, queueTimeout)
+	defer cancel()
+	release, err = j.queries.Acquire(waiting, fair.TenantOf(user.Name))
+	switch {
+	case err == nil:
+		return release, nil
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	}
+	return nil, status.Errorf(codes.ResourceExhausted, "the limit of %d concurrent history queries is reached: try again", maxQueries)
 }
 
 // scan returns the revision at which the next page begins, or 0.

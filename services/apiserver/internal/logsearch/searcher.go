@@ -6,13 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/model/logquery"
+	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/security/access"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )
@@ -41,14 +41,13 @@ type Node struct{ Name, Address string }
 // Searcher runs searches. It is safe for concurrent use.
 type Searcher struct {
 	cluster Cluster
-
-	mu      sync.Mutex
-	running int
-	byUser  map[string]int
+	running fair.Quota
 }
 
 // New returns a Searcher.
-func New(cluster Cluster) *Searcher { return &Searcher{cluster: cluster, byUser: map[string]int{}} }
+func New(cluster Cluster) *Searcher {
+	return &Searcher{cluster: cluster, running: fair.Quota{Size: maxSearches, PerTenant: maxUserSearches}}
+}
 
 // Search implements LogService's Search for the user in ctx. It returns Kubernetes API errors.
 func (s *Searcher) Search(ctx context.Context, q *logsv1.Query, send func(*logsv1.SearchResponse) error) error {
@@ -99,21 +98,11 @@ func (r *run) prepare(ctx context.Context, scope string) ([]Node, error) {
 
 func (s *Searcher) admit(ctx context.Context) (release func(), err error) {
 	user, _ := access.UserFrom(ctx)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.running >= maxSearches || s.byUser[user.Name] >= maxUserSearches {
+	tenant := fair.TenantOf(user.Name)
+	if !s.running.Take(tenant) {
 		return nil, apierrors.NewTooManyRequests(fmt.Sprintf("too many log searches: a server's limit is %d at a time, and %d for each user", maxSearches, maxUserSearches), 1)
 	}
-	s.running++
-	s.byUser[user.Name]++
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.running--
-		if s.byUser[user.Name]--; s.byUser[user.Name] == 0 {
-			delete(s.byUser, user.Name)
-		}
-	}, nil
+	return func() { s.running.Return(tenant) }, nil
 }
 
 // run sends the existing lines, and then the new lines if the query follows.

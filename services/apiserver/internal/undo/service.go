@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/security/access"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
@@ -36,12 +37,12 @@ type Service struct {
 
 	history History
 	objects *objects.Service
-	slots   chan struct{}
+	slots   *fair.Slots
 }
 
 // New returns a Service.
 func New(history History, o *objects.Service) *Service {
-	return &Service{history: history, objects: o, slots: make(chan struct{}, maxPlans)}
+	return &Service{history: history, objects: o, slots: fair.NewSlots(1, maxPlans-1)}
 }
 
 // Plan implements UndoService.
@@ -52,12 +53,12 @@ func (s *Service) Plan(ctx context.Context, r *undov1.PlanRequest) (*undov1.Plan
 	if r.GetObject() != nil && (r.GetObject().GetResource() == "" || r.GetObject().GetName() == "") {
 		return nil, status.Error(codes.InvalidArgument, "object needs a resource and a name")
 	}
-	select {
-	case s.slots <- struct{}{}:
-		defer func() { <-s.slots }()
-	case <-ctx.Done():
-		return nil, status.FromContextError(ctx.Err()).Err()
+	user, _ := access.UserFrom(ctx)
+	release, err := s.slots.Acquire(ctx, fair.TenantOf(user.Name))
+	if err != nil {
+		return nil, status.FromContextError(err).Err()
 	}
+	defer release()
 	c := newCluster(ctx, s)
 	change, err := c.find(r)
 	if err != nil {

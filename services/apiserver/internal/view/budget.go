@@ -31,10 +31,10 @@ type budget struct {
 	repaid time.Time
 }
 
-// spend runs work, which must not block, as soon as the user's debt is within credit.
-func (b *budget) spend(ctx context.Context, credit time.Duration, work func() error) error {
+// spend runs work, which must not block, as soon as the user's debt is within credit and it has its turn.
+func (b *budget) spend(ctx context.Context, credit time.Duration, turn func() (release func(), err error), work func() error) error {
 	for {
-		wait, err := b.try(credit, work)
+		wait, err := b.try(credit, turn, work)
 		if wait <= 0 {
 			return err
 		}
@@ -44,7 +44,7 @@ func (b *budget) spend(ctx context.Context, credit time.Duration, work func() er
 	}
 }
 
-func (b *budget) try(credit time.Duration, work func() error) (wait time.Duration, err error) {
+func (b *budget) try(credit time.Duration, turn func() (func(), error), work func() error) (wait time.Duration, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	start := time.Now()
@@ -54,6 +54,12 @@ func (b *budget) try(credit time.Duration, work func() error) (wait time.Duratio
 	if wait := b.repaid.Sub(start) - credit*cpuDivisor; wait > 0 {
 		return wait, nil
 	}
+	release, err := turn()
+	if err != nil {
+		return 0, status.FromContextError(err).Err()
+	}
+	defer release()
+	start = time.Now() // Waiting for other users is free.
 	err = work()
 	b.repaid = b.repaid.Add(min(time.Since(start), maxCharge) * cpuDivisor)
 	return 0, err

@@ -12,7 +12,7 @@ func TestBudgetSlowsUpdatesButNotFirstResponses(t *testing.T) {
 		const cost = 100 * time.Millisecond
 		spend := func(credit time.Duration) time.Duration {
 			start := time.Now()
-			if err := b.spend(t.Context(), credit, func() error { time.Sleep(cost); return nil }); err != nil {
+			if err := b.spend(t.Context(), credit, noWait, func() error { time.Sleep(cost); return nil }); err != nil {
 				t.Fatal(err)
 			}
 			return time.Since(start)
@@ -40,3 +40,5 @@ func TestFillingACacheDoesNotDelayUpdates(t *testing.T) {
 		}
 	})
 }
+
+func noWait() (func(), error) { return func() {}, nil }

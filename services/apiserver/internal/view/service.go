@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +18,7 @@ import (
 
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 
+	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
@@ -44,11 +46,15 @@ type Service struct {
 	viewv1.UnimplementedViewServiceServer
 	config  Config
 	caches  shared[cache]  // by resource
-	budgets shared[budget] // by user
+	budgets shared[budget] // by tenant
+	// cores bounds the CPU time of all users together.
+	cores *fair.Slots
 }
 
 // New returns a Service over config.
-func New(config Config) *Service { return &Service{config: config} }
+func New(config Config) *Service {
+	return &Service{config: config, cores: fair.NewSlots(1, max(1, runtime.GOMAXPROCS(0)/2-1))}
+}
 
 // call describes a request.
 type call struct {
@@ -88,7 +94,9 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 	if user.By != nil {
 		payer = user.By.Name
 	}
-	budget, calls, release := s.budgets.hold(payer)
+	tenant := fair.TenantOf(payer)
+	turn := func() (func(), error) { return s.cores.Acquire(ctx, tenant) }
+	budget, calls, release := s.budgets.hold(tenant)
 	defer release()
 	if calls > maxCalls {
 		return apierrors.NewTooManyRequests(fmt.Sprintf("user %q has %d views open on this server, which is the limit: close some of them", payer, maxCalls), 5)
@@ -101,7 +109,7 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 	}
 	for credit := firstCredit; ; credit = updateCredit {
 		var snap *snapshot
-		err := budget.spend(ctx, credit, func() error {
+		err := budget.spend(ctx, credit, turn, func() error {
 			if ctx.Err() != nil {
 				return status.FromContextError(ctx.Err()).Err()
 			}

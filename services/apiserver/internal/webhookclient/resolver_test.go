@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/rest"
 
+	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/webhookclient"
@@ -177,6 +178,9 @@ func TestWaiters(t *testing.T) {
 	}
 	if _, err := c.Join(ctx, "it"); !apierrors.IsTooManyRequests(err) || !strings.Contains(err.Error(), "400 requests are already waiting for it") {
 		t.Errorf("the 401st waits: %v", err)
+	}
+	if _, err := c.Join(access.WithUser(t.Context(), access.User{Name: pki.UserControllerManager}), "it"); err != nil {
+		t.Errorf("users keep the controller manager out: %v", err)
 	}
 	leave()
 	if _, err := c.Join(ctx, "it"); err != nil {

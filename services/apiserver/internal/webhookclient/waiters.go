@@ -7,6 +7,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/security/access"
+	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 )
 
@@ -15,15 +17,22 @@ import (
 const maxWaiters = 400
 
 // Waiters counts the requests that wait for one external service. The zero value is ready to use.
-type Waiters struct{ waiting atomic.Int64 }
+type Waiters struct {
+	// The controller manager works for all namespaces, so users must not be able to use up its limit.
+	controllers, others atomic.Int64
+}
 
 // Join counts the request in ctx as waiting and releases its seat. name identifies the service in the
 // TooManyRequests error. Unless there is an error, leave must be called.
 func (c *Waiters) Join(ctx context.Context, name string) (leave func(), err error) {
-	if c.waiting.Add(1) > maxWaiters {
-		c.waiting.Add(-1)
+	waiting := &c.others
+	if user, _ := access.UserFrom(ctx); user.Role() == accessv1.Role_ROLE_CONTROLLER_MANAGER {
+		waiting = &c.controllers
+	}
+	if waiting.Add(1) > maxWaiters {
+		waiting.Add(-1)
 		return nil, apierrors.NewTooManyRequests(fmt.Sprintf("%d requests are already waiting for %s", maxWaiters, name), 1)
 	}
 	fairness.ReleaseSeat(ctx)
-	return func() { c.waiting.Add(-1) }, nil
+	return func() { waiting.Add(-1) }, nil
 }

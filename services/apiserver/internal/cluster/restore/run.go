@@ -2,7 +2,9 @@ package restore
 
 import (
 	"context"
+	"iter"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -84,6 +86,8 @@ type Service struct {
 	// jobs and outcomes are by request.
 	jobs     map[string]*job
 	outcomes map[string]outcome
+	// served is when each namespace last began to fill a volume, while there are requests.
+	served map[string]time.Time
 }
 
 // job is the progress of a request.
@@ -113,7 +117,7 @@ type job struct {
 func New(config Config) *Service {
 	return &Service{
 		writer: writer{config.Objects, config.Replica}, config: config, reading: make(chan struct{}, 1),
-		jobs: map[string]*job{}, outcomes: map[string]outcome{},
+		jobs: map[string]*job{}, outcomes: map[string]outcome{}, served: map[string]time.Time{},
 	}
 }
 
@@ -142,7 +146,7 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := map[string]bool{}
-	for r := range requests(view) {
+	for _, r := range inTurn(requests(view), s.served) {
 		if r.Server != s.config.Name && !s.config.Inherits(r.Server) {
 			continue
 		}
@@ -158,10 +162,16 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 		case time.Now().Before(j.next), next.action == wait && !j.due(next.reason), next.action == fill && s.busy(next.node, j.transfers):
 		case next.action == trace && j.searched == view.Count("nodes", ""), next.action == discard && next.claim == nil && j.lingers():
 		default:
+			if next.action == fill {
+				s.served[r.Claim.Namespace] = time.Now()
+			}
 			work, cancel := context.WithCancel(ctx)
 			j.cancel, j.step, j.bytes = cancel, next, 0
 			running.Go(func() { s.attempt(work, r, j, next) })
 		}
+	}
+	if len(own) == 0 {
+		clear(s.served)
 	}
 	for id, j := range s.jobs {
 		if !own[id] {
@@ -170,6 +180,11 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 			}
 		}
 	}
+}
+
+// inTurn sorts requests so that the namespace that was served longest ago comes first.
+func inTurn(all iter.Seq[request], served map[string]time.Time) []request {
+	return slices.SortedStableFunc(all, func(a, b request) int { return served[a.Claim.Namespace].Compare(served[b.Claim.Namespace]) })
 }
 
 func (j *job) due(message string) bool {
