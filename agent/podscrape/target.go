@@ -37,7 +37,8 @@ const (
 	bytesPerSecond, bytesCredit = 16 << 20, 64 << 20
 )
 
-var errShare = fmt.Errorf("the responses of the namespace's pods exceed its share of the node's limit of %d MiB a second: expose fewer metrics",
+var errShare = fmt.Errorf(
+	"the responses of the namespace's pods exceed its share of the node's limit of %d MiB a second: expose fewer metrics",
 	bytesPerSecond>>20)
 
 // target is the scrape state of one URL of one pod.

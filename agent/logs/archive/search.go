@@ -63,7 +63,8 @@ func (a *Archive) Scan(r *logsv1.ScanRequest, stream logsv1.NodeLogService_ScanS
 		s.createdSince = r.GetCreatedSince().AsTime()
 	}
 	if !a.running.Take(q.GetNamespace()) {
-		return status.Errorf(codes.ResourceExhausted, "the namespace's share of the node's limit of %d concurrent log searches is reached", maxSearches)
+		return status.Errorf(codes.ResourceExhausted,
+			"the namespace's share of the node's limit of %d concurrent log searches is reached", maxSearches)
 	}
 	defer a.running.Return(q.GetNamespace())
 	a.register(s)

@@ -35,18 +35,33 @@ func fillsItself(pv *corev1.PersistentVolume) bool {
 	return from.Snapshot != "" || from.Volume != ""
 }
 
-// fill gives a volume the data of its snapshot or source volume, and then lets its pods start. It rereads the
-// PersistentVolume, because the pods may have started and emptied the volume since the cache was updated.
+// fill calls fillNow in the turn of the volume's namespace. Deleting the volume cancels it.
 func (c *Controller) fill(ctx context.Context, cached *corev1.PersistentVolume) error {
 	var namespace string
 	if ref := cached.Spec.ClaimRef; ref != nil {
 		namespace = ref.Namespace
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer c.cfg.Volumes.OnChange(func(old, now *corev1.PersistentVolume) {
+		if old != nil && old.UID == cached.UID && (now == nil || now.DeletionTimestamp != nil) {
+			cancel()
+		}
+	})()
 	release, err := c.copies.Acquire(ctx, namespace)
 	if err != nil {
-		return err
+		return nil // The volume was deleted, or the agent is stopping.
 	}
 	defer release()
+	if err := c.fillNow(ctx, cached); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// fillNow gives a volume the data of its snapshot or source volume, and then lets its pods start. It rereads the
+// PersistentVolume, because the pods may have started and emptied the volume since the cache was updated.
+func (c *Controller) fillNow(ctx context.Context, cached *corev1.PersistentVolume) error {
 	pv, err := sdk.Get[*corev1.PersistentVolume](ctx, c.cfg.Client, "", cached.Name)
 	if apierrors.IsNotFound(err) || err == nil && (pv.UID != cached.UID || !fillsItself(pv)) {
 		c.postponeFill(cached) // Do not repeat the request until the cache has caught up.

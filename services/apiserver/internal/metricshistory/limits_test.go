@@ -32,7 +32,7 @@ func TestQueryLimits(t *testing.T) {
 		"selectors": {100, "query", func(n int) string { return "a" + strings.Repeat("+a", n-1) }, "100 selectors"},
 		"subquery":  {50_000, "query", func(n int) string { return fmt.Sprintf("count_over_time(vector(1)[%ds:1s])", n) }, "50000 points"},
 		"nesting":   {256, "format_query", func(n int) string { return nest(n-1, "(", "1", ")") }, "256 levels"},
-		"patterns":  {25, "query", func(n int) string { return "a{" + strings.Repeat(`a=~"x{999}",b=~"x{999}",`, n) + "}" }, "50000 instructions"},
+		"patterns":  {25, "query", func(n int) string { return "a{" + strings.Repeat(`a=~"x{999}",`, n) + "}" }, "50000 instructions"},
 		// The series of x have 1 MiB of label values.
 		"label bytes": {128, "query", func(n int) string { return "count(" + nest(n, "label_join(", "x", `,"a","","v")`) + ")" }, "128 MiB of labels"},
 		"label steps": {238, "query", func(n int) string { return fmt.Sprintf(`count(label_replace(x,"a","","v","x{%d}"))`, n) }, "matching steps"},

@@ -32,10 +32,10 @@ func TestBudgetSlowsUpdatesButNotFirstResponses(t *testing.T) {
 func TestFillingACacheDoesNotDelayUpdates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b budget
-		if _, err := b.try(firstCredit, func() error { time.Sleep(time.Minute); return nil }); err != nil {
+		if _, err := b.try(firstCredit, noWait, func() error { time.Sleep(time.Minute); return nil }); err != nil {
 			t.Fatal(err)
 		}
-		if wait, err := b.try(updateCredit, func() error { return nil }); wait != 0 || err != nil {
+		if wait, err := b.try(updateCredit, noWait, func() error { return nil }); wait != 0 || err != nil {
 			t.Errorf("the next update waits %v: %v", wait, err)
 		}
 	})

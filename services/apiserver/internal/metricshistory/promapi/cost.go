@@ -169,8 +169,8 @@ type guardedQuerier struct {
 }
 
 // Select implements storage.Querier.
-func (q guardedQuerier) Select(ctx context.Context, sorted bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
-	g, set, out := q.guard, q.Querier.Select(ctx, sorted, hints, matchers...), &fanout.List{}
+func (q guardedQuerier) Select(ctx context.Context, sorted bool, hints *storage.SelectHints, by ...*labels.Matcher) storage.SeriesSet {
+	g, set, out := q.guard, q.Querier.Select(ctx, sorted, hints, by...), &fanout.List{}
 	for set.Next() {
 		longest := 0
 		set.At().Labels().Range(func(l labels.Label) { longest = max(longest, len(l.Value)) })
