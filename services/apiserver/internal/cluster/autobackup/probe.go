@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 )
 
@@ -22,14 +23,15 @@ func (s *Service) responds(ctx context.Context, p *destination) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if content, err := s.storage.Open(ctx, probeName); err == nil {
+	content, err := s.storage.Open(ctx, probeName)
+	if err == nil {
 		_ = content.Close()
 		return true
 	}
-	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	// The timeout is either that of ctx, or the shorter one for connecting.
+	if failure, ok := errors.AsType[net.Error](err); !ok || !failure.Timeout() {
 		return true
 	}
-	p.Error = fmt.Sprintf("the S3 endpoint did not respond within %v: check that it is running, and that no firewall blocks server %s",
-		probeTimeout, s.config.Name)
+	p.Error = oneLine(fmt.Errorf("the S3 endpoint does not respond; check that no firewall blocks server %s: %w", s.config.Name, err))
 	return false
 }

@@ -3,6 +3,8 @@ package autobackup
 import (
 	"context"
 	"io"
+	"net"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,8 +13,12 @@ import (
 // Open waits like a request whose packets are dropped, if the world's fault is "drop".
 func (f faulty) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	if f.has("drop") {
-		<-ctx.Done()
-		return nil, ctx.Err()
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(30 * time.Second):
+			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: os.ErrDeadlineExceeded}
+		}
 	}
 	return f.Storage.Open(ctx, name)
 }
