@@ -15,8 +15,8 @@ This page lists all annotations, labels and other names in the domain ` + "`must
 a Pod also works in a workload's pod template.
 
 If you create or update an object with a key that is unknown, or that has no effect on that object, the API server returns a
-warning that names the right key and object. To check a manifest, run ` + "`kubectl apply --dry-run=server`" + `, and add
-` + "`--warnings-as-errors`" + ` to make the command fail.
+warning that names the right key and object. To check a manifest, run
+` + "`kubectl apply --dry-run=server --warnings-as-errors -f FILE`" + `.
 `
 
 func annotationsPage() string {
