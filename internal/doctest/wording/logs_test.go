@@ -28,6 +28,7 @@ var bound = []struct{ files, key, by string }{
 // processWide lists the beginnings of lines about the process that writes them, or about its work
 // on all objects.
 var processWide = []string{
+	"configuration may not work",
 	// The process starts, waits, fails or stops.
 	"panic", "vitals", "systemd notification", "component failed", "not ready", "serving", "node is waiting for its server",
 	"machine address changed", "server was removed", "machine is shutting down", "graceful pod termination failed",
