@@ -11,7 +11,7 @@ import (
 
 // Environment is a file of variables. What systemd's EnvironmentFile reads correctly has the same meaning here.
 type Environment struct {
-	// Values has the last value of each variable.
+	// Values has the last value of each variable, without the lines in Mistakes.
 	Values map[string]string
 	// Mistakes are lines that cannot be read, or that cannot work.
 	Mistakes []error
@@ -31,6 +31,7 @@ var (
 	reference     = regexp.MustCompile(`\$(?:\w+|\{\w+\})`)
 	trailingNote  = regexp.MustCompile(`[\s\pZ]+#.*$`)
 	afterQuotes   = regexp.MustCompile(`^(?:"[^"\\]*"|'[^']*')([ \t]+#.*|;[ \t]*)`)
+	shellLiteral  = regexp.MustCompile(`^(?s:'[^']*'|"(?:[^"\\$\x60]|\\.)*"|(?:[^\s"'\\$\x60;]|\\.)*)$`)
 	listSeparator = regexp.MustCompile(`[\s\pZ]*,[\s\pZ]*`)
 )
 
@@ -87,8 +88,7 @@ func (e *Environment) readStatement(text, at string) (length int) {
 			e.reject(at, "the quote is not closed: add the closing quote")
 			return length
 		}
-		e.dropped[found[2]] = e.dropped[found[2]] || strings.Trim(left, " \t") != found[2]
-		e.assign(at, found[2], literal, strings.TrimSpace(source[:used]))
+		e.assign(at, found[2], literal, strings.TrimSpace(source[:used]), strings.Trim(left, " \t") != found[2])
 		return len(left) + 1 + used
 	}
 	return length
@@ -139,13 +139,18 @@ func readValue(text string) (value string, length int, closed bool) {
 }
 
 // assign sets a variable. Only proxy settings have a known syntax, so any other value stays as systemd reads it.
-func (e *Environment) assign(at, name, literal, source string) {
+// A line that systemd drops was written for a shell, and applies only if it has the shell's meaning.
+func (e *Environment) assign(at, name, literal, source string, dropped bool) {
 	e.literals[name] = append(e.literals[name], literal)
+	e.dropped[name] = e.dropped[name] || dropped
+	mistakes := len(e.Mistakes)
 	value := literal
 	if found := afterQuotes.FindStringSubmatch(source); found != nil && found[0] == source {
 		value = source[1 : len(source)-len(found[1])-1]
 	} else if isProxy(name) {
 		value = trailingNote.ReplaceAllString(value, "")
+	} else if dropped {
+		value = e.shellValue(at, name, literal, source)
 	} else if literal == source && (trailingNote.MatchString(source) || strings.HasPrefix(source, "$") || Trim(source) != source) {
 		e.Warnings = append(e.Warnings, fmt.Errorf("%s: the value of %s includes its comment, $, typographic quotes or invisible characters: "+
 			"remove them, or put the value in single quotes to keep them", at, name))
@@ -153,7 +158,21 @@ func (e *Environment) assign(at, name, literal, source string) {
 	if isProxy(name) {
 		value = e.proxySetting(at, name, value)
 	}
-	e.Values[name] = value
+	if len(e.Mistakes) == mistakes {
+		e.Values[name] = value
+	}
+}
+
+// shellValue removes the comment after an unquoted value, and rejects a value that only a shell could evaluate.
+func (e *Environment) shellValue(at, name, literal, source string) string {
+	if literal == source {
+		source = strings.TrimSuffix(trailingNote.ReplaceAllString(source, ""), ";")
+		literal = source
+	}
+	if !shellLiteral.MatchString(source) || Trim(source) != source {
+		e.reject(at, "the value of "+name+" is not plain text: write one variable per line, with its final value in single quotes")
+	}
+	return literal
 }
 
 func (e *Environment) proxySetting(at, name, value string) string {
@@ -177,7 +196,7 @@ func (e *Environment) proxySetting(at, name, value string) string {
 		e.reject(at, name+" contains "+Lookalike(hosts))
 	case strings.Contains(hosts, "$") || strings.Contains(value[:password], "${"):
 		e.reject(at, name+" refers to a variable that cannot be expanded: write its value")
-	case strings.ContainsAny(hosts, " \t\n;\"'"):
+	case strings.ContainsAny(hosts, " \t\n;\"'") || strings.ContainsAny(value[:password], " \t\n"):
 		e.reject(at, name+" contains a space, a semicolon or a quote: write one variable per line, and separate a list with commas")
 	}
 	return value[:password] + address

@@ -69,6 +69,22 @@ func TestEnvironmentMistakes(t *testing.T) {
 	}
 }
 
+// systemd ignores these lines, so a misread one would break a machine that worked.
+func TestExportHasTheMeaningOfAShellOrNoEffect(t *testing.T) {
+	for line, want := range map[string]string{
+		"GOMEMLIMIT=2GiB # note": "2GiB", "A=a;": "a", "A='$a #b'": "$a #b", `A="a \$b"`: "a $b", `A=a\ b`: "a b", "A=a#b": "a#b",
+		"A=1 B=2": "", `A="1" B="2"`: "", "A=$B": "", `A="$(cat key)"`: "", "A=“a”": "",
+		"HTTPS_PROXY=http://$HOST": "", "http_proxy=http://u:p@a https_proxy=http://u:p@b": "",
+	} {
+		name, _, _ := strings.Cut(line, "=")
+		e := userfile.ParseEnvironment([]byte("export "+line+"\n"), "f")
+		missing := e.Missing(func(string) (string, bool) { return "", false })
+		if missing[name] != want || (len(e.Mistakes) > 0) != (want == "") || len(e.Warnings) > 0 {
+			t.Errorf("%q: %+v", line, e)
+		}
+	}
+}
+
 func TestMissingKeepsTheValuesOfOtherSources(t *testing.T) {
 	file := userfile.ParseEnvironment([]byte("export A=1\nUNSET_BY_THE_UNIT=1\nB=2\nNO_PROXY=a # note\n"), "f")
 	process := map[string]string{"B": "from a drop-in", "NO_PROXY": "a # note"}

@@ -99,6 +99,10 @@ func (r *review) path(e configEntry, dir string) string {
 		r.mistakes = append(r.mistakes, e.problem(err))
 	case warning != nil:
 		r.warnings = append(r.warnings, e.problem(warning))
+	case e.name == "data-dir" && dir == serviceDir && startsWithVariable(e.value.Value):
+		private := errors.New("the upgrader and other commands do not have the service's variables: write the absolute path")
+		r.mistakes = append(r.mistakes, e.problem(private))
+		return e.value.Value
 	case path != e.value.Value && slices.Contains(writtenPaths, e.name) && isReadOnly(path):
 		readOnly := fmt.Errorf("%s is read-only for this service: write an absolute path outside the home directories", path)
 		r.mistakes = append(r.mistakes, e.problem(readOnly))
@@ -108,6 +112,12 @@ func (r *review) path(e configEntry, dir string) string {
 		r.warnings = append(r.warnings, e.problem(relative))
 	}
 	return path
+}
+
+// startsWithVariable is false for $HOME, which needs no setting.
+func startsWithVariable(path string) bool {
+	first, _, _ := strings.Cut(userfile.Trim(path), "/")
+	return strings.HasPrefix(first, "$") && strings.Trim(first, "${}") != "HOME"
 }
 
 // writtenPaths are the paths that a server writes to. Its unit protects the home directories.

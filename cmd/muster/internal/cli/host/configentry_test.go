@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
 )
 
 // configureServer reads a configuration as `muster server` does, in the current directory, and returns the log.
@@ -81,6 +82,18 @@ func TestMemberKeepsRunningWithAMisreadFile(t *testing.T) {
 	for _, want := range []string{"muster.yaml:1: backup-to", "muster.yaml:2: manifests-dir", "policy:3: more than one"} {
 		if !strings.Contains(log, want) {
 			t.Errorf("the log lacks %q: %s", want, log)
+		}
+	}
+}
+
+func TestDataDirOfAServiceHasNoVariable(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("DISK", t.TempDir())
+	for typed, want := range map[string]int{"$DISK/m": 1, "${HOME}/m": 0} {
+		var r review
+		r.path(configEntry{name: "data-dir", value: &yaml.Node{Value: typed}}, serviceDir)
+		if len(r.mistakes) != want {
+			t.Errorf("%s: %v", typed, r.mistakes)
 		}
 	}
 }
