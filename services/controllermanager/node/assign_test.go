@@ -94,6 +94,16 @@ func TestOnlyCIDRExhaustionIsReported(t *testing.T) {
 		if err != nil || len(second.Spec.Taints) == 0 {
 			t.Errorf("a node that is not ready, without a network: taints %v, %v", second.Spec.Taints, err)
 		}
+		if err := sdk.Delete[*corev1.Node](ctx, client, "", "first", sdk.DeleteOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if _, err := c.Reconcile(ctx, controller.Request{Name: "first"}); err != nil {
+			t.Error(err)
+		}
+		if second, err := sdk.Get[*corev1.Node](ctx, client, "", "second"); err != nil || second.Spec.PodCIDR == "" {
+			t.Errorf("the deleted node's pod CIDR was not reassigned: %v", err)
+		}
 	})
 }
 

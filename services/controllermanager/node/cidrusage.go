@@ -46,3 +46,10 @@ func (w *cidrUsage) shouldWarn(node types.UID, now time.Time) bool {
 	w.warned[node] = now
 	return true
 }
+
+// hasWarned reports whether an existing node has ever had to wait for a pod CIDR.
+func (w *cidrUsage) hasWarned() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.warned) > 0
+}

@@ -109,7 +109,7 @@ func (c *Controller) Outputs() []string {
 func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (controller.Result, error) {
 	node, ok := c.nodes.Get("", req.Name)
 	if !ok {
-		return controller.Result{}, nil
+		return controller.Result{}, c.assignFreed(ctx)
 	}
 	assigned, unassigned := c.assign(ctx, node)
 	if assigned {
@@ -174,6 +174,23 @@ func (c *Controller) assign(ctx context.Context, node *corev1.Node) (assigned bo
 		return false, err
 	}
 	return c.assignAll(ctx, node, page.Items)
+}
+
+// assignFreed gives the pod CIDR of a deleted node to a waiting node, which would otherwise wait for its next retry.
+func (c *Controller) assignFreed(ctx context.Context) error {
+	if !c.cidrUsage.hasWarned() {
+		return nil
+	}
+	for _, node := range c.nodes.List() {
+		if node.Spec.PodCIDR != "" || node.DeletionTimestamp != nil {
+			continue
+		}
+		if _, err := c.assign(ctx, node); !errors.Is(err, errExhausted) {
+			return err
+		}
+		break
+	}
+	return nil
 }
 
 // assignAll allocates pod CIDRs to the node and to other nodes that lack one. When thousands of nodes join,

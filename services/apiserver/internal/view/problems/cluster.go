@@ -75,6 +75,9 @@ func (s *scan) nodeProblem(node *corev1.Node) (found *problem) {
 			}
 			p.cause, p.health, p.title = nodeNotReady, failing, "Node "+node.Name+" is not ready"
 			p.explanation, p.next = "The node cannot run pods: "+quote(c.Message), "Run `muster doctor` on the node."
+			if c.Reason == "NetworkNotReady" && node.Spec.PodCIDR == "" {
+				p.next = "The node has no pod CIDR. If it has the event CIDRNotAvailable, delete the Nodes of permanently removed machines."
+			}
 			if c.Status == corev1.ConditionUnknown {
 				p.title, p.explanation = "Node "+node.Name+" is unreachable", "The node's agent has stopped responding, so its pods receive no traffic."
 				p.next = "Check the machine and its network, and run `muster doctor` on it. If the machine is gone permanently, delete the Node."

@@ -114,6 +114,13 @@ func TestAProblemKeepsItsIDAndItsStart(t *testing.T) {
 	}
 }
 
+func TestNodeWithoutPodCIDR(t *testing.T) {
+	source := parse(t, node("n1", `{type: Ready, status: "False", reason: NetworkNotReady, lastTransitionTime: @5m}`))
+	if next := new(problems.Finder).Find(source, nil, now).GetProblems()[0].GetNextStep(); !strings.Contains(next, "no pod CIDR") {
+		t.Error(next)
+	}
+}
+
 func TestCommandsAreQuoted(t *testing.T) {
 	for owner, want := range map[string]string{
 		`kind: StatefulSet, name: "a b'; $(c)"`:               `kubectl edit 'statefulset/a b'\''; $(c)' -n shop`,
