@@ -232,8 +232,8 @@ configure() {
 	[ -z "$token" ] || settings="${settings}join: $token
 "
 	[ -n "$settings" ] || return 0
-	# The new lines are UTF-8, so the rest of the file must be too.
-	kept=$(read_config)
+	# The new lines are UTF-8, so the rest of the file must be too. After a document marker, they would be a second document.
+	kept=$(read_config | sed -E '/^(---|\.\.\.)([[:space:]]*|[[:space:]]+#.*)$/d')
 	printf '%s\n' "$kept" >$config
 	printf %s "$settings" | while IFS= read -r setting; do
 		! grep -qxF "$setting" $config || continue

@@ -68,7 +68,7 @@ func checkInstallScript(t *testing.T, release string) {
 
 	// A mistake is reported with the service's error, and the next run corrects it.
 	mustFail(t, first, install+"--set max-pod=50", "unknown key")
-	first.Must(t, `printf "node-labels:\r\n  zone: b\r\n\r\n  rack: b\r\n" >>/etc/muster/muster.yaml`)
+	first.Must(t, `printf "node-labels:\r\n  zone: b\r\n\r\n  rack: b\r\n---\r\n" >>/etc/muster/muster.yaml`)
 	mustFail(t, first, install+"--set max-pods=many", "max-pods")
 	first.Must(t, install+"--set max-pods=50 --set 'node-labels={zone: a}'", "kubectl get nodes")
 	first.Wait(t, "kubectl get nodes -l zone=a -o jsonpath='{.items[0].status.capacity.pods}'", "50")
