@@ -3,7 +3,6 @@ package podscrape
 import (
 	"context"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,10 +18,7 @@ import (
 )
 
 const (
-	// recordAnnotation lists the metrics of a pod to record, separated by commas.
-	recordAnnotation = "muster.io/record-metrics"
-	maxAnnotated     = 20
-	recordInterval   = 15 * time.Second
+	recordInterval = 15 * time.Second
 	// A pod and the node may record this many distinct series in each budgetPeriod. Counting over a period
 	// also bounds a pod whose labels keep changing. One namespace can have half of the node's series.
 	maxRecordedPerPod  = 200
@@ -55,7 +51,7 @@ func (r *recorder) reset(now time.Time) {
 
 // PodChanged must be called when a pod of the node is created or updated. It does not block.
 func (s *Scraper) PodChanged(pod *corev1.Pod) {
-	if s.cfg.History != nil && pod.Annotations[recordAnnotation] != "" {
+	if s.cfg.History != nil && pod.Annotations[custommetric.RecordAnnotation] != "" {
 		s.signal()
 	}
 }
@@ -137,9 +133,8 @@ func (s *Scraper) recordable() map[*corev1.Pod]*target {
 		if err != nil || pod.Status.Phase != corev1.PodRunning || podsleep.Sleeping(pod) {
 			continue
 		}
-		names := strings.FieldsFunc(pod.Annotations[recordAnnotation], func(r rune) bool { return r == ',' || r <= ' ' })
-		if names = slices.DeleteFunc(names, func(name string) bool { return !validName(name) }); len(names) > 0 {
-			if _, err := s.want(pod.Namespace, pod, endpoint, names[:min(len(names), maxAnnotated)]); err != nil {
+		if names, _ := custommetric.Recorded(pod.Annotations[custommetric.RecordAnnotation]); len(names) > 0 {
+			if _, err := s.want(pod.Namespace, pod, endpoint, names); err != nil {
 				s.signal() // After an agent restart, a pod is running before its address is known.
 			}
 		}

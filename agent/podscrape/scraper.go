@@ -19,7 +19,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -105,13 +104,6 @@ type query struct {
 	endpoint     func(*corev1.Pod) (custommetric.Endpoint, error)
 }
 
-// maxNameLength limits the name of a metric, in bytes.
-const maxNameLength = 200
-
-func validName(name string) bool {
-	return len(name) <= maxNameLength && model.LegacyValidation.IsValidMetricName(name)
-}
-
 func parseQuery(r *podscrapev1.ReadRequest) (query, error) {
 	if route := r.GetRoute(); route != nil {
 		endpoint := custommetric.Endpoint{
@@ -125,7 +117,7 @@ func parseQuery(r *podscrapev1.ReadRequest) (query, error) {
 			endpoint: func(*corev1.Pod) (custommetric.Endpoint, error) { return endpoint, nil },
 		}, nil
 	}
-	if !validName(r.GetMetric()) {
+	if !custommetric.ValidName(r.GetMetric()) {
 		return query{}, fmt.Errorf("%.200q is not a valid metric name", r.GetMetric())
 	}
 	selector, err := klabels.Parse(r.GetSelector())
