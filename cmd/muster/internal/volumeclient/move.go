@@ -13,12 +13,13 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk"
 )
 
 // retireTimeout limits the wait for a node to remove the old copies of moved volumes.
 const retireTimeout = 30 * time.Second
+
+const noVolumes = "Node %s is not the primary of any volume."
 
 // Move moves a volume and its group to a node. If to is empty, the controller chooses the node.
 func (o Operator) Move(ctx context.Context, pv *corev1.PersistentVolume, to string) error {
@@ -28,7 +29,11 @@ func (o Operator) Move(ctx context.Context, pv *corev1.PersistentVolume, to stri
 func (o Operator) move(ctx context.Context, pv *corev1.PersistentVolume, to string, progress func(*corev1.PersistentVolume) (string, error)) error {
 	from, wanted := volumebinding.LocalHost(pv), localvolume.AnyNode
 	if to != "" {
-		wanted = access.HostLabel(to)
+		host, err := o.hostOf(ctx, to)
+		if err != nil {
+			return err
+		}
+		wanted = host
 	}
 	switch {
 	case wanted == from:
@@ -90,12 +95,18 @@ func moveProgress(pv *corev1.PersistentVolume) (string, error) {
 // MoveAll cordons a node and moves its volumes, one group at a time. A volume that cannot move does not stop the
 // others.
 func (o Operator) MoveAll(ctx context.Context, node, to string) error {
-	host := access.HostLabel(node)
 	// Otherwise the node could get new volumes, or become the standby of the moved volumes.
 	if _, err := sdk.MergePatch[*corev1.Node](ctx, o.Client, "", node, "", map[string]any{"spec": map[string]any{"unschedulable": true}}); err != nil {
 		return fmt.Errorf("cordon node %s: %w", node, err)
 	}
 	o.say("Node %s is cordoned; `kubectl uncordon %[1]s` makes it schedulable again.", node)
+	host, err := o.hostOf(ctx, node)
+	if errors.Is(err, errNoHost) {
+		o.say(noVolumes, node)
+		return nil
+	} else if err != nil {
+		return err
+	}
 	var failures []error
 	var tried []string
 	for more := true; more; { // A volume may arrive just after the cordon.
@@ -119,7 +130,7 @@ func (o Operator) MoveAll(ctx context.Context, node, to string) error {
 		return errors.Join(failures...)
 	}
 	o.awaitRetired(ctx, host, tried)
-	o.say("Node %s is not the primary of any volume.", node)
+	o.say(noVolumes, node)
 	return nil
 }
 
@@ -170,7 +181,11 @@ func (o Operator) CancelAll(ctx context.Context, node string) error {
 	if _, err := sdk.Get[*corev1.Node](ctx, o.Client, "", node); err != nil {
 		return err
 	}
-	pvs, err := o.volumesOn(ctx, access.HostLabel(node))
+	host, err := o.hostOf(ctx, node)
+	if err != nil {
+		return err
+	}
+	pvs, err := o.volumesOn(ctx, host)
 	if err != nil {
 		return err
 	}

@@ -11,14 +11,18 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk"
 )
 
 // MoveStandbys has the standbys on a cordoned node replaced or removed, and waits until the node has deleted its
 // copies. It fails if a copy may be a volume's only data.
 func (o Operator) MoveStandbys(ctx context.Context, node string) (err error) {
-	host := access.HostLabel(node)
+	host, err := o.hostOf(ctx, node)
+	if errors.Is(err, errNoHost) {
+		return nil
+	} else if err != nil {
+		return err
+	}
 	pvs, err := o.copiedTo(ctx, host)
 	if err != nil || len(pvs) == 0 {
 		return err
