@@ -151,4 +151,9 @@ func TestAJoinNeedsAnUnusedHostnameLabel(t *testing.T) {
 	joins(long+"1", true)
 	f.apply(t, &storev1.Operation{Key: volume, Action: storev1.Action_ACTION_DELETE})
 	joins(long+"2", true)
+
+	// The record of a former rival does not keep a node from returning to its volumes.
+	f.apply(t, &storev1.Operation{Key: volume, Action: storev1.Action_ACTION_PUT, Index: []string{volumebinding.HostField + "=" + long}})
+	joins(long+"1", true)
+	joins(long+"3", false)
 }

@@ -36,7 +36,7 @@ func HostOf(view state.View, node string) (host string, ok bool) {
 }
 
 // Rival returns another node whose local volumes a machine would get by joining under a name, or "". A deleted node
-// counts while it has volumes.
+// counts while it has volumes, unless this name has joined before: the volumes may then be its own.
 func Rival(view state.View, name string) string {
 	host := access.HostLabel(name)
 	if owner := HostOwner(view, host); owner == name {
@@ -44,12 +44,12 @@ func Rival(view state.View, name string) string {
 	} else if owner != "" {
 		return owner
 	}
-	for _, e := range withHost(view, NodesTable, host) {
-		if e.Key.Name != name && hasVolumes(view, host) {
-			return e.Key.Name
-		}
+	former := withHost(view, NodesTable, host)
+	rejoins := slices.ContainsFunc(former, func(e *state.Entry) bool { return e.Key.Name == name })
+	if len(former) == 0 || rejoins || !hasVolumes(view, host) {
+		return ""
 	}
-	return ""
+	return former[0].Key.Name
 }
 
 // withHost returns the entries of a table whose names have a HostLabel. All such names begin with that label.
