@@ -146,6 +146,7 @@ func TestOnlyTheOwnerOfAHostGetsItsVolumes(t *testing.T) {
 					t.Errorf("the pod with the %s PVC is on node %q", claim, got.Spec.NodeName)
 				}
 			}
+			f.expectWaiting("new", "hostname label")
 		})
 	}
 }

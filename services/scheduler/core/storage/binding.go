@@ -30,6 +30,7 @@ const (
 const (
 	reasonStandby  = "node(s) had no second node with enough free storage for the standby"
 	reasonOldAgent = "node(s) had an agent that cannot restore or replicate volumes"
+	reasonHostname = "node(s) had a hostname label that local volumes cannot use"
 )
 
 // Binding pairs a PVC with its volume.
@@ -133,7 +134,7 @@ func (b *Cache) provisions(o *unbound, node *corev1.Node, size *int64) string {
 	wanted := volumebinding.Size(o.claim.Spec.Resources.Requests)
 	if o.class.Provisioner == volumebinding.LocalProvisioner {
 		if !b.isHost(node, node.Labels[corev1.LabelHostname]) {
-			return reasonNone
+			return reasonHostname
 		}
 		if volumebinding.NeedsVolumeData(o.claim, o.class) && !hasVolumeData(node) {
 			return reasonOldAgent

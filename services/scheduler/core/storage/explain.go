@@ -35,6 +35,9 @@ func (c *Claims) Explain(node *corev1.Node) (detail, remedy string) {
 			"add a node or free storage on another node, or use a StorageClass without a standby"
 	case reasonOldAgent:
 		return "", "upgrade Muster on %s"
+	case reasonHostname:
+		return "the label " + corev1.LabelHostname + " differs from the node's name, or belongs to an older node",
+			"give %s a unique name, and do not override the label " + corev1.LabelHostname
 	case reasonNone, reasonFull:
 		return c.explainUnbound(reasons[0], node)
 	}
