@@ -58,6 +58,21 @@ func Check(name string, form Form, at Place, others []Place) string {
 	return ""
 }
 
+// CheckValue returns a warning if a field of a kind names a provisioner or a controller in Muster's domain that does
+// not exist, or else "".
+func CheckValue(kind, path, value string) string {
+	var known []string
+	for _, key := range Keys() {
+		if key.Form == Value && slices.Contains(key.On, kind) {
+			known = append(known, key.Name)
+		}
+	}
+	if !InDomain(value) || slices.Contains(known, value) {
+		return ""
+	}
+	return fmt.Sprintf("%s: %.70q is unknown: did you mean %s?", path, value, strings.Join(known, " or "))
+}
+
 // find returns the annotation or label with a name, preferably of the given form.
 func find(name string, form Form) (found Key, ok bool) {
 	for _, key := range Keys() {

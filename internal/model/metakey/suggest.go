@@ -4,7 +4,7 @@ import "strings"
 
 // closest returns the key that a user most likely meant. Outside Muster's domain, only the domain may be misspelled.
 func closest(name, kind string) (best Key, ok bool) {
-	if !Mentioned(name) {
+	if !Mentioned(name) || isForeign(name) {
 		return best, false
 	}
 	typed := words(name)
@@ -25,6 +25,13 @@ func closest(name, kind string) (best Key, ok bool) {
 		}
 	}
 	return best, ok
+}
+
+// isForeign reports whether a key's domain is too far from muster.io to be a misspelling, such as mustermann.de.
+func isForeign(name string) bool {
+	const maxEdits = 4
+	domain, _, found := strings.Cut(strings.ToLower(name), "/")
+	return found && !InDomain(name) && editDistance(domain, "muster.io") > maxEdits
 }
 
 // Closest returns the one of the known keys that is closest to name, or "" if none is close.

@@ -83,6 +83,10 @@ func TestKeysWithoutAnEffectWarn(t *testing.T) {
 		{"deployment", "annotations: {~sleep: 1m}", "", "did you mean muster.io/sleep-after? If so, " + template},
 		{"deployment", "annotations: {muster.dev/rollout: canary}", "", "did you mean muster.io/rollout?"},
 		{"deployment", "annotations: {muster.io.rollout: canary}", "", "did you mean muster.io/rollout?"},
+		{"deployment", "annotations: {mustermann.de/rollout: a, muster.example.com/backup: a}", "", ""},
+		{"service", "", "loadBalancerClass: ~node", "did you mean muster.io/nodes or muster.io/pool?"},
+		{"service", "", "loadBalancerClass: ~pool", ""},
+		{"ingressclass", "", "controller: ~ingress-controller", "did you mean muster.io/ingress?"},
 		{"deployment", "annotations: {~colour: red}", "", "is unknown, and has no effect"},
 		{"deployment", "labels: {~rollout: canary}", "", "metadata.labels[muster.io/rollout] has no effect here: move it to metadata.annotations"},
 		{"deployment", "annotations: {~rollout: canary, ~rollout-state: x, muster.example.com/team: a}, labels: {muster: a}", "", ""},
@@ -111,6 +115,22 @@ func TestKeysWithoutAnEffectWarn(t *testing.T) {
 		got := admission.KeyWarnings(kind, obj)
 		if c.want == "" && got != nil || c.want != "" && (len(got) != 1 || !strings.Contains(got[0], c.want)) {
 			t.Errorf("%s {%s} {%s}: got %q, want %q", c.kind, c.meta, c.spec, got, c.want)
+		}
+	}
+}
+
+func TestStorageClassesWithoutAnEffectWarn(t *testing.T) {
+	for fields, want := range map[string]string{
+		"provisioner: muster.io/local":                                 "",
+		"provisioner: local.muster.io":                                 "did you mean muster.io/local?",
+		"provisioner: example.com\nparameters: {standby: a}":           "",
+		"provisioner: example.com\nparameters: {muster.io/standby: a}": "parameters[muster.io/standby] has no effect",
+	} {
+		for _, obj := range stored(t, "storageclass\n"+fields) {
+			kind, _ := kinds.Of(obj)
+			if got := strings.Join(admission.KeyWarnings(kind, obj), "\n"); (got == "") != (want == "") || !strings.Contains(got, want) {
+				t.Errorf("%s: got %q, want %q", fields, got, want)
+			}
 		}
 	}
 }

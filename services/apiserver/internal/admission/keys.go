@@ -8,13 +8,17 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/custommetric"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/metakey"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -47,7 +51,26 @@ func KeyWarnings(k *registry.Kind, obj registry.Object) (warnings []string) {
 			warnings = append(warnings, err.Error())
 		}
 	}
-	return warnings
+	return append(warnings, fieldWarnings(places[0].Kind, obj)...)
+}
+
+// fieldWarnings returns the warnings about muster.io names outside the metadata.
+func fieldWarnings(kind string, obj registry.Object) (warnings []string) {
+	switch obj := obj.(type) {
+	case *corev1.Service:
+		warnings = append(warnings, metakey.CheckValue(kind, "spec.loadBalancerClass", ptr.Deref(obj.Spec.LoadBalancerClass, "")))
+	case *networkingv1.IngressClass:
+		warnings = append(warnings, metakey.CheckValue(kind, "spec.controller", obj.Spec.Controller))
+	case *storagev1.StorageClass:
+		warnings = append(warnings, metakey.CheckValue(kind, "provisioner", obj.Provisioner))
+		for _, name := range mentions(obj.Parameters) {
+			if metakey.InDomain(name) && !metakey.InDomain(obj.Provisioner) { // The kind checks a local class.
+				warnings = append(warnings, fmt.Sprintf("parameters[%.70s] has no effect: Muster reads only the parameters of the provisioner %s",
+					name, volumebinding.LocalProvisioner))
+			}
+		}
+	}
+	return slices.DeleteFunc(warnings, func(text string) bool { return text == "" })
 }
 
 // mentions returns the sorted keys that may be meant for Muster.
