@@ -20,6 +20,7 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/budget"
+	"github.com/musterhq/muster/internal/process/fair"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 )
 
@@ -58,7 +59,7 @@ type Config struct {
 type Service struct {
 	transferv1.UnimplementedNodeTransferServiceServer
 	cfg   Config
-	slots chan struct{}
+	slots fair.Quota // by namespace
 	// importing has the handles of the volumes that are being imported into.
 	importing sync.Map
 	// gate keeps an import from ending while a pod is being marked as waiting for it.
@@ -66,17 +67,26 @@ type Service struct {
 }
 
 // New returns a Service.
-func New(cfg Config) *Service { return &Service{cfg: cfg, slots: make(chan struct{}, maxTransfers)} }
+func New(cfg Config) *Service { return &Service{cfg: cfg, slots: fair.Quota{Size: maxTransfers}} }
+
+// inSlot runs a transfer in a slot of the volume's namespace.
+func (s *Service) inSlot(ctx context.Context, v *transferv1.Volume, transfer func() error) error {
+	pv, err := s.read(ctx, v)
+	if err != nil {
+		return err
+	}
+	namespace := pv.Spec.ClaimRef.Namespace
+	if !s.slots.Take(namespace) {
+		return status.Errorf(codes.ResourceExhausted,
+			"the namespace's share of the node's limit of %d concurrent imports and exports is reached: try again later", maxTransfers)
+	}
+	defer s.slots.Return(namespace)
+	return transfer()
+}
 
 // serve runs a transfer, and converts its error.
-func (s *Service) serve(transfer func() error) error {
-	select {
-	case s.slots <- struct{}{}:
-		defer func() { <-s.slots }()
-	default:
-		return status.Errorf(codes.ResourceExhausted, "the node already runs %d imports and exports: try again later", maxTransfers)
-	}
-	err := transfer()
+func (s *Service) serve(ctx context.Context, v *transferv1.Volume, transfer func() error) error {
+	err := s.inSlot(ctx, v, transfer)
 	if err == nil {
 		return nil
 	}
@@ -129,7 +139,7 @@ func (s *Service) locked(ctx context.Context, v *transferv1.Volume, do func(pv *
 
 // Pack implements NodeTransferService.
 func (s *Service) Pack(r *transferv1.PackRequest, stream transferv1.NodeTransferService_PackServer) error {
-	return s.serve(func() error { return s.pack(stream.Context(), r.GetVolume(), stream.Send) })
+	return s.serve(stream.Context(), r.GetVolume(), func() error { return s.pack(stream.Context(), r.GetVolume(), stream.Send) })
 }
 
 func (s *Service) pack(ctx context.Context, v *transferv1.Volume, send func(*transferv1.PackResponse) error) error {

@@ -10,11 +10,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -166,4 +169,35 @@ func TestFailedImportChangesNothing(t *testing.T) {
 			time.Sleep(2 * time.Hour) // A silent client's Recv returns.
 		})
 	}
+}
+
+func TestANamespaceLeavesTransfersToOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		n.Service = transfer.New(transfer.Config{Host: "node", API: n, Locked: func(context.Context, string, func([]string) error) error {
+			time.Sleep(time.Minute)
+			return io.EOF
+		}})
+		var imports sync.WaitGroup
+		admitted := func(namespace string) (count int) {
+			n.pv.Spec.ClaimRef.Namespace = namespace
+			for ; ; count++ {
+				result := make(chan error, 1)
+				imports.Go(func() { result <- n.Unpack(newUpload(false, "new", 1)) })
+				if synctest.Wait(); len(result) == 0 {
+					continue
+				}
+				if err := <-result; status.Code(err) != codes.ResourceExhausted {
+					t.Error(err)
+				}
+				return count
+			}
+		}
+		for range 2 {
+			if first, second := admitted("a"), admitted("b"); first != 8 || second != 4 {
+				t.Errorf("the namespaces run %d and %d transfers", first, second)
+			}
+			imports.Wait()
+		}
+	})
 }

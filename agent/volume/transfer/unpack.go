@@ -53,7 +53,7 @@ func (s *Service) Unpack(stream transferv1.NodeTransferService_UnpackServer) err
 		return err
 	}
 	i := importer{Service: s, stream: stream, volume: first.GetVolume(), start: first.GetStep().GetStart()}
-	return s.serve(func() error { return i.run(stream.Context()) })
+	return s.serve(stream.Context(), i.volume, func() error { return i.run(stream.Context()) })
 }
 
 func (i importer) run(ctx context.Context) error {
