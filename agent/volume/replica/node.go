@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/transport/rtt"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
@@ -35,7 +36,7 @@ type Node struct {
 	copies, sends locks
 	// firstCopies and updates limit concurrent transfers. They are separate so that a first copy, which can take
 	// hours, delays no update.
-	firstCopies, updates       *slots
+	firstCopies, updates       *fair.Slots
 	replan, resweep, reinspect signal
 	// sent holds the last sent of each route.
 	sent sync.Map
@@ -69,7 +70,7 @@ func New(cfg Config) *Node {
 	}
 	n := &Node{
 		cfg: cfg, started: time.Now(), notes: map[string]note{}, replan: make(signal, 1), resweep: make(signal, 1),
-		reinspect: make(signal, 1), firstCopies: newSlots(3), updates: newSlots(4),
+		reinspect: make(signal, 1), firstCopies: fair.NewSlots(2, 1), updates: fair.NewSlots(3, 1),
 	}
 	all, err := cfg.Store.Load()
 	if err != nil {

@@ -51,6 +51,7 @@ type node struct {
 	isolated, apiDown bool
 	steps             []string
 	crashAt           int
+	stall             time.Duration // of the next capture
 	object            corev1.Node
 }
 
@@ -216,7 +217,12 @@ func (n *node) restart() {
 	}
 	crashed := false
 	n.Attach(&cfg, func(name string) (err error) {
+		var stall time.Duration
+		defer func() { time.Sleep(stall) }()
 		n.rig.locked(func() {
+			if name == "capture" {
+				stall, n.stall = n.stall, 0
+			}
 			if !crashed {
 				n.steps = append(n.steps, name)
 			}

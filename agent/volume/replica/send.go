@@ -164,7 +164,7 @@ func (n *Node) Seal(ctx context.Context, request *volumev1.SealRequest) (*volume
 
 // send transfers one generation of active volumes, and reports whether it may have paused their pods. A final
 // generation waits for no other transfer.
-func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, _ error) {
+func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err error) {
 	ctx, release, err := n.sends.acquire(ctx, final, each(j.group, func(v placed) string { return j.target + "/" + v.Handle })...)
 	if err != nil {
 		return false, err
@@ -172,6 +172,7 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, _ erro
 	defer release()
 	ctx, cancel := budget.WithTime(ctx, totalSize(j.group))
 	defer cancel()
+	defer func() { err = budget.Explain(ctx, err) }()
 	lineages, err := n.verify(j.group)
 	if err != nil {
 		return false, err
@@ -185,9 +186,9 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, _ erro
 		if accepted.GetFirst() {
 			slots = n.firstCopies
 		}
-		leave, err := slots.take(ctx, j.namespace())
+		leave, err := slots.Acquire(ctx, j.namespace())
 		if err != nil {
-			return false, err
+			return false, context.Cause(ctx)
 		}
 		defer leave()
 	}
