@@ -127,13 +127,24 @@ func (r *volumeRun) transfer(ctx context.Context, group []volume, records []back
 	for i, target := range targets {
 		err := accept(ctx, group[i], records[i], target.Repository, results[i])
 		if err != nil && len(group) > 1 {
-			err = fmt.Errorf("%s: %w", group[i].title(), err)
+			err = fmt.Errorf("%s: %w", culprit(group, i, err).title(), err)
 		}
 		if failure == nil || errors.Is(err, storage.ErrFull) && !errors.Is(failure, storage.ErrFull) {
 			failure = err
 		}
 	}
 	return results, failure
+}
+
+// culprit returns the volume that has caused the error of group[i]. A failed capture is the error of every volume, and
+// names the handle of the volume that it failed on.
+func culprit(group []volume, i int, err error) volume {
+	for _, v := range group {
+		if strings.Contains(err.Error(), "volume "+v.handle+":") {
+			return v
+		}
+	}
+	return group[i]
 }
 
 func (r *volumeRun) open(ctx context.Context, group []volume, records []backup.Volume) ([]remote.Volume, error) {

@@ -1,0 +1,22 @@
+package autobackup
+
+import (
+	"errors"
+	"strings"
+	"testing"
+)
+
+func TestFailedCaptureNamesItsPVC(t *testing.T) {
+	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+		w.addVolume("a", "n")
+		w.addVolume("b", "n")
+		w.addPod("p", "a", "b")
+		s, _ := w.start("s1", t.TempDir(), 0, true)
+		w.now(s)
+		failure := errors.New("copy volume pvc-b: too many files")
+		w.broken["pvc-a"], w.broken["pvc-b"] = failure, failure
+		if w.now(s); !strings.HasPrefix(w.record("a").Error, "shop/b: ") {
+			t.Error(w.record("a").Error)
+		}
+	})
+}
