@@ -12,6 +12,8 @@ const (
 	// maxHeapGrowth is by how many bytes the process's live heap may grow during a query.
 	maxHeapGrowth = 512 << 20
 	heapInterval  = 10 * time.Millisecond
+	// A query with less than bystanderCPU of CPU time has hardly caused the growth that cancels it, and runs once more.
+	bystanderCPU = 200 * time.Millisecond
 )
 
 var errMemory = fmt.Errorf("the server's running queries exceed the limit of %d MiB of memory; "+

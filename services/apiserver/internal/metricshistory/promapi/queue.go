@@ -2,9 +2,11 @@ package promapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/musterhq/muster/internal/process/fair"
@@ -75,10 +77,26 @@ func (q *queue) run(ctx context.Context, tenant string, work func(context.Contex
 		return err
 	}
 	ctx = timeseries.WithTenant(ctx, q.tenants+" "+tenant)
+	cpu, err := q.attempt(ctx, tenant, work)
+	if errors.Is(err, errMemory) && cpu < bystanderCPU {
+		_, err = q.attempt(ctx, tenant, work)
+	}
+	return err
+}
+
+// attempt calls work, and returns the CPU time that it has charged to the tenant.
+func (q *queue) attempt(ctx context.Context, tenant string, work func(context.Context) error) (time.Duration, error) {
+	var cpu atomic.Int64
 	ctx = timeseries.WithBudget(ctx, fanout.MaxBytes)
-	ctx = fanout.WithCharge(ctx, func(used time.Duration) { q.cpu.Charge(tenant, used.Seconds()) })
-	defer fanout.Meter(ctx)()
-	return withinMemory(ctx, liveHeap, work)
+	ctx = fanout.WithCharge(ctx, func(used time.Duration) {
+		cpu.Add(int64(used))
+		q.cpu.Charge(tenant, used.Seconds())
+	})
+	err := func() error {
+		defer fanout.Meter(ctx)()
+		return withinMemory(ctx, liveHeap, work)
+	}()
+	return time.Duration(cpu.Load()), err
 }
 
 func (q *queue) checkCPU(tenant string) error {

@@ -3,6 +3,7 @@ package promapi
 import (
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -53,5 +54,31 @@ func TestHeapGrowth(t *testing.T) {
 				t.Errorf("a growth of %d bytes gives %v", growth, err)
 			}
 		})
+	}
+}
+
+func TestCheapQuerySurvivesTheGrowthOfAnother(t *testing.T) {
+	for failures, want := range []error{nil, nil, errMemory} {
+		err := newQueue("user", 1, 1, time.Minute).run(t.Context(), "a", func(context.Context) error {
+			if failures--; failures >= 0 {
+				return errMemory
+			}
+			return nil
+		})
+		if !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
+
+func TestPendingQueriesOfAllTenants(t *testing.T) {
+	q := newQueue("user", 1, 1, time.Minute)
+	for i := range maxPending {
+		if err := q.run(t.Context(), "a", func(context.Context) error { return nil }); err != nil || !q.pending.Take(strconv.Itoa(i)) {
+			t.Fatalf("with %d pending queries: %v", i, err)
+		}
+	}
+	if err := q.run(t.Context(), "a", nil); err == nil || !strings.Contains(err.Error(), "512 for each server") {
+		t.Error(err)
 	}
 }
