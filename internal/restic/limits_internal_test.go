@@ -123,4 +123,8 @@ func TestCheckStopsAtTheExpansionLimit(t *testing.T) {
 	if err := rd.collect(t.Context(), top, map[blobKey]location{}); !errors.Is(err, errExcess) {
 		t.Error(err)
 	}
+	large.Uncompressed--
+	if err := rd.collect(t.Context(), top, map[blobKey]location{}); err == nil || errors.Is(err, errExcess) {
+		t.Errorf("at the limit, the subtree must be missed: %v", err)
+	}
 }

@@ -59,3 +59,16 @@ func TestMirrorUsesTheSharedMemory(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOrderLimitsTheAttributesOfAFile(t *testing.T) {
+	for over, want := range []error{nil, errXattrs} {
+		e := Entry{Path: Root, Mode: fs.ModeDir}
+		for i := range MaxXattrBytes / (64 << 10) {
+			e.Xattrs = append(e.Xattrs, Xattr{"user." + string(rune('a'+i)), make([]byte, 64<<10-len("user.a"))})
+		}
+		e.Xattrs[0].Value = append(e.Xattrs[0].Value, make([]byte, over)...)
+		if _, err := new(Order).Next(e); !errors.Is(err, want) {
+			t.Errorf("%d over: %v", over, err)
+		}
+	}
+}

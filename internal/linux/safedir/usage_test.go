@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
@@ -32,4 +34,25 @@ func TestDeepDirectoriesHideNoOtherFiles(t *testing.T) {
 	if size, err := safedir.UsageContext(ctx, dir); size.Inodes != 0 || !errors.Is(err, context.Canceled) {
 		t.Errorf("after a cancellation: %v, %v", size, err)
 	}
+}
+
+// slowContext lets virtual time pass when a timeout is derived from it, as a slow disk would afterwards.
+type slowContext struct {
+	context.Context
+	delay time.Duration
+}
+
+func (c slowContext) Deadline() (time.Time, bool) {
+	time.Sleep(c.delay)
+	return c.Context.Deadline()
+}
+
+func TestUsageEndsAtItsTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, below := safedir.UsageContext(slowContext{t.Context(), 10*time.Minute - time.Second}, t.TempDir())
+		_, above := safedir.UsageContext(slowContext{t.Context(), 10*time.Minute + time.Second}, t.TempDir())
+		if below != nil || above == nil || !strings.Contains(above.Error(), "within 10m") {
+			t.Errorf("below: %v; above: %v", below, above)
+		}
+	})
 }

@@ -35,3 +35,21 @@ func TestMapKeepsTheLargestHoles(t *testing.T) {
 		t.Errorf("with a large hole too many: %v", err)
 	}
 }
+
+func TestZerosOfAScatteredFile(t *testing.T) {
+	const extent = 64 << 10 // filetree.Extents reports no less.
+	const hole = fillMargin/maxExtents + fillFactor*extent
+	for stride, want := range map[int64]error{extent + hole: nil, 2*extent + hole: errScattered} {
+		f, err := os.Create(filepath.Join(t.TempDir(), "disk.img"))
+		for i := int64(0); i <= maxExtents && err == nil; i++ {
+			_, err = f.WriteAt([]byte{1}, i*stride)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := new(packer).sparseData(f, maxExtents*stride+extent); !errors.Is(err, want) {
+			t.Errorf("with data every %d bytes: %v", stride, err)
+		}
+		f.Close()
+	}
+}
