@@ -34,8 +34,12 @@ func TestQueryLimits(t *testing.T) {
 		"nesting":   {256, "format_query", func(n int) string { return nest(n-1, "(", "1", ")") }, "256 levels"},
 		"patterns":  {25, "query", func(n int) string { return "a{" + strings.Repeat(`a=~"x{999}",`, n) + "}" }, "50000 instructions"},
 		// The series of x have 1 MiB of label values.
-		"label bytes":  {128, "query", func(n int) string { return "count(" + nest(n, "label_join(", "x", `,"a","","v")`) + ")" }, "128 MiB of labels"},
-		"label steps":  {238, "query", func(n int) string { return fmt.Sprintf(`count(label_replace(x,"a","","v","x{%d}"))`, n) }, "matching steps"},
+		"label bytes": {128, "query", func(n int) string {
+			return "count(" + nest(n, "label_join(", "x", `,"a","","v")`) + ")"
+		}, "128 MiB of labels"},
+		"label steps": {238, "query", func(n int) string {
+			return fmt.Sprintf(`count(label_replace(x,"a","","v","x{%d}"))`, n)
+		}, "matching steps"},
 		"label text":   {256, "query", func(n int) string { return `label_join(a,"a","` + strings.Repeat("-", n) + `","v")` }, "256 bytes"},
 		"label copies": {64, "query", func(n int) string { return `label_join(a,"a",""` + strings.Repeat(`,"v"`, n) + ")" }, "64 copies"},
 		// Each step adds 51,200 samples.
