@@ -145,7 +145,7 @@ func (a *Agent) watchVolumes(ctx context.Context, own *informer.Informer[*corev1
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		a.cfg.Logger.Warn("watching PersistentVolumes failed; local volumes are not managed until the servers are upgraded to this version", "error", err)
+		a.cfg.Logger.Warn("watching PersistentVolumes failed; local volumes are not managed", "error", err)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
