@@ -32,9 +32,9 @@ const (
 	MaxOpenXattrBytes = 32 << 20
 	// MaxEntries is the number of names in a tree.
 	MaxEntries = 50_000_000
-	// maxChanged is how many entries may change between the start of a walk and their visit. A pod could otherwise
+	// MaxChanged is how many entries may change between the start of a walk and their visit. A pod could otherwise
 	// extend the tree ahead of the walk forever.
-	maxChanged = 1_000_000
+	MaxChanged = 1_000_000
 )
 
 var (

@@ -18,7 +18,7 @@ func TestWalkLimits(t *testing.T) {
 	}
 	for limit, fill := range map[error]func(w *walker, over int){
 		ErrEntries: func(w *walker, over int) { w.entries = MaxEntries - 1 + over },
-		errGrowing: func(w *walker, over int) { w.changed, w.started = maxChanged-1+over, time.Time{} },
+		errGrowing: func(w *walker, over int) { w.changed, w.started = MaxChanged-1+over, time.Time{} },
 		errNames:   func(w *walker, over int) { w.held = MaxNameBytes - 100 + 50*over },
 	} {
 		for over, want := range []error{nil, limit} {

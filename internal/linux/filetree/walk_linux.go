@@ -36,7 +36,7 @@ func Walk(ctx context.Context, dir string, visit WalkFunc) error {
 var errOmit = errors.New("omit file")
 
 var errGrowing = budget.Exceeded(
-	"more than %d million files changed while the volume was read: try again when its pods write less", maxChanged/1_000_000)
+	"more than %d million files changed while the volume was read: try again when its pods write less", MaxChanged/1_000_000)
 
 type walker struct {
 	// visit receives entries without Target and Xattrs.
@@ -87,7 +87,7 @@ func (w *walker) count(e Entry) error {
 	switch w.entries++; {
 	case w.entries > MaxEntries:
 		return ErrEntries
-	case w.changed > maxChanged:
+	case w.changed > MaxChanged:
 		return errGrowing
 	}
 	return nil
