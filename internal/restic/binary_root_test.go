@@ -89,8 +89,10 @@ func TestResticReadsOurRepository(t *testing.T) {
 
 func TestResticAcceptsARepairedRepository(t *testing.T) {
 	backend := restictest.Directory(t.TempDir())
-	dir, _, newer := twoSnapshots(t, backend)
+	dir, older, newer := twoSnapshots(t, backend)
 	repo := initRepository(t, backend)
+	// Any blob can be the first of its pack, and no repair can bring back what the directory no longer has.
+	check(t, repo.Prune(t.Context(), []restic.ID{older}))
 	for kind, how := range map[string]string{"data": "alter the start", "index": "truncate"} {
 		files, _ := list(t, backend, kind)
 		for _, f := range files {
