@@ -48,13 +48,17 @@ func Steps(block page.Block) ([]Step, error) {
 }
 
 // Check returns an error unless the command printed the lines of the page, in their order
-// and with any others between them. Columns may be wider or narrower.
+// and with any others between them. Columns may be wider or narrower. Any voter may be the leader, because a busy
+// machine causes elections.
 func (s Step) Check(printed string) error {
 	rest := strings.Split(printed, "\n")
 	for _, line := range s.Output {
 		words := strings.Fields(line)
 		for i, word := range words {
 			words[i] = number.ReplaceAllLiteralString(strings.ReplaceAll(regexp.QuoteMeta(word), "…", ".*"), "[0-9]+")
+			if word == "leader" || word == "voter" {
+				words[i] = "(?:leader|voter)"
+			}
 		}
 		want := regexp.MustCompile(`^\s*` + strings.Join(words, `\s+`) + `\s*$`)
 		for len(rest) > 0 && !want.MatchString(rest[0]) {
