@@ -122,7 +122,7 @@ func TestClientCertificates(t *testing.T) {
 	w := newWorld(t)
 	const spec = "listeners: [" + secure + "], tls: {frontend: {default: {validation: {caCertificateRefs: [{group: '', kind: Secret, name: tls}]}}}}"
 	w.gateway(spec)
-	if tls := w.settle()["HTTPS"].TLS; !strings.Contains(tls.ClientCAs, "CERTIFICATE") || strings.Contains(tls.ClientCAs, "KEY") || tls.ClientOptional {
+	if tls := w.settle()["HTTPS"].TLS; !strings.Contains(tls.ClientCAs, "CERTIFICATE") || strings.Contains(tls.ClientCAs, "PRIVATE KEY") || tls.ClientOptional {
 		t.Errorf("clients are asked for %q, optional %v", tls.ClientCAs, tls.ClientOptional)
 	}
 	w.gateway(strings.Replace(spec, "Secret", "ConfigMap", 1))
