@@ -9,8 +9,8 @@ import (
 	resourcev1 "k8s.io/api/resource/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // devicePod creates a pod on the node "gpu". The pod tolerates that the node has no agent.

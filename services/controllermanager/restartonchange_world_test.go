@@ -12,9 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // readSettings plays a container that reads the key "mode" of the ConfigMap "settings" once, and shows it in the

@@ -11,11 +11,11 @@ import (
 	"k8s.io/component-helpers/storage/ephemeral"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 	"github.com/musterhq/muster/services/controllermanager/podgc"
 )

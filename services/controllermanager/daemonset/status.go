@@ -6,7 +6,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // count accumulates the status, node by node.

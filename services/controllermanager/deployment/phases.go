@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/failover"
+	"github.com/musterhq/muster/internal/model/podstate"
 	model "github.com/musterhq/muster/internal/model/rollout"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
 

@@ -9,9 +9,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	dra "k8s.io/dynamic-resource-allocation/resourceclaim"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 const (

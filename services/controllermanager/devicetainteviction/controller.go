@@ -15,10 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	dra "k8s.io/dynamic-resource-allocation/resourceclaim"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 const (

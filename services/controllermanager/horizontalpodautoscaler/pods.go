@@ -9,10 +9,10 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/backend"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // targetPods finds a target's pods by owner. Kubernetes uses only labels, and so also counts the pods of a

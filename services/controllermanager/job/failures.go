@@ -7,8 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // The exponential backoff after a pod failure, as in Kubernetes.

@@ -3,8 +3,8 @@ package loadbalancer
 import (
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/ports"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // hostPorts returns a pod's host ports, including those of a hostNetwork pod.

@@ -6,10 +6,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	model "github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
 

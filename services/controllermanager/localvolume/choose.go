@@ -15,8 +15,8 @@ import (
 
 	model "github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // choose returns the best node that unfit accepts, or why there is none. A standby prefers another zone, and a

@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // maxConcurrency limits the concurrent pod updates for one node.

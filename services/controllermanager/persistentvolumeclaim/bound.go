@@ -10,8 +10,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // syncBound reconciles a PVC that has been bound.

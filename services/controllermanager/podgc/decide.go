@@ -8,7 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // Cause is why no agent will report a pod's termination.

@@ -14,13 +14,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/failover"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 	"github.com/musterhq/muster/services/controllermanager/internal/ownership"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // Failures reports failed nodes. The controller's workers call it concurrently; it must not block.

@@ -4,7 +4,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/failover"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // pairing matches the replacement pods of fast failover with their originals. An original and

@@ -10,8 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // victims returns the n pods to delete first, in Kubernetes' order.

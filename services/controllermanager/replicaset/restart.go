@@ -6,7 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // restarting separates the active pods that a restart on a configuration change has asked to replace, and plans

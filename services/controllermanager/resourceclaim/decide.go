@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	dra "k8s.io/dynamic-resource-allocation/resourceclaim"
 
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // maxPrefix leaves space for a hyphen and five random characters in a name of 63.

@@ -13,8 +13,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // absent is the digest of a source or key that does not exist.

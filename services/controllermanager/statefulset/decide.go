@@ -12,8 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 	"github.com/musterhq/muster/services/controllermanager/internal/setrollout"
 )
 

@@ -8,8 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
-	"github.com/musterhq/muster/services/controllermanager/internal/podstate"
 )
 
 // stateOf returns the state of the revision's latest rollout, or nil if that rollout has none.
