@@ -1,4 +1,5 @@
-// Package podstate provides the pod status predicates that several controllers share.
+// Package podstate says what a pod counts as, and why it is failing. The controllers, the API server and the CLI all
+// use it, so that they count the same pods and name the same cause.
 package podstate
 
 import (
@@ -18,6 +19,19 @@ func Condition(pod *corev1.Pod, kind corev1.PodConditionType) *corev1.PodConditi
 		}
 	}
 	return nil
+}
+
+// Changed returns the last transition of the pod's condition of the type, or the zero time.
+func Changed(pod *corev1.Pod, kind corev1.PodConditionType) time.Time {
+	if c := Condition(pod, kind); c != nil {
+		return c.LastTransitionTime.Time
+	}
+	return time.Time{}
+}
+
+// Containers returns the statuses of the init containers, and then those of the regular containers.
+func Containers(pod *corev1.Pod) []corev1.ContainerStatus {
+	return slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 }
 
 // Ready reports whether the pod's Ready condition is True.
@@ -43,6 +57,26 @@ func Stopped(pod *corev1.Pod) bool {
 // Active reports whether the pod counts as a replica: it is neither terminated nor terminating.
 func Active(pod *corev1.Pod) bool {
 	return !Terminal(pod) && pod.DeletionTimestamp == nil
+}
+
+// Serving reports whether the pod is a replica that can take new connections. A sleeping pod can.
+func Serving(pod *corev1.Pod) bool { return Active(pod) && Ready(pod) }
+
+// Asleep reports whether the pod sleeps, and nothing is waking it.
+func Asleep(pod *corev1.Pod) bool { return podsleep.Sleeping(pod) && !Waking(pod) }
+
+// Waking reports whether the containers of a sleeping pod are starting. Clients may be waiting for them.
+func Waking(pod *corev1.Pod) bool {
+	return podsleep.Sleeping(pod) && Condition(pod, podsleep.Condition).Reason == podsleep.ReasonWaking
+}
+
+// Woke returns when an awake pod finished its last wake, or the zero time. The Ready condition does not show a wake.
+func Woke(pod *corev1.Pod) time.Time {
+	c := Condition(pod, podsleep.Condition)
+	if c == nil || c.Reason != podsleep.ReasonAwake || !c.LastTransitionTime.After(Changed(pod, corev1.PodReady)) {
+		return time.Time{}
+	}
+	return c.LastTransitionTime.Time
 }
 
 // Available reports whether the pod has been ready for minReadySeconds. For a pod that is ready but not yet
