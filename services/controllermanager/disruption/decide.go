@@ -48,7 +48,7 @@ func Decide(b *policyv1.PodDisruptionBudget, pods []*corev1.Pod, scale Scale, no
 	disrupted := plan.awaited(b, pods, now)
 	healthy := int32(0)
 	for _, pod := range pods {
-		if _, going := disrupted[pod.Name]; !going && pod.DeletionTimestamp == nil && podstate.Ready(pod) {
+		if _, going := disrupted[pod.Name]; !going && podstate.Serving(pod) {
 			healthy++
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk/controller"
-	"github.com/musterhq/muster/services/controllermanager/internal/backend"
 )
 
 // budgetsOfRollout returns the budgets that select the pods of a ReplicaSet with a checked rollout.
@@ -47,5 +47,5 @@ func (c *Controller) withdrawn(namespace string, set *metav1.OwnerReference) boo
 		return false
 	}
 	d, ok := c.deployments.Get(namespace, owner.Name)
-	return ok && d.Annotations[rollout.StrategyAnnotation] != "" && backend.Withdrawn(rs.UID, c.sets.Of(owner.UID))
+	return ok && d.Annotations[rollout.StrategyAnnotation] != "" && podstate.RolesOf(c.sets.Of(owner.UID))[rs.UID].Withdrawn()
 }

@@ -169,7 +169,7 @@ func (d *decision) byRatio(ratio float64) (int32, error) {
 	}
 	ready := 0
 	for _, pod := range d.Pods {
-		if c := podstate.Condition(pod, corev1.PodReady); pod.Status.Phase == corev1.PodRunning && c != nil && c.Status == corev1.ConditionTrue {
+		if pod.Status.Phase == corev1.PodRunning && podstate.Serving(pod) {
 			ready++
 		}
 	}

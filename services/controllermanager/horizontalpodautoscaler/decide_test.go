@@ -63,8 +63,14 @@ func observe(hpa, pods string, replicas int32) horizontalpodautoscaler.Observed 
 			pod.DeletionTimestamp = &metav1.Time{Time: now}
 		}
 		pod.Status.StartTime, pod.Status.Conditions = &metav1.Time{Time: started}, []corev1.PodCondition{ready}
-		if state == "sleeping" {
-			pod.Status.Conditions = append(pod.Status.Conditions, corev1.PodCondition{Type: podsleep.Condition, Status: corev1.ConditionTrue})
+		if c, ok := map[string]corev1.PodCondition{
+			"sleeping": {Status: corev1.ConditionTrue},
+			"waking":   {Status: corev1.ConditionTrue, Reason: podsleep.ReasonWaking},
+			"woken":    {Status: corev1.ConditionFalse, Reason: podsleep.ReasonAwake, LastTransitionTime: metav1.NewTime(now.Add(-5 * time.Second))},
+			"awake":    {Status: corev1.ConditionFalse, Reason: podsleep.ReasonAwake, LastTransitionTime: metav1.NewTime(now.Add(-time.Minute))},
+		}[state]; ok {
+			c.Type = podsleep.Condition
+			pod.Status.Conditions = append(pod.Status.Conditions, c)
 		}
 		o.Pods = append(o.Pods, pod)
 		if amount != "" {
@@ -146,6 +152,11 @@ func TestDecide(t *testing.T) {
 		{"sleeping pods are idle", half + "}", "10 sleeping sleeping sleeping", 4, "1" + rescaled},
 		{"all pods sleep", half + "}", "sleeping sleeping", 2, "1 SucceededRescale ValidMetricFound TooFewReplicas"},
 		{"the last sample of a sleeping pod is ignored", half + "}", "100 sleeping:100", 2, "2" + stays},
+		{"a waking pod is not idle", half + "}", "50 waking:0", 2, "2" + stays},
+		{"the CPU usage of a wake is not load", half + "}", "50 woken:900", 2, "2" + stays},
+		{"the only pod has just woken", half + "}", "woken:900", 1, "1" + stays},
+		{"the only pod has woken and has no sample", half + "}", "woken", 1, "1" + stays},
+		{"the load after a wake counts", half + "}", "awake:100", 1, "2" + rescaled},
 		// A rollout has more pods than replicas, and who has just scaled up has fewer.
 		{"less to do during a rollout", half + "}", "40 40 40", 2, "2" + stays},
 		{"more to do before there are more", half + ", behavior: {scaleDown: {stabilizationWindowSeconds: 0, policies: [{type: Percent, value: 100, periodSeconds: 15}]}}}", "60 60", 8, "8" + stays},

@@ -11,7 +11,6 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk/controller"
-	"github.com/musterhq/muster/services/controllermanager/internal/backend"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 )
 
@@ -48,19 +47,17 @@ func (p targetPods) of(namespace string, c selection) (pods []*corev1.Pod) {
 	if len(c.owners) == 0 {
 		return p.all.In(namespace)
 	}
-	var withdrawn []*corev1.Pod
-	sets := p.sets.Of(c.owners[0])
 	for _, owner := range c.owners {
-		if owned := p.owned.Of(owner); len(owned) > 0 && backend.Withdrawn(owner, sets) {
-			withdrawn = append(withdrawn, owned...)
-		} else {
-			pods = append(pods, owned...)
-		}
+		pods = append(pods, p.owned.Of(owner)...)
 	}
-	if slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return podstate.Active(pod) && podstate.Ready(pod) }) {
+	roles := podstate.RolesOf(p.sets.Of(c.owners[0]))
+	if !slices.ContainsFunc(pods, roles.Carries) {
 		return pods
 	}
-	return append(pods, withdrawn...)
+	return slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
+		role, _ := roles.Of(pod)
+		return role.Withdrawn()
+	})
 }
 
 // selection identifies the pods that an autoscaler counts.

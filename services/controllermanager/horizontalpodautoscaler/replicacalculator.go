@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
@@ -89,6 +88,9 @@ func (c *replicaCalculator) replicasFor(used map[string]sample) (_ int32, err er
 		pods = c.group(used)
 	}
 	values := pods.values
+	if len(values) == 0 && pods.waking > 0 { // A wake is not a failure of the metrics.
+		return c.current, nil
+	}
 	if len(values) == 0 {
 		return 0, errors.New("did not receive metrics for targeted pods (pods might be unready)")
 	}
@@ -168,6 +170,7 @@ type grouped struct {
 	unready []string
 	missing []string // not measured
 	fresh   []string // see isFresh
+	waking  int      // how many of the fresh pods are so because of a wake
 }
 
 func (c *replicaCalculator) group(used map[string]sample) grouped {
@@ -175,8 +178,11 @@ func (c *replicaCalculator) group(used map[string]sample) grouped {
 	for _, pod := range c.Pods {
 		s, known := used[pod.Name]
 		switch {
-		case podsleep.Sleeping(pod): // A pod without metrics would count as busy, and prevent a scale-down.
+		case podstate.Asleep(pod): // A pod without metrics would count as busy, and prevent a scale-down.
 			g.values[pod.Name] = 0
+		case c.wakes(pod, s, known):
+			g.fresh = append(g.fresh, pod.Name)
+			g.waking++
 		case pod.Status.Phase == corev1.PodPending, known && c.resource == corev1.ResourceCPU && c.starts(pod):
 			g.unready = append(g.unready, pod.Name)
 		case !known:
@@ -188,6 +194,18 @@ func (c *replicaCalculator) group(used map[string]sample) grouped {
 		}
 	}
 	return g
+}
+
+// wakes reports whether a pod is waking, or its sample is missing or distorted because the pod has just woken.
+func (c *replicaCalculator) wakes(pod *corev1.Pod, s sample, known bool) bool {
+	woke := podstate.Woke(pod)
+	switch {
+	case podstate.Waking(pod):
+		return true
+	case !known:
+		return c.Now.Before(woke.Add(settleTime))
+	}
+	return c.resource == corev1.ResourceCPU && s.at.Before(woke.Add(max(s.window, settleTime)))
 }
 
 // starts reports whether a pod is not yet ready, so that its CPU usage does not reflect its load.

@@ -10,7 +10,7 @@ import (
 	"k8s.io/component-helpers/resource"
 	metricsv1beta1 "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 
-	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
 )
 
@@ -30,7 +30,8 @@ func (c *replicaCalculator) usage() (map[string]sample, error) {
 	if c.usedErr != nil {
 		return nil, fmt.Errorf("unable to fetch metrics from resource metrics API: %w", c.usedErr)
 	}
-	if len(c.used) == 0 && !slices.ContainsFunc(c.Pods, podsleep.Sleeping) {
+	dormant := func(pod *corev1.Pod) bool { return podstate.Asleep(pod) || c.wakes(pod, sample{}, false) }
+	if len(c.used) == 0 && !slices.ContainsFunc(c.Pods, dormant) {
 		return nil, errors.New("no metrics returned from resource metrics API")
 	}
 	out := make(map[string]sample, len(c.used))

@@ -24,9 +24,9 @@ func victims(pods []*corev1.Pod, related map[string]int, n int, now time.Time) [
 	return sorted[:n]
 }
 
-// compareLoss sorts pods for deletion: unscheduled, not running, not ready, lower deletion cost, more related
-// pods on the node, ready more recently, more restarts, newer. Times are compared on a logarithmic scale, so
-// that the newest pod is not always the one deleted.
+// compareLoss sorts pods for deletion: unscheduled, not running, not ready, lower deletion cost, asleep,
+// more related pods on the node, ready more recently, more restarts, newer. Times are compared on a logarithmic
+// scale, so that the newest pod is not always the one deleted.
 func compareLoss(a, b *corev1.Pod, related map[string]int, now time.Time) int {
 	if c := compareBool(a.Spec.NodeName != "", b.Spec.NodeName != ""); c != 0 {
 		return c
@@ -38,6 +38,9 @@ func compareLoss(a, b *corev1.Pod, related map[string]int, now time.Time) int {
 		return c
 	}
 	if c := cmp.Compare(deletionCost(a), deletionCost(b)); c != 0 {
+		return c
+	}
+	if c := compareBool(!podstate.Asleep(a), !podstate.Asleep(b)); c != 0 { // A pod that is asleep has no clients.
 		return c
 	}
 	if c := cmp.Compare(related[b.Spec.NodeName], related[a.Spec.NodeName]); c != 0 {

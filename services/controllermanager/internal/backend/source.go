@@ -37,7 +37,7 @@ func NewSource(caches *controller.Caches) *Source {
 		sets:     lookup.Owners[*appsv1.ReplicaSet](caches),
 	}
 	s.sets.AddIndex(dividingIndex, func(rs *appsv1.ReplicaSet) []string {
-		if trafficOf(rs) == nil || metav1.GetControllerOfNoCopy(rs) == nil {
+		if !divides(rs) || metav1.GetControllerOfNoCopy(rs) == nil {
 			return nil
 		}
 		return []string{rs.Namespace}
@@ -129,7 +129,7 @@ func (s *Source) ofNode(node *corev1.Node) []controller.Request {
 // ofReplicaSet returns the Services of a Deployment's pods, if a rollout divides its traffic.
 func (s *Source) ofReplicaSet(rs *appsv1.ReplicaSet) []controller.Request {
 	owner := metav1.GetControllerOfNoCopy(rs)
-	if owner == nil || trafficOf(rs) == nil && !slices.Contains(s.dividing(rs.Namespace), owner.UID) {
+	if owner == nil || !divides(rs) && !slices.Contains(s.dividing(rs.Namespace), owner.UID) {
 		return nil
 	}
 	// rs may have left the cache.

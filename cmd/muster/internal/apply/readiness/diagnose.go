@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/musterhq/muster/cmd/muster/internal/explain/ingress"
-	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -99,20 +99,14 @@ func podProblem(pod *corev1.Pod) problem {
 	if pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodSucceeded {
 		return problem{}
 	}
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
-			return problem{key: "unschedulable", text: "unschedulable: " + c.Message}
-		}
+	if f := podstate.FailureOf(pod); f.Cause != "" {
+		return problemOf(f)
 	}
-	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		if t := containerProblem(c); t.key != "" {
-			return t
-		}
+	if c := podstate.Condition(pod, corev1.PodScheduled); c != nil && c.Status == corev1.ConditionFalse {
+		return problem{key: c.Reason, text: "not scheduled yet: " + c.Message}
 	}
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue {
-			return problem{key: "not ready"}
-		}
+	if c := podstate.Condition(pod, corev1.PodReady); c != nil && c.Status != corev1.ConditionTrue {
+		return problem{key: "not ready"}
 	}
 	if pod.Status.Phase == corev1.PodPending || pod.Status.Phase == "" {
 		return problem{key: "starting"}
@@ -120,23 +114,18 @@ func podProblem(pod *corev1.Pod) problem {
 	return problem{}
 }
 
-// imagePullReasons are the waiting reasons for a missing image. A container alternates between them.
-var imagePullReasons = []string{"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"}
-
-func containerProblem(c corev1.ContainerStatus) problem {
-	ended, previous := c.State.Terminated, false
-	if w := c.State.Waiting; w != nil {
-		switch {
-		case slices.Contains(imagePullReasons, w.Reason):
-			return problem{key: "image " + c.Image, text: fmt.Sprintf("container %s cannot pull its image: %s: %s", c.Name, w.Reason, cmp.Or(w.Message, c.Image))}
-		case w.Reason == "CrashLoopBackOff":
-			ended, previous = c.LastTerminationState.Terminated, true
-		case w.Reason != "" && w.Reason != "ContainerCreating" && w.Reason != "PodInitializing" && w.Reason != podsleep.WaitingReason:
-			return problem{key: c.Name + w.Reason, text: fmt.Sprintf("container %s: %s: %s", c.Name, w.Reason, w.Message)}
-		}
-	}
-	if ended == nil || ended.ExitCode == 0 && !previous {
-		return problem{}
+func problemOf(f podstate.Failure) problem {
+	c, ended, previous := f.Container, f.Exit, f.Persistent()
+	switch {
+	case f.Cause == podstate.Unschedulable:
+		return problem{key: "unschedulable", text: "unschedulable: " + f.Message}
+	case c == nil:
+		return problem{key: f.Reason, text: f.Reason + ": " + f.Message}
+	case f.Cause == podstate.ImagePull:
+		text := fmt.Sprintf("container %s cannot pull its image: %s: %s", c.Name, f.Reason, cmp.Or(f.Message, c.Image))
+		return problem{key: "image " + c.Image, text: text}
+	case ended == nil:
+		return problem{key: c.Name + f.Reason, text: fmt.Sprintf("container %s: %s: %s", c.Name, f.Reason, f.Message)}
 	}
 	again := ""
 	if c.RestartCount > 1 || previous {

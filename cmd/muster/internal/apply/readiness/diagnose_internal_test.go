@@ -10,6 +10,9 @@ import (
 func TestPodProblem(t *testing.T) {
 	for text, want := range map[string]problem{
 		"phase: Succeeded": {},
+		"{phase: Failed, reason: Evicted, message: low on memory}": {key: "Evicted", text: "Evicted: low on memory"},
+		"conditions: [{type: PodScheduled, status: 'False', reason: SchedulingGated, message: gates}]": {
+			key: "SchedulingGated", text: "not scheduled yet: gates"},
 		"{phase: Running, containerStatuses: [{name: a, ready: true, state: {waiting: {reason: Sleeping}}}]}":          {},
 		"conditions: [{type: PodScheduled, status: 'False', reason: Unschedulable, message: 0/2 nodes are available}]": {key: "unschedulable", text: "unschedulable: 0/2 nodes are available"},
 		"containerStatuses: [{name: a, image: 'b:1', state: {waiting: {reason: ImagePullBackOff, message: not found}}}]": {

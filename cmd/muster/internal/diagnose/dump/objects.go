@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/identity/leaseholder"
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/process/support"
 	"github.com/musterhq/muster/sdk"
 )
@@ -145,12 +146,14 @@ func priorityOf(node *corev1.Node) priority {
 
 // notReadyReason is empty for a pod that is ready or has succeeded.
 func notReadyReason(pod *corev1.Pod) string {
-	ready := func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue }
-	if pod.Status.Phase == corev1.PodSucceeded || slices.ContainsFunc(pod.Status.Conditions, ready) {
+	if pod.Status.Phase == corev1.PodSucceeded || podstate.Ready(pod) {
 		return ""
 	}
 	why := strings.TrimSpace(string(pod.Status.Phase) + " " + pod.Status.Reason)
-	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+	if f := podstate.FailureOf(pod); f.Container != nil {
+		return why + ", " + f.Reason
+	}
+	for _, c := range podstate.Containers(pod) {
 		if c.State.Waiting != nil {
 			return why + ", " + c.State.Waiting.Reason
 		}

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/ingress/annotations"
@@ -165,7 +166,7 @@ func (q *explainer) failingProxy(ctx context.Context) {
 	}
 	for _, pod := range pods.Items {
 		for _, c := range pod.Status.ContainerStatuses {
-			if end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated); !c.Ready && end != nil && end.ExitCode != 0 && pod.DeletionTimestamp == nil {
+			if end := podstate.LastExit(&c); !c.Ready && end != nil && end.ExitCode != 0 && pod.DeletionTimestamp == nil {
 				q.problemf("the proxy %s fails with exit code %d, and an older proxy may still be serving with the old settings: see `kubectl -n %s logs %[1]s`", pod.Name, end.ExitCode, ingressconfig.Namespace)
 				return
 			}

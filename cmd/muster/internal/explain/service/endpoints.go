@@ -7,6 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // use reports whether connections reach an endpoint, and why not.
@@ -56,23 +58,23 @@ func (f *Facts) notReady(e *discoveryv1.Endpoint) string {
 
 // podNotReady finds the container or readiness gate that a pod is waiting for.
 func podNotReady(pod *corev1.Pod) string {
-	for _, list := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
-		for i := range list {
-			c := &list[i]
-			switch {
-			case c.State.Waiting != nil && c.State.Waiting.Reason != "" && c.State.Waiting.Reason != "PodInitializing":
-				return fmt.Sprintf("container %s is not running: %s", c.Name, c.State.Waiting.Reason)
-			case c.State.Terminated != nil && c.State.Terminated.ExitCode != 0:
-				return fmt.Sprintf("container %s terminated with exit code %d", c.Name, c.State.Terminated.ExitCode)
-			case c.State.Running != nil && !c.Ready && probed(pod, c.Name):
-				return fmt.Sprintf("container %s is running, but its readiness probe fails", c.Name)
-			}
+	switch f := podstate.FailureOf(pod); {
+	case f.Persistent():
+		return fmt.Sprintf("container %s is not running: %s", f.Container.Name, f.Reason)
+	case f.Exit != nil:
+		return fmt.Sprintf("container %s terminated with exit code %d", f.Container.Name, f.Exit.ExitCode)
+	}
+	for _, c := range podstate.Containers(pod) {
+		switch {
+		case c.Ready:
+		case c.State.Waiting != nil && c.State.Waiting.Reason == "ContainerCreating":
+			return fmt.Sprintf("container %s is not running: ContainerCreating", c.Name)
+		case c.State.Running != nil && probed(pod, c.Name):
+			return fmt.Sprintf("container %s is running, but its readiness probe fails", c.Name)
 		}
 	}
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue && c.Message != "" {
-			return "not ready: " + c.Message
-		}
+	if c := podstate.Condition(pod, corev1.PodReady); c != nil && c.Status != corev1.ConditionTrue && c.Message != "" {
+		return "not ready: " + c.Message
 	}
 	return "not ready"
 }
@@ -89,7 +91,7 @@ func probed(pod *corev1.Pod, container string) bool {
 // absent says why a pod that the selector matches is not among a port's endpoints.
 func (f *Facts) absent(pod *corev1.Pod, p *corev1.ServicePort) string {
 	switch {
-	case pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed:
+	case podstate.Terminal(pod):
 		return "has terminated (" + string(pod.Status.Phase) + ")"
 	case pod.Spec.NodeName == "":
 		return fmt.Sprintf("is not scheduled yet: see `muster explain pod %s -n %s`", pod.Name, pod.Namespace)

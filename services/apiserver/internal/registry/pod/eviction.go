@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/component-helpers/apps/poddisruptionbudget"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -113,7 +114,7 @@ func budgetOf(pod *corev1.Pod, others registry.RelatedObjects) (*policyv1.PodDis
 // leave the budget unchanged, because that pod does not count as healthy.
 func disrupt(b *policyv1.PodDisruptionBudget, pod *corev1.Pod, now time.Time) error {
 	s := &b.Status
-	if !ready(pod) {
+	if !podstate.Ready(pod) {
 		always := b.Spec.UnhealthyPodEvictionPolicy != nil && *b.Spec.UnhealthyPodEvictionPolicy == policyv1.AlwaysAllow
 		if always || s.CurrentHealthy >= s.DesiredHealthy && s.DesiredHealthy > 0 {
 			return nil
@@ -147,13 +148,4 @@ func overBudget(retryAfter int, cause string) error {
 	err := apierrors.NewTooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", retryAfter)
 	err.ErrStatus.Details.Causes = append(err.ErrStatus.Details.Causes, metav1.StatusCause{Type: policyv1.DisruptionBudgetCause, Message: cause})
 	return err
-}
-
-func ready(pod *corev1.Pod) bool {
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
 }

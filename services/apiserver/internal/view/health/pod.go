@@ -7,6 +7,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/model/podstate"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -16,12 +17,14 @@ func ofPod(pod *corev1.Pod) (viewv1.Health, string) {
 	if status.Phase == corev1.PodSucceeded {
 		return inactive, "Completed"
 	}
-	failure := containerFailure(status.ContainerStatuses)
-	if reason := containerFailure(status.InitContainerStatuses); reason != "" {
-		failure = "Init:" + reason
-	}
-	if status.Phase == corev1.PodFailed || failure != "" {
-		return failing, cmp.Or(status.Reason, failure, "Failed")
+	failure := podstate.FailureOf(pod)
+	switch {
+	case failure.Cause == podstate.NodeNotReady:
+		return degraded, "NotReady"
+	case failure.Init:
+		return failing, "Init:" + failure.Reason
+	case failure.Cause != "" || status.Phase == corev1.PodFailed:
+		return failing, cmp.Or(failure.Reason, "Failed")
 	}
 	word := "Pending"
 	for _, c := range status.Conditions {
@@ -34,8 +37,6 @@ func ofPod(pod *corev1.Pod) (viewv1.Health, string) {
 		case c.Status != corev1.ConditionFalse:
 		case c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonSchedulingGated:
 			return progressing, c.Reason
-		case c.Type == corev1.PodScheduled:
-			return failing, cmp.Or(c.Reason, corev1.PodReasonUnschedulable)
 		case c.Type == corev1.PodInitialized:
 			word = "Initializing"
 		}
@@ -51,18 +52,4 @@ func ofPod(pod *corev1.Pod) (viewv1.Health, string) {
 		return degraded, "NotReady"
 	}
 	return progressing, word
-}
-
-// containerFailure returns why the first failing container does not run, or "".
-func containerFailure(containers []corev1.ContainerStatus) string {
-	for i := range containers {
-		state := &containers[i].State
-		if w := state.Waiting; w != nil && w.Reason != "" && w.Reason != "ContainerCreating" && w.Reason != "PodInitializing" && w.Reason != podsleep.WaitingReason {
-			return w.Reason
-		}
-		if t := state.Terminated; t != nil && t.ExitCode != 0 {
-			return cmp.Or(t.Reason, "Error")
-		}
-	}
-	return ""
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/warning"
 )
 
@@ -29,32 +30,25 @@ func (s *scan) containerSymptom(pod *corev1.Pod, scheduled time.Time) (past symp
 	retries := owner != nil && owner.Kind == jobs.name // The Job fails when it has used up its retries.
 	for _, statuses := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
 		for i := range statuses {
-			c, reason := &statuses[i], ""
-			if c.State.Waiting != nil {
-				reason = c.State.Waiting.Reason
-			}
+			c := &statuses[i]
 			since := latest(scheduled, condition(pod, corev1.PodReady).LastTransitionTime.Time)
-			switch reason {
-			case "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "ImageInspectError":
+			switch podstate.ContainerFailure(c).Cause {
+			case podstate.ImagePull:
 				return s.after(shortGrace, symptom{name: "Image", since: since, container: c, explain: (*scan).imagePull})
-			case "CreateContainerConfigError", "CreateContainerError":
+			case podstate.Config:
 				return s.after(shortGrace, symptom{name: "Config", since: since, container: c, explain: (*scan).config})
 			}
-			exit := lastExit(c)
+			exit := podstate.LastExit(c)
 			switch {
 			case exit == nil || retries:
 			case s.crashLoops(pod, c, exit):
 				return symptom{name: "Crash", since: crashingSince(pod, c, exit), container: c, explain: (*scan).crash}
-			case exit.Reason == "OOMKilled" && !s.past(exit.FinishedAt.Time, recently):
+			case podstate.CauseOfExit(exit) == podstate.OutOfMemory && !s.past(exit.FinishedAt.Time, recently):
 				past = symptom{name: "Crash", since: exit.FinishedAt.Time, container: c, explain: (*scan).crash, over: c.Ready}
 			}
 		}
 	}
 	return past
-}
-
-func lastExit(c *corev1.ContainerStatus) *corev1.ContainerStateTerminated {
-	return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 }
 
 // runTime is zero for a container that could not start.
@@ -147,20 +141,18 @@ func lastWords(exit *corev1.ContainerStateTerminated) string {
 
 // failure explains a pod in the phase Failed.
 func failure(pod *corev1.Pod) string {
-	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		if exit := c.State.Terminated; exit != nil && exit.ExitCode != 0 && pod.Status.Message == "" {
-			return exited(pod, c.Name, exit) + "." + lastWords(exit)
-		}
+	if f := podstate.FailureOf(pod); f.Exit != nil && pod.Status.Message == "" {
+		return exited(pod, f.Container.Name, f.Exit) + "." + lastWords(f.Exit)
 	}
 	return sentence(pod.Status.Message)
 }
 
 func (s *scan) crash(p *patient) *problem {
-	c, exit := p.container, lastExit(p.container)
+	c, exit := p.container, podstate.LastExit(p.container)
 	out := &problem{cause: "CrashLoop", title: p.workload.name + " keeps crashing",
 		explanation: fmt.Sprintf("%s, and has been restarted %s.%s", exited(p.pod, c.Name, exit), count(int(c.RestartCount), "time"), lastWords(exit)),
 		next:        "Read the logs of the last run.", command: containerLogs(p.pod, c.Name)}
-	if exit.Reason == "OOMKilled" {
+	if podstate.CauseOfExit(exit) == podstate.OutOfMemory {
 		out.cause, out.title = "OutOfMemory", p.workload.name+" runs out of memory"
 		out.next, out.command = "Raise the memory limit and request, or reduce the application's memory use.", p.workload.edit()
 		return out
