@@ -110,7 +110,7 @@ func (w *worker) start(ctx context.Context, pod *corev1.Pod, s starting) (retry 
 	if err := w.cfg.Logs.Prepare(w.logPod()); err != nil {
 		w.cfg.Logger.Warn("creating the pod's log directory failed", "namespace", pod.Namespace, "pod", pod.Name, "error", err)
 	}
-	if err := w.removeSleeper(ctx, c.Name); err != nil {
+	if err := w.prepareSleeper(ctx, c); err != nil {
 		return 0, err
 	}
 	w.markPostStartPending(c, s.attempt)

@@ -15,7 +15,7 @@ func (w *worker) containerConfig(ctx context.Context, pod *corev1.Pod, c *corev1
 	if err := unsupported(pod, c, w.cfg.SELinux); err != nil {
 		return runtime.ContainerConfig{}, err
 	}
-	env, err := w.environment(ctx, pod, c)
+	env, err := w.environmentToStart(ctx, pod, c)
 	if err != nil {
 		return runtime.ContainerConfig{}, err
 	}
@@ -33,7 +33,7 @@ func (w *worker) containerConfig(ctx context.Context, pod *corev1.Pod, c *corev1
 	}
 	cfg := runtime.ContainerConfig{
 		Name: c.Name, Attempt: attempt, Image: img, Hash: specHash(c),
-		Command: command, Args: args,
+		Command: command, Args: args, Resume: w.resumes(c),
 		WorkingDir: c.WorkingDir, Hostname: w.nodename(pod), Mounts: mounts,
 		Resources: containerResources(pod, c), HugePages: containerHugePages(pod, c), Requirements: requirementsOf(pod, c).encode(), OOMScoreAdj: oomScoreAdj(pod, c, w.cfg.Capacity.Memory().Value()),
 		LogPath: w.cfg.Logs.Path(w.logPod(), c.Name, attempt),

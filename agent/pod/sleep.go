@@ -51,6 +51,10 @@ type sleepState struct {
 	// steadySince is since when all containers have been ready; zero if they are not.
 	steadySince time.Time
 	wakeBegan   time.Time
+	// releasedAt is when held connections were last let through.
+	releasedAt time.Time
+	// deletedAt is when the worker first saw the pod's deletion.
+	deletedAt time.Time
 }
 
 // minIdleCheck is the shortest interval between two checks for idleness.
@@ -84,6 +88,9 @@ func (w *worker) syncSleep(ctx context.Context, pod *corev1.Pod) (again time.Dur
 	}
 	if pod, err = w.m.ledger.Allocated(pod); err != nil {
 		return 0, err
+	}
+	if s.phase == awake && pod.DeletionTimestamp != nil {
+		return 0, nil
 	}
 	if s.phase == awake {
 		return w.watchIdleness(ctx, pod)

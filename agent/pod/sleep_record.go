@@ -91,6 +91,7 @@ func (w *worker) recallSleep() error {
 			w.markDormant()
 		default:
 			s.phase, s.wakeBegan = waking, time.Now()
+			s.called.Store(true) // The previous agent may have held connections, whose clients retransmit.
 		}
 	}
 	if !w.state.Sandbox.Ready {

@@ -232,7 +232,12 @@ func TestWakeWithoutAPIOrRegistry(t *testing.T) {
 func TestFailedWakeMakesThePodUnready(t *testing.T) {
 	for name, fail := range map[string]func(*rig){
 		"timeout": func(r *rig) { r.after(podsleep.WakeTimeout) },
-		"crash":   func(r *rig) { r.runtime.Kill("uid-web", "main", 1); r.after(time.Second) },
+		"two crashes": func(r *rig) {
+			for range 2 {
+				r.runtime.Kill("uid-web", "main", 1)
+				r.after(time.Second)
+			}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			whileAsleep(t, with(sleepy("serve"), func(p *corev1.Pod) { p.Spec.Containers[0].ReadinessProbe = readyProbe() }), func(t *testing.T, r *rig) {
@@ -272,7 +277,7 @@ func TestChangesWhileAsleep(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *rig){
 		"deletion": func(t *testing.T, r *rig) {
 			r.cluster.remove("web", 30)
-			r.after(time.Second)
+			r.after(2 * time.Second)
 			r.empty()
 		},
 		"annotation removed": func(t *testing.T, r *rig) {

@@ -68,6 +68,8 @@ func (w *worker) finishWake(ctx context.Context, pod *corev1.Pod) (again time.Du
 	s.phase, s.steadySince, w.references.preferCache = awake, time.Time{}, false
 	if problem != "" {
 		w.event(pod, corev1.EventTypeWarning, "FailedWake", "The pod failed to wake: %s", problem)
+	} else if s.called.Load() {
+		s.releasedAt = time.Now()
 	}
 	w.markAwake()
 	w.publish(pod)
@@ -75,17 +77,20 @@ func (w *worker) finishWake(ctx context.Context, pod *corev1.Pod) (again time.Du
 	return 0, errors.Join(err, w.saveSleep(sleepRecord{Containers: s.record.Containers, Over: true}))
 }
 
-// wakeProblem describes a container that has failed since the wake began, or returns "".
+// wakeProblem describes a container that has failed since the wake began, or returns "". Clients wait for one
+// immediate restart, because a container may not cope with the files of its last run.
 func (w *worker) wakeProblem(pod *corev1.Pod) string {
 	latest, sleepers := latestOf(w.state.Containers), w.sleepers()
 	for _, c := range longRunning(pod) {
-		if why, ok := w.waits[c.Name]; ok {
+		l := latest[c.Name]
+		restarts := l.Attempt - w.sleep.record.Containers[c.Name].Attempt
+		if why, ok := w.waits[c.Name]; ok && (why.Reason != "RunContainerError" || restarts > 0) {
 			return fmt.Sprintf("container %s is waiting with %s", c.Name, why.Reason)
 		}
 		if _, sleeps := sleepers[c.Name]; sleeps {
 			continue
 		}
-		if l := latest[c.Name]; l.State == runtime.Exited || l.Attempt > w.sleep.record.Containers[c.Name].Attempt && !w.containersReady(pod) {
+		if l.State == runtime.Exited && restarts > 0 || restarts > 1 && !w.containersReady(pod) {
 			return fmt.Sprintf("container %s exited", c.Name)
 		}
 	}
@@ -122,23 +127,51 @@ func (w *worker) imageBeforeSleep(ctx context.Context, c *corev1.Container) (run
 	return runtime.Image{}, false
 }
 
-// removeSleeper removes the instance that was stopped for sleep, if any, but not its log. The next instance has the
+// resumes reports whether a container that was stopped for sleep starts again as it is, with its files and its
+// environment. A new image replaces it instead.
+func (w *worker) resumes(c *corev1.Container) bool {
+	l, ok := w.sleeper(c)
+	return ok && l.Hash == specHash(c)
+}
+
+// sleeper returns the container's instance that was stopped for sleep.
+func (w *worker) sleeper(c *corev1.Container) (runtime.Container, bool) {
+	s, sleeps := w.sleepers()[c.Name]
+	if !sleeps {
+		return runtime.Container{}, false
+	}
+	l, ok := latestOf(w.state.Containers)[c.Name]
+	return l, ok && l.Attempt == s.Attempt && missingState(w.missing, l) == nil
+}
+
+// prepareSleeper lets the instance that was stopped for sleep, if any, resume or be replaced. Its successor has the
 // same attempt, and therefore the same restart count and log file.
-func (w *worker) removeSleeper(ctx context.Context, name string) error {
-	s, sleeps := w.sleepers()[name]
-	l, ok := latestOf(w.state.Containers)[name]
-	if !sleeps || !ok || l.Attempt != s.Attempt {
+func (w *worker) prepareSleeper(ctx context.Context, c *corev1.Container) error {
+	l, ok := w.sleeper(c)
+	if !ok {
 		return nil
 	}
 	w.mu.Lock()
 	delete(w.preStopped, l.ID)
 	w.mu.Unlock()
+	if w.resumes(c) {
+		return nil
+	}
 	return w.cfg.Runtime.Remove(ctx, w.uid, l.ID)
+}
+
+// environmentToStart is environment, but reads nothing for a container that resumes, unless a mount needs a variable.
+func (w *worker) environmentToStart(ctx context.Context, pod *corev1.Pod, c *corev1.Container) (*variables, error) {
+	expands := slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.SubPathExpr != "" })
+	if w.resumes(c) && !expands {
+		return &variables{values: map[string]string{}}, nil
+	}
+	return w.environment(ctx, pod, c)
 }
 
 // cacheEnvironment reads the ConfigMaps and Secrets that the containers need to wake during an API outage.
 func (w *worker) cacheEnvironment(ctx context.Context, pod *corev1.Pod) {
 	for _, c := range longRunning(pod) {
-		_, _ = w.environment(ctx, pod, c) // The container's start reports errors.
+		_, _ = w.environmentToStart(ctx, pod, c) // The container's start reports errors.
 	}
 }

@@ -216,10 +216,19 @@ func (w *worker) pass(ctx context.Context, spec *corev1.Pod, gone bool) (again t
 	if !gone {
 		w.findMissing(spec)
 	}
-	if gone || spec.DeletionTimestamp != nil {
+	switch {
+	case !gone && spec.DeletionTimestamp == nil:
+		again, err = w.keepRunning(ctx, spec)
+	case !gone && w.owesClients(spec):
+		again, err = w.serveClients(ctx, spec)
+	default:
 		done, err = w.terminate(ctx, spec, gone)
-		return 0, done, err
 	}
+	return again, done, err
+}
+
+// keepRunning syncs the pod's containers, and then its sleep.
+func (w *worker) keepRunning(ctx context.Context, spec *corev1.Pod) (again time.Duration, err error) {
 	begin, operation := time.Now(), operationSync
 	if !w.created {
 		operation = operationCreate
@@ -228,7 +237,7 @@ func (w *worker) pass(ctx context.Context, spec *corev1.Pod, gone bool) (again t
 	w.created = w.created || err == nil
 	w.cfg.Metrics.sync(operation, time.Since(begin))
 	next, sleepErr := w.syncSleep(ctx, spec)
-	return soonest(again, next), false, errors.Join(err, sleepErr)
+	return soonest(again, next), errors.Join(err, sleepErr)
 }
 
 // refresh reads the pod's state from the runtime.

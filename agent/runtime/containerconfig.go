@@ -7,6 +7,9 @@ type ContainerConfig struct {
 	Name    string // within the pod
 	Attempt int    // restarts so far
 	Image   Image
+	// Resume starts the stopped container with this name and attempt again, which must exist. It keeps its files, command,
+	// environment and user. Only the resources and the sources of the mounts are updated, and it gets a new CreatedAt.
+	Resume bool
 	// Command and Args as in the pod's spec: empty means the image's.
 	Command, Args []string
 	WorkingDir    string

@@ -45,6 +45,7 @@ func run(t *testing.T, start func(t *testing.T) Harness, wrap func(*testing.T, f
 		"what cannot start has exited with 128":     startError,
 		"start repeated is one container":           startTwice,
 		"attempts are containers of their own":      attempts,
+		"a resumed container keeps its command":     resumed,
 		"removed container keeps its log":           removeKeepsLog,
 		"removing the sandbox ends its containers":  removeRunning,
 		"commands run beside the program":           execBeside,

@@ -68,3 +68,18 @@ func measured(t *testing.T, s *suite) {
 		t.Errorf("nothing is left, and %+v, %v written", written, err)
 	}
 }
+
+func resumed(t *testing.T, s *suite) {
+	s.sandbox()
+	again := s.config(0, "exit", "4")
+	again.Resume = true
+	if _, err := s.Runtime.CreateAndStart(t.Context(), uid, again); !errors.Is(err, runtime.ErrNotFound) {
+		t.Errorf("resuming a missing container: %v", err)
+	}
+	first := s.exited(s.start(s.config(0, "exit", "3")).ID)
+	second := s.exited(s.start(again).ID)
+	if second.ID != first.ID || second.ExitCode != 3 || second.StartedAt.Before(first.FinishedAt) {
+		t.Errorf("%+v resumed as %+v", first, second)
+	}
+	s.removeSandbox()
+}

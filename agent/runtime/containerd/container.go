@@ -36,6 +36,9 @@ func (r *Runtime) CreateAndStart(ctx context.Context, podUID string, c runtime.C
 	}
 	id := containerID(podUID, c.Name, c.Attempt)
 	r.owners.set(id, podUID)
+	if c.Resume {
+		return r.resume(ctx, sandbox, id, c)
+	}
 	if old, err := r.client.LoadContainer(ctx, id); err == nil {
 		state, err := r.inspect(ctx, podUID, old)
 		if err != nil || state.State != runtime.Created {

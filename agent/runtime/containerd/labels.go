@@ -27,6 +27,8 @@ const (
 	// labelRequirements is updated when the container is resized.
 	labelRequirements = "muster.io/requirements"
 	labelIdentity     = "muster.io/identity"
+	// labelResumed is when the container was last resumed. It replaces the creation time.
+	labelResumed = "muster.io/resumed"
 	// labelStdin says what input a container has: "yes", "once", or absent.
 	labelStdin = "muster.io/stdin"
 	// labelSandbox identifies the container's sandbox by its creation time.

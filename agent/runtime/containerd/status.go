@@ -181,6 +181,9 @@ func (r *Runtime) containerState(ctx context.Context, podUID string, ctr client.
 		CreatedAt: info.CreatedAt, Hash: info.Labels[labelHash], LogPath: info.Labels[labelLogPath],
 		Requirements: info.Labels[labelRequirements], Identity: identityOf(info.Labels),
 	}
+	if resumed, err := time.Parse(time.RFC3339Nano, info.Labels[labelResumed]); err == nil {
+		out.CreatedAt = resumed
+	}
 	rec, found, err := r.readExit(podUID, ctr.ID())
 	if err != nil {
 		return runtime.Container{}, err

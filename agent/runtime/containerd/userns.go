@@ -150,6 +150,7 @@ func mapAll(mounts []runtime.Mount, dir, namespace string, root int) ([]runtime.
 	var mapped []runtime.Mount
 	for i, m := range mounts {
 		switch {
+		case m.Kept:
 		case m.FromImage: // The files come from the container's root, which is already mapped.
 			err = os.Chown(m.Host, root, root)
 		case m.Host != "":

@@ -20,15 +20,22 @@ func (r *Runtime) CreateAndStart(_ context.Context, uid string, cfg runtime.Cont
 	if !ok {
 		return runtime.Container{}, fmt.Errorf("sandbox %s: %w", uid, runtime.ErrNotFound)
 	}
+	var kept *container
 	for i, c := range p.containers {
 		if c.Name != cfg.Name || c.Attempt != cfg.Attempt {
 			continue
 		}
-		if c.State != runtime.Created {
+		if cfg.Resume && c.State != runtime.Running {
+			kept = c
+			cfg.Command, cfg.Args, cfg.Env = c.cfg.Command, c.cfg.Args, c.cfg.Env
+		} else if c.State != runtime.Created {
 			return c.Container, nil
 		}
 		p.containers = slices.Delete(p.containers, i, i+1)
 		break
+	}
+	if cfg.Resume && kept == nil {
+		return runtime.Container{}, fmt.Errorf("container %s: %w", cfg.Name, runtime.ErrNotFound)
 	}
 	if _, ok := r.images[cfg.Image.Ref]; !ok {
 		return runtime.Container{}, fmt.Errorf("image %s: %w", cfg.Image.Ref, runtime.ErrNotFound)
@@ -39,6 +46,9 @@ func (r *Runtime) CreateAndStart(_ context.Context, uid string, cfg runtime.Cont
 		State: runtime.Running, Pid: 1000, ImageRef: cfg.Image.Ref, ImageID: cfg.Image.RepoDigest, ImageConfigID: cfg.Image.ID,
 		CreatedAt: now, StartedAt: now, Hash: cfg.Hash, LogPath: cfg.LogPath, Requirements: cfg.Requirements,
 	}}
+	if kept != nil {
+		c.written = kept.written
+	}
 	p.containers = append(p.containers, c)
 	return c.Container, r.run(c)
 }

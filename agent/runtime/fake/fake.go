@@ -28,8 +28,9 @@ type Runtime struct {
 	pods     map[string]*pod
 	images   map[string]runtime.Image
 	registry map[string]bool
-	loaded   map[string]int    // number of loads
-	users    map[string]string // USER of each image
+	loaded   map[string]int      // number of loads
+	volumes  map[string][]string // VOLUMEs of each image
+	users    map[string]string   // USER of each image
 	pulls    int
 	pullTime time.Duration
 	disk     int64
@@ -67,7 +68,8 @@ var _ runtime.Runtime = (*Runtime)(nil)
 func New(registry ...string) *Runtime {
 	r := &Runtime{
 		pods: map[string]*pod{}, images: map[string]runtime.Image{},
-		registry: map[string]bool{}, loaded: map[string]int{}, users: map[string]string{}, disk: 1 << 40, watchers: map[chan runtime.Event]struct{}{},
+		registry: map[string]bool{}, loaded: map[string]int{}, users: map[string]string{}, volumes: map[string][]string{},
+		disk: 1 << 40, watchers: map[chan runtime.Event]struct{}{},
 		ports: map[portKey]func(net.Conn){},
 	}
 	r.Publish(registry...)

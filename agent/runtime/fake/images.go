@@ -42,6 +42,13 @@ func (r *Runtime) SetImageUser(ref, user string) {
 	r.users[normal(ref)] = user
 }
 
+// SetVolumes sets the VOLUMEs of an image that has not been pulled yet.
+func (r *Runtime) SetVolumes(ref string, paths ...string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.volumes[normal(ref)] = paths
+}
+
 // Pulls counts the pulls, also those that failed.
 func (r *Runtime) Pulls() int {
 	r.mu.Lock()
@@ -123,7 +130,7 @@ func (r *Runtime) add(name, digest string) runtime.Image {
 	if named, err := reference.ParseNormalizedNamed(name); err == nil {
 		repository = named.Name()
 	}
-	img := runtime.Image{Ref: name, ID: digest, RepoDigest: repository + "@" + digest, Size: imageSize, User: r.users[name]}
+	img := runtime.Image{Ref: name, ID: digest, RepoDigest: repository + "@" + digest, Size: imageSize, User: r.users[name], Volumes: r.volumes[name]}
 	r.images[name] = img
 	return img
 }
