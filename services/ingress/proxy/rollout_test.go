@@ -1,13 +1,17 @@
 package proxy_test
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -167,6 +171,50 @@ func TestEndpointThatMaySleepIsLeftAlone(t *testing.T) {
 			equal(t, "status", get(t, client, "http://a/").StatusCode, http.StatusOK)
 			poll.True(t, "the idle connection is closed", func() bool { return closed.Load() == 1 })
 			equal(t, "connections", opened.Load(), 1)
+		})
+	}
+}
+
+// A TLS handshake that is delayed stands for a wake: both are part of connecting.
+func TestWakeIsNeitherLatencyNorFailure(t *testing.T) {
+	for _, http2 := range []bool{false, true} {
+		t.Run(fmt.Sprint("HTTP/2 ", http2), func(t *testing.T) {
+			t.Parallel()
+			rig, client := newRig(t)
+			server := httptest.NewUnstartedServer(echo("new"))
+			server.EnableHTTP2, server.Config.ErrorLog = http2, log.New(io.Discard, "", 0)
+			called, awake := make(chan struct{}, 8), make(chan struct{})
+			server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+				called <- struct{}{}
+				<-awake
+				return nil, nil
+			}}
+			server.StartTLS()
+			defer server.Close()
+			address := netip.MustParseAddrPort(server.Listener.Addr().String())
+			side := rollout.SliceSide{Revision: "a-2", New: true, Traffic: rollout.Traffic{Weight: 100, Trial: "t"}}
+			traits := map[netip.AddrPort]upstream.Traits{address: {MaySleep: true, Side: side}}
+			rig.SetEndpoints("ns", "a", map[string][]netip.AddrPort{"": {address}}, traits)
+			secure := func(r *ingressconfig.Route) {
+				r.Backends[0].HTTP2, r.Backends[0].TLS = http2, &ingressconfig.ClientTLS{Unverified: true}
+			}
+			rig.Set("p", plain(to("/impatient", "a", secure, func(r *ingressconfig.Route) { r.Timeouts.Request = 50 * time.Millisecond }),
+				to("/", "a", secure)))
+			var patient sync.WaitGroup
+			patient.Go(func() { equal(t, "patient", get(t, client, "http://a/").StatusCode, http.StatusOK) })
+			<-called
+			equal(t, "impatient", get(t, client, "http://a/impatient").StatusCode, http.StatusGatewayTimeout)
+			woke := time.Now()
+			close(awake)
+			patient.Wait()
+			bound := time.Since(woke)
+			wantCounts(t, rig, "namespace=ns&trial=t", "0/0 0/1")
+			w := httptest.NewRecorder()
+			rig.Trials().ServeHTTP(w, httptest.NewRequest(http.MethodGet, rollout.CountsPath+"?namespace=ns&trial=t", nil))
+			var c rollout.Counts
+			equal(t, "decoding", json.Unmarshal(w.Body.Bytes(), &c), nil)
+			slow, _ := c.New.Slower(bound)
+			equal(t, "slow requests", slow, 0)
 		})
 	}
 }

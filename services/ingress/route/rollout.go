@@ -1,6 +1,9 @@
 package route
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -54,8 +57,11 @@ func (a *attempts) settleSample(s *sample, e *upstream.Endpoint, response *http.
 	if s.side == nil {
 		return false
 	}
-	s.took = time.Since(s.began)
+	connected := a.x.out.Connected
+	s.took = time.Since(cmp.Or(connected, s.began)) // The time that a pod takes to wake says nothing about its revision.
 	switch {
+	case e.MaySleep() && connected.IsZero() && (errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)):
+		// The client or the route has not waited for the wake. If the wake fails, the readiness check finds that.
 	case err != nil && e.Retired():
 		// The pod's node may have failed. If the pod itself has, the readiness and restart checks find that.
 	case err != nil:

@@ -52,6 +52,9 @@ type transport struct {
 // Side returns the endpoint's side of a rollout, or nil.
 func (e *Endpoint) Side() *Side { return e.side.Load() }
 
+// MaySleep reports whether connecting may include the time that the pod takes to wake.
+func (e *Endpoint) MaySleep() bool { return e.maySleep }
+
 func (e *Endpoint) idleTimeout() time.Duration {
 	if e.maySleep {
 		return sleepIdleTimeout

@@ -22,6 +22,9 @@ func (b *Backend) roundTrip1(ctx context.Context, e *Endpoint, r *Request) (*htt
 	if err != nil {
 		return nil, err
 	}
+	if e.maySleep {
+		r.Connected = time.Now()
+	}
 	head := r.appendHead(c.out.AvailableBuffer(), e)
 	c.begin(ctx, r.Timeouts, r.Stream == nil && len(head)+len(r.Content) <= c.out.Size())
 	_, _ = c.out.Write(head) // an error shows when it is flushed

@@ -8,6 +8,7 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"os"
 	"sync/atomic"
@@ -51,6 +52,9 @@ func (b *Backend) transport(e *Endpoint) *http.Transport {
 }
 
 func (b *Backend) roundTrip2(ctx context.Context, e *Endpoint, r *Request) (*http.Response, error) {
+	if e.maySleep {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { r.Connected = time.Now() }})
+	}
 	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, connectKey{}, r.Timeouts.Connect))
 	request := b.request2(e, r).WithContext(ctx)
 	reading := newWatch(r.Timeouts.Read, cancel)

@@ -11,6 +11,7 @@ import (
 	"net/http/httputil"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
@@ -42,6 +43,8 @@ type Request struct {
 	// ResponseSpellings.
 	Spell             func(name string) string
 	ResponseSpellings Spellings
+	// Connected is when RoundTrip got its connection to an endpoint that may sleep, or else zero.
+	Connected time.Time
 }
 
 // Idempotent reports whether the request may be sent twice (RFC 9110, section 9.2.2).
@@ -69,6 +72,7 @@ func (r *Request) forbidsReuse() bool {
 // be done exactly once. The body of a 101 is a net.Conn. The request's Stream may still be read after the
 // return.
 func (b *Backend) RoundTrip(ctx context.Context, e *Endpoint, r *Request) (response *http.Response, err error) {
+	r.Connected = time.Time{}
 	if b.http2 && r.Upgrade == "" {
 		response, err = b.roundTrip2(ctx, e, r)
 	} else {
