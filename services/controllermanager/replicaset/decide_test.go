@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 	"github.com/musterhq/muster/services/controllermanager/replicaset"
@@ -96,6 +97,10 @@ func TestCount(t *testing.T) {
 	}
 }
 
+func asleep(p *corev1.Pod) {
+	p.Status.Conditions = append(p.Status.Conditions, corev1.PodCondition{Type: podsleep.Condition, Status: corev1.ConditionTrue})
+}
+
 // TestVictims removes one of each pair: always the first.
 func TestVictims(t *testing.T) {
 	for name, pair := range map[string][2]*corev1.Pod{
@@ -103,6 +108,7 @@ func TestVictims(t *testing.T) {
 		"pending":                     {pod("z", waiting), pod("a", notReady)},
 		"not ready":                   {pod("z", notReady), pod("a", cost(-5))},
 		"cheap":                       {pod("z", cost(-1)), pod("a", on("crowded"))},
+		"asleep":                      {pod("z", asleep), pod("a", on("crowded"))},
 		"doubled up":                  {pod("z", on("crowded")), pod("a", readyFor(time.Second))},
 		"ready for a shorter time":    {pod("z", readyFor(time.Second)), pod("a", restarted(9))},
 		"as long ready, by magnitude": {pod("a", readyFor(70*time.Minute)), pod("z", restarted(9))},

@@ -21,6 +21,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/custommetric"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/podsleep"
 	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -99,6 +100,10 @@ func (s *Service) read(ctx context.Context, q query, object registry.Object) (re
 	}); len(pods) == 0 {
 		return result{}, notFound("no pod is scraped for %s: %v", q.metric, err)
 	}
+	pods, idle := withoutSleeping(pods)
+	if len(pods) == 0 {
+		return result{readings: idle}, nil
+	}
 	all := s.nodes.read(ctx, pods, &podscrapev1.ReadRequest{Namespace: q.namespace, Metric: q.metric, Selector: q.series})
 	absent := fmt.Sprintf("no pod exposes %s: check the name in the output of the pods' metrics endpoint", q.metric)
 	if slices.ContainsFunc(all, reading.GetExposed) {
@@ -107,6 +112,19 @@ func (s *Service) read(ctx context.Context, q query, object registry.Object) (re
 		absent += fmt.Sprintf(", or wait until pending pods, such as %s, are running", pods[i].Name)
 	}
 	return resultOf(all, absent, missingPods(all, total))
+}
+
+// withoutSleeping returns the pods that are awake, and a reading of 0 for each of the others. A sleeping pod cannot
+// be scraped, and must not make the metric incomplete, which would prevent scaling down.
+func withoutSleeping(pods []*corev1.Pod) (awake []*corev1.Pod, idle []reading) {
+	for _, pod := range pods {
+		if podsleep.Sleeping(pod) {
+			idle = append(idle, reading{pod, &podscrapev1.Reading{Value: new(float64)}})
+		} else {
+			awake = append(awake, pod)
+		}
+	}
+	return awake, idle
 }
 
 // isShard reports whether a pod may hold a part of a total that no other pod reports, even while the pod is

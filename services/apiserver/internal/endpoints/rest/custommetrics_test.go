@@ -20,6 +20,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/custommetric"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/security/pki"
 	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
@@ -201,4 +202,19 @@ func TestAdapterReplacesCustomMetrics(t *testing.T) {
 	d.expectMetric(t, externalMetrics+"length", 404, "there are no pods")
 	d.call(t, "DELETE", "/apis/apiregistration.k8s.io/v1/apiservices/v1beta1.custom.metrics.k8s.io", "")
 	d.expectMetric(t, customMetrics+"pods/*/length", 404, "there are no pods")
+}
+
+func TestSleepingPodsLeaveAMetricComplete(t *testing.T) {
+	d := openWithMetrics(t)
+	d.addScrapedPod(t, "default", "queue-1", "down")
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "queue-1"}, Status: corev1.PodStatus{
+		Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: podsleep.Condition, Status: corev1.ConditionTrue}},
+	}}
+	d.put(t, "/api/v1/namespaces/default/pods/queue-1/status", pod, true)
+	d.expectMetric(t, customMetrics+"metrics/length", 200, `"value":"0"`)
+	d.addScrapedPod(t, "default", "queue-2", "n1")
+	response, body := d.call(t, "GET", customMetrics+"metrics/length", "")
+	if missing := response.Header.Get(custommetric.PartialHeader); missing != "" || !strings.Contains(body, `"value":"1500m"`) {
+		t.Errorf("missing %q, body %s", missing, body)
+	}
 }
