@@ -48,15 +48,20 @@ func TestWakeKeepsFilesAndEnvironment(t *testing.T) {
 
 func TestConnectionsAreHeldDuringOneRestart(t *testing.T) {
 	whileAsleep(t, probedSleeper(), func(t *testing.T, r *rig) {
-		r.runtime.SetReady(false)
-		r.connect()
-		r.runtime.Kill("uid-web", "main", 1)
-		r.after(time.Second)
-		r.expectSleep(podsleep.ReasonWaking, "main")
-		r.runtime.SetReady(true)
-		r.after(time.Second)
-		if c := r.main("web"); !c.Ready || c.RestartCount != 1 || r.traps.state().armed {
-			t.Errorf("container %+v, trap %+v", c, r.traps.state())
+		for wake := range int32(2) {
+			r.runtime.SetReady(false)
+			r.connect()
+			r.runtime.Kill("uid-web", "main", 1)
+			r.after(time.Second)
+			if !r.traps.state().armed || !podsleep.Sleeping(r.pod("web")) {
+				t.Fatalf("wake %d has failed: %+v", wake, r.pod("web").Status)
+			}
+			r.runtime.SetReady(true)
+			r.after(time.Second)
+			if c := r.main("web"); !c.Ready || c.RestartCount != wake+1 || r.traps.state().armed {
+				t.Errorf("container %+v, trap %+v", c, r.traps.state())
+			}
+			r.after(80 * time.Second)
 		}
 	})
 }

@@ -46,6 +46,9 @@ func (w *worker) beginWake(pod *corev1.Pod) {
 	if cause := w.wakeCause(pod); cause != "" {
 		s.phase, s.wakeBegan, w.references.preferCache = waking, time.Now(), true
 		w.event(pod, corev1.EventTypeNormal, "Waking", "Starting the containers for %s", cause)
+		for _, c := range longRunning(pod) { // The containers were ready, so clients need not wait for an earlier backoff.
+			w.m.crash.Forget(w.crashKey(c))
+		}
 	}
 }
 
