@@ -207,6 +207,24 @@ func TestRevocation(t *testing.T) {
 	e.expect(pair, false)
 }
 
+func TestNodeCreatedAfterRevocationDoesNotBlockRejoin(t *testing.T) {
+	e := startEnrolling(t)
+	revoked := e.register(e.token())
+	e.check(e.revoke("n1"))
+	if _, err := e.join(e.token(), nil); err == nil || !strings.Contains(err.Error(), "belongs to another machine") {
+		t.Errorf("join while the revoked machine's Node exists: %v", err)
+	}
+
+	e.deleteNode()
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	_, err := e.client(t, pki.AdminIdentity()).CoreV1().Nodes().Create(t.Context(), node, metav1.CreateOptions{})
+	e.check(err)
+	rejoined, err := e.join(e.token(), nil)
+	e.check(err)
+	e.expect(rejoined, true)
+	e.expect(revoked, false)
+}
+
 // A server that has not caught up cannot know whether a node, a token or a binding was revoked.
 func TestNodesAndUsersWaitForAServerThatStarts(t *testing.T) {
 	var config apiserver.Config

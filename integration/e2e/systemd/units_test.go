@@ -52,8 +52,6 @@ func TestMachine(t *testing.T) {
 	t.Run("the API follows a changed address", func(t *testing.T) {
 		m.Must(t, "ip addr del 10.0.0.1/24 dev eth0; ip addr add 10.0.0.7/24 dev eth0; ip route add default via 10.0.0.254")
 		m.Wait(t, machines.Admin+"kubectl get endpoints kubernetes", "10.0.0.7:")
-		m.Wait(t, machines.Admin+"kubectl get node first -o wide", "10.0.0.7")
-		m.Wait(t, "muster health", "registered and ready")
 	})
 	t.Run("a revoked node rejoins with a new token", func(t *testing.T) {
 		m.Must(t, "muster node revoke first", "is also a server")

@@ -67,7 +67,7 @@ func (s *Service) claimNode(view state.View, r *clusterv1.JoinRequest, t token, 
 		record.Generation, record.Keys, record.Revoked = generation, []string{previous, key}, false
 		return nil
 	}
-	if !named && enrollment.NodeExists(view, name) {
+	if !named && record.Registered(view) {
 		return status.Errorf(codes.AlreadyExists, "node %[1]q belongs to another machine's key: choose another --name. "+
 			"If this machine replaces that machine, run `kubectl delete node %[1]s` first. "+
 			"If it is that machine and should keep its pods, use a token from `muster token create --node %[1]s`", name)

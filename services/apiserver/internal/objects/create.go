@@ -99,6 +99,9 @@ func (s *Service) planCreate(ctx context.Context, p *plan, t Target, obj registr
 	if err := p.requireDefinition(t); err != nil {
 		return Outcome{}, err
 	}
+	if err := p.requireEnrolled(ctx, t); err != nil {
+		return Outcome{}, err
+	}
 	admitted, err := s.admit(ctx, p, admission.Create, t, obj, nil)
 	if err != nil {
 		return Outcome{}, err

@@ -122,6 +122,13 @@ func NodeExists(view state.View, name string) bool {
 	return ok
 }
 
+// Registered reports whether a machine has a Node under the record's name. A Node that was created after a revocation
+// belongs to no machine: a server of an older release lets a registration overtake the revocation.
+func (r Record) Registered(view state.View) bool {
+	node, ok := view.Get(state.Key{Resource: "nodes", Name: r.key.Name})
+	return ok && (!r.Revoked || node.CreateRevision < r.Revision)
+}
+
 // Check returns join.ErrRevoked for a node's certificate that was revoked or superseded.
 func Check(view state.View, certificate *x509.Certificate) error {
 	id := pki.IdentityOf(certificate)

@@ -71,14 +71,18 @@ func (d *Draft) Remove(e *state.Entry) (int, error) {
 
 // Check makes the transaction depend on e being unchanged.
 func (d *Draft) Check(e *state.Entry) {
-	key := e.Key.Plain()
+	d.check(e.Key.Plain(), storev1.Precondition_PRECONDITION_REVISION, e.ModRevision)
+}
+
+// CheckAbsent makes the transaction depend on key having no entry.
+func (d *Draft) CheckAbsent(key state.Key) { d.check(key, storev1.Precondition_PRECONDITION_ABSENT, 0) }
+
+func (d *Draft) check(key state.Key, precondition storev1.Precondition, revision uint64) {
 	if d.written.Has(key) || d.checked.Has(key) {
 		return
 	}
 	d.checked.Add(key)
-	d.tx.Operations = append(d.tx.Operations, &storev1.Operation{
-		Key: protoKey(key), Precondition: storev1.Precondition_PRECONDITION_REVISION, Revision: e.ModRevision,
-	})
+	d.tx.Operations = append(d.tx.Operations, &storev1.Operation{Key: protoKey(key), Precondition: precondition, Revision: revision})
 }
 
 // add appends an operation. A transaction changes each key only once, so a later step's operation is merged
