@@ -15,3 +15,7 @@ const (
 	ShardsRole    = "muster:ingress-routes"
 	EndpointsRole = "muster:ingress-endpoints"
 )
+
+// VersionsAnnotation lists the agents' versions on the proxies' pods, separated by spaces, so that an agent upgrade
+// replaces the pods. Their image is the agent's binary, and its name does not change.
+const VersionsAnnotation = "muster.io/agent-versions"

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/component-helpers/resource"
 
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -28,8 +29,9 @@ type item struct {
 	finished        bool  // a pod that no longer uses its node's resources
 	milliCPU, bytes int64 // a pod's requests
 	node            string
-	created         int64 // Unix seconds
-	restarted       int64 // when a pod's container last terminated before a restart, in Unix seconds, or 0
+	created         int64  // Unix seconds
+	restarted       int64  // when a pod's container last terminated before a restart, in Unix seconds, or 0
+	level           uint32 // a Node's feature level
 
 	kind            *registry.Kind
 	namespace, name string
@@ -51,6 +53,9 @@ func newItem(kind *registry.Kind, e *state.Entry) *item {
 	it.status, it.created, it.labels = clip(it.status), obj.GetCreationTimestamp().Unix(), obj.GetLabels()
 	if owner := metav1.GetControllerOfNoCopy(obj); owner != nil {
 		it.ownerKind, it.ownerName = owner.Kind, owner.Name
+	}
+	if node, ok := obj.(*corev1.Node); ok {
+		it.level = nodefeatures.Level(node)
 	}
 	if pod, ok := obj.(*corev1.Pod); ok {
 		requests := requestsOf(pod)

@@ -155,5 +155,5 @@ func (p problemItem) Object() metav1.Object { return p.it.object() }
 
 func (p problemItem) Summary() problems.Summary {
 	return problems.Summary{Namespace: p.it.namespace, Name: p.it.name, Health: p.it.health, Labels: p.it.labels,
-		OwnerKind: p.it.ownerKind, OwnerName: p.it.ownerName, Restarted: p.it.restarted}
+		OwnerKind: p.it.ownerKind, OwnerName: p.it.ownerName, Restarted: p.it.restarted, Level: p.it.level}
 }

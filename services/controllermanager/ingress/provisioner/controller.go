@@ -137,7 +137,7 @@ func (c *Controller) observe(configMap *corev1.ConfigMap, now time.Time) Observe
 	for _, pod := range c.pods.In(ingressconfig.Namespace) {
 		if pod.Spec.ServiceAccountName == proxyName {
 			o.Pods++
-			o.Outdated = o.Outdated || pod.Annotations[versionsAnnotation] != version.Kubernetes(version.Version)
+			o.Outdated = o.Outdated || pod.Annotations[ingressconfig.VersionsAnnotation] != version.Kubernetes(version.Version)
 		}
 	}
 	busy := o.Namespace == nil || o.Namespace.DeletionTimestamp != nil ||

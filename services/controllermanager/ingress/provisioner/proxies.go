@@ -20,9 +20,6 @@ import (
 const (
 	// proxyName is the name of the DaemonSet and its ServiceAccount.
 	proxyName = "proxy"
-	// versionsAnnotation rolls the pods after an agent upgrade. Their image is the agent's binary, and its name
-	// does not change.
-	versionsAnnotation = "muster.io/agent-versions"
 	// nobody is the proxies' user and group.
 	nobody = 65534
 
@@ -51,9 +48,9 @@ func proxies(nodes []*corev1.Node, now *appsv1.DaemonSet) *appsv1.DaemonSet {
 	}
 	versions := versionsOf(nodes)
 	if versions == "" && now != nil {
-		versions = now.Spec.Template.Annotations[versionsAnnotation]
+		versions = now.Spec.Template.Annotations[ingressconfig.VersionsAnnotation]
 	}
-	template.Annotations = map[string]string{versionsAnnotation: versions}
+	template.Annotations = map[string]string{ingressconfig.VersionsAnnotation: versions}
 	return &appsv1.DaemonSet{
 		TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "DaemonSet"}, ObjectMeta: meta(ingressconfig.Namespace, proxyName),
 		Spec: appsv1.DaemonSetSpec{

@@ -20,6 +20,7 @@ import (
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/view/health"
@@ -149,6 +150,9 @@ func (c *cluster) add(resource string, obj metav1.Object) {
 	}
 	if owner := metav1.GetControllerOf(obj); owner != nil {
 		s.OwnerKind, s.OwnerName = owner.Kind, owner.Name
+	}
+	if node, ok := obj.(*corev1.Node); ok {
+		s.Level = nodefeatures.Level(node)
 	}
 	if pod, ok := obj.(*corev1.Pod); ok {
 		for _, status := range pod.Status.ContainerStatuses {

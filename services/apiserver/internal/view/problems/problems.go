@@ -62,6 +62,7 @@ func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneRespons
 	if f.Namespace == "" {
 		s.controlPlane(controlPlane)
 	}
+	s.outdated(controlPlane.GetRaft())
 	all, since := make([]*problem, 0, len(s.found)), make(map[string]time.Time, len(s.found))
 	for id, p := range s.found {
 		if f.Namespace == "" || p.subject.kind != nodes || len(p.affected) > 0 {

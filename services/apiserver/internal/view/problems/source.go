@@ -44,6 +44,8 @@ type Summary struct {
 	OwnerKind, OwnerName string
 	// Restarted is when a restarted container of a pod last exited, in Unix seconds.
 	Restarted int64
+	// Level is the nodefeatures.Level of a Node.
+	Level uint32
 }
 
 // kind is a kind with its resource.
