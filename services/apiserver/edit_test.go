@@ -159,6 +159,16 @@ func TestEditUndo(t *testing.T) {
 	if err != nil || got.Data["key"] != "two" {
 		t.Errorf("after the undo: %v (%v)", got, err)
 	}
+
+	if _, err := editor.Apply(ctx, applying(configMapJSON("b", "one"))); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := editor.Undo(ctx, &editv1.UndoRequest{Change: latest, Confirm: preview("-  key: one")}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := editor.Undo(ctx, &editv1.UndoRequest{Change: latest}); !strings.Contains(fmt.Sprint(err), "is itself an undo") {
+		t.Errorf("second undo: %v", err)
+	}
 }
 
 func TestEditIsAudited(t *testing.T) {

@@ -80,7 +80,8 @@ func TestUndoUpdate(t *testing.T) {
 		t.Fatalf("change %d was made without a confirmation", got)
 	}
 	prints(t, 0, "undo deploy/web -n shop --yes", "web:3 → web:2", "is undone")
-	prints(t, 0, "undo deploy/web -n shop --yes", "web:2 → web:3") // undoes the undo
+	prints(t, 1, "undo deploy/web -n shop --yes", "is itself an undo")
+	prints(t, 0, fmt.Sprint("undo --yes ", latestChange(t)), "web:2 → web:3")
 	prints(t, 0, fmt.Sprint("undo --yes ", second))
 	prints(t, 0, fmt.Sprint("undo --yes ", first), "web:2 → jwilder/whoami")
 	// The image belongs to the first manager again, so changing it is no conflict.

@@ -30,9 +30,13 @@ func newUndo() *cobra.Command {
 object's latest change. Without an argument, the command reverts your own latest change
 in the namespace. The creation of a namespace or a CRD can be reverted only by its ID.
 
+Unless you specify an object, an undo covers all changes of the same run of kubectl or
+muster. Promoting a rollout does not count as a change. To revert a Helm command, use
+helm rollback.
+
 The command shows a diff and what it cannot restore, and asks for confirmation. It then
 commits one transaction, with your permissions and the usual admission checks. The undo
-appears in the history, and can itself be undone.
+appears in the history, and can itself be undone only by its ID.
 
 Only the fields that the change touched are reverted. If one of them has changed since,
 the undo is rejected. Undoing the deletion of a namespace or a CRD restores its

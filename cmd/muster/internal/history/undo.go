@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
@@ -48,7 +49,7 @@ func (c Client) Commit(ctx context.Context, request *undov1.PlanRequest, plan *u
 			}
 			plan = next
 		}
-		call, cancel := context.WithTimeout(ctx, callTimeout)
+		call, cancel := context.WithTimeout(clientinfo.SendUndo(ctx), callTimeout)
 		done, err := apiv1.NewObjectServiceClient(c.SDK.Conn()).Transact(call, &apiv1.TransactRequest{Operations: plan.GetOperations(), DryRun: dryRun})
 		cancel()
 		if err == nil {

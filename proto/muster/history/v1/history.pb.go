@@ -175,7 +175,10 @@ type Change struct {
 	// component is set if the user is a built-in controller, the scheduler, a node or a server.
 	Component bool `protobuf:"varint,6,opt,name=component,proto3" json:"component,omitempty"`
 	// entries are the matching objects, in the order in which they were written.
-	Entries       []*Entry `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`
+	Entries []*Entry `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`
+	// command is the same in all changes of one run of kubectl or muster, as the client reported it.
+	// It is empty for other clients, and below feature level 4.
+	Command       string `protobuf:"bytes,8,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -257,6 +260,13 @@ func (x *Change) GetEntries() []*Entry {
 		return x.Entries
 	}
 	return nil
+}
+
+func (x *Change) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
 }
 
 // Entry is what a change did to one object.
@@ -662,7 +672,9 @@ type ListChangesRequest struct {
 	// limit is the maximum number of changes in the page: 100 by default, and at most 1,000.
 	Limit uint32 `protobuf:"varint,17,opt,name=limit,proto3" json:"limit,omitempty"`
 	// page_token is the next_page_token of the previous page. Any server accepts it.
-	PageToken     string `protobuf:"bytes,18,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,18,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// command is compared with Change.command. Servers of older releases ignore it.
+	Command       string `protobuf:"bytes,19,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -819,6 +831,13 @@ func (x *ListChangesRequest) GetLimit() uint32 {
 func (x *ListChangesRequest) GetPageToken() string {
 	if x != nil {
 		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListChangesRequest) GetCommand() string {
+	if x != nil {
+		return x.Command
 	}
 	return ""
 }
@@ -1377,7 +1396,7 @@ var File_muster_history_v1_history_proto protoreflect.FileDescriptor
 
 const file_muster_history_v1_history_proto_rawDesc = "" +
 	"\n" +
-	"\x1fmuster/history/v1/history.proto\x12\x11muster.history.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\xea\x01\n" +
+	"\x1fmuster/history/v1/history.proto\x12\x11muster.history.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\x84\x02\n" +
 	"\x06Change\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
@@ -1385,7 +1404,8 @@ const file_muster_history_v1_history_proto_rawDesc = "" +
 	"\fimpersonator\x18\x04 \x01(\tR\fimpersonator\x12\x16\n" +
 	"\x06client\x18\x05 \x01(\tR\x06client\x12\x1c\n" +
 	"\tcomponent\x18\x06 \x01(\bR\tcomponent\x122\n" +
-	"\aentries\x18\a \x03(\v2\x18.muster.history.v1.EntryR\aentries\"\xd8\x03\n" +
+	"\aentries\x18\a \x03(\v2\x18.muster.history.v1.EntryR\aentries\x12\x18\n" +
+	"\acommand\x18\b \x01(\tR\acommand\"\xd8\x03\n" +
 	"\x05Entry\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x121\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x19.muster.history.v1.ActionR\x06action\x12\x1a\n" +
@@ -1419,7 +1439,7 @@ const file_muster_history_v1_history_proto_rawDesc = "" +
 	"\x10through_revision\x18\x03 \x01(\x04R\x0fthroughRevision\x120\n" +
 	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
 	"\x05until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12)\n" +
-	"\x10controllers_only\x18\x06 \x01(\bR\x0fcontrollersOnly\"\xd2\x04\n" +
+	"\x10controllers_only\x18\x06 \x01(\bR\x0fcontrollersOnly\"\xec\x04\n" +
 	"\x12ListChangesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x12\n" +
@@ -1441,7 +1461,8 @@ const file_muster_history_v1_history_proto_rawDesc = "" +
 	"\fwith_objects\x18\x10 \x01(\bR\vwithObjects\x12\x14\n" +
 	"\x05limit\x18\x11 \x01(\rR\x05limit\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x12 \x01(\tR\tpageToken\"\xe1\x01\n" +
+	"page_token\x18\x12 \x01(\tR\tpageToken\x12\x18\n" +
+	"\acommand\x18\x13 \x01(\tR\acommand\"\xe1\x01\n" +
 	"\x13ListChangesResponse\x123\n" +
 	"\achanges\x18\x01 \x03(\v2\x19.muster.history.v1.ChangeR\achanges\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12*\n" +

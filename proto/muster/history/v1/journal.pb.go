@@ -139,7 +139,9 @@ type Record struct {
 	// container is ContainerExit.container.
 	Container string `protobuf:"bytes,22,opt,name=container,proto3" json:"container,omitempty"`
 	// custom is set for a custom resource.
-	Custom        bool `protobuf:"varint,23,opt,name=custom,proto3" json:"custom,omitempty"`
+	Custom bool `protobuf:"varint,23,opt,name=custom,proto3" json:"custom,omitempty"`
+	// command is Change.command.
+	Command       string `protobuf:"bytes,24,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -333,6 +335,13 @@ func (x *Record) GetCustom() bool {
 		return x.Custom
 	}
 	return false
+}
+
+func (x *Record) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
 }
 
 // Usage describes the records of one namespace and class.
@@ -787,7 +796,7 @@ var File_muster_history_v1_journal_proto protoreflect.FileDescriptor
 
 const file_muster_history_v1_journal_proto_rawDesc = "" +
 	"\n" +
-	"\x1fmuster/history/v1/journal.proto\x12\x11muster.history.v1\x1a\x1bmuster/access/v1/role.proto\x1a\x1fmuster/history/v1/history.proto\"\xa2\x05\n" +
+	"\x1fmuster/history/v1/journal.proto\x12\x11muster.history.v1\x1a\x1bmuster/access/v1/role.proto\x1a\x1fmuster/history/v1/history.proto\"\xbc\x05\n" +
 	"\x06Record\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x16\n" +
 	"\x06change\x18\x02 \x01(\x04R\x06change\x12$\n" +
@@ -813,7 +822,8 @@ const file_muster_history_v1_journal_proto_rawDesc = "" +
 	"\x05after\x18\x14 \x01(\fR\x05after\x12!\n" +
 	"\fchanged_keys\x18\x15 \x03(\tR\vchangedKeys\x12\x1c\n" +
 	"\tcontainer\x18\x16 \x01(\tR\tcontainer\x12\x16\n" +
-	"\x06custom\x18\x17 \x01(\bR\x06custom\"\xc0\x01\n" +
+	"\x06custom\x18\x17 \x01(\bR\x06custom\x12\x18\n" +
+	"\acommand\x18\x18 \x01(\tR\acommand\"\xc0\x01\n" +
 	"\x05Usage\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12.\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x18.muster.history.v1.ClassR\x05class\x12\x12\n" +

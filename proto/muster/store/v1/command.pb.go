@@ -337,8 +337,11 @@ type Author struct {
 	Component bool `protobuf:"varint,4,opt,name=component,proto3" json:"component,omitempty"`
 	// first_operation is the index of the request's first operation.
 	FirstOperation uint32 `protobuf:"varint,5,opt,name=first_operation,json=firstOperation,proto3" json:"first_operation,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// command is the same in all requests of one run of kubectl or muster, if the client reports it.
+	// It is set from feature level 4 on.
+	Command       string `protobuf:"bytes,6,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Author) Reset() {
@@ -404,6 +407,13 @@ func (x *Author) GetFirstOperation() uint32 {
 		return x.FirstOperation
 	}
 	return 0
+}
+
+func (x *Author) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
 }
 
 // Expire deletes expired entries, oldest first. The proposer supplies the time, but expiry is
@@ -967,13 +977,14 @@ const file_muster_store_v1_command_proto_rawDesc = "" +
 	"operations\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12/\n" +
 	"\x06expire\x18\x03 \x01(\v2\x17.muster.store.v1.ExpireR\x06expire\x121\n" +
-	"\aauthors\x18\x04 \x03(\v2\x17.muster.store.v1.AuthorR\aauthors\"\x9f\x01\n" +
+	"\aauthors\x18\x04 \x03(\v2\x17.muster.store.v1.AuthorR\aauthors\"\xb9\x01\n" +
 	"\x06Author\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\"\n" +
 	"\fimpersonator\x18\x02 \x01(\tR\fimpersonator\x12\x16\n" +
 	"\x06client\x18\x03 \x01(\tR\x06client\x12\x1c\n" +
 	"\tcomponent\x18\x04 \x01(\bR\tcomponent\x12'\n" +
-	"\x0ffirst_operation\x18\x05 \x01(\rR\x0efirstOperation\"=\n" +
+	"\x0ffirst_operation\x18\x05 \x01(\rR\x0efirstOperation\x12\x18\n" +
+	"\acommand\x18\x06 \x01(\tR\acommand\"=\n" +
 	"\x06Expire\x12\x1d\n" +
 	"\n" +
 	"until_unix\x18\x01 \x01(\x03R\tuntilUnix\x12\x14\n" +

@@ -141,10 +141,13 @@ func (x *Selector) GetName() string {
 // PlanRequest identifies a change.
 type PlanRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// namespace limits the history that is read, as in muster.history.v1.ListChangesRequest.
+	// namespace is where the change is searched, as in muster.history.v1.ListChangesRequest. The undo
+	// covers all changes of the same command, also in other namespaces if the caller may read the
+	// history of the whole cluster.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// id is the ID of the change. Zero selects the latest change of object that is a deletion or was
-	// not made by a controller. Without object, zero selects the caller's latest change.
+	// not made by a controller. Without object, zero selects the caller's latest change. If the
+	// latest change is itself an undo, zero is rejected.
 	Id uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	// object limits the undo to one object, unless only is set.
 	Object *Selector `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"`

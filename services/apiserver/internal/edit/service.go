@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/model/clientinfo"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	editv1 "github.com/musterhq/muster/proto/muster/edit/v1"
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
@@ -70,7 +71,7 @@ func (s *Service) Undo(ctx context.Context, r *editv1.UndoRequest) (*editv1.Undo
 		if len(plan.GetOperations()) == 0 {
 			return out, nil
 		}
-		done, err := s.transact(ctx, plan.GetOperations(), r.GetConfirm() == "")
+		done, err := s.transact(clientinfo.With(ctx, clientinfo.Info{Undo: true}), plan.GetOperations(), r.GetConfirm() == "")
 		if status.Code(err) == codes.Aborted && attempt < undoAttempts {
 			continue
 		}

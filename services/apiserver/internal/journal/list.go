@@ -85,7 +85,7 @@ func is(value, wanted string) bool { return wanted == "" || value == wanted }
 func (p *changesPage) matches(r *historyv1.Record) bool {
 	want := p.request
 	return is(r.Resource, want.GetResource()) && is(r.Name, want.GetName()) && is(string(r.Uid), want.GetUid()) &&
-		is(r.WorkloadKind, want.GetWorkloadKind()) && is(r.Workload, want.GetWorkload()) &&
+		is(r.WorkloadKind, want.GetWorkloadKind()) && is(r.Workload, want.GetWorkload()) && is(r.Command, want.GetCommand()) &&
 		(is(r.User, want.GetUser()) || r.Impersonator == want.GetUser()) &&
 		(len(p.actions) == 0 || p.actions.Has(r.Action)) &&
 		(!r.Component || want.GetIncludeControllers() || r.Class == historyv1.Class_CLASS_CONTAINERS) &&

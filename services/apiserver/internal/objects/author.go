@@ -1,17 +1,22 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 
+	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/store/transaction"
 )
 
-// levelAuthors is the feature level from which transactions name their authors.
-const levelAuthors = 3
+// The feature levels from which transactions name their authors, and their authors' commands.
+const (
+	levelAuthors  = 3
+	levelCommands = 4
+)
 
 // maxAuthorName limits each name of an author, in bytes.
 const maxAuthorName = 512
@@ -23,17 +28,31 @@ func Attribute(ctx context.Context, d *transaction.Draft) {
 		return
 	}
 	user, _ := access.UserFrom(ctx)
-	client, _ := ctx.Value(managerKey{}).(string)
+	manager, _ := ctx.Value(managerKey{}).(string)
 	author := d.Attribute()
-	author.User, author.Client = authorName(user.Presented().Name), authorName(client)
-	if user.By != nil {
+	author.User, author.Client = authorName(user.Presented().Name), authorName(manager)
+	if user.By != nil { // An impersonator cannot pass for a component, whose changes are hidden by default.
 		author.Impersonator = authorName(user.By.Name)
-		return // An impersonator cannot pass for a component, whose changes are hidden by default.
+	} else if isComponent(user) {
+		author.Component = true
+		return
 	}
+	client := clientinfo.From(ctx)
+	author.Client = authorName(cmp.Or(manager, client.Name))
+	if client.Undo {
+		author.Client = clientinfo.UndoName
+	}
+	if d.View.Level() >= levelCommands {
+		author.Command = authorName(client.Command)
+	}
+}
+
+func isComponent(user access.User) bool {
 	switch user.Role() {
 	case accessv1.Role_ROLE_SERVER, accessv1.Role_ROLE_SCHEDULER, accessv1.Role_ROLE_CONTROLLER_MANAGER, accessv1.Role_ROLE_NODE:
-		author.Component = true
+		return true
 	}
+	return false
 }
 
 // authorName makes a name fit for a protobuf string.

@@ -39,7 +39,8 @@ type cluster struct {
 	*Service
 	ctx context.Context // has the caller
 
-	id        uint64            // of the change to undo
+	id        uint64            // of the first change of the command to undo
+	parts     sets.Set[uint64]  // the IDs of all its changes
 	resources map[string]string // by kind; includes the kinds of deleted CRDs
 	claims    map[string]sets.Set[string]
 	hosts     map[string]bool // whether the Node is ready
@@ -48,7 +49,7 @@ type cluster struct {
 }
 
 func newCluster(ctx context.Context, s *Service) *cluster {
-	return &cluster{Service: s, ctx: ctx, unread: maxReadBytes, claims: map[string]sets.Set[string]{},
+	return &cluster{Service: s, ctx: ctx, unread: maxReadBytes, parts: sets.New[uint64](), claims: map[string]sets.Set[string]{},
 		resources: map[string]string{"PersistentVolumeClaim": "persistentvolumeclaims", "PersistentVolume": "persistentvolumes"}}
 }
 
@@ -171,6 +172,9 @@ func (c *cluster) Later(q plan.Query) iter.Seq2[plan.Change, error] {
 			return
 		}
 		for change, err := range c.changes(r) {
+			if err == nil && c.parts.Has(change.ID) {
+				continue
+			}
 			if q.IfAllowed && status.Code(err) == codes.PermissionDenied || !yield(change, err) {
 				return
 			}
@@ -202,7 +206,8 @@ func (c *cluster) changes(r *historyv1.ListChangesRequest) iter.Seq2[plan.Change
 }
 
 func (c *cluster) change(recorded *historyv1.Change) (out plan.Change, err error) {
-	out = plan.Change{ID: recorded.GetId(), Time: recorded.GetTime().AsTime(), User: recorded.GetUser()}
+	out = plan.Change{ID: recorded.GetId(), Time: recorded.GetTime().AsTime(), User: recorded.GetUser(),
+		Client: recorded.GetClient(), Command: recorded.GetCommand()}
 	for _, e := range slices.Backward(recorded.GetEntries()) {
 		d := plan.Delta{SecretChanged: len(e.GetChangedKeys()) > 0}
 		if d.Before, err = c.decode(e.GetBefore()); err != nil {

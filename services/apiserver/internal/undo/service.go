@@ -5,7 +5,6 @@ package undo
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -76,69 +75,8 @@ func (s *Service) Plan(ctx context.Context, r *undov1.PlanRequest) (*undov1.Plan
 		return nil, rpc.Refused(err)
 	}
 	p.Notes = append(p.Notes, c.notes(change)...)
+	p.Notes = append(p.Notes, c.scopeNote(change, r)...)
 	return encodePlan(s.objects.Kinds(), change, p, r.GetWithManifests())
-}
-
-// find returns the change that a request identifies.
-func (c *cluster) find(r *undov1.PlanRequest) (change plan.Change, err error) {
-	if c.id = r.GetId(); c.id == 0 {
-		if c.id, err = c.latest(r); err != nil {
-			return change, err
-		}
-	}
-	for part, err := range c.changes(&historyv1.ListChangesRequest{Namespace: r.GetNamespace(), Id: c.id, IncludeControllers: true}) {
-		if err != nil {
-			return change, err
-		}
-		part.Objects = append(change.Objects, part.Objects...)
-		change = part
-	}
-	if change.ID == 0 {
-		return change, status.Errorf(codes.NotFound, "change %d is not in the history that you may read: check the ID and the namespace with `muster history`", c.id)
-	}
-	slices.Reverse(change.Objects)
-	return change, nil
-}
-
-// latest returns the ID of the object's latest change, or of the caller's.
-func (c *cluster) latest(r *undov1.PlanRequest) (id uint64, err error) {
-	written := []historyv1.Action{historyv1.Action_ACTION_CREATE, historyv1.Action_ACTION_UPDATE, historyv1.Action_ACTION_DELETE}
-	queries := []*historyv1.ListChangesRequest{{Actions: written}}
-	if r.GetObject() == nil {
-		user, _ := access.UserFrom(c.ctx)
-		queries[0].User = user.Name
-	} else {
-		queries = append(queries, &historyv1.ListChangesRequest{Actions: written[2:], IncludeControllers: true})
-	}
-	// A user who repeats the command that restored a Namespace or CRD must not delete it again.
-	if resource := r.GetObject().GetResource(); resource == "namespaces" || resource == crdResource {
-		queries[0].Actions = written[1:]
-	}
-	ambiguous := false
-	isUpdate := func(d plan.Delta) bool { return d.Before != nil && d.After != nil }
-	for _, q := range queries {
-		q.Namespace, q.Resource, q.Name, q.Limit = r.GetNamespace(), r.GetObject().GetResource(), r.GetObject().GetName(), 1
-		for change, err := range c.changes(q) {
-			if err != nil {
-				return 0, err
-			}
-			// Removing a finalizer is part of the deletion.
-			if len(change.Objects) == 0 || !change.Objects[0].Terminating() {
-				if change.ID > id {
-					// Without a user, an update cannot be distinguished from a controller's reaction to it.
-					id, ambiguous = change.ID, change.User == "" && slices.ContainsFunc(change.Objects, isUpdate)
-				}
-				break
-			}
-		}
-	}
-	if ambiguous {
-		return 0, status.Error(codes.FailedPrecondition, "the latest change was recorded without its user, below feature level 3, and may be a controller's: find the change with `muster history`, and specify its ID")
-	}
-	if id == 0 {
-		return 0, status.Error(codes.NotFound, "the history has no such change: find the change with `muster history`, and specify its ID")
-	}
-	return id, nil
 }
 
 // matcher returns a function that matches any of the selectors, or nil if there are none.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
 )
@@ -84,6 +85,7 @@ func (f *AccessFlags) DialTo(access kubeconfig.Access) (*sdk.Client, error) {
 	if f.KeepServer {
 		config.ProbeInterval = -1
 	}
+	config.UserAgent = clientinfo.NewCommand(config.UserAgent)
 	config.StatsHandler = callTracerFor(f.command)
 	return sdk.Dial(config)
 }

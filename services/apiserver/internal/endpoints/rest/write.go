@@ -16,7 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
+	"github.com/musterhq/muster/services/apiserver/internal/fieldmanager"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
@@ -171,7 +173,8 @@ func newObject(t objects.Target) (registry.Object, schema.GroupVersionKind) {
 // writing returns the context of a write, with functions that add warnings to the response and annotations to
 // the audit record.
 func writing(w http.ResponseWriter, r *http.Request) context.Context {
-	ctx := objects.WithWarnings(r.Context(), func(text string) { addWarning(w, text) })
+	client := clientinfo.Info{Name: fieldmanager.NameOf(r.UserAgent()), Command: r.Header.Get(clientinfo.SessionHeader)}
+	ctx := objects.WithWarnings(clientinfo.With(r.Context(), client), func(text string) { addWarning(w, text) })
 	if t, ok := w.(*responseWriter); ok && t.record != nil {
 		ctx = objects.WithAnnotations(ctx, t.record.entry.Annotate)
 	}

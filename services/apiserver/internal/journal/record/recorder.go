@@ -51,7 +51,7 @@ func (r *Recorder) Record(e state.Event, time int64) {
 	out, author := &r.record, e.Origin.Author
 	*out = historyv1.Record{
 		Revision: e.Revision, Change: e.Origin.First, TimeUnixNano: time,
-		User: author.User, Impersonator: author.Impersonator, Client: author.Client, Component: author.Component,
+		User: author.User, Impersonator: author.Impersonator, Client: author.Client, Command: author.Command, Component: author.Component,
 		Resource: resource, Namespace: about.Key.Namespace, Name: about.Key.Name,
 	}
 	switch resource {
@@ -84,7 +84,7 @@ func load(o *object, e *state.Entry) {
 func (r *Recorder) event() {
 	out := &r.record
 	w := r.workloadOf(out.Namespace, involvedIn(r.after.value), 0)
-	out.User, out.Impersonator, out.Client = "", "", ""
+	out.User, out.Impersonator, out.Client, out.Command = "", "", "", ""
 	out.Class, out.Uid, out.WorkloadKind, out.Workload, out.After = historyv1.Class_CLASS_EVENTS, r.after.uid, w.kind, w.name, r.after.unmanaged()
 	r.emit(out)
 }

@@ -40,7 +40,7 @@ func timestampOf(t metav1.Time) *timestamppb.Timestamp {
 func Change(r *historyv1.Record) *historyv1.Change {
 	return &historyv1.Change{
 		Id: r.Change, Time: Timestamp(r.TimeUnixNano),
-		User: text(r.User), Impersonator: text(r.Impersonator), Client: text(r.Client), Component: r.Component,
+		User: text(r.User), Impersonator: text(r.Impersonator), Client: text(r.Client), Command: text(r.Command), Component: r.Component,
 	}
 }
 

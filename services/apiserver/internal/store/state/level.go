@@ -21,7 +21,8 @@ import (
 //	   the values that registry.Kind.ValidateLevel2 lists; the kinds of resource.k8s.io;
 //	   the keys and revocations of nodes; the authors of transactions; the table of
 //	   objects whose history is erased
-//	4  data that release ad4ce6d8 does not support: the values that registry.Kind.ValidateLevel3 lists
+//	4  data that release ad4ce6d8 does not support: the values that registry.Kind.ValidateLevel3 lists;
+//	   the commands of transactions' authors
 const LevelMax = 4
 
 // levelFirst is the level of a state until it is raised.

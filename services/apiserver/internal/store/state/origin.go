@@ -19,8 +19,8 @@ type Origin struct {
 
 // Author is who sent a request. See storev1.Author.
 type Author struct {
-	User, Impersonator, Client string
-	Component                  bool
+	User, Impersonator, Client, Command string
+	Component                           bool
 }
 
 // maxAuthors limits the interned authors.
@@ -66,13 +66,16 @@ func (o *origins) attribute(events []Event, tx *storev1.Transaction, result *sto
 }
 
 func (o *origins) new(first uint64, a *storev1.Author) *Origin {
-	author, ok := o.authors[Author{a.GetUser(), a.GetImpersonator(), a.GetClient(), a.GetComponent()}]
+	author, ok := o.authors[Author{a.GetUser(), a.GetImpersonator(), a.GetClient(), a.GetCommand(), a.GetComponent()}]
 	if !ok {
 		if o.authors == nil || len(o.authors) == maxAuthors {
 			o.authors = map[Author]*Author{}
 		}
 		// The message aliases the log entry.
-		author = &Author{strings.Clone(a.GetUser()), strings.Clone(a.GetImpersonator()), strings.Clone(a.GetClient()), a.GetComponent()}
+		author = &Author{
+			User: strings.Clone(a.GetUser()), Impersonator: strings.Clone(a.GetImpersonator()),
+			Client: strings.Clone(a.GetClient()), Command: strings.Clone(a.GetCommand()), Component: a.GetComponent(),
+		}
 		o.authors[*author] = author
 	}
 	o.spare = append(o.spare, Origin{First: first, Time: o.time, Author: author})

@@ -57,12 +57,14 @@ func (k Key) argument() string {
 	return k.String() + " -n " + k.Namespace
 }
 
-// Change is a recorded transaction.
+// Change is a recorded transaction, or the combined transactions of one command.
 type Change struct {
-	ID      uint64
-	Time    time.Time
-	User    string
-	Objects []Delta
+	ID   uint64
+	Time time.Time
+	User string
+	// Client and Command are as the client reported them. Either may be empty.
+	Client, Command string
+	Objects         []Delta
 }
 
 func (c Change) String() string { return fmt.Sprintf("change %d by %s", c.ID, c.User) }
@@ -115,7 +117,7 @@ type Cluster interface {
 	Workloads(namespace string) ([]*Object, error)
 	// Autoscalers returns a namespace's HorizontalPodAutoscalers, in version v2.
 	Autoscalers(namespace string) ([]*Object, error)
-	// Later returns the matching parts of the changes after the one to undo, newest first.
+	// Later returns the matching parts of the other changes since the command to undo began, newest first.
 	Later(q Query) iter.Seq2[Change, error]
 	// MayPatchStatus reports whether the caller may patch the status of an object of a built-in kind.
 	MayPatchStatus(key Key) bool

@@ -74,10 +74,12 @@ type planner struct {
 // New plans an undo. The error is a Rejection, or an error of the cluster.
 func New(r Request, cluster Cluster) (Plan, error) {
 	p := newPlanner(r, cluster)
+	p.checkCommand()
+	p.resolveReplacements()
 	p.collectDeleted()
 	p.extendSelection()
 	p.restoreAll()
-	for _, d := range r.Change.Objects {
+	for _, d := range p.Change.Objects {
 		switch key := d.Key(); {
 		case p.err != nil || d.Deletes() || derived(d.object()) || !p.wanted(d.object()):
 		case d.Before == nil:
@@ -205,7 +207,7 @@ func (p *planner) warnOfTools() {
 			message = fmt.Sprintf("Flux (%s) manages this object, and may revert the undo. Change its source too.", name)
 		} else if cmp.Or(annotations["argocd.argoproj.io/tracking-id"], labels["argocd.argoproj.io/instance"]) != "" {
 			message = "Argo CD manages this object, and may revert the undo. Change its source too."
-		} else if name := annotations["meta.helm.sh/release-name"]; name != "" {
+		} else if name := annotations[helmNameAnnotation]; name != "" {
 			message = fmt.Sprintf("The Helm release %s manages this object. Helm does not know of the undo, and its next upgrade may revert it.", name)
 		}
 		if message != "" && !warned[message] {

@@ -90,7 +90,7 @@ func (p *planner) skipMissedRuns(live, want *Object) []Patch {
 
 // revertible returns the fields of a recorded object that an undo may set.
 func (p *planner) revertible(recorded *Object) objectdiff.Object {
-	o := withoutValues(recorded, recorded).DeepCopy()
+	o := withoutRequest(withoutValues(recorded, recorded))
 	unset(o, "status")
 	for _, name := range []string{"resourceVersion", "generation", "managedFields"} {
 		unset(o, "metadata", name)
@@ -152,7 +152,7 @@ func (p *planner) remove(key Key, created *Object) {
 		return
 	}
 	live = withoutValues(live, created)
-	changed := objectdiff.Fields(withoutValues(created, created).Object, live.Object)
+	changed := objectdiff.Fields(withoutRequest(withoutValues(created, created)).Object, withoutRequest(live).Object)
 	if len(changed) > 0 || key.Kind == secretKind {
 		p.later(Query{Key: key, People: true}, func(c Change, d Delta) bool {
 			if d.SecretChanged || slices.ContainsFunc(changed, func(f objectdiff.Field) bool { return touches(d, f.Path) }) {
