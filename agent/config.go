@@ -128,6 +128,8 @@ type Config struct {
 	Connect func(ctx context.Context, podCIDR netip.Prefix) (pod.Network, error)
 	// Call replaces network probes in simulations.
 	Call func(ip string) error
+	// NewTrap replaces the traps of sleeping pods in simulations.
+	NewTrap func(netns string, wake func()) pod.Trap
 	// OwnImage writes the archive of version.Image for Runtime; nil builds it from this process's binary.
 	OwnImage func(io.Writer) error
 	// Announce is where the node announces load balancer IPs. Nil means the host's interfaces, or nowhere if

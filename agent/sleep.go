@@ -11,10 +11,10 @@ import (
 	"github.com/musterhq/muster/agent/stream"
 )
 
-// traps returns the constructor of the pods' traps, or nil in a simulation, which has no network namespaces.
+// traps returns the constructor of the pods' traps. A simulation has no network namespaces, so it has its own or none.
 func (a *Agent) traps() func(netns string, wake func()) pod.Trap {
 	if a.cfg.Connect != nil {
-		return nil
+		return a.cfg.NewTrap
 	}
 	return func(netns string, wake func()) pod.Trap { return sleep.New(netns, wake) }
 }

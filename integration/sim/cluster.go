@@ -66,6 +66,12 @@ func New(t *testing.T, servers, nodes int) *Cluster {
 	return start(t, servers, nodes, true, 0, memnet.Link{})
 }
 
+// NewPrepared is like New, and calls prepare before any server or node starts.
+func NewPrepared(t *testing.T, servers, nodes int, prepare func(*Cluster)) *Cluster {
+	t.Helper()
+	return start(t, servers, nodes, true, 0, memnet.Link{}, prepare)
+}
+
 // NewDistant is like New, with the given link between all machines from the start.
 func NewDistant(t *testing.T, servers, nodes int, link memnet.Link) *Cluster {
 	t.Helper()
@@ -85,7 +91,7 @@ func NewAPI(t *testing.T) *Cluster {
 	return start(t, 1, 0, false, 0, memnet.Link{})
 }
 
-func start(t *testing.T, servers, nodes int, roles bool, level uint32, link memnet.Link) *Cluster {
+func start(t *testing.T, servers, nodes int, roles bool, level uint32, link memnet.Link, prepare ...func(*Cluster)) *Cluster {
 	t.Helper()
 	authority, err := pki.NewCA("sim")
 	if err != nil {
@@ -108,6 +114,9 @@ func start(t *testing.T, servers, nodes int, roles bool, level uint32, link memn
 	}
 	for i := range nodes {
 		c.Nodes = append(c.Nodes, newNode(c, fmt.Sprintf("node%d", i+1), fmt.Sprintf("10.2.0.%d", i+1)))
+	}
+	for _, f := range prepare {
+		f(c)
 	}
 	t.Cleanup(c.close) // after it, the directories may go
 	c.Client = c.newAdmin()

@@ -17,7 +17,7 @@ var privateIP = netip.MustParseAddr("192.168.1.2")
 func (n *Node) MoveBehindNAT(tunnelMode string) {
 	n.Stop()
 	n.cluster.Net.Cut(privateIP.String())
-	n.configure = func(c *agent.Config) {
+	n.Configure = func(c *agent.Config) {
 		c.NodeIP, c.Overlay, c.Tunnel, c.Dialer = privateIP, network.OverlayWireGuard, tunnelMode, n.dialThroughNAT
 		if tunnelMode != nodelink.TunnelNever {
 			_ = c.GossipTransport.Shutdown() // The agent will not use it.
@@ -29,7 +29,7 @@ func (n *Node) MoveBehindNAT(tunnelMode string) {
 // LeaveNAT is the opposite of MoveBehindNAT.
 func (n *Node) LeaveNAT() {
 	n.Stop()
-	n.configure = nil
+	n.Configure = nil
 	n.Start()
 }
 

@@ -40,12 +40,12 @@ type Node struct {
 	Answering atomic.Pointer[string]
 	// Cloud is what the agent says of the cloud that its machine is in.
 	Cloud node.Cloud
+	// Configure, if not nil, changes the configuration of the next agent.
+	Configure func(*agent.Config)
 
 	cluster *Cluster
 	dir     string
 	running *process
-	// configure, if not nil, changes the configuration of the next agent.
-	configure func(*agent.Config)
 }
 
 func newNode(c *Cluster, name, host string) *Node {
@@ -78,8 +78,8 @@ func (n *Node) Start() {
 		GossipTransport: transport, Connect: n.Pods.Connect, Announce: n.Wire, Observe: n.observe, Cloud: n.Cloud, Logger: c.log,
 		Call: n.call, OwnImage: func(w io.Writer) error { _, err := io.WriteString(w, version.Image); return err },
 	}
-	if n.configure != nil {
-		n.configure(&config)
+	if n.Configure != nil {
+		n.Configure(&config)
 	}
 	a, err := agent.New(config)
 	if err != nil {

@@ -1,0 +1,124 @@
+package combined_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// script is a workload and what happens to it. Its text form is "deployment canary quota: apply crash, wait 20, scale 5".
+type script struct {
+	// features begins with the workload's kind.
+	features []string
+	steps    []string
+}
+
+func parse(text string) script {
+	features, steps, _ := strings.Cut(text, ":")
+	s := script{features: strings.Fields(features)}
+	for step := range strings.SplitSeq(steps, ",") {
+		if step = strings.TrimSpace(step); step != "" {
+			s.steps = append(s.steps, step)
+		}
+	}
+	return s
+}
+
+func (s script) String() string {
+	return strings.Join(s.features, " ") + ": " + strings.Join(s.steps, ", ")
+}
+
+// has reports whether the script has one of the features.
+func (s script) has(features ...string) bool {
+	return slices.ContainsFunc(features, func(f string) bool { return slices.Contains(s.features, f) })
+}
+
+func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+// generate returns the script of a seed. Each seed uses only some of the actions, so that it repeats rare pairs.
+func generate(seed uint64) script {
+	r := rand.New(rand.NewPCG(seed, 0))
+	s := script{features: generateFeatures(r)}
+	enabled := []action{actionNamed("apply"), actionNamed("apply")}
+	for _, a := range actions() {
+		switch {
+		case a.needs == nil && r.IntN(4) == 0, s.has(a.needs...) && r.IntN(3) > 0:
+			enabled = append(enabled, a)
+		}
+	}
+	for i := range 6 + r.IntN(8) {
+		a := when(i == 0, enabled[0], pick(r, enabled...))
+		step := a.name
+		if a.arguments != "" {
+			step += " " + pick(r, strings.Fields(a.arguments)...)
+		}
+		s.steps = append(s.steps, step)
+		if seconds := pick(r, 0, 1, 3, 3, 8, 8, 15, 35, 65); seconds > 0 {
+			s.steps = append(s.steps, fmt.Sprint("wait ", seconds))
+		}
+	}
+	return s
+}
+
+func generateFeatures(r *rand.Rand) []string {
+	var s script
+	oneOf := func(choices ...string) {
+		if f := pick(r, choices...); f != "" {
+			s.features = append(s.features, f)
+		}
+	}
+	oneOf("deployment", "deployment", "deployment", "statefulset", "daemonset")
+	switch {
+	case s.has("deployment"):
+		oneOf("", "rolling", "canary", "canary", "blue-green", "blue-green")
+		if s.has("canary") {
+			oneOf("", "", "no-surge")
+		} else if !s.has("blue-green") {
+			oneOf("", "", "no-surge", "recreate")
+		}
+		oneOf("", "", "", "slow-failover")
+	case s.has("statefulset"):
+		oneOf("", "rolling", "rolling", "rolling")
+		oneOf("", "parallel")
+	default:
+		oneOf("", "rolling", "rolling", "rolling")
+		oneOf("", "no-surge")
+	}
+	if s.has(strategies...) {
+		oneOf("", "", "manual")
+		oneOf("", "", "", "halt")
+	}
+	if !s.has("daemonset") {
+		oneOf("", "", "single")
+		oneOf("", "", "autoscaler")
+		oneOf("", "", "sleep")
+	}
+	oneOf("", "restart-on-change")
+	oneOf("", "", "", "min-ready")
+	oneOf("", "", "", "budget")
+	oneOf("", "", "quota")
+	if r.IntN(30) == 0 { // Raft heartbeats cost more CPU time than everything else.
+		oneOf("three-servers")
+	}
+	return s.features
+}
+
+// shrink removes steps and features for as long as the script still fails.
+func shrink(s script, fails func(script) bool) script {
+	for size := max(1, len(s.steps)/2); size > 0; size /= 2 {
+		for end := len(s.steps); end >= size; end -= size {
+			if shorter := (script{s.features, without(s.steps, end-size, end)}); fails(shorter) {
+				s = shorter
+			}
+		}
+	}
+	for i := len(s.features) - 1; i > 0; i-- {
+		if simpler := (script{without(s.features, i, i+1), s.steps}); fails(simpler) {
+			s = simpler
+		}
+	}
+	return s
+}
+
+func without(list []string, from, to int) []string { return slices.Concat(list[:from], list[to:]) }
