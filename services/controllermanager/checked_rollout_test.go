@@ -60,19 +60,24 @@ func (w *world) serves(image string) func() bool {
 	}
 }
 
+// reportUnready reports on pods that the agents of this world ignore.
+func (w *world) reportUnready(image string) {
+	for _, pod := range list[*corev1.Pod](w) {
+		if pod.Spec.Containers[0].Image == image {
+			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
+			if _, err := sdk.UpdateStatus(w.ctx, w.client, pod); err != nil {
+				w.t.Fatal(err)
+			}
+		}
+	}
+}
+
 func TestNewLeaderRollsBackADeploymentThatNeverBecomesReady(t *testing.T) {
 	inWorld(t, func(w *world) {
 		_, stop := w.manage("a")
 		w.startChecked("bad", map[string]string{rollout.StrategyAnnotation: "rolling", rollout.ReadyTimeoutAnnotation: "20s"})
 		time.Sleep(10 * time.Second)
-		for _, pod := range list[*corev1.Pod](w) {
-			if pod.Spec.Containers[0].Image == "bad" { // The agents of this world never report on such pods.
-				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
-				if _, err := sdk.UpdateStatus(w.ctx, w.client, pod); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
+		w.reportUnready("bad")
 		stop()
 		_, stop = w.manage("b")
 		defer stop()

@@ -3,11 +3,13 @@ package controllermanager_test
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -24,6 +26,65 @@ func (w *world) runsImage(image, mode string, n int) {
 			w.t.Fatalf("pod %s runs %s, want %s", pod.Name, got, image)
 		}
 	}
+}
+
+// keepsMode checks that a failed rollout stalls the restart, and that no pod with the mode is replaced.
+func (w *world) keepsMode(mode string) {
+	w.t.Helper()
+	count := func() int {
+		return len(slices.DeleteFunc(list[*corev1.Pod](w), func(pod *corev1.Pod) bool {
+			return pod.Status.Message != mode || pod.Spec.Containers[0].Image != "v1" || pod.DeletionTimestamp != nil
+		}))
+	}
+	before := count()
+	w.awaitEvent("RestartStalled", "a rollout failed after the change")
+	change(w, "password", func(s *corev1.Secret) { s.Data["p"] = []byte("2") }) // This corrects nothing.
+	time.Sleep(time.Minute)
+	if after := count(); before == 0 || after != before {
+		w.t.Fatalf("%d of %d pods still run with %s", after, before, mode)
+	}
+}
+
+func TestRollbackOfAStatefulSetDoesNotSpreadTheConfiguration(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.manage("a")
+		set := database(3, "v1")
+		restarts(&set.ObjectMeta, &set.Spec.Template)
+		set.Annotations[rollout.StrategyAnnotation], set.Annotations[rollout.OnFailureAnnotation] = "rolling", "rollback"
+		set.Annotations[rollout.ReadyTimeoutAnnotation] = "20s"
+		set.Spec.PodManagementPolicy = appsv1.ParallelPodManagement
+		configured(w, set, 3)
+		w.setMode("two")
+		change(w, set.Name, func(set *appsv1.StatefulSet) { set.Spec.Template.Spec.Containers[0].Image = "bad" })
+		time.Sleep(10 * time.Second)
+		w.reportUnready("bad")
+		w.awaitEvent("RolloutRolledBack", "")
+		time.Sleep(time.Second)
+		// The agents of this world do not finish the termination of such a pod either.
+		if err := sdk.Delete[*corev1.Pod](w.ctx, w.client, "default", "db-2", sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}); err != nil {
+			t.Fatal(err)
+		}
+		w.keepsMode("one")
+		change(w, set.Name, func(set *appsv1.StatefulSet) { set.Spec.Template.Spec.Containers[0].Image = "v1" })
+		w.runsImage("v1", "two", 3)
+	})
+}
+
+func TestRestartOnChangeHonoursADisruptionBudget(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.manage("a")
+		d := restartingWeb(4)
+		create(w, &policyv1.PodDisruptionBudget{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+			Spec:       policyv1.PodDisruptionBudgetSpec{Selector: d.Spec.Selector, MinAvailable: new(intstr.FromInt32(4))},
+		})
+		configured(w, d, 4)
+		history := w.followPods(0)
+		w.setMode("two")
+		if w.runs("two", 4); history().leastAvailable < 4 {
+			t.Errorf("%+v", history())
+		}
+	})
 }
 
 func TestRestartOnChangeWaitsForTheVerdict(t *testing.T) {
@@ -53,7 +114,7 @@ func TestRestartOnChangeWaitsForTheVerdict(t *testing.T) {
 					w.t.Fatal("pods were replaced before the verdict")
 				}
 				w.requestRollout(rollout.Abort)
-				w.runsImage("v1", "two", 4)
+				w.keepsMode("one")
 
 				// Only the failed template uses this ConfigMap.
 				if err := sdk.Delete[*corev1.ConfigMap](w.ctx, w.client, "default", "extra", sdk.DeleteOptions{}); err != nil {
@@ -97,10 +158,10 @@ func TestRestartOnChangeKeepsADaemonSetRolledBack(t *testing.T) {
 						}
 					}
 				})
-				for _, mode := range []string{"two", "three"} { // during the rollback, and after it
-					w.setMode(mode)
-					w.runsImage("v1", mode, 3)
-				}
+				w.setMode("two") // during the rollback
+				time.Sleep(time.Minute)
+				w.setMode("three")
+				w.runsImage("v1", "three", 3)
 				if h := history(); h.leastAvailable < 2+int(surge) {
 					w.t.Errorf("%+v", h)
 				}

@@ -2,7 +2,12 @@
 // and clients exchange about them.
 package rollout
 
-import "time"
+import (
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
 
 // The annotations of a Deployment, DaemonSet or StatefulSet that configure its rollouts.
 const (
@@ -36,6 +41,26 @@ const (
 	Canary    Strategy = "canary"
 	BlueGreen Strategy = "blue-green"
 )
+
+// Conflict returns why a Deployment's update strategy rules out the strategy, or "".
+func (s Strategy) Conflict(update appsv1.DeploymentStrategy) string {
+	if s != Rolling && update.Type == appsv1.RecreateDeploymentStrategyType {
+		return `runs two revisions at the same time, which spec.strategy.type Recreate forbids: use "rolling", or the type RollingUpdate`
+	}
+	if s == BlueGreen && ForbidsSurge(update) {
+		return `runs a second set of pods, which maxSurge 0 forbids: use "rolling" or "canary", or raise maxSurge`
+	}
+	return ""
+}
+
+// ForbidsSurge reports whether maxSurge is 0 for any number of replicas.
+func ForbidsSurge(update appsv1.DeploymentStrategy) bool {
+	if update.RollingUpdate == nil {
+		return false
+	}
+	surge, err := intstr.GetScaledValueFromIntOrPercent(update.RollingUpdate.MaxSurge, 1, true)
+	return err == nil && surge == 0
+}
 
 // Policy is the parsed form of the annotations, with defaults.
 type Policy struct {

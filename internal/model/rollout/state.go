@@ -67,6 +67,11 @@ type State struct {
 	// Results are the latest results of the checks, and those of the verdict once there is one.
 	Results []Result `json:"results,omitempty"`
 
+	// Returning is set if the attempt skips the steps, because the revision was stable recently.
+	Returning bool `json:"returning,omitempty"`
+	// NoSurge is set once a Deployment's new pods have lacked capacity. The attempt then uses maxUnavailable instead.
+	NoSurge bool `json:"noSurge,omitempty"`
+
 	// The remaining fields are only for DaemonSets and StatefulSets.
 
 	// Revision is the number that the ControllerRevision had in this rollout. A template that is applied again
@@ -82,6 +87,23 @@ type State struct {
 	// Rejection is why the API server has rejected the set's pods since RejectedSince.
 	Rejection     string      `json:"rejection,omitempty"`
 	RejectedSince metav1.Time `json:"rejectedSince,omitzero"`
+}
+
+// Failed reports whether the rollout was rolled back or has halted. The state may be nil.
+func (s *State) Failed() bool { return s != nil && (s.Phase == RolledBack || s.Phase == Halted) }
+
+// Proven reports whether the rollout made its revision the stable revision. The state may be nil.
+func (s *State) Proven() bool { return s != nil && s.Phase == Succeeded && !s.Partial }
+
+// Undivided is the weight of a revision without Traffic.
+const Undivided = -1
+
+// Weight returns the revision's share of the traffic. The state may be nil.
+func (s *State) Weight() int {
+	if s == nil || s.Traffic == nil {
+		return Undivided
+	}
+	return s.Traffic.Weight
 }
 
 // Traffic divides the requests of a Deployment's Services between the new revision and all others.
@@ -109,7 +131,7 @@ const (
 
 // Result is one check, with the numbers behind it.
 type Result struct {
-	// Check is "Readiness", "Restarts", "Errors", "Latency", "Query" or "Creation".
+	// Check is "Readiness", "Restarts", "Errors", "Latency", "Query", "Creation" or "Capacity".
 	Check   string  `json:"check"`
 	Outcome Outcome `json:"outcome"`
 	// New and Stable are the measurements of each side, such as "9 of 46 requests failed".

@@ -66,7 +66,7 @@ func (d *decision) roll(nodes []nodePods, b budget) {
 func (d *decision) rollInPlace(nodes []nodePods, b budget) {
 	// Old pods that are available, and those that are ready but within minReadySeconds.
 	var candidates, young []*corev1.Pod
-	left := b.unavailable
+	left := d.Rollout.MaxUnavailable(b.unavailable, b.desired)
 	for _, p := range nodes {
 		switch {
 		case p.old != nil && d.available(p.old):

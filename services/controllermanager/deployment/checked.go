@@ -3,28 +3,25 @@ package deployment
 import (
 	"cmp"
 	"slices"
-	"strconv"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	model "github.com/musterhq/muster/internal/model/rollout"
-	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
+	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 )
 
 // checked is the working state of Decide for a Deployment that has a rollout policy, or ReplicaSets with the state
 // of a checked rollout. See DESIGN.md.
 type checked struct {
 	*rollout
-	// policy is nil if the annotation was removed or is invalid.
-	policy *model.Policy
+	// The machine's Policy is nil if the annotation was removed or is invalid. Its State is that of latest, or nil.
+	phases.Machine
 	states map[*appsv1.ReplicaSet]*model.State
 	// latest has the highest revision. It differs from newSet only if the template changed during a pause.
 	latest *appsv1.ReplicaSet
-	// state is the state of latest, and stable is the set that it names. Both are nil without a checked rollout.
-	state  *model.State
+	// stable is the set that State names. It is nil without a checked rollout.
 	stable *appsv1.ReplicaSet
 	// held is why a set was kept larger than its target, or empty.
 	held string
@@ -39,10 +36,8 @@ func newChecked(r *rollout) *checked {
 	if policy == nil && !stalled(r.d) && !slices.ContainsFunc(r.all(), hasState) {
 		return nil
 	}
-	if policy != nil && !rolling(r.d) {
-		policy.Strategy = model.Rolling // Recreate never runs two revisions, so there is no traffic to divide.
-	}
-	c := &checked{rollout: r, policy: policy, states: map[*appsv1.ReplicaSet]*model.State{}}
+	c := &checked{rollout: r, states: map[*appsv1.ReplicaSet]*model.State{}}
+	c.Machine = phases.Machine{Policy: policy, Request: model.RequestOf(r.d), Now: r.now, Paused: r.d.Spec.Paused}
 	for _, rs := range r.all() {
 		if state := model.StateOf(rs); state != nil {
 			c.states[rs] = state
@@ -51,8 +46,26 @@ func newChecked(r *rollout) *checked {
 	if c.latest = r.newSet; len(r.old) > 0 && (r.newSet == nil || revision(r.newSet) <= maxRevision(r.old)) {
 		c.latest = slices.MaxFunc(r.old, func(a, b *appsv1.ReplicaSet) int { return cmp.Compare(revision(a), revision(b)) })
 	}
-	c.state = c.states[c.latest]
+	if c.latest != nil {
+		c.Name, c.State = c.latest.Name, c.states[c.latest]
+	}
+	if policy != nil {
+		c.resolveConflict()
+	}
 	return c
+}
+
+// resolveConflict handles a strategy that admission rejects, in a Deployment that was stored before an upgrade.
+func (c *checked) resolveConflict() {
+	conflict := c.Policy.Strategy.Conflict(c.d.Spec.Strategy)
+	begun := c.latest == c.newSet && c.State != nil && !c.State.Phase.Final() && c.State.Strategy == c.Policy.Strategy
+	if conflict == "" || begun && rolling(c.d) {
+		return
+	}
+	if c.d.Status.ObservedGeneration < c.d.Generation {
+		c.Event(corev1.EventTypeWarning, "RolloutStrategyIgnored", "Using the strategy rolling, because %s %s", c.Policy.Strategy, conflict)
+	}
+	c.Policy.Strategy = model.Rolling
 }
 
 func hasState(rs *appsv1.ReplicaSet) bool { return rs.Annotations[model.StateAnnotation] != "" }
@@ -73,8 +86,8 @@ func (c *checked) step() (handled bool, err error) {
 	c.forget()
 	c.clearConditions()
 	switch {
-	case c.state != nil && c.state.Phase != model.Succeeded:
-		c.stable = c.named(c.state.Stable)
+	case c.State != nil && c.State.Phase != model.Succeeded:
+		c.stable = c.named(c.State.Stable)
 		c.run()
 	case slices.ContainsFunc(c.all(), c.withdrawn):
 		// An ordinary rollout would count the withdrawn pods as available.
@@ -85,9 +98,10 @@ func (c *checked) step() (handled bool, err error) {
 	case !c.d.Spec.Paused && c.holdOfOthers() != "":
 		// An ordinary rollout, such as a return to the stable set, would replace the pods.
 		c.move(desired(c.d)+maxSurge(c.d), target{c.latest, desired(c.d)})
-		c.event(corev1.EventTypeWarning, verdict.ReasonHeld, "%s", verdict.Hold(c.holdOfOthers()))
+		c.Hold(c.holdOfOthers())
 		c.report()
 	default:
+		c.Hold("")
 		return false, nil
 	}
 	return true, nil
@@ -96,6 +110,9 @@ func (c *checked) step() (handled bool, err error) {
 // changeTemplate ends the rollout of the previous template, and begins the next. Without a stable set other than
 // the new set, or without pods to check, the next rollout is an ordinary one.
 func (c *checked) changeTemplate() error {
+	if c.tookOver() && c.State.Phase == model.Promoting {
+		c.Succeed("The revision was promoted before a newer template replaced it.")
+	}
 	stable := c.findStable()
 	c.supersede(stable)
 	if state := c.states[stable]; state != nil {
@@ -109,22 +126,37 @@ func (c *checked) changeTemplate() error {
 	} else {
 		c.keepRevision()
 	}
-	c.latest, c.state = c.newSet, c.states[c.newSet]
-	if c.policy != nil && stable != nil && stable != c.newSet && desired(c.d) > 0 {
-		c.begin(stable.Name)
+	c.latest, c.Name, c.State = c.newSet, c.newSet.Name, c.states[c.newSet]
+	if c.Policy != nil && stable != nil && stable != c.newSet && desired(c.d) > 0 {
+		others := map[string]*model.State{}
+		for rs, state := range c.states {
+			others[rs.Name] = state
+		}
+		c.Begin(stable.Name, others)
+		c.began()
 	} else {
 		c.dropState()
 	}
 	return nil
 }
 
+// tookOver reports whether the latest set was promoted and serves, although its rollout has not succeeded. The next
+// template must not hand the traffic back to the stable set, unless it is that set's template.
+func (c *checked) tookOver() bool {
+	s := c.State
+	if s == nil || c.Aborted() || c.newSet != nil && c.newSet.Name == s.Stable {
+		return false
+	}
+	return s.Weight() == 100 || s.Phase == model.Promoting && s.Strategy != model.BlueGreen && reliablyAvailable(c.latest) > 0
+}
+
 // findStable returns the set that the next rollout can roll back to, or nil.
 func (c *checked) findStable() *appsv1.ReplicaSet {
-	if c.state != nil {
-		if c.state.Phase == model.Succeeded {
+	if c.State != nil {
+		if c.State.Proven() || c.tookOver() {
 			return c.latest
 		}
-		if stable := c.named(c.state.Stable); stable != nil {
+		if stable := c.named(c.State.Stable); stable != nil {
 			return stable
 		}
 	}
@@ -150,96 +182,82 @@ func (c *checked) findStable() *appsv1.ReplicaSet {
 // set that must stay withdrawn gets a weight of 0.
 func (c *checked) supersede(stable *appsv1.ReplicaSet) {
 	switch {
-	case c.state == nil:
+	case c.State == nil:
 		return
-	case c.state.Phase == model.Succeeded:
+	case c.State.Proven() || c.tookOver():
 		for _, rs := range c.all() {
 			if c.withdrawn(rs) && !drained(rs) {
-				c.states[rs] = cmp.Or(c.states[rs], &model.State{Strategy: c.state.Strategy, Phase: model.Succeeded})
-				c.states[rs].Traffic, c.states[rs].Shifted = &model.Traffic{}, c.state.Shifted
+				c.states[rs] = cmp.Or(c.states[rs], &model.State{Strategy: c.State.Strategy, Phase: model.Succeeded})
+				c.states[rs].Traffic, c.states[rs].Shifted = &model.Traffic{}, c.State.Shifted
 			}
 		}
-		c.state.Traffic = nil
+		c.State.Traffic = nil
 		return
-	case !c.state.Phase.Final():
-		c.state.Message = "A newer template replaced this revision before its verdict."
-		c.event(corev1.EventTypeNormal, "RolloutSuperseded", "The template changed before the verdict on replica set %s", c.latest.Name)
+	case !c.State.Phase.Final():
+		c.State.Message = "A newer template replaced this revision before its verdict."
+		c.Event(corev1.EventTypeNormal, "RolloutSuperseded", "The template changed before the verdict on replica set %s", c.latest.Name)
 	}
-	if c.state.Phase != model.RolledBack {
-		c.enter(model.RolledBack)
+	if c.State.Phase != model.RolledBack {
+		c.Enter(model.RolledBack)
 	}
-	if c.state.Traffic != nil {
-		if c.steer(0); stable == nil || c.state.Traffic.Weight > 0 {
+	if c.State.Traffic != nil {
+		if c.steer(0); stable == nil || c.State.Traffic.Weight > 0 {
 			c.shift(nil) // Its pods are needed until others replace them.
 		}
 	}
 }
 
-// begin starts the next attempt of the latest set.
-func (c *checked) begin(stable string) {
-	previous := cmp.Or(c.state, &model.State{})
-	attempt := previous.Attempt
-	// The Deployment may still have a request for an attempt whose ReplicaSet or state is gone.
-	if rest, ok := strings.CutPrefix(model.RequestOf(c.d).Position, c.latest.Name+"/"); ok {
-		text, _, _ := strings.Cut(rest, "/")
-		if n, err := strconv.ParseInt(text, 10, 32); err == nil {
-			attempt = max(attempt, int(n))
-		}
-	}
-	c.state = &model.State{
-		Strategy: c.policy.Strategy, Stable: stable, Attempt: attempt + 1, Steps: len(c.policy.Steps),
-		Started: metav1.NewTime(c.now), Traffic: previous.Traffic, Shifted: previous.Shifted,
-	}
-	c.states[c.latest] = c.state
-	c.enter(model.Starting)
+// began follows the start of an attempt.
+func (c *checked) began() {
+	c.states[c.latest] = c.State
 	c.restartDeadline()
-	c.event(corev1.EventTypeNormal, "RolloutStarted", "Started attempt %d of the %s rollout of replica set %s; the stable replica set is %s",
-		c.state.Attempt, c.state.Strategy, c.latest.Name, stable)
 }
 
 // forget removes the state that no longer has a purpose.
 func (c *checked) forget() {
-	if c.state != nil && c.state.Phase != model.Succeeded {
+	if c.State != nil && c.State.Phase != model.Succeeded {
 		switch {
-		case c.policy == nil:
+		case c.Policy == nil:
 			c.abandon("the Deployment has no valid " + model.StrategyAnnotation + " annotation")
-		case c.named(c.state.Stable) == nil:
-			c.abandon("the stable replica set " + c.state.Stable + " no longer exists")
+		case c.named(c.State.Stable) == nil:
+			c.abandon("the stable replica set " + c.State.Stable + " no longer exists")
 		}
 	}
 	for rs, state := range c.states {
 		if state.Traffic != nil && state.Phase.Final() && c.losersDrained(rs, state) {
 			state.Traffic = nil
 		}
-		if c.policy == nil && state.Traffic == nil && rs != c.latest {
+		if c.Policy == nil && state.Traffic == nil && rs != c.latest {
 			delete(c.states, rs)
 		}
 	}
-	if c.policy == nil && c.state != nil && c.state.Phase == model.Succeeded && c.state.Traffic == nil {
+	if c.Policy == nil && c.State != nil && c.State.Phase == model.Succeeded && c.State.Traffic == nil {
 		c.dropState()
 	}
 }
 
 func (c *checked) abandon(cause string) {
-	c.event(corev1.EventTypeWarning, "RolloutUnchecked", "Rolling out replica set %s without checks, because %s", c.latest.Name, cause)
+	c.Event(corev1.EventTypeWarning, "RolloutUnchecked", "Rolling out replica set %s without checks, because %s", c.latest.Name, cause)
 	c.dropState()
 	c.restartDeadline()
 }
 
 func (c *checked) dropState() {
 	delete(c.states, c.latest)
-	c.state = nil
+	c.State = nil
 }
 
-// save writes the states to their sets.
+// save writes the states to their sets, and hands the machine's output to the plan.
 func (c *checked) save() {
 	for _, rs := range c.all() {
 		if state := c.states[rs]; state != nil {
-			metav1.SetMetaDataAnnotation(&rs.ObjectMeta, model.StateAnnotation, c.throttle(model.StateOf(rs), state).String())
+			metav1.SetMetaDataAnnotation(&rs.ObjectMeta, model.StateAnnotation, c.Throttle(model.StateOf(rs), state).String())
 		} else {
 			delete(rs.Annotations, model.StateAnnotation)
 		}
 	}
+	c.plan.Events = slices.Concat(c.Events, c.plan.Events)
+	c.requeue(c.Recheck)
 }
 
 func (r *rollout) named(name string) *appsv1.ReplicaSet {

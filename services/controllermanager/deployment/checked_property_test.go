@@ -8,6 +8,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"pgregory.net/rapid"
 
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -30,7 +31,11 @@ func TestCheckedRolloutsSurviveRandomHistories(t *testing.T) {
 				if strategy == rollout.Rolling {
 					h.images = h.images[:5] // It divides no traffic, so it sees no errors.
 				}
-				h.cluster = newCluster(t, rapid.Int32Range(1, 12).Draw(rt, "replicas"), fencepost(rt, "surge"), fencepost(rt, "unavailable"),
+				surge := fencepost(rt, "surge")
+				if strategy == rollout.BlueGreen && strings.HasPrefix(surge.String(), "0") {
+					surge = intstr.FromInt32(1) // Admission rejects 0.
+				}
+				h.cluster = newCluster(t, rapid.Int32Range(1, 12).Draw(rt, "replicas"), surge, fencepost(rt, "unavailable"),
 					append([]string{rollout.StrategyAnnotation, string(strategy), rollout.ReadyTimeoutAnnotation, "8s"}, options...)...)
 				h.fail = rt
 				h.image(rapid.SampledFrom(h.images[1:]).Draw(rt, "image"))
@@ -55,8 +60,9 @@ type history struct {
 	// stable is the last image that succeeded.
 	stable string
 	// last is the previous state of the newest set, and revision was its revision.
-	last     rollout.State
-	revision string
+	last      rollout.State
+	revision  string
+	lastImage string
 }
 
 func (h *history) act(rt *rapid.T, action string) {
@@ -95,13 +101,21 @@ func (h *history) track(rt *rapid.T) {
 	if revision == h.revision && (state.Attempt != h.last.Attempt || state.Step < h.last.Step || h.last.Phase.Final() && state.Phase != h.last.Phase) {
 		rt.Fatalf("the rollout of one template went from %s to %s", &h.last, state)
 	}
-	h.last, h.revision = *state, revision
+	// A promoted revision that serves becomes the stable revision when another template replaces it.
+	promoted := h.last.Phase == rollout.Promoting && (h.last.Strategy != rollout.BlueGreen || h.last.Weight() == 100)
+	if set := h.set(h.lastImage); revision != h.revision && promoted && set != nil && state.Stable == set.Name {
+		h.stable = h.lastImage
+	}
+	if revision != h.revision && h.last.Weight() == 100 && image != h.stable && h.stable != h.lastImage {
+		rt.Fatalf("the traffic returned from %s to %s: %s", h.lastImage, h.stable, h.cluster)
+	}
+	h.last, h.revision, h.lastImage = *state, revision, image
 	switch {
 	case state.Phase == rollout.RolledBack && strings.HasPrefix(image, "v"):
 		rt.Fatalf("a good image failed: %s", h.cluster)
 	case image == "erring" && state.Strategy == rollout.Canary && state.Step > 0:
 		rt.Fatalf("a canary with errors passed its first step: %s", h.cluster)
-	case state.Phase == rollout.Succeeded && !strings.HasPrefix(image, "v"):
+	case state.Phase == rollout.Succeeded && !strings.HasPrefix(image, "v") && !state.Returning:
 		rt.Fatalf("a bad image succeeded: %s", h.cluster)
 	case state.Phase == rollout.Succeeded:
 		h.stable = image
@@ -119,7 +133,7 @@ func (h *history) finish(rt *rapid.T) {
 		h.wait(1)
 		h.track(rt)
 		winner, outcome := image, "succeeds"
-		if !strings.HasPrefix(image, "v") {
+		if !strings.HasPrefix(image, "v") && image != h.stable {
 			winner, outcome = h.stable, "fails"
 		}
 		if asked, _ := h.sums(); asked == n && h.actual[h.set(winner).Name].available == n && h.state().Traffic == nil && h.kubectl() == outcome {

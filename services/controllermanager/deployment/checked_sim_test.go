@@ -11,13 +11,16 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/controllermanager/deployment"
 	"github.com/musterhq/muster/services/controllermanager/internal/backend"
+	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
 
@@ -33,6 +36,13 @@ type cluster struct {
 	withdrawnAt map[string]time.Time
 	events      []string
 	writes      int
+	// capacity is the number of pods that fit, or 0 for any number. The image "large" never fits.
+	capacity int32
+	budgets  []*policyv1.PodDisruptionBudget
+	// rejection keeps the image "unready" from having pods.
+	rejection []appsv1.ReplicaSetCondition
+	// outdated is the image whose configuration has changed.
+	outdated string
 }
 
 func newCluster(t testing.TB, replicas int32, surge, unavailable intstr.IntOrString, annotations ...string) *cluster {
@@ -78,8 +88,12 @@ func (c *cluster) state() *rollout.State {
 }
 
 func (c *cluster) observe() deployment.Observed {
-	o := deployment.Observed{Deployment: c.d.DeepCopy(), Sets: slices.Clone(c.sets)}
+	o := deployment.Observed{Deployment: c.d.DeepCopy(), Sets: slices.Clone(c.sets), Budgets: c.budgets}
 	for _, rs := range c.sets {
+		if c.rejection != nil && imageOf(rs) == "unready" {
+			rs.Status.Conditions = c.rejection
+			continue
+		}
 		for i := range c.actual[rs.Name].replicas {
 			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
 				Name: fmt.Sprint(rs.Name, "-", i), OwnerReferences: []metav1.OwnerReference{{UID: rs.UID, Controller: new(true)}},
@@ -87,8 +101,17 @@ func (c *cluster) observe() deployment.Observed {
 			switch {
 			case i < c.actual[rs.Name].available:
 				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+			case c.room(rs) == 0:
+				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse}}
 			case !strings.HasPrefix(imageOf(rs), "unready"):
 				pod.CreationTimestamp = metav1.NewTime(c.now)
+				fallthrough
+			default:
+				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
+			}
+			if imageOf(rs) == c.outdated {
+				pod.UID = "pod"
+				pod.Annotations = map[string]string{configrestart.StateAnnotation: configrestart.Outdated.Value(pod)}
 			}
 			if strings.HasPrefix(imageOf(rs), "crashing") {
 				pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "c", RestartCount: 2}}
@@ -97,6 +120,18 @@ func (c *cluster) observe() deployment.Observed {
 		}
 	}
 	return o
+}
+
+// room returns how many more pods of a set fit.
+func (c *cluster) room(rs *appsv1.ReplicaSet) int32 {
+	if imageOf(rs) == "large" {
+		return 0
+	}
+	room := cmp.Or(c.capacity, 1000)
+	for _, a := range c.actual {
+		room -= a.available
+	}
+	return room
 }
 
 // measure counts requests that grow with time, so that no two measurements are equal.
@@ -181,10 +216,7 @@ func (c *cluster) checkSizes(before []*appsv1.ReplicaSet, secured int32) {
 		c.fail.Fatalf("%d pods are available with traffic, after %d; the limit is %d: %s", now, secured, want-unavailable, c)
 	}
 	limit := want + surge
-	switch c.state().Strategy {
-	case rollout.Canary:
-		limit = max(limit, 2)
-	case rollout.BlueGreen:
+	if c.state().Strategy == rollout.BlueGreen {
 		limit += want
 	}
 	for _, was := range before {
@@ -207,7 +239,7 @@ func (c *cluster) checkSizes(before []*appsv1.ReplicaSet, secured int32) {
 }
 
 func (c *cluster) checkStatus() {
-	if c.ordinary() {
+	if c.ordinary() || phases.Blocked(c.state()) { // kubectl gives up at the progress deadline.
 		return
 	}
 	if !slices.ContainsFunc(c.sets, func(rs *appsv1.ReplicaSet) bool { return rs.Name == c.state().Stable }) {
@@ -239,7 +271,7 @@ func (c *cluster) kubectl() string {
 func (c *cluster) start(n int32) {
 	for _, rs := range c.sets {
 		if a := c.actual[rs.Name]; !strings.HasPrefix(imageOf(rs), "unready") {
-			a.available = min(a.replicas, a.available+n)
+			a.available = min(a.replicas, a.available+min(n, c.room(rs)))
 			c.actual[rs.Name] = a
 		}
 	}

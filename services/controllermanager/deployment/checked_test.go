@@ -33,6 +33,20 @@ func recreate(c *cluster) {
 	})
 }
 
+func (c *cluster) play(stages []stage) {
+	for i, s := range stages {
+		s.do(c)
+		left := s.seconds
+		for ; left > 50; left -= 20 { // Long waits take strides.
+			c.wait(2)
+			c.now = c.now.Add(18 * time.Second)
+		}
+		if c.wait(left); c.String() != s.want {
+			c.t.Fatalf("stage %d: %s, want %s\n%s", i, c, s.want, c.state())
+		}
+	}
+}
+
 func TestCheckedRollouts(t *testing.T) {
 	const key = rollout.StrategyAnnotation
 	canary := []string{key, "canary", rollout.StepsAnnotation, "10% manual, 50% 20s"}
@@ -105,17 +119,7 @@ func TestCheckedRollouts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, tc.replicas, intstr.FromString("25%"), intstr.FromString("25%"), tc.annotations...)
-			for i, s := range tc.stages {
-				s.do(c)
-				left := s.seconds
-				for ; left > 50; left -= 20 { // Long waits take strides.
-					c.wait(2)
-					c.now = c.now.Add(18 * time.Second)
-				}
-				if c.wait(left); c.String() != s.want {
-					t.Fatalf("stage %d: %s, want %s\n%s", i, c, s.want, c.state())
-				}
-			}
+			c.play(tc.stages)
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -36,6 +37,7 @@ type Controller struct {
 	deployments *informer.Informer[*appsv1.Deployment]
 	sets        lookup.ByOwner[*appsv1.ReplicaSet]
 	pods        lookup.ByOwner[*corev1.Pod]
+	budgets     lookup.ByNamespace[*policyv1.PodDisruptionBudget]
 	measurer    *verdict.Measurer
 	holds       volumes.Holds
 }
@@ -47,6 +49,7 @@ func New(client *sdk.Client, caches *controller.Caches, events Recorder) *Contro
 		deployments: controller.Cache[*appsv1.Deployment](caches),
 		sets:        lookup.Owners[*appsv1.ReplicaSet](caches),
 		pods:        lookup.Owners[*corev1.Pod](caches),
+		budgets:     lookup.Namespaces[*policyv1.PodDisruptionBudget](caches),
 		holds:       volumes.NewHolds(caches),
 	}
 }
@@ -68,6 +71,7 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.For(c.ofPod),
 		controller.Reads[*corev1.PersistentVolumeClaim](),
 		controller.Reads[*corev1.PersistentVolume](),
+		controller.Reads[*policyv1.PodDisruptionBudget](),
 	}
 }
 
@@ -120,7 +124,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 		// The watch event for this change triggers the next reconcile.
 		return controller.Result{}, ownership.Claim(ctx, c.client, d, kind, sets)
 	}
-	o := Observed{Deployment: d, Sets: sets.Owned, Now: now(), Hold: c.holds.Reason}
+	o := Observed{Deployment: d, Sets: sets.Owned, Budgets: c.budgets.In(d.Namespace), Now: now(), Hold: c.holds.Reason}
 	o.Measure = func(trial string, checks model.Checks) verdict.Measurement {
 		return c.measurer.Measure(d.Namespace, trial, checks)
 	}

@@ -10,10 +10,12 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	model "github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
 
@@ -26,6 +28,8 @@ type Observed struct {
 	Sets []*appsv1.ReplicaSet
 	// Pods are the sets' pods, including terminated ones.
 	Pods []*corev1.Pod
+	// Budgets are the PodDisruptionBudgets of the namespace.
+	Budgets []*policyv1.PodDisruptionBudget
 	// Now is the current time, for evaluating and stamping conditions.
 	Now time.Time
 	// Measure returns the latest measurement of a checked rollout. It is called only during a rollout that divides
@@ -36,7 +40,7 @@ type Observed struct {
 }
 
 // Event is an event to record on the deployment.
-type Event struct{ Type, Reason, Message string }
+type Event = phases.Event
 
 // Plan lists the changes to apply in one transaction.
 type Plan struct {
@@ -61,12 +65,13 @@ type Plan struct {
 // rollout is the working state of Decide. It modifies copies of the observed objects, and the differences
 // become the plan.
 type rollout struct {
-	d      *appsv1.Deployment
-	now    time.Time
-	newSet *appsv1.ReplicaSet
-	old    []*appsv1.ReplicaSet
-	pods   []*corev1.Pod
-	plan   Plan
+	d       *appsv1.Deployment
+	now     time.Time
+	newSet  *appsv1.ReplicaSet
+	old     []*appsv1.ReplicaSet
+	pods    []*corev1.Pod
+	budgets []*policyv1.PodDisruptionBudget
+	plan    Plan
 
 	measure func(trial string, checks model.Checks) verdict.Measurement
 	hold    func([]*corev1.Pod) string
@@ -78,7 +83,7 @@ type rollout struct {
 
 // Decide returns the next step of the deployment.
 func Decide(o Observed) (Plan, error) {
-	r := &rollout{d: o.Deployment.DeepCopy(), now: o.Now, pods: o.Pods, measure: o.Measure, hold: o.Hold}
+	r := &rollout{d: o.Deployment.DeepCopy(), now: o.Now, pods: o.Pods, budgets: o.Budgets, measure: o.Measure, hold: o.Hold}
 	for _, rs := range o.Sets {
 		r.old = append(r.old, rs.DeepCopy())
 	}
@@ -159,6 +164,13 @@ func (r *rollout) all() []*appsv1.ReplicaSet {
 
 func (r *rollout) event(kind, reason, format string, args ...any) {
 	r.plan.Events = append(r.plan.Events, Event{Type: kind, Reason: reason, Message: fmt.Sprintf(format, args...)})
+}
+
+// requeue requests a reconcile after a positive delay, unless one is due sooner.
+func (r *rollout) requeue(after time.Duration) {
+	if after > 0 && (r.plan.RequeueAfter == 0 || after < r.plan.RequeueAfter) {
+		r.plan.RequeueAfter = after
+	}
 }
 
 // resize scales the set and records an event.

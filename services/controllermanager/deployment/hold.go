@@ -2,10 +2,6 @@ package deployment
 
 import (
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
-
-	model "github.com/musterhq/muster/internal/model/rollout"
-	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
 
 // shrink resizes a set, and reports whether its size changed. A set whose pods hold a deleted PVC shrinks only as far
@@ -21,7 +17,7 @@ func (c *checked) shrink(rs *appsv1.ReplicaSet, to int32) bool {
 
 // holdOfOthers returns why the pods of a set other than the latest must stay, or "".
 func (c *checked) holdOfOthers() (reason string) {
-	if c.hold == nil || c.policy == nil {
+	if c.hold == nil || c.Policy == nil {
 		return ""
 	}
 	for _, rs := range active(c.all()) {
@@ -30,12 +26,4 @@ func (c *checked) holdOfOthers() (reason string) {
 		}
 	}
 	return reason
-}
-
-// explainHold says why pods are kept.
-func (c *checked) explainHold() {
-	verdict.SetHold(c.state, c.held)
-	if last := model.StateOf(c.latest); c.held != "" && (last == nil || last.Message != c.state.Message) {
-		c.event(corev1.EventTypeWarning, verdict.ReasonHeld, "%s", verdict.Hold(c.held))
-	}
 }

@@ -2,11 +2,18 @@ package deployment
 
 import (
 	"slices"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/configrestart"
 	model "github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 )
+
+// budgetInterval is how often a rollout that lacks capacity reads the PodDisruptionBudgets again.
+const budgetInterval = 10 * time.Second
 
 // target is the size that a set moves towards.
 type target struct {
@@ -20,38 +27,69 @@ func (c *checked) percent(p int) int32 { return int32((int64(desired(c.d))*int64
 func (c *checked) minAvailable() int32 { return desired(c.d) - maxUnavailable(c.d) }
 
 // frozen reports whether the rollout stays where it is.
-func (c *checked) frozen() bool { return c.state.Phase == model.Halted || c.d.Spec.Paused }
+func (c *checked) frozen() bool { return c.State.Phase == model.Halted || c.d.Spec.Paused }
 
-// limit is the most replicas that all sets may have together. A canary needs a pod on each side. Blue-green needs
-// both sides in full, and a spare pod to replace those of a superseded revision.
-func (c *checked) limit() int32 {
-	limit := desired(c.d) + maxSurge(c.d)
-	switch c.state.Strategy {
-	case model.Canary:
-		return max(limit, 2)
-	case model.BlueGreen:
-		return limit + desired(c.d)
+// spare is maxUnavailable, within what the PodDisruptionBudgets allow. A rollback is exempt from the budgets.
+func (c *checked) spare() int32 {
+	if c.State.Failed() {
+		return maxUnavailable(c.d)
 	}
-	return limit
+	return min(maxUnavailable(c.d), int32(phases.Tolerated(c.budgets, c.latest.Spec.Template.Labels, int(desired(c.d)))))
+}
+
+// surge is maxSurge, or 0 if there is no capacity for it and the rollout can proceed without it.
+func (c *checked) surge() int32 {
+	if c.State != nil && c.State.NoSurge && !c.State.Phase.Final() && c.spare() > 0 {
+		return 0
+	}
+	return maxSurge(c.d)
+}
+
+// floor is the number of available pods that shrinking a set must leave.
+func (c *checked) floor() int32 {
+	switch {
+	case c.surge() == 0:
+		return desired(c.d) - max(1, c.spare())
+	case c.irreplaceable():
+		return desired(c.d)
+	}
+	return desired(c.d) - c.spare()
+}
+
+// irreplaceable reports whether stable pods run with a configuration that has changed since. A rollback could not
+// recreate these pods.
+func (c *checked) irreplaceable() bool {
+	return c.stable != nil && !c.State.Phase.Final() && slices.ContainsFunc(c.podsOf(c.stable), func(pod *corev1.Pod) bool {
+		return configrestart.StateOf(pod) != configrestart.Current
+	})
+}
+
+// limit is the most replicas that all sets may have together. Blue-green needs both sides in full, and a spare pod to
+// replace those of a superseded revision.
+func (c *checked) limit() int32 {
+	if c.State.Strategy == model.BlueGreen {
+		return 2*desired(c.d) + maxSurge(c.d)
+	}
+	return desired(c.d) + c.surge()
 }
 
 // newTarget is the size of the new set in the current step. It leaves room for a part of the stable set, because
 // kubectl and Argo CD report success as soon as only new pods exist.
 func (c *checked) newTarget() int32 {
 	switch {
-	case c.state.Strategy == model.BlueGreen || desired(c.d) == 0 || !rolling(c.d):
+	case c.State.Strategy == model.BlueGreen || desired(c.d) == 0 || !rolling(c.d):
 		return desired(c.d)
-	case c.state.Strategy == model.Rolling:
+	case c.State.Strategy == model.Rolling:
 		return max(1, min(desired(c.d), c.limit()-1))
 	}
-	return min(c.percent(c.stepWeight()), c.limit()-c.percent(1))
+	return max(1, min(c.percent(c.stepWeight()), c.limit()-c.percent(1)))
 }
 
 func (c *checked) stepWeight() int {
-	if c.state.Step >= c.state.Steps || c.state.Step >= len(c.policy.Steps) {
+	if c.State.Step >= c.State.Steps || c.State.Step >= len(c.Policy.Steps) {
 		return 100
 	}
-	return max(1, c.policy.Steps[c.state.Step].Weight)
+	return max(1, c.Policy.Steps[c.State.Step].Weight)
 }
 
 // targets returns the sizes for the current phase. The first set has priority when there is little room.
@@ -59,22 +97,25 @@ func (c *checked) targets() []target {
 	want, n := desired(c.d), c.newTarget()
 	var stable int32
 	switch {
-	case c.state.Phase == model.RolledBack:
+	case c.State.Phase == model.RolledBack:
 		return []target{{c.stable, want}}
-	case c.state.Phase == model.Succeeded || want == 0 || !rolling(c.d):
+	case c.State.Phase == model.Succeeded || want == 0 || !rolling(c.d):
 		return []target{{c.latest, want}}
-	case c.state.Strategy == model.BlueGreen:
-		if stable = want; c.frozen() && c.weight() != 100 {
+	case c.State.Strategy == model.BlueGreen:
+		if stable = want; c.frozen() && c.State.Weight() != 100 {
 			n = min(size(c.latest), want)
 		}
 	case c.frozen():
 		n, stable = c.frozenSizes()
-	case c.state.Strategy == model.Rolling:
+	case c.State.Strategy == model.Rolling:
 		stable = min(1, c.limit()-n)
 	default:
 		stable = min(c.percent(max(1, 100-c.stepWeight())), c.limit()-n)
 		if c.limit() > want {
 			stable = max(stable, want-reliablyAvailable(c.latest)) // With room to surge, a canary costs no capacity.
+		}
+		if c.irreplaceable() {
+			stable = max(stable, min(size(c.stable), want, c.limit()-n))
 		}
 	}
 	return []target{{c.latest, n}, {c.stable, stable}}
@@ -129,9 +170,9 @@ func (c *checked) needed(rs *appsv1.ReplicaSet) int32 {
 		return 0
 	}
 	if rs == c.stable {
-		return c.minAvailable() - others // Its unavailable pods may recover, and a rollback needs them.
+		return c.floor() - others // Its unavailable pods may recover, and a rollback needs them.
 	}
-	return min(c.minAvailable()-others, reliablyAvailable(rs))
+	return min(c.floor()-others, reliablyAvailable(rs))
 }
 
 // othersAvailable counts the available pods that receive traffic, apart from those of one set.

@@ -17,51 +17,39 @@ import (
 // Proxies learn of the change in that time, and requests in flight end.
 const settleTime = 5 * time.Second
 
-// undivided is the weight of a set without Traffic.
-const undivided = -1
-
-func weightOf(s *model.State) int {
-	if s == nil || s.Traffic == nil {
-		return undivided
-	}
-	return s.Traffic.Weight
-}
-
-func (c *checked) weight() int { return weightOf(c.state) }
-
 // withdrawn reports whether the set's pods are withdrawn from Services, as the EndpointSlice controller decides it.
 func (c *checked) withdrawn(rs *appsv1.ReplicaSet) bool {
-	return weightOf(c.states[rs]) == 0 || rs != c.latest && c.weight() == 100
+	return c.states[rs].Weight() == 0 || rs != c.latest && c.State.Weight() == 100
 }
 
 // trial names the period in which proxies count requests. The revision tells apart two sets of the same name.
 func (c *checked) trial() string {
-	if c.state.Strategy == model.Rolling || c.state.Phase.Final() {
+	if c.State.Strategy == model.Rolling || c.State.Phase.Final() {
 		return ""
 	}
-	return fmt.Sprintf("%s.%d.%d.%d", c.d.UID, revision(c.latest), c.state.Attempt, c.state.Step)
+	return fmt.Sprintf("%s.%d.%d.%d", c.d.UID, revision(c.latest), c.State.Attempt, c.State.Step)
 }
 
 // divide sets the new set's share of the traffic.
 func (c *checked) divide() {
-	s := c.state
+	s := c.State
 	switch {
 	case s.Phase == model.Succeeded && s.Strategy == model.BlueGreen:
 		c.steer(100)
-	case s.Phase == model.Succeeded || s.Strategy == model.Rolling || failed(s) && s.Traffic == nil:
+	case s.Phase == model.Succeeded || s.Strategy == model.Rolling || s.Failed() && s.Traffic == nil:
 		c.shift(nil)
 	case s.Phase == model.RolledBack:
 		c.steer(0)
 	case s.Strategy == model.Canary && c.frozen():
-		c.steer(min(c.weight(), share(size(c.latest), desired(c.d))))
+		c.steer(min(c.State.Weight(), share(size(c.latest), desired(c.d))))
 	case c.frozen():
-		c.steer(c.weight())
+		c.steer(c.State.Weight())
 	case s.Strategy == model.Canary:
 		c.steer(c.canaryWeight())
-	case s.Phase == model.Promoting && (c.weight() == 100 || c.hasPods() && current(c.latest)):
-		if c.weight() != 100 {
-			c.event(corev1.EventTypeNormal, "RolloutSwitched", "Switched the traffic to replica set %s; %s keeps running for %v",
-				c.latest.Name, s.Stable, c.policy.SwitchBack)
+	case s.Phase == model.Promoting && (c.State.Weight() == 100 || c.hasPods() && current(c.latest)):
+		if c.State.Weight() != 100 {
+			c.Event(corev1.EventTypeNormal, "RolloutSwitched", "Switched the traffic to replica set %s; %s keeps running for %v",
+				c.latest.Name, s.Stable, c.Policy.SwitchBack)
 		}
 		c.steer(100)
 	default:
@@ -72,10 +60,10 @@ func (c *checked) divide() {
 // canaryWeight is the step's weight, unless the available pods are too few for it.
 func (c *checked) canaryWeight() int {
 	available := reliablyAvailable(c.latest)
-	if c.state.Phase == model.Promoting {
+	if c.State.Phase == model.Promoting || c.limit() < 2 {
 		return share(available, available+c.othersAvailable(c.latest))
 	}
-	weight := c.policy.Steps[c.state.Step].Weight
+	weight := c.Policy.Steps[c.State.Step].Weight
 	if c.hasPods() {
 		return weight
 	}
@@ -90,21 +78,21 @@ func share(part, whole int32) int {
 // steer sets the weight. It withdraws the new set only once the other sets have enough available pods. Until
 // then, the new set keeps the share that they cannot take.
 func (c *checked) steer(weight int) {
-	if was := c.weight(); weight == 0 && was != 0 && reliablyAvailable(c.latest) > 0 {
+	if was := c.State.Weight(); weight == 0 && was != 0 && reliablyAvailable(c.latest) > 0 {
 		missing := c.minAvailable()
 		for _, rs := range c.all() {
-			if rs != c.latest && weightOf(c.states[rs]) != 0 && current(rs) {
+			if rs != c.latest && c.states[rs].Weight() != 0 && current(rs) {
 				missing -= reliablyAvailable(rs)
 			}
 		}
 		if missing > 0 {
-			if weight = share(missing, c.minAvailable()); was != undivided {
+			if weight = share(missing, c.minAvailable()); was != model.Undivided {
 				weight = min(weight, was)
 			}
 		}
 	}
 	traffic := &model.Traffic{Weight: weight, Trial: c.trial()}
-	if c.policy != nil && c.state.Phase != model.RolledBack && c.state.Phase != model.Succeeded {
+	if c.Policy != nil && c.State.Phase != model.RolledBack && c.State.Phase != model.Succeeded {
 		traffic.Preview = c.preview()
 	}
 	c.shift(traffic)
@@ -113,8 +101,8 @@ func (c *checked) steer(weight int) {
 // preview returns the policy's preview. Blue-green defaults to a header that a stranger cannot guess, because previews
 // show an unreleased version and count for its verdict. It uses the Deployment's UID, because a planned set has none.
 func (c *checked) preview() model.Preview {
-	if c.state.Strategy != model.BlueGreen || c.policy.Preview != (model.Preview{}) {
-		return c.policy.Preview
+	if c.State.Strategy != model.BlueGreen || c.Policy.Preview != (model.Preview{}) {
+		return c.Policy.Preview
 	}
 	sum := sha256.Sum256([]byte(string(c.d.UID) + "/" + c.latest.Name))
 	return model.Preview{Header: fmt.Sprintf("Muster-Preview=%x", sum[:10])}
@@ -122,11 +110,11 @@ func (c *checked) preview() model.Preview {
 
 // shift replaces the Traffic, and records when that withdraws a side or returns it.
 func (c *checked) shift(traffic *model.Traffic) {
-	was := c.weight()
-	c.state.Traffic = traffic
-	is := c.weight()
+	was := c.State.Weight()
+	c.State.Traffic = traffic
+	is := c.State.Weight()
 	if (was == 100) != (is == 100) || (was == 0) != (is == 0) && c.latest.Status.ReadyReplicas > 0 {
-		c.state.Shifted = metav1.NewTime(c.now)
+		c.State.Shifted = metav1.NewTime(c.now)
 	}
 }
 
@@ -138,7 +126,7 @@ func (c *checked) settled() bool {
 			last = state.Shifted.Time
 		}
 	}
-	return last.IsZero() || c.passed(last.Add(settleTime))
+	return last.IsZero() || c.Passed(last.Add(settleTime))
 }
 
 // losersDrained reports whether the side that a finished rollout withdrew has no pods left.

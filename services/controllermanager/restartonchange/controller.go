@@ -14,6 +14,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -39,6 +40,7 @@ type Controller struct {
 	statefulSets *informer.Informer[*appsv1.StatefulSet]
 	replicaSets  lookup.ByOwner[*appsv1.ReplicaSet]
 	pods         lookup.ByOwner[*corev1.Pod]
+	budgets      lookup.ByNamespace[*policyv1.PodDisruptionBudget]
 	tracker      *tracker
 	holds        volumes.Holds
 }
@@ -49,6 +51,7 @@ func New(client *sdk.Client, caches *controller.Caches, events podcontrol.Record
 		client: client, events: events, tracker: &tracker{client: client}, holds: volumes.NewHolds(caches),
 		deployments: controller.Cache[*appsv1.Deployment](caches), daemonSets: controller.Cache[*appsv1.DaemonSet](caches),
 		statefulSets: controller.Cache[*appsv1.StatefulSet](caches),
+		budgets:      lookup.Namespaces[*policyv1.PodDisruptionBudget](caches),
 		replicaSets:  lookup.Owners[*appsv1.ReplicaSet](caches), pods: lookup.Owners[*corev1.Pod](caches),
 	}
 }
@@ -67,6 +70,7 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.For(func(pod *corev1.Pod) []controller.Request { return c.ownerOf(pod) }),
 		controller.Reads[*corev1.PersistentVolumeClaim](),
 		controller.Reads[*corev1.PersistentVolume](),
+		controller.Reads[*policyv1.PodDisruptionBudget](),
 	}
 }
 

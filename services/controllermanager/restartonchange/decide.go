@@ -1,7 +1,6 @@
 package restartonchange
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -92,6 +91,8 @@ func decide(w *workload, r *record, now time.Time) plan {
 		p.done = true
 	case len(c.outdated) > 0 && w.hold != "":
 		p.waiting = w.hold
+	case len(c.outdated) > 0 && r.suspect(w.failed):
+		p.stalled = "a rollout failed after the change, so the remaining pods keep the previous configuration"
 	case w.recreate && !w.rolling && !w.busy:
 		p.mark, p.state = slices.DeleteFunc(slices.Clone(c.outdated), func(pod *corev1.Pod) bool {
 			return configrestart.StateOf(pod) == configrestart.Recreate
@@ -101,7 +102,7 @@ func decide(w *workload, r *record, now time.Time) plan {
 			c.replaceAvailable(w, &p)
 		}
 	}
-	if !p.done && !p.acts() && p.waiting == "" {
+	if !p.done && !p.acts() && p.waiting == "" && p.stalled == "" {
 		c.explain(w, &p, r.Last, now)
 	}
 	return p
@@ -144,7 +145,8 @@ func (c *census) replaceAvailable(w *workload, p *plan) {
 	case len(c.surging) == 0:
 		p.delete = first(c.serving, w.unavailable-lacking)
 		rest = c.serving[len(p.delete):]
-	case pending >= len(c.surging): // No replacement has started. They may need the ports or capacity of these pods.
+	case pending >= len(c.surging), w.rejected && len(c.starting) == pending && c.active <= w.desired:
+		// No replacement has started. They may need the ports, capacity or quota of these pods.
 		p.delete = first(c.surging, w.unavailable-lacking)
 	}
 	p.mark, p.state = first(rest, w.surge-max(len(c.surging), c.active-w.desired)), configrestart.Surge
@@ -182,13 +184,11 @@ func (c *census) explain(w *workload, p *plan, changed, now time.Time) {
 }
 
 // failure returns the reason for which one of the pod's containers keeps failing, or "".
-func failure(pod *corev1.Pod) (reason string) {
-	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		if w := s.State.Waiting; w != nil && (w.Reason == "CrashLoopBackOff" || w.Reason == "CreateContainerConfigError") {
-			reason = cmp.Or(reason, w.Reason)
-		}
+func failure(pod *corev1.Pod) string {
+	if f := podstate.FailureOf(pod); f.Persistent() && f.Cause != podstate.ImagePull && f.Cause != podstate.Other {
+		return f.Reason
 	}
-	return reason
+	return ""
 }
 
 func first(pods []*corev1.Pod, n int) []*corev1.Pod { return pods[:max(0, min(n, len(pods)))] }

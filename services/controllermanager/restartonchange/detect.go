@@ -23,7 +23,7 @@ const absent = "absent"
 // detect marks the pods whose configuration differs from the record, and updates the record in memory.
 func (c *Controller) detect(ctx context.Context, w *workload, s *session, now time.Time) error {
 	selection, wanted, needed := w.selection(), map[configrestart.Source][]use{}, map[string]bool{}
-	specs := []*corev1.PodSpec{w.template}
+	specs := []*corev1.PodSpec{&w.template.Spec}
 	for _, pod := range w.pods {
 		specs = append(specs, &pod.Spec)
 	}

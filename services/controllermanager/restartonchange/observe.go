@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
+	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 )
 
 // cached returns the workload from the caches, or nil.
@@ -75,9 +76,11 @@ func (c *Controller) fresh(ctx context.Context, cached *workload) (*workload, er
 	return w, nil
 }
 
-// complete gives the workload its pods, and holds the restart if it could cost the data of a deleted PVC.
+// complete gives the workload its pods and disruption budgets, and holds the restart if it could cost the data of a deleted PVC.
 func (c *Controller) complete(w *workload, pods []*corev1.Pod) {
 	w.setPods(pods)
+	tolerated := phases.Tolerated(c.budgets.In(w.GetNamespace()), w.template.Labels, w.desired)
+	w.unavailable = min(w.unavailable, max(tolerated, 1-w.surge))
 	w.hold = cmp.Or(c.holds.Reason(w.pods), w.hold)
 }
 

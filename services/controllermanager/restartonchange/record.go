@@ -34,6 +34,8 @@ type record struct {
 	Causes []string `json:"causes,omitempty"`
 	// Began is the time of the first of those changes.
 	Began time.Time `json:"began,omitzero"`
+	// Corrected is when one of the Causes last changed again.
+	Corrected time.Time `json:"corrected,omitzero"`
 	// First and Last are the times of the latest series of changes.
 	First time.Time `json:"first,omitzero"`
 	Last  time.Time `json:"last,omitzero"`
@@ -43,13 +45,21 @@ func (r *record) changed(source string, now time.Time) {
 	if len(r.Causes) == 0 {
 		r.Began = now
 	}
-	if !slices.Contains(r.Causes, source) {
+	if slices.Contains(r.Causes, source) {
+		r.Corrected = now
+	} else {
 		r.Causes = append(r.Causes, source)
 	}
 	if now.Sub(r.Last) > quietPeriod {
 		r.First = now
 	}
 	r.Last = now
+}
+
+// suspect reports whether the changes preceded the failure of a rollout, and none was corrected since. The time of the
+// failure is in whole seconds, and is zero without a failure.
+func (r *record) suspect(failed time.Time) bool {
+	return !failed.IsZero() && r.Began.Before(failed.Add(time.Second)) && r.Corrected.Before(failed)
 }
 
 // delay returns how long the restart waits for more changes.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -15,8 +16,10 @@ import (
 
 	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/deployment"
+	"github.com/musterhq/muster/services/controllermanager/internal/setrollout"
 )
 
 const (
@@ -32,7 +35,7 @@ type workload struct {
 	sdk.Object
 	kind     string
 	selector *metav1.LabelSelector
-	template *corev1.PodSpec
+	template *corev1.PodTemplateSpec
 	// owners are the objects that control the workload's pods.
 	owners []types.UID
 	// pods are in the order of replacement.
@@ -49,6 +52,19 @@ type workload struct {
 	// rolling is true while there are several revisions, and busy while the workload's controller is about to act.
 	// That controller then uses the availability limits.
 	rolling, busy bool
+	// rejected is true while a ReplicaSet cannot create pods, as under a quota.
+	rejected bool
+	// failed is when the checked rollout of the template failed, or zero.
+	failed time.Time
+}
+
+// follow reads the state of a checked rollout from one of the workload's conditions.
+func (w *workload) follow(kind, reason string, since metav1.Time) {
+	if state := (&rollout.State{Phase: rollout.Phase(strings.TrimPrefix(reason, "Rollout"))}); !state.Failed() {
+		w.rolling = w.rolling || setrollout.Unsettled(kind, reason)
+	} else if kind == "Stalled" {
+		w.failed = since.Time
+	}
 }
 
 func (w *workload) selection() configrestart.Selection {
@@ -58,7 +74,7 @@ func (w *workload) selection() configrestart.Selection {
 
 func ofDeployment(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) *workload {
 	w := &workload{
-		Object: d, kind: kindDeployment, selector: d.Spec.Selector, template: &d.Spec.Template.Spec,
+		Object: d, kind: kindDeployment, selector: d.Spec.Selector, template: &d.Spec.Template,
 		desired: int(ptr.Deref(d.Spec.Replicas, 1)), minReadySeconds: d.Spec.MinReadySeconds,
 		recreate: d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType, busy: d.Status.ObservedGeneration < d.Generation,
 	}
@@ -67,6 +83,10 @@ func ofDeployment(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) *workload {
 	w.surge, w.unavailable = int(surge), int(unavailable)
 	if d.Spec.Paused {
 		w.hold = "the Deployment is paused"
+	}
+	for _, c := range d.Status.Conditions {
+		w.follow(string(c.Type), c.Reason, c.LastTransitionTime)
+		w.rejected = w.rejected || c.Type == appsv1.DeploymentReplicaFailure
 	}
 	active := 0
 	for _, rs := range sets {
@@ -85,7 +105,7 @@ func ofDeployment(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) *workload {
 
 func ofDaemonSet(set *appsv1.DaemonSet) *workload {
 	w := &workload{
-		Object: set, kind: kindDaemonSet, selector: set.Spec.Selector, template: &set.Spec.Template.Spec, owners: []types.UID{set.UID},
+		Object: set, kind: kindDaemonSet, selector: set.Spec.Selector, template: &set.Spec.Template, owners: []types.UID{set.UID},
 		desired: int(set.Status.DesiredNumberScheduled), minReadySeconds: set.Spec.MinReadySeconds,
 		busy: set.Status.ObservedGeneration < set.Generation,
 	}
@@ -96,12 +116,15 @@ func ofDaemonSet(set *appsv1.DaemonSet) *workload {
 	if set.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
 		w.hold = holdOnDelete
 	}
+	for _, c := range set.Status.Conditions {
+		w.follow(string(c.Type), c.Reason, c.LastTransitionTime)
+	}
 	return w
 }
 
 func ofStatefulSet(set *appsv1.StatefulSet) *workload {
 	w := &workload{
-		Object: set, kind: kindStatefulSet, selector: set.Spec.Selector, template: &set.Spec.Template.Spec, owners: []types.UID{set.UID},
+		Object: set, kind: kindStatefulSet, selector: set.Spec.Selector, template: &set.Spec.Template, owners: []types.UID{set.UID},
 		desired: int(ptr.Deref(set.Spec.Replicas, 1)), minReadySeconds: set.Spec.MinReadySeconds,
 		ordered: set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement, busy: set.Status.ObservedGeneration < set.Generation,
 	}
@@ -111,6 +134,9 @@ func ofStatefulSet(set *appsv1.StatefulSet) *workload {
 	w.partition = int(ptr.Deref(limits.Partition, 0))
 	if set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType {
 		w.hold = holdOnDelete
+	}
+	for _, c := range set.Status.Conditions {
+		w.follow(string(c.Type), c.Reason, c.LastTransitionTime)
 	}
 	return w
 }
@@ -133,7 +159,7 @@ func (w *workload) setPods(pods []*corev1.Pod) {
 			revisions[pod.Labels[appsv1.ControllerRevisionHashLabelKey]] = true
 		}
 	}
-	w.rolling = len(revisions) > 1
+	w.rolling = w.rolling || len(revisions) > 1
 	w.busy = w.busy || w.kind == kindStatefulSet && len(w.pods) > w.desired
 }
 

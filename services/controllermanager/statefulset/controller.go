@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,7 +24,6 @@ import (
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 	"github.com/musterhq/muster/services/controllermanager/internal/setrollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
-	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
 
 // The exponential backoff for replacing an ordinal's terminated pods. Kubernetes has none.
@@ -57,7 +57,7 @@ func New(client *sdk.Client, caches *controller.Caches, events podcontrol.Record
 		pods:    pods,
 		history: history.NewManager(client, caches),
 		control: podcontrol.New(client, pods, events),
-		checks:  setrollout.Manager{Kind: kind.Kind, Client: client, Events: events, Hold: volumes.NewHolds(caches).Reason},
+		checks:  setrollout.NewManager(kind.Kind, client, caches, events),
 		ended:   flowcontrol.NewBackOff(minBackoff, maxBackoff),
 	}
 	c.control.EventMessage = eventMessage
@@ -82,6 +82,7 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.For(ownership.OwnersOf[*appsv1.ControllerRevision](kind.GroupKind(), c.sets.List, selectorOf)),
 		controller.For(c.ofClaim),
 		controller.Reads[*corev1.PersistentVolume](),
+		controller.Reads[*policyv1.PodDisruptionBudget](),
 	}
 }
 

@@ -44,7 +44,8 @@ func rolls(set *appsv1.StatefulSet) bool {
 
 // roll deletes old pods within maxUnavailable, highest ordinal first. Later reconciles recreate them.
 func (d *decision) roll(l limits) {
-	left := l.unavailable - (d.end - d.first)
+	replicas := d.end - d.first
+	left := d.Rollout.MaxUnavailable(l.unavailable, replicas) - replicas
 	var old []*corev1.Pod
 	for ordinal, pod := range d.members {
 		if slices.Contains(d.plan.Delete, pod) {
@@ -113,21 +114,11 @@ func (d *decision) holdsClaim(pod *corev1.Pod) bool {
 	})
 }
 
-// starting lists the waiting reasons of a container that is starting normally.
-var starting = []string{"", "ContainerCreating", "PodInitializing"}
-
 // cannotStart reports that no container of the pod has ever run, because the pod is unschedulable
 // or a container cannot be created.
 func cannotStart(pod *corev1.Pod) bool {
 	if c := podstate.Condition(pod, corev1.PodScheduled); c != nil && c.Status == corev1.ConditionFalse {
 		return true
 	}
-	failing := false
-	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		if c.State.Waiting == nil || c.ContainerID != "" || c.RestartCount > 0 || c.LastTerminationState.Terminated != nil {
-			return false
-		}
-		failing = failing || !slices.Contains(starting, c.State.Waiting.Reason)
-	}
-	return failing
+	return !podstate.EverRan(pod) && podstate.FailureOf(pod).Persistent()
 }

@@ -30,6 +30,9 @@ func checkAnnotations(r *Request) error {
 	if isGenerated(r.Object) {
 		return nil
 	}
+	if d, ok := r.Object.(*appsv1.Deployment); ok && r.Subresource == "" && r.Warn != nil && replacesOnlyPod(d) {
+		r.Warn(onlyPodWarning)
+	}
 	errs := annotationErrors(r.Kind, r.Object)
 	if len(errs) > 0 && r.Old != nil {
 		known := sets.New[string]()
@@ -42,6 +45,15 @@ func checkAnnotations(r *Request) error {
 		return nil
 	}
 	return apierrors.NewInvalid(r.Kind.GVK.GroupKind(), r.named(), errs[:min(len(errs), maxAnnotationErrors)])
+}
+
+const onlyPodWarning = "with 1 replica and maxSurge 0, a canary replaces the only pod and gets all requests: " +
+	"raise maxSurge to run both revisions"
+
+// replacesOnlyPod is no reason for a rejection, because an autoscaler may own the number of replicas.
+func replacesOnlyPod(d *appsv1.Deployment) bool {
+	canary := d.Annotations[rollout.StrategyAnnotation] == string(rollout.Canary)
+	return canary && rollout.ForbidsSurge(d.Spec.Strategy) && (d.Spec.Replicas == nil || *d.Spec.Replicas == 1)
 }
 
 // isGenerated reports whether a controller creates the object from a stored template. Rejecting the object would stop
@@ -125,9 +137,10 @@ func rolloutErrors(kind string, workload registry.Object) field.ErrorList {
 	if policy == nil {
 		return errs
 	}
-	if d, ok := workload.(*appsv1.Deployment); ok && policy.Strategy != rollout.Rolling && d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType {
-		errs = append(errs, field.Invalid(rollout.Path(rollout.StrategyAnnotation), string(policy.Strategy),
-			`runs two revisions at the same time, which spec.strategy.type Recreate forbids: use "rolling", or the type RollingUpdate`))
+	if d, ok := workload.(*appsv1.Deployment); ok {
+		if conflict := policy.Strategy.Conflict(d.Spec.Strategy); conflict != "" {
+			errs = append(errs, field.Invalid(rollout.Path(rollout.StrategyAnnotation), string(policy.Strategy), conflict))
+		}
 	}
 	if problem := queryProblem(policy.Checks.Query); problem != "" {
 		errs = append(errs, field.Invalid(rollout.Path(rollout.QueryAnnotation), policy.Checks.Query,

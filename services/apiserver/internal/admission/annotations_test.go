@@ -31,6 +31,7 @@ func TestAnnotations(t *testing.T) {
 		{"deployment", `annotations: {~rollout-analysis: x}`, "", "the known annotations are muster.io/rollout, "},
 		{"deployment", `annotations: {~rollout-observe: 1m}`, "", "requires the annotation muster.io/rollout"},
 		{"deployment", `annotations: {~rollout: blue-green}`, "strategy: {type: Recreate}", "Recreate forbids"},
+		{"deployment", `annotations: {~rollout: blue-green}`, "strategy: {rollingUpdate: {maxSurge: 0%}}", "maxSurge 0 forbids"},
 		{"deployment", `annotations: {~rollout: rolling}`, "strategy: {type: Recreate}", ""},
 		{"deployment", `annotations: {~rollout: rolling, ~rollout-query: "rate(x"}`, "", "parse error"},
 		{"deployment", `annotations: {~rollout: rolling, ~rollout-query: "x[1m]"}`, "", "it returns a range vector"},

@@ -59,18 +59,10 @@ func (r *Rollout) conditions() []metav1.Condition {
 		return nil
 	}
 	c := metav1.Condition{Type: progressing, Status: metav1.ConditionTrue, Reason: reasonStarted, Message: r.State.Message, LastTransitionTime: r.State.Since}
-	switch r.State.Phase {
-	case rollout.AwaitingApproval:
-		c.Reason = reasonAwaiting
-	case rollout.Succeeded:
-		c.Reason = reasonSucceeded
-	case rollout.RolledBack:
-		c.Reason = reasonRolledBack
-	case rollout.Halted:
-		c.Reason = reasonHalted
-	default:
+	if phase := r.State.Phase; phase.Final() || phase == rollout.AwaitingApproval {
+		c.Reason = "Rollout" + string(phase)
 	}
-	if !failed(&r.State) {
+	if !r.State.Failed() {
 		return []metav1.Condition{c}
 	}
 	stall := c

@@ -8,14 +8,18 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/history"
+	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
+	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
 
 // Manager reads and writes the rollouts of one kind of set.
@@ -26,7 +30,14 @@ type Manager struct {
 	// Measurer evaluates queries. It may be nil.
 	Measurer *verdict.Measurer
 	// Hold returns why some of the pods must not be replaced, or "".
-	Hold func([]*corev1.Pod) string
+	Hold    func([]*corev1.Pod) string
+	budgets lookup.ByNamespace[*policyv1.PodDisruptionBudget]
+}
+
+// NewManager returns the Manager of a kind. Call it before the caches run.
+func NewManager(kind string, client *sdk.Client, caches *controller.Caches, events podcontrol.Recorder) Manager {
+	budgets := lookup.Namespaces[*policyv1.PodDisruptionBudget](caches)
+	return Manager{Kind: kind, Client: client, Events: events, Hold: volumes.NewHolds(caches).Reason, budgets: budgets}
 }
 
 // Begin returns the set's rollout, or nil if the set has no valid annotation. Only a set that has one pays for
@@ -46,6 +57,7 @@ func (m *Manager) Begin(
 	}
 	return Decide(Observed{
 		Policy: policy, Request: rollout.RequestOf(set), History: past, Census: census(), Hold: m.Hold(pods), Now: now,
+		Budgets: m.budgets.In(set.GetNamespace()),
 		Query: func() []rollout.Result {
 			return verdict.Query(policy.Checks, m.Measurer.Measure(set.GetNamespace(), "", policy.Checks))
 		},
@@ -86,7 +98,7 @@ func (m *Manager) Store(ctx context.Context, set sdk.Object, past *history.Plan,
 	current := past.Current
 	var next *appsv1.ControllerRevision
 	if r == nil {
-		if s := rollout.StateOf(current); s == nil || proven(s) {
+		if s := rollout.StateOf(current); s == nil || s.Proven() {
 			return nil
 		}
 		next = current.DeepCopy()
@@ -105,10 +117,10 @@ func (m *Manager) Store(ctx context.Context, set sdk.Object, past *history.Plan,
 	}
 	past.Current = stored
 	if r != nil {
-		for _, e := range r.events {
-			m.Events.Event(set, e.kind, e.reason, "%s", e.message)
+		for _, e := range r.Events {
+			m.Events.Event(set, e.Type, e.Reason, "%s", e.Message)
 		}
-		r.events = nil
+		r.Events = nil
 	}
 	return nil
 }
@@ -119,14 +131,14 @@ const maxRejection = 300
 // Acted records whether the API server rejected the changes to the set's pods, and returns acted, their error.
 // Rejected pods do not exist, so no other check sees them.
 func (m *Manager) Acted(ctx context.Context, set sdk.Object, past *history.Plan, r *Rollout, acted error) error {
-	if r == nil || !r.checked() || r.State.Phase.Final() {
+	if r == nil || !r.Checked() || r.State.Phase.Final() {
 		return acted
 	}
-	switch s := &r.State; {
+	switch s := r.State; {
 	case acted == nil:
 		s.Rejection, s.RejectedSince = "", metav1.Time{}
 	case s.Rejection == "" && (apierrors.IsForbidden(acted) || apierrors.IsInvalid(acted) || apierrors.IsBadRequest(acted)):
-		s.Rejection, s.RejectedSince = fmt.Sprintf("%.*s", maxRejection, sdk.Reason(acted)), r.now()
+		s.Rejection, s.RejectedSince = fmt.Sprintf("%.*s", maxRejection, sdk.Reason(acted)), r.Stamp()
 	}
 	return errors.Join(acted, m.Store(ctx, set, past, r))
 }

@@ -10,30 +10,24 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
 
 // Rollout tells a controller how to treat its pods. A nil Rollout is that of a set without the annotation, and its
 // methods change nothing.
 type Rollout struct {
-	// State must be stored before the controller acts on it.
-	State rollout.State
+	// The machine's State must be stored before the controller acts on it.
+	phases.Machine
 	// Stable is the revision that a rollback returns to, and Template is its template. Both are nil if the rollout
 	// is not checked, or if the revision was deleted.
 	Stable   *appsv1.ControllerRevision
 	Template *corev1.PodTemplateSpec
 
 	observed Observed
-	name     string // of the current revision
+	current  *corev1.PodTemplateSpec
 	broken   map[types.UID]bool
-	events   []event
-	after    time.Duration
 }
-
-type event struct{ kind, reason, message string }
-
-// checked is false for the first rollout and for a return to the stable template.
-func (r *Rollout) checked() bool { return r.State.Stable != "" && r.State.Stable != r.name }
 
 // RollsBack reports whether the pods must return to the stable revision.
 func (r *Rollout) RollsBack() bool {
@@ -41,7 +35,7 @@ func (r *Rollout) RollsBack() bool {
 }
 
 // Halted reports whether the pods must keep their revisions.
-func (r *Rollout) Halted() bool { return r != nil && failed(&r.State) && !r.RollsBack() }
+func (r *Rollout) Halted() bool { return r != nil && r.State.Failed() && !r.RollsBack() }
 
 // KeepsPods reports whether no pod may be replaced, because the rollout has halted or a pod holds a deleted PVC.
 func (r *Rollout) KeepsPods() bool { return r != nil && (r.Halted() || r.observed.Hold != "") }
@@ -49,12 +43,20 @@ func (r *Rollout) KeepsPods() bool { return r != nil && (r.Halted() || r.observe
 // Withheld reports whether the set's status must not show a complete rollout, because the checks are running or
 // have failed. kubectl and Helm read success from the number of updated pods.
 func (r *Rollout) Withheld() bool {
-	return r != nil && r.checked() && r.State.Phase != rollout.Succeeded
+	return r != nil && r.Checked() && r.State.Phase != rollout.Succeeded
+}
+
+// MaxUnavailable lowers the set's limit to what its PodDisruptionBudgets allow, but not below 1. A rollback is exempt.
+func (r *Rollout) MaxUnavailable(limit, replicas int) int {
+	if r == nil || r.RollsBack() {
+		return limit
+	}
+	return min(limit, max(1, phases.Tolerated(r.observed.Budgets, r.current.Labels, replicas)))
 }
 
 // Keeps reports whether a revision is needed for a rollback, and must not be pruned.
 func (r *Rollout) Keeps(revision *appsv1.ControllerRevision) bool {
-	return r != nil && !proven(&r.State) && revision.Name == r.State.Stable
+	return r != nil && !r.State.Proven() && revision.Name == r.State.Stable
 }
 
 // Reverts reports whether the missing pod of a slot gets the stable revision. A slot is an ordinal or a node.
@@ -69,7 +71,7 @@ func (r *Rollout) Reverts(slot uint32) bool {
 // Touch records that a slot has, or is about to get, a pod of the current revision. The pod may be gone by the time
 // that the rollout halts.
 func (r *Rollout) Touch(slot uint32, pod *corev1.PodSpec) {
-	if r == nil || !r.checked() || proven(&r.State) || r.RollsBack() || !r.observed.Policy.Halt && !r.Halted() {
+	if r == nil || !r.Checked() || r.State.Proven() || r.RollsBack() || !r.Policy.Halt && !r.Halted() {
 		return
 	}
 	if at, found := slices.BinarySearch(r.State.Touched, slot); !found && slices.ContainsFunc(pod.Volumes, persistent) {
@@ -93,7 +95,7 @@ func (r *Rollout) findBroken() {
 	o := r.observed
 	r.broken = map[types.UID]bool{}
 	for _, revision := range append(slices.Clone(o.History.Old), o.History.Current) {
-		last, current := stateOf(revision), revision.Name == r.name
+		last, current := stateOf(revision), revision.Name == r.Name
 		if revision.Name == r.State.Stable || current && (r.State.Phase.Final() || r.State.Attempt == 1) {
 			continue
 		}
@@ -103,22 +105,16 @@ func (r *Rollout) findBroken() {
 			}
 			results, recheck := verdict.Health(o.Policy.Checks, []*corev1.Pod{pod}, nil, time.Time{}, o.Now)
 			outcome, _ := verdict.Overall(results)
-			r.broken[pod.UID] = outcome == rollout.Failing || !current && last != nil && failed(last)
-			r.requeueAfter(recheck)
+			r.broken[pod.UID] = outcome == rollout.Failing || !current && last.Failed()
+			r.Requeue(recheck)
 		}
 	}
 }
 
 // RequeueAfter returns the sooner of a controller's delay and the rollout's. 0 means none.
 func (r *Rollout) RequeueAfter(after time.Duration) time.Duration {
-	if r == nil || r.after == 0 || after > 0 && after < r.after {
+	if r == nil || r.Recheck == 0 || after > 0 && after < r.Recheck {
 		return after
 	}
-	return r.after
-}
-
-func (r *Rollout) requeueAfter(after time.Duration) { r.after = r.RequeueAfter(max(after, 0)) }
-
-func (r *Rollout) event(kind, reason, message string) {
-	r.events = append(r.events, event{kind, reason, message})
+	return r.Recheck
 }

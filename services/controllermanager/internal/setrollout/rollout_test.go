@@ -45,7 +45,7 @@ func TestRollback(t *testing.T) {
 			c.expect(rollout.RolledBack, "v1 v1 v1", failure)
 		}
 		events := c.recorded("RolloutRolledBack")
-		if len(events) != 2 || !strings.Contains(events[0], "Restarts (new: ") || !strings.Contains(events[1], "Readiness (new: ") {
+		if len(events) != 2 || !strings.Contains(events[0], "Restarts: ") || !strings.Contains(events[1], "Readiness: ") {
 			c.t.Errorf("events: %q", events)
 		}
 		c.apply("unready")
@@ -143,6 +143,9 @@ func TestManualApproval(t *testing.T) {
 			c.request(rollout.PromoteFull)
 			c.run(tick)
 			c.expect(rollout.Succeeded, "v3 v3 v3", success)
+			c.apply("v4") // Now v2 is not the previous revision.
+			c.request(rollout.PromoteFull)
+			c.run(tick)
 			c.set.annotations[rollout.RequestAnnotation] = request
 		}
 	})
@@ -242,12 +245,25 @@ func TestNoPodChangesBeforeTheStateIsStored(t *testing.T) {
 	})
 }
 
-func TestRejectedPodsFailTheRollout(t *testing.T) {
+func TestReturnToThePreviousRevisionNeedsNoApproval(t *testing.T) {
+	inEachKind(t, "", func(c *cluster) {
+		c.set.annotations[rollout.ObserveAnnotation] = "manual"
+		c.apply("v2")
+		c.request(rollout.Promote)
+		c.run(tick)
+		c.apply("v1")
+		c.run(tick)
+		c.expect(rollout.Succeeded, "v1 v1 v1", success)
+	})
+}
+
+func TestRejectedPodsFailTheRolloutUnlessAQuotaIsTheCause(t *testing.T) {
 	inEachKind(t, "rollback", func(c *cluster) {
+		cause := "violates PodSecurity"
 		reject := func(image string) {
 			c.server.Fail(func(_ string, request any) error {
 				if text := fmt.Sprint(request); strings.Contains(text, appsv1.ControllerRevisionHashLabelKey) && strings.Contains(text, image) && !strings.Contains(text, "$patch") {
-					return sdktest.Refuse(apierrors.NewForbidden(corev1.Resource("pods"), "a", errors.New("exceeded quota")))
+					return sdktest.Refuse(apierrors.NewForbidden(corev1.Resource("pods"), "a", errors.New(cause)))
 				}
 				return nil
 			})
@@ -256,13 +272,17 @@ func TestRejectedPodsFailTheRollout(t *testing.T) {
 		c.apply("forbidden")
 		c.run(190 * time.Second)
 		c.expect(rollout.RolledBack, "v1 v1 v1", failure)
-		if events := c.recorded("RolloutRolledBack"); len(events) != 1 || !strings.Contains(events[0], "exceeded quota") {
+		if events := c.recorded("RolloutRolledBack"); len(events) != 1 || !strings.Contains(events[0], "violates PodSecurity") {
 			c.t.Errorf("events: %q", events)
 		}
+		c.stop()
+		cause = "exceeded quota"
+		c.start()
 		c.request(rollout.Retry)
-		c.run(10 * time.Second)
+		c.run(150 * time.Second)
+		c.expect(rollout.Starting, "", waiting)
 		reject("another image")
-		c.run(90 * time.Second)
+		c.run(200 * time.Second)
 		c.expect(rollout.Succeeded, "forbidden forbidden forbidden", success)
 	})
 }

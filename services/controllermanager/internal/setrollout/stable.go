@@ -17,11 +17,6 @@ func stateOf(revision *appsv1.ControllerRevision) *rollout.State {
 	return nil
 }
 
-func failed(s *rollout.State) bool { return s.Phase == rollout.RolledBack || s.Phase == rollout.Halted }
-
-// proven reports whether the rollout made its revision the stable revision.
-func proven(s *rollout.State) bool { return s.Phase == rollout.Succeeded && !s.Partial }
-
 // predecessor returns the stable revision for a new rollout, or "" if there is none, and the data that unfinished
 // rollouts have touched since that revision.
 func (o Observed) predecessor() (stable string, touched []uint32) {
@@ -33,11 +28,11 @@ func (o Observed) predecessor() (stable string, touched []uint32) {
 		}
 	}
 	switch {
-	case last != nil && !proven(last) && last.Stable != "":
+	case last != nil && !last.Proven() && last.Stable != "":
 		return last.Stable, last.Touched
 	case len(o.Census.Pods) == 1 && len(o.Census.Pods[o.History.Current.Name]) > 0:
 		return "", nil // The revision was rolled out before the annotation was added.
-	case last != nil && proven(last):
+	case last.Proven():
 		return stable, nil
 	}
 	return o.mostReady(), nil
@@ -48,7 +43,7 @@ func (o Observed) predecessor() (stable string, touched []uint32) {
 func (o Observed) mostReady() (name string) {
 	most := 0
 	for _, revision := range o.History.Old {
-		if s := rollout.StateOf(revision); s != nil && failed(s) {
+		if rollout.StateOf(revision).Failed() {
 			continue
 		}
 		ready := 0

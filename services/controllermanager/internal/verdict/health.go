@@ -19,7 +19,7 @@ const crashWindow = time.Minute
 // Health checks the readiness and the restarts of the new pods. since is when the rollout's attempt began. recheck
 // is when the results can change even if no pod does, or 0.
 //
-// Terminating and terminated pods, and the pods of lost nodes, are ignored. A check is Unknown instead of Failing
+// Terminating, terminated and Unreported pods are ignored. A check is Unknown instead of Failing
 // while the stable pods have the same problem.
 func Health(checks rollout.Checks, newPods, stablePods []*corev1.Pod, since, now time.Time) (results []rollout.Result, recheck time.Duration) {
 	h := &health{Checks: checks, fresh: relevant(newPods), stable: relevant(stablePods), since: since, now: now}
@@ -44,18 +44,15 @@ type health struct {
 
 // relevant returns the pods whose status says something about their revision, sorted by name.
 func relevant(pods []*corev1.Pod) []*corev1.Pod {
-	pods = slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !podstate.Active(pod) || lost(pod) })
+	pods = slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !podstate.Active(pod) || Unreported(pod) })
 	slices.SortFunc(pods, func(a, b *corev1.Pod) int { return strings.Compare(a.Name, b.Name) })
 	return pods
 }
 
-// lost reports whether the pod's node is not ready, or has never reported on the pod.
-func lost(pod *corev1.Pod) bool {
-	if ready := podstate.Condition(pod, corev1.PodReady); ready != nil {
-		return ready.Status != corev1.ConditionTrue && ready.Reason == "NodeNotReady"
-	}
-	scheduled := podstate.Condition(pod, corev1.PodScheduled)
-	return scheduled != nil && scheduled.Status == corev1.ConditionTrue && len(containers(pod)) == 0
+// Unreported reports whether an active pod is not scheduled, or its node is lost or has never reported on it.
+func Unreported(pod *corev1.Pod) bool {
+	silent := podstate.Condition(pod, corev1.PodReady) == nil && len(podstate.Containers(pod)) == 0
+	return podstate.Active(pod) && (silent || podstate.NodeLost(pod) || podstate.FailureOf(pod).Cause == podstate.Unschedulable)
 }
 
 // before reports whether the deadline is in the future, and if so, requests a recheck.
@@ -85,10 +82,11 @@ func (h *health) readiness() rollout.Result {
 		}
 		result.Outcome = rollout.Unknown
 		// The restart check decides on a crash loop, whose backoff can outlast the outage that caused it.
-		looping := slices.ContainsFunc(containers(pod), func(c corev1.ContainerStatus) bool {
-			return c.RestartCount > h.MaxRestarts && backingOff(&c)
+		looping := slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
+			return c.RestartCount > h.MaxRestarts && podstate.BackingOff(&c)
 		})
-		start := latest(h.since, pod.CreationTimestamp.Time, changed(pod, corev1.PodReady), changed(pod, corev1.PodReadyToStartContainers))
+		start := latest(h.since, pod.CreationTimestamp.Time, podstate.Changed(pod, corev1.PodScheduled),
+			podstate.Changed(pod, corev1.PodReady), podstate.Changed(pod, corev1.PodReadyToStartContainers))
 		if !looping && !h.before(start.Add(h.ReadyTimeout)) {
 			late = append(late, pod)
 		}
@@ -98,7 +96,7 @@ func (h *health) readiness() rollout.Result {
 	}
 	affected := count(h.stable, func(pod *corev1.Pod) bool {
 		// After an outage, the new pods get the whole timeout to recover.
-		recovered := changed(pod, corev1.PodReady)
+		recovered := podstate.Changed(pod, corev1.PodReady)
 		return !podstate.Ready(pod) ||
 			pod.CreationTimestamp.Time.Before(h.since) && recovered.After(h.since) && h.before(recovered.Add(h.ReadyTimeout))
 	})
@@ -112,9 +110,12 @@ func (h *health) restarts() rollout.Result {
 	var last time.Time
 	var example string
 	crashing := count(h.fresh, func(pod *corev1.Pod) bool {
-		return slices.ContainsFunc(containers(pod), func(c corev1.ContainerStatus) bool {
+		return slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
 			at := h.crashed(&c)
-			if c.RestartCount <= h.MaxRestarts || at.Before(h.since) || !backingOff(&c) && !h.before(h.restarted(&c).Add(crashWindow)) {
+			if c.RestartCount <= h.MaxRestarts || at.Before(h.since) {
+				return false
+			}
+			if !podstate.BackingOff(&c) && !h.before(h.restarted(pod, &c).Add(crashWindow)) {
 				return false
 			}
 			if at.After(last) {
@@ -127,8 +128,8 @@ func (h *health) restarts() rollout.Result {
 		return result
 	}
 	affected := count(h.stable, func(pod *corev1.Pod) bool {
-		return slices.ContainsFunc(containers(pod), func(c corev1.ContainerStatus) bool {
-			return c.RestartCount > 0 && (backingOff(&c) || h.restarted(&c).After(last.Add(-crashWindow)))
+		return slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
+			return c.RestartCount > 0 && (podstate.BackingOff(&c) || h.restarted(pod, &c).After(last.Add(-crashWindow)))
 		})
 	})
 	result.Outcome = h.blame(crashing, affected)
@@ -138,15 +139,15 @@ func (h *health) restarts() rollout.Result {
 
 // crashed returns when the container last failed, or now if that is unknown.
 func (h *health) crashed(c *corev1.ContainerStatus) time.Time {
-	if t := lastFailure(c); t != nil && !t.FinishedAt.IsZero() {
+	if t := podstate.LastExit(c); t != nil && !t.FinishedAt.IsZero() {
 		return t.FinishedAt.Time
 	}
 	return h.now
 }
 
-// restarted returns when the container started after its last failure.
-func (h *health) restarted(c *corev1.ContainerStatus) time.Time {
-	if c.State.Running != nil {
+// restarted returns when the container started after its last failure. Waking from sleep is not a restart.
+func (h *health) restarted(pod *corev1.Pod, c *corev1.ContainerStatus) time.Time {
+	if c.State.Running != nil && !podstate.Woke(pod).After(h.crashed(c)) {
 		return latest(h.crashed(c), c.State.Running.StartedAt.Time)
 	}
 	return h.crashed(c)

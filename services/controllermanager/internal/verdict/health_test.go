@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
@@ -48,6 +49,9 @@ func TestHealth(t *testing.T) {
 	unreported := podWith(corev1.PodCondition{Type: corev1.PodScheduled, Status: corev1.ConditionTrue})
 	unschedulable := podWith(corev1.PodCondition{Type: corev1.PodScheduled, Status: corev1.ConditionFalse})
 	good := ready(-900)
+	woken := ready(-900, restarted(1, -950, 15))
+	woken.Status.Conditions = append(woken.Status.Conditions,
+		corev1.PodCondition{Type: podsleep.Condition, Reason: podsleep.ReasonAwake, LastTransitionTime: at(16)})
 	for name, c := range map[string]struct {
 		fresh, stable pods
 		now           int
@@ -58,7 +62,7 @@ func TestHealth(t *testing.T) {
 		"healthy":                       {pods{ready(5)}, pods{good}, 500, "Passing Passing", 0},
 		"starting":                      {pods{unready(10)}, pods{good}, 100, "Unknown Passing", 30 * time.Second},
 		"never ready":                   {pods{unready(10)}, pods{good}, 130, "Failing Passing", 0},
-		"unschedulable":                 {pods{unschedulable}, pods{good}, 130, "Failing Passing", 0},
+		"unschedulable":                 {pods{unschedulable}, pods{good}, 130, "Unknown NoData", 0},
 		"a retry restarts the timeout":  {pods{unready(-500)}, pods{good}, 100, "Unknown Passing", 20 * time.Second},
 		"both unready":                  {pods{unready(10)}, pods{unready(12), good}, 500, "Unknown Passing", 0},
 		"few stable pods unready":       {pods{unready(10)}, pods{unready(12), good, good}, 500, "Failing Passing", 0},
@@ -70,6 +74,7 @@ func TestHealth(t *testing.T) {
 		"one restart":                   {pods{ready(12, restarted(1, 10, 11))}, pods{good}, 20, "Passing Passing", 0},
 		"two restarts":                  {pods{ready(22, restarted(2, 10, 20))}, pods{good}, 30, "Passing Failing", 50 * time.Second},
 		"crash loop":                    {pods{unready(0, looping(2, 20))}, pods{ready(-900, restarted(7, -950, -940))}, 21, "Unknown Failing", 0},
+		"a wake is no restart":          {pods{unready(0, looping(2, 20))}, pods{woken}, 21, "Unknown Failing", 0},
 		"both crash":                    {pods{unready(0, looping(5, 200))}, pods{unready(0, looping(5, 100))}, 300, "Unknown Unknown", 0},
 		"backoff outlasts the outage":   {pods{unready(0, looping(6, 400))}, pods{ready(420, restarted(6, 119, 419))}, 690, "Unknown Unknown", 0},
 		"crashes after the outage":      {pods{unready(0, looping(7, 701))}, pods{ready(420, restarted(6, 119, 419))}, 702, "Unknown Failing", 0},

@@ -10,30 +10,6 @@ import (
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
-func containers(pod *corev1.Pod) []corev1.ContainerStatus {
-	return slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
-}
-
-func backingOff(c *corev1.ContainerStatus) bool {
-	return c.State.Waiting != nil && c.State.Waiting.Reason == "CrashLoopBackOff"
-}
-
-// lastFailure returns the termination that caused the container's latest or next restart, or nil.
-func lastFailure(c *corev1.ContainerStatus) *corev1.ContainerStateTerminated {
-	if t := c.State.Terminated; t != nil && t.ExitCode != 0 {
-		return t
-	}
-	return c.LastTerminationState.Terminated
-}
-
-// changed returns the last transition of a condition, or the zero time.
-func changed(pod *corev1.Pod, kind corev1.PodConditionType) time.Time {
-	if c := podstate.Condition(pod, kind); c != nil {
-		return c.LastTransitionTime.Time
-	}
-	return time.Time{}
-}
-
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
 func count(pods []*corev1.Pod, matches func(*corev1.Pod) bool) (n int) {
@@ -52,7 +28,7 @@ func readyText(pods []*corev1.Pod) string {
 func restartText(pods []*corev1.Pod) string {
 	var n int32
 	for _, pod := range pods {
-		for _, c := range containers(pod) {
+		for _, c := range podstate.Containers(pod) {
 			n += c.RestartCount
 		}
 	}
@@ -64,23 +40,18 @@ func restartText(pods []*corev1.Pod) string {
 
 // whyUnready returns a reason in parentheses, if the status has one.
 func whyUnready(pod *corev1.Pod) string {
-	if c := podstate.Condition(pod, corev1.PodScheduled); c != nil && c.Status == corev1.ConditionFalse && c.Reason != "" {
-		return " (" + printable(c.Reason) + ")"
-	}
-	for _, c := range containers(pod) {
-		if w := c.State.Waiting; w != nil && w.Reason != "" && w.Reason != "PodInitializing" {
-			return " (" + printable(w.Reason) + ")"
-		}
+	if reason := podstate.FailureOf(pod).Reason; reason != "" {
+		return " (" + printable(reason) + ")"
 	}
 	return ""
 }
 
 // whyCrashed returns a reason in parentheses, if the status has one.
 func whyCrashed(c *corev1.ContainerStatus) string {
-	switch t := lastFailure(c); {
+	switch t := podstate.LastExit(c); {
 	case t == nil:
 		return ""
-	case t.Reason == "OOMKilled":
+	case podstate.CauseOfExit(t) == podstate.OutOfMemory:
 		return " (OOMKilled)"
 	default:
 		return fmt.Sprintf(" (exit code %d)", t.ExitCode)

@@ -1,0 +1,94 @@
+package phases
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
+)
+
+const capacityCheck = "Capacity"
+
+func (m *Machine) check(f Facts) []rollout.Result {
+	results, recheck := verdict.Health(m.Policy.Checks, f.New.Pods, f.Stable.Pods, m.State.Started.Time, m.Now)
+	m.Requeue(recheck)
+	if result, since := obstacle(f); result.Check != "" {
+		deadline := slices.MaxFunc([]time.Time{since, m.State.Started.Time}, time.Time.Compare).Add(m.Policy.Checks.ReadyTimeout)
+		if result.Outcome == rollout.Failing && !m.Passed(deadline) {
+			result.Outcome = rollout.Unknown
+		}
+		results = append(results, result)
+	}
+	if m.State.Returning {
+		return results // The measurements may still show the fault from which the user is returning.
+	}
+	return append(results, f.Measure()...)
+}
+
+// obstacle returns why new pods cannot run, or a zero result. It is Failing if the template is to blame.
+func obstacle(f Facts) (result rollout.Result, since time.Time) {
+	result = rollout.Result{Check: capacityCheck, Outcome: rollout.Unknown, New: f.Rejection}
+	says := func(text string) bool { return strings.Contains(f.Rejection, text) }
+	switch since = f.RejectedSince.Time; {
+	case says("exceeded quota"):
+	case says("is forbidden") || says("is invalid") || says("denied the request"):
+		return rollout.Result{Check: "Creation", Outcome: rollout.Failing, New: f.Rejection}, since
+	default:
+		pending := slices.DeleteFunc(slices.Clone(f.New.Pods), func(pod *corev1.Pod) bool {
+			return podstate.FailureOf(pod).Cause != podstate.Unschedulable
+		})
+		if len(pending) == 0 {
+			return rollout.Result{}, since
+		}
+		pod := slices.MinFunc(pending, func(a, b *corev1.Pod) int { return strings.Compare(a.Name, b.Name) })
+		result.New = fmt.Sprintf("%s is unschedulable: %.300s", pod.Name, podstate.FailureOf(pod).Message)
+		since = podstate.Changed(pod, corev1.PodScheduled)
+	}
+	// A rollback can end an outage, as under Recreate, only if the stable pods ask for something else.
+	down := !slices.ContainsFunc(slices.Concat(f.New.Pods, f.Stable.Pods), podstate.Serving)
+	if down && f.Stable.Spec != nil && !equality.Semantic.DeepEqual(demands(f.New.Spec), demands(f.Stable.Spec)) {
+		result.Outcome = rollout.Failing
+	}
+	return result, since
+}
+
+// demands returns the fields that most often decide whether a pod fits.
+func demands(spec *corev1.PodSpec) []any {
+	fields := []any{spec.NodeSelector, spec.Affinity, spec.Tolerations, spec.TopologySpreadConstraints, spec.Volumes, spec.Resources}
+	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
+		fields = append(fields, c.Resources, c.Ports)
+	}
+	return fields
+}
+
+// Blocked reports whether new pods wait for a node or for quota.
+func Blocked(s *rollout.State) bool {
+	return slices.ContainsFunc(s.Results, func(r rollout.Result) bool { return r.Check == capacityCheck })
+}
+
+// Tolerated returns how many of a workload's replicas its PodDisruptionBudgets allow to be unavailable.
+func Tolerated(budgets []*policyv1.PodDisruptionBudget, podLabels labels.Set, replicas int) int {
+	tolerated := replicas
+	for _, b := range budgets {
+		if selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err != nil || !selector.Matches(podLabels) {
+			continue
+		}
+		if n, err := intstr.GetScaledValueFromIntOrPercent(b.Spec.MaxUnavailable, replicas, true); err == nil {
+			tolerated = min(tolerated, n)
+		} else if n, err := intstr.GetScaledValueFromIntOrPercent(b.Spec.MinAvailable, replicas, true); err == nil {
+			tolerated = min(tolerated, max(0, replicas-n))
+		}
+	}
+	return tolerated
+}

@@ -1,0 +1,65 @@
+package phases
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/rollout"
+)
+
+// The bounds of the interval at which new measurements with the same outcomes are stored.
+const (
+	minResultsInterval = 5 * time.Second
+	maxResultsInterval = time.Minute
+)
+
+const holdPrefix = "The pods are not replaced, because "
+
+// Hold records why pods that use a deleted PVC are kept now. An empty reason means that none is. State may be nil.
+func (m *Machine) Hold(reason string) {
+	sentence, s := holdPrefix+reason+".", cmp.Or(m.State, &rollout.State{})
+	s.Message, _, _ = strings.Cut(s.Message, " "+holdPrefix)
+	if reason != "" {
+		s.Message += " " + sentence
+		if !s.Held {
+			m.Event(corev1.EventTypeWarning, "RolloutHeld", "%s", sentence)
+		}
+	}
+	s.Held = reason != ""
+}
+
+// Throttle returns the state to store. New numbers with the same outcomes are stored only at intervals, which grow
+// with the length of the phase.
+func (m *Machine) Throttle(stored, state *rollout.State) *rollout.State {
+	if stored == nil || slices.Equal(stored.Results, state.Results) {
+		return state
+	}
+	unmeasured := *state
+	unmeasured.Results = stored.Results
+	sameOutcomes := slices.EqualFunc(stored.Results, state.Results, func(a, b rollout.Result) bool {
+		return a.Check == b.Check && a.Outcome == b.Outcome
+	})
+	interval := min(max(m.Now.Sub(state.Since.Time)/12, minResultsInterval), maxResultsInterval)
+	if sameOutcomes && unmeasured.String() == stored.String() && !m.Passed(stored.Measured.Add(interval)) {
+		return stored
+	}
+	state.Measured = m.Stamp()
+	return state
+}
+
+// describe returns the numbers behind results.
+func describe(results ...rollout.Result) string {
+	var parts []string
+	for _, r := range results {
+		part := r.Check + ": " + cmp.Or(r.New, string(r.Outcome))
+		if r.Stable != "" {
+			part += " (stable: " + r.Stable + ")"
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, "; ")
+}

@@ -1,0 +1,130 @@
+package phases
+
+import (
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
+)
+
+// Side is one revision of a workload.
+type Side struct {
+	Pods []*corev1.Pod
+	Spec *corev1.PodSpec
+}
+
+// Facts is what an adapter reports about its workload.
+type Facts struct {
+	New, Stable Side
+	// Rejection is why the API server has rejected new pods since RejectedSince, or empty.
+	Rejection     string
+	RejectedSince metav1.Time
+	// Available reports whether the new revision has the available pods that the current step needs.
+	Available func() bool
+	// Measure returns the results of the checks of traffic and of the query.
+	Measure func() []rollout.Result
+	// Idle means that the workload has no replicas, and Held that it must keep pods of other revisions.
+	Idle, Held bool
+	// Overdue describes a missed progress deadline, or is empty.
+	Overdue string
+}
+
+// Judge runs the checks, and then fails or advances a rollout that has no verdict.
+func (m *Machine) Judge(f Facts) {
+	s := m.State
+	if s.Phase.Final() {
+		return
+	}
+	s.Results = m.check(f)
+	outcome, deciding := verdict.Overall(s.Results)
+	switch {
+	case outcome == rollout.Failing:
+		m.fail(m.Policy.Halt, "a check failed: "+describe(deciding))
+	case m.Paused:
+		s.Message = "The Deployment is paused. The checks continue."
+	case f.Overdue != "" && !Blocked(s) && !slices.ContainsFunc(f.New.Pods, verdict.Unreported):
+		m.fail(m.Policy.Halt, f.Overdue)
+	default:
+		if s.Phase != rollout.Promoting {
+			m.advance(f, outcome)
+		}
+		complete := f.Available() || f.Idle && m.requested(rollout.Promote, rollout.PromoteFull)
+		if s.Phase == rollout.Promoting && m.switched(outcome) && complete && !f.Held {
+			m.Succeed("The rollout succeeded.")
+		} else {
+			s.Message = m.waitingFor(f)
+		}
+	}
+}
+
+// advance moves through the phases of a step.
+func (m *Machine) advance(f Facts, outcome rollout.Outcome) {
+	s, step := m.State, m.Policy.Steps[m.State.Step]
+	switch {
+	case m.requested(rollout.PromoteFull):
+		m.endStep(s.Steps, "was promoted by a user, who skipped the remaining steps")
+	case m.requested(rollout.Promote):
+		m.endStep(s.Step+1, "was promoted by a user")
+	case f.Idle && s.Phase != rollout.Starting:
+		m.Enter(rollout.Starting) // Time without pods must not count as observation.
+	case s.Phase == rollout.Starting && !f.Available():
+	case step.Manual && s.Phase != rollout.AwaitingApproval:
+		m.Enter(rollout.AwaitingApproval)
+		m.Event(corev1.EventTypeNormal, "RolloutAwaitingApproval", `Step %d of %d of %s awaits approval: run "muster rollout promote"`,
+			s.Step+1, s.Steps, m.Name)
+	case !step.Manual && s.Phase != rollout.Observing:
+		m.Enter(rollout.Observing)
+	}
+	if s.Phase == rollout.Observing {
+		s.Until = metav1.NewTime(s.Since.Add(step.Duration))
+		if m.Passed(s.Until.Time) && f.Available() && outcome != rollout.Unknown {
+			m.endStep(s.Step+1, "passed")
+		}
+	}
+}
+
+func (m *Machine) endStep(next int, how string) {
+	s := m.State
+	m.Event(corev1.EventTypeNormal, "RolloutStepCompleted", "Step %d of %d of %s %s. %s",
+		s.Step+1, s.Steps, m.Name, how, describe(s.Results...))
+	m.skipTo(next)
+}
+
+// switched is false until a blue-green rollout has switched, and the time to switch back is over.
+func (m *Machine) switched(outcome rollout.Outcome) bool {
+	s := m.State
+	if s.Strategy != rollout.BlueGreen || s.Weight() != 100 {
+		return s.Strategy != rollout.BlueGreen
+	}
+	if s.Until.IsZero() {
+		s.Until = metav1.NewTime(s.Shifted.Add(m.Policy.SwitchBack))
+	}
+	return s.Returning || m.requested(rollout.Promote, rollout.PromoteFull) || m.Passed(s.Until.Time) && outcome != rollout.Unknown
+}
+
+// waitingFor describes a rollout without a verdict. It has no measurements, because each change costs a write.
+func (m *Machine) waitingFor(f Facts) string {
+	s, what := m.State, "checking the new pods"
+	switch outcome, result := verdict.Overall(s.Results); {
+	case f.Idle:
+		what = "waiting for the Deployment to have replicas"
+	case Blocked(s):
+		what = "waiting for capacity, because new pods cannot be created or scheduled"
+	case !f.Available() || s.Phase == rollout.Starting:
+		what = "waiting for the new pods to become available"
+	case s.Phase == rollout.AwaitingApproval:
+		what = `awaiting approval with "muster rollout promote"`
+	case outcome == rollout.Unknown && !s.Until.IsZero() && !m.Now.Before(s.Until.Time):
+		what = "waiting for a result of the " + result.Check + " check"
+	case s.Weight() == 100:
+		what = "the new pods have the traffic, and the previous pods are kept for a switch back"
+	}
+	if s.Phase == rollout.Promoting {
+		return "Promoting: " + what + "."
+	}
+	return fmt.Sprintf("Step %d of %d: %s.", s.Step+1, s.Steps, what)
+}
