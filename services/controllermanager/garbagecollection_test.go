@@ -26,8 +26,10 @@ func TestUnservedTypeDoesNotBlockOtherControllers(t *testing.T) {
 		_, stop := w.manage("a")
 		defer stop()
 		w.node(1)
-		create(w, web(2, "v1"))
-		w.within(5*time.Second, "two pods", w.rolledOut(2))
+		d := web(2, "v1") // The Deployment controller reads the budgets, but the ReplicaSet controller does not.
+		spec := appsv1.ReplicaSetSpec{Replicas: d.Spec.Replicas, Selector: d.Spec.Selector, Template: d.Spec.Template}
+		create(w, &appsv1.ReplicaSet{ObjectMeta: d.ObjectMeta, Spec: spec})
+		w.within(5*time.Second, "two pods", func() bool { return get[*appsv1.ReplicaSet](w, "web").Status.AvailableReplicas == 2 })
 		create(w, ownedBy("orphan", corev1.SchemeGroupVersion.String(), "ConfigMap", "never was", "uid"))
 		w.within(5*time.Second, "the garbage is collected", func() bool { return !exists[*corev1.ConfigMap](w, "orphan") })
 
