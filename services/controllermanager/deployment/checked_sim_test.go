@@ -17,9 +17,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/controllermanager/deployment"
-	"github.com/musterhq/muster/services/controllermanager/internal/backend"
 	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
@@ -193,14 +193,14 @@ func (c *cluster) conflicts(o deployment.Observed, plan deployment.Plan) bool {
 // secured counts the available pods that have traffic and are not about to be deleted.
 func (c *cluster) secured(reportedOnly bool) (n int32) {
 	served := slices.ContainsFunc(c.sets, func(rs *appsv1.ReplicaSet) bool {
-		return !backend.Withdrawn(rs.UID, c.sets) && min(*rs.Spec.Replicas, c.actual[rs.Name].available) > 0
+		return !podstate.RolesOf(c.sets)[rs.UID].Withdrawn() && min(*rs.Spec.Replicas, c.actual[rs.Name].available) > 0
 	})
 	for _, rs := range c.sets {
 		available := min(*rs.Spec.Replicas, c.actual[rs.Name].available)
 		if reportedOnly {
 			available = min(available, rs.Status.AvailableReplicas)
 		}
-		if !served || !backend.Withdrawn(rs.UID, c.sets) {
+		if !served || !podstate.RolesOf(c.sets)[rs.UID].Withdrawn() {
 			n += available
 		}
 	}
@@ -227,9 +227,9 @@ func (c *cluster) checkSizes(before []*appsv1.ReplicaSet, secured int32) {
 		if asked, _ := c.sums(); *rs.Spec.Replicas > *was.Spec.Replicas && asked > limit {
 			c.fail.Fatalf("grew to %d pods, more than %d: %s", asked, limit, c)
 		}
-		if !backend.Withdrawn(rs.UID, c.sets) || was.Status.ReadyReplicas == 0 {
+		if !podstate.RolesOf(c.sets)[rs.UID].Withdrawn() || was.Status.ReadyReplicas == 0 {
 			delete(c.withdrawnAt, rs.Name)
-		} else if !backend.Withdrawn(rs.UID, before) {
+		} else if !podstate.RolesOf(before)[rs.UID].Withdrawn() {
 			c.withdrawnAt[rs.Name] = c.now
 		}
 		if *rs.Spec.Replicas < *was.Spec.Replicas && c.now.Sub(c.withdrawnAt[rs.Name]) < 3*time.Second {
