@@ -172,6 +172,7 @@ export declare namespace history {
     client: string
     component: boolean
     entries: history.Entry[]
+    command: string
   }
   type ContainerExit = {
     container: string
@@ -250,6 +251,7 @@ export declare namespace history {
     withObjects: boolean
     limit: number
     pageToken: string
+    command: string
   }
   type ListChangesResponse = {
     changes: history.Change[]
