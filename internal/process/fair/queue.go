@@ -1,4 +1,4 @@
-// Package fair shares a process's capacity among tenants. A tenant is whoever work is charged to, usually a
+// Package fair shares a process's capacity among tenants. Work is charged to a tenant, which is usually a
 // namespace or a user.
 //
 // Queue and Slots order work that can wait, Quota divides things that are held for a long time, and Budget limits

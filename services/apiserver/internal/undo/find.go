@@ -88,7 +88,7 @@ func (c *cluster) collect(q *historyv1.ListChangesRequest) (all []plan.Change, e
 // latest returns the ID of the object's latest change, or of the caller's.
 func (c *cluster) latest(r *undov1.PlanRequest) (uint64, error) {
 	change, err := c.newest(r.GetNamespace(), r.GetObject())
-	if err == nil && change.SteersRollout() { // The caller means the release that was steered, whoever started it.
+	if err == nil && change.SteersRollout() { // The caller means the release that was steered, even if another user started it.
 		key := change.Objects[0].Key()
 		change, err = c.newest(r.GetNamespace(), &undov1.Selector{Resource: c.resources[key.Kind], Name: key.Name})
 	}
