@@ -2,6 +2,7 @@
 package budget
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,7 @@ import (
 )
 
 const (
-	// The process's pool is 1/memoryDivisor of the machine's memory, and at least minPool bytes.
+	// By default, the process's pool is 1/memoryDivisor of the machine's memory, and at least minPool bytes.
 	memoryDivisor, minPool = 4, 1 << 30
 	// Accounts of up to small bytes may overdraw the pool by overdraft bytes, so that large accounts cannot starve them.
 	small, overdraft = 16 << 20, 256 << 20
@@ -36,11 +37,14 @@ func WithTime(ctx context.Context, size int64) (context.Context, context.CancelF
 	const maxSize = 1 << 50 // The duration must not overflow.
 	limit := baseTime + time.Duration(min(max(size, 0), maxSize)/slowestRate)*time.Second
 	return context.WithTimeoutCause(ctx, limit, Exceeded(
-		"the operation exceeds the time limit of %v for the volume's size: check the disks and the network, or expand the PVC", limit))
+		"the operation exceeds the time limit of %v for the volume's size: check the disks and the network", limit))
 }
 
 // Explain returns the time limit that ctx has exceeded, if that has caused err. Otherwise it returns err.
 func Explain(ctx context.Context, err error) error {
+	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
+		<-ctx.Done() // The other end of a call may have noticed the deadline first.
+	}
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrExceeded) {
 		return cause
 	}
@@ -49,21 +53,31 @@ func Explain(ctx context.Context, err error) error {
 
 // pool is the memory that concurrent operations share.
 type pool struct {
-	mu   sync.Mutex
-	free int64
+	mu         sync.Mutex
+	size, used int64
 }
 
 // processPool is not passed around, because the memory belongs to the process.
-var processPool = sync.OnceValue(func() *pool {
+var processPool = sync.OnceValue(func() *pool { return &pool{size: defaultSize()} })
+
+func defaultSize() int64 {
 	goMemLimit := debug.SetMemoryLimit(-1)
-	return &pool{free: max(minPool, min(machineMemory(), goMemLimit)/memoryDivisor)}
-})
+	return max(minPool, min(machineMemory(), goMemLimit)/memoryDivisor)
+}
+
+// SetPoolSize sets the size of the process's pool in bytes. 0 selects the default for the machine's memory.
+func SetPoolSize(size int64) {
+	p := processPool()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.size = cmp.Or(size, defaultSize())
+}
 
 type poolKey struct{}
 
 // WithPool has the operations of a context share size bytes, instead of the process's pool.
 func WithPool(ctx context.Context, size int64) context.Context {
-	return context.WithValue(ctx, poolKey{}, &pool{free: size})
+	return context.WithValue(ctx, poolKey{}, &pool{size: size})
 }
 
 // Account counts the memory of one operation. It is safe for concurrent use.
@@ -85,14 +99,15 @@ func Open(ctx context.Context) *Account {
 func (a *Account) Take(bytes int64) error {
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
-	available := a.pool.free + a.held
+	available := a.pool.size - a.pool.used + a.held
 	limit := max(available/2, min(small, available+overdraft))
 	if a.held+bytes > limit {
 		return Exceeded("the volume's files exceed the operation's memory limit of %d MiB: "+
-			"retry when fewer transfers run, split the volume, or add memory to the node and the servers", limit>>20)
+			"raise volume-memory (now %d MiB) on the node and the servers, retry when fewer transfers run, or split the volume",
+			limit>>20, a.pool.size>>20)
 	}
 	a.held += bytes
-	a.pool.free -= bytes
+	a.pool.used += bytes
 	return nil
 }
 
@@ -102,7 +117,7 @@ func (a *Account) Release(bytes int64) {
 	defer a.pool.mu.Unlock()
 	bytes = min(bytes, a.held)
 	a.held -= bytes
-	a.pool.free += bytes
+	a.pool.used -= bytes
 }
 
 // Close returns all bytes.

@@ -23,6 +23,7 @@ import (
 func newAgent() *cobra.Command {
 	var config node.Config
 	var logs logFlags
+	var memory volumeMemory
 	var token joinFlags
 	c := &cobra.Command{
 		Use:   "agent",
@@ -53,6 +54,7 @@ server. To use it with kubectl, run ` + "`muster kubeconfig --output ~/.kube/con
 			if err := checkNode(&config); err != nil {
 				return err
 			}
+			memory.apply()
 			return notify.During(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
 				config.Ready = ready
 				return vitals.During(ctx, config.Logger, func(ctx context.Context) error { return node.Run(ctx, config) })
@@ -67,6 +69,7 @@ server. To use it with kubectl, run ` + "`muster kubeconfig --output ~/.kube/con
 	f.StringVar(&config.DataDir, "data-dir", "/var/lib/muster/agent", "`DIR` in which the node stores its data")
 	addExternalIP(c, &config.ExternalIP)
 	addNodeFlags(c, &config)
+	memory.add(c)
 	logs.add(c)
 	addConfigFile(c)
 	return c

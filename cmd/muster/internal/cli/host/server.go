@@ -75,6 +75,7 @@ manager are running, either standalone or as part of another server.`,
 func runServer(c *cobra.Command, roles []component.Role) {
 	config := server.Config{Roles: roles}
 	var logs logFlags
+	var memory volumeMemory
 	var token joinFlags
 	c.Args = cmdline.NoArgs
 	c.Annotations = map[string]string{cmdline.RunsServerAnnotation: "yes"}
@@ -86,6 +87,7 @@ func runServer(c *cobra.Command, roles []component.Role) {
 		if config.Join, err = token.read(c, config.Logger, config.DataDir); err != nil {
 			return err
 		}
+		memory.apply()
 		return notify.During(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
 			config.Ready = ready
 			return vitals.During(ctx, config.Logger, func(ctx context.Context) error {
@@ -98,6 +100,7 @@ func runServer(c *cobra.Command, roles []component.Role) {
 	addNetworkingFlags(c, &config.Identity)
 	token.add(c)
 	addServerFlags(c, &config)
+	memory.add(c)
 	logs.add(c)
 	addConfigFile(c)
 }

@@ -19,6 +19,7 @@ func newStart() *cobra.Command {
 	config := combined.Config{}
 	config.Server.Roles = component.All()
 	var logs logFlags
+	var memory volumeMemory
 	var token joinFlags
 	c := &cobra.Command{
 		Use:   "start",
@@ -63,6 +64,7 @@ run either one alone on its subdirectory of the data directory (DIR/server, DIR/
 		if config.Server.Join, err = token.read(c, config.Logger, filepath.Join(config.DataDir, "server")); err != nil {
 			return err
 		}
+		memory.apply()
 		return notify.During(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
 			config.Ready = ready
 			return vitals.During(ctx, config.Logger, func(ctx context.Context) error {
@@ -81,6 +83,7 @@ run either one alone on its subdirectory of the data directory (DIR/server, DIR/
 	token.add(c)
 	addServerFlags(c, &config.Server)
 	addNodeFlags(c, &config.Node)
+	memory.add(c)
 	logs.add(c)
 	addConfigFile(c)
 	return c
