@@ -32,13 +32,26 @@ func canonicalArguments(root *cobra.Command, args []string, stderr io.Writer) []
 		}
 		out[i] = "--" + f.Name
 		if inline {
-			out[i] += "=" + canonicalValue(c, f, value, stderr)
+			out[i] += "=" + canonicalValue(c, f, withHome(value), stderr)
 		} else if f.NoOptDefVal == "" && i+1 < len(out) {
 			i++
 			out[i] = canonicalValue(c, f, out[i], stderr)
 		}
 	}
 	return out
+}
+
+// withHome expands the value of an argument like --output=~/config, because shells expand ~ only at the start of a word.
+func withHome(value string) string {
+	rest, ok := strings.CutPrefix(value, "~/")
+	if !ok {
+		return value
+	}
+	home, err := userfile.Path("~")
+	if err != nil {
+		return value
+	}
+	return home + "/" + rest
 }
 
 // canonicalValue expands paths only for servers and nodes, whose units have no shell to do so. The paths of

@@ -22,3 +22,12 @@ func TestCanonicalArguments(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestEveryCommandExpandsHomeAfterAnEqualsSign(t *testing.T) {
+	t.Setenv("HOME", "/home/ann")
+	got := canonicalArguments(Command(), []string{"kubeconfig", "--output=~/.kube/", "--output=a=~/b", "~/c", "--", "--output=~/d"}, io.Discard)
+	want := []string{"kubeconfig", "--output=/home/ann/.kube/", "--output=a=~/b", "~/c", "--", "--output=~/d"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -35,7 +35,7 @@ func Main(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	root.SetArgs(canonicalArguments(root, expandHome(args), stderr))
+	root.SetArgs(canonicalArguments(root, args, stderr))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	cmdline.RejectUnknownShells(root)
