@@ -237,3 +237,56 @@ func TestNodePermissions(t *testing.T) {
 	v.Snapshot, backingUp = remote.Backup(t.Context(), conn, []remote.Volume{v}, nil)[0].Snapshot.ID, false
 	check(t, remote.Restore(t.Context(), conn, v, 0, nil))
 }
+
+func TestRestoreEndsAtItsTimeLimit(t *testing.T) {
+	const limit = 12*time.Hour + 10*time.Second // for 10 MiB
+	for _, c := range []struct {
+		start, data time.Duration // for reading the snapshot, and then the first pack
+		fails       bool
+	}{{limit - 5*time.Second, 4 * time.Second, false}, {limit - 5*time.Second, 6 * time.Second, true}, {limit + time.Second, 0, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			n, target, m := newNode(t), newNode(t), restictest.NewMemory()
+			v, _ := n.volume(t, "a", 100, m)
+			v.Snapshot = remote.Backup(t.Context(), n.conn, []remote.Volume{v}, nil)[0].Snapshot.ID
+			begin := time.Now()
+			m.Before = func(operation, name string) error {
+				switch {
+				case operation != "load":
+				case strings.HasPrefix(name, "snapshots/"):
+					time.Sleep(time.Until(begin.Add(c.start)))
+				case strings.HasPrefix(name, "data/"):
+					time.Sleep(time.Until(begin.Add(c.start + c.data)))
+				}
+				return nil
+			}
+			err := remote.Restore(t.Context(), target.conn, v, 10<<20, nil)
+			synctest.Wait()
+			left, _ := os.ReadDir(target.local.Dir)
+			if (err != nil) != c.fails || c.fails && (len(left) > 0 || !strings.Contains(err.Error(), "time limit of 12h0m10s")) {
+				t.Errorf("%+v: Restore = %v, and left %v", c, err, left)
+			}
+		})
+	}
+}
+
+func TestANodeRunsOneBackupAndOneRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		v, _ := n.volume(t, "a", 100, restictest.NewMemory())
+		restored := v
+		restored.Handle, restored.Snapshot = "b", remote.Backup(t.Context(), n.conn, []remote.Volume{v}, nil)[0].Snapshot.ID
+		<-n.released
+		n.captureTime = time.Minute
+		begin, results := time.Now(), make(chan error)
+		for range 2 {
+			go func() { results <- remote.Backup(t.Context(), n.conn, []remote.Volume{v}, nil)[0].Err }()
+		}
+		synctest.Wait()
+		go func() { results <- remote.Restore(t.Context(), n.conn, restored, 1<<20, nil) }()
+		for i := range 3 {
+			if err := <-results; err != nil || int(time.Since(begin).Minutes()) != i {
+				t.Errorf("transfer %d: %v after %v", i, err, time.Since(begin))
+			}
+		}
+	})
+}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -149,4 +151,25 @@ func memoryDir(t *testing.T) string {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return dir
+}
+
+func TestSnapshotEndsAtItsTimeLimit(t *testing.T) {
+	for stall, fails := range map[time.Duration]bool{12*time.Hour - time.Second: false, 12*time.Hour + time.Second: true} {
+		synctest.Test(t, func(t *testing.T) {
+			end := time.Now().Add(stall)
+			r := newRig(t, t.TempDir(), func(c *snapshot.Config) {
+				c.Users = func(string) ([]string, bool) { time.Sleep(time.Until(end)); return nil, true }
+			})
+			r.write("a", "data")
+			_, err := r.create("s", "a")
+			if (err != nil) != fails || fails && !strings.Contains(err.Error(), "time limit of 12h") {
+				t.Errorf("after %v: %v", stall, err)
+			}
+			listed, err := snapshot.Service{Manager: r.Manager}.ListSnapshots(t.Context(), nil)
+			if err != nil || (len(listed.GetHandles()) == 0) != fails {
+				t.Errorf("after %v, the snapshots are %v, %v", stall, listed, err)
+			}
+			r.expectNoCopies()
+		})
+	}
 }

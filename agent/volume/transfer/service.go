@@ -171,7 +171,7 @@ func (s *Service) pack(ctx context.Context, v *transferv1.Volume, send func(*tra
 		return budget.Explain(ctx, err)
 	}
 	if err := cmp.Or(archive.End(out), out.Flush()); err != nil {
-		return err
+		return budget.Explain(ctx, err)
 	}
 	return send(&transferv1.PackResponse{Part: &transferv1.ExportResponse{Summary: summaryOf(summary)}})
 }

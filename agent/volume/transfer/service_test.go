@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -24,6 +25,7 @@ import (
 
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/persistent"
+	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/agent/volume/transfer"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -42,6 +44,8 @@ type node struct {
 	pods    []string
 	lost    error
 	podsDir string
+	// captured counts the captures that are not released.
+	captured int
 }
 
 func newNode(t *testing.T) *node {
@@ -59,6 +63,10 @@ func (n *node) restart() {
 		Host:    "node", Local: n.local, API: n, Replicas: replicas{n}, Wake: func(*corev1.PersistentVolume) {},
 		Locked: func(_ context.Context, _ string, do func([]string) error) error { return do(n.pods) },
 		Write:  func(ctx context.Context, _ space.Request, do func(context.Context) error) error { return do(ctx) },
+		Capture: func(context.Context, []string) ([]snapshot.Tree, func(), error) {
+			n.captured++
+			return []snapshot.Tree{{Dir: n.local.Path(handle)}}, func() { n.captured-- }, nil
+		},
 	})
 }
 
@@ -92,6 +100,8 @@ type upload struct {
 	grpc.ServerStream
 	steps  []*transferv1.ImportRequest
 	midway func()
+	// delay precedes each message with data.
+	delay time.Duration
 }
 
 func (*upload) Context() context.Context              { return context.Background() }
@@ -106,6 +116,9 @@ func (u *upload) Recv() (*transferv1.UnpackRequest, error) {
 	}
 	step := u.steps[0]
 	u.steps = u.steps[1:]
+	if len(step.GetData()) > 0 {
+		time.Sleep(u.delay)
+	}
 	return &transferv1.UnpackRequest{Volume: &transferv1.Volume{ClaimUid: "uid"}, Step: step}, nil
 }
 
@@ -118,6 +131,59 @@ func newUpload(overwrite bool, name string, size int) *upload {
 	return &upload{steps: []*transferv1.ImportRequest{
 		{Start: &transferv1.ImportStart{Overwrite: overwrite}}, {Data: data.Bytes()}, {Commit: true},
 	}}
+}
+
+// trickle divides the archive into messages that take a total time to arrive.
+func (u *upload) trickle(messages int, total time.Duration) {
+	data, commit := u.steps[1].GetData(), u.steps[2]
+	u.steps, u.delay = u.steps[:1], total/time.Duration(messages)
+	for part := range slices.Chunk(data, len(data)/messages) {
+		u.steps = append(u.steps, &transferv1.ImportRequest{Data: part})
+	}
+	u.steps = append(u.steps, commit)
+}
+
+func TestSlowImportWithinTheLimits(t *testing.T) {
+	for messages, total := range map[int]time.Duration{1: time.Hour - time.Second, 16: 12*time.Hour - time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			u, begin := newUpload(false, "new", 1), time.Now()
+			u.trickle(messages, total)
+			if err := newNode(t).Unpack(u); err != nil || time.Since(begin) != total {
+				t.Errorf("after %v: %v", time.Since(begin), err)
+			}
+		})
+	}
+}
+
+// download is the stream of an export whose client begins to read at a time.
+type download struct {
+	grpc.ServerStream
+	reads    time.Time
+	messages int
+}
+
+func (*download) Context() context.Context { return context.Background() }
+
+func (d *download) Send(*transferv1.PackResponse) error {
+	time.Sleep(time.Until(d.reads))
+	d.messages++
+	return nil
+}
+
+func TestExportEndsAtItsTimeLimit(t *testing.T) {
+	for stall, fails := range map[time.Duration]bool{12*time.Hour - time.Second: false, 12*time.Hour + time.Second: true} {
+		synctest.Test(t, func(t *testing.T) {
+			n, d := newNode(t), &download{reads: time.Now().Add(stall)}
+			dir := n.local.Path(handle)
+			if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(dir+"/file", bytes.Repeat([]byte("x"), 4<<20), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+			err := n.Pack(&transferv1.PackRequest{Volume: &transferv1.Volume{ClaimUid: "uid"}}, d)
+			if (err != nil) != fails || n.captured > 0 || fails && (d.messages > 1 || !strings.Contains(err.Error(), "time limit of 12h")) {
+				t.Errorf("after %v: %v, with %d messages and %d captures", stall, err, d.messages, n.captured)
+			}
+		})
+	}
 }
 
 func TestImportKeepsPodsOffAndReplacesData(t *testing.T) {
@@ -145,7 +211,8 @@ func TestFailedImportChangesNothing(t *testing.T) {
 		"no files":            func(_ *node, u *upload) { *u = *newUpload(true, "./", 0) },
 		"truncated":           func(_ *node, u *upload) { u.steps[1].Data = u.steps[1].Data[:1024] },
 		"did not commit":      func(_ *node, u *upload) { u.steps = u.steps[:2] },
-		"sent no data":        func(_ *node, u *upload) { u.midway = func() { time.Sleep(2 * time.Hour) } },
+		"sent no data":        func(_ *node, u *upload) { u.trickle(1, time.Hour+time.Second) },
+		"time limit of 12h":   func(_ *node, u *upload) { u.trickle(16, 12*time.Hour+time.Second) },
 		"read-only":           func(n *node, _ *upload) { n.pv.Spec.MountOptions = []string{"ro"} },
 		"a pod uses":          func(n *node, _ *upload) { n.pods = []string{"pod"} },
 		"waiting for its":     func(n *node, _ *upload) { localvolume.SetSource(n.pv, localvolume.Source{Backup: true}) },

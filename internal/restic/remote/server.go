@@ -120,7 +120,7 @@ func Restore(ctx context.Context, conn grpc.ClientConnInterface, volume Volume, 
 	}
 	ctx, cancel := budget.WithTime(ctx, size)
 	defer cancel()
-	return volume.Repository.Reading(ctx, func(ctx context.Context) error {
+	err := volume.Repository.Reading(ctx, func(ctx context.Context) error {
 		snapshot, err := volume.Repository.Snapshot(ctx, volume.Snapshot)
 		if err != nil {
 			return err
@@ -131,6 +131,7 @@ func Restore(ctx context.Context, conn grpc.ClientConnInterface, volume Volume, 
 		}})
 		return err
 	})
+	return budget.Explain(ctx, err)
 }
 
 // HasData reports whether a volume has data on the agent's node. It needs no access to the backup destination.
