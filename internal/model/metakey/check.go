@@ -12,7 +12,8 @@ func InDomain(name string) bool {
 	return domain == "muster.io" || strings.HasSuffix(domain, ".muster.io")
 }
 
-// Mentioned reports whether a key contains "muster" in any case. It is fast, and Check ignores all other keys.
+// Mentioned reports whether a key contains "muster" in any case, or has a typo of it as its domain. It is fast, and
+// Check ignores all other keys.
 func Mentioned(name string) bool {
 	const word = "muster"
 	for i := 0; i+len(word) <= len(name); i++ {
@@ -20,7 +21,8 @@ func Mentioned(name string) bool {
 			return true
 		}
 	}
-	return false
+	domain, _, found := strings.Cut(name, ".io/")
+	return found && isTypo(domain, word)
 }
 
 // Place is the metadata of an object, or of a template.

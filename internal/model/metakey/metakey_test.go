@@ -66,3 +66,15 @@ func TestEveryKeyIsAcceptedOnlyInItsPlace(t *testing.T) {
 		}
 	}
 }
+
+func TestTypoInTheDomain(t *testing.T) {
+	for name, warns := range map[string]bool{
+		"mustre.io/rollout": true, "mster.io/rollout": true, "nuster.io/rollout": true, "musster.io/rollout": true,
+		"cluster.io/rollout": false, "master.io/owner": false, "k8s.io/rollout": false,
+	} {
+		warning := metakey.Check(name, metakey.Annotation, metakey.Place{Kind: "Deployment.apps"}, nil)
+		if (warning != "") != warns || warns && !strings.HasSuffix(warning, "did you mean muster.io/rollout?") {
+			t.Errorf("%s: %q", name, warning)
+		}
+	}
+}

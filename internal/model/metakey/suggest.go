@@ -34,6 +34,18 @@ func isForeign(name string) bool {
 	return found && !InDomain(name) && editDistance(domain, "muster.io") > maxEdits
 }
 
+// isTypo reports whether typed is a word with one wrong, missing or extra letter, or with two adjacent letters swapped.
+func isTypo(typed, word string) bool {
+	for typed != "" && word != "" && typed[0] == word[0] {
+		typed, word = typed[1:], word[1:]
+	}
+	for typed != "" && word != "" && typed[len(typed)-1] == word[len(word)-1] {
+		typed, word = typed[:len(typed)-1], word[:len(word)-1]
+	}
+	swapped := len(typed) == 2 && len(word) == 2 && typed[0] == word[1] && typed[1] == word[0]
+	return swapped || max(len(typed), len(word)) == 1
+}
+
 // Closest returns the one of the known keys that is closest to name, or "" if none is close.
 func Closest(name string, known []string) (best string) {
 	least := extraWord

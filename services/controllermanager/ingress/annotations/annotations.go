@@ -99,6 +99,8 @@ func Parse(ing *networkingv1.Ingress, objects Objects, nginx bool) *Settings {
 		case key == allowHTTP, key == kongProtocols: // ForcesTLS reads these.
 		case ofOthers().MatchString(key), ofProxies().MatchString(key) && guards(key, ing.Annotations[key]):
 			s.foreign(key)
+		case ofProxies().MatchString(key), strings.HasPrefix(key, "kubernetes.io/"):
+			s.wrongPrefix(key)
 		}
 	}
 	s.finish()
@@ -138,6 +140,14 @@ func (s *Settings) own(key string) {
 		advice = "set it on the backend's Service"
 	}
 	s.unknown(key, "is unknown: "+advice)
+}
+
+// wrongPrefix reports an annotation that would be supported with ingress-nginx's prefix.
+func (s *Settings) wrongPrefix(key string) {
+	_, name, _ := strings.Cut(key, "/")
+	if a, ok := byName()[name]; ok && a.Support != Unsupported && !s.has(name) {
+		s.warn("UnknownAnnotation", false, fmt.Errorf("%s has no effect: use %s%s", key, Prefix, name))
+	}
 }
 
 // maxMessage limits the length of a finding, which may quote an annotation, in bytes.

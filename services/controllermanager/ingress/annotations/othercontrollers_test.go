@@ -79,3 +79,17 @@ func TestTraefikRoutersWithTLSAreNotServedOverHTTP(t *testing.T) {
 		}
 	}
 }
+
+func TestWrongPrefixCausesAWarning(t *testing.T) {
+	for key, warnings := range map[string]int{
+		"kubernetes.io/proxy-body-size": 1, "nginx.ingress.kuberentes.io/ssl-redirect": 1,
+		"kubernetes.io/ingress.class": 0, "ingress.example.com/owner": 0, "example.com/ssl-redirect": 0,
+	} {
+		ing := &networkingv1.Ingress{}
+		ing.Annotations = map[string]string{key: "1"}
+		s := annotations.Parse(ing, nil, true)
+		if len(s.Findings) != warnings || s.Closed || warnings > 0 && !strings.Contains(s.Findings[0].Message, "use "+annotations.Prefix) {
+			t.Errorf("%s: %+v", key, s.Findings)
+		}
+	}
+}
