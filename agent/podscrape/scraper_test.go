@@ -175,13 +175,27 @@ func TestRateFollowsLoadAndSurvivesRestart(t *testing.T) {
 	})
 }
 
+// largestBody has 8 MiB.
+func largestBody() string {
+	return strings.Repeat(strings.Repeat("a", 1023)+"\n", 8192)[8:] + "queue 7\n"
+}
+
+func TestLargestResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, func() string { return ok(largestBody()) }, nil)
+		if got := n.read(t, &podscrapev1.ReadRequest{Metric: "queue"}); got != "7" {
+			t.Error(got)
+		}
+	})
+}
+
 func TestFailedScrapeHasNoValue(t *testing.T) {
 	for response, want := range map[string]string{
 		"HTTP/1.1 302 Found\r\nLocation: http://192.0.2.2/\r\nContent-Length: 0\r\n\r\n": "HTTP status 302",
 		"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nqueue 1":                          "the response was cut off, or took too long",
-		"secret\r\n\r\n": "no valid HTTP response: check the port and prometheus.io/scheme",
-		"":               "no response within 5s",
-		ok(strings.Repeat(strings.Repeat("a", 1023)+"\n", 8193)): "the response exceeds the limit of 8 MiB",
+		"secret\r\n\r\n":         "no valid HTTP response: check the port and prometheus.io/scheme",
+		"":                       "no response within 5s",
+		ok(largestBody() + "\n"): "the response exceeds the limit of 8 MiB",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := start(t, func() string { return response }, nil)

@@ -2,6 +2,8 @@ package timeseries
 
 import (
 	"context"
+	"strconv"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -20,12 +22,14 @@ func TestSlowTenantLeavesSlots(t *testing.T) {
 			ctx := metadata.NewIncomingContext(t.Context(), sent)
 			return s.query(ctx, &seriesv1.Selector{}, func(storage.Querier, []*labels.Matcher) error { work(); return nil })
 		}
-		for range 20 {
-			go call("slow", func() { <-t.Context().Done() })
-		}
-		synctest.Wait()
-		if err := call("quick", func() {}); err != nil {
-			t.Error(err)
+		var running atomic.Int32
+		for i, want := range []int32{2, 3, 4, 5, 6, 6} {
+			for range 20 {
+				go call(strconv.Itoa(i), func() { running.Add(1); <-t.Context().Done() })
+			}
+			if synctest.Wait(); running.Load() != want {
+				t.Errorf("%d tenants run %d calls, want %d", i+1, running.Load(), want)
+			}
 		}
 	})
 }

@@ -12,10 +12,15 @@ import (
 )
 
 func TestSlowNamespacesLeaveWorkersForOthers(t *testing.T) {
-	for spare, want := range map[int]struct {
-		running int
-		wait    time.Duration
-	}{0: {4, time.Minute}, 3: {6, 0}} {
+	for _, want := range []struct {
+		workers, spare, namespaces, running int
+		wait                                time.Duration
+	}{
+		{4, 0, 3, 4, time.Minute},
+		{4, 12, 12, 15, 0}, {4, 12, 13, 16, time.Minute}, // as in the controller manager
+		{32, 32, 32, 63, 0}, {32, 32, 33, 64, time.Minute}, // as for VolumeSnapshots
+	} {
+		spare, keys := want.spare, 40*want.namespaces
 		synctest.Test(t, func(t *testing.T) {
 			var started calls
 			var add func(controller.Request)
@@ -34,21 +39,23 @@ func TestSlowNamespacesLeaveWorkersForOthers(t *testing.T) {
 				return controller.Result{}, nil
 			}
 			caches := controller.NewCaches(controller.CachesConfig{})
-			r, err := controller.NewRunner(controller.RunnerConfig{Controllers: []controller.Controller{c}, Caches: caches, SpareWorkers: spare})
+			r, err := controller.NewRunner(controller.RunnerConfig{
+				Controllers: []controller.Controller{c}, Caches: caches, Workers: want.workers, SpareWorkers: spare,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 			var running sync.WaitGroup
 			t.Cleanup(running.Wait)
 			running.Go(func() { _ = r.Run(t.Context()) })
-			for _, namespace := range []string{"a", "b", "c"} {
+			for namespace := range want.namespaces {
 				synctest.Wait()
-				for i := range 100 {
-					add(controller.Request{Namespace: namespace, Name: strconv.Itoa(i)})
+				for i := range 40 {
+					add(controller.Request{Namespace: strconv.Itoa(namespace), Name: strconv.Itoa(i)})
 				}
 			}
 			synctest.Wait()
-			if got, queued := started.of(""), r.Stats()[0].Queued; got != want.running || queued != 300-got {
+			if got, queued := started.of(""), r.Stats()[0].Queued; got != want.running || queued != keys-got {
 				t.Errorf("%d spare workers: %d keys are in progress, and %d queued", spare, got, queued)
 			}
 			begin := time.Now()
@@ -57,8 +64,8 @@ func TestSlowNamespacesLeaveWorkersForOthers(t *testing.T) {
 				t.Errorf("%d spare workers: another namespace waited for %s", spare, time.Since(begin))
 			}
 			time.Sleep(2 * time.Hour)
-			if got := started.of(""); got != 300 {
-				t.Errorf("%d spare workers: %d of 300 keys were reconciled", spare, got)
+			if got := started.of(""); got != keys {
+				t.Errorf("%d spare workers: %d of %d keys were reconciled", spare, got, keys)
 			}
 		})
 	}

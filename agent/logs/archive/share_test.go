@@ -2,6 +2,8 @@ package archive_test
 
 import (
 	"context"
+	"os"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -31,5 +33,25 @@ func TestNamespaceCannotTakeAllSearches(t *testing.T) {
 			synctest.Wait()
 		}
 		n.expect(all("shop"), "hello")
+	})
+}
+
+func TestNamespaceCannotOpenAllFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, 1<<20)
+		p := n.pod("shop", "web")
+		for _, entry := range []string{"stdout F first", "stdout F last"} { // All files overlap in time.
+			for attempt := range 1025 {
+				n.write(p, attempt, entry)
+			}
+		}
+		err := n.Scan(&logsv1.ScanRequest{Query: all("shop")}, &result{ctx: t.Context()})
+		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "share of the node's limit of 2048 open log files") {
+			t.Errorf("1,025 files: %v", err)
+		}
+		n.check(os.Remove(n.live.Path(key(p), "main", 0)))
+		if lines := n.scan(&logsv1.ScanRequest{Query: all("shop")}).lines; len(lines) != 2*1024 {
+			t.Errorf("1,024 files have %d lines", len(lines))
+		}
 	})
 }

@@ -87,12 +87,19 @@ func TestReadersAllowAMethodMoreTime(t *testing.T) {
 		service := talkative{ended: make(chan error, 1)}
 		clusterv1.RegisterClusterServiceServer(server, service)
 		client := clusterv1.NewClusterServiceClient(serveInMemory(t, server, readers).connect(t))
-		start := time.Now()
-		if _, err := client.WatchLiveness(t.Context(), &clusterv1.WatchLivenessRequest{}); err != nil {
+		stream, err := client.WatchLiveness(t.Context(), &clusterv1.WatchLivenessRequest{})
+		if err != nil {
 			t.Fatal(err)
 		}
+		time.Sleep(time.Hour - time.Second)
+		for range 100 { // more than the buffers hold
+			if _, err := stream.Recv(); err != nil {
+				t.Fatalf("a client that reads again in time: %v", err)
+			}
+		}
+		start := time.Now()
 		<-service.ended
-		if waited := time.Since(start); waited < time.Hour {
+		if waited := time.Since(start); waited != time.Hour {
 			t.Errorf("the stream ended after %v", waited)
 		}
 	})

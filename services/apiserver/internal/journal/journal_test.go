@@ -23,9 +23,11 @@ import (
 
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 
+	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/journal"
 	"github.com/musterhq/muster/services/apiserver/internal/journal/segment"
+	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
 var configMaps = &request{Resource: "configmaps"}
@@ -256,5 +258,23 @@ func TestDisabled(t *testing.T) {
 		if _, gone := os.Stat(s.config.Dir); status.Code(err) != codes.FailedPrecondition || gone == nil {
 			t.Errorf("query: %v; files: %v", err, gone)
 		}
+	})
+}
+
+func TestUsersShareTheQueries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add()
+		var release func()
+		for i, user := range []string{"a", "a", "a", "b", "c", "d"} {
+			granted, err := journal.AwaitTurn(s.Journal, objectstest.As(pki.Identity{User: user}))
+			if rejected := status.Code(err) == codes.ResourceExhausted; rejected != (i == 2 || i == 5) {
+				t.Fatalf("query %d: %v", i, err)
+			}
+			if err == nil {
+				release = granted
+			}
+		}
+		time.AfterFunc(5*time.Second-time.Millisecond, release)
+		must(s.ListChanges(admin, configMaps))(t)
 	})
 }

@@ -146,7 +146,8 @@ func (j *Journal) awaitTurn(ctx context.Context) (release func(), err error) {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	}
-	return nil, status.Errorf(codes.ResourceExhausted, "the limit of %d concurrent history queries is reached: try again", maxQueries)
+	return nil, status.Errorf(codes.ResourceExhausted,
+		"the limit of %d concurrent history queries, or of %d for one user, is reached: try again", maxQueries, maxQueries-spareQueries)
 }
 
 // scan returns the revision at which the next page begins, or 0.

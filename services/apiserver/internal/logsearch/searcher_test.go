@@ -222,3 +222,30 @@ func TestLimitsOfTimeAndConcurrency(t *testing.T) {
 		}
 	})
 }
+
+func TestSearchEndsAtItsLimits(t *testing.T) {
+	mebibyte := make([]byte, 1<<20-1) // and a newline
+	for _, c := range []struct {
+		bytes, seconds int
+		want           string
+	}{{256 << 20, 119, "<nil>"}, {256<<20 + 1, 0, "limit of 256 MiB"}, {256 << 20, 121, "limit of 2m"}} {
+		synctest.Test(t, func(t *testing.T) {
+			scan := func(ctx context.Context, _ *logsv1.ScanRequest, send func(*logsv1.ScanResponse) error) error {
+				for left := c.bytes; left > 0; left -= 1 << 20 {
+					_ = send(&logsv1.ScanResponse{Lines: []*logsv1.Line{{Text: mebibyte[:min(left, 1<<20)-1]}}})
+				}
+				for i := 0; i < c.seconds && ctx.Err() == nil; i++ {
+					time.Sleep(time.Second)
+					_ = send(&logsv1.ScanResponse{})
+				}
+				return send(caughtUp())
+			}
+			s, lines := logsearch.New(&cluster{agents: map[string]agent{"a": scan}}), 0
+			ctx := access.WithUser(t.Context(), access.User{Name: "shop"})
+			err := s.Search(ctx, &logsv1.Query{Namespace: "shop"}, func(r *logsv1.SearchResponse) error { lines += len(r.GetLines()); return nil })
+			if lines != 256 || !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("%+v: got %d lines and %v", c, lines, err)
+			}
+		})
+	}
+}

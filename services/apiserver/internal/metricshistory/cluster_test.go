@@ -53,6 +53,7 @@ type member struct {
 	batch    *timeseries.Batch
 	listener *bufconn.Listener
 	silent   bool
+	delay    time.Duration // of each streamed response
 	history  *metricshistory.History
 	api      http.Handler
 }
@@ -114,7 +115,13 @@ func (c *cluster) newMember(old bool) *member {
 	store, err := timeseries.Open(timeseries.Config{Dir: c.t.TempDir(), MinFreeBytes: 1, MaxNamespaceSeries: 50_000})
 	check(c.t, err)
 	m := &member{store: store, batch: store.NewBatch(), listener: bufconn.Listen(64 << 10)}
-	server := grpc.NewServer()
+	server := grpc.NewServer(grpc.StreamInterceptor(func(s any, call grpc.ServerStream, _ *grpc.StreamServerInfo, h grpc.StreamHandler) error {
+		select {
+		case <-time.After(m.delay):
+		case <-call.Context().Done():
+		}
+		return h(s, call)
+	}))
 	if !old {
 		seriesv1.RegisterSeriesServiceServer(server, timeseries.NewService(store))
 	}

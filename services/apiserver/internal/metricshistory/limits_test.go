@@ -172,3 +172,19 @@ func TestSlowQueriesDelayNoOtherTenant(t *testing.T) {
 		expectPrompt(pki.UserControllerManager)
 	})
 }
+
+func TestAMemberHasFiveSecondsToRespond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		for name, delay := range map[string]time.Duration{"slow": 5*time.Second - time.Millisecond, "late": 5*time.Second + time.Millisecond} {
+			n := c.node(name)
+			n.delay = delay
+			n.record(t, time.Now(), 7, series("node_load1", "node", name))
+		}
+		s, begin := c.server("s1"), time.Now()
+		s.expect(t, "admin", "sum(node_load1)", "7; the results omit node late: it did not respond within 5s")
+		if took := time.Since(begin); took != 5*time.Second {
+			t.Errorf("the query took %s", took)
+		}
+	})
+}

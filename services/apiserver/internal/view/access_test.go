@@ -1,11 +1,15 @@
 package view_test
 
 import (
+	"context"
 	"fmt"
+	"runtime"
+	"strconv"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
@@ -148,4 +152,22 @@ func TestListNamespaces(t *testing.T) {
 		response, err := c.ListNamespaces(c.as(user), &viewv1.ListNamespacesRequest{})
 		equal(t, user, fmt.Sprint(response.GetNames(), err), want+" <nil>")
 	}
+}
+
+func TestViewsUseHalfOfTheCores(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		slots := max(2, runtime.GOMAXPROCS(0)/2)
+		results := make(chan error, slots+1)
+		for user := range slots + 1 {
+			go func() {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				results <- c.Compute(ctx, strconv.Itoa(user), func() { time.Sleep(time.Minute) })
+			}()
+		}
+		equal(t, "the user who waits", status.Code(<-results), codes.DeadlineExceeded)
+		for range slots {
+			equal(t, "the other users", status.Code(<-results), codes.OK)
+		}
+	})
 }

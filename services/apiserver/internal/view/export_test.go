@@ -1,5 +1,11 @@
 package view
 
+import (
+	"context"
+
+	"github.com/musterhq/muster/internal/security/access"
+)
+
 // These expose pure functions to the tests.
 var (
 	CompareNaturally = compareNaturally
@@ -13,4 +19,9 @@ func (s *Service) Held() int {
 	s.budgets.mu.Lock()
 	defer s.budgets.mu.Unlock()
 	return len(s.caches.values) + len(s.budgets.values)
+}
+
+// Compute runs work as a user's unary call.
+func (s *Service) Compute(ctx context.Context, user string, work func()) error {
+	return s.serve(ctx, access.User{Name: user}, call{}, func(*snapshot) error { work(); return nil })
 }

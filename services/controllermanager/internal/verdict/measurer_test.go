@@ -23,10 +23,11 @@ import (
 type fakeAPI struct {
 	*verdict.Measurer
 
-	mu       sync.Mutex
-	pods     []*corev1.Pod
-	counts   map[string]rollout.Counts // by proxy; the others never respond
-	requests int
+	mu        sync.Mutex
+	pods      []*corev1.Pod
+	counts    map[string]rollout.Counts // by proxy; the others never respond
+	requests  int
+	queryTime time.Duration
 }
 
 func startAPI(t *testing.T, counts map[string]rollout.Counts, proxies ...string) *fakeAPI {
@@ -65,6 +66,11 @@ func (f *fakeAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 	f.requests++
 	counts, ok := f.counts[proxy]
 	f.mu.Unlock()
+	select {
+	case <-time.After(f.queryTime):
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
 	w := httptest.NewRecorder()
 	switch query := r.URL.Query().Get("query"); {
 	case r.URL.Path == "/prometheus/namespaces/shop/api/v1/query" && query == "(":
@@ -131,6 +137,37 @@ func TestMeasurerReadsOnlyOnDemand(t *testing.T) {
 			t.Errorf("a trial of a minute caused %d requests", f.requests)
 		}
 	})
+}
+
+func TestNamespacesShareTheReadsOfProxies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var silent []string
+		for i := range 65 {
+			silent = append(silent, fmt.Sprint(i))
+		}
+		f := startAPI(t, nil, silent...)
+		for namespace := range 18 {
+			f.Measure(fmt.Sprint(namespace), "t", rollout.Checks{})
+			synctest.Wait()
+			f.mu.Lock()
+			if f.requests != min(64+namespace, 80) {
+				t.Errorf("%d namespaces have %d reads in progress", namespace+1, f.requests)
+			}
+			f.mu.Unlock()
+		}
+	})
+}
+
+func TestAQueryHasFiveSeconds(t *testing.T) {
+	for took, want := range map[time.Duration]string{4999 * time.Millisecond: "no series", 5001 * time.Millisecond: "within the limit of 5s"} {
+		synctest.Test(t, func(t *testing.T) {
+			f := startAPI(t, nil)
+			f.queryTime = took
+			if r := f.observe(6*time.Second, "", rollout.Checks{Query: `{"resultType":"vector","result":[]}`}); !strings.Contains(r.New, want) {
+				t.Errorf("after %v: %+v", took, r)
+			}
+		})
+	}
 }
 
 func TestLostNodeReleasesTheStep(t *testing.T) {
