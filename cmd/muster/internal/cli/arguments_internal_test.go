@@ -25,7 +25,8 @@ func TestCanonicalArguments(t *testing.T) {
 
 func TestEveryCommandExpandsHomeAfterAnEqualsSign(t *testing.T) {
 	t.Setenv("HOME", "/home/ann")
-	got := canonicalArguments(Command(), []string{"kubeconfig", "--output=~/.kube/", "--output=a=~/b", "~/c", "--", "--output=~/d"}, io.Discard)
+	args := []string{"kubeconfig", "--output=~/.kube/", "--output=a=~/b", "~/c", "--", "--output=~/d"}
+	got := canonicalArguments(Command(), args, io.Discard)
 	want := []string{"kubeconfig", "--output=/home/ann/.kube/", "--output=a=~/b", "~/c", "--", "--output=~/d"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
