@@ -27,9 +27,9 @@ const (
 	// linger is how long checks continue after the last client disconnects, so that the next client, as in a
 	// script, does not wait for them.
 	linger = 5 * time.Second
-	// maxTimeouts is how many consecutive checks may time out before a server's connections are closed even
-	// though no other server is available.
-	maxTimeouts = 3
+	// maxTimeouts is how many consecutive checks must time out before a server's connections are closed. A busy
+	// server misses single checks, and its clients cannot repeat a write or resume a kubectl exec.
+	maxTimeouts = 5
 )
 
 // state is the health of a server; higher is better.
@@ -38,11 +38,12 @@ type state int
 const (
 	unknown state = iota
 	dead
+	slow  // missed a check, but keeps its connections
 	alive // but not ready, for example without a leader
 	ready
 )
 
-func (s state) String() string { return [...]string{"unknown", "dead", "alive", "ready"}[s] }
+func (s state) String() string { return [...]string{"unknown", "dead", "slow", "alive", "ready"}[s] }
 
 // backend is an API server. Balancer.mu guards all fields except address and rtt.
 type backend struct {
@@ -77,9 +78,12 @@ func (b *Balancer) check(ctx context.Context, s *backend) {
 			b.setState(s, ready, nil)
 		case err == nil, errors.Is(err, errUnhealthy):
 			b.setState(s, alive, err)
-		default:
+		case isClosed(err):
 			n = -1 // when it responds again, it may not be ready yet
 			b.setState(s, dead, err)
+		default:
+			n = -1
+			b.setState(s, slow, err)
 		}
 		select {
 		case <-ctx.Done():
@@ -100,41 +104,30 @@ func (b *Balancer) inUse(ctx context.Context, s *backend) bool {
 	return false
 }
 
-// setState records a probe result, and closes the connections to a server that timed out. A server that
+// setState records a probe result, and closes the connections to a server that stays slow. A server that
 // refuses connections is either finishing its open requests or has exited, so its connections are left alone.
 func (b *Balancer) setState(s *backend, now state, cause error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	was := s.state
-	s.state = now
-	if now == dead && !isClosed(cause) {
-		s.timeouts++
-	} else {
+	if s.timeouts++; now != slow {
 		s.timeouts = 0
 	}
-	if s.timeouts >= maxTimeouts || s.timeouts > 0 && b.anyAlive() {
+	if s.timeouts >= maxTimeouts {
+		now = dead
 		for conn := range s.conns {
 			_ = conn.Close()
 		}
 	}
+	was := s.state
+	s.state = now
 	if was == now {
 		return
 	}
 	close(b.changed)
 	b.changed = make(chan struct{})
-	if was != unknown || now == dead {
+	if was != unknown || now < alive {
 		b.logger.Info("API server state changed", "address", s.address, "state", now, "previous", was, "cause", cause)
 	}
-}
-
-// anyAlive reports whether any server is alive. The caller holds the lock.
-func (b *Balancer) anyAlive() bool {
-	for _, s := range b.backends {
-		if s.state >= alive {
-			return true
-		}
-	}
-	return false
 }
 
 // track records a connection. It returns false if the server has been marked dead in the meantime.

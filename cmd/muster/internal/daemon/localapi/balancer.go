@@ -152,7 +152,7 @@ func (b *Balancer) leave() {
 }
 
 // choose returns the next ready server as soon as one is known, or else a live server, which can explain to
-// the client why it is not ready. It returns nil if no server is left.
+// the client why it is not ready, or else a slow server. It returns nil if no server is left.
 func (b *Balancer) choose(ctx context.Context, tried []*backend) *backend {
 	for {
 		best, changed := b.best(tried)
@@ -184,7 +184,7 @@ func (b *Balancer) best(tried []*backend) (best *backend, changed <-chan struct{
 	for i := range left {
 		s := left[(b.next+i)%len(left)]
 		pending = pending || s.state == unknown
-		if s.state >= alive && (best == nil || s.state > best.state) {
+		if s.state > dead && (best == nil || s.state > best.state) {
 			best = s
 		}
 	}

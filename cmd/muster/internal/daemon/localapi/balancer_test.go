@@ -3,6 +3,7 @@ package localapi_test
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -251,6 +252,45 @@ func TestBalancerDisconnectsPausedServer(t *testing.T) {
 	if _, err := io.ReadAll(response.Body); err == nil || os.IsTimeout(err) {
 		t.Errorf("the response was not cut off: %v", err)
 	}
+}
+
+// A busy server misses checks. Its requests continue, although another server is alive.
+func TestBalancerToleratesMissedChecks(t *testing.T) {
+	t.Parallel()
+	busy, recovered := unstarted(t, "busy"), make(chan struct{})
+	var working atomic.Bool
+	var checks atomic.Int32
+	busy.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/":
+			working.Store(true)
+			select {
+			case <-recovered:
+				_, _ = io.WriteString(w, "busy")
+			case <-r.Context().Done():
+			}
+		case !working.Load():
+		case checks.Add(1) <= 2:
+			<-r.Context().Done()
+		case checks.Load() == 3:
+			close(recovered)
+		}
+	})
+	busy.StartTLS()
+	unready := unstarted(t, "unready")
+	unready.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
+	unready.StartTLS()
+	address, _ := balanced(t, busy, unready)
+	poll.NoError(t, func() error {
+		got, err := ask(client(t), address)
+		if err != nil {
+			t.Fatalf("the request was cut off: %v", err)
+		}
+		if got != "busy" {
+			return errors.New("another server has responded")
+		}
+		return nil
+	})
 }
 
 // A server that hangs up on a client before it has said anything had closed its
