@@ -30,8 +30,8 @@ func checkAnnotations(r *Request) error {
 	if isGenerated(r.Object) {
 		return nil
 	}
-	if d, ok := r.Object.(*appsv1.Deployment); ok && r.Subresource == "" && r.Warn != nil && replacesOnlyPod(d) {
-		r.Warn(onlyPodWarning)
+	if r.Subresource == "" && r.Warn != nil {
+		warnOfCombinations(r)
 	}
 	errs := annotationErrors(r.Kind, r.Object)
 	if len(errs) > 0 && r.Old != nil {
@@ -49,6 +49,26 @@ func checkAnnotations(r *Request) error {
 
 const onlyPodWarning = "with 1 replica and maxSurge 0, a canary replaces the only pod and gets all requests: " +
 	"raise maxSurge to run both revisions"
+
+// warnOfCombinations warns of features that weaken a checked rollout.
+func warnOfCombinations(r *Request) {
+	if d, ok := r.Object.(*appsv1.Deployment); ok && replacesOnlyPod(d) {
+		r.Warn(onlyPodWarning)
+	}
+	policy, _ := rollout.Parse(r.Kind.GVK.Kind, r.Object.GetAnnotations())
+	template := r.Kind.Template(r.Object)
+	if policy == nil || template == nil {
+		return
+	}
+	observed := policy.SwitchBack
+	for _, step := range policy.Steps {
+		observed += step.Duration
+	}
+	if idle, _ := podsleep.Parse(template.Annotations, &template.Spec, nil); idle > 0 && idle < observed {
+		r.Warn(fmt.Sprintf("new pods without requests fall asleep after %v, and the rollout's checks miss a later crash: "+
+			"set %s to %v or more, or send requests during a rollout", idle, podsleep.Annotation, observed))
+	}
+}
 
 // replacesOnlyPod is no reason for a rejection, because an autoscaler may own the number of replicas.
 func replacesOnlyPod(d *appsv1.Deployment) bool {

@@ -57,6 +57,20 @@ func TestAnnotations(t *testing.T) {
 	}
 }
 
+func TestCombinationsThatWeakenARolloutWarn(t *testing.T) {
+	v := stored(t, namespace(""), account)
+	for spec, want := range map[string]string{
+		"replicas: 1, strategy: {rollingUpdate: {maxSurge: 0}}":     "replaces the only pod",
+		"template: {metadata: {annotations: {~sleep-after: 119s}}}": "set muster.io/sleep-after to 2m0s or more",
+		"template: {metadata: {annotations: {~sleep-after: 2m}}}":   "",
+	} {
+		result := admit(t, v, annotated(t, "deployment", "annotations: {~rollout: canary}", spec), nil)
+		if got := strings.Join(result.warnings, "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", spec, got, want)
+		}
+	}
+}
+
 func TestChangedAnnotationsAreChecked(t *testing.T) {
 	v := stored(t, namespace(""))
 	for _, c := range []struct{ old, meta, spec string }{
