@@ -34,6 +34,16 @@ func Containers(pod *corev1.Pod) []corev1.ContainerStatus {
 	return slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 }
 
+// Count returns the number of pods that match.
+func Count(pods []*corev1.Pod, matches func(*corev1.Pod) bool) (n int) {
+	for _, pod := range pods {
+		if matches(pod) {
+			n++
+		}
+	}
+	return n
+}
+
 // Ready reports whether the pod's Ready condition is True.
 func Ready(pod *corev1.Pod) bool {
 	c := Condition(pod, corev1.PodReady)

@@ -3,7 +3,6 @@ package podstate
 import (
 	"cmp"
 	"slices"
-	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -34,13 +33,13 @@ func RolesOf(sets []*appsv1.ReplicaSet) Roles {
 		return nil
 	}
 	newest := slices.MaxFunc(sets, func(a, b *appsv1.ReplicaSet) int {
-		return cmp.Or(cmp.Compare(revisionOf(a), revisionOf(b)), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(rollout.NumberOf(a), rollout.NumberOf(b)), cmp.Compare(a.Name, b.Name))
 	})
 	state := cmp.Or(rollout.StateOf(newest), &rollout.State{})
 	roles := make(Roles, len(sets))
 	for _, rs := range sets {
 		var r Role
-		if own := trafficOf(rs); rs != newest && rs.Name != state.Stable && own != nil && own.Weight == 0 {
+		if rs != newest && rs.Name != state.Stable && rollout.StateOf(rs).Weight() == 0 {
 			r.Replaced = true
 		} else if state.Traffic != nil {
 			r.Side = rollout.SliceSide{Revision: newest.Name, New: rs == newest, Traffic: *state.Traffic}
@@ -63,17 +62,4 @@ func (r Roles) Of(pod *corev1.Pod) (role Role, ok bool) {
 func (r Roles) Carries(pod *corev1.Pod) bool {
 	role, ok := r.Of(pod)
 	return ok && !role.Withdrawn() && Serving(pod)
-}
-
-// trafficOf returns how a ReplicaSet divides the traffic of its Deployment, or nil.
-func trafficOf(rs *appsv1.ReplicaSet) *rollout.Traffic {
-	if state := rollout.StateOf(rs); state != nil {
-		return state.Traffic
-	}
-	return nil
-}
-
-func revisionOf(rs *appsv1.ReplicaSet) int64 {
-	n, _ := strconv.ParseInt(rs.Annotations["deployment.kubernetes.io/revision"], 10, 64) // A missing revision is the oldest.
-	return n
 }

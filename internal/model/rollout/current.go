@@ -31,6 +31,9 @@ func (s *State) Label() string {
 	return string(s.Phase)
 }
 
+// NumberAnnotation holds the number of a ReplicaSet, and on a Deployment that of its current ReplicaSet.
+const NumberAnnotation = "deployment.kubernetes.io/revision"
+
 // Revision is a ReplicaSet or ControllerRevision, with its rollout.
 type Revision struct {
 	Name   string
@@ -50,10 +53,7 @@ func Current[T metav1.Object](workload metav1.Object, candidates []T) *Revision 
 	}
 	var current *Revision
 	for _, c := range candidates {
-		if !metav1.IsControlledBy(c, workload) {
-			continue
-		}
-		if number, has := contentOf(c); sameTemplate(has, template) && (current == nil || number > current.Number) {
+		if number := NumberOf(c); metav1.IsControlledBy(c, workload) && (current == nil || number > current.Number) && Has(c, template) {
 			current = &Revision{Name: c.GetName(), Number: number, State: StateOf(c)}
 		}
 	}
@@ -79,25 +79,25 @@ func describe(workload metav1.Object) (kind string, template *corev1.PodTemplate
 	return "", nil, 0
 }
 
-// contentOf returns a revision's number and template. What is unreadable is zero.
-func contentOf(revision metav1.Object) (number int64, template corev1.PodTemplateSpec) {
-	switch r := revision.(type) {
-	case *appsv1.ReplicaSet:
-		number, _ = strconv.ParseInt(r.Annotations["deployment.kubernetes.io/revision"], 10, 64)
-		return number, r.Spec.Template
-	case *appsv1.ControllerRevision:
-		var patch struct {
-			Spec struct{ Template corev1.PodTemplateSpec }
-		}
-		_ = json.Unmarshal(r.Data.Raw, &patch)
-		return r.Revision, patch.Spec.Template
+// NumberOf returns the number of a ReplicaSet or ControllerRevision, or 0 if it has none.
+func NumberOf(revision metav1.Object) int64 {
+	if r, ok := revision.(*appsv1.ControllerRevision); ok {
+		return r.Revision
 	}
-	return 0, template
+	number, _ := strconv.ParseInt(revision.GetAnnotations()[NumberAnnotation], 10, 64)
+	return number
 }
 
-// sameTemplate compares two templates without the label that the Deployment controller adds.
-func sameTemplate(revision corev1.PodTemplateSpec, spec *corev1.PodTemplateSpec) bool {
-	return equality.Semantic.DeepEqual(withoutHash(revision), withoutHash(*spec))
+// Has reports whether a ReplicaSet or ControllerRevision has a template, apart from the Deployment controller's label.
+func Has(revision metav1.Object, template *corev1.PodTemplateSpec) bool {
+	var stored appsv1.ReplicaSet
+	switch r := revision.(type) {
+	case *appsv1.ReplicaSet:
+		stored.Spec = r.Spec
+	case *appsv1.ControllerRevision:
+		_ = json.Unmarshal(r.Data.Raw, &stored) // The data is a patch of spec.template. What is unreadable is zero.
+	}
+	return equality.Semantic.DeepEqual(withoutHash(stored.Spec.Template), withoutHash(*template))
 }
 
 func withoutHash(t corev1.PodTemplateSpec) *corev1.PodTemplateSpec {

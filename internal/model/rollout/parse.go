@@ -60,8 +60,7 @@ func options() []option {
 }
 
 // Options returns the annotations that adjust a strategy.
-func Options() []string {
-	var keys []string
+func Options() (keys []string) {
 	for _, o := range options() {
 		keys = append(keys, o.key)
 	}

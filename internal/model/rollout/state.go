@@ -46,7 +46,8 @@ type State struct {
 	Stable string `json:"stable"`
 	// Attempt counts the rollouts of this revision, from 1.
 	Attempt int `json:"attempt"`
-	// Step is the index of the current step, and Steps is their number. After the last step, they are equal.
+	// Step is the index of the current step, and Steps is their number. After the last step, they are equal. Steps is 0
+	// if the attempt returns to a revision that was stable recently.
 	Step  int `json:"step"`
 	Steps int `json:"steps"`
 	// Started is when the attempt began.
@@ -62,15 +63,8 @@ type State struct {
 	Measured metav1.Time `json:"measured,omitzero"`
 	// Message is a sentence about the phase. After a failure, it gives the cause.
 	Message string `json:"message,omitempty"`
-	// Held is set while the rollout or its rollback keeps pods because they use a deleted PVC. Message names the PVC.
-	Held bool `json:"held,omitempty"`
 	// Results are the latest results of the checks, and those of the verdict once there is one.
 	Results []Result `json:"results,omitempty"`
-
-	// Returning is set if the attempt skips the steps, because the revision was stable recently.
-	Returning bool `json:"returning,omitempty"`
-	// NoSurge is set once a Deployment's new pods have lacked capacity. The attempt then uses maxUnavailable instead.
-	NoSurge bool `json:"noSurge,omitempty"`
 
 	// The remaining fields are only for DaemonSets and StatefulSets.
 
@@ -94,6 +88,12 @@ func (s *State) Failed() bool { return s != nil && (s.Phase == RolledBack || s.P
 
 // Proven reports whether the rollout made its revision the stable revision. The state may be nil.
 func (s *State) Proven() bool { return s != nil && s.Phase == Succeeded && !s.Partial }
+
+// HoldPrefix begins the sentence of a Message that names the deleted PVC for which pods are kept.
+const HoldPrefix = "The pods are not replaced, because "
+
+// Held reports whether the rollout or its rollback keeps pods that use a deleted PVC. The state may be nil.
+func (s *State) Held() bool { return s != nil && strings.Contains(s.Message, HoldPrefix) }
 
 // Undivided is the weight of a revision without Traffic.
 const Undivided = -1
@@ -131,7 +131,7 @@ const (
 
 // Result is one check, with the numbers behind it.
 type Result struct {
-	// Check is "Readiness", "Restarts", "Errors", "Latency", "Query", "Creation" or "Capacity".
+	// Check is "Readiness", "Restarts", "Errors", "Latency", "Query", "Creation", "Capacity" or "Surge".
 	Check   string  `json:"check"`
 	Outcome Outcome `json:"outcome"`
 	// New and Stable are the measurements of each side, such as "9 of 46 requests failed".

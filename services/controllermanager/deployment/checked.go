@@ -31,23 +31,23 @@ type checked struct {
 func newChecked(r *rollout) *checked {
 	policy, errs := model.Parse(kind.Kind, r.d.Annotations)
 	if len(errs) > 0 && r.d.Status.ObservedGeneration < r.d.Generation {
-		r.event(corev1.EventTypeWarning, "InvalidRolloutAnnotation", "Rollouts are not checked: %v", errs.ToAggregate())
+		r.plan.Event(corev1.EventTypeWarning, "InvalidRolloutAnnotation", "Rollouts are not checked: %v", errs.ToAggregate())
 	}
 	if policy == nil && !stalled(r.d) && !slices.ContainsFunc(r.all(), hasState) {
 		return nil
 	}
 	c := &checked{rollout: r, states: map[*appsv1.ReplicaSet]*model.State{}}
-	c.Machine = phases.Machine{Policy: policy, Request: model.RequestOf(r.d), Now: r.now, Paused: r.d.Spec.Paused}
+	c.Machine = phases.Machine{Policy: policy, Request: model.RequestOf(r.d), Now: r.now, Paused: r.d.Spec.Paused, Output: &r.plan.Output}
 	for _, rs := range r.all() {
 		if state := model.StateOf(rs); state != nil {
 			c.states[rs] = state
 		}
 	}
-	if c.latest = r.newSet; len(r.old) > 0 && (r.newSet == nil || revision(r.newSet) <= maxRevision(r.old)) {
-		c.latest = slices.MaxFunc(r.old, func(a, b *appsv1.ReplicaSet) int { return cmp.Compare(revision(a), revision(b)) })
+	if c.latest = r.newSet; len(r.old) > 0 && (r.newSet == nil || model.NumberOf(r.newSet) < nextRevision(r.old)) {
+		c.latest = slices.MaxFunc(r.old, compareRevision)
 	}
 	if c.latest != nil {
-		c.Name, c.State = c.latest.Name, c.states[c.latest]
+		c.Name, c.State, c.WasHeld = c.latest.Name, c.states[c.latest], c.states[c.latest].Held()
 	}
 	if policy != nil {
 		c.resolveConflict()
@@ -165,8 +165,7 @@ func (c *checked) findStable() *appsv1.ReplicaSet {
 			return c.latest // The template had returned to the stable set.
 		}
 	}
-	last := condition(c.d.Status, appsv1.DeploymentProgressing)
-	if running := active(c.all()); len(running) == 1 && last != nil && last.Reason == reasonAvailable {
+	if running := active(c.all()); len(running) == 1 && progressReason(c.d.Status) == reasonAvailable {
 		return running[0]
 	}
 	best := slices.MaxFunc(byAge(c.all()), func(a, b *appsv1.ReplicaSet) int {
@@ -247,7 +246,7 @@ func (c *checked) dropState() {
 	c.State = nil
 }
 
-// save writes the states to their sets, and hands the machine's output to the plan.
+// save writes the states to their sets.
 func (c *checked) save() {
 	for _, rs := range c.all() {
 		if state := c.states[rs]; state != nil {
@@ -256,8 +255,6 @@ func (c *checked) save() {
 			delete(rs.Annotations, model.StateAnnotation)
 		}
 	}
-	c.plan.Events = slices.Concat(c.Events, c.plan.Events)
-	c.requeue(c.Recheck)
 }
 
 func (r *rollout) named(name string) *appsv1.ReplicaSet {

@@ -67,6 +67,10 @@ func TestCheckedRolloutsWithOtherFeatures(t *testing.T) {
 		"blue-green waits for capacity": {2, 1, 1, blueGreen, []stage{
 			{capacity(3), 1, "v1=2(2)"}, {image("v2"), 700, "v1=2(2) v2=2(1) Starting 0%"},
 		}},
+		"blue-green gives up the previous pods for the capacity that the new pods need": {2, 1, 0, blueGreen, []stage{
+			{capacity(4), 1, "v1=2(2)"}, {image("v2"), 60, "v1=2(2) v2=2(2) Promoting 100%"},
+			{func(c *cluster) { c.scale(3) }, 150, "v2=3(3) Succeeded"},
+		}},
 		"an unschedulable template that causes an outage is rolled back": {2, 1, 1, rolling, []stage{
 			{recreate, 1, "v1=2(2)"}, {tooLarge, 100, "large=2(0) Starting"}, {nothing, 40, "v1=2(2) large=0(0) RolledBack"},
 		}},

@@ -115,7 +115,7 @@ func (h *history) track(rt *rapid.T) {
 		rt.Fatalf("a good image failed: %s", h.cluster)
 	case image == "erring" && state.Strategy == rollout.Canary && state.Step > 0:
 		rt.Fatalf("a canary with errors passed its first step: %s", h.cluster)
-	case state.Phase == rollout.Succeeded && !strings.HasPrefix(image, "v") && !state.Returning:
+	case state.Phase == rollout.Succeeded && !strings.HasPrefix(image, "v") && state.Steps > 0:
 		rt.Fatalf("a bad image succeeded: %s", h.cluster)
 	case state.Phase == rollout.Succeeded:
 		h.stable = image

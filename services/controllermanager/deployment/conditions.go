@@ -2,13 +2,14 @@ package deployment
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/sdk"
+	"k8s.io/utils/ptr"
 )
 
 // Reasons of the Progressing condition, as in Kubernetes.
@@ -55,35 +56,34 @@ func setCondition(s *appsv1.DeploymentStatus, c appsv1.DeploymentCondition) {
 }
 
 func removeCondition(s *appsv1.DeploymentStatus, kind appsv1.DeploymentConditionType) {
-	var kept []appsv1.DeploymentCondition
-	for _, c := range s.Conditions {
-		if c.Type != kind {
-			kept = append(kept, c)
-		}
-	}
-	s.Conditions = kept
+	s.Conditions = slices.DeleteFunc(slices.Clone(s.Conditions), func(c appsv1.DeploymentCondition) bool { return c.Type == kind })
 }
 
 // markPaused keeps the deadline's clock from running while the deployment is paused.
 func (r *rollout) markPaused() {
-	if !hasDeadline(r.d) {
-		return
-	}
-	current := condition(r.d.Status, appsv1.DeploymentProgressing)
-	if current != nil && current.Reason == reasonTimedOut {
-		return
-	}
-	marked := current != nil && current.Reason == reasonPaused
-	switch {
-	case r.d.Spec.Paused && !marked:
-		setCondition(&r.d.Status, r.newCondition(appsv1.DeploymentProgressing, corev1.ConditionUnknown, reasonPaused, "Deployment is paused"))
-	case !r.d.Spec.Paused && marked:
-		setCondition(&r.d.Status, r.newCondition(appsv1.DeploymentProgressing, corev1.ConditionUnknown, reasonResumed, "Deployment is resumed"))
+	switch reason := progressReason(r.d.Status); {
+	case reason == reasonTimedOut:
+	case r.d.Spec.Paused:
+		r.setProgressing(&r.d.Status, corev1.ConditionUnknown, reasonPaused, "Deployment is paused")
+	case reason == reasonPaused:
+		r.setProgressing(&r.d.Status, corev1.ConditionUnknown, reasonResumed, "Deployment is resumed")
 	}
 }
 
+// setProgressing sets the Progressing condition, which only a Deployment with a deadline has.
+func (r *rollout) setProgressing(s *appsv1.DeploymentStatus, status corev1.ConditionStatus, reason, message string) {
+	if hasDeadline(r.d) {
+		setCondition(s, r.newCondition(appsv1.DeploymentProgressing, status, reason, message))
+	}
+}
+
+// progressReason returns the reason of the Progressing condition, or "".
+func progressReason(s appsv1.DeploymentStatus) string {
+	return ptr.Deref(condition(s, appsv1.DeploymentProgressing), appsv1.DeploymentCondition{}).Reason
+}
+
 func hasDeadline(d *appsv1.Deployment) bool {
-	return d.Spec.ProgressDeadlineSeconds != nil && *d.Spec.ProgressDeadlineSeconds != math.MaxInt32
+	return ptr.Deref(d.Spec.ProgressDeadlineSeconds, math.MaxInt32) != math.MaxInt32
 }
 
 // complete reports whether every replica is of the new template and available.
@@ -101,21 +101,12 @@ func progressing(before, after *appsv1.DeploymentStatus) bool {
 		after.AvailableReplicas > before.AvailableReplicas
 }
 
-func timedOut(d *appsv1.Deployment, s *appsv1.DeploymentStatus, now time.Time) bool {
-	c := condition(*s, appsv1.DeploymentProgressing)
-	if !hasDeadline(d) || c == nil || c.Reason == reasonAvailable {
-		return false
-	}
-	if c.Reason == reasonTimedOut {
-		return true
-	}
-	return c.LastUpdateTime.Add(time.Duration(*d.Spec.ProgressDeadlineSeconds) * time.Second).Before(now)
+// deadline returns when a Deployment that has a deadline and the condition times out without further progress.
+func deadline(d *appsv1.Deployment, progressing *appsv1.DeploymentCondition) time.Time {
+	return progressing.LastUpdateTime.Add(time.Duration(*d.Spec.ProgressDeadlineSeconds) * time.Second)
 }
 
-// Failed returns the status that reports why the new ReplicaSet could not be created.
-func Failed(d *appsv1.Deployment, set string, cause error, now time.Time) *appsv1.DeploymentStatus {
-	r := &rollout{d: d.DeepCopy(), now: now}
-	setCondition(&r.d.Status, r.newCondition(appsv1.DeploymentProgressing, corev1.ConditionFalse, reasonFailed,
-		"Failed to create new replica set \""+set+"\": "+sdk.Reason(cause)))
-	return &r.d.Status
+func timedOut(d *appsv1.Deployment, s *appsv1.DeploymentStatus, now time.Time) bool {
+	c := condition(*s, appsv1.DeploymentProgressing)
+	return hasDeadline(d) && c != nil && c.Reason != reasonAvailable && (c.Reason == reasonTimedOut || deadline(d, c).Before(now))
 }

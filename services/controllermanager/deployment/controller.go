@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -21,19 +20,15 @@ import (
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 	"github.com/musterhq/muster/services/controllermanager/internal/ownership"
+	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
 
-// Recorder records events.
-type Recorder interface {
-	Event(obj sdk.Object, eventType, reason, format string, args ...any)
-}
-
 // Controller applies the plans of Decide, in one transaction per reconcile.
 type Controller struct {
 	client      *sdk.Client
-	events      Recorder
+	events      podcontrol.Recorder
 	deployments *informer.Informer[*appsv1.Deployment]
 	sets        lookup.ByOwner[*appsv1.ReplicaSet]
 	pods        lookup.ByOwner[*corev1.Pod]
@@ -43,7 +38,7 @@ type Controller struct {
 }
 
 // New creates the controller. Call it before the caches run.
-func New(client *sdk.Client, caches *controller.Caches, events Recorder) *Controller {
+func New(client *sdk.Client, caches *controller.Caches, events podcontrol.Recorder) *Controller {
 	return &Controller{
 		client: client, events: events,
 		deployments: controller.Cache[*appsv1.Deployment](caches),
@@ -92,21 +87,11 @@ func (c *Controller) ofPod(pod *corev1.Pod) []controller.Request {
 	if !ok || rs.UID != ref.UID {
 		return nil
 	}
-	var out []controller.Request
-	for _, req := range controller.ControlledBy[*appsv1.ReplicaSet](kind.GroupKind())(rs) {
-		if d, ok := c.deployments.Get(req.Namespace, req.Name); ok && (!rolling(d) || underCheck(rs)) {
-			out = append(out, req)
-		}
-	}
-	return out
-}
-
-func underCheck(rs *appsv1.ReplicaSet) bool {
-	if !hasState(rs) {
-		return false
-	}
 	state := model.StateOf(rs)
-	return state != nil && !state.Phase.Final()
+	return slices.DeleteFunc(controller.ControlledBy[*appsv1.ReplicaSet](kind.GroupKind())(rs), func(req controller.Request) bool {
+		d, ok := c.deployments.Get(req.Namespace, req.Name)
+		return !ok || rolling(d) && (state == nil || state.Phase.Final())
+	})
 }
 
 // Reconcile implements controller.Controller.
@@ -156,7 +141,12 @@ func (c *Controller) apply(ctx context.Context, d *appsv1.Deployment, plan Plan)
 		ops = append(ops, sdk.DeleteOp[*appsv1.ReplicaSet](rs.Namespace, rs.Name,
 			sdk.DeleteOptions{UID: rs.UID, ResourceVersion: rs.ResourceVersion}))
 	}
-	if updated := withPlan(d, plan); updated != nil {
+	if plan.Status != nil || plan.Revision != "" { // A status update writes both, and does not raise the generation.
+		updated := d.DeepCopy()
+		updated.Status = ptr.Deref(plan.Status, updated.Status)
+		if plan.Revision != "" {
+			metav1.SetMetaDataAnnotation(&updated.ObjectMeta, revisionAnnotation, plan.Revision)
+		}
 		ops = append(ops, sdk.UpdateStatusOp(updated))
 	}
 	if _, err := c.client.Transact(ctx, ops...); err != nil {
@@ -166,27 +156,6 @@ func (c *Controller) apply(ctx context.Context, d *appsv1.Deployment, plan Plan)
 		c.events.Event(d, e.Type, e.Reason, "%s", e.Message)
 	}
 	return nil
-}
-
-// withPlan returns the deployment with the plan's revision and status, or nil
-// when neither changes. Both go with a status update, which does not raise the
-// generation.
-func withPlan(d *appsv1.Deployment, plan Plan) *appsv1.Deployment {
-	if plan.Status == nil && plan.Revision == "" {
-		return nil
-	}
-	updated := d.DeepCopy()
-	if plan.Status != nil {
-		updated.Status = *plan.Status
-	}
-	if plan.Revision != "" {
-		updated.Annotations = maps.Clone(updated.Annotations)
-		if updated.Annotations == nil {
-			updated.Annotations = map[string]string{}
-		}
-		updated.Annotations[revisionAnnotation] = plan.Revision
-	}
-	return updated
 }
 
 // handleFailure handles a rejected plan. A name collision increments collisionCount, a rejected ReplicaSet is
@@ -211,11 +180,10 @@ func (c *Controller) handleFailure(ctx context.Context, d *appsv1.Deployment, pl
 		if apierrors.IsServiceUnavailable(cause) || apierrors.IsServerTimeout(cause) || apierrors.IsTimeout(cause) {
 			return cause
 		}
-		c.events.Event(d, corev1.EventTypeWarning, reasonFailed, "Failed to create new replica set %q: %s", plan.Create.Name, sdk.Reason(cause))
-		updated.Status = *Failed(d, plan.Create.Name, cause, now())
+		message := fmt.Sprintf("Failed to create new replica set %q: %s", plan.Create.Name, sdk.Reason(cause))
+		c.events.Event(d, corev1.EventTypeWarning, reasonFailed, "%s", message)
+		setCondition(&updated.Status, (&rollout{now: now()}).newCondition(appsv1.DeploymentProgressing, corev1.ConditionFalse, reasonFailed, message))
 	}
-	if _, err := sdk.UpdateStatus(ctx, c.client, updated); err != nil {
-		return errors.Join(cause, err)
-	}
-	return cause
+	_, err := sdk.UpdateStatus(ctx, c.client, updated)
+	return errors.Join(cause, err)
 }

@@ -4,8 +4,8 @@ package deployment
 
 import (
 	"fmt"
+	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -39,9 +39,6 @@ type Observed struct {
 	Hold func([]*corev1.Pod) string
 }
 
-// Event is an event to record on the deployment.
-type Event = phases.Event
-
 // Plan lists the changes to apply in one transaction.
 type Plan struct {
 	// Create is the ReplicaSet of a template that had none, or nil.
@@ -56,10 +53,8 @@ type Plan struct {
 	Revision string
 	// Status is the new status, nil to leave it.
 	Status *appsv1.DeploymentStatus
-	// Events are recorded after the plan is applied.
-	Events []Event
-	// RequeueAfter is the delay until the next reconcile, or 0 for none.
-	RequeueAfter time.Duration
+	// Output takes effect after the plan is applied.
+	phases.Output
 }
 
 // rollout is the working state of Decide. It modifies copies of the observed objects, and the differences
@@ -84,15 +79,16 @@ type rollout struct {
 // Decide returns the next step of the deployment.
 func Decide(o Observed) (Plan, error) {
 	r := &rollout{d: o.Deployment.DeepCopy(), now: o.Now, pods: o.Pods, budgets: o.Budgets, measure: o.Measure, hold: o.Hold}
+	var copies []*appsv1.ReplicaSet
 	for _, rs := range o.Sets {
-		r.old = append(r.old, rs.DeepCopy())
+		copies = append(copies, rs.DeepCopy())
 	}
-	r.newSet = findNew(r.d, r.old)
-	r.old = slices.DeleteFunc(r.old, func(rs *appsv1.ReplicaSet) bool { return rs == r.newSet })
+	r.newSet = findNew(r.d, copies)
+	r.old = slices.DeleteFunc(slices.Clone(copies), func(rs *appsv1.ReplicaSet) bool { return rs == r.newSet })
 	if err := r.step(); err != nil {
 		return Plan{}, err
 	}
-	r.collect(o)
+	r.collect(o, copies)
 	return r.plan, nil
 }
 
@@ -123,21 +119,13 @@ func (r *rollout) step() error {
 	return r.recreate()
 }
 
-// collect turns what was changed into the plan.
-func (r *rollout) collect(o Observed) {
-	doomed := map[string]bool{}
-	for _, rs := range r.plan.Delete {
-		doomed[rs.Name] = true
-	}
-	changed := map[string]*appsv1.ReplicaSet{}
-	for _, rs := range r.all() {
-		changed[rs.Name] = rs
-	}
+// collect turns what was changed into the plan. Decide changes only the size, minReadySeconds and annotations of a set.
+func (r *rollout) collect(o Observed, copies []*appsv1.ReplicaSet) {
 	var relied []*appsv1.ReplicaSet
-	for _, before := range o.Sets {
-		switch after := changed[before.Name]; {
-		case doomed[before.Name]:
-		case !equality.Semantic.DeepEqual(before, after):
+	for i, before := range o.Sets {
+		switch after := copies[i]; {
+		case slices.Contains(r.plan.Delete, after):
+		case size(before) != size(after) || before.Spec.MinReadySeconds != after.Spec.MinReadySeconds || !maps.Equal(before.Annotations, after.Annotations):
 			r.plan.Update = append(r.plan.Update, after)
 		case r.checked && (size(after) > 0 || after == r.newSet):
 			relied = append(relied, after)
@@ -162,17 +150,6 @@ func (r *rollout) all() []*appsv1.ReplicaSet {
 	return append(slices.Clone(r.old), r.newSet)
 }
 
-func (r *rollout) event(kind, reason, format string, args ...any) {
-	r.plan.Events = append(r.plan.Events, Event{Type: kind, Reason: reason, Message: fmt.Sprintf(format, args...)})
-}
-
-// requeue requests a reconcile after a positive delay, unless one is due sooner.
-func (r *rollout) requeue(after time.Duration) {
-	if after > 0 && (r.plan.RequeueAfter == 0 || after < r.plan.RequeueAfter) {
-		r.plan.RequeueAfter = after
-	}
-}
-
 // resize scales the set and records an event.
 func (r *rollout) resize(rs *appsv1.ReplicaSet, to int32) bool {
 	from := size(rs)
@@ -185,7 +162,7 @@ func (r *rollout) resize(rs *appsv1.ReplicaSet, to int32) bool {
 	if to < from {
 		direction = "down"
 	}
-	r.event(corev1.EventTypeNormal, "ScalingReplicaSet", "Scaled %s replica set %s from %d to %d", direction, rs.Name, from, to)
+	r.plan.Event(corev1.EventTypeNormal, "ScalingReplicaSet", "Scaled %s replica set %s from %d to %d", direction, rs.Name, from, to)
 	return true
 }
 
@@ -195,12 +172,11 @@ func (r *rollout) keepRevision() {
 	if r.newSet == nil || r.postponed {
 		return
 	}
-	annotateNew(r.d, r.newSet, maxRevision(r.old)+1)
+	annotateNew(r.d, r.newSet, nextRevision(r.old))
 	r.newSet.Spec.MinReadySeconds = r.d.Spec.MinReadySeconds
 	r.plan.Revision = r.newSet.Annotations[revisionAnnotation]
-	if hasDeadline(r.d) && condition(r.d.Status, appsv1.DeploymentProgressing) == nil {
-		setCondition(&r.d.Status, r.newCondition(appsv1.DeploymentProgressing, corev1.ConditionTrue,
-			reasonFound, fmt.Sprintf("Found new replica set %q", r.newSet.Name)))
+	if progressReason(r.d.Status) == "" {
+		r.setProgressing(&r.d.Status, corev1.ConditionTrue, reasonFound, fmt.Sprintf("Found new replica set %q", r.newSet.Name))
 	}
 }
 
@@ -219,14 +195,11 @@ func (r *rollout) createNew(sizeOf func(*appsv1.ReplicaSet) int32) error {
 	if err != nil {
 		return err
 	}
-	annotateNew(r.d, rs, maxRevision(r.old)+1)
-	r.plan.Revision = strconv.FormatInt(maxRevision(r.old)+1, 10)
+	annotateNew(r.d, rs, nextRevision(r.old))
+	r.plan.Revision = rs.Annotations[revisionAnnotation]
 	r.resize(rs, sizeOf(rs))
 	r.newSet, r.plan.Create = rs, rs
-	if hasDeadline(r.d) {
-		setCondition(&r.d.Status, r.newCondition(appsv1.DeploymentProgressing, corev1.ConditionTrue,
-			reasonCreated, fmt.Sprintf("Created new replica set %q", rs.Name)))
-	}
+	r.setProgressing(&r.d.Status, corev1.ConditionTrue, reasonCreated, fmt.Sprintf("Created new replica set %q", rs.Name))
 	return nil
 }
 
@@ -246,5 +219,5 @@ func Collides(d *appsv1.Deployment, existing *appsv1.ReplicaSet) bool {
 	if ref != nil && ref.UID != d.UID {
 		return ref.Kind != kind.Kind || ref.Name != d.Name
 	}
-	return !sameTemplate(&existing.Spec.Template, &d.Spec.Template)
+	return !model.Has(existing, &d.Spec.Template)
 }

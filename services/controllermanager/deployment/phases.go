@@ -40,8 +40,9 @@ func (c *checked) judge() {
 		New:       phases.Side{Pods: c.podsOf(c.latest), Spec: &c.latest.Spec.Template.Spec},
 		Stable:    phases.Side{Pods: c.podsOf(c.stable), Spec: &c.stable.Spec.Template.Spec},
 		Available: c.hasPods, Measure: c.measurements, Idle: desired(c.d) == 0, Held: hold != "",
+		CanYield: s.Strategy != model.BlueGreen && !c.frozen(),
 	}
-	if failure := replicaFailure(nil, c.latest); failure != nil {
+	if failure := replicaFailure(c.latest); failure != nil {
 		f.Rejection, f.RejectedSince = fmt.Sprintf("%.300s", failure.Message), failure.LastTransitionTime
 	}
 	if !waited && c.overdue() {
@@ -54,7 +55,6 @@ func (c *checked) judge() {
 	}
 	switch {
 	case phases.Blocked(s):
-		s.NoSurge = s.NoSurge || s.Strategy != model.BlueGreen && !c.frozen()
 		c.Requeue(budgetInterval)
 	case waited:
 		c.restartDeadline() // The wait for capacity does not count against the revision.

@@ -1,8 +1,12 @@
 package deployment
 
 import (
+	"slices"
+
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/podstate"
 )
@@ -30,17 +34,8 @@ func (r *rollout) recreate() error {
 
 // otherPodsRun reports whether any pod outside one set, which may be nil, has not terminated yet.
 func (r *rollout) otherPodsRun(except *appsv1.ReplicaSet) bool {
-	for _, rs := range r.all() {
-		if rs != except && rs.Status.Replicas > 0 {
-			return true
-		}
-	}
-	for _, pod := range r.pods {
-		ref := metav1.GetControllerOfNoCopy(pod)
-		if ref == nil || podstate.Terminal(pod) || (except != nil && ref.UID == except.UID) {
-			continue
-		}
-		return true
-	}
-	return false
+	counted := slices.ContainsFunc(r.all(), func(rs *appsv1.ReplicaSet) bool { return rs != except && rs.Status.Replicas > 0 })
+	return counted || slices.ContainsFunc(r.pods, func(pod *corev1.Pod) bool {
+		return !podstate.Terminal(pod) && (except == nil || !metav1.IsControlledBy(pod, except))
+	})
 }

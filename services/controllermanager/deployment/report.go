@@ -37,11 +37,8 @@ func (c *checked) restartDeadline() {
 		removeCondition(&c.d.Status, conditionStalled)
 	}
 	removeCondition(&c.d.Status, appsv1.DeploymentProgressing)
-	if hasDeadline(c.d) {
-		setCondition(&c.d.Status, c.newCondition(appsv1.DeploymentProgressing, corev1.ConditionTrue,
-			reasonUpdated, fmt.Sprintf("Deployment %q is progressing.", c.d.Name)))
-		c.markPaused()
-	}
+	c.setProgressing(&c.d.Status, corev1.ConditionTrue, reasonUpdated, fmt.Sprintf("Deployment %q is progressing.", c.d.Name))
+	c.markPaused()
 }
 
 // counts is the status without the rollout's conditions. Before the verdict, its numbers never match those of a
@@ -61,14 +58,13 @@ func (c *checked) resting() bool {
 
 // overdue reports whether the step's pods have missed the progress deadline.
 func (c *checked) overdue() bool {
-	last, s := condition(c.d.Status, appsv1.DeploymentProgressing), c.counts()
-	return !c.resting() && last != nil && last.Reason != reasonChecking && !progressing(&c.d.Status, &s) && timedOut(c.d, &c.d.Status, c.now)
+	s := c.counts()
+	return !c.resting() && progressReason(c.d.Status) != reasonChecking && !progressing(&c.d.Status, &s) && timedOut(c.d, &c.d.Status, c.now)
 }
 
 // report sets the status.
 func (c *checked) report() {
-	last := condition(c.d.Status, appsv1.DeploymentProgressing)
-	if last != nil && last.Reason == reasonChecking && !c.resting() {
+	if progressReason(c.d.Status) == reasonChecking && !c.resting() {
 		c.restartDeadline()
 	}
 	s := c.counts()

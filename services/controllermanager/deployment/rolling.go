@@ -9,15 +9,11 @@ func (r *rollout) roll() error {
 	if err := r.ensureNew(); err != nil {
 		return err
 	}
-	switch {
-	case r.plan.Create != nil:
-	case r.grow():
-	case r.shrinkOld():
-	default:
+	if r.plan.Create != nil || r.grow() || r.shrinkOld() {
+		r.rolloutStatus()
+	} else {
 		r.finish()
-		return nil
 	}
-	r.rolloutStatus()
 	return nil
 }
 
@@ -26,52 +22,25 @@ func (r *rollout) grow() bool {
 	if size(r.newSet) < want {
 		want = newSize(r.d, r.all(), r.newSet)
 	}
-	if size(r.newSet) == want {
-		annotateScale(r.d, r.newSet)
-		return false
-	}
 	return r.resize(r.newSet, want)
 }
 
-// shrinkOld scales down the old sets within maxUnavailable, unhealthy pods first. It waits until every set's
-// status is current, because stale counts include pods that are about to be deleted.
+// shrinkOld scales down the old sets within maxUnavailable, unhealthy pods first.
 func (r *rollout) shrinkOld() bool {
-	old := active(r.old)
-	if len(old) == 0 {
-		return false
-	}
-	for _, rs := range r.all() {
-		if rs.Status.ObservedGeneration < rs.Generation {
-			return false
-		}
-	}
 	minAvailable := desired(r.d) - maxUnavailable(r.d)
-	unavailableNew := size(r.newSet) - reliablyAvailable(r.newSet)
-	room := total(r.all(), size) - minAvailable - unavailableNew
-	if room <= 0 {
+	room := total(r.old, size) + reliablyAvailable(r.newSet) - minAvailable
+	if room <= 0 || !current(r.all()...) {
 		return false
 	}
-	removed := r.removeUnhealthy(byAge(old), room)
-	removed += r.removeHealthy(byAge(old), minAvailable)
-	return removed > 0
+	unhealthy := r.remove(room, func(rs *appsv1.ReplicaSet) int32 { return size(rs) - reliablyAvailable(rs) })
+	healthy := r.remove(total(r.all(), reliablyAvailable)-minAvailable, size)
+	return unhealthy+healthy > 0
 }
 
-func (r *rollout) removeUnhealthy(old []*appsv1.ReplicaSet, room int32) int32 {
-	var removed int32
-	for _, rs := range old {
-		if n := min(room-removed, size(rs)-reliablyAvailable(rs)); n > 0 {
-			r.resize(rs, size(rs)-n)
-			removed += n
-		}
-	}
-	return removed
-}
-
-func (r *rollout) removeHealthy(old []*appsv1.ReplicaSet, minAvailable int32) int32 {
-	spare := total(r.all(), reliablyAvailable) - minAvailable
-	var removed int32
-	for _, rs := range old {
-		if n := min(spare-removed, size(rs)); n > 0 {
+// remove takes up to limit pods from the old sets, oldest first, and from each at most those that are removable.
+func (r *rollout) remove(limit int32, removable func(*appsv1.ReplicaSet) int32) (removed int32) {
+	for _, rs := range byAge(r.old) {
+		if n := min(limit-removed, removable(rs)); n > 0 {
 			r.resize(rs, size(rs)-n)
 			removed += n
 		}

@@ -42,17 +42,15 @@ func (r *rollout) scale() {
 // activeOrLatest returns the only set with replicas or, if there is none, the new or most recent set. It
 // returns nil if several sets have replicas.
 func (r *rollout) activeOrLatest() *appsv1.ReplicaSet {
-	switch running := active(r.all()); len(running) {
-	case 0:
-		if r.newSet != nil || len(r.old) == 0 {
-			return r.newSet
-		}
-		sorted := byAge(r.old)
-		return sorted[len(sorted)-1]
-	case 1:
+	switch running := active(r.all()); {
+	case len(running) > 1:
+		return nil
+	case len(running) == 1:
 		return running[0]
+	case r.newSet == nil && len(r.old) > 0:
+		return slices.MaxFunc(r.old, compareAge)
 	}
-	return nil
+	return r.newSet
 }
 
 // saturated reports whether the new set has all desired replicas available.
@@ -77,7 +75,12 @@ func (r *rollout) scaleProportionally() {
 		allowed = desired(r.d) + maxSurge(r.d)
 	}
 	change := allowed - total(sets, size)
-	sortForScale(sets, change)
+	slices.SortFunc(sets, func(a, b *appsv1.ReplicaSet) int { // Among equals, the newest grows and the oldest shrinks.
+		if change > 0 {
+			return cmp.Or(cmp.Compare(size(b), size(a)), compareAge(b, a))
+		}
+		return cmp.Or(cmp.Compare(size(b), size(a)), compareAge(a, b))
+	})
 	var given int32
 	sizes := make([]int32, len(sets))
 	for i, rs := range sets {
@@ -89,18 +92,4 @@ func (r *rollout) scaleProportionally() {
 	for i, rs := range sets {
 		r.resize(rs, sizes[i])
 	}
-}
-
-// sortForScale puts the biggest first; among equals the newest when growing and
-// the oldest when shrinking.
-func sortForScale(sets []*appsv1.ReplicaSet, change int32) {
-	slices.SortStableFunc(sets, func(a, b *appsv1.ReplicaSet) int {
-		if c := cmp.Compare(size(b), size(a)); c != 0 {
-			return c
-		}
-		if change > 0 {
-			return compareAge(b, a)
-		}
-		return compareAge(a, b)
-	})
 }

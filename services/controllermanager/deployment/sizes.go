@@ -1,27 +1,21 @@
 package deployment
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"k8s.io/utils/ptr"
 )
 
 // desired returns the Deployment's spec.replicas.
-func desired(d *appsv1.Deployment) int32 {
-	if d.Spec.Replicas == nil {
-		return 1
-	}
-	return *d.Spec.Replicas
-}
+func desired(d *appsv1.Deployment) int32 { return ptr.Deref(d.Spec.Replicas, 1) }
 
 // size returns the set's spec.replicas.
-func size(rs *appsv1.ReplicaSet) int32 {
-	if rs == nil || rs.Spec.Replicas == nil {
-		return 0
-	}
-	return *rs.Spec.Replicas
-}
+func size(rs *appsv1.ReplicaSet) int32 { return ptr.Deref(rs.Spec.Replicas, 0) }
 
 // reliablyAvailable returns the set's available pods, capped at spec.replicas because a stale status still
 // counts pods that are about to be deleted.
@@ -29,80 +23,61 @@ func reliablyAvailable(rs *appsv1.ReplicaSet) int32 {
 	return min(rs.Status.AvailableReplicas, size(rs))
 }
 
-// current reports whether the set's status reflects its spec.
-func current(rs *appsv1.ReplicaSet) bool { return rs.Status.ObservedGeneration >= rs.Generation }
+// current reports whether each set's status reflects its spec. Stale counts include pods that are about to be deleted.
+func current(sets ...*appsv1.ReplicaSet) bool {
+	return !slices.ContainsFunc(sets, func(rs *appsv1.ReplicaSet) bool { return rs.Status.ObservedGeneration < rs.Generation })
+}
 
-func total(sets []*appsv1.ReplicaSet, of func(*appsv1.ReplicaSet) int32) int32 {
-	var sum int32
+// drained reports whether the set has only terminating pods.
+func drained(rs *appsv1.ReplicaSet) bool {
+	return size(rs) == 0 && rs.Status.Replicas == 0 && current(rs)
+}
+
+func total(sets []*appsv1.ReplicaSet, of func(*appsv1.ReplicaSet) int32) (sum int32) {
 	for _, rs := range sets {
-		if rs != nil {
-			sum += of(rs)
-		}
+		sum += of(rs)
 	}
 	return sum
 }
 
 func active(sets []*appsv1.ReplicaSet) []*appsv1.ReplicaSet {
-	var out []*appsv1.ReplicaSet
-	for _, rs := range sets {
-		if size(rs) > 0 {
-			out = append(out, rs)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(sets), func(rs *appsv1.ReplicaSet) bool { return size(rs) == 0 })
 }
 
 func rolling(d *appsv1.Deployment) bool {
 	return d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType
 }
 
-// Fenceposts resolves maxSurge and maxUnavailable against the desired number.
-// Surge rounds up, unavailable rounds down, and both may not be zero, or nothing
-// could ever move.
+// Fenceposts resolves maxSurge and maxUnavailable against the desired number. Surge rounds up and unavailable rounds
+// down. They are never both zero, because no pod could then be replaced. Validation has rejected malformed limits.
 func Fenceposts(surge, unavailable *intstr.IntOrString, desired int32) (int32, int32) {
 	quarter := intstr.FromString("25%")
-	if surge == nil {
-		surge = &quarter
-	}
-	if unavailable == nil {
-		unavailable = &quarter
-	}
-	up, err := intstr.GetScaledValueFromIntOrPercent(surge, int(desired), true)
-	if err != nil {
-		up = 0
-	}
-	down, err := intstr.GetScaledValueFromIntOrPercent(unavailable, int(desired), false)
-	if err != nil {
-		down = 0
-	}
+	up, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(surge, &quarter), int(desired), true)
+	down, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(unavailable, &quarter), int(desired), false)
 	if up == 0 && down == 0 {
 		down = 1
 	}
 	return int32(up), int32(down)
 }
 
-func fenceposts(d *appsv1.Deployment) (int32, int32) {
-	if ru := d.Spec.Strategy.RollingUpdate; ru != nil {
-		return Fenceposts(ru.MaxSurge, ru.MaxUnavailable, desired(d))
+// limits returns maxSurge and maxUnavailable, which are 0 for the Recreate strategy.
+func limits(d *appsv1.Deployment) (surge, unavailable int32) {
+	if !rolling(d) {
+		return 0, 0
 	}
-	return Fenceposts(nil, nil, desired(d))
+	update := ptr.Deref(d.Spec.Strategy.RollingUpdate, appsv1.RollingUpdateDeployment{})
+	return Fenceposts(update.MaxSurge, update.MaxUnavailable, desired(d))
 }
 
 func maxSurge(d *appsv1.Deployment) int32 {
-	if !rolling(d) {
-		return 0
-	}
-	up, _ := fenceposts(d)
-	return up
+	surge, _ := limits(d)
+	return surge
 }
 
-// maxUnavailable is never more than the deployment has.
+// maxUnavailable is never more than the Deployment has.
 func maxUnavailable(d *appsv1.Deployment) int32 {
-	if !rolling(d) || desired(d) == 0 {
-		return 0
-	}
-	_, down := fenceposts(d)
-	return min(down, desired(d))
+	_, unavailable := limits(d)
+	return min(unavailable, desired(d))
 }
 
 // newSize returns the size to which the new set may grow within maxSurge. It never shrinks the set.
@@ -111,10 +86,7 @@ func newSize(d *appsv1.Deployment, all []*appsv1.ReplicaSet, rs *appsv1.ReplicaS
 		return desired(d)
 	}
 	room := desired(d) + maxSurge(d) - total(all, size)
-	if room <= 0 {
-		return size(rs)
-	}
-	return size(rs) + min(room, desired(d)-size(rs))
+	return size(rs) + min(max(0, room), desired(d)-size(rs))
 }
 
 // proportion returns one set's share of a size change, so that scaling during a rollout keeps the ratio of

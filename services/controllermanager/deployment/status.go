@@ -2,10 +2,13 @@ package deployment
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // calculate aggregates the sets into a status, including the Available condition.
@@ -20,12 +23,10 @@ func (r *rollout) calculate() appsv1.DeploymentStatus {
 		UnavailableReplicas: max(0, total(all, size)-available),
 		TerminatingReplicas: terminating(all),
 		CollisionCount:      r.d.Status.CollisionCount,
+		Conditions:          slices.Clone(r.d.Status.Conditions),
 	}
 	if r.newSet != nil {
 		s.UpdatedReplicas = r.newSet.Status.Replicas
-	}
-	for i := range r.d.Status.Conditions {
-		s.Conditions = append(s.Conditions, *r.d.Status.Conditions[i].DeepCopy())
 	}
 	if available >= desired(r.d)-maxUnavailable(r.d) {
 		setCondition(&s, r.newCondition(appsv1.DeploymentAvailable, corev1.ConditionTrue,
@@ -55,66 +56,46 @@ func (r *rollout) status(s appsv1.DeploymentStatus) { r.plan.Status = &s }
 func (r *rollout) rolloutStatus() { r.progressStatus(r.calculate()) }
 
 func (r *rollout) progressStatus(s appsv1.DeploymentStatus) {
-	current := condition(r.d.Status, appsv1.DeploymentProgressing)
 	if !hasDeadline(r.d) {
 		removeCondition(&s, appsv1.DeploymentProgressing)
-	} else if done := s.Replicas == s.UpdatedReplicas && current != nil && current.Reason == reasonAvailable; !done {
-		r.progress(&s, current)
+	} else if done := s.Replicas == s.UpdatedReplicas && progressReason(s) == reasonAvailable; !done {
+		r.progress(&s)
 	}
 	r.setReplicaFailure(&s)
 	r.status(s)
-	r.requeue(r.untilDeadline(&s))
+	if c := condition(s, appsv1.DeploymentProgressing); c != nil && c.Reason != reasonTimedOut && !complete(r.d, &s) {
+		r.plan.Requeue(max(0, deadline(r.d, c).Sub(r.now)) + time.Second) // The timestamps of conditions are truncated.
+	}
 }
 
 func (r *rollout) setReplicaFailure(s *appsv1.DeploymentStatus) {
-	if failure := replicaFailure(r.all(), r.newSet); failure != nil {
+	if failure := replicaFailure(r.all()...); failure != nil {
 		setCondition(s, *failure)
 	} else {
 		removeCondition(s, appsv1.DeploymentReplicaFailure)
 	}
 }
 
-func (r *rollout) progress(s *appsv1.DeploymentStatus, current *appsv1.DeploymentCondition) {
+func (r *rollout) progress(s *appsv1.DeploymentStatus) {
 	subject := fmt.Sprintf("Deployment %q", r.d.Name)
 	if r.newSet != nil {
 		subject = fmt.Sprintf("ReplicaSet %q", r.newSet.Name)
 	}
 	switch {
 	case complete(r.d, s):
-		setCondition(s, r.newCondition(appsv1.DeploymentProgressing, corev1.ConditionTrue,
-			reasonAvailable, subject+" has successfully progressed."))
+		r.setProgressing(s, corev1.ConditionTrue, reasonAvailable, subject+" has successfully progressed.")
 	case progressing(&r.d.Status, s):
-		c := r.newCondition(appsv1.DeploymentProgressing, corev1.ConditionTrue, reasonUpdated, subject+" is progressing.")
-		if current != nil && current.Status == corev1.ConditionTrue {
-			c.LastTransitionTime = current.LastTransitionTime
-		}
-		// Remove the condition first, so that lastUpdateTime advances with every step.
-		removeCondition(s, appsv1.DeploymentProgressing)
-		setCondition(s, c)
+		r.setProgressing(s, corev1.ConditionTrue, reasonUpdated, subject+" is progressing.")
+		c := condition(*s, appsv1.DeploymentProgressing)
+		c.Message, c.LastUpdateTime = subject+" is progressing.", metav1.NewTime(r.now) // Each step restarts the deadline.
 	case timedOut(r.d, s, r.now):
-		setCondition(s, r.newCondition(appsv1.DeploymentProgressing, corev1.ConditionFalse,
-			reasonTimedOut, subject+" has timed out progressing."))
+		r.setProgressing(s, corev1.ConditionFalse, reasonTimedOut, subject+" has timed out progressing.")
 	}
 }
 
-// untilDeadline returns the time until the progress deadline.
-func (r *rollout) untilDeadline(s *appsv1.DeploymentStatus) time.Duration {
-	c := condition(*s, appsv1.DeploymentProgressing)
-	if !hasDeadline(r.d) || c == nil || complete(r.d, s) || c.Reason == reasonTimedOut {
-		return 0
-	}
-	left := c.LastUpdateTime.Add(time.Duration(*r.d.Spec.ProgressDeadlineSeconds) * time.Second).Sub(r.now)
-	// Add a second, because condition timestamps are truncated.
-	return max(0, left) + time.Second
-}
-
-// replicaFailure returns a set's ReplicaFailure condition, preferring the new set's.
-func replicaFailure(all []*appsv1.ReplicaSet, newSet *appsv1.ReplicaSet) *appsv1.DeploymentCondition {
-	ordered := all
-	if newSet != nil {
-		ordered = append([]*appsv1.ReplicaSet{newSet}, all...)
-	}
-	for _, rs := range ordered {
+// replicaFailure returns the ReplicaFailure condition of the last set that has one.
+func replicaFailure(sets ...*appsv1.ReplicaSet) *appsv1.DeploymentCondition {
+	for _, rs := range slices.Backward(sets) {
 		for _, c := range rs.Status.Conditions {
 			if c.Type == appsv1.ReplicaSetReplicaFailure && c.Status == corev1.ConditionTrue {
 				return &appsv1.DeploymentCondition{

@@ -39,7 +39,7 @@ func (c *checked) spare() int32 {
 
 // surge is maxSurge, or 0 if there is no capacity for it and the rollout can proceed without it.
 func (c *checked) surge() int32 {
-	if c.State != nil && c.State.NoSurge && !c.State.Phase.Final() && c.spare() > 0 {
+	if c.State != nil && !phases.Surges(c.State) && !c.State.Phase.Final() && c.spare() > 0 {
 		return 0
 	}
 	return maxSurge(c.d)
@@ -143,8 +143,7 @@ func (c *checked) move(limit int32, targets ...target) {
 			targets = append(targets, target{rs, 0})
 		}
 	}
-	// Stale counts include pods that are about to be deleted.
-	if !slices.ContainsFunc(c.all(), func(rs *appsv1.ReplicaSet) bool { return !current(rs) }) {
+	if current(c.all()...) {
 		for _, t := range slices.Backward(targets) {
 			if size(t.set) > t.size {
 				c.shrink(t.set, min(size(t.set), max(t.size, c.needed(t.set))))

@@ -27,7 +27,7 @@ func (c *checked) trial() string {
 	if c.State.Strategy == model.Rolling || c.State.Phase.Final() {
 		return ""
 	}
-	return fmt.Sprintf("%s.%d.%d.%d", c.d.UID, revision(c.latest), c.State.Attempt, c.State.Step)
+	return fmt.Sprintf("%s.%d.%d.%d", c.d.UID, model.NumberOf(c.latest), c.State.Attempt, c.State.Step)
 }
 
 // divide sets the new set's share of the traffic.
@@ -136,9 +136,4 @@ func (c *checked) losersDrained(rs *appsv1.ReplicaSet, state *model.State) bool 
 	}
 	return state.Phase == model.Succeeded &&
 		!slices.ContainsFunc(c.all(), func(other *appsv1.ReplicaSet) bool { return other != rs && !drained(other) })
-}
-
-// drained reports whether the set has only terminating pods.
-func drained(rs *appsv1.ReplicaSet) bool {
-	return size(rs) == 0 && rs.Status.Replicas == 0 && current(rs)
 }

@@ -17,6 +17,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 )
 
 var kind = batchv1.SchemeGroupVersion.WithKind("Job")
@@ -249,7 +250,5 @@ func (d *decision) event(kind, reason, message string) {
 
 // requeueAfter requests another reconcile after a delay, unless one is due sooner.
 func (d *decision) requeueAfter(after time.Duration) {
-	if after > 0 && (d.plan.RequeueAfter == 0 || after < d.plan.RequeueAfter) {
-		d.plan.RequeueAfter = after
-	}
+	d.plan.RequeueAfter = requeue.Sooner(d.plan.RequeueAfter, after)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 )
 
 // stallAfter is how long a restart may go without a new pod, in addition to minReadySeconds.
@@ -29,11 +30,7 @@ type plan struct {
 
 func (p *plan) acts() bool { return len(p.delete)+len(p.mark) > 0 }
 
-func (p *plan) requeue(after time.Duration) {
-	if after > 0 && (p.requeueAfter == 0 || after < p.requeueAfter) {
-		p.requeueAfter = after
-	}
-}
+func (p *plan) requeue(after time.Duration) { p.requeueAfter = requeue.Sooner(p.requeueAfter, after) }
 
 // census groups a workload's active pods, each group in the order of replacement.
 type census struct {
@@ -138,7 +135,7 @@ func (c *census) replaceAvailable(w *workload, p *plan) {
 		return
 	}
 	rest := c.serving
-	pending := len(slices.DeleteFunc(slices.Clone(c.starting), func(pod *corev1.Pod) bool { return pod.Status.Phase != corev1.PodPending }))
+	pending := podstate.Count(c.starting, func(pod *corev1.Pod) bool { return pod.Status.Phase == corev1.PodPending })
 	// The owner deletes surging pods from its cache, and may not have seen a deletion by this controller. So only one of
 	// the two deletes at a time.
 	switch {

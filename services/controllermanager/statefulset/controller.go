@@ -181,7 +181,7 @@ func (c *Controller) plan(ctx context.Context, o Observed, past *history.Plan) (
 		touch(o, plan)
 	}
 	plan.Status.Conditions = conditions(o.Rollout, plan.Status.Conditions)
-	plan.RequeueAfter = o.Rollout.RequeueAfter(plan.RequeueAfter)
+	plan.RequeueAfter = o.Rollout.Sooner(plan.RequeueAfter)
 	return plan, c.checks.Store(ctx, o.Set, past, o.Rollout)
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 	"github.com/musterhq/muster/services/controllermanager/internal/setrollout"
 )
 
@@ -238,7 +239,5 @@ func (d *decision) event(kind, reason, format string, args ...any) {
 
 // requeueAfter requests another reconcile after a delay, unless one is due sooner.
 func (d *decision) requeueAfter(after time.Duration) {
-	if after > 0 && (d.plan.RequeueAfter == 0 || after < d.plan.RequeueAfter) {
-		d.plan.RequeueAfter = after
-	}
+	d.plan.RequeueAfter = requeue.Sooner(d.plan.RequeueAfter, after)
 }

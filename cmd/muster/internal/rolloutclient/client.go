@@ -124,8 +124,10 @@ func applicable(action rollout.Action, s Status) error {
 		return fmt.Errorf("the rollout of %s has not failed, so there is nothing to retry: follow it with %s", s.Target, s.command("muster rollout status"))
 	case action == rollout.Retry, action == rollout.Abort && phase != rollout.RolledBack:
 		return nil
-	case phase == rollout.Promoting && s.State.Strategy != rollout.BlueGreen:
+	case phase == rollout.Promoting && s.State.Weight() != 100: // Only the time to switch back can be ended.
 		return fmt.Errorf("the rollout of %s has no step left to promote: follow it with %s", s.Target, s.command("muster rollout status"))
+	case phase == rollout.Promoting && s.State.Held():
+		return s.Held()
 	}
 	return s.Err()
 }

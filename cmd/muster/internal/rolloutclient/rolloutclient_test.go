@@ -146,7 +146,7 @@ func TestNothingToActOn(t *testing.T) {
 		{rollout.Retry, rollout.Observing, "nothing to retry"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, rollout.State{Phase: c.phase})
+			w := newWorld(t, rollout.State{Strategy: rollout.BlueGreen, Phase: c.phase})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			if _, err := w.Act(ctx, c.action); !strings.Contains(fmt.Sprint(err), c.want) || w.request() != "" {

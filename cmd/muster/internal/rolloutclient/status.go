@@ -94,7 +94,7 @@ func (s Status) Err() error {
 
 // Held returns an error if the rollout, or its rollback, keeps pods because they use a deleted PVC.
 func (s Status) Held() error {
-	if s.State == nil || !s.State.Held {
+	if !s.State.Held() {
 		return nil
 	}
 	return fmt.Errorf("the pods of %s were not replaced, because they use a deleted PVC: follow %s", s.Target, volumebinding.RescueGuide)

@@ -20,17 +20,30 @@ import (
 
 const capacityCheck = "Capacity"
 
+// withoutSurge stays among the results until the attempt ends, because the stable pods would otherwise take the freed
+// capacity back.
+func withoutSurge() rollout.Result {
+	return rollout.Result{Check: "Surge", Outcome: rollout.NoData, New: "no capacity for additional pods, so maxUnavailable applies"}
+}
+
+// Surges reports whether the attempt may use maxSurge.
+func Surges(s *rollout.State) bool { return !slices.Contains(s.Results, withoutSurge()) }
+
 func (m *Machine) check(f Facts) []rollout.Result {
 	results, recheck := verdict.Health(m.Policy.Checks, f.New.Pods, f.Stable.Pods, m.State.Started.Time, m.Now)
 	m.Requeue(recheck)
-	if result, since := obstacle(f); result.Check != "" {
+	result, since := obstacle(f)
+	if result.Check != "" {
 		deadline := slices.MaxFunc([]time.Time{since, m.State.Started.Time}, time.Time.Compare).Add(m.Policy.Checks.ReadyTimeout)
 		if result.Outcome == rollout.Failing && !m.Passed(deadline) {
 			result.Outcome = rollout.Unknown
 		}
 		results = append(results, result)
 	}
-	if m.State.Returning {
+	if !Surges(m.State) || f.CanYield && result.Check == capacityCheck {
+		results = append(results, withoutSurge())
+	}
+	if m.returning() {
 		return results // The measurements may still show the fault from which the user is returning.
 	}
 	return append(results, f.Measure()...)

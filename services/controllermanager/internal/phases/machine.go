@@ -18,9 +18,6 @@ import (
 // recentlyStable is how long a revision may return without steps after the next revision has replaced it.
 const recentlyStable = 24 * time.Hour
 
-// Event is an event to record on the workload.
-type Event struct{ Type, Reason, Message string }
-
 // Machine advances the rollout of one revision during one reconcile.
 type Machine struct {
 	Policy  *rollout.Policy
@@ -33,11 +30,10 @@ type Machine struct {
 	Paused bool
 	// StableDeleted makes every failure halt.
 	StableDeleted bool
-
-	// Events are to be recorded once State is stored.
-	Events []Event
-	// Recheck is the delay until the next reconcile, or 0 for none.
-	Recheck time.Duration
+	// WasHeld is the result of Held for the stored State.
+	WasHeld bool
+	// Output takes effect once State is stored.
+	*Output
 }
 
 // Begin replaces State, which may be nil, with that of the next attempt. others are the states of the workload's other
@@ -46,8 +42,9 @@ func (m *Machine) Begin(stable string, others map[string]*rollout.State) {
 	attempt, _ := m.requestedAttempt() // The request may be for an attempt whose revision was pruned.
 	next := &rollout.State{Strategy: m.Policy.Strategy, Stable: stable, Steps: len(m.Policy.Steps), Started: m.Stamp()}
 	for name, s := range others {
-		if s.Proven() && s.Stable == m.Name && (name == stable || m.Now.Sub(s.Since.Time) < recentlyStable) {
-			next.Returning = !m.State.Failed()
+		recently := s.Proven() && s.Stable == m.Name && (name == stable || m.Now.Sub(s.Since.Time) < recentlyStable)
+		if recently && !m.State.Failed() {
+			next.Steps = 0
 		}
 	}
 	if last := m.State; last != nil {
@@ -58,8 +55,8 @@ func (m *Machine) Begin(stable string, others map[string]*rollout.State) {
 	switch {
 	case !m.Checked():
 		m.skipTo(next.Steps)
-	case next.Returning:
-		m.skipTo(next.Steps)
+	case m.returning():
+		m.skipTo(0)
 		m.Event(corev1.EventTypeNormal, "RolloutStarted", "Returning to %s without steps, because it was stable before", m.Name)
 	default:
 		m.skipTo(0)
@@ -70,6 +67,9 @@ func (m *Machine) Begin(stable string, others map[string]*rollout.State) {
 
 // Checked is false if there is no other revision to roll back to.
 func (m *Machine) Checked() bool { return m.State.Stable != "" && m.State.Stable != m.Name }
+
+// returning reports whether the attempt has no steps, because the revision was stable recently.
+func (m *Machine) returning() bool { return m.State.Steps == 0 }
 
 func (m *Machine) requestedAttempt() (attempt int, ok bool) {
 	rest, ok := strings.CutPrefix(m.Request.Position, m.Name+"/")
@@ -155,16 +155,4 @@ func (m *Machine) Stamp() metav1.Time { return metav1.NewTime(m.Now.Truncate(tim
 func (m *Machine) Passed(t time.Time) bool {
 	m.Requeue(t.Sub(m.Now))
 	return !m.Now.Before(t)
-}
-
-// Requeue requests a reconcile after a positive delay, unless one is due sooner.
-func (m *Machine) Requeue(after time.Duration) {
-	if after > 0 && (m.Recheck == 0 || after < m.Recheck) {
-		m.Recheck = after
-	}
-}
-
-// Event adds an event.
-func (m *Machine) Event(kind, reason, format string, args ...any) {
-	m.Events = append(m.Events, Event{kind, reason, fmt.Sprintf(format, args...)})
 }

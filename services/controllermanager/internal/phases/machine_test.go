@@ -26,7 +26,7 @@ func TestOnlyARecentlyStableRevisionSkipsTheSteps(t *testing.T) {
 		"never replaced":         {"v3", rollout.RolledBack, time.Hour, nil, false},
 		"its last return failed": {"v2", rollout.Succeeded, time.Hour, &rollout.State{Phase: rollout.RolledBack}, false},
 	} {
-		m := phases.Machine{Policy: &rollout.Policy{Steps: make([]rollout.Step, 2)}, Name: "v1", State: tc.own, Now: now}
+		m := phases.Machine{Output: new(phases.Output), Policy: &rollout.Policy{Steps: make([]rollout.Step, 2)}, Name: "v1", State: tc.own, Now: now}
 		m.Begin(tc.stable, map[string]*rollout.State{"v2": {Phase: tc.phase, Stable: "v1", Since: metav1.NewTime(now.Add(-tc.age))}})
 		if skips := m.State.Phase == rollout.Promoting; skips != tc.skips {
 			t.Errorf("%s: %s", name, m.State)
@@ -35,7 +35,7 @@ func TestOnlyARecentlyStableRevisionSkipsTheSteps(t *testing.T) {
 }
 
 func TestReturnIgnoresTheMeasurementsOfTheFault(t *testing.T) {
-	m := phases.Machine{Policy: &rollout.Policy{Steps: make([]rollout.Step, 1)}, Name: "v1"}
+	m := phases.Machine{Output: new(phases.Output), Policy: &rollout.Policy{Steps: make([]rollout.Step, 1)}, Name: "v1"}
 	m.Begin("v2", map[string]*rollout.State{"v2": {Phase: rollout.Succeeded, Stable: "v1"}})
 	m.Judge(phases.Facts{
 		Available: func() bool { return true },
@@ -47,13 +47,13 @@ func TestReturnIgnoresTheMeasurementsOfTheFault(t *testing.T) {
 }
 
 func TestHoldEndsWithItsReason(t *testing.T) {
-	m := phases.Machine{State: &rollout.State{Message: "Aborted."}}
+	m := phases.Machine{Output: new(phases.Output), State: &rollout.State{Message: "Aborted."}}
 	m.Hold("one")
 	m.Hold("two")
-	if s := m.State; !s.Held || strings.Contains(s.Message, "one") || !strings.HasSuffix(s.Message, "because two.") {
+	if s := m.State; !s.Held() || strings.Contains(s.Message, "one") || !strings.HasSuffix(s.Message, "because two.") {
 		t.Errorf("held: %s", s)
 	}
-	if m.Hold(""); m.State.Held || m.State.Message != "Aborted." {
+	if m.Hold(""); m.State.Held() || m.State.Message != "Aborted." {
 		t.Errorf("released: %s", m.State)
 	}
 }

@@ -2,6 +2,7 @@ package phases
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 )
 
 // The bounds of the interval at which new measurements with the same outcomes are stored.
@@ -17,19 +19,33 @@ const (
 	maxResultsInterval = time.Minute
 )
 
-const holdPrefix = "The pods are not replaced, because "
+// Event is an event to record on the workload.
+type Event struct{ Type, Reason, Message string }
+
+// Output is what a reconcile produces in addition to its writes.
+type Output struct {
+	Events []Event
+	// RequeueAfter is the delay until the next reconcile, or 0 for none.
+	RequeueAfter time.Duration
+}
+
+// Requeue requests a reconcile after a positive delay, unless one is due sooner.
+func (o *Output) Requeue(after time.Duration) { o.RequeueAfter = requeue.Sooner(o.RequeueAfter, after) }
+
+// Event adds an event.
+func (o *Output) Event(kind, reason, format string, args ...any) {
+	o.Events = append(o.Events, Event{kind, reason, fmt.Sprintf(format, args...)})
+}
 
 // Hold records why pods that use a deleted PVC are kept now. An empty reason means that none is. State may be nil.
 func (m *Machine) Hold(reason string) {
-	sentence, s := holdPrefix+reason+".", cmp.Or(m.State, &rollout.State{})
-	s.Message, _, _ = strings.Cut(s.Message, " "+holdPrefix)
-	if reason != "" {
-		s.Message += " " + sentence
-		if !s.Held {
-			m.Event(corev1.EventTypeWarning, "RolloutHeld", "%s", sentence)
-		}
+	sentence, s := rollout.HoldPrefix+reason+".", cmp.Or(m.State, &rollout.State{})
+	if s.Message, _, _ = strings.Cut(s.Message, " "+rollout.HoldPrefix); reason == "" {
+		return
 	}
-	s.Held = reason != ""
+	if s.Message += " " + sentence; !m.WasHeld {
+		m.Event(corev1.EventTypeWarning, "RolloutHeld", "%s", sentence)
+	}
 }
 
 // Throttle returns the state to store. New numbers with the same outcomes are stored only at intervals, which grow

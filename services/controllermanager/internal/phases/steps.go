@@ -29,6 +29,8 @@ type Facts struct {
 	Measure func() []rollout.Result
 	// Idle means that the workload has no replicas, and Held that it must keep pods of other revisions.
 	Idle, Held bool
+	// CanYield means that stable pods may make room for new pods that lack capacity.
+	CanYield bool
 	// Overdue describes a missed progress deadline, or is empty.
 	Overdue string
 }
@@ -52,8 +54,7 @@ func (m *Machine) Judge(f Facts) {
 		if s.Phase != rollout.Promoting {
 			m.advance(f, outcome)
 		}
-		complete := f.Available() || f.Idle && m.requested(rollout.Promote, rollout.PromoteFull)
-		if s.Phase == rollout.Promoting && m.switched(outcome) && complete && !f.Held {
+		if s.Phase == rollout.Promoting && m.complete(f, outcome) && !f.Held {
 			m.Succeed("The rollout succeeded.")
 		} else {
 			s.Message = m.waitingFor(f)
@@ -94,16 +95,18 @@ func (m *Machine) endStep(next int, how string) {
 	m.skipTo(next)
 }
 
-// switched is false until a blue-green rollout has switched, and the time to switch back is over.
-func (m *Machine) switched(outcome rollout.Outcome) bool {
-	s := m.State
+// complete reports whether a promotion is over. Blue-green must have switched, and keeps the previous pods for a time,
+// but not while the new pods wait for the capacity that those pods occupy.
+func (m *Machine) complete(f Facts, outcome rollout.Outcome) bool {
+	s, promoted := m.State, m.requested(rollout.Promote, rollout.PromoteFull)
 	if s.Strategy != rollout.BlueGreen || s.Weight() != 100 {
-		return s.Strategy != rollout.BlueGreen
+		return s.Strategy != rollout.BlueGreen && f.Available()
 	}
 	if s.Until.IsZero() {
 		s.Until = metav1.NewTime(s.Shifted.Add(m.Policy.SwitchBack))
 	}
-	return s.Returning || m.requested(rollout.Promote, rollout.PromoteFull) || m.Passed(s.Until.Time) && outcome != rollout.Unknown
+	over := m.returning() || m.Passed(s.Until.Time)
+	return promoted || over && (Blocked(s) || f.Available() && (m.returning() || outcome != rollout.Unknown))
 }
 
 // waitingFor describes a rollout without a verdict. It has no measurements, because each change costs a write.

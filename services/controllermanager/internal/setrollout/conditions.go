@@ -2,6 +2,7 @@ package setrollout
 
 import (
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,24 +16,21 @@ const (
 	stalled     = "Stalled"
 )
 
-// The reasons of events and conditions.
-const (
-	reasonStarted    = "RolloutStarted"
-	reasonAwaiting   = "RolloutAwaitingApproval"
-	reasonSucceeded  = "RolloutSucceeded"
-	reasonRolledBack = "RolloutRolledBack"
-	reasonHalted     = "RolloutHalted"
-	reasonInvalid    = "InvalidRolloutAnnotation"
-)
+// reason returns the reason of the conditions in a phase.
+func reason(phase rollout.Phase) string {
+	if phase.Final() || phase == rollout.AwaitingApproval {
+		return "Rollout" + string(phase)
+	}
+	return "RolloutStarted"
+}
 
 func ours(c metav1.Condition) bool {
-	return (c.Type == progressing || c.Type == stalled) &&
-		slices.Contains([]string{reasonStarted, reasonAwaiting, reasonSucceeded, reasonRolledBack, reasonHalted}, c.Reason)
+	return (c.Type == progressing || c.Type == stalled) && c.Reason == reason(rollout.Phase(strings.TrimPrefix(c.Reason, "Rollout")))
 }
 
 // Unsettled reports whether a condition shows a rollout that is running or has failed.
-func Unsettled(kind, reason string) bool {
-	return ours(metav1.Condition{Type: kind, Reason: reason}) && reason != reasonSucceeded
+func Unsettled(kind, why string) bool {
+	return ours(metav1.Condition{Type: kind, Reason: why}) && why != reason(rollout.Succeeded)
 }
 
 // Conditions returns a set's conditions with those of the rollout added, updated or removed. from and to convert
@@ -58,10 +56,8 @@ func (r *Rollout) conditions() []metav1.Condition {
 	if r == nil {
 		return nil
 	}
-	c := metav1.Condition{Type: progressing, Status: metav1.ConditionTrue, Reason: reasonStarted, Message: r.State.Message, LastTransitionTime: r.State.Since}
-	if phase := r.State.Phase; phase.Final() || phase == rollout.AwaitingApproval {
-		c.Reason = "Rollout" + string(phase)
-	}
+	s := r.State
+	c := metav1.Condition{Type: progressing, Status: metav1.ConditionTrue, Reason: reason(s.Phase), Message: s.Message, LastTransitionTime: s.Since}
 	if !r.State.Failed() {
 		return []metav1.Condition{c}
 	}

@@ -44,7 +44,8 @@ type Observed struct {
 func Decide(o Observed) (r *Rollout, err error) {
 	current, c := o.History.Current, o.Census
 	r = &Rollout{observed: o}
-	r.Machine = phases.Machine{Policy: o.Policy, Request: o.Request, Name: current.Name, State: rollout.StateOf(current), Now: o.Now}
+	r.Machine = phases.Machine{Policy: o.Policy, Request: o.Request, Name: current.Name, Now: o.Now, Output: new(phases.Output)}
+	r.State, r.WasHeld = rollout.StateOf(current), stateOf(current).Held()
 	if s := stateOf(current); s == nil {
 		r.begin(o.predecessor())
 	} else if s.Phase == rollout.Succeeded && s.Partial && (c.Want > s.Pods || c.Want > 0 && !c.Partial) {

@@ -47,7 +47,7 @@ func (m *Manager) Begin(
 ) (*Rollout, error) {
 	policy, invalid := rollout.Parse(m.Kind, set.GetAnnotations())
 	if len(invalid) > 0 {
-		m.Events.Event(set, corev1.EventTypeWarning, reasonInvalid, "Rollouts are not checked: %v", invalid.ToAggregate())
+		m.Events.Event(set, corev1.EventTypeWarning, "InvalidRolloutAnnotation", "Rollouts are not checked: %v", invalid.ToAggregate())
 	}
 	if policy == nil || len(invalid) > 0 {
 		return nil, nil
@@ -96,20 +96,12 @@ func (m *Manager) read(ctx context.Context, cached *appsv1.ControllerRevision) (
 // otherwise take effect again when the annotation returns.
 func (m *Manager) Store(ctx context.Context, set sdk.Object, past *history.Plan, r *Rollout) error {
 	current := past.Current
-	var next *appsv1.ControllerRevision
-	if r == nil {
-		if s := rollout.StateOf(current); s == nil || s.Proven() {
-			return nil
-		}
-		next = current.DeepCopy()
-		delete(next.Annotations, rollout.StateAnnotation)
-	} else {
-		text := r.State.String()
-		if text == current.Annotations[rollout.StateAnnotation] {
-			return nil
-		}
-		next = current.DeepCopy()
-		metav1.SetMetaDataAnnotation(&next.ObjectMeta, rollout.StateAnnotation, text)
+	if s := rollout.StateOf(current); r == nil && (s == nil || s.Proven()) || r != nil && s != nil && r.State.String() == s.String() {
+		return nil
+	}
+	next := current.DeepCopy()
+	if delete(next.Annotations, rollout.StateAnnotation); r != nil {
+		metav1.SetMetaDataAnnotation(&next.ObjectMeta, rollout.StateAnnotation, r.State.String())
 	}
 	stored, err := sdk.Update(ctx, m.Client, next)
 	if err != nil {

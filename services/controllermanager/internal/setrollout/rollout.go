@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/phases"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
 
@@ -111,10 +112,10 @@ func (r *Rollout) findBroken() {
 	}
 }
 
-// RequeueAfter returns the sooner of a controller's delay and the rollout's. 0 means none.
-func (r *Rollout) RequeueAfter(after time.Duration) time.Duration {
-	if r == nil || r.Recheck == 0 || after > 0 && after < r.Recheck {
+// Sooner returns the sooner of a controller's delay and the rollout's. 0 means none.
+func (r *Rollout) Sooner(after time.Duration) time.Duration {
+	if r == nil {
 		return after
 	}
-	return r.Recheck
+	return requeue.Sooner(after, r.RequeueAfter)
 }

@@ -43,16 +43,8 @@ func (o Observed) predecessor() (stable string, touched []uint32) {
 func (o Observed) mostReady() (name string) {
 	most := 0
 	for _, revision := range o.History.Old {
-		if rollout.StateOf(revision).Failed() {
-			continue
-		}
-		ready := 0
-		for _, pod := range o.Census.Pods[revision.Name] {
-			if podstate.Ready(pod) {
-				ready++
-			}
-		}
-		if ready > most {
+		ready := podstate.Count(o.Census.Pods[revision.Name], podstate.Ready)
+		if ready > most && !rollout.StateOf(revision).Failed() {
 			name, most = revision.Name, ready
 		}
 	}

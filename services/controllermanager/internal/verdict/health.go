@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 )
 
 // crashWindow is how close in time two restarts must be to have a common cause, and how long a container must run
@@ -57,11 +58,8 @@ func Unreported(pod *corev1.Pod) bool {
 
 // before reports whether the deadline is in the future, and if so, requests a recheck.
 func (h *health) before(deadline time.Time) bool {
-	left := deadline.Sub(h.now)
-	if left > 0 && (h.recheck == 0 || left < h.recheck) {
-		h.recheck = left
-	}
-	return left > 0
+	h.recheck = requeue.Sooner(h.recheck, deadline.Sub(h.now))
+	return h.now.Before(deadline)
 }
 
 // blame returns the outcome if bad new pods exceed a limit. The problem is shared if its rate among the stable pods
@@ -94,7 +92,7 @@ func (h *health) readiness() rollout.Result {
 	if len(late) == 0 {
 		return result
 	}
-	affected := count(h.stable, func(pod *corev1.Pod) bool {
+	affected := podstate.Count(h.stable, func(pod *corev1.Pod) bool {
 		// After an outage, the new pods get the whole timeout to recover.
 		recovered := podstate.Changed(pod, corev1.PodReady)
 		return !podstate.Ready(pod) ||
@@ -109,7 +107,7 @@ func (h *health) restarts() rollout.Result {
 	result := rollout.Result{Check: "Restarts", Outcome: rollout.Passing, New: restartText(h.fresh), Stable: restartText(h.stable)}
 	var last time.Time
 	var example string
-	crashing := count(h.fresh, func(pod *corev1.Pod) bool {
+	crashing := podstate.Count(h.fresh, func(pod *corev1.Pod) bool {
 		return slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
 			at := h.crashed(&c)
 			if c.RestartCount <= h.MaxRestarts || at.Before(h.since) {
@@ -127,7 +125,7 @@ func (h *health) restarts() rollout.Result {
 	if crashing == 0 {
 		return result
 	}
-	affected := count(h.stable, func(pod *corev1.Pod) bool {
+	affected := podstate.Count(h.stable, func(pod *corev1.Pod) bool {
 		return slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
 			return c.RestartCount > 0 && (podstate.BackingOff(&c) || h.restarted(pod, &c).After(last.Add(-crashWindow)))
 		})

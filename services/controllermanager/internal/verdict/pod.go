@@ -12,17 +12,8 @@ import (
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
-func count(pods []*corev1.Pod, matches func(*corev1.Pod) bool) (n int) {
-	for _, pod := range pods {
-		if matches(pod) {
-			n++
-		}
-	}
-	return n
-}
-
 func readyText(pods []*corev1.Pod) string {
-	return fmt.Sprintf("%d of %d pods ready", count(pods, podstate.Ready), len(pods))
+	return fmt.Sprintf("%d of %d pods ready", podstate.Count(pods, podstate.Ready), len(pods))
 }
 
 func restartText(pods []*corev1.Pod) string {

@@ -40,10 +40,15 @@ func Traffic(checks rollout.Checks, m Measurement) []rollout.Result {
 
 // Query checks only the query, if there is one. It is for a rollout whose traffic is not divided.
 func Query(checks rollout.Checks, m Measurement) []rollout.Result {
-	if checks.Query == "" {
+	switch {
+	case checks.Query == "":
 		return nil
+	case !m.Queried:
+		return []rollout.Result{{Check: "Query", Outcome: rollout.Unknown, New: cmp.Or(m.QueryError, notYet)}}
+	case m.Series != "":
+		return []rollout.Result{{Check: "Query", Outcome: rollout.Failing, New: "the query returned " + m.Series}}
 	}
-	return []rollout.Result{m.query()}
+	return []rollout.Result{{Check: "Query", Outcome: rollout.Passing, New: "the query returned no series"}}
 }
 
 // qualify accounts for missing counts. Partial counts can fail a revision, but cannot pass it.
@@ -93,14 +98,4 @@ func describe(check, verb string, fresh, stable sample) rollout.Result {
 		return fmt.Sprintf("%.0f of %.0f requests %s", s.bad, s.all, verb)
 	}
 	return rollout.Result{Check: check, New: text(fresh), Stable: text(stable)}
-}
-
-func (m *Measurement) query() rollout.Result {
-	switch {
-	case !m.Queried:
-		return rollout.Result{Check: "Query", Outcome: rollout.Unknown, New: cmp.Or(m.QueryError, notYet)}
-	case m.Series != "":
-		return rollout.Result{Check: "Query", Outcome: rollout.Failing, New: "the query returned " + m.Series}
-	}
-	return rollout.Result{Check: "Query", Outcome: rollout.Passing, New: "the query returned no series"}
 }

@@ -3,15 +3,14 @@ package problems
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-)
 
-const revisionAnnotation = "deployment.kubernetes.io/revision"
+	"github.com/musterhq/muster/internal/model/rollout"
+)
 
 // blameRollout says what changed, and offers a rollback, if a Deployment's latest revision has failed from its
 // start and nothing shows that the previous revision fails too.
@@ -32,12 +31,12 @@ func (s *scan) blameRollout(found *problem, p *patient) {
 			return
 		}
 		if m.works() {
-			old = fmt.Sprintf(" Revision %d still runs.", revision(previous))
+			old = fmt.Sprintf(" Revision %d still runs.", rollout.NumberOf(previous))
 		}
 	}
-	found.explanation += fmt.Sprintf(" Revision %d, which changed %s, has failed since its rollout.%s", revision(current), changed, old)
+	found.explanation += fmt.Sprintf(" Revision %d, which changed %s, has failed since its rollout.%s", rollout.NumberOf(current), changed, old)
 	if undo := p.workload.command("kubectl rollout undo"); undo != "" {
-		found.next += fmt.Sprintf(" To roll back, run `%s --to-revision %d`.", undo, revision(previous))
+		found.next += fmt.Sprintf(" To roll back, run `%s --to-revision %d`.", undo, rollout.NumberOf(previous))
 	}
 }
 
@@ -51,21 +50,16 @@ func (s *scan) lastRevisions(r ref) (current, previous *appsv1.ReplicaSet) {
 	for _, set := range prefixed[appsv1.ReplicaSet](s, "replicasets.apps", r.namespace, r.name+"-") {
 		switch {
 		case !metav1.IsControlledBy(set, d):
-		case revision(set) == revision(d):
+		case rollout.NumberOf(set) == rollout.NumberOf(d):
 			current = set
-		case revision(set) == revision(d)-1:
+		case rollout.NumberOf(set) == rollout.NumberOf(d)-1:
 			previous = set
 		}
 	}
-	if current == nil || current.Annotations[revisionAnnotation+"-history"] != "" {
+	if current == nil || current.Annotations[rollout.NumberAnnotation+"-history"] != "" {
 		return nil, nil
 	}
 	return current, previous
-}
-
-func revision(obj metav1.Object) int {
-	n, _ := strconv.Atoi(obj.GetAnnotations()[revisionAnnotation]) // An invalid revision is 0.
-	return n
 }
 
 // changes names the differences between two pod specs, or returns "". It omits values other than images.
