@@ -103,9 +103,11 @@ bench-volumes: setup images ## Compare the backup, restore and import of volumes
 chaos-sim: ## Inject faults in virtual time and check linearizability; SEEDS=100, or SEED=N for one run
 	@go run ./integration/cmd/chaos sim -seeds $(or $(SEEDS),100) -seed $(or $(SEED),0)
 
-chaos: build ## Inject faults into real processes for DURATION=10m, then test load balancer failover; needs root
+chaos: images ## Inject faults into real processes for DURATION=10m, test load balancer failover, and combine features; needs root
 	@go run ./integration/cmd/chaos run -duration $(or $(DURATION),10m) -seed $(or $(SEED),0)
 	@go run ./integration/cmd/chaos address
+	@MUSTER_TEST_SEED=$(or $(SEED),random) FORMAT=standard-verbose scripts/go-test $@ long integration/sim/combined -- \
+		-tags long -exec $(CURDIR)/scripts/isolate -count 1 -timeout 0 -args -duration $(or $(DURATION),10m)
 
 chaos-compose: compose-engine build ## Inject faults into the Compose cluster
 	@go run ./integration/cmd/chaos run -compose -duration $(or $(DURATION),10m) -seed $(or $(SEED),0)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -24,6 +25,8 @@ type Server struct {
 	Level uint32
 	// History enables the change journal from the next start on.
 	History apiserver.HistoryConfig
+	// API, if not nil, responds to the controller manager's HTTP requests, such as those for an ingress proxy's counts.
+	API http.RoundTripper
 
 	cluster  *Cluster
 	dir      string
@@ -133,12 +136,12 @@ func (s *Server) runRoles(ctx context.Context) error {
 	manager, err := controllermanager.New(controllermanager.Config{
 		Client: controlling, Identity: s.Name, PodCIDR: podCIDR, RootCA: c.authority.CertificatePEM(),
 		ProbeTLS: s.probeTLS(), ServerTLS: c.keyPair(managerIdentity).PeerTLS(pki.IsServer), ProbeDial: c.Net.Dialer(s.Host), LoadBalancerPool: c.pool,
-		API: &http.Transport{
+		API: cmp.Or[http.RoundTripper](s.API, &http.Transport{
 			TLSClientConfig: c.keyPair(managerIdentity).PeerTLS(pki.IsServer, "http/1.1"), DisableKeepAlives: true,
 			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 				return c.Net.DialFrom(ctx, s.Host, address)
 			},
-		},
+		}),
 		TrackMutations: true, Logger: c.log.With("server", s.Name),
 	})
 	if err != nil {

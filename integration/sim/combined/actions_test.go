@@ -20,7 +20,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// action is something that a user does, or a fault.
+// action is something that a user does to a workload.
 type action struct {
 	name string
 	// arguments are what the generator chooses from.
@@ -35,8 +35,12 @@ func actions() []action {
 		return action{string(a), "", strategies, func(w *world, _ string) error { return w.request(a) }}
 	}
 	return []action{
-		{"apply", "good good good unready crash late stable", nil, (*world).apply},
-		{"configure", "good good unready crash", []string{"restart-on-change"}, (*world).configure},
+		{"apply", "good good good good unready crash late errors stable former", nil, (*world).apply},
+		{"configure", "good good unready crash errors", []string{"restart-on-change"}, (*world).configure},
+		{"release", "good crash errors errors", []string{"restart-on-change"}, func(w *world, config string) error {
+			return errors.Join(w.configure(config), w.apply("good"))
+		}},
+		{"complete", "", strategies, (*world).complete},
 		{"scale", "0 1 2 4 5", []string{"deployment", "statefulset"}, (*world).scale},
 		{"load", "0 1 3 5", []string{"autoscaler", "sleep"}, func(w *world, n string) error { w.load = number(n); return nil }},
 		{"quota", "2 3 4 6", []string{"quota"}, (*world).quota},
@@ -45,17 +49,9 @@ func actions() []action {
 		{"checks", "off on", strategies, (*world).checks},
 		{"restarts", "off on", nil, (*world).restarts},
 		{"rollout-undo", "", nil, (*world).rolloutUndo},
-		{"undo", "workload config", nil, (*world).undo},
+		{"undo", "workload workload config", nil, (*world).undo},
 		{"delete", "recreate undo", nil, (*world).deleteAndRestore},
 		{"delete-pod", "0 1 2", nil, (*world).deletePod},
-		{"drain", "1 2 3", nil, (*world).drain},
-		{"cordon", "on on off", nil, (*world).cordon},
-		{"power-off", "1 2 3", nil, (*world).powerOff},
-		{"partition", "1 2 3", nil, (*world).partition},
-		{"kill-agent", "1 2 3", nil, (*world).killAgent},
-		{"repair", "", nil, (*world).repairNode},
-		{"kill-server", "1 20 60", nil, (*world).killServer},
-		{"partition-server", "5 30", []string{"three-servers"}, (*world).partitionServer},
 	}
 }
 
@@ -82,14 +78,15 @@ type fields = map[string]any
 
 func (w *world) create(objects ...sdk.Object) {
 	for _, o := range objects {
-		if _, err := new(sdk.Transaction).Create(o).Commit(w.ctx, w.cluster.Client); err != nil {
+		o.SetNamespace(w.namespace)
+		if _, err := new(sdk.Transaction).Create(o).Commit(w.ctx, w.client); err != nil {
 			w.violate("create", "%T: %v", o, err)
 		}
 	}
 }
 
 func patch[T sdk.Object](w *world, name string, change fields) error {
-	_, err := sdk.MergePatch[T](w.ctx, w.cluster.Client, namespace, name, "", change)
+	_, err := sdk.MergePatch[T](w.ctx, w.client, w.namespace, name, "", change)
 	return err
 }
 
@@ -111,7 +108,7 @@ func (w *world) deleteWorkload() error {
 	case w.has("daemonset"):
 		remove = sdk.Delete[*appsv1.DaemonSet]
 	}
-	return remove(w.ctx, w.cluster.Client, namespace, name, sdk.DeleteOptions{})
+	return remove(w.ctx, w.client, w.namespace, name, sdk.DeleteOptions{})
 }
 
 // annotate adds or removes annotations of the workload.
@@ -124,14 +121,26 @@ func (w *world) annotate(annotations map[string]string, add bool) error {
 }
 
 func (w *world) apply(behaviour string) error {
-	version := w.stable
-	if behaviour != "stable" {
+	version, known := map[string]release{"stable": w.stable, "former": w.former}[behaviour]
+	if !known {
 		version = w.release(behaviour)
 	}
-	if version == "" {
+	if version == "" || version == w.now.version {
 		return errInapplicable
 	}
-	return w.patch(fields{"spec": fields{"template": w.template(version)}})
+	err := w.patch(fields{"spec": fields{"template": w.template(version)}})
+	w.replaced = when(err == nil, w.now.version, "")
+	return err
+}
+
+// complete promotes a good version through all of its steps, and waits for the result.
+func (w *world) complete(string) error {
+	if !w.now.version.good() {
+		return errInapplicable
+	}
+	err := w.request(rollout.PromoteFull)
+	w.until(40*time.Second, func() bool { return !w.now.inProgress() })
+	return err
 }
 
 func (w *world) configure(behaviour string) error {
@@ -157,7 +166,7 @@ func (w *world) restarts(state string) error {
 // request is "muster rollout promote", "abort" or "retry", which waits until the controller has acted.
 func (w *world) request(a rollout.Action) error {
 	v := w.now
-	applies := v.inProgress() && (v.state.Phase != rollout.Promoting || w.has("blue-green"))
+	applies := v.inProgress() && (v.state.Phase != rollout.Promoting || v.state.Weight() == 100)
 	switch a {
 	case rollout.Abort:
 		applies = v.inProgress() || v.state.Phase == rollout.Halted
@@ -212,13 +221,25 @@ func (w *world) rolloutUndo(string) error {
 
 // undo is "muster undo" of an object's latest change, unless that would delete the object.
 func (w *world) undo(object string) error {
+	if object == "config" {
+		return w.revert(object)
+	}
+	replaced := w.replaced
+	err := w.revert(object)
+	if w.replaced = ""; replaced != "" && !w.until(2*time.Second, func() bool { return w.now.version == replaced }) {
+		w.violate("undo", "the last change replaced %s, but the spec has %s (%v)", replaced, w.now.version, err)
+	}
+	return err
+}
+
+func (w *world) revert(object string) error {
 	resource := when(object == "config", "configmaps", w.features[0]+"s.apps")
-	request := &undov1.PlanRequest{Namespace: namespace, Object: &undov1.Selector{Resource: resource, Name: name}}
-	plan, err := undov1.NewUndoServiceClient(w.cluster.Client.Conn()).Plan(w.ctx, request)
+	request := &undov1.PlanRequest{Namespace: w.namespace, Object: &undov1.Selector{Resource: resource, Name: name}}
+	plan, err := undov1.NewUndoServiceClient(w.client.Conn()).Plan(w.ctx, request)
 	if err != nil || len(plan.GetSteps()) == 0 || plan.GetSteps()[0].GetAction() == undov1.Action_ACTION_DELETE {
 		return cmp.Or(err, errInapplicable)
 	}
-	_, err = apiv1.NewObjectServiceClient(w.cluster.Client.Conn()).Transact(w.ctx, &apiv1.TransactRequest{Operations: plan.GetOperations()})
+	_, err = apiv1.NewObjectServiceClient(w.client.Conn()).Transact(w.ctx, &apiv1.TransactRequest{Operations: plan.GetOperations()})
 	return err
 }
 
@@ -229,7 +250,7 @@ func (w *world) deleteAndRestore(how string) error {
 		return err
 	}
 	w.wait(tick)
-	if how == "recreate" || w.undo("workload") != nil {
+	if how == "recreate" || w.revert("workload") != nil {
 		w.create(w.workload(w.release("good")))
 		return nil
 	}
@@ -249,5 +270,5 @@ func (w *world) deletePod(index string) error {
 
 func (w *world) remove(p podView) error {
 	w.disturbed[p.uid] = true
-	return sdk.Delete[*corev1.Pod](w.ctx, w.cluster.Client, namespace, p.name, sdk.DeleteOptions{UID: p.uid})
+	return sdk.Delete[*corev1.Pod](w.ctx, w.client, w.namespace, p.name, sdk.DeleteOptions{UID: p.uid})
 }

@@ -3,9 +3,11 @@
 package combined_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +17,7 @@ import (
 
 var (
 	seedsFlag  = flag.Int("seeds", 0, "number of seeds to run, starting with MUSTER_TEST_SEED")
-	scriptFlag = flag.String("script", "", "run only this script in TestScripts, and print its trace")
+	scriptFlag = flag.String("script", "", "run only these scripts, separated by semicolons, in TestScripts, and print their traces")
 	shrinkFlag = flag.Bool("shrink", true, "shrink the script of a seed that fails")
 )
 
@@ -28,9 +30,9 @@ var scripts = []string{
 }
 
 func TestScripts(t *testing.T) {
-	for i, text := range when(*scriptFlag == "", scripts, []string{*scriptFlag}) {
+	for i, text := range when(*scriptFlag == "", scripts, strings.Split(*scriptFlag, ";")) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			result := run(t, parse(text))
+			result := simulate(t, nil, parse(text))[0]
 			if result.violated != "" {
 				t.Fail()
 			}
@@ -41,31 +43,45 @@ func TestScripts(t *testing.T) {
 	}
 }
 
+// perCluster is how many seeds share a simulated cluster, whose heartbeats cost more CPU time than a script.
+const perCluster = 20
+
 func TestSeeds(t *testing.T) {
 	reached := coverage{}
-	for _, seed := range randtest.Seeds(t, when(*seedsFlag > 0, *seedsFlag, randtest.Iterations(2, 100))) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := generate(seed)
-			t.Logf("%q", s)
-			result := run(t, s)
-			reached.add(s, result)
-			if result.violated == "" {
-				return
+	for seeds := range slices.Chunk(randtest.Seeds(t, cmp.Or(*seedsFlag, randtest.Iterations(perCluster, 10*perCluster))), perCluster) {
+		t.Run(fmt.Sprint(seeds[0]), func(t *testing.T) {
+			faults, scripts := batch(seeds)
+			for i, result := range simulate(t, faults.steps, scripts...) {
+				if result.violated == "" {
+					reached.add(scripts[i], result)
+					continue
+				}
+				result = shrunk(t, result)
+				t.Errorf("seed %d violates %s: %q\n%s", seeds[i], result.violated, result.replay, strings.Join(result.trace, "\n"))
 			}
-			if *shrinkFlag {
-				s = shrink(s, func(candidate script) bool {
-					again := run(t, candidate)
-					if again.violated != result.violated {
-						return false
-					}
-					result = again
-					return true
-				})
-			}
-			t.Errorf("seed %d violates %s: %q\n%s", seed, result.violated, s, strings.Join(result.trace, "\n"))
 		})
 	}
 	t.Log(reached)
+	if *seedsFlag >= 2000 {
+		if missed := reached.missed(); len(missed) > 0 {
+			t.Errorf("no seed has combined %s", strings.Join(missed, ", "))
+		}
+	}
+}
+
+// shrunk returns the failure of the shortest script that violates the same invariant alone in a cluster.
+func shrunk(t *testing.T, failure outcome) outcome {
+	fails := func(s script) bool {
+		again := simulate(t, nil, s)[0]
+		if again.violated == failure.violated {
+			failure, failure.replay = again, s
+		}
+		return again.violated == failure.violated
+	}
+	if *shrinkFlag && fails(failure.replay) {
+		shrink(failure.replay, fails)
+	}
+	return failure
 }
 
 // coverage counts the seeds that reached each pair of features, and each action in each phase of a rollout.
@@ -89,6 +105,22 @@ func (c coverage) add(s script, result outcome) {
 		verb, phase, _ := strings.Cut(entry, " in ")
 		count("action "+verb, phase)
 	}
+}
+
+// missed returns the pairs of features that the generator can combine, but no seed has.
+func (c coverage) missed() (pairs []string) {
+	possible := coverage{}
+	for seed := range uint64(100_000) {
+		possible.add(script{features: append(generateFeatures(rand.New(rand.NewPCG(seed, 0))), "three-servers")}, outcome{})
+	}
+	for row, columns := range possible {
+		for column := range columns {
+			if c[row][column] == 0 {
+				pairs = append(pairs, row+" with "+column)
+			}
+		}
+	}
+	return pairs
 }
 
 func (c coverage) String() string {

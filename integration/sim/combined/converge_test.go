@@ -5,7 +5,10 @@ import (
 	"strings"
 	"time"
 
+	networkingv1 "k8s.io/api/networking/v1"
+
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/sdk"
 )
 
 // patience exceeds the longest backoff of a container or a controller.
@@ -14,8 +17,12 @@ const patience = 7 * time.Minute
 // converge ends the faults, and does what the manual asks of a user. The workload must then reach its spec, or the
 // stable version after a rollback, and stay there without writes.
 func (w *world) converge() {
-	w.do("repair")
-	w.do("cordon off")
+	if w.broken != "" {
+		w.do("repair")
+	}
+	if w.cordoned {
+		w.do("cordon off")
+	}
 	if w.has("quota") {
 		replicas := max(w.now.replicas, w.load)
 		w.do(fmt.Sprint("quota ", replicas+when(w.has("blue-green"), replicas, 1))) // the least that a rollout needs
@@ -28,7 +35,7 @@ func (w *world) converge() {
 	}
 	w.await("convergence", patience, func() bool {
 		w.assist()
-		return w.lasts("converged", w.converged(), 15*time.Second)
+		return w.lasts("converged", w.converged(), 10*time.Second)
 	})
 	w.await("quiet", 2*time.Minute, func() bool {
 		changes := w.observer.changes.Load()
@@ -78,7 +85,11 @@ func (w *world) converged() bool {
 
 // cleanUp deletes the workload, which must leave nothing behind. The cluster then checks its nodes.
 func (w *world) cleanUp() {
-	_ = w.repairNode("")
+	for !w.calm.Load() { // The script has ended with a violation.
+		time.Sleep(time.Second)
+	}
+	_ = w.inflict("repair")
+	_ = sdk.Delete[*networkingv1.Ingress](w.ctx, w.client, w.namespace, name, sdk.DeleteOptions{})
 	_ = w.deleteWorkload()
 	w.await("leftovers", time.Minute, func() bool {
 		for _, o := range w.observer.objects() {

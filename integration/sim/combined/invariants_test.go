@@ -24,11 +24,13 @@ func (w *world) check() {
 	for _, p := range w.before.pods {
 		if p.healthy() && !w.now.pod(p.uid).live && !w.disturbed[p.uid] {
 			w.checkAvailability(p)
+			w.checkSpread(p)
 		}
 	}
 	if w.before.inProgress() && w.before.revision == w.now.revision {
 		w.checkVerdict(stable)
 	}
+	w.checkReturn()
 	w.checkTraffic()
 	w.checkFailover()
 	w.checkStatus()
@@ -95,6 +97,22 @@ func (w *world) checkAvailability(deleted podView) {
 	}
 }
 
+// checkSpread: a configuration that may have failed a rollout does not reach the stable pods.
+func (w *world) checkSpread(deleted podView) {
+	surplus := w.before.count(func(p podView) bool { return p.live && p.version == w.stable }) > w.now.replicas
+	if w.suspect != "" && w.before.failed() && deleted.version == w.stable && !surplus && !w.recently("scaled") {
+		w.violate("spread", "a healthy pod is replaced, although %s has failed a rollout", w.suspect)
+	}
+}
+
+// checkReturn: the previous stable version returns without steps.
+func (w *world) checkReturn() {
+	now := w.now
+	if now.version == w.former && now.inProgress() && now.state.Phase != rollout.Promoting {
+		w.violate("return", "%s was stable before %s, but is in the phase %s", w.former, w.stable, now.state.Phase)
+	}
+}
+
 func ordinal(p podView) int { return number(p.name[len(name+"-"):]) }
 
 // checkVerdict: the checks reject bad versions and only those, and a manual step waits for the user.
@@ -102,10 +120,11 @@ func (w *world) checkVerdict(stable release) {
 	now := w.now
 	promoted := w.requested[rollout.Promote] || w.requested[rollout.PromoteFull]
 	passed := now.state.Phase == rollout.Succeeded && !promoted && !w.empty && stable.good() && !w.proven[now.version]
+	hidden := now.version.is("late") && w.slept || now.version.is("errors") && w.unmeasured
 	switch {
 	case now.failed() && now.version.good() && !w.requested[rollout.Abort] && !w.misconfigured:
 		w.violate("good-rejected", "%s", now.state.Message)
-	case passed && !now.version.good():
+	case passed && !now.version.good() && !hidden:
 		w.violate("bad-accepted", "%s", now.state.Message)
 	case passed && w.has("manual"):
 		w.violate("approval", "%s has succeeded without a promotion", now.version)
@@ -149,7 +168,7 @@ func (w *world) checkFailover() {
 // checkStatus: "muster status" names a cause for a failed rollout, and for a workload that stays unavailable.
 func (w *world) checkStatus() {
 	down := w.now.replicas > 0 && !w.now.paused && w.now.count(func(p podView) bool { return p.ready }) == 0
-	unchanged := w.now.version == w.before.version && len(w.now.pods) == len(w.before.pods)
+	unchanged := w.now.version == w.before.version && len(w.now.pods) == len(w.before.pods) && !w.recently("fault")
 	if !w.lasts("unavailable", down && unchanged, 90*time.Second) && !w.lasts("failed", w.now.failed() && !w.now.paused, 15*time.Second) {
 		return
 	}
@@ -157,7 +176,7 @@ func (w *world) checkStatus() {
 	delete(w.since, "failed")
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
-	stream, err := viewv1.NewViewServiceClient(w.cluster.Client.Conn()).WatchProblems(ctx, &viewv1.WatchProblemsRequest{})
+	stream, err := viewv1.NewViewServiceClient(w.client.Conn()).WatchProblems(ctx, &viewv1.WatchProblemsRequest{Namespace: w.namespace})
 	if err != nil {
 		return
 	}

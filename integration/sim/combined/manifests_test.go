@@ -1,6 +1,8 @@
 package combined_test
 
 import (
+	"strings"
+
 	appsv1 "k8s.io/api/apps/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -10,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	networkingv1 "k8s.io/api/networking/v1"
+
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
@@ -17,16 +21,17 @@ import (
 
 // All objects have the same name.
 const (
-	namespace = "default"
-	name      = "web"
-	nodes     = 3
+	name  = "web"
+	nodes = 3
+	// proxyNode runs the only ingress proxy.
+	proxyNode = "node1"
 
 	restartAnnotation = "muster.io/restart-on-change"
 )
 
 var (
 	strategies = []string{"rolling", "canary", "blue-green"}
-	meta       = metav1.ObjectMeta{Namespace: namespace, Name: name}
+	meta       = metav1.ObjectMeta{Name: name}
 	selector   = &metav1.LabelSelector{MatchLabels: map[string]string{"app": name}}
 )
 
@@ -36,6 +41,16 @@ func when[T any](condition bool, then, otherwise T) T {
 	}
 	return otherwise
 }
+
+// A release is a version or a configuration of the application, such as "3-crash". Its suffix says how it behaves:
+// "good", "unready", "crash", "late", which becomes ready and then crashes, or "errors", which stays ready and fails
+// every request.
+type release string
+
+func (r release) is(behaviour string) bool { return strings.HasSuffix(string(r), "-"+behaviour) }
+func (r release) good() bool               { return r.is("good") }
+
+func (s script) servers() int { return when(s.has("three-servers"), 3, 1) }
 
 func (s script) replicas() int { return when(s.has("single"), 1, nodes) }
 
@@ -53,7 +68,7 @@ func (s script) rolloutAnnotations() map[string]string {
 		rollout.ReadyTimeoutAnnotation: "30s",
 		rollout.OnFailureAnnotation:    when(s.has("halt"), "halt", "rollback"),
 	}
-	observe := when(s.has("manual"), "manual", "50s")
+	observe := when(s.has("manual"), "manual", "35s")
 	switch {
 	case s.has("canary"):
 		a[rollout.StrategyAnnotation], a[rollout.StepsAnnotation] = "canary", "20% 10s, 50% "+observe
@@ -67,17 +82,24 @@ func (s script) rolloutAnnotations() map[string]string {
 	return a
 }
 
-func (s script) template(version release) corev1.PodTemplateSpec {
+func (w *world) template(version release) corev1.PodTemplateSpec {
+	s := w.script
 	t := sim.Deployment(name, 0).Spec.Template
 	c := &t.Spec.Containers[0]
 	key := &corev1.ConfigMapKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: name}, Key: "config"}
+	store := &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: when(s.has("volume"), "metadata.name", "metadata.uid")}
+	c.Image, c.ImagePullPolicy, c.Command = "busybox", corev1.PullIfNotPresent, w.program
 	c.Env = []corev1.EnvVar{
 		{Name: "VERSION", Value: string(version)},
 		{Name: "CONFIG", ValueFrom: &corev1.EnvVarSource{ConfigMapKeyRef: key}},
+		{Name: "STORE", ValueFrom: &corev1.EnvVarSource{FieldRef: store}},
 	}
-	c.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m")}
+	if s.has("volume") {
+		c.VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/data"}}
+	}
+	c.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("10m")}
 	c.ReadinessProbe = &corev1.Probe{InitialDelaySeconds: 2, PeriodSeconds: 3}
-	c.ReadinessProbe.Exec = &corev1.ExecAction{Command: []string{"ready"}}
+	c.ReadinessProbe.Exec = &corev1.ExecAction{Command: []string{"test", "-e", "/ready"}}
 	t.Spec.TerminationGracePeriodSeconds = ptr.To[int64](2)
 	t.Spec.AutomountServiceAccountToken = ptr.To(false)
 	if s.has("sleep") {
@@ -92,8 +114,8 @@ func (s script) template(version release) corev1.PodTemplateSpec {
 	return t
 }
 
-func (s script) workload(version release) sdk.Object {
-	m := meta
+func (w *world) workload(version release) sdk.Object {
+	s, m := w.script, meta
 	m.Annotations = s.rolloutAnnotations()
 	if s.has("restart-on-change") {
 		m.Annotations[restartAnnotation] = "true"
@@ -103,14 +125,18 @@ func (s script) workload(version release) sdk.Object {
 	maxSurge, maxUnavailable := ptr.To(intstr.FromInt(surge)), ptr.To(intstr.FromInt(unavailable))
 	switch {
 	case s.has("statefulset"):
+		claim := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data"}}
+		claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+		claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("10Mi")}
 		return &appsv1.StatefulSet{ObjectMeta: m, Spec: appsv1.StatefulSetSpec{
-			Replicas: replicas, Selector: selector, Template: s.template(version), MinReadySeconds: minReady, ServiceName: name,
-			PodManagementPolicy: when(s.has("parallel"), appsv1.ParallelPodManagement, appsv1.OrderedReadyPodManagement),
+			Replicas: replicas, Selector: selector, Template: w.template(version), MinReadySeconds: minReady, ServiceName: name,
+			PodManagementPolicy:  when(s.has("parallel"), appsv1.ParallelPodManagement, appsv1.OrderedReadyPodManagement),
+			VolumeClaimTemplates: when(s.has("volume"), []corev1.PersistentVolumeClaim{claim}, nil),
 		}}
 	case s.has("daemonset"):
 		update := &appsv1.RollingUpdateDaemonSet{MaxSurge: maxSurge, MaxUnavailable: maxUnavailable}
 		return &appsv1.DaemonSet{ObjectMeta: m, Spec: appsv1.DaemonSetSpec{
-			Selector: selector, Template: s.template(version), MinReadySeconds: minReady,
+			Selector: selector, Template: w.template(version), MinReadySeconds: minReady,
 			UpdateStrategy: appsv1.DaemonSetUpdateStrategy{RollingUpdate: update},
 		}}
 	}
@@ -119,7 +145,7 @@ func (s script) workload(version release) sdk.Object {
 		strategy = appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}
 	}
 	return &appsv1.Deployment{ObjectMeta: m, Spec: appsv1.DeploymentSpec{
-		Replicas: replicas, Selector: selector, Template: s.template(version), MinReadySeconds: minReady, Strategy: strategy,
+		Replicas: replicas, Selector: selector, Template: w.template(version), MinReadySeconds: minReady, Strategy: strategy,
 	}}
 }
 
@@ -127,8 +153,18 @@ func (s script) workload(version release) sdk.Object {
 const coresPerPod = 0.048
 
 // companions are the objects around the workload.
-func (s script) companions(config release) []sdk.Object {
-	objects := []sdk.Object{sim.Service(name), &corev1.ConfigMap{ObjectMeta: meta, Data: map[string]string{"config": string(config)}}}
+func (w *world) companions(config release) []sdk.Object {
+	s := w.script
+	service := sim.Service(name)
+	service.Spec.Type, service.Spec.Ports[0].Port = corev1.ServiceTypeNodePort, 8000
+	objects := []sdk.Object{service, &corev1.ConfigMap{ObjectMeta: meta, Data: map[string]string{"config": string(config)}}}
+	if s.has("ingress") {
+		backend := &networkingv1.IngressServiceBackend{Name: name, Port: networkingv1.ServiceBackendPort{Number: 8000}}
+		path := networkingv1.HTTPIngressPath{Path: "/", PathType: ptr.To(networkingv1.PathTypePrefix), Backend: networkingv1.IngressBackend{Service: backend}}
+		spec := networkingv1.IngressSpec{Rules: []networkingv1.IngressRule{{Host: w.namespace + ".test"}}}
+		spec.Rules[0].HTTP = &networkingv1.HTTPIngressRuleValue{Paths: []networkingv1.HTTPIngressPath{path}}
+		objects = append(objects, &networkingv1.Ingress{ObjectMeta: meta, Spec: spec})
+	}
 	if s.has("budget") {
 		spec := policyv1.PodDisruptionBudgetSpec{Selector: selector, MaxUnavailable: ptr.To(intstr.FromInt(1))}
 		objects = append(objects, &policyv1.PodDisruptionBudget{ObjectMeta: meta, Spec: spec})
@@ -138,7 +174,7 @@ func (s script) companions(config release) []sdk.Object {
 		objects = append(objects, &corev1.ResourceQuota{ObjectMeta: meta, Spec: corev1.ResourceQuotaSpec{Hard: hard}})
 	}
 	if s.has("autoscaler") {
-		target := autoscalingv2.MetricTarget{Type: autoscalingv2.UtilizationMetricType, AverageUtilization: ptr.To[int32](50)}
+		target := autoscalingv2.MetricTarget{Type: autoscalingv2.UtilizationMetricType, AverageUtilization: ptr.To[int32](500)}
 		cpu := &autoscalingv2.ResourceMetricSource{Name: corev1.ResourceCPU, Target: target}
 		kind := when(s.has("statefulset"), "StatefulSet", "Deployment")
 		objects = append(objects, &autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: meta, Spec: autoscalingv2.HorizontalPodAutoscalerSpec{

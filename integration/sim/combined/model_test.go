@@ -1,6 +1,7 @@
 package combined_test
 
 import (
+	"slices"
 	"time"
 
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -10,6 +11,12 @@ import (
 type model struct {
 	// stable is the version that a rollback must return to. It is empty if the manual does not say.
 	stable release
+	// former was the stable version until a checked rollout of the stable version succeeded.
+	former release
+	// replaced is the version that the user's last change of the workload replaced, if that was a change of the version.
+	replaced release
+	// suspect is a bad configuration that preceded the failure of a rollout, until the configuration or the template changes.
+	suspect release
 	// switched is the version that blue-green has switched to from previous, until a user or a verdict reverses that.
 	switched, previous release
 	// proven has the versions that may have been stable. A return to one of them can skip the steps.
@@ -22,6 +29,8 @@ type model struct {
 	requested map[rollout.Action]bool
 	// misconfigured is set if a bad configuration was in use, and empty if the workload had no replicas.
 	misconfigured, empty bool
+	// slept is set if a new pod has slept, and unmeasured if the ingress has not always had requests.
+	slept, unmeasured bool
 
 	// marks has the last time of each event, and since the beginning of each condition that lasts.
 	marks, since map[string]time.Time
@@ -31,6 +40,13 @@ func newModel() model {
 	return model{
 		proven: map[release]bool{}, requested: map[rollout.Action]bool{},
 		marks: map[string]time.Time{}, since: map[string]time.Time{},
+	}
+}
+
+// command notes what a user is about to do. A request to a rollout does not count as a change of the workload.
+func (m *model) command(verb string) {
+	if slices.Contains([]string{"scale", "pause", "checks", "restarts", "rollout-undo", "delete"}, verb) {
+		m.replaced = ""
 	}
 }
 
@@ -57,8 +73,9 @@ func (m *model) lasts(name string, condition bool, d time.Duration) bool {
 // learn updates the model after a tick.
 func (w *world) learn() {
 	before, now := w.before, w.now
+	w.disturb()
 	if now.workload == nil {
-		w.stable, w.switched, w.restartsOwed, w.revision = "", "", false, ""
+		w.stable, w.former, w.suspect, w.switched, w.restartsOwed, w.revision = "", "", "", "", false, ""
 		for _, p := range now.pods {
 			w.disturbed[p.uid] = true
 		}
@@ -71,11 +88,19 @@ func (w *world) learn() {
 		w.mark("scaled")
 	}
 	if now.revision != "" && now.revision != w.revision && !now.paused {
-		w.revision, w.misconfigured, w.empty = now.revision, false, false
+		w.revision, w.misconfigured, w.empty, w.slept, w.unmeasured = now.revision, false, false, false, false
 		clear(w.requested)
 	}
 	w.empty = w.empty || now.replicas == 0
 	w.misconfigured = w.misconfigured || !now.config.good() || now.count(podView.misconfigured) > 0
+	w.slept = w.slept || now.count(func(p podView) bool { return p.asleep && p.version == now.version }) > 0
+	w.unmeasured = w.unmeasured || !w.has("ingress") || w.has("rolling") || w.load == 0 || w.broken == proxyNode
+	switch {
+	case !now.failed() || now.config != before.config:
+		w.suspect = ""
+	case before.inProgress() && !now.config.good():
+		w.suspect = now.config
+	}
 	w.restartsOwed = now.annotated(restartAnnotation) && !now.failed() &&
 		(w.restartsOwed || now.config != before.config && before.workload != nil)
 
@@ -86,6 +111,11 @@ func (w *world) learn() {
 		w.switched = ""
 	}
 
+	w.learnStable()
+}
+
+func (w *world) learnStable() {
+	before, now, was := w.before, w.now, w.stable
 	complete := now.runs(now.version) && now.replicas > 0 && !now.paused
 	switch {
 	case now.state.Phase == rollout.Succeeded && !now.state.Partial && now.replicas > 0 && !w.empty:
@@ -96,6 +126,12 @@ func (w *world) learn() {
 		w.stable = ""
 	case now.version != w.stable && (!now.checked() || now.replicas == 0):
 		w.stable = ""
+	}
+	switch {
+	case w.stable == "" || !now.checked() || now.version == w.former && now.failed():
+		w.former = ""
+	case w.stable != was:
+		w.former = when(now.state.Phase == rollout.Succeeded, was, "")
 	}
 }
 

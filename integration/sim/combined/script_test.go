@@ -2,6 +2,7 @@ package combined_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -42,23 +43,54 @@ func generate(seed uint64) script {
 	s := script{features: generateFeatures(r)}
 	enabled := []action{actionNamed("apply"), actionNamed("apply")}
 	for _, a := range actions() {
-		switch {
-		case a.needs == nil && r.IntN(4) == 0, s.has(a.needs...) && r.IntN(3) > 0:
+		if a.needs == nil && r.IntN(3) == 0 || s.has(a.needs...) && r.IntN(3) > 0 {
 			enabled = append(enabled, a)
 		}
 	}
-	for i := range 6 + r.IntN(8) {
-		a := when(i == 0, enabled[0], pick(r, enabled...))
+	s.steps = generateSteps(r, enabled[0], enabled)
+	return s
+}
+
+// generateFaults returns the cluster and the faults for the scripts that begin with a seed.
+func generateFaults(seed uint64) (s script) {
+	r := rand.New(rand.NewPCG(seed, 1))
+	if r.IntN(12) == 0 { // Raft heartbeats cost more CPU time than everything else.
+		s.features = []string{"three-servers"}
+	}
+	enabled := []action{{name: "repair"}}
+	for _, name := range slices.Sorted(maps.Keys(faults)) {
+		if name == "partition-server" && s.has("three-servers") || name != "partition-server" && r.IntN(4) == 0 {
+			enabled = append(enabled, action{name: name, arguments: faults[name]})
+		}
+	}
+	s.steps = append(generateSteps(r, enabled[0], enabled), "repair", "cordon off")
+	return s
+}
+
+func generateSteps(r *rand.Rand, first action, enabled []action) (steps []string) {
+	for i := range 3 + r.IntN(6) {
+		a := when(i == 0, first, pick(r, enabled...))
 		step := a.name
 		if a.arguments != "" {
 			step += " " + pick(r, strings.Fields(a.arguments)...)
 		}
-		s.steps = append(s.steps, step)
-		if seconds := pick(r, 0, 1, 3, 3, 8, 8, 15, 35, 65); seconds > 0 {
-			s.steps = append(s.steps, fmt.Sprint("wait ", seconds))
+		steps = append(steps, step)
+		if seconds := pick(r, 0, 1, 3, 3, 8, 8, 15, 25, 55); seconds > 0 {
+			steps = append(steps, fmt.Sprint("wait ", seconds))
 		}
 	}
-	return s
+	return steps
+}
+
+// batch returns the faults of one cluster, and the scripts that share it.
+func batch(seeds []uint64) (faults script, scripts []script) {
+	faults = generateFaults(seeds[0])
+	for _, seed := range seeds {
+		s := generate(seed)
+		s.features = append(s.features, faults.features...)
+		scripts = append(scripts, s)
+	}
+	return faults, scripts
 }
 
 func generateFeatures(r *rand.Rand) []string {
@@ -81,6 +113,7 @@ func generateFeatures(r *rand.Rand) []string {
 	case s.has("statefulset"):
 		oneOf("", "rolling", "rolling", "rolling")
 		oneOf("", "parallel")
+		oneOf("", "volume")
 	default:
 		oneOf("", "rolling", "rolling", "rolling")
 		oneOf("", "no-surge")
@@ -88,6 +121,7 @@ func generateFeatures(r *rand.Rand) []string {
 	if s.has(strategies...) {
 		oneOf("", "", "manual")
 		oneOf("", "", "", "halt")
+		oneOf("", "ingress")
 	}
 	if !s.has("daemonset") {
 		oneOf("", "", "single")
@@ -98,9 +132,6 @@ func generateFeatures(r *rand.Rand) []string {
 	oneOf("", "", "", "min-ready")
 	oneOf("", "", "", "budget")
 	oneOf("", "", "quota")
-	if r.IntN(30) == 0 { // Raft heartbeats cost more CPU time than everything else.
-		oneOf("three-servers")
-	}
 	return s.features
 }
 

@@ -44,6 +44,8 @@ type podView struct {
 	live, ready, serves, asleep bool
 	// replaces names the original of a fast failover.
 	replaces string
+	// side is that of the pod's EndpointSlice.
+	side rollout.SliceSide
 }
 
 func (v view) annotated(key string) bool {
@@ -90,16 +92,19 @@ func (v view) String() string {
 
 // observer watches the objects of a view.
 type observer struct {
-	cluster *sim.Cluster
+	world   *world
 	caches  []func() []metav1.Object
 	changes atomic.Int64
+	// last is the view after seen changes.
+	last    view
+	seen    int64
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
 
-func observe(c *sim.Cluster) *observer {
+func observe(w *world) *observer {
 	ctx, cancel := context.WithCancel(context.Background())
-	o := &observer{cluster: c, cancel: cancel}
+	o := &observer{world: w, cancel: cancel}
 	watch[*appsv1.Deployment](ctx, o)
 	watch[*appsv1.StatefulSet](ctx, o)
 	watch[*appsv1.DaemonSet](ctx, o)
@@ -113,7 +118,7 @@ func observe(c *sim.Cluster) *observer {
 }
 
 func watch[T sdk.Object](ctx context.Context, o *observer) {
-	cache := informer.New[T](o.cluster.Client, informer.Options{Namespace: namespace, OmitManagedFields: true})
+	cache := informer.New[T](o.world.client, informer.Options{Namespace: o.world.namespace, OmitManagedFields: true})
 	cache.OnChange(func(_, _ T) { o.changes.Add(1) })
 	o.running.Go(func() { _ = cache.Run(ctx) })
 	_ = cache.WaitSynced(ctx)
@@ -139,8 +144,15 @@ func (o *observer) objects() (all []metav1.Object) {
 
 func versionOf(spec corev1.PodSpec) release { return release(spec.Containers[0].Env[0].Value) }
 
-func (o *observer) view() (v view) {
-	endpoints := map[types.UID]bool{}
+func (o *observer) view() view {
+	if changes := o.changes.Load(); changes != o.seen {
+		o.last, o.seen = o.read(), changes
+	}
+	return o.last
+}
+
+func (o *observer) read() (v view) {
+	endpoints := map[types.UID]*discoveryv1.EndpointSlice{}
 	for _, object := range o.objects() {
 		switch x := object.(type) {
 		case *appsv1.Deployment:
@@ -158,10 +170,13 @@ func (o *observer) view() (v view) {
 		case *discoveryv1.EndpointSlice:
 			for _, e := range x.Endpoints {
 				if e.TargetRef != nil && *e.Conditions.Ready {
-					endpoints[e.TargetRef.UID] = true
+					endpoints[e.TargetRef.UID] = x
 				}
 			}
 		case *corev1.Pod:
+			if x.Status.Phase == corev1.PodFailed && x.DeletionTimestamp == nil { // An evicted pod stays as a record.
+				continue
+			}
 			v.pods = append(v.pods, o.podView(x, endpoints[x.UID]))
 		}
 	}
@@ -178,16 +193,17 @@ func (o *observer) view() (v view) {
 	return v
 }
 
-func (o *observer) podView(p *corev1.Pod, serves bool) podView {
+func (o *observer) podView(p *corev1.Pod, slice *discoveryv1.EndpointSlice) podView {
 	live := p.DeletionTimestamp == nil
 	result := podView{
 		uid: p.UID, name: p.Name, node: p.Spec.NodeName, version: versionOf(p.Spec), replaces: p.Annotations["muster.io/replaces"],
-		live: live, ready: live && sim.IsReady(p), serves: serves, asleep: podsleep.Sleeping(p),
+		live: live, ready: live && sim.IsReady(p), serves: slice != nil, asleep: podsleep.Sleeping(p),
 	}
-	for _, n := range o.cluster.Nodes {
-		if n.Name == result.node {
-			result.config = variable(n.Runtime.Config(string(p.UID), "c"), "CONFIG")
-		}
+	if result.node != "" {
+		result.config = o.world.configOf(p)
+	}
+	if slice != nil {
+		result.side = rollout.SideOf(slice)
 	}
 	return result
 }

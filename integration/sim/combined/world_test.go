@@ -1,18 +1,19 @@
 package combined_test
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"strings"
-	"testing"
-	"testing/synctest"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/agent"
-	"github.com/musterhq/muster/integration/sim"
-	"github.com/musterhq/muster/services/apiserver"
+	corev1 "k8s.io/api/core/v1"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/sdk"
 )
 
 // tick is the time between two checks. No pod starts or terminates faster.
@@ -26,6 +27,8 @@ type outcome struct {
 	trace []string
 	// reached has the actions that took effect, each with the phase that it met.
 	reached []string
+	// replay has the steps and the cluster's faults in the order in which they were taken.
+	replay script
 }
 
 // world is a running script.
@@ -33,52 +36,55 @@ type world struct {
 	script
 	outcome
 	model
-	t        *testing.T
-	ctx      context.Context
-	cluster  *sim.Cluster
-	observer *observer
-	traps    traps
-	began    time.Time
+	*cluster
+	namespace string
+	observer  *observer
+	// began is when the script began, and noted when the last step was taken.
+	began, noted time.Time
 
 	before, now view
 	releases    int
+	converging  bool
 	// load is the traffic, as the number of pods that it needs.
 	load int
-	// broken is the node that has a fault, and repair ends the fault.
-	broken    string
-	powerless bool
-	repair    func()
+	// suffered counts the cluster's faults that the world knows of. broken is the node that has a fault.
+	suffered            int
+	broken              string
+	powerless, cordoned bool
 	// disturbed has the pods that a user has deleted or a fault has hit.
 	disturbed map[types.UID]bool
 }
 
-// run plays a script on a new cluster.
-func run(t *testing.T, s script) outcome {
-	w := &world{script: s, model: newModel(), disturbed: map[types.UID]bool{}, load: when(s.has("sleep"), 0, s.replicas())}
-	synctest.Test(t, func(t *testing.T) {
-		w.t, w.ctx = t, t.Context()
-		w.cluster = sim.NewPrepared(t, when(s.has("three-servers"), 3, 1), nodes, w.prepare)
-		w.began, w.observer = time.Now(), observe(w.cluster)
-		defer func() { w.observer.stop() }()
-		w.create(s.companions(w.release("good"))...)
-		w.create(s.workload(w.release("good")))
-		w.await("start", time.Minute, func() bool { return w.stable != "" })
-		for _, step := range s.steps {
-			w.do(step)
-		}
-		w.converge()
-		w.cleanUp()
-	})
-	return w.outcome
+func newWorld(c *cluster, namespace string, s script) *world {
+	return &world{
+		script: s, outcome: outcome{replay: script{features: s.features}}, model: newModel(), cluster: c, namespace: namespace,
+		began: time.Now(), disturbed: map[types.UID]bool{}, load: when(s.has("sleep"), 0, s.replicas()),
+	}
 }
 
-func (w *world) prepare(c *sim.Cluster) {
-	for _, s := range c.Servers {
-		s.History = apiserver.HistoryConfig{Days: 1, SizeMiB: 16}
+// play runs the script. It calls started once the first version is stable.
+func (w *world) play(started func()) outcome {
+	w.observer = observe(w)
+	defer func() { w.observer.stop() }()
+	if _, err := sdk.Create(w.ctx, w.client, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: w.namespace}}); err != nil {
+		w.violate("create", "%v", err)
 	}
-	for _, n := range c.Nodes {
-		n.Configure = func(config *agent.Config) { config.Runtime, config.NewTrap = application{n.Runtime}, w.traps.create }
+	w.create(w.companions(w.release("good"))...)
+	w.create(w.workload(w.release("good")))
+	w.await("start", time.Minute, func() bool { return w.stable != "" })
+	started()
+	w.noted = time.Now()
+	for _, step := range w.steps {
+		w.do(step)
 	}
+	for w.violated == "" && !w.calm.Load() {
+		w.wait(time.Second)
+	}
+	w.note("")
+	w.converging = true
+	w.converge()
+	w.cleanUp()
+	return w.outcome
 }
 
 func (w *world) release(behaviour string) release {
@@ -110,14 +116,41 @@ func (w *world) do(step string) {
 		w.wait(time.Duration(number(argument)) * time.Second)
 		return
 	}
-	phase := when(w.now.state.Phase == "", "NoRollout", string(w.now.state.Phase))
-	w.log("> %s", step)
-	if err := actionNamed(verb).do(w, argument); err != nil {
-		w.log("  no effect: %v", err)
+	if _, ok := faults[verb]; ok {
+		_ = w.inflict(step) // suffer logs the step if it applies.
 	} else {
-		w.reached = append(w.reached, verb+" in "+phase)
+		phase := w.now.state.Phase
+		w.note(step)
+		w.command(verb)
+		if err := actionNamed(verb).do(w, argument); err != nil {
+			w.log("  no effect: %v", err)
+		} else {
+			w.reach(verb, phase)
+		}
+		w.noted = time.Now()
 	}
 	w.wait(tick)
+}
+
+// note adds a step to the trace and to the replay.
+func (w *world) note(step string) {
+	if step != "" {
+		w.log("> %s", step)
+	}
+	if w.converging {
+		return
+	}
+	if pause := int(time.Since(w.noted).Seconds()); pause > 0 {
+		w.replay.steps = append(w.replay.steps, fmt.Sprint("wait ", pause))
+	}
+	if w.noted = time.Now(); step != "" {
+		w.replay.steps = append(w.replay.steps, step)
+	}
+}
+
+// reach records that a step has taken effect in a phase.
+func (w *world) reach(verb string, phase rollout.Phase) {
+	w.reached = append(w.reached, verb+" in "+cmp.Or(string(phase), "NoRollout"))
 }
 
 func (w *world) wait(d time.Duration) { w.until(d, func() bool { return false }) }
@@ -126,12 +159,13 @@ func (w *world) wait(d time.Duration) { w.until(d, func() bool { return false })
 func (w *world) until(limit time.Duration, done func() bool) bool {
 	for end := time.Now().Add(limit); w.violated == "" && time.Now().Before(end); {
 		time.Sleep(tick)
-		synctest.Wait()
+		end = end.Add(w.suffer())
+		w.settle(w.observer)
 		w.before, w.now = w.now, w.observer.view()
 		if text := w.now.String(); text != w.before.String() {
 			w.log("%s", text)
 		}
-		w.serve()
+		w.serve(w)
 		w.check()
 		if done() {
 			return true
@@ -144,23 +178,5 @@ func (w *world) until(limit time.Duration, done func() bool) bool {
 func (w *world) await(invariant string, limit time.Duration, done func() bool) {
 	if !w.until(limit, done) {
 		w.violate(invariant, "not within %v: %s", limit, w.now.state.Message)
-	}
-}
-
-// serve divides the load among the Service's endpoints.
-func (w *world) serve() {
-	serving := w.now.count(func(p podView) bool { return p.serves })
-	for _, p := range w.now.pods {
-		cores := 0.0
-		if p.serves && w.load > 0 {
-			cores = coresPerPod * float64(w.load) / float64(serving)
-			w.traps.connect(string(p.uid))
-		}
-		for _, n := range w.cluster.Nodes {
-			n.Runtime.Work(string(p.uid), "c", cores)
-		}
-		if p.node != "" && p.node == w.broken {
-			w.disturbed[p.uid] = true
-		}
 	}
 }

@@ -12,13 +12,6 @@ import (
 	"github.com/musterhq/muster/agent/runtime/fake"
 )
 
-// A release is a version or a configuration of the application, such as "3-crash". Its suffix says how it behaves:
-// "good", "unready", "crash", or "late", which becomes ready and then crashes.
-type release string
-
-func (r release) is(behaviour string) bool { return strings.HasSuffix(string(r), "-"+behaviour) }
-func (r release) good() bool               { return r.is("good") }
-
 // application is a container runtime whose containers behave as the releases in their environment say.
 type application struct{ *fake.Runtime }
 
@@ -41,7 +34,7 @@ func (a application) CreateAndStart(ctx context.Context, uid string, config runt
 		config.Command = []string{"exit", "1"}
 	case behaves(config, "late"):
 		config.Command = []string{"sleep", "7"}
-	default:
+	case variable(config, "VERSION") != "":
 		config.Command = []string{"linger", "1"}
 	}
 	return a.Runtime.CreateAndStart(ctx, uid, config)
