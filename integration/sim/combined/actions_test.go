@@ -255,7 +255,8 @@ func (w *world) deleteAndRestore(how string) error {
 		return nil
 	}
 	w.wait(tick)
-	if unproven := deleted.inProgress() || deleted.failed(); unproven && stable != "" && w.now.replicas > 0 && w.now.version != stable {
+	unproven := deleted.inProgress() && deleted.state.Phase != rollout.Promoting || deleted.failed()
+	if unproven && stable != "" && w.now.replicas > 0 && w.now.version != stable {
 		w.violate("undo", "the undo starts %s, but the stable version was %s", w.now.version, stable)
 	}
 	return nil

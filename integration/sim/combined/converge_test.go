@@ -52,8 +52,8 @@ func (w *world) goal() release {
 // assist takes the next step that only a user can take.
 func (w *world) assist() {
 	now := w.now
-	// The checks wait while the stable version is as bad as the new version.
-	hopeless := !w.goal().good() && (!now.inProgress() || !w.stable.good())
+	// The checks wait while the stable version is as bad as the new version, and a user approves no bad version.
+	hopeless := !w.goal().good() && (!now.inProgress() || !w.stable.good() || now.state.Phase == rollout.AwaitingApproval)
 	switch {
 	case w.lasts("hopeless", hopeless || now.state.Phase == rollout.Halted, 20*time.Second):
 		w.do("apply good")

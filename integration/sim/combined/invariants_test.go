@@ -81,6 +81,9 @@ func (w *world) checkAvailability(deleted podView) {
 	if w.has("recreate") || w.recently("scaled") && !w.now.checked() || w.has("statefulset") && ordinal(deleted) >= w.now.replicas {
 		return
 	}
+	if !deleted.serves && w.has("canary", "blue-green") { // The rollout has withdrawn the pod.
+		return
+	}
 	_, unavailable := w.limits()
 	succeeds := func(p podView) bool { return p.ready && p.node == deleted.node && p.uid != deleted.uid }
 	if w.has("daemonset") && w.now.count(succeeds)+w.before.count(succeeds) > 0 { // A DaemonSet surges on each node separately.

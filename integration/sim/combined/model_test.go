@@ -105,7 +105,7 @@ func (w *world) learn() {
 		(w.restartsOwed || now.config != before.config && before.workload != nil)
 
 	switch {
-	case w.has("blue-green") && now.state.Phase == rollout.Promoting:
+	case now.state.Phase == rollout.Promoting && now.state.Weight() == 100:
 		w.switched, w.previous = now.version, w.stable
 	case !now.checked() || now.version == w.previous || now.version == w.switched && now.failed():
 		w.switched = ""
