@@ -23,7 +23,8 @@ GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/end
 # The slowest packages come first, so that they do not run alone at the end.
 PACKAGES   := ./integration/sim ./cmd/muster/internal/cli ./integration/... ./...
 RANDOMIZED  = $(shell go list -f '{{.ImportPath}} {{.Deps}} {{.TestImports}} {{.XTestImports}}' $(PACKAGES) | awk '/internal\/testing\/randtest/ {print $$1}')
-# Two packages at a time. Their tests mostly wait, so more of them run than there are cores.
+# Two packages at a time. Their tests mostly wait, so more of them run than there are cores. The parallel tests of
+# e2e/cluster need two cores, so only the dashboard's tests run with that package, during its serial tests.
 E2E        := -p 2 -parallel 4 -count 1
 # Packages whose goroutines share state.
 CONCURRENT := ./sdk/... ./agent ./agent/{nodenetwork,pod,proxy,dns,probe,logs,stream} ./internal/{membership/gossip,transport/serve} ./cmd/muster/internal/daemon/localapi \
@@ -89,7 +90,8 @@ test-kernel: setup images cni-plugins ## Packages against the kernel and contain
 	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal sdk services integration -- -tags root -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 15m $(ARGS)
 
 test-e2e: setup images debian-kubectl debian-nginx released browser ## End-to-end tests: real clusters, the dashboard, released data, the manual under systemd; needs root
-	@scripts/go-test $@ e2e integration/e2e/{cluster,manual,dashboard} integration -- -tags e2e -skip '^TestQuickStart' $(E2E) -timeout 25m $(ARGS)
+	@scripts/go-test $@-cluster e2e integration/e2e/{cluster,dashboard} -- -tags e2e $(E2E) -timeout 25m $(ARGS) || failed=1; \
+	EXCEPT='e2e/(cluster|dashboard|quickstart)/' scripts/go-test $@ e2e integration/api integration -- -tags e2e $(E2E) -timeout 25m $(ARGS); exit $${failed:-0}
 
 test-long: setup ## Upgrades, key rotation, crash points, random seeds and the race detector; needs root
 	@scripts/stages test-random crash-points test-kernel-long test-e2e-long race
