@@ -28,6 +28,16 @@ func limitsOf(set *appsv1.DaemonSet) (limits, error) {
 	return l, nil
 }
 
+// Limits returns the set's maxSurge and maxUnavailable in pods. A set that surges takes no pod out of service.
+func Limits(set *appsv1.DaemonSet) (surge, unavailable int) {
+	l, _ := limitsOf(set) // Validation has rejected malformed limits.
+	b := l.of(int(set.Status.DesiredNumberScheduled))
+	if b.surge > 0 {
+		return b.surge, 0
+	}
+	return 0, b.unavailable
+}
+
 func scaled(value *intstr.IntOrString, total int) (int, error) {
 	if value == nil {
 		return 0, nil

@@ -92,18 +92,16 @@ func (c *checked) step() (handled bool, err error) {
 	case slices.ContainsFunc(c.all(), c.withdrawn):
 		// An ordinary rollout would count the withdrawn pods as available.
 		c.move(desired(c.d)+maxSurge(c.d), target{c.latest, desired(c.d)})
-		c.report()
-	case c.plan.Create != nil:
-		c.report() // The ordinary rollout scales the new set once it exists.
+	case c.plan.Create != nil: // The ordinary rollout scales the new set once it exists.
 	case !c.d.Spec.Paused && c.holdOfOthers() != "":
 		// An ordinary rollout, such as a return to the stable set, would replace the pods.
 		c.move(desired(c.d)+maxSurge(c.d), target{c.latest, desired(c.d)})
 		c.Hold(c.holdOfOthers())
-		c.report()
 	default:
 		c.Hold("")
 		return false, nil
 	}
+	c.report()
 	return true, nil
 }
 
@@ -119,12 +117,8 @@ func (c *checked) changeTemplate() error {
 		state.Traffic = nil
 	}
 	c.restartDeadline()
-	if c.newSet == nil {
-		if err := c.createNew(func(*appsv1.ReplicaSet) int32 { return 0 }); err != nil {
-			return err
-		}
-	} else {
-		c.keepRevision()
+	if err := c.ensureNew(); err != nil {
+		return err
 	}
 	c.latest, c.Name, c.State = c.newSet, c.newSet.Name, c.states[c.newSet]
 	if c.Policy != nil && stable != nil && stable != c.newSet && desired(c.d) > 0 {

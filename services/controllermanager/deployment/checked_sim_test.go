@@ -209,8 +209,8 @@ func (c *cluster) secured(reportedOnly bool) (n int32) {
 
 func (c *cluster) checkSizes(before []*appsv1.ReplicaSet, secured int32) {
 	want, surge, unavailable := *c.d.Spec.Replicas, int32(0), *c.d.Spec.Replicas
-	if ru := c.d.Spec.Strategy.RollingUpdate; ru != nil {
-		surge, unavailable = deployment.Fenceposts(ru.MaxSurge, ru.MaxUnavailable, want)
+	if c.d.Spec.Strategy.RollingUpdate != nil {
+		surge, unavailable = deployment.Limits(c.d)
 	}
 	if now := c.secured(false); now < min(secured, want-unavailable) {
 		c.fail.Fatalf("%d pods are available with traffic, after %d; the limit is %d: %s", now, secured, want-unavailable, c)

@@ -60,16 +60,12 @@ type Plan struct {
 // rollout is the working state of Decide. It modifies copies of the observed objects, and the differences
 // become the plan.
 type rollout struct {
-	d       *appsv1.Deployment
-	now     time.Time
-	newSet  *appsv1.ReplicaSet
-	old     []*appsv1.ReplicaSet
-	pods    []*corev1.Pod
-	budgets []*policyv1.PodDisruptionBudget
-	plan    Plan
-
-	measure func(trial string, checks model.Checks) verdict.Measurement
-	hold    func([]*corev1.Pod) string
+	observed Observed
+	d        *appsv1.Deployment
+	now      time.Time
+	newSet   *appsv1.ReplicaSet
+	old      []*appsv1.ReplicaSet
+	plan     Plan
 	// checked is true if the Deployment has, or had, a rollout policy.
 	checked bool
 	// postponed is true if the template must not get the next revision yet, because that begins a checked rollout.
@@ -78,7 +74,7 @@ type rollout struct {
 
 // Decide returns the next step of the deployment.
 func Decide(o Observed) (Plan, error) {
-	r := &rollout{d: o.Deployment.DeepCopy(), now: o.Now, pods: o.Pods, budgets: o.Budgets, measure: o.Measure, hold: o.Hold}
+	r := &rollout{observed: o, d: o.Deployment.DeepCopy(), now: o.Now}
 	var copies []*appsv1.ReplicaSet
 	for _, rs := range o.Sets {
 		copies = append(copies, rs.DeepCopy())
@@ -180,24 +176,19 @@ func (r *rollout) keepRevision() {
 	}
 }
 
-// ensureNew makes sure that the template has a ReplicaSet.
+// ensureNew plans the creation of the template's ReplicaSet, without replicas, unless it exists.
 func (r *rollout) ensureNew() error {
 	if r.newSet != nil {
 		r.keepRevision()
 		return nil
 	}
-	return r.createNew(func(rs *appsv1.ReplicaSet) int32 { return newSize(r.d, append(slices.Clone(r.old), rs), rs) })
-}
-
-// createNew plans the creation of the template's ReplicaSet.
-func (r *rollout) createNew(sizeOf func(*appsv1.ReplicaSet) int32) error {
 	rs, err := newReplicaSet(r.d)
 	if err != nil {
 		return err
 	}
 	annotateNew(r.d, rs, nextRevision(r.old))
 	r.plan.Revision = rs.Annotations[revisionAnnotation]
-	r.resize(rs, sizeOf(rs))
+	annotateScale(r.d, rs)
 	r.newSet, r.plan.Create = rs, rs
 	r.setProgressing(&r.d.Status, corev1.ConditionTrue, reasonCreated, fmt.Sprintf("Created new replica set %q", rs.Name))
 	return nil

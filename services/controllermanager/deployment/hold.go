@@ -7,8 +7,8 @@ import (
 // shrink resizes a set, and reports whether its size changed. A set whose pods hold a deleted PVC shrinks only as far
 // as a user has scaled the Deployment.
 func (c *checked) shrink(rs *appsv1.ReplicaSet, to int32) bool {
-	if least := min(size(rs), desired(c.d)); to < least && c.hold != nil {
-		if reason := c.hold(c.podsOf(rs)); reason != "" {
+	if least := min(size(rs), desired(c.d)); to < least && c.observed.Hold != nil {
+		if reason := c.observed.Hold(c.podsOf(rs)); reason != "" {
 			c.held, to = reason, least
 		}
 	}
@@ -17,12 +17,12 @@ func (c *checked) shrink(rs *appsv1.ReplicaSet, to int32) bool {
 
 // holdOfOthers returns why the pods of a set other than the latest must stay, or "".
 func (c *checked) holdOfOthers() (reason string) {
-	if c.hold == nil || c.Policy == nil {
+	if c.observed.Hold == nil || c.Policy == nil {
 		return ""
 	}
 	for _, rs := range active(c.all()) {
 		if rs != c.latest {
-			reason = max(reason, c.hold(c.podsOf(rs)))
+			reason = max(reason, c.observed.Hold(c.podsOf(rs)))
 		}
 	}
 	return reason

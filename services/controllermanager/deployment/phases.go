@@ -31,7 +31,6 @@ func (c *checked) run() {
 			return rs == c.stable || rs == c.latest
 		}))
 	}
-	c.report()
 }
 
 func (c *checked) judge() {
@@ -68,16 +67,16 @@ func (c *checked) measurements() []model.Result {
 	}
 	c.Requeue(verdict.Interval)
 	if trial == "" {
-		return verdict.Query(checks, c.measure(trial, checks))
+		return verdict.Query(checks, c.observed.Measure(trial, checks))
 	}
-	return verdict.Traffic(checks, c.measure(trial, checks))
+	return verdict.Traffic(checks, c.observed.Measure(trial, checks))
 }
 
 // podsOf omits the pods that fast failover has replaced: their node failed, not their revision.
 func (c *checked) podsOf(rs *appsv1.ReplicaSet) []*corev1.Pod {
 	var pods []*corev1.Pod
 	replaced := map[string]bool{}
-	for _, pod := range c.pods {
+	for _, pod := range c.observed.Pods {
 		if metav1.IsControlledBy(pod, rs) {
 			pods = append(pods, pod)
 			if original := failover.Original(pod); original != "" && podstate.Active(pod) {

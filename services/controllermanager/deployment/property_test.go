@@ -57,7 +57,7 @@ func TestRolloutIsSafe(t *testing.T) {
 		surge, unavailable := fencepost(rt, "surge"), fencepost(rt, "unavailable")
 		w := &world{sim: newSim(t, n, surge, unavailable), actual: map[string]actual{}}
 		w.converge(rt)
-		up, down := deployment.Fenceposts(&surge, &unavailable, n)
+		up, down := deployment.Limits(w.d)
 		check := func(what string) {
 			asked, available := w.sums()
 			if asked > n+up {

@@ -4,9 +4,8 @@ import (
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/podstate"
 )
@@ -25,9 +24,7 @@ func (r *rollout) recreate() error {
 	if err := r.ensureNew(); err != nil {
 		return err
 	}
-	if r.plan.Create == nil {
-		r.resize(r.newSet, desired(r.d))
-	}
+	r.resize(r.newSet, desired(r.d))
 	r.finish()
 	return nil
 }
@@ -35,7 +32,7 @@ func (r *rollout) recreate() error {
 // otherPodsRun reports whether any pod outside one set, which may be nil, has not terminated yet.
 func (r *rollout) otherPodsRun(except *appsv1.ReplicaSet) bool {
 	counted := slices.ContainsFunc(r.all(), func(rs *appsv1.ReplicaSet) bool { return rs != except && rs.Status.Replicas > 0 })
-	return counted || slices.ContainsFunc(r.pods, func(pod *corev1.Pod) bool {
+	return counted || slices.ContainsFunc(r.observed.Pods, func(pod *corev1.Pod) bool {
 		return !podstate.Terminal(pod) && (except == nil || !metav1.IsControlledBy(pod, except))
 	})
 }

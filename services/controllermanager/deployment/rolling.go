@@ -9,7 +9,7 @@ func (r *rollout) roll() error {
 	if err := r.ensureNew(); err != nil {
 		return err
 	}
-	if r.plan.Create != nil || r.grow() || r.shrinkOld() {
+	if r.grow() || r.plan.Create != nil || r.shrinkOld() {
 		r.rolloutStatus()
 	} else {
 		r.finish()
@@ -17,12 +17,10 @@ func (r *rollout) roll() error {
 	return nil
 }
 
+// grow moves the new set towards the desired size, within maxSurge.
 func (r *rollout) grow() bool {
-	want := desired(r.d)
-	if size(r.newSet) < want {
-		want = newSize(r.d, r.all(), r.newSet)
-	}
-	return r.resize(r.newSet, want)
+	room := max(0, desired(r.d)+maxSurge(r.d)-total(r.all(), size))
+	return r.resize(r.newSet, min(size(r.newSet)+room, desired(r.d)))
 }
 
 // shrinkOld scales down the old sets within maxUnavailable, unhealthy pods first.

@@ -7,7 +7,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-
 	"k8s.io/utils/ptr"
 )
 
@@ -48,51 +47,36 @@ func rolling(d *appsv1.Deployment) bool {
 	return d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType
 }
 
-// Fenceposts resolves maxSurge and maxUnavailable against the desired number. Surge rounds up and unavailable rounds
-// down. They are never both zero, because no pod could then be replaced. Validation has rejected malformed limits.
-func Fenceposts(surge, unavailable *intstr.IntOrString, desired int32) (int32, int32) {
-	quarter := intstr.FromString("25%")
-	up, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(surge, &quarter), int(desired), true)
-	down, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(unavailable, &quarter), int(desired), false)
+// Limits resolves maxSurge and maxUnavailable, which are 0 for the Recreate strategy. Surge rounds up and unavailable
+// rounds down. If both are zero, one pod may be unavailable. Validation has rejected malformed limits.
+func Limits(d *appsv1.Deployment) (surge, unavailable int32) {
+	if !rolling(d) {
+		return 0, 0
+	}
+	update, quarter := ptr.Deref(d.Spec.Strategy.RollingUpdate, appsv1.RollingUpdateDeployment{}), intstr.FromString("25%")
+	up, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(update.MaxSurge, &quarter), int(desired(d)), true)
+	down, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(update.MaxUnavailable, &quarter), int(desired(d)), false)
 	if up == 0 && down == 0 {
 		down = 1
 	}
 	return int32(up), int32(down)
 }
 
-// limits returns maxSurge and maxUnavailable, which are 0 for the Recreate strategy.
-func limits(d *appsv1.Deployment) (surge, unavailable int32) {
-	if !rolling(d) {
-		return 0, 0
-	}
-	update := ptr.Deref(d.Spec.Strategy.RollingUpdate, appsv1.RollingUpdateDeployment{})
-	return Fenceposts(update.MaxSurge, update.MaxUnavailable, desired(d))
-}
-
 func maxSurge(d *appsv1.Deployment) int32 {
-	surge, _ := limits(d)
+	surge, _ := Limits(d)
 	return surge
 }
 
 // maxUnavailable is never more than the Deployment has.
 func maxUnavailable(d *appsv1.Deployment) int32 {
-	_, unavailable := limits(d)
+	_, unavailable := Limits(d)
 	return min(unavailable, desired(d))
-}
-
-// newSize returns the size to which the new set may grow within maxSurge. It never shrinks the set.
-func newSize(d *appsv1.Deployment, all []*appsv1.ReplicaSet, rs *appsv1.ReplicaSet) int32 {
-	if !rolling(d) {
-		return desired(d)
-	}
-	room := desired(d) + maxSurge(d) - total(all, size)
-	return size(rs) + min(max(0, room), desired(d)-size(rs))
 }
 
 // proportion returns one set's share of a size change, so that scaling during a rollout keeps the ratio of
 // old to new pods.
 func proportion(d *appsv1.Deployment, rs *appsv1.ReplicaSet, change, given int32) int32 {
-	if size(rs) == 0 || change == 0 || change == given {
+	if change == 0 || change == given {
 		return 0
 	}
 	part, left := fraction(d, rs), change-given

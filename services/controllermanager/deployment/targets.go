@@ -34,7 +34,7 @@ func (c *checked) spare() int32 {
 	if c.State.Failed() {
 		return maxUnavailable(c.d)
 	}
-	return min(maxUnavailable(c.d), int32(phases.Tolerated(c.budgets, c.latest.Spec.Template.Labels, int(desired(c.d)))))
+	return min(maxUnavailable(c.d), int32(phases.Tolerated(c.observed.Budgets, c.latest.Spec.Template.Labels, int(desired(c.d)))))
 }
 
 // surge is maxSurge, or 0 if there is no capacity for it and the rollout can proceed without it.

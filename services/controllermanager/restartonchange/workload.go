@@ -11,15 +11,16 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/services/controllermanager/daemonset"
 	"github.com/musterhq/muster/services/controllermanager/deployment"
 	"github.com/musterhq/muster/services/controllermanager/internal/setrollout"
+	"github.com/musterhq/muster/services/controllermanager/statefulset"
 )
 
 const (
@@ -78,8 +79,7 @@ func ofDeployment(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) *workload {
 		desired: int(ptr.Deref(d.Spec.Replicas, 1)), minReadySeconds: d.Spec.MinReadySeconds,
 		recreate: d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType, busy: d.Status.ObservedGeneration < d.Generation,
 	}
-	limits := ptr.Deref(d.Spec.Strategy.RollingUpdate, appsv1.RollingUpdateDeployment{})
-	surge, unavailable := deployment.Fenceposts(limits.MaxSurge, limits.MaxUnavailable, int32(w.desired))
+	surge, unavailable := deployment.Limits(d)
 	w.surge, w.unavailable = int(surge), int(unavailable)
 	if d.Spec.Paused {
 		w.hold = "the Deployment is paused"
@@ -109,10 +109,7 @@ func ofDaemonSet(set *appsv1.DaemonSet) *workload {
 		desired: int(set.Status.DesiredNumberScheduled), minReadySeconds: set.Spec.MinReadySeconds,
 		busy: set.Status.ObservedGeneration < set.Generation,
 	}
-	limits := ptr.Deref(set.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateDaemonSet{})
-	if w.surge = scaled(limits.MaxSurge, w.desired, true); w.surge == 0 {
-		w.unavailable = max(1, scaled(limits.MaxUnavailable, w.desired, true))
-	}
+	w.surge, w.unavailable = daemonset.Limits(set)
 	if set.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
 		w.hold = holdOnDelete
 	}
@@ -128,10 +125,8 @@ func ofStatefulSet(set *appsv1.StatefulSet) *workload {
 		desired: int(ptr.Deref(set.Spec.Replicas, 1)), minReadySeconds: set.Spec.MinReadySeconds,
 		ordered: set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement, busy: set.Status.ObservedGeneration < set.Generation,
 	}
-	limits := ptr.Deref(set.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateStatefulSetStrategy{})
-	w.unavailable = max(1, scaled(limits.MaxUnavailable, w.desired, false))
+	w.unavailable, w.partition = statefulset.Limits(set)
 	w.firstOrdinal = int(ptr.Deref(set.Spec.Ordinals, appsv1.StatefulSetOrdinals{}).Start)
-	w.partition = int(ptr.Deref(limits.Partition, 0))
 	if set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType {
 		w.hold = holdOnDelete
 	}
@@ -193,11 +188,5 @@ func (w *workload) keepsRevision(pod *corev1.Pod) bool {
 
 func ordinal(pod *corev1.Pod) int {
 	n, _ := strconv.Atoi(pod.Name[strings.LastIndex(pod.Name, "-")+1:])
-	return n
-}
-
-// scaled resolves a limit. It is 0 if the limit is missing; validation has rejected malformed ones.
-func scaled(limit *intstr.IntOrString, total int, roundUp bool) int {
-	n, _ := intstr.GetScaledValueFromIntOrPercent(limit, total, roundUp)
 	return n
 }

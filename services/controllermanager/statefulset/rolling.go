@@ -38,6 +38,12 @@ func limitsOf(set *appsv1.StatefulSet) (limits, error) {
 	return l, nil
 }
 
+// Limits returns the set's maxUnavailable in pods, and its partition.
+func Limits(set *appsv1.StatefulSet) (unavailable, partition int) {
+	l, _ := limitsOf(set) // Validation has rejected malformed limits.
+	return l.unavailable, l.partition
+}
+
 func rolls(set *appsv1.StatefulSet) bool {
 	return set.Spec.UpdateStrategy.Type == appsv1.RollingUpdateStatefulSetStrategyType
 }

@@ -49,7 +49,7 @@ func (m *Manager) Begin(
 	if len(invalid) > 0 {
 		m.Events.Event(set, corev1.EventTypeWarning, "InvalidRolloutAnnotation", "Rollouts are not checked: %v", invalid.ToAggregate())
 	}
-	if policy == nil || len(invalid) > 0 {
+	if policy == nil {
 		return nil, nil
 	}
 	if err := m.refresh(ctx, past); err != nil {
@@ -117,9 +117,6 @@ func (m *Manager) Store(ctx context.Context, set sdk.Object, past *history.Plan,
 	return nil
 }
 
-// maxRejection limits the characters of a rejection, which a webhook may have written.
-const maxRejection = 300
-
 // Acted records whether the API server rejected the changes to the set's pods, and returns acted, their error.
 // Rejected pods do not exist, so no other check sees them.
 func (m *Manager) Acted(ctx context.Context, set sdk.Object, past *history.Plan, r *Rollout, acted error) error {
@@ -130,7 +127,7 @@ func (m *Manager) Acted(ctx context.Context, set sdk.Object, past *history.Plan,
 	case acted == nil:
 		s.Rejection, s.RejectedSince = "", metav1.Time{}
 	case s.Rejection == "" && (apierrors.IsForbidden(acted) || apierrors.IsInvalid(acted) || apierrors.IsBadRequest(acted)):
-		s.Rejection, s.RejectedSince = fmt.Sprintf("%.*s", maxRejection, sdk.Reason(acted)), r.Stamp()
+		s.Rejection, s.RejectedSince = fmt.Sprintf("%.300s", sdk.Reason(acted)), r.Stamp() // A webhook may have written it.
 	}
 	return errors.Join(acted, m.Store(ctx, set, past, r))
 }
