@@ -71,20 +71,40 @@ func TestRollbackOfAStatefulSetDoesNotSpreadTheConfiguration(t *testing.T) {
 }
 
 func TestRestartOnChangeHonoursADisruptionBudget(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.manage("a")
-		d := restartingWeb(4)
-		create(w, &policyv1.PodDisruptionBudget{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
-			Spec:       policyv1.PodDisruptionBudgetSpec{Selector: d.Spec.Selector, MinAvailable: new(intstr.FromInt32(4))},
+	two := new(intstr.FromInt32(2))
+	for kind, c := range map[string]struct {
+		start       func(*world)
+		pods, least int
+	}{
+		"Deployment": {func(w *world) { configured(w, restartingWeb(4), 4) }, 4, 4},
+		"DaemonSet": {func(w *world) {
+			set := logging("v1")
+			restarts(&set.ObjectMeta, &set.Spec.Template)
+			set.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateDaemonSet{MaxUnavailable: two}
+			configured(w, set, 3)
+		}, 3, 2},
+		"StatefulSet": {func(w *world) {
+			set := restartingDatabase()
+			set.Spec.PodManagementPolicy, set.Spec.UpdateStrategy.RollingUpdate.MaxUnavailable = appsv1.ParallelPodManagement, two
+			configured(w, set, 3)
+		}, 3, 2},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.manage("a")
+				create(w, &policyv1.PodDisruptionBudget{
+					ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "all"},
+					Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MinAvailable: new(intstr.FromString("100%"))},
+				})
+				c.start(w)
+				history := w.followPods(0)
+				w.setMode("two")
+				if w.runs("two", c.pods); history().leastAvailable != c.least {
+					w.t.Errorf("%+v", history())
+				}
+			})
 		})
-		configured(w, d, 4)
-		history := w.followPods(0)
-		w.setMode("two")
-		if w.runs("two", 4); history().leastAvailable < 4 {
-			t.Errorf("%+v", history())
-		}
-	})
+	}
 }
 
 func TestRestartOnChangeWaitsForTheVerdict(t *testing.T) {

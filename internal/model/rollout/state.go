@@ -57,7 +57,7 @@ type State struct {
 	Until metav1.Time `json:"until,omitzero"`
 	// Traffic is set while requests are divided between the two revisions.
 	Traffic *Traffic `json:"traffic,omitempty"`
-	// Shifted is when a side was last withdrawn from Services, or returned to them.
+	// Shifted is when a side was last withdrawn from Services or returned to them, or a failed pod made room.
 	Shifted metav1.Time `json:"shifted,omitzero"`
 	// Measured is when Results were stored.
 	Measured metav1.Time `json:"measured,omitzero"`

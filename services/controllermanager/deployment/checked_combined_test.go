@@ -74,6 +74,24 @@ func TestCheckedRolloutsWithOtherFeatures(t *testing.T) {
 		"an unschedulable template that causes an outage is rolled back": {2, 1, 1, rolling, []stage{
 			{recreate, 1, "v1=2(2)"}, {tooLarge, 100, "large=2(0) Starting"}, {nothing, 40, "v1=2(2) large=0(0) RolledBack"},
 		}},
+		"failed pods make room for the stable pods, one at a time": {4, 1, 0, canary, []stage{
+			{capacity(5), 1, "v1=4(4)"}, {image("v2"), 10, "v1=2(2) v2=2(2) AwaitingApproval 50%"}, {capacity(4), 1, "v1=2(2) v2=2(2) AwaitingApproval 50%"},
+			{request(rollout.Abort), 50, "v1=3(2) v2=2(2) RolledBack 50%"}, {nothing, 40, "v1=4(3) v2=1(1) RolledBack 25%"},
+			{nothing, 80, "v1=4(4) v2=0(0) RolledBack"},
+		}},
+		"only one failed pod goes if that makes no room": {4, 1, 0, canary, []stage{
+			{image("v2"), 10, "v1=2(2) v2=2(2) AwaitingApproval 50%"}, {capacity(1), 1, "v1=2(2) v2=2(2) AwaitingApproval 50%"},
+			{request(rollout.Abort), 700, "v1=4(2) v2=1(1) RolledBack 50%"},
+		}},
+		"a wait for held pods outlasts the progress deadline": {2, 1, 0, rolling, []stage{
+			{recreate, 1, "v1=2(2)"}, {func(c *cluster) { c.hold = "a PVC is deleted"; c.image("v2") }, 700, "v1=2(2) v2=0(0) Starting"},
+			{func(c *cluster) { c.hold = "" }, 40, "v2=2(2) Succeeded"},
+		}},
+		"the progress deadline starts again when a lost node returns": {2, 1, 0, rolling, []stage{
+			{annotate(rollout.ReadyTimeoutAnnotation, "1h"), 1, "v1=2(2)"},
+			{func(c *cluster) { c.lost = true; c.image("unready") }, 700, "v1=2(2) unready=1(0) Starting"},
+			{func(c *cluster) { c.lost = false }, 500, "v1=2(2) unready=1(0) Starting"}, {nothing, 130, "v1=2(2) unready=0(0) RolledBack"},
+		}},
 		"a quota is no evidence": {2, 1, 0, canary, []stage{
 			{rejected("pods is forbidden: exceeded quota: q"), 700, "v1=2(2) unready=1(0) Starting 1%"},
 		}},

@@ -46,6 +46,26 @@ func TestReportedRolloutProblems(t *testing.T) {
 			awaiting, {request(rollout.Abort), 10, "v1=10(10) v2=0(0) RolledBack"},
 			{scale(30), 1, "v1=30(30) v2=0(0) RolledBack"},
 		}},
+		"argo-rollouts 1337: an abort in a later step removes every failed pod": {"canary", []stage{
+			awaiting, {request(rollout.Promote), 10, "v1=5(5) v2=5(5) AwaitingApproval 50%"},
+			{request(rollout.Abort), 15, "v1=10(10) v2=0(0) RolledBack"},
+		}},
+		"argo-rollouts 1774 and 3110: a canary replaces a broken stable revision": {"canary", []stage{
+			{broken, 5, "unready=10(0)"}, {image("v2"), 10, "unready=9(0) v2=1(1) AwaitingApproval 10%"},
+			{request(rollout.PromoteFull), 20, "v2=10(10) Succeeded"},
+		}},
+		"argo-rollouts 2050: the stable pods stay while the canary lacks pods": {"canary", []stage{
+			awaiting, {capacity(10), 1, awaiting.want}, {minAvailable(10), 1, awaiting.want},
+			{request(rollout.Promote), 30, "v1=9(9) v2=4(1) Starting 10%"},
+		}},
+		"flagger 574: a change of the replicas with the template applies to both sides": {"canary", []stage{
+			{func(c *cluster) { c.scale(20); c.image("v2") }, 10, "v1=18(18) v2=2(2) AwaitingApproval 10%"},
+			{request(rollout.PromoteFull), 15, "v2=20(20) Succeeded"},
+		}},
+		"flagger 869: the traffic returns only as the stable pods become available": {"canary", []stage{
+			awaiting, {request(rollout.Promote), 10, "v1=5(5) v2=5(5) AwaitingApproval 50%"},
+			{request(rollout.Abort), 1, "v1=10(10) v2=3(3) RolledBack 37%"}, {nothing, 15, "v1=10(10) v2=0(0) RolledBack"},
+		}},
 		"flagger 874: a side without pods gets no traffic": {"blue-green", []stage{
 			{image("unready"), 5, "v1=10(10) unready=10(0) Starting 0%"},
 			{request(rollout.PromoteFull), 30, "v1=10(10) unready=10(0) Promoting 0%"},

@@ -43,6 +43,11 @@ type cluster struct {
 	rejection []appsv1.ReplicaSetCondition
 	// outdated is the image whose configuration has changed.
 	outdated string
+	// lost puts the unavailable pods on a lost node, and hold is why no pod may be replaced.
+	lost bool
+	hold string
+	// started is when a pod of the image "v1" last became available despite a limited capacity.
+	started metav1.Time
 }
 
 func newCluster(t testing.TB, replicas int32, surge, unavailable intstr.IntOrString, annotations ...string) *cluster {
@@ -89,6 +94,7 @@ func (c *cluster) state() *rollout.State {
 
 func (c *cluster) observe() deployment.Observed {
 	o := deployment.Observed{Deployment: c.d.DeepCopy(), Sets: slices.Clone(c.sets), Budgets: c.budgets}
+	o.Hold = func([]*corev1.Pod) string { return c.hold }
 	for _, rs := range c.sets {
 		if c.rejection != nil && imageOf(rs) == "unready" {
 			rs.Status.Conditions = c.rejection
@@ -100,7 +106,9 @@ func (c *cluster) observe() deployment.Observed {
 			}}
 			switch {
 			case i < c.actual[rs.Name].available:
-				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: c.started}}
+			case c.lost:
+				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse, Reason: "NodeNotReady"}}
 			case c.room(rs) == 0:
 				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse}}
 			case !strings.HasPrefix(imageOf(rs), "unready"):
@@ -131,7 +139,7 @@ func (c *cluster) room(rs *appsv1.ReplicaSet) int32 {
 	for _, a := range c.actual {
 		room -= a.available
 	}
-	return room
+	return max(0, room)
 }
 
 // measure counts requests that grow with time, so that no two measurements are equal.
@@ -212,6 +220,9 @@ func (c *cluster) checkSizes(before []*appsv1.ReplicaSet, secured int32) {
 	if c.d.Spec.Strategy.RollingUpdate != nil {
 		surge, unavailable = deployment.Limits(c.d)
 	}
+	if c.capacity > 0 && c.state().Phase == rollout.RolledBack {
+		secured-- // A failed pod may make room.
+	}
 	if now := c.secured(false); now < min(secured, want-unavailable) {
 		c.fail.Fatalf("%d pods are available with traffic, after %d; the limit is %d: %s", now, secured, want-unavailable, c)
 	}
@@ -272,6 +283,9 @@ func (c *cluster) start(n int32) {
 	for _, rs := range c.sets {
 		if a := c.actual[rs.Name]; !strings.HasPrefix(imageOf(rs), "unready") {
 			a.available = min(a.replicas, a.available+min(n, c.room(rs)))
+			if c.capacity > 0 && imageOf(rs) == "v1" && a.available > c.actual[rs.Name].available {
+				c.started = metav1.NewTime(c.now)
+			}
 			c.actual[rs.Name] = a
 		}
 	}

@@ -24,6 +24,9 @@ func (c *checked) run() {
 		c.judge()
 	}
 	c.divide()
+	if c.State.Phase == model.RolledBack && size(c.latest) > 0 && c.starved() && c.shrink(c.latest, size(c.latest)-1) {
+		c.State.Shifted = c.Stamp() // A failed pod has made room for a stable pod.
+	}
 	c.move(c.limit(), c.targets()...)
 	c.Hold(c.held)
 	if c.State.Failed() {

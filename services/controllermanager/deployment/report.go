@@ -2,10 +2,12 @@ package deployment
 
 import (
 	"fmt"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	model "github.com/musterhq/muster/internal/model/rollout"
 )
 
@@ -51,9 +53,14 @@ func (c *checked) counts() appsv1.DeploymentStatus {
 	return s
 }
 
-// resting reports whether the rollout waits for something other than pods, so that the progress deadline rests.
+// resting reports whether the progress deadline rests, because the rollout does not wait for the new set's pods, or waits
+// for a lost node. The set may be smaller than the step needs while other pods terminate or are held.
 func (c *checked) resting() bool {
-	return c.State != nil && !c.State.Phase.Final() && (desired(c.d) == 0 || c.hasPods())
+	if c.State == nil || c.State.Phase.Final() {
+		return false
+	}
+	lost := func(pod *corev1.Pod) bool { return podstate.FailureOf(pod).Cause == podstate.NodeNotReady }
+	return reliablyAvailable(c.latest) >= min(size(c.latest), c.newTarget()) || slices.ContainsFunc(c.podsOf(c.latest), lost)
 }
 
 // overdue reports whether the step's pods have missed the progress deadline.

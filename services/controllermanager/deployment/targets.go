@@ -6,13 +6,15 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
+	"github.com/musterhq/muster/internal/model/podstate"
 	model "github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 )
 
-// budgetInterval is how often a rollout that lacks capacity reads the PodDisruptionBudgets again.
+// budgetInterval is how often a rollout that lacks capacity reads the PodDisruptionBudgets and the stable pods again.
 const budgetInterval = 10 * time.Second
 
 // target is the size that a set moves towards.
@@ -172,6 +174,27 @@ func (c *checked) needed(rs *appsv1.ReplicaSet) int32 {
 		return c.floor() - others // Its unavailable pods may recover, and a rollback needs them.
 	}
 	return min(c.floor()-others, reliablyAvailable(rs))
+}
+
+// starved reports whether a rollback is stuck, because stable pods lack capacity or quota that the failed pods may
+// occupy. After one failed pod has made room, it is false until a stable pod has become ready in that pod's place.
+func (c *checked) starved() bool {
+	c.Requeue(budgetInterval)
+	progress, blocked := c.State.Since.Time, replicaFailure(c.stable) != nil
+	for _, pod := range c.podsOf(c.stable) {
+		switch ready := podstate.Changed(pod, corev1.PodReady); {
+		case podstate.FailureOf(pod).Cause == podstate.Unschedulable:
+			blocked = true
+		case podstate.Active(pod) && !podstate.Ready(pod):
+			return false
+		case podstate.Active(pod) && ready.After(progress):
+			progress = ready
+		}
+	}
+	// A deleted pod occupies its capacity for the grace period, and the stable set's backoff can last as long again.
+	grace := ptr.Deref(c.latest.Spec.Template.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)
+	patience := 2*settleTime + time.Duration(2*grace+int64(c.d.Spec.MinReadySeconds))*time.Second
+	return blocked && reliablyAvailable(c.stable) > 0 && !c.State.Shifted.After(progress) && c.Passed(progress.Add(patience))
 }
 
 // othersAvailable counts the available pods that receive traffic, apart from those of one set.

@@ -9,8 +9,12 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -60,6 +64,38 @@ func TestRollback(t *testing.T) {
 			c.t.Error("the return to the stable template replaced pods")
 		}
 	})
+}
+
+// Kubernetes' controllers ignore PodDisruptionBudgets. A budget must slow a rollout, but never stop it or its rollback.
+func TestDisruptionBudgetLowersMaxUnavailable(t *testing.T) {
+	for kind, set := range map[string]workload{"DaemonSet": {daemon: true}, "StatefulSet": {}, "Parallel": {parallel: true}} {
+		for minAvailable, want := range map[int32]int{0: 3, 2: 2, 4: 1} {
+			set.size, set.limit = 4, 3
+			set := checked(set, "rollback")
+			set.annotations[rollout.ObserveAnnotation] = "manual"
+			t.Run(fmt.Sprint(kind, " with minAvailable ", minAvailable), func(t *testing.T) {
+				inCluster(t, set, func(c *cluster) {
+					must(sdk.Create(c.t.Context(), c.client, &policyv1.PodDisruptionBudget{
+						ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"},
+						Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MinAvailable: new(intstr.FromInt32(minAvailable))},
+					}))
+					c.settle()
+					most := 0
+					c.changed = func([]*corev1.Pod) { most = max(most, set.size-podstate.Count(c.pods, podstate.Serving)) }
+					c.apply("v2")
+					c.run(tick)
+					c.expect(rollout.AwaitingApproval, "v2 v2 v2 v2", waiting)
+					during := most
+					c.request(rollout.Abort)
+					c.run(tick)
+					c.expect(rollout.RolledBack, "v1 v1 v1 v1", failure)
+					if during != want || most != set.limit {
+						c.t.Errorf("%d pods were unavailable in the rollout and %d in the rollback, want %d and %d", during, most, want, set.limit)
+					}
+				})
+			})
+		}
+	}
 }
 
 func TestHaltProtectsTouchedData(t *testing.T) {
