@@ -124,6 +124,41 @@ func TestUndoCoversTheCommand(t *testing.T) {
 	admin.expect(c, "red")
 }
 
+func TestUndoOfAnObjectStaysInItsNamespace(t *testing.T) {
+	admin := configMaps{t, startWithHistory(t)}
+	apply := configMaps{t, oneRun("kubectl/v1", "apply")}
+	const staging, production = "default/a", "kube-public/a"
+	for _, ref := range []string{staging, production} {
+		admin.create(ref, "red")
+		apply.paint(ref, "blue")
+	}
+	id := latestChange(t)
+	prints(t, 0, "undo cm/a --yes")
+	admin.expect(staging, "red")
+	admin.expect(production, "blue")
+
+	admin.paint(staging, "blue")
+	prints(t, 0, fmt.Sprint("undo -n kube-public --only cm/a --yes ", id))
+	admin.expect(staging, "blue")
+	admin.expect(production, "red")
+}
+
+func TestUndoOfACommandWithANamespace(t *testing.T) {
+	admin := configMaps{t, startWithHistory(t)}
+	const manifest = "{apiVersion: v1, kind: Namespace, metadata: {name: shop, labels: {color: %[1]s}}}\n---\n" +
+		"{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: shop}, data: {color: %[1]s}}"
+	prints(t, 0, "apply -f "+manifests(t, manifest, "red"))
+	id := latestChange(t)
+	prints(t, 1, "undo -n shop --yes", "created namespace/shop", fmt.Sprint("muster undo ", id))
+	prints(t, 0, "undo -n shop --exclude namespace/shop --dry-run", "delete shop/configmap/a")
+	prints(t, 1, fmt.Sprint("undo --exclude cm/a --yes ", id), "would also delete configmap/a")
+	prints(t, 0, fmt.Sprint("undo --dry-run ", id), "delete namespace/shop")
+
+	prints(t, 0, "apply -f "+manifests(t, manifest, "blue"))
+	prints(t, 0, "undo namespace/shop --yes", "blue → red")
+	admin.expect("shop/a", "blue")
+}
+
 func TestUndoSkipsRolloutRequests(t *testing.T) {
 	client := startWithHistory(t)
 	patch := func(body string) {

@@ -46,6 +46,8 @@ type cluster struct {
 	hosts     map[string]bool // whether the Node is ready
 	unread    int             // how many more bytes the plan may read
 	gap       bool            // whether records that the plan needed may be missing
+	confined  bool            // whether the caller may read the command in only one namespace
+	truncated bool            // whether only the requested object's part of the command was read
 }
 
 func newCluster(ctx context.Context, s *Service) *cluster {

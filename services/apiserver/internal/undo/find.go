@@ -35,7 +35,7 @@ func (c *cluster) find(r *undov1.PlanRequest) (_ plan.Change, err error) {
 			"change %d is not in the history that you may read: check the ID and the namespace with `muster history`", id)
 	}
 	if parts[0].Command != "" {
-		if parts, err = c.commandOf(parts[0], r.GetNamespace()); err != nil {
+		if parts, err = c.commandOf(parts[0], r); err != nil {
 			return plan.Change{}, err
 		}
 	}
@@ -48,13 +48,20 @@ func (c *cluster) find(r *undov1.PlanRequest) (_ plan.Change, err error) {
 	return change, nil
 }
 
-// commandOf returns all changes of a change's command. It falls back to one namespace if the caller may read no more.
-func (c *cluster) commandOf(change plan.Change, namespace string) ([]plan.Change, error) {
+// commandOf returns all changes of a change's command. It falls back to one namespace if the caller may read no more, and
+// to the requested object if the command is too large.
+func (c *cluster) commandOf(change plan.Change, r *undov1.PlanRequest) ([]plan.Change, error) {
+	unread := c.unread
 	q := &historyv1.ListChangesRequest{User: change.User, Command: change.Command,
 		Since: timestamppb.New(change.Time.Add(-commandTime)), Until: timestamppb.New(change.Time.Add(commandTime))}
 	parts, err := c.collect(q)
 	if status.Code(err) == codes.PermissionDenied {
-		q.Namespace = namespace
+		q.Namespace, c.confined = r.GetNamespace(), true
+		parts, err = c.collect(q)
+	}
+	if object := r.GetObject(); c.unread < 0 && object != nil {
+		q.Namespace, q.Resource, q.Name, q.PageToken = r.GetNamespace(), object.GetResource(), object.GetName(), ""
+		c.unread, c.truncated = unread, true
 		parts, err = c.collect(q)
 	}
 	// The query also matches an impersonator.
@@ -143,15 +150,25 @@ func (c *cluster) newest(namespace string, object *undov1.Selector) (found plan.
 
 // scopeNote says that a command has more changes than the one that the user may have in mind.
 func (c *cluster) scopeNote(change plan.Change, r *undov1.PlanRequest) []plan.Note {
+	if c.truncated {
+		return []plan.Note{{Message: "The command is too large to read, so its changes of other objects are not considered."}}
+	}
 	objects := map[plan.Key]bool{}
 	for _, d := range change.Objects {
-		objects[d.Key()] = true
+		// A deleted namespace returns with its contents.
+		if !d.Deletes() || r.GetObject().GetResource() != "namespaces" || d.Key().Namespace != r.GetObject().GetName() {
+			objects[d.Key()] = true
+		}
 	}
 	if len(c.parts) == 1 || len(objects) <= 1 || len(r.GetOnly())+len(r.GetExclude()) > 0 {
 		return nil
 	}
 	if r.GetObject() != nil {
 		return []plan.Note{{Message: fmt.Sprintf("The same command changed %d objects. To undo all of it, run `muster undo %d`.", len(objects), change.ID)}}
+	}
+	if c.confined {
+		return []plan.Note{{Message: fmt.Sprintf("One command changed %d objects in this namespace, and the undo covers them. "+
+			"Its changes in other namespaces remain.", len(objects))}}
 	}
 	return []plan.Note{{Message: fmt.Sprintf("One command changed %d objects, and the undo covers the whole command.", len(objects))}}
 }

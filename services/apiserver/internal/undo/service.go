@@ -67,7 +67,8 @@ func (s *Service) Plan(ctx context.Context, r *undov1.PlanRequest) (*undov1.Plan
 	if len(only) == 0 && r.GetObject() != nil {
 		only = []*undov1.Selector{r.GetObject()}
 	}
-	p, err := plan.New(plan.Request{Change: change, Selected: c.matcher(only), Excluded: c.matcher(r.GetExclude()), Partial: r.GetPartial(), Now: time.Now()}, c)
+	p, err := plan.New(plan.Request{Change: change, Selected: c.matcher(only, r.GetNamespace()), Excluded: c.matcher(r.GetExclude(), ""),
+		Implicit: r.GetId() == 0, Partial: r.GetPartial(), Now: time.Now()}, c)
 	if errors.As(err, new(plan.Rejection)) {
 		return nil, status.Errorf(codes.FailedPrecondition, "change %d cannot be undone: %v", change.ID, err)
 	}
@@ -79,8 +80,9 @@ func (s *Service) Plan(ctx context.Context, r *undov1.PlanRequest) (*undov1.Plan
 	return encodePlan(s.objects.Kinds(), change, p, r.GetWithManifests())
 }
 
-// matcher returns a function that matches any of the selectors, or nil if there are none.
-func (c *cluster) matcher(selectors []*undov1.Selector) func(plan.Key) bool {
+// matcher returns a function that matches any of the selectors, or nil if there are none. Unless namespace is empty,
+// the objects of other namespaces do not match.
+func (c *cluster) matcher(selectors []*undov1.Selector, namespace string) func(plan.Key) bool {
 	if len(selectors) == 0 {
 		return nil
 	}
@@ -89,6 +91,9 @@ func (c *cluster) matcher(selectors []*undov1.Selector) func(plan.Key) bool {
 		selected[[2]string{s.GetResource(), s.GetName()}] = true
 	}
 	return func(key plan.Key) bool {
+		if namespace != "" && key.Namespace != "" && key.Namespace != namespace {
+			return false
+		}
 		return selected[[2]string{c.resources[key.Kind], key.Name}] || selected[[2]string{c.resources[key.Kind], ""}]
 	}
 }

@@ -42,19 +42,37 @@ func (p *planner) starter(o *Object) string {
 	if field(o, "spec", "replicas") == nil || len(p.claimsWhenStarted(o)) == 0 {
 		return ""
 	}
-	autoscalers, known := p.autoscalers[o.GetNamespace()]
-	if !known {
-		var err error
-		if autoscalers, err = p.cluster.Autoscalers(o.GetNamespace()); apierrors.IsForbidden(err) {
-			return "an autoscaler that you may not list"
-		}
-		p.err, p.autoscalers[o.GetNamespace()] = cmp.Or(p.err, err), autoscalers
+	autoscalers, allowed := p.autoscalersOf(o)
+	if !allowed {
+		return "an autoscaler that you may not list"
 	}
-	at := slices.IndexFunc(autoscalers, func(a *Object) bool {
-		return text(a, "spec", "scaleTargetRef", "kind") == o.GetKind() && text(a, "spec", "scaleTargetRef", "name") == o.GetName() && scalesFromZero(a)
-	})
+	at := slices.IndexFunc(autoscalers, scalesFromZero)
 	if at < 0 {
 		return ""
 	}
 	return KeyOf(autoscalers[at]).String()
+}
+
+// autoscaled reports whether an autoscaler is known to control a workload's replicas. Only some start from 0.
+func (p *planner) autoscaled(o *Object) bool {
+	autoscalers, _ := p.autoscalersOf(o)
+	return len(autoscalers) > 0 && (!atZero(o) || slices.ContainsFunc(autoscalers, scalesFromZero))
+}
+
+// autoscalersOf returns the existing autoscalers of a workload, and whether the caller may list them.
+func (p *planner) autoscalersOf(o *Object) (found []*Object, allowed bool) {
+	all, known := p.autoscalers[o.GetNamespace()]
+	if !known {
+		var err error
+		if all, err = p.cluster.Autoscalers(o.GetNamespace()); apierrors.IsForbidden(err) {
+			return nil, false
+		}
+		p.err, p.autoscalers[o.GetNamespace()] = cmp.Or(p.err, err), all
+	}
+	for _, a := range all {
+		if text(a, "spec", "scaleTargetRef", "kind") == o.GetKind() && text(a, "spec", "scaleTargetRef", "name") == o.GetName() {
+			found = append(found, a)
+		}
+	}
+	return found, true
 }

@@ -30,6 +30,8 @@ type Request struct {
 	Selected func(Key) bool
 	// Excluded reports whether the user wants an object omitted. It may be nil.
 	Excluded func(Key) bool
+	// Implicit means that the user gave no ID, and gets the latest change.
+	Implicit bool
 	// Partial plans as much as fits in one transaction, instead of rejecting the rest.
 	Partial bool
 	Now     time.Time
@@ -130,7 +132,7 @@ func (p *planner) wanted(o *Object) bool {
 		return false
 	}
 	return p.Selected == nil || p.Selected(key) || p.implied[key] || slices.ContainsFunc(p.Change.Objects, func(d Delta) bool {
-		return contains(d.object(), key) && p.Selected(d.Key())
+		return d.Deletes() && contains(d.object(), key) && p.Selected(d.Key())
 	})
 }
 

@@ -37,6 +37,11 @@ func TestRevert(t *testing.T) {
 	released := func(policy string) *plan.Object {
 		return object("PersistentVolume/v", "spec: {persistentVolumeReclaimPolicy: "+policy+"}, status: {phase: Released}")
 	}
+	revision := func(number int) string {
+		return fmt.Sprintf("metadata: {annotations: {deployment.kubernetes.io/revision: '%d'}}", number)
+	}
+	rescaled := plan.Delta{Before: web("a", 5), After: web("b", 2)}
+	autoscaler := object("HorizontalPodAutoscaler/web", "spec: {scaleTargetRef: {kind: Deployment, name: web}}")
 	secret := object("Secret/db", "data: {password: c2VjcmV0}")
 	run(t, map[string]scenario{
 		"only the changed fields": {world{history: []plan.Delta{image}, live: objects{web("b", 5)}}, lines("update deployment/web image: b → a")},
@@ -47,6 +52,13 @@ func TestRevert(t *testing.T) {
 		"deleted since":    {world{history: []plan.Delta{image}}, lines("error: deployment/web has been deleted since…")},
 		"applied again, by Helm": {world{history: []plan.Delta{{Before: web("a", 1, applied("p")), After: web("b", 1, applied("q"))}}, live: objects{web("b", 2, applied("r"))}},
 			lines("update deployment/web image: b → a", "note deployment/web: The Helm release shop manages…")},
+		"replaced, and numbered again": {
+			world{history: []plan.Delta{{Before: web("a", 1, revision(1)), After: web("b", 1)}}, live: objects{web("b", 1, revision(2))}},
+			lines("update deployment/web image: b → a")},
+		"autoscaled since": {world{history: []plan.Delta{rescaled}, live: objects{web("b", 4), autoscaler}},
+			lines("update deployment/web image: b → a", "note deployment/web: It keeps its current number of replicas…")},
+		"scaled since":  {world{history: []plan.Delta{rescaled}, live: objects{web("b", 4)}}, lines("error: spec.replicas…")},
+		"stopped since": {world{history: []plan.Delta{rescaled}, live: objects{web("b", 0), autoscaler}}, lines("error: spec.replicas…")},
 		"resumed CronJob": {world{history: []plan.Delta{{Before: cron(false), After: cron(true)}}, live: objects{cron(true)}},
 			lines("update cronjob/c suspend: true → false", "note cronjob/c: Missed runs are skipped…")},
 		"resumed CronJob, by an editor": {world{history: []plan.Delta{{Before: cron(false), After: cron(true)}}, live: objects{cron(true)}, forbidden: "status"},

@@ -158,7 +158,7 @@ func manifest(was *Object) *Object {
 	}
 	// The garbage collector would delete an object whose owners are gone.
 	unset(o, "metadata", "ownerReferences")
-	unset(o, "metadata", "annotations", "deployment.kubernetes.io/revision")
+	unset(o, "metadata", "annotations", revisionAnnotation)
 	if finalizers := o.GetFinalizers(); finalizers != nil {
 		o.SetFinalizers(slices.DeleteFunc(finalizers, func(f string) bool {
 			return f == metav1.FinalizerDeleteDependents || f == metav1.FinalizerOrphanDependents

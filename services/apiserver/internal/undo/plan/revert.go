@@ -11,6 +11,10 @@ import (
 	"github.com/musterhq/muster/internal/model/objectdiff"
 )
 
+// bookkeeping lists the annotations that describe the latest change, whichever fields it touched.
+var bookkeeping = []string{corev1.LastAppliedConfigAnnotation, "kubernetes.io/change-cause", revisionAnnotation,
+	"deprecated.daemonset.template.generation"}
+
 // revert plans setting the fields that an update changed back to their former values.
 func (p *planner) revert(key Key, d Delta) {
 	if d.SecretChanged {
@@ -28,8 +32,11 @@ func (p *planner) revert(key Key, d Delta) {
 	live = withoutValues(live, d.Before, d.After)
 	reverted, conflicts := objectdiff.Revert(before, after, live.Object)
 	for _, path := range conflicts {
-		// These annotations describe the latest change, whichever fields it touched.
-		if !slices.Contains([]string{corev1.LastAppliedConfigAnnotation, "kubernetes.io/change-cause", "deprecated.daemonset.template.generation"}, path[len(path)-1]) {
+		switch {
+		case slices.Contains(bookkeeping, path[len(path)-1]):
+		case slices.Equal(path, objectdiff.Path{"spec", "replicas"}) && p.autoscaled(live):
+			p.warn(key, "It keeps its current number of replicas, which an autoscaler controls.")
+		default:
 			p.rejectConflict(key, path)
 		}
 	}
@@ -162,13 +169,7 @@ func (p *planner) remove(key Key, created *Object) {
 		})
 	}
 	if pattern, ok := contents(live); ok {
-		p.later(Query{Key: pattern, People: true}, func(c Change, d Delta) bool {
-			if d.Before == nil && contains(live, d.Key()) && p.get(d.Key(), d.After.GroupVersionKind().Version) != nil {
-				p.reject("deleting %s would also delete %s, from %s: undo that change first, or delete the object with kubectl", key, d.Key(), c)
-			}
-			return p.err == nil
-		})
-		p.warn(key, "Everything in it is deleted too. The values of Secrets and the data of volumes cannot be restored afterward.")
+		p.protectContents(live, pattern)
 	}
 	p.protectHeld(live, nil)
 	switch key.Kind {
@@ -184,4 +185,25 @@ func (p *planner) remove(key Key, created *Object) {
 		p.warn(key, "The volume's data is deleted permanently, with its standby, unless its reclaim policy is Retain.")
 	}
 	p.Steps = append(p.Steps, Step{Action: Delete, Before: live})
+}
+
+// protectContents rejects the deletion of a Namespace or CRD that the user may not mean, or whose contents must stay.
+func (p *planner) protectContents(container *Object, pattern Key) {
+	key := KeyOf(container)
+	if p.Implicit {
+		p.reject("its command created %s, and the undo would delete that with all its contents: to do so, run `muster undo %d`. "+
+			"To undo only the rest, add --exclude %[1]s", key, p.Change.ID)
+	}
+	for _, d := range p.Change.Objects {
+		if !d.Deletes() && contains(container, d.Key()) && p.Excluded != nil && p.Excluded(d.Key()) {
+			p.reject("deleting %s would also delete %s, which you excluded: add --exclude %[1]s", key, d.Key())
+		}
+	}
+	p.later(Query{Key: pattern, People: true}, func(c Change, d Delta) bool {
+		if d.Before == nil && contains(container, d.Key()) && p.get(d.Key(), d.After.GroupVersionKind().Version) != nil {
+			p.reject("deleting %s would also delete %s, from %s: undo that change first, or delete the object with kubectl", key, d.Key(), c)
+		}
+		return p.err == nil
+	})
+	p.warn(key, "Everything in it is deleted too. The values of Secrets and the data of volumes cannot be restored afterward.")
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/musterhq/muster/internal/model/rollout"
 )
 
+const revisionAnnotation = "deployment.kubernetes.io/revision"
+
 // checked reports whether a workload has checked rollouts, so that its template may differ from what its pods run.
 func checked(o *Object) bool { return o.GetAnnotations()[rollout.StrategyAnnotation] != "" }
 
@@ -20,7 +22,7 @@ func revisionNumber(revision *Object) int64 {
 	if number, ok := field(revision, "revision").(int64); ok {
 		return number
 	}
-	number, _ := strconv.ParseInt(revision.GetAnnotations()["deployment.kubernetes.io/revision"], 10, 64) // An invalid one is the oldest.
+	number, _ := strconv.ParseInt(revision.GetAnnotations()[revisionAnnotation], 10, 64) // An invalid one is the oldest.
 	return number
 }
 
