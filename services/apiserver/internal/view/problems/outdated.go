@@ -2,7 +2,6 @@ package problems
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -81,20 +80,20 @@ func (s *scan) linkFeatures() (used []string) {
 // outdatedNodes reports the nodes below the cluster's feature level, which is 0 if unknown, and those that lack a
 // feature in use.
 func (s *scan) outdatedNodes(level uint32) {
-	names, lowest := s.nodesBelow(max(level, trafficLevel))
+	names := s.nodesBelow(max(level, trafficLevel))
 	if len(names) == 0 {
 		return
 	}
 	var effects []string
 	var dependents []ref
-	if lowest < trafficLevel {
+	if oldest := s.nodesBelow(trafficLevel); len(oldest) > 0 {
 		links := s.linkFeatures()
 		dependents = s.needCurrentNodes()
 		if level < trafficLevel && len(dependents)+len(links) == 0 {
 			return // The upgrade is not confirmed, and nothing depends on it.
 		}
-		effects = append(effects, "Below feature level 3, a node and its ingress proxy ignore the weights of canary and blue-green "+
-			"rollouts, so new pods get too many requests. Its pods do not sleep.")
+		effects = append(effects, "Below feature level 3 ("+enumerate(oldest)+"), a node and its ingress proxy ignore rollout previews "+
+			"and canary weights, so a canary gets too many requests. The node's pods do not sleep.")
 		if len(links) > 0 {
 			effects = append(effects, "It also does not support "+strings.Join(links, ", ")+".")
 		}
@@ -116,15 +115,14 @@ func (s *scan) outdatedNodes(level uint32) {
 	}
 }
 
-// nodesBelow returns the nodes whose agents do not support a feature level, and the lowest of their levels.
-func (s *scan) nodesBelow(level uint32) (names []string, lowest uint32) {
-	lowest = level
+// nodesBelow returns the nodes whose agents do not support a feature level.
+func (s *scan) nodesBelow(level uint32) (names []string) {
 	for item := range s.source.Items(nodes.resource, "") {
 		if node := item.Summary(); node.Level > 0 && node.Level < level {
-			names, lowest = append(names, node.Name), min(lowest, node.Level)
+			names = append(names, node.Name)
 		}
 	}
-	return names, lowest
+	return names
 }
 
 // needCurrentNodes returns the workloads that divide traffic in their rollouts, or that sleep.
@@ -155,27 +153,28 @@ func (s *scan) outdatedProxies() {
 		}
 		var names []string
 		for pod := range each[corev1.Pod](s, pods, ingressconfig.Namespace) {
-			if metav1.IsControlledBy(pod, set) && s.predatesAgent(pod) {
+			if metav1.IsControlledBy(pod, set) && s.predatesAgent(pod, set) {
 				names = append(names, pod.Spec.NodeName)
 			}
 		}
 		if len(names) > 0 {
 			s.report(&problem{cause: "IngressProxyOutdated", subject: daemonSets.of(set), since: since,
-				title:       "The ingress proxy on " + enumerate(names) + " runs another version than its node",
+				title:       "The ingress proxy on " + enumerate(names) + " may run another version than its node",
 				explanation: "The proxy was not replaced after the upgrade. It may ignore newer settings, such as the weights of canary rollouts.",
 				next:        "Find out why the new proxy pods do not become ready.", command: daemonSets.of(set).describe()})
 		}
 	}
 }
 
-// predatesAgent reports whether a proxy was created before its node's agent had the current version.
-func (s *scan) predatesAgent(pod *corev1.Pod) bool {
+// predatesAgent reports whether a proxy may have been created before its node's agent had the current version. A proxy
+// from the middle of an upgrade lists both versions, and runs either.
+func (s *scan) predatesAgent(pod *corev1.Pod, set *appsv1.DaemonSet) bool {
 	versions, known := pod.Annotations[ingressconfig.VersionsAnnotation]
 	node, _ := get[corev1.Node](s, ref{kind: nodes, name: pod.Spec.NodeName})
 	if !known || node == nil || pod.DeletionTimestamp != nil {
 		return false
 	}
-	return !slices.Contains(strings.Fields(versions), node.Status.NodeInfo.KubeletVersion)
+	return versions != node.Status.NodeInfo.KubeletVersion && versions != set.Spec.Template.Annotations[ingressconfig.VersionsAnnotation]
 }
 
 func runOlder(noun string, names []string) string {

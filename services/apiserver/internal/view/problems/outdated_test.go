@@ -32,12 +32,14 @@ func TestOutdatedMembers(t *testing.T) {
 		level, server uint32
 		objects, want list
 	}{
-		"current":            {state.LevelMax, state.LevelMax, list{tunnel, canary, dns01, agentNode("kubelet", "v1.37.0", "")}, nil},
-		"during an upgrade":  {2, 2, list{current(""), level2}, nil},
-		"not yet confirmed":  {3, 4, list{current(""), level3, canary}, nil},
-		"skipped node":       {4, 4, list{level3}, list{"DEGRADED NodeOutdated nodes/n3 [] | Node n3 runs an older version … failed disk"}},
-		"canary and sleep":   {3, 4, list{level2, level3, canary, sleepy}, list{"DEGRADED NodeOutdated nodes/n2 [Deployment/web StatefulSet/db] … weights"}},
-		"several nodes":      {4, 4, list{level2, level3}, list{"DEGRADED NodeOutdated nodes/n2 [Node/n3] | Nodes n2 and n3 run"}},
+		"current":           {state.LevelMax, state.LevelMax, list{tunnel, canary, dns01, agentNode("kubelet", "v1.37.0", "")}, nil},
+		"during an upgrade": {2, 2, list{current(""), level2}, nil},
+		"not yet confirmed": {3, 4, list{current(""), level3, canary}, nil},
+		"skipped node":      {4, 4, list{level3}, list{"DEGRADED NodeOutdated nodes/n3 [] | Node n3 runs an older version … failed disk"}},
+		"canary and sleep": {3, 4, list{level2, level3, canary, sleepy},
+			list{"DEGRADED NodeOutdated nodes/n2 [Deployment/web StatefulSet/db] … previews and canary weights"}},
+		"several nodes": {4, 4, list{level2, level3},
+			list{"DEGRADED NodeOutdated nodes/n2 [Node/n3] | Nodes n2 and n3 run … level 3 (n2)"}},
 		"node and tunnel":    {2, 4, list{level2, tunnel}, list{"DEGRADED NodeOutdated nodes/n2 … tunnels (new)"}},
 		"server and tunnel":  {2, 2, list{level2, tunnel}, list{"DEGRADED ServerOutdated … Server s1 runs an older version … tunnels (new)"}},
 		"server and address": {2, 2, list{external}, list{"DEGRADED ServerOutdated … external-ip (new)"}},
@@ -76,6 +78,7 @@ func TestOutdatedProxies(t *testing.T) {
 	rules{
 		"not replaced":   {list{upgraded, set("@10m"), proxy("v1.37.0+muster.v2")}, list{"DEGRADED IngressProxyOutdated … proxy on n1"}},
 		"being replaced": {list{upgraded, set("@1m"), proxy("v1.37.0+muster.v2")}, nil},
+		"last node":      {list{upgraded, set("@10m"), proxy("v1.37.0+muster.v2 v1.37.0+muster.v4")}, list{"DEGRADED IngressProxyOutdated"}},
 		"same version":   {list{upgraded, set("@10m"), proxy("v1.37.0+muster.v4")}, nil},
 	}.run(t)
 }
