@@ -158,7 +158,7 @@ func (w *worker) imageVolumesDir(container string, attempt int) string {
 // files. A container that wakes keeps its directory.
 func (w *worker) imageMount(c *corev1.Container, attempt, index int, path string) (runtime.Mount, error) {
 	dir := filepath.Join(w.imageVolumesDir(c.Name, attempt), strconv.Itoa(index))
-	if w.resumes(c) {
+	if w.keepsImageVolumes(c) {
 		return runtime.Mount{Host: dir, Container: path, FromImage: true, Kept: true}, nil
 	}
 	if err := safedir.Remove(dir); err != nil { // An interrupted start may have left half of it.

@@ -164,7 +164,7 @@ func (w *worker) watchIdleness(ctx context.Context, pod *corev1.Pod) (again time
 // steady reports whether the pod is ready, and has no work in progress.
 func (w *worker) steady(pod *corev1.Pod) bool {
 	p := w.decide(pod)
-	return w.containersReady(pod) && len(p.start)+len(p.stop) == 0 && !w.resizes(pod, p) &&
+	return w.containersReady(pod) && len(p.start)+len(p.stop) == 0 && !w.resizes(pod, p) && !mountsChangedConfig(pod) &&
 		!slices.ContainsFunc(w.state.Containers, func(c runtime.Container) bool {
 			return c.State == runtime.Running && specOf(pod, c.Name) == nil // an ephemeral container
 		})

@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// lateClients is how long a deleted pod that sleeps waits for connections from proxies that have not seen the deletion.
-	lateClients = time.Second
 	// serveTime is how long released connections can delay a termination. A server that is stopped earlier may not have
 	// accepted them yet.
 	serveTime = 5 * time.Second
@@ -34,12 +32,24 @@ func (w *worker) owesClients(pod *corev1.Pod) bool {
 	case !now.Before(w.clientDeadline(pod)):
 		return false
 	case s.phase != awake:
-		return s.called.Load() || now.Sub(s.deletedAt) < lateClients
+		return s.called.Load() || now.Sub(s.deletedAt) < lateClients(pod)
 	case now.Sub(s.releasedAt) >= serveTime:
 		return false
 	}
 	since, err := s.trap.IdleSince(now)
 	return err == nil && min(now.Sub(since), now.Sub(s.releasedAt)) < 2*clientPoll
+}
+
+// lateClients returns how long a deleted pod that sleeps waits for connections from proxies that have not seen the deletion.
+// An awake pod would serve them during the sleep of its preStop hook.
+func lateClients(pod *corev1.Pod) time.Duration {
+	wait := time.Second
+	for _, c := range longRunning(pod) {
+		if l := c.Lifecycle; l != nil && l.PreStop != nil && l.PreStop.Sleep != nil {
+			wait = max(wait, min(time.Duration(l.PreStop.Sleep.Seconds)*time.Second, gracePeriod(pod)))
+		}
+	}
+	return wait
 }
 
 // clientDeadline returns when a deleted pod terminates even if it has clients. The grace period begins only then, unless

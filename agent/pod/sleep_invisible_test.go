@@ -11,11 +11,21 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/internal/model/podsleep"
 )
 
 func probedSleeper() *corev1.Pod {
 	return with(sleepy("serve"), func(p *corev1.Pod) { p.Spec.Containers[0].ReadinessProbe = readyProbe() })
+}
+
+func (r *rig) writeToImageVolume() (file string) {
+	mounts := r.runtime.Config("uid-web", "main").Mounts
+	file = filepath.Join(mounts[slices.IndexFunc(mounts, func(m runtime.Mount) bool { return m.FromImage })].Host, "table")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		r.t.Fatal(err)
+	}
+	return file
 }
 
 func TestWakeKeepsFilesAndEnvironment(t *testing.T) {
@@ -27,11 +37,7 @@ func TestWakeKeepsFilesAndEnvironment(t *testing.T) {
 			source := &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "settings"}}
 			p.Spec.Containers[0].Image, p.Spec.Containers[0].EnvFrom = "app", []corev1.EnvFromSource{{ConfigMapRef: source}}
 		}))
-		mounts := r.runtime.Config("uid-web", "main").Mounts
-		file := filepath.Join(mounts[slices.IndexFunc(mounts, func(m runtime.Mount) bool { return m.FromImage })].Host, "table")
-		if err := os.WriteFile(file, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		file := r.writeToImageVolume()
 		r.after(2 * time.Minute)
 		r.end()
 		delete(r.cluster.maps, "settings")
@@ -46,23 +52,63 @@ func TestWakeKeepsFilesAndEnvironment(t *testing.T) {
 	})
 }
 
-func TestConnectionsAreHeldDuringOneRestart(t *testing.T) {
-	whileAsleep(t, probedSleeper(), func(t *testing.T, r *rig) {
-		for wake := range int32(2) {
+func TestFailedResumeIsNoRestartAndKeepsImageVolumes(t *testing.T) {
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		r.runtime.Publish("app")
+		r.runtime.SetVolumes("app", "/data")
+		r.runtime.SetReady(true)
+		r.apply(with(probedSleeper(), func(p *corev1.Pod) { p.Spec.Containers[0].Image = "app" }))
+		file := r.writeToImageVolume()
+		for range 3 {
+			r.after(80 * time.Second)
 			r.runtime.SetReady(false)
 			r.connect()
+			resumed := r.runtime.Config("uid-web", "main").Resume
 			r.runtime.Kill("uid-web", "main", 1)
 			r.after(time.Second)
-			if !r.traps.state().armed || !podsleep.Sleeping(r.pod("web")) {
-				t.Fatalf("wake %d has failed: %+v", wake, r.pod("web").Status)
-			}
+			r.expectSleep(podsleep.ReasonWaking, "main")
 			r.runtime.SetReady(true)
 			r.after(time.Second)
-			if c := r.main("web"); !c.Ready || c.RestartCount != wake+1 || r.traps.state().armed {
-				t.Errorf("container %+v, trap %+v", c, r.traps.state())
+			r.expectSleep(podsleep.ReasonAwake, "main")
+			if _, err := os.Stat(file); err != nil || !resumed || r.runtime.Config("uid-web", "main").Resume {
+				t.Errorf("the file in the VOLUME: %v; the first start resumed: %t", err, resumed)
 			}
-			r.after(80 * time.Second)
 		}
+	})
+}
+
+func TestOutdatedPodStaysAwakeIfItMountsConfiguration(t *testing.T) {
+	for _, mounts := range []bool{true, false} {
+		inBubble(t, busybox, func(t *testing.T, r *rig) {
+			r.cluster.maps["settings"] = &corev1.ConfigMap{}
+			p := sleepy("serve")
+			if mounts {
+				source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "settings"}}
+				p.Spec.Volumes = []corev1.Volume{{Name: "settings", VolumeSource: corev1.VolumeSource{ConfigMap: source}}}
+			}
+			r.apply(p)
+			r.after(80 * time.Second)
+			r.expectSleep(podsleep.ReasonIdle)
+			r.change(func(p *corev1.Pod) { p.Annotations[configrestart.StateAnnotation] = "outdated uid-web" })
+			for _, wait := range []time.Duration{time.Second, time.Hour} {
+				if r.after(wait); podsleep.Sleeping(r.pod("web")) == mounts {
+					t.Errorf("mounts %t, after %s: %+v", mounts, wait, r.pod("web").Status)
+				}
+			}
+		})
+	}
+}
+
+func TestDeletedPodWakesDuringItsPreStopSleep(t *testing.T) {
+	p := sleepy("serve")
+	p.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: 10}}}
+	whileAsleep(t, p, func(_ *testing.T, r *rig) {
+		r.cluster.remove("web", 30)
+		r.after(9 * time.Second)
+		r.connect()
+		r.expectSleep(podsleep.ReasonAwake, "main")
+		r.after(20 * time.Second)
+		r.empty()
 	})
 }
 

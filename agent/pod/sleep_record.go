@@ -27,12 +27,14 @@ type sleepRecord struct {
 type sleeper struct {
 	Attempt   int       `json:"attempt"`
 	CreatedAt time.Time `json:"createdAt"`
+	// Fresh is set for an instance that exited during the wake. Its successor starts with the image's files.
+	Fresh bool `json:"fresh,omitempty"`
 }
 
 func recordOf(pod *corev1.Pod, latest map[string]runtime.Container) sleepRecord {
 	r := sleepRecord{Containers: map[string]sleeper{}}
 	for _, c := range longRunning(pod) {
-		r.Containers[c.Name] = sleeper{latest[c.Name].Attempt, latest[c.Name].CreatedAt}
+		r.Containers[c.Name] = sleeper{Attempt: latest[c.Name].Attempt, CreatedAt: latest[c.Name].CreatedAt}
 	}
 	return r
 }

@@ -232,8 +232,8 @@ func TestWakeWithoutAPIOrRegistry(t *testing.T) {
 func TestFailedWakeMakesThePodUnready(t *testing.T) {
 	for name, fail := range map[string]func(*rig){
 		"timeout": func(r *rig) { r.after(podsleep.WakeTimeout) },
-		"two crashes": func(r *rig) {
-			for range 2 {
+		"three crashes": func(r *rig) {
+			for range 3 {
 				r.runtime.Kill("uid-web", "main", 1)
 				r.after(time.Second)
 			}

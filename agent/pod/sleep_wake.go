@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/internal/model/podsleep"
 )
 
@@ -29,12 +32,22 @@ func (w *worker) wakeCause(pod *corev1.Pod) string {
 		return "a request to the agent"
 	case idle == 0:
 		return "a change of " + podsleep.Annotation
+	case mountsChangedConfig(pod):
+		return "a restart after a configuration change"
 	case slices.ContainsFunc(longRunning(pod), func(c *corev1.Container) bool { return latest[c.Name].Hash != specHash(c) }):
 		return "a new image"
 	case slices.ContainsFunc(ephemeral(&pod.Spec), func(c *corev1.Container) bool { return latest[c.Name].State == runtime.Created }):
 		return "an ephemeral container"
 	}
 	return ""
+}
+
+// mountsChangedConfig reports whether restart-on-change will replace a pod that mounts a ConfigMap or Secret. The pod must
+// start before its files are updated, and keep running, because it may not be able to start with the new data.
+func mountsChangedConfig(pod *corev1.Pod) bool {
+	return configrestart.StateOf(pod) != configrestart.Current && slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+		return v.ConfigMap != nil || v.Secret != nil || v.Projected != nil && !strings.HasPrefix(v.Name, "kube-api-access-")
+	})
 }
 
 // beginWake lets this sync start the containers of a sleeping pod, if there is a cause and they have stopped.
@@ -56,10 +69,17 @@ func (w *worker) beginWake(pod *corev1.Pod) {
 // the pod's status is that of its containers.
 func (w *worker) finishWake(ctx context.Context, pod *corev1.Pod) (again time.Duration, err error) {
 	s := &w.sleep
+	listening := w.containersReady(pod) && w.awaitListening(ctx)
+	if listening {
+		err = w.refresh(ctx) // A container may have exited meanwhile.
+	}
+	if err = errors.Join(err, w.retryWake(pod)); err != nil {
+		return 0, err
+	}
 	problem, left := w.wakeProblem(pod), podsleep.WakeTimeout-time.Since(s.wakeBegan)
 	switch ready := w.containersReady(pod); {
 	case problem != "":
-	case ready && w.awaitListening(ctx):
+	case ready && listening:
 	case left <= 0:
 		problem = fmt.Sprintf("it did not accept connections within %s", podsleep.WakeTimeout)
 	case ready:
@@ -80,8 +100,33 @@ func (w *worker) finishWake(ctx context.Context, pod *corev1.Pod) (again time.Du
 	return 0, errors.Join(err, w.saveSleep(sleepRecord{Containers: s.record.Containers, Over: true}))
 }
 
-// wakeProblem describes a container that has failed since the wake began, or returns "". Clients wait for one
-// immediate restart, because a container may not cope with the files of its last run.
+// retryWake makes a sleeper again of each container that has exited for the first time during the wake. Its command may
+// not cope with the files of its last run, and would not have failed without the sleep, so this is not a restart.
+func (w *worker) retryWake(pod *corev1.Pod) error {
+	if w.sleep.phase != waking {
+		return nil
+	}
+	latest, sleepers := latestOf(w.state.Containers), w.sleepers()
+	for name, s := range w.sleep.record.Containers {
+		l := latest[name]
+		if _, sleeps := sleepers[name]; sleeps || s.Fresh || l.State != runtime.Exited || l.Attempt != s.Attempt {
+			continue
+		}
+		next := maps.Clone(w.sleep.record.Containers)
+		next[name] = sleeper{Attempt: l.Attempt, CreatedAt: l.CreatedAt, Fresh: true}
+		if err := w.saveSleep(sleepRecord{Containers: next}); err != nil {
+			return err
+		}
+		w.event(pod, corev1.EventTypeWarning, "FailedResume",
+			"Container %s exited with code %d during the wake, and starts again without the files that it wrote outside volumes", name, l.ExitCode)
+		delete(w.waits, name)
+		w.poke()
+	}
+	return nil
+}
+
+// wakeProblem describes a container that has failed since the wake began, or returns "". After retryWake, clients still
+// wait for one immediate restart, which also resets the image's VOLUMEs.
 func (w *worker) wakeProblem(pod *corev1.Pod) string {
 	latest, sleepers := latestOf(w.state.Containers), w.sleepers()
 	for _, c := range longRunning(pod) {
@@ -112,69 +157,4 @@ func (w *worker) awaitListening(ctx context.Context) bool {
 		}
 	}
 	return false
-}
-
-// imageBeforeSleep returns the image that a waking container last ran, so that waking needs no registry.
-func (w *worker) imageBeforeSleep(ctx context.Context, c *corev1.Container) (runtime.Image, bool) {
-	if _, sleeps := w.sleepers()[c.Name]; !sleeps {
-		return runtime.Image{}, false
-	}
-	if l := latestOf(w.state.Containers)[c.Name]; l.Hash == specHash(c) {
-		for _, ref := range []string{l.ImageRef, l.ImageID} { // The tag may have moved.
-			if img, err := w.cfg.Images.Image(ctx, ref); err == nil && img.RepoDigest == l.ImageID {
-				img.Ref = l.ImageRef
-				return img, true
-			}
-		}
-	}
-	return runtime.Image{}, false
-}
-
-// resumes reports whether a container that was stopped for sleep starts again as it is, with its files and its
-// environment. A new image replaces it instead.
-func (w *worker) resumes(c *corev1.Container) bool {
-	l, ok := w.sleeper(c)
-	return ok && l.Hash == specHash(c)
-}
-
-// sleeper returns the container's instance that was stopped for sleep.
-func (w *worker) sleeper(c *corev1.Container) (runtime.Container, bool) {
-	s, sleeps := w.sleepers()[c.Name]
-	if !sleeps {
-		return runtime.Container{}, false
-	}
-	l, ok := latestOf(w.state.Containers)[c.Name]
-	return l, ok && l.Attempt == s.Attempt && missingState(w.missing, l) == nil
-}
-
-// prepareSleeper lets the instance that was stopped for sleep, if any, resume or be replaced. Its successor has the
-// same attempt, and therefore the same restart count and log file.
-func (w *worker) prepareSleeper(ctx context.Context, c *corev1.Container) error {
-	l, ok := w.sleeper(c)
-	if !ok {
-		return nil
-	}
-	w.mu.Lock()
-	delete(w.preStopped, l.ID)
-	w.mu.Unlock()
-	if w.resumes(c) {
-		return nil
-	}
-	return w.cfg.Runtime.Remove(ctx, w.uid, l.ID)
-}
-
-// environmentToStart is environment, but reads nothing for a container that resumes, unless a mount needs a variable.
-func (w *worker) environmentToStart(ctx context.Context, pod *corev1.Pod, c *corev1.Container) (*variables, error) {
-	expands := slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.SubPathExpr != "" })
-	if w.resumes(c) && !expands {
-		return &variables{values: map[string]string{}}, nil
-	}
-	return w.environment(ctx, pod, c)
-}
-
-// cacheEnvironment reads the ConfigMaps and Secrets that the containers need to wake during an API outage.
-func (w *worker) cacheEnvironment(ctx context.Context, pod *corev1.Pod) {
-	for _, c := range longRunning(pod) {
-		_, _ = w.environmentToStart(ctx, pod, c) // The container's start reports errors.
-	}
 }

@@ -29,6 +29,9 @@ func (w *worker) syncPod(ctx context.Context, pod *corev1.Pod) (again time.Durat
 		return 0, err
 	}
 	w.beginWake(pod)
+	if err := w.retryWake(pod); err != nil {
+		return 0, err
+	}
 	p := w.decide(pod)
 	w.initialized = p.initialized
 	if p.finished {

@@ -15,7 +15,7 @@ type Mount struct {
 	Memory bool
 	// FromImage fills Host, an empty directory, with the image's files at Container.
 	FromImage bool
-	// Kept accompanies FromImage for a container that resumes. Host is then used as it is.
+	// Kept accompanies FromImage for a container that wakes. Host is then used as it is.
 	Kept bool
 	// SizeBytes bounds a tmpfs; 0 means the kernel's default.
 	SizeBytes int64

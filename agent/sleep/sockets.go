@@ -18,9 +18,9 @@ type flow struct {
 	port   uint16
 }
 
-// readSockets returns the listening ports, and whether a user's connection to such a port is open.
-func readSockets(conn *nftables.Conn) (ports portSet, open bool, err error) {
-	sockets, err := listSockets()
+// readSockets returns the TCP sockets, and whether a user's connection to a listening port is open.
+func readSockets(conn *nftables.Conn) (sockets []*netlink.Socket, open bool, err error) {
+	sockets, err = listSockets()
 	if err != nil {
 		return nil, false, err
 	}
@@ -28,15 +28,15 @@ func readSockets(conn *nftables.Conn) (ports portSet, open bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	ports = listeners(sockets)
+	ports := listeners(sockets)
 	for _, s := range sockets {
 		local, remote := address(s.ID.Source), address(s.ID.Destination)
 		inbound := ports[s.ID.SourcePort] && !remote.IsLoopback() && remote != local
 		if inbound && needsProcess(s) && !quiet[flow{netip.AddrPortFrom(remote, s.ID.DestinationPort), s.ID.SourcePort}] {
-			return ports, true, nil
+			return sockets, true, nil
 		}
 	}
-	return ports, false, nil
+	return sockets, false, nil
 }
 
 // needsProcess reports whether stopping the server would break the connection. The kernel finishes a connection that
@@ -60,6 +60,36 @@ func listeners(sockets []*netlink.Socket) portSet {
 		}
 	}
 	return ports
+}
+
+// allListeners is listeners with the ports that listen only on a loopback address.
+func allListeners(sockets []*netlink.Socket) portSet {
+	ports := portSet{}
+	for _, s := range sockets {
+		if s.State == netlink.TCP_LISTEN {
+			ports[s.ID.SourcePort] = true
+		}
+	}
+	return ports
+}
+
+// covers reports whether the ports listen again. The kernel may have chosen the ephemeral ports, so only their number counts.
+func (now portSet) covers(before portSet) bool {
+	const firstEphemeral = 32768
+	missing := 0
+	for port := range before {
+		if port >= firstEphemeral {
+			missing++
+		} else if !now[port] {
+			return false
+		}
+	}
+	for port := range now {
+		if port >= firstEphemeral {
+			missing--
+		}
+	}
+	return missing <= 0
 }
 
 func listSockets() ([]*netlink.Socket, error) {

@@ -25,7 +25,14 @@ type Trap struct {
 	owner *nftables.Conn // The kernel deletes trapTable when this socket closes.
 	log   *synLog
 	ports portSet // The ports that listened before the pod slept.
+	all   portSet // The same with the ports on loopback addresses, unless the trap was adopted.
+	// served is when the ports of the held SYNs were first seen to listen.
+	served time.Time
 }
+
+// otherPortsWait is how long held SYNs wait for the pod's other ports. A proxy may need its backend, and a client its second
+// port, but a port that was opened on demand never returns.
+const otherPortsWait = 10 * time.Second
 
 // New returns the Trap for the network namespace at a path, without changing the namespace. After each Arm or Adopt,
 // the first SYN calls wake from another goroutine. wake must not block. Close must follow.
@@ -80,12 +87,12 @@ func (t *Trap) Arm() (bool, error) {
 		if err != nil || changed {
 			return err
 		}
-		ports, open, err := readSockets(conn)
+		sockets, open, err := readSockets(conn)
 		if err != nil || open {
 			return err
 		}
-		t.ports, idle = ports, true
-		return installFallback(conn, ports)
+		t.ports, t.all, idle = listeners(sockets), allListeners(sockets), true
+		return installFallback(conn, t.ports)
 	})
 	if err != nil || !idle {
 		return false, errors.Join(err, t.Release())
@@ -102,6 +109,7 @@ func (t *Trap) Adopt() error {
 		if t.ports, err = readFallback(conn); err != nil {
 			return err
 		}
+		t.all = t.ports
 		if err := installFallback(conn, t.ports); err != nil {
 			return err
 		}
@@ -133,11 +141,12 @@ func (t *Trap) Armed() (armed bool, err error) {
 
 // Listening reports whether the pod listens on the ports of the held SYNs. It ignores ports that did not listen before
 // the pod slept, so that a port scan cannot delay other clients. If no SYN remains, all former ports must listen.
+// Otherwise Listening waits up to otherPortsWait for the other former ports.
 func (t *Trap) Listening() (bool, error) {
-	var now portSet
+	var now, all portSet
 	err := inNamespace(t.netns, func() error {
 		sockets, err := listSockets()
-		now = listeners(sockets)
+		now, all = listeners(sockets), allListeners(sockets)
 		return err
 	})
 	if err != nil {
@@ -147,7 +156,13 @@ func (t *Trap) Listening() (bool, error) {
 	if t.log != nil {
 		held = t.log.ports()
 	}
-	return serves(now, held, t.ports), nil
+	if !serves(now, held, t.ports) {
+		return false, nil
+	}
+	if t.served.IsZero() {
+		t.served = time.Now()
+	}
+	return all.covers(t.all) || time.Since(t.served) >= otherPortsWait, nil
 }
 
 func serves(now, held, before portSet) bool {
@@ -155,7 +170,7 @@ func serves(now, held, before portSet) bool {
 		maps.DeleteFunc(held, func(port uint16, _ bool) bool { return !before[port] })
 	}
 	if len(held) == 0 {
-		held = before
+		return now.covers(before)
 	}
 	for port := range held {
 		if !now[port] {
@@ -204,7 +219,7 @@ func (t *Trap) Close() {
 	if t.log != nil {
 		t.log.close()
 	}
-	t.owner, t.log, t.ports = nil, nil, nil
+	t.owner, t.log, t.ports, t.all, t.served = nil, nil, nil, nil, time.Time{}
 }
 
 // do calls f in the namespace, with a temporary connection to nftables.

@@ -121,6 +121,25 @@ func TestTheFirstSYNConnects(t *testing.T) {
 	})
 }
 
+func TestClientsWaitForABackendOnLoopback(t *testing.T) {
+	eachFamily(t, func(t *testing.T, r *rig) {
+		stop := r.serve(r.podNS, "127.0.0.1:3000")
+		r.fallAsleep()
+		stop()
+		done := r.request()
+		r.awaitWake()
+		r.serve(r.podNS, ":8080")
+		if r.listening() {
+			t.Error("Listening before the backend started")
+		}
+		r.serve(r.podNS, "127.0.0.1:3000")
+		if !r.listening() {
+			t.Error("not Listening after the backend started")
+		}
+		r.must(errors.Join(r.trap.Release(), <-done))
+	})
+}
+
 func TestTheNextAgentAdoptsTheTrap(t *testing.T) {
 	eachFamily(t, func(t *testing.T, r *rig) {
 		r.fallAsleep()

@@ -140,7 +140,7 @@ func allowPropagation(s *oci.Spec, m runtime.Mount) error {
 // withImageFiles copies the image's files into the mounts with FromImage. It must be applied after the
 // snapshot.
 func withImageFiles(mounts []runtime.Mount) client.NewContainerOpts {
-	wanted := slices.DeleteFunc(slices.Clone(mounts), func(m runtime.Mount) bool { return !m.FromImage })
+	wanted := slices.DeleteFunc(slices.Clone(mounts), func(m runtime.Mount) bool { return !m.FromImage || m.Kept })
 	return func(ctx context.Context, c *client.Client, ctr *containers.Container) error {
 		if len(wanted) == 0 {
 			return nil
