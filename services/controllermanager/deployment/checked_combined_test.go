@@ -75,7 +75,8 @@ func TestCheckedRolloutsWithOtherFeatures(t *testing.T) {
 			{recreate, 1, "v1=2(2)"}, {tooLarge, 100, "large=2(0) Starting"}, {nothing, 40, "v1=2(2) large=0(0) RolledBack"},
 		}},
 		"failed pods make room for the stable pods, one at a time": {4, 1, 0, canary, []stage{
-			{capacity(5), 1, "v1=4(4)"}, {image("v2"), 10, "v1=2(2) v2=2(2) AwaitingApproval 50%"}, {capacity(4), 1, "v1=2(2) v2=2(2) AwaitingApproval 50%"},
+			{capacity(5), 1, "v1=4(4)"}, {image("v2"), 10, "v1=2(2) v2=2(2) AwaitingApproval 50%"},
+			{capacity(4), 1, "v1=2(2) v2=2(2) AwaitingApproval 50%"},
 			{request(rollout.Abort), 50, "v1=3(2) v2=2(2) RolledBack 50%"}, {nothing, 40, "v1=4(3) v2=1(1) RolledBack 25%"},
 			{nothing, 80, "v1=4(4) v2=0(0) RolledBack"},
 		}},
