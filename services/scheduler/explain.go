@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/podexplanation"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
@@ -113,7 +114,7 @@ func (s *Scheduler) summary(pod *corev1.Pod, res core.Result) string {
 
 // started reports whether a pod is past the point at which it waits for volumes and devices.
 func started(pod *corev1.Pod) bool {
-	return terminal(pod) || slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool {
+	return podstate.Terminal(pod) || slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
 		w := c.State.Waiting
 		return w == nil || w.Reason != "ContainerCreating" && w.Reason != "PodInitializing"
 	})

@@ -19,6 +19,7 @@ import (
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	schedulerv1 "github.com/musterhq/muster/proto/muster/scheduler/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/election"
@@ -151,13 +152,9 @@ func needsScheduling(pod *corev1.Pod) bool {
 		pod.Spec.NodeName == "" && pod.DeletionTimestamp == nil && len(pod.Spec.SchedulingGates) == 0
 }
 
-func terminal(pod *corev1.Pod) bool {
-	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-}
-
 // podChanged updates the cache and then the queue, so that woken pods see the freed capacity.
 func (s *Scheduler) podChanged(old, pod *corev1.Pod) {
-	if pod == nil || terminal(pod) {
+	if pod == nil || podstate.Terminal(pod) {
 		gone := old
 		if gone == nil {
 			gone = pod

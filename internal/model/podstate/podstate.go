@@ -89,6 +89,10 @@ func Woke(pod *corev1.Pod) time.Time {
 	return c.LastTransitionTime.Time
 }
 
+// SleptSince reports whether the pod has fallen asleep or woken after t. A container's start time is then that of a wake,
+// and not that of a restart after t.
+func SleptSince(pod *corev1.Pod, t time.Time) bool { return Changed(pod, podsleep.Condition).After(t) }
+
 // Available reports whether the pod has been ready for minReadySeconds. For a pod that is ready but not yet
 // available, wait is the remaining time.
 func Available(pod *corev1.Pod, minReadySeconds int32, now time.Time) (available bool, wait time.Duration) {

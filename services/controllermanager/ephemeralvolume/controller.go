@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/storage/ephemeral"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -57,7 +58,7 @@ func (c *Controller) Outputs() []string { return []string{controller.Shared("per
 // Reconcile implements controller.Controller.
 func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (controller.Result, error) {
 	pod, ok := c.pods.Get(req.Namespace, req.Name)
-	if !ok || pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+	if !ok || !podstate.Active(pod) {
 		return controller.Result{}, nil
 	}
 	var errs []error

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
-	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
@@ -74,7 +74,7 @@ func (s *served) group(namespace, first string) []string {
 	group, host := []string{first}, hostOf(first)
 	for i := 0; i < len(group); i++ {
 		for _, pod := range s.cache.Users(namespace, group[i]) {
-			if pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+			if podstate.Terminal(pod) {
 				continue
 			}
 			for _, name := range volumebinding.ClaimNames(pod) {

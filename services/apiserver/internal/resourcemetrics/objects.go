@@ -12,6 +12,7 @@ import (
 	metricsv1beta1 "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 
 	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
@@ -124,7 +125,7 @@ func (m *Meter) running(ctx context.Context, namespace, labelSelector, fieldSele
 			return nil, err
 		}
 		p := obj.(*corev1.Pod)
-		if p.Spec.NodeName != "" && p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed {
+		if p.Spec.NodeName != "" && !podstate.Terminal(p) {
 			pods = append(pods, pod{p.ObjectMeta, p.Spec.NodeName, sleepingContainers(p)})
 		}
 	}

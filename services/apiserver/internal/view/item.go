@@ -11,6 +11,7 @@ import (
 	"k8s.io/component-helpers/resource"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/model/podstate"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -60,7 +61,7 @@ func newItem(kind *registry.Kind, e *state.Entry) *item {
 	if pod, ok := obj.(*corev1.Pod); ok {
 		requests := requestsOf(pod)
 		it.node, it.milliCPU, it.bytes = pod.Spec.NodeName, requests.Cpu().MilliValue(), requests.Memory().Value()
-		it.finished = pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+		it.finished = podstate.Terminal(pod)
 		for _, containers := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
 			for i := range containers {
 				if last := containers[i].LastTerminationState.Terminated; last != nil {

@@ -145,7 +145,7 @@ func (h *health) crashed(c *corev1.ContainerStatus) time.Time {
 
 // restarted returns when the container started after its last failure. Waking from sleep is not a restart.
 func (h *health) restarted(pod *corev1.Pod, c *corev1.ContainerStatus) time.Time {
-	if c.State.Running != nil && !podstate.Woke(pod).After(h.crashed(c)) {
+	if c.State.Running != nil && !podstate.SleptSince(pod, h.crashed(c)) {
 		return latest(h.crashed(c), c.State.Running.StartedAt.Time)
 	}
 	return h.crashed(c)

@@ -52,6 +52,8 @@ func TestHealth(t *testing.T) {
 	woken := ready(-900, restarted(1, -950, 15))
 	woken.Status.Conditions = append(woken.Status.Conditions,
 		corev1.PodCondition{Type: podsleep.Condition, Reason: podsleep.ReasonAwake, LastTransitionTime: at(16)})
+	readyAgain := woken.DeepCopy() // after its node was briefly unreachable
+	readyAgain.Status.Conditions[0].LastTransitionTime = at(18)
 	for name, c := range map[string]struct {
 		fresh, stable pods
 		now           int
@@ -75,6 +77,7 @@ func TestHealth(t *testing.T) {
 		"two restarts":                  {pods{ready(22, restarted(2, 10, 20))}, pods{good}, 30, "Passing Failing", 50 * time.Second},
 		"crash loop":                    {pods{unready(0, looping(2, 20))}, pods{ready(-900, restarted(7, -950, -940))}, 21, "Unknown Failing", 0},
 		"a wake is no restart":          {pods{unready(0, looping(2, 20))}, pods{woken}, 21, "Unknown Failing", 0},
+		"a wake before a readiness gap": {pods{unready(0, looping(2, 20))}, pods{readyAgain}, 21, "Unknown Failing", 0},
 		"both crash":                    {pods{unready(0, looping(5, 200))}, pods{unready(0, looping(5, 100))}, 300, "Unknown Unknown", 0},
 		"backoff outlasts the outage":   {pods{unready(0, looping(6, 400))}, pods{ready(420, restarted(6, 119, 419))}, 690, "Unknown Unknown", 0},
 		"crashes after the outage":      {pods{unready(0, looping(7, 701))}, pods{ready(420, restarted(6, 119, 419))}, 702, "Unknown Failing", 0},

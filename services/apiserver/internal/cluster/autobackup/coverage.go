@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -180,7 +181,7 @@ func groupsIn(view state.View, volumes []volume) [][]volume {
 	volumeOf, users := map[string]string{}, map[string][]string{} // by the namespace and name of a PVC
 	each(view, "persistentvolumeclaims", func(c *corev1.PersistentVolumeClaim) { volumeOf[c.Namespace+"/"+c.Name] = c.Spec.VolumeName })
 	each(view, "pods", func(pod *corev1.Pod) {
-		if pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed {
+		if !podstate.Terminal(pod) {
 			for _, claim := range volumebinding.ClaimNames(pod) {
 				users[pod.Namespace+"/"+claim] = append(users[pod.Namespace+"/"+claim], pod.Namespace+"/"+pod.Name)
 			}

@@ -16,6 +16,7 @@ import (
 	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -83,7 +84,7 @@ func (w writer) remove(obj registry.Object) []objects.Change {
 // reschedule takes a pod off a node that no longer exists or lacks the pod's volume. Otherwise a new machine with a
 // deleted node's name would inherit the pod, and the scheduler would never place the pod's volumes.
 func (w writer) reschedule(ctx context.Context, pod *corev1.Pod) error {
-	if pod.Spec.NodeName == "" || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+	if pod.Spec.NodeName == "" || podstate.Terminal(pod) {
 		return nil
 	}
 	_, err := w.objects.Transact(ctx, w.remove(pod), false)

@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/warning"
 )
@@ -67,8 +66,8 @@ func (s *scan) crashLoops(pod *corev1.Pod, c *corev1.ContainerStatus, exit *core
 	if c.RestartCount < 2 || runTime(exit) > recently || exit.Reason == "Unknown" || exit.ExitCode == 0 && mayComplete {
 		return false
 	}
-	if podsleep.Enabled(pod.Annotations) && c.Ready && (c.State.Running == nil || s.past(exit.FinishedAt.Time, maxBackoff+recently)) {
-		return false // The container sleeps, or has woken long after its last crash.
+	if c.Ready && podstate.SleptSince(pod, exit.FinishedAt.Time) {
+		return false // Only a pod that has recovered falls asleep.
 	}
 	return c.State.Running == nil || !s.past(c.State.Running.StartedAt.Time, min(2*runTime(exit), recently)+minRecovery)
 }
