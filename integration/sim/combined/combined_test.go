@@ -27,6 +27,8 @@ var scripts = []string{
 	"deployment autoscaler sleep: wait 15, load 3, wait 35, power-off 1, wait 25",
 	"statefulset rolling halt budget: apply unready, wait 40, abort, wait 15, drain 1",
 	"daemonset rolling restart-on-change: configure good, wait 35, kill-server 1, wait 35, apply crash",
+	"deployment canary manual: apply good, complete, wait 5, apply crash, wait 5, apply stable, wait 10, apply former, wait 5",
+	"daemonset rolling manual: apply good, complete, wait 5, apply crash, wait 5, apply stable, wait 10, apply former, wait 5",
 }
 
 func TestScripts(t *testing.T) {

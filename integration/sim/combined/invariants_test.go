@@ -84,6 +84,9 @@ func (w *world) checkAvailability(deleted podView) {
 	if !deleted.serves && w.has("canary", "blue-green") { // The rollout has withdrawn the pod.
 		return
 	}
+	if w.has("deployment") && w.now.state.Phase == rollout.RolledBack && deleted.version != w.stable && (w.cordoned || w.has("quota")) {
+		return // A failed pod may make room for a stable pod.
+	}
 	_, unavailable := w.limits()
 	succeeds := func(p podView) bool { return p.ready && p.node == deleted.node && p.uid != deleted.uid }
 	if w.has("daemonset") && w.now.count(succeeds)+w.before.count(succeeds) > 0 { // A DaemonSet surges on each node separately.

@@ -128,7 +128,7 @@ func (c *checked) changeTemplate() error {
 		}
 		c.Begin(stable.Name, others)
 		c.began()
-	} else {
+	} else if stable != c.newSet || !c.State.Proven() { // A stable set's state says which set was stable before it.
 		c.dropState()
 	}
 	return nil

@@ -47,7 +47,11 @@ func Decide(o Observed) (r *Rollout, err error) {
 	r.Machine = phases.Machine{Policy: o.Policy, Request: o.Request, Name: current.Name, Now: o.Now, Output: new(phases.Output)}
 	r.State, r.WasHeld = rollout.StateOf(current), stateOf(current).Held()
 	if s := stateOf(current); s == nil {
-		r.begin(o.predecessor())
+		if stable, touched := o.predecessor(); stable == r.Name && r.State.Proven() {
+			r.State.Revision = current.Revision // The stable revision's state says which revision was stable before it.
+		} else {
+			r.begin(stable, touched)
+		}
 	} else if s.Phase == rollout.Succeeded && s.Partial && (c.Want > s.Pods || c.Want > 0 && !c.Partial) {
 		r.begin(s.Stable, s.Touched) // The rollout reaches more pods.
 	}
@@ -68,7 +72,8 @@ func Decide(o Observed) (r *Rollout, err error) {
 	if !r.State.Phase.Final() {
 		r.judge()
 	}
-	if !r.State.Phase.Final() && c.Done < c.Want || r.RollsBack() && len(c.Pods[r.Name]) > 0 {
+	returning := r.State.Proven() && slices.ContainsFunc(o.History.Old, func(old *appsv1.ControllerRevision) bool { return len(c.Pods[old.Name]) > 0 })
+	if returning || !r.State.Phase.Final() && c.Done < c.Want || r.RollsBack() && len(c.Pods[r.Name]) > 0 {
 		r.Hold(o.Hold)
 	} else {
 		r.Hold("")
