@@ -56,8 +56,11 @@ func warnOfCombinations(r *Request) {
 		r.Warn(onlyPodWarning)
 	}
 	policy, _ := rollout.Parse(r.Kind.GVK.Kind, r.Object.GetAnnotations())
+	if policy == nil || r.Kind.Template == nil {
+		return
+	}
 	template := r.Kind.Template(r.Object)
-	if policy == nil || template == nil {
+	if template == nil {
 		return
 	}
 	observed := policy.SwitchBack
