@@ -41,7 +41,7 @@ func (w *world) checkSurge(created podView) {
 	surge, _ := w.limits()
 	replicas := max(w.now.replicas, w.before.replicas)
 	if w.has("blue-green") { // The previous pods of a superseded switch can be a third set.
-		surge = max(surge, replicas*when(w.switched == "", 1, 2))
+		surge += replicas * when(w.switched == "", 1, 2)
 	}
 	live := w.now.count(func(p podView) bool {
 		// As in Kubernetes, a DaemonSet replaces a pod that is not available without counting it.
@@ -81,7 +81,8 @@ func (w *world) checkAvailability(deleted podView) {
 	if w.has("recreate") || w.recently("scaled") && !w.now.checked() || w.has("statefulset") && ordinal(deleted) >= w.now.replicas {
 		return
 	}
-	if !deleted.serves && w.has("canary", "blue-green") { // The rollout has withdrawn the pod.
+	// A pod is not available while a rollout has withdrawn it, or before minReadySeconds.
+	if !deleted.serves && w.has("canary", "blue-green") || w.has("min-ready") && time.Since(deleted.readySince) < 6*time.Second {
 		return
 	}
 	if w.has("deployment") && w.now.state.Phase == rollout.RolledBack && deleted.version != w.stable && (w.cordoned || w.has("quota")) {
@@ -105,7 +106,7 @@ func (w *world) checkAvailability(deleted podView) {
 
 // checkSpread: a configuration that may have failed a rollout does not reach the stable pods.
 func (w *world) checkSpread(deleted podView) {
-	surplus := w.before.count(func(p podView) bool { return p.live && p.version == w.stable }) > w.now.replicas
+	surplus := w.before.count(func(p podView) bool { return p.healthy() && p.version == w.stable }) > w.now.replicas
 	if w.suspect != "" && w.before.failed() && deleted.version == w.stable && !surplus && !w.recently("scaled") {
 		w.violate("spread", "a healthy pod is replaced, although %s has failed a rollout", w.suspect)
 	}

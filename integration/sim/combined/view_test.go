@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -42,6 +43,7 @@ type podView struct {
 	version, config release
 	// A pod is live until it is deleted. Only a live pod is ready, and it serves if it is a ready endpoint.
 	live, ready, serves, asleep bool
+	readySince                  time.Time
 	// replaces names the original of a fast failover.
 	replaces string
 	// side is that of the pod's EndpointSlice.
@@ -198,6 +200,7 @@ func (o *observer) podView(p *corev1.Pod, slice *discoveryv1.EndpointSlice) podV
 	result := podView{
 		uid: p.UID, name: p.Name, node: p.Spec.NodeName, version: versionOf(p.Spec), replaces: p.Annotations["muster.io/replaces"],
 		live: live, ready: live && sim.IsReady(p), serves: slice != nil, asleep: podsleep.Sleeping(p),
+		readySince: readySince(p),
 	}
 	if result.node != "" {
 		result.config = o.world.configOf(p)
@@ -206,4 +209,13 @@ func (o *observer) podView(p *corev1.Pod, slice *discoveryv1.EndpointSlice) podV
 		result.side = rollout.SideOf(slice)
 	}
 	return result
+}
+
+func readySince(p *corev1.Pod) time.Time {
+	for _, c := range p.Status.Conditions {
+		if c.Type == corev1.PodReady {
+			return c.LastTransitionTime.Time
+		}
+	}
+	return time.Time{}
 }
