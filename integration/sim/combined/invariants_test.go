@@ -2,6 +2,7 @@ package combined_test
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -45,7 +46,7 @@ func (w *world) checkSurge(created podView) {
 	}
 	live := w.now.count(func(p podView) bool {
 		// As in Kubernetes, a DaemonSet replaces a pod that is not available without counting it.
-		uncounted := w.has("daemonset") && p.version != created.version && (p.version != w.stable || !p.healthy())
+		uncounted := w.has("daemonset") && p.version != created.version && (p.version != w.stable || !p.healthy() || w.unproven(p))
 		return p.live && !w.disturbed[p.uid] && !uncounted
 	})
 	if live > replicas+surge && created.replaces == "" && !w.has("statefulset") && !w.recently("scaled") {
@@ -82,13 +83,16 @@ func (w *world) checkAvailability(deleted podView) {
 		return
 	}
 	// A pod is not available while a rollout has withdrawn it, or before minReadySeconds.
-	if !deleted.serves && w.has("canary", "blue-green") || w.has("min-ready") && time.Since(deleted.readySince) < 6*time.Second {
+	if !deleted.serves && w.has("canary", "blue-green") || w.unproven(deleted) {
 		return
 	}
 	if w.has("deployment") && w.now.state.Phase == rollout.RolledBack && deleted.version != w.stable && (w.cordoned || w.has("quota")) {
 		return // A failed pod may make room for a stable pod.
 	}
 	_, unavailable := w.limits()
+	if w.has("daemonset") && (w.broken != "" || w.recently("fault")) { // As in Kubernetes, a tainted node needs no pod.
+		unavailable++
+	}
 	succeeds := func(p podView) bool { return p.ready && p.node == deleted.node && p.uid != deleted.uid }
 	if w.has("daemonset") && w.now.count(succeeds)+w.before.count(succeeds) > 0 { // A DaemonSet surges on each node separately.
 		return
@@ -118,6 +122,11 @@ func (w *world) checkReturn() {
 	if now.version == w.former && now.inProgress() && now.state.Phase != rollout.Promoting {
 		w.violate("return", "%s was stable before %s, but is in the phase %s", w.former, w.stable, now.state.Phase)
 	}
+}
+
+// unproven reports whether a pod may not have been ready for minReadySeconds.
+func (w *world) unproven(p podView) bool {
+	return w.has("min-ready") && time.Since(p.readySince) < 6*time.Second
 }
 
 func ordinal(p podView) int { return number(p.name[len(name+"-"):]) }
@@ -175,7 +184,8 @@ func (w *world) checkFailover() {
 // checkStatus: "muster status" names a cause for a failed rollout, and for a workload that stays unavailable.
 func (w *world) checkStatus() {
 	down := w.now.replicas > 0 && !w.now.paused && w.now.count(func(p podView) bool { return p.ready }) == 0
-	unchanged := w.now.version == w.before.version && len(w.now.pods) == len(w.before.pods) && !w.recently("fault")
+	samePods := slices.EqualFunc(w.now.pods, w.before.pods, func(a, b podView) bool { return a.uid == b.uid })
+	unchanged := w.now.version == w.before.version && samePods && !w.recently("fault")
 	if !w.lasts("unavailable", down && unchanged, 90*time.Second) && !w.lasts("failed", w.now.failed() && !w.now.paused, 15*time.Second) {
 		return
 	}

@@ -52,7 +52,9 @@ func (r release) good() bool               { return r.is("good") }
 
 func (s script) servers() int { return when(s.has("three-servers"), 3, 1) }
 
-func (s script) replicas() int { return when(s.has("single"), 1, nodes) }
+func (s script) replicas() int {
+	return when(s.has("single"), 1, when(s.has("triple", "daemonset"), 3, 2))
+}
 
 // limits returns maxSurge and maxUnavailable.
 func (s script) limits() (surge, unavailable int) {
@@ -98,7 +100,7 @@ func (w *world) template(version release) corev1.PodTemplateSpec {
 		c.VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/data"}}
 	}
 	c.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("10m")}
-	c.ReadinessProbe = &corev1.Probe{InitialDelaySeconds: 2, PeriodSeconds: 3}
+	c.ReadinessProbe = &corev1.Probe{InitialDelaySeconds: 2, PeriodSeconds: 10}
 	c.ReadinessProbe.Exec = &corev1.ExecAction{Command: []string{"test", "-e", "/ready"}}
 	t.Spec.TerminationGracePeriodSeconds = ptr.To[int64](2)
 	t.Spec.AutomountServiceAccountToken = ptr.To(false)

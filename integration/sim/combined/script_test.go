@@ -47,7 +47,7 @@ func generate(seed uint64) script {
 			enabled = append(enabled, a)
 		}
 	}
-	s.steps = generateSteps(r, enabled[0], enabled)
+	s.steps = generateSteps(r, actionNamed(when(s.has("restart-on-change"), pick(r, "apply", "release"), "apply")), enabled)
 	return s
 }
 
@@ -68,7 +68,7 @@ func generateFaults(seed uint64) (s script) {
 }
 
 func generateSteps(r *rand.Rand, first action, enabled []action) (steps []string) {
-	for i := range 3 + r.IntN(6) {
+	for i := range 2 + r.IntN(6) {
 		a := when(i == 0, first, pick(r, enabled...))
 		step := a.name
 		if a.arguments != "" {
@@ -124,7 +124,7 @@ func generateFeatures(r *rand.Rand) []string {
 		oneOf("", "ingress")
 	}
 	if !s.has("daemonset") {
-		oneOf("", "", "single")
+		oneOf("", "", "single", "single", "triple")
 		oneOf("", "", "autoscaler")
 		oneOf("", "", "sleep")
 	}
