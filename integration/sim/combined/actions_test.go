@@ -256,7 +256,8 @@ func (w *world) deleteAndRestore(how string) error {
 	}
 	w.wait(tick)
 	unproven := deleted.inProgress() && deleted.state.Phase != rollout.Promoting || deleted.failed()
-	if unproven && stable != "" && w.now.replicas > 0 && w.now.version != stable {
+	// A StatefulSet keeps the new version if only that version has used the volumes.
+	if unproven && !w.has("volume") && stable != "" && w.now.replicas > 0 && w.now.version != stable {
 		w.violate("undo", "the undo starts %s, but the stable version was %s", w.now.version, stable)
 	}
 	return nil
