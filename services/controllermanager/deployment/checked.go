@@ -231,6 +231,10 @@ func (c *checked) forget() {
 
 func (c *checked) abandon(cause string) {
 	c.Event(corev1.EventTypeWarning, "RolloutUnchecked", "Rolling out replica set %s without checks, because %s", c.latest.Name, cause)
+	// An ordinary Deployment would take blue-green's excess from the stable set when it is paused or scaled.
+	if excess := total(c.all(), size) - desired(c.d) - maxSurge(c.d); excess > 0 {
+		c.shrink(c.latest, max(size(c.latest)-excess, reliablyAvailable(c.latest)))
+	}
 	c.dropState()
 	c.restartDeadline()
 }
