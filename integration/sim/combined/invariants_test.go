@@ -99,7 +99,9 @@ func (w *world) checkAvailability(deleted podView) {
 	}
 	ready := w.now.count(func(p podView) bool { return p.ready })
 	for _, p := range w.before.pods { // The controller may have counted a pod that has failed since.
-		if now := w.now.pod(p.uid); p.ready && !now.ready && (now.live || w.disturbed[p.uid]) {
+		now := w.now.pod(p.uid)
+		flaps := now.live && w.disturbed[p.uid] && w.recently("fault") // Its agent can report it before its node is Ready.
+		if !now.ready && (flaps || p.ready && (now.live || w.disturbed[p.uid])) {
 			ready++
 		}
 	}

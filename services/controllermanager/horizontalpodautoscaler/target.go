@@ -56,14 +56,17 @@ func (t *targets) resourceOf(ctx context.Context, kind schema.GroupKind) (string
 
 func (t *targets) find(ctx context.Context, kind schema.GroupKind) (sdk.Kind, error) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	if found, ok := t.types[kind]; ok {
+	found, ok := t.types[kind]
+	t.mu.Unlock()
+	if ok {
 		return found, nil
 	}
-	served, err := t.client.Kinds(ctx)
+	served, err := t.client.Kinds(ctx) // Other autoscalers must not wait for this request.
 	if err != nil {
 		return sdk.Kind{}, err
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.types = map[schema.GroupKind]sdk.Kind{}
 	for _, k := range served {
 		if _, ok := t.types[k.GroupKind()]; !ok {
