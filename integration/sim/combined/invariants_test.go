@@ -100,7 +100,8 @@ func (w *world) checkAvailability(deleted podView) {
 	ready := w.now.count(func(p podView) bool { return p.ready })
 	for _, p := range w.before.pods { // The controller may have counted a pod that has failed since.
 		now := w.now.pod(p.uid)
-		flaps := now.live && w.disturbed[p.uid] && w.recently("fault") // Its agent can report it before its node is Ready.
+		// A pod can be ready for a moment before its deletion, or before its node is Ready again.
+		flaps := p.live && w.disturbed[p.uid] && (!now.live || w.recently("fault"))
 		if !now.ready && (flaps || p.ready && (now.live || w.disturbed[p.uid])) {
 			ready++
 		}
