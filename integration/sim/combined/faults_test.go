@@ -179,9 +179,9 @@ func (w *world) suffer() (blind time.Duration) {
 			w.mark("blind")
 			blind += time.Since(began)
 		case "repair":
-			w.broken, w.powerless = "", false
+			w.broken, w.powerless, w.agentless = "", false, false
 		default:
-			w.broken, w.powerless = "node"+argument, verb == "power-off"
+			w.broken, w.powerless, w.agentless = "node"+argument, verb == "power-off", verb == "kill-agent"
 			w.disturb()
 		}
 	}

@@ -102,7 +102,7 @@ func (w *world) checkAvailability(deleted podView) {
 		now := w.now.pod(p.uid)
 		// A pod can be ready for a moment before its deletion, or before its node is Ready again.
 		flaps := p.live && w.disturbed[p.uid] && (!now.live || w.recently("fault"))
-		if !now.ready && (flaps || p.ready && (now.live || w.disturbed[p.uid])) {
+		if !now.ready && (flaps || p.ready && (now.live || w.disturbed[p.uid] || p.version.is("late"))) {
 			ready++
 		}
 	}
@@ -138,10 +138,10 @@ func ordinal(p podView) int { return number(p.name[len(name+"-"):]) }
 func (w *world) checkVerdict(stable release) {
 	now := w.now
 	promoted := w.requested[rollout.Promote] || w.requested[rollout.PromoteFull]
-	passed := now.state.Phase == rollout.Succeeded && !promoted && !w.empty && stable.good() && !w.proven[now.version]
-	hidden := now.version.is("late") && w.slept || now.version.is("errors") && w.unmeasured
+	passed := now.state.Phase == rollout.Succeeded && !promoted && !w.empty && stable.good() && stable != now.version && !w.proven[now.version]
+	hidden := now.version.is("late") && (w.slept || w.stale) || now.version.is("errors") && w.unmeasured
 	switch {
-	case now.failed() && now.version.good() && !w.requested[rollout.Abort] && !w.misconfigured:
+	case now.failed() && now.version.good() && !w.requested[rollout.Abort] && !w.misconfigured && !w.stale:
 		w.violate("good-rejected", "%s", now.state.Message)
 	case passed && !now.version.good() && !hidden:
 		w.violate("bad-accepted", "%s", now.state.Message)

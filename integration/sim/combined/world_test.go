@@ -48,9 +48,9 @@ type world struct {
 	// load is the traffic, as the number of pods that it needs.
 	load int
 	// suffered counts the cluster's faults that the world knows of. broken is the node that has a fault.
-	suffered            int
-	broken              string
-	powerless, cordoned bool
+	suffered                       int
+	broken                         string
+	powerless, agentless, cordoned bool
 	// disturbed has the pods that a user has deleted or a fault has hit.
 	disturbed map[types.UID]bool
 }

@@ -38,6 +38,7 @@ func newChecked(r *rollout) *checked {
 	}
 	c := &checked{rollout: r, states: map[*appsv1.ReplicaSet]*model.State{}}
 	c.Machine = phases.Machine{Policy: policy, Request: model.RequestOf(r.d), Now: r.now, Paused: r.d.Spec.Paused, Output: &r.plan.Output}
+	c.Elected = r.observed.Elected
 	for _, rs := range r.all() {
 		if state := model.StateOf(rs); state != nil {
 			c.states[rs] = state

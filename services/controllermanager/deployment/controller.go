@@ -110,6 +110,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 		return controller.Result{}, ownership.Claim(ctx, c.client, d, kind, sets)
 	}
 	o := Observed{Deployment: d, Sets: sets.Owned, Budgets: c.budgets.In(d.Namespace), Now: now(), Hold: c.holds.Reason}
+	o.Elected = c.measurer.Began()
 	o.Measure = func(trial string, checks model.Checks) verdict.Measurement {
 		return c.measurer.Measure(d.Namespace, trial, checks)
 	}

@@ -32,6 +32,8 @@ type Observed struct {
 	Budgets []*policyv1.PodDisruptionBudget
 	// Now is the current time, for evaluating and stamping conditions.
 	Now time.Time
+	// Elected is when the controller became the leader.
+	Elected time.Time
 	// Measure returns the latest measurement of a checked rollout. It is called only during a rollout that divides
 	// traffic or has a query.
 	Measure func(trial string, checks model.Checks) verdict.Measurement

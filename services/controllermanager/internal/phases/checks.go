@@ -31,7 +31,9 @@ func Surges(s *rollout.State) bool { return !slices.Contains(s.Results, withoutS
 
 func (m *Machine) check(f Facts) []rollout.Result {
 	results, recheck := verdict.Health(m.Policy.Checks, f.New.Pods, f.Stable.Pods, m.State.Started.Time, m.Now)
-	m.Requeue(recheck)
+	if m.Requeue(recheck); results[0].Outcome == rollout.Failing && m.blind() { // Readiness
+		results[0].Outcome = rollout.Unknown
+	}
 	result, since := obstacle(f)
 	if result.Check != "" {
 		deadline := slices.MaxFunc([]time.Time{since, m.State.Started.Time}, time.Time.Compare).Add(m.Policy.Checks.ReadyTimeout)
@@ -47,6 +49,11 @@ func (m *Machine) check(f Facts) []rollout.Result {
 		return results // The measurements may still show the fault from which the user is returning.
 	}
 	return append(results, f.Measure()...)
+}
+
+// blind reports whether the pods' statuses may be stale, because the servers have been down during the attempt.
+func (m *Machine) blind() bool {
+	return m.Elected.After(m.State.Started.Add(time.Second)) && !m.Passed(m.Elected.Add(m.Policy.Checks.ReadyTimeout))
 }
 
 // obstacle returns why new pods cannot run, or a zero result. It is Failing if the template is to blame.

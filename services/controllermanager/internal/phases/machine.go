@@ -26,6 +26,8 @@ type Machine struct {
 	Name  string
 	State *rollout.State
 	Now   time.Time
+	// Elected is when the controller became the leader.
+	Elected time.Time
 	// Paused rollouts can fail, but do not advance.
 	Paused bool
 	// StableDeleted makes every failure halt.

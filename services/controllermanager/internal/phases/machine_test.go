@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -55,5 +56,24 @@ func TestHoldEndsWithItsReason(t *testing.T) {
 	}
 	if m.Hold(""); m.State.Held() || m.State.Message != "Aborted." {
 		t.Errorf("released: %s", m.State)
+	}
+}
+
+func TestOutageOfTheServersFailsNoRollout(t *testing.T) {
+	start := time.Unix(1e9, 0)
+	stale := &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}}}
+	for sinceElection, want := range map[time.Duration]rollout.Phase{59 * time.Second: rollout.Starting, time.Minute: rollout.RolledBack} {
+		policy := &rollout.Policy{Steps: make([]rollout.Step, 1), Checks: rollout.Checks{ReadyTimeout: time.Minute}}
+		m := phases.Machine{Output: new(phases.Output), Policy: policy, Name: "v2", Now: start}
+		m.Begin("v1", nil)
+		m.Elected = start.Add(time.Hour)
+		m.Now = m.Elected.Add(sinceElection)
+		m.Judge(phases.Facts{
+			New: phases.Side{Pods: []*corev1.Pod{stale}}, Overdue: "it made no progress",
+			Available: func() bool { return false }, Measure: func() []rollout.Result { return nil },
+		})
+		if m.State.Phase != want {
+			t.Errorf("%v after the election: %s", sinceElection, m.State)
+		}
 	}
 }

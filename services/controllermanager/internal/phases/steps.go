@@ -48,7 +48,7 @@ func (m *Machine) Judge(f Facts) {
 		m.fail(m.Policy.Halt, "a check failed: "+describe(deciding))
 	case m.Paused:
 		s.Message = "The Deployment is paused. The checks continue."
-	case f.Overdue != "" && !Blocked(s) && !slices.ContainsFunc(f.New.Pods, verdict.Unreported):
+	case f.Overdue != "" && !Blocked(s) && !slices.ContainsFunc(f.New.Pods, verdict.Unreported) && !m.blind():
 		m.fail(m.Policy.Halt, f.Overdue)
 	default:
 		if s.Phase != rollout.Promoting {

@@ -37,7 +37,8 @@ type Observed struct {
 	Query func() []rollout.Result
 	// Hold is why the pods must not be replaced, or empty.
 	Hold string
-	Now  time.Time
+	// Elected is when the controller became the leader.
+	Now, Elected time.Time
 }
 
 // Decide returns the next state of the current revision's rollout.
@@ -45,7 +46,7 @@ func Decide(o Observed) (r *Rollout, err error) {
 	current, c := o.History.Current, o.Census
 	r = &Rollout{observed: o}
 	r.Machine = phases.Machine{Policy: o.Policy, Request: o.Request, Name: current.Name, Now: o.Now, Output: new(phases.Output)}
-	r.State, r.WasHeld = rollout.StateOf(current), stateOf(current).Held()
+	r.State, r.WasHeld, r.Elected = rollout.StateOf(current), stateOf(current).Held(), o.Elected
 	if s := stateOf(current); s == nil {
 		if stable, touched := o.predecessor(); stable == r.Name && r.State.Proven() {
 			r.State.Revision = current.Revision // The stable revision's state says which revision was stable before it.

@@ -57,7 +57,7 @@ func (m *Manager) Begin(
 	}
 	return Decide(Observed{
 		Policy: policy, Request: rollout.RequestOf(set), History: past, Census: census(), Hold: m.Hold(pods), Now: now,
-		Budgets: m.budgets.In(set.GetNamespace()),
+		Budgets: m.budgets.In(set.GetNamespace()), Elected: m.Measurer.Began(),
 		Query: func() []rollout.Result {
 			return verdict.Query(policy.Checks, m.Measurer.Measure(set.GetNamespace(), "", policy.Checks))
 		},

@@ -37,6 +37,7 @@ type Measurer struct {
 
 	mu      sync.Mutex
 	ctx     context.Context // nil unless Run is running
+	began   time.Time
 	watches map[subject]*watch
 }
 
@@ -73,7 +74,7 @@ func NewMeasurer(cluster *Cluster) *Measurer {
 // Run returns when ctx has ended and all reads have stopped. It may then be called again.
 func (m *Measurer) Run(ctx context.Context) error {
 	m.mu.Lock()
-	m.ctx = ctx
+	m.ctx, m.began = ctx, time.Now()
 	m.mu.Unlock()
 	<-ctx.Done()
 	m.mu.Lock()
@@ -82,6 +83,19 @@ func (m *Measurer) Run(ctx context.Context) error {
 	m.mu.Unlock()
 	m.running.Wait()
 	return nil
+}
+
+// Began returns when this controller manager became the leader, or now if Run has yet to start. m may be nil.
+func (m *Measurer) Began() time.Time {
+	if m == nil {
+		return time.Time{}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.ctx == nil {
+		return time.Now()
+	}
+	return m.began
 }
 
 // Measure returns the latest measurement, and keeps it up to date for a few seconds. It does not block. trial is
