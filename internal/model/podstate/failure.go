@@ -116,6 +116,12 @@ func LastExit(c *corev1.ContainerStatus) *corev1.ContainerStateTerminated {
 	return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 }
 
+// Rebooted reports whether the container last ended with its node, as in a power failure, and not by its own fault.
+func Rebooted(c *corev1.ContainerStatus) bool {
+	exit := LastExit(c)
+	return exit != nil && (exit.Reason == "Unknown" || exit.Reason == "ContainerStatusUnknown")
+}
+
 // BackingOff reports whether the container waits for its next restart.
 func BackingOff(c *corev1.ContainerStatus) bool {
 	return c.State.Waiting != nil && c.State.Waiting.Reason == crashLoopBackOff

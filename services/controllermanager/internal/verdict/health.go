@@ -85,6 +85,13 @@ func (h *health) readiness() rollout.Result {
 		})
 		start := latest(h.since, pod.CreationTimestamp.Time, podstate.Changed(pod, corev1.PodScheduled),
 			podstate.Changed(pod, corev1.PodReady), podstate.Changed(pod, corev1.PodReadyToStartContainers))
+		for _, c := range podstate.Containers(pod) {
+			if running := c.State.Running; podstate.Rebooted(&c) && running != nil { // The pod has been unready since the reboot began.
+				start = latest(start, running.StartedAt.Time)
+			} else if podstate.Rebooted(&c) {
+				start = h.now
+			}
+		}
 		if !looping && !h.before(start.Add(h.ReadyTimeout)) {
 			late = append(late, pod)
 		}
@@ -110,7 +117,7 @@ func (h *health) restarts() rollout.Result {
 	crashing := podstate.Count(h.fresh, func(pod *corev1.Pod) bool {
 		return slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
 			at := h.crashed(&c)
-			if c.RestartCount <= h.MaxRestarts || at.Before(h.since) {
+			if c.RestartCount <= h.MaxRestarts || at.Before(h.since) || podstate.Rebooted(&c) {
 				return false
 			}
 			if !podstate.BackingOff(&c) && !h.before(h.restarted(pod, &c).Add(crashWindow)) {
