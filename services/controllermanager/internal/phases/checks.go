@@ -20,6 +20,9 @@ import (
 
 const capacityCheck = "Capacity"
 
+// catchUp is how long agents need to report on their pods after an outage of the servers.
+const catchUp = 10 * time.Second
+
 // withoutSurge stays among the results until the attempt ends, because the stable pods would otherwise take the freed
 // capacity back.
 func withoutSurge() rollout.Result {
@@ -53,7 +56,7 @@ func (m *Machine) check(f Facts) []rollout.Result {
 
 // blind reports whether the pods' statuses may be stale, because the servers have been down during the attempt.
 func (m *Machine) blind() bool {
-	return m.Elected.After(m.State.Started.Add(time.Second)) && !m.Passed(m.Elected.Add(m.Policy.Checks.ReadyTimeout))
+	return m.Elected.After(m.State.Started.Add(time.Second)) && !m.Passed(m.Elected.Add(catchUp))
 }
 
 // obstacle returns why new pods cannot run, or a zero result. It is Failing if the template is to blame.

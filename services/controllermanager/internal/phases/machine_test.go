@@ -62,7 +62,7 @@ func TestHoldEndsWithItsReason(t *testing.T) {
 func TestOutageOfTheServersFailsNoRollout(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	stale := &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}}}
-	for sinceElection, want := range map[time.Duration]rollout.Phase{59 * time.Second: rollout.Starting, time.Minute: rollout.RolledBack} {
+	for sinceElection, want := range map[time.Duration]rollout.Phase{9 * time.Second: rollout.Starting, 10 * time.Second: rollout.RolledBack} {
 		policy := &rollout.Policy{Steps: make([]rollout.Step, 1), Checks: rollout.Checks{ReadyTimeout: time.Minute}}
 		m := phases.Machine{Output: new(phases.Output), Policy: policy, Name: "v2", Now: start}
 		m.Begin("v1", nil)
