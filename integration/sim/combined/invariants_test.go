@@ -52,7 +52,7 @@ func (w *world) checkSurge(created podView) {
 	if live > replicas+surge && created.replaces == "" && !w.has("statefulset") && !w.recently("scaled") {
 		w.violate("surge", "%d pods for %d replicas", live, replicas)
 	}
-	others := w.now.count(func(p podView) bool { return p.version != created.version && !w.disturbed[p.uid] })
+	others := w.now.count(func(p podView) bool { return p.version != created.version && !p.ended && !w.disturbed[p.uid] })
 	if w.has("recreate") && others > 0 && created.version == w.now.version && !w.now.paused {
 		w.violate("recreate", "%s starts while another version runs", created.version)
 	}

@@ -43,7 +43,9 @@ type podView struct {
 	version, config release
 	// A pod is live until it is deleted. Only a live pod is ready, and it serves if it is a ready endpoint.
 	live, ready, serves, asleep bool
-	readySince                  time.Time
+	// ended is set once the containers of a deleted pod have stopped.
+	ended      bool
+	readySince time.Time
 	// replaces names the original of a fast failover.
 	replaces string
 	// side is that of the pod's EndpointSlice.
@@ -200,7 +202,7 @@ func (o *observer) podView(p *corev1.Pod, slice *discoveryv1.EndpointSlice) podV
 	result := podView{
 		uid: p.UID, name: p.Name, node: p.Spec.NodeName, version: versionOf(p.Spec), replaces: p.Annotations["muster.io/replaces"],
 		live: live, ready: live && sim.IsReady(p), serves: slice != nil, asleep: podsleep.Sleeping(p),
-		readySince: readySince(p),
+		readySince: readySince(p), ended: p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed,
 	}
 	if result.node != "" {
 		result.config = o.world.configOf(p)

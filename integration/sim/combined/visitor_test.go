@@ -60,7 +60,7 @@ func (v *visitor) locate(w *world) error {
 func (v *visitor) serve(w *world) {
 	troubled := w.now.count(func(p podView) bool { return p.serves }) == 0 || w.broken != "" || w.recently("blind") ||
 		w.now.count(func(p podView) bool { return !p.version.good() || p.misconfigured() }) > 0
-	if troubled {
+	if troubled || w.has("ingress") && time.Since(w.began) < 30*time.Second { // The first Ingress starts the proxy.
 		w.mark("troubled")
 	}
 	if v.urls == nil {
