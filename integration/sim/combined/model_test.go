@@ -77,6 +77,7 @@ func (w *world) learn() {
 	before, now := w.before, w.now
 	w.disturb()
 	if now.workload == nil {
+		clear(w.since)
 		w.stable, w.former, w.suspect, w.switched, w.restartsOwed, w.revision = "", "", "", "", false, ""
 		for _, p := range now.pods {
 			w.disturbed[p.uid] = true
