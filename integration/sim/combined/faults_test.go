@@ -177,6 +177,7 @@ func (w *world) suffer() (blind time.Duration) {
 			}
 			w.observer, w.noted = observe(w), time.Now()
 			w.mark("blind")
+			clear(w.since)
 			blind += time.Since(began)
 		case "repair":
 			w.broken, w.powerless, w.agentless = "", false, false
