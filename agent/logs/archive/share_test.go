@@ -2,7 +2,9 @@ package archive_test
 
 import (
 	"context"
+	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -53,5 +55,50 @@ func TestNamespaceCannotOpenAllFiles(t *testing.T) {
 		if lines := n.scan(&logsv1.ScanRequest{Query: all("shop")}).lines; len(lines) != 2*1024 {
 			t.Errorf("1,024 files have %d lines", len(lines))
 		}
+	})
+}
+
+// blocked is the stream of a client that stops reading at the first long line.
+type blocked struct{ *result }
+
+func (b blocked) Send(response *logsv1.ScanResponse) error {
+	if slices.ContainsFunc(response.GetLines(), func(l *logsv1.Line) bool { return len(l.GetText()) > 1<<10 }) {
+		<-b.ctx.Done()
+	}
+	return b.ctx.Err()
+}
+
+func TestNodeLimitsOpenFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, 1<<20)
+		ctx, cancel := context.WithCancel(t.Context())
+		var searching sync.WaitGroup
+		defer searching.Wait()
+		defer cancel()
+		// Each namespace takes half of what is left, which is 2,048 files in total.
+		for i, files := range []int{1024, 512, 256, 128, 64, 32, 16, 8, 4, 2, 1, 1} {
+			namespace := fmt.Sprint("team", i)
+			p := n.pod(namespace, "web")
+			for attempt := range files {
+				n.write(p, attempt, "stdout F first")
+			}
+			n.log(p, slices.Repeat([]string{strings.Repeat("x", 32<<10)}, 40)...) // The search blocks while it sends these lines.
+			for attempt := range files {
+				n.write(p, attempt, "stdout F last")
+			}
+			searching.Go(func() {
+				if err := n.Scan(&logsv1.ScanRequest{Query: all(namespace)}, blocked{&result{ctx: ctx}}); ctx.Err() == nil {
+					t.Errorf("the search of %d files has ended: %v", files, err)
+				}
+			})
+			synctest.Wait()
+		}
+		n.log(n.pod("shop", "web"), "hello")
+		if err := n.Scan(&logsv1.ScanRequest{Query: all("shop")}, &result{ctx: ctx}); status.Code(err) != codes.ResourceExhausted {
+			t.Errorf("file 2,049: %v", err)
+		}
+		cancel()
+		searching.Wait()
+		n.expect(all("shop"), "hello")
 	})
 }

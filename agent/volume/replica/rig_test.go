@@ -52,6 +52,7 @@ type node struct {
 	steps             []string
 	crashAt           int
 	stall             time.Duration // of the next capture
+	captureTime       time.Duration // of every capture
 	object            corev1.Node
 }
 
@@ -221,7 +222,7 @@ func (n *node) restart() {
 		defer func() { time.Sleep(stall) }()
 		n.rig.locked(func() {
 			if name == "capture" {
-				stall, n.stall = n.stall, 0
+				stall, n.stall = n.stall+n.captureTime, 0
 			}
 			if !crashed {
 				n.steps = append(n.steps, name)

@@ -2,8 +2,12 @@ package restore
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestNamespacesTakeTurns(t *testing.T) {
@@ -17,5 +21,19 @@ func TestNamespacesTakeTurns(t *testing.T) {
 	}
 	if order != "cbaa" {
 		t.Errorf("the order is %s", order)
+	}
+}
+
+func TestSixTransfersAtATimeAndOneForEachNode(t *testing.T) {
+	s := New(Config{})
+	for i := range 7 {
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: strconv.Itoa(i)}}
+		if busy := s.busy(node, true); busy != (i == 6) {
+			t.Errorf("with %d transfers, busy is %t", i, busy)
+		}
+		s.jobs[node.Name] = &job{cancel: func() {}, transfers: true, step: step{action: fill, node: node}}
+		if !s.busy(node, true) {
+			t.Errorf("node %d gets a second transfer", i)
+		}
 	}
 }
