@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 )
 
 // count accumulates the status, node by node.
@@ -46,9 +47,8 @@ func (c *count) add(run bool, pods []*corev1.Pod, updated func(*corev1.Pod) bool
 		c.NumberAvailable++
 	}
 	for _, pod := range pods {
-		if _, wait := podstate.Available(pod, c.minReady, c.now); wait > 0 && (c.wait == 0 || wait < c.wait) {
-			c.wait = wait
-		}
+		_, wait := podstate.Available(pod, c.minReady, c.now)
+		c.wait = requeue.Sooner(c.wait, wait)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 )
 
 // warningInterval is how often a pending Service's warning is repeated. Events expire after an hour.
@@ -157,9 +158,7 @@ func (c *Controller) down(now time.Time) (down func(node string) bool, next func
 			grace = restartGrace
 		}
 		if left := since.Add(grace).Sub(now); gone && left > 0 {
-			if soonest == 0 || left < soonest {
-				soonest = left
-			}
+			soonest = requeue.Sooner(soonest, left)
 			return false
 		}
 		return gone

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 )
 
 // burst is the most pods created or deleted in one reconcile.
@@ -103,9 +104,7 @@ func Decide(o Observed) Plan {
 
 // requeue requests another reconcile after a delay, unless one is due sooner.
 func (p *Plan) requeue(wait time.Duration) {
-	if p.RequeueAfter == 0 || wait < p.RequeueAfter {
-		p.RequeueAfter = wait
-	}
+	p.RequeueAfter = requeue.Sooner(p.RequeueAfter, wait)
 }
 
 // count sums up the active pods.
@@ -128,9 +127,8 @@ func count(rs *appsv1.ReplicaSet, pods []*corev1.Pod, now time.Time) (appsv1.Rep
 		available, wait := podstate.Available(pod, rs.Spec.MinReadySeconds, now)
 		if available {
 			s.AvailableReplicas++
-		} else if soonest == 0 || wait < soonest {
-			soonest = wait
 		}
+		soonest = requeue.Sooner(soonest, wait)
 	}
 	return s, soonest
 }
