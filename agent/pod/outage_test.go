@@ -50,6 +50,21 @@ func TestReadinessIsRestoredAfterNodeNotReady(t *testing.T) {
 	})
 }
 
+func TestUnreadyTimeRestartsWhenTheNodeReturns(t *testing.T) {
+	inBubble(t, nil, func(t *testing.T, r *rig) {
+		r.apply(simple("web", "serve")) // The image cannot be pulled.
+		r.after(time.Hour)
+		marked := r.pod("web")
+		condition(marked, corev1.PodReady).Reason = "NodeNotReady"
+		version, _ := strconv.Atoi(marked.ResourceVersion)
+		marked.ResourceVersion = strconv.Itoa(version + 1)
+		r.apply(marked)
+		if c := condition(r.pod("web"), corev1.PodReady); c.Reason != "ContainersNotReady" || time.Since(c.LastTransitionTime.Time) > time.Second {
+			t.Errorf("the condition is %+v at %v", c, time.Now())
+		}
+	})
+}
+
 func TestPodsKeepRunningDuringAnAPIOutage(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.cluster.mu.Lock()

@@ -72,12 +72,6 @@ func (o observation) lostInReboot() bool {
 	return slices.ContainsFunc(o.state.Containers, func(c runtime.Container) bool { return c.Former && c.Lost })
 }
 
-// markedNodeNotReady reports whether the node controller, not the agent, has marked the pod unready.
-func markedNodeNotReady(s *corev1.PodStatus) bool {
-	c := condition(s, corev1.PodReady)
-	return c != nil && c.Status == corev1.ConditionFalse && c.Reason == "NodeNotReady"
-}
-
 func names(list []string) string { return "[" + strings.Join(list, " ") + "]" }
 
 func incomplete(pod *corev1.Pod, statuses []corev1.ContainerStatus) []string {

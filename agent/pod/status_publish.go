@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 func (w *worker) observation(pod *corev1.Pod) observation {
@@ -23,7 +24,8 @@ func (w *worker) observation(pod *corev1.Pod) observation {
 func (w *worker) publish(pod *corev1.Pod) {
 	o := w.observation(pod)
 	o.sleep = w.sleepStatus(pod)
-	if last, ok := w.status.last(); ok {
+	last, written := w.status.last()
+	if written {
 		o.pod = pod.DeepCopy()
 		o.pod.Status = mergeForeign(last, pod.Status)
 	}
@@ -35,7 +37,10 @@ func (w *worker) publish(pod *corev1.Pod) {
 		w.cfg.Metrics.start(time.Since(w.since))
 	}
 	w.m.ledger.Report(w.uid, &status)
-	if markedNodeNotReady(&pod.Status) && !markedNodeNotReady(&status) && (w.cfg.NodeReady == nil || w.cfg.NodeReady()) {
+	if podstate.MarkedLost(pod) && (!written || w.cfg.NodeReady == nil || w.cfg.NodeReady()) {
+		if ready := condition(&status, corev1.PodReady); ready != nil && ready.Status != corev1.ConditionTrue {
+			ready.LastTransitionTime = stamp(o.now) // The node's absence does not count against a rollout's ready timeout.
+		}
 		w.status.rewrite(pod, status)
 		return
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/podcertificate"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/process/panics"
 )
 
@@ -110,7 +111,7 @@ func (w *worker) set(pod *corev1.Pod) {
 	if old == nil && podsleep.Sleeping(pod) { // Holds wait until the first sync has read the record.
 		w.holds.dormant = make(chan struct{})
 	}
-	if old != nil && !needsSync(old, pod) && !(markedNodeNotReady(&pod.Status) && !markedNodeNotReady(&old.Status)) {
+	if old != nil && !needsSync(old, pod) && !(podstate.MarkedLost(pod) && !podstate.MarkedLost(old)) {
 		return
 	}
 	if old != nil && shortensTermination(old, pod) && w.interrupt != nil {

@@ -8,7 +8,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/testing/randtest"
+	"github.com/musterhq/muster/sdk"
 )
 
 // tolerant is a pod on n1 that tolerates a taint of that key for so many seconds.
@@ -153,6 +155,28 @@ func TestEvictedPodHasDisruptionTarget(t *testing.T) {
 		if _, ready := conditions[corev1.PodReady]; !ready || conditions[corev1.DisruptionTarget] != "DeletionByTaintManager" {
 			t.Errorf("its conditions: %v", conditions)
 		}
+	})
+}
+
+func TestUnreadyPodOfAnUnreachableNodeIsMarked(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, stop := w.manage("a")
+		defer stop()
+		lost := w.node(1)
+		w.node(2)
+		w.within(5*time.Second, "two nodes", func() bool {
+			return w.readiness("n1") == corev1.ConditionTrue && w.readiness("n2") == corev1.ConditionTrue
+		})
+		pod := tolerant("p", corev1.TaintNodeUnreachable, 3600)
+		pod.Spec.Containers[0].Image = "bad"
+		create(w, pod)
+		pod = get[*corev1.Pod](w, "p")
+		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse, Reason: "ContainersNotReady"}}
+		if _, err := sdk.UpdateStatus(w.t.Context(), w.client, pod); err != nil {
+			w.t.Fatal(err)
+		}
+		lost.become(silent)
+		w.within(10*time.Second, "the pod is marked", func() bool { return podstate.MarkedLost(get[*corev1.Pod](w, "p")) })
 	})
 }
 

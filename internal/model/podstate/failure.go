@@ -52,7 +52,7 @@ func FailureOf(pod *corev1.Pod) Failure {
 	case status.Phase == corev1.PodFailed:
 	case !Active(pod):
 		return Failure{}
-	case markedLost(pod): // The containers' statuses are stale.
+	case MarkedLost(pod): // The containers' statuses are stale.
 		return Failure{Cause: NodeNotReady, Reason: string(NodeNotReady), Message: "node " + pod.Spec.NodeName + " is not ready"}
 	case scheduled != nil && scheduled.Status == corev1.ConditionFalse && scheduled.Reason != corev1.PodReasonSchedulingGated:
 		return Failure{Cause: Unschedulable, Reason: cmp.Or(scheduled.Reason, corev1.PodReasonUnschedulable), Message: scheduled.Message}
@@ -137,14 +137,14 @@ func EverRan(pod *corev1.Pod) bool {
 // NodeLost reports whether the pod's node is not ready, or has never reported on the pod.
 func NodeLost(pod *corev1.Pod) bool {
 	if Condition(pod, corev1.PodReady) != nil {
-		return markedLost(pod)
+		return MarkedLost(pod)
 	}
 	scheduled := Condition(pod, corev1.PodScheduled)
 	return scheduled != nil && scheduled.Status == corev1.ConditionTrue && len(Containers(pod)) == 0
 }
 
-// markedLost reports whether the node controller has marked the pod unready.
-func markedLost(pod *corev1.Pod) bool {
+// MarkedLost reports whether the node controller has marked the pod unready.
+func MarkedLost(pod *corev1.Pod) bool {
 	ready := Condition(pod, corev1.PodReady)
 	return ready != nil && ready.Status != corev1.ConditionTrue && ready.Reason == string(NodeNotReady)
 }

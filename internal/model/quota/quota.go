@@ -12,6 +12,8 @@ import (
 	resourcev1 "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // Resource is the resource name of ResourceQuotas.
@@ -54,7 +56,7 @@ func MayChange(resource, subresource string, old, obj runtime.Object) bool {
 		return Countable(resource) && (resource != resourceClaims || subresource == "")
 	}
 	before, ok := old.(*corev1.Pod)
-	return !ok || ended(pod) || abandoned(pod) != abandoned(before) || resizing(before) || resizing(pod) ||
+	return !ok || podstate.Terminal(pod) || abandoned(pod) != abandoned(before) || resizing(before) || resizing(pod) ||
 		!equality.Semantic.DeepEqual(pod.Status.ExtendedResourceClaimStatus, before.Status.ExtendedResourceClaimStatus)
 }
 

@@ -12,6 +12,8 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 type resourceQuantity = resource.Quantity
@@ -86,7 +88,7 @@ func countedFor(name string) string {
 // podUsage counts a pod's requests and limits until it terminates. During a resize, it counts the allocated
 // or actual resources if they are higher.
 func podUsage(pod *corev1.Pod) corev1.ResourceList {
-	if ended(pod) || abandoned(pod) {
+	if podstate.Terminal(pod) || abandoned(pod) {
 		return nil
 	}
 	options := resourcehelper.PodResourcesOptions{UseStatusResources: resizing(pod)}
@@ -120,16 +122,10 @@ func sameList(a, b corev1.ResourceList) bool {
 	return maps.EqualFunc(a, b, func(x, y resource.Quantity) bool { return x.Cmp(y) == 0 })
 }
 
-func ended(pod *corev1.Pod) bool {
-	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-}
-
 // abandoned reports whether the pod is being deleted on an unreachable node, which may never confirm that.
 // Such a pod must not block its replacement. Kubernetes instead stops counting a pod after its grace period.
 func abandoned(pod *corev1.Pod) bool {
-	return pod.DeletionTimestamp != nil && slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionFalse && c.Reason == "NodeNotReady"
-	})
+	return pod.DeletionTimestamp != nil && podstate.MarkedLost(pod)
 }
 
 // plain are the resources that are also counted without the "requests." prefix.

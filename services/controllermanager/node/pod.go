@@ -14,24 +14,26 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 )
 
 // maxConcurrency limits the concurrent pod updates for one node.
 const maxConcurrency = 32
 
 // reasonNodeNotReady is the reason of a pod's Ready condition and of its event.
-const reasonNodeNotReady = "NodeNotReady"
+const reasonNodeNotReady = string(podstate.NodeNotReady)
 
-// markNotReady marks the pods of an unready node as not ready, until the agent returns and corrects them. A
-// terminating pod is marked even if it was not ready, so that quotas stop counting it.
+// markNotReady marks the pods of an unready node as not ready, until the agent returns and corrects them. A pod that was
+// not ready is also marked if it is terminating, so that quotas stop counting it, or if the node is unreachable, so that
+// its stale status is not held against its release.
 func (c *Controller) markNotReady(ctx context.Context, node *corev1.Node, pods []*corev1.Pod) error {
 	if readiness(node) == corev1.ConditionTrue {
 		return nil
 	}
 	return each(pods, func(pod *corev1.Pod) error {
-		ready := podstate.Condition(pod, corev1.PodReady)
-		unmarked := pod.DeletionTimestamp != nil && (ready == nil || ready.Reason != reasonNodeNotReady)
-		if !podstate.Ready(pod) && !unmarked || podstate.Terminal(pod) {
+		stale := readiness(node) == corev1.ConditionUnknown && podstate.Condition(pod, corev1.PodReady) != nil
+		due := podstate.Ready(pod) || stale || pod.DeletionTimestamp != nil
+		if !due || podstate.MarkedLost(pod) || podstate.Terminal(pod) {
 			return nil
 		}
 		_, err := sdk.UpdateStatus(ctx, c.client, NotReady(pod, time.Now().Truncate(time.Second)))
@@ -74,9 +76,7 @@ func (c *Controller) evict(ctx context.Context, node *corev1.Node, pods []*corev
 			continue
 		}
 		if left := at.Sub(now); left > 0 {
-			if next == 0 || left < next {
-				next = left
-			}
+			next = requeue.Sooner(next, left)
 			continue
 		}
 		due = append(due, pod)

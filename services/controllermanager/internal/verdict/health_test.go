@@ -54,6 +54,8 @@ func TestHealth(t *testing.T) {
 		corev1.PodCondition{Type: podsleep.Condition, Reason: podsleep.ReasonAwake, LastTransitionTime: at(16)})
 	readyAgain := woken.DeepCopy() // after its node was briefly unreachable
 	readyAgain.Status.Conditions[0].LastTransitionTime = at(18)
+	rebooted := restarted(2, 10, 400)
+	rebooted.LastTerminationState.Terminated.Reason = "Unknown"
 	for name, c := range map[string]struct {
 		fresh, stable pods
 		now           int
@@ -73,6 +75,7 @@ func TestHealth(t *testing.T) {
 		"lost nodes":                    {pods{lost, unreported, ready(5)}, pods{good}, 500, "Passing Passing", 0},
 		"all on lost nodes":             {pods{lost}, pods{good}, 500, "Unknown NoData", 0},
 		"lost stable pods are no alibi": {pods{unready(10)}, pods{lost, good}, 500, "Failing Passing", 0},
+		"after a reboot":                {pods{unready(10, rebooted)}, pods{good}, 410, "Unknown Passing", 110 * time.Second},
 		"one restart":                   {pods{ready(12, restarted(1, 10, 11))}, pods{good}, 20, "Passing Passing", 0},
 		"two restarts":                  {pods{ready(22, restarted(2, 10, 20))}, pods{good}, 30, "Passing Failing", 50 * time.Second},
 		"crash loop":                    {pods{unready(0, looping(2, 20))}, pods{ready(-900, restarted(7, -950, -940))}, 21, "Unknown Failing", 0},
