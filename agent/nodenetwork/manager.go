@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/agent/announce"
 	"github.com/musterhq/muster/agent/dns"
 	"github.com/musterhq/muster/agent/network/cni"
+	"github.com/musterhq/muster/agent/network/watch"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/proxy"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
@@ -64,6 +65,10 @@ type Manager struct {
 	cfg       Config
 	customDNS *informer.Informer[*corev1.ConfigMap]
 	programs  proxy.Programs
+	// kernel reports changes by other programs. It is set before started is closed, and may be nil.
+	kernel *watch.Watcher
+	// applied holds what the agent keeps in the kernel.
+	applied applied
 	// encryption is nil unless the overlay is WireGuard. It is set before started is closed.
 	encryption *encryption
 	// checkpointed is true if the informers were preloaded from a checkpoint.

@@ -44,6 +44,9 @@ func (m *Manager) loadCheckpoint() {
 // resume starts what must not wait for a server. It returns the function that sets up the rest of
 // the network, once the node has its pod CIDR.
 func (m *Manager) resume(ctx context.Context, group *errgroup.Group) (connect func() (pod.Network, error), err error) {
+	if m.cfg.Connect == nil {
+		m.watchKernel(ctx, group)
+	}
 	if m.cfg.Announce != nil {
 		group.Go(func() error { return m.announceAddresses(ctx, m.cfg.Announce) })
 	}
