@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -232,7 +234,17 @@ func (w *world) undo(object string) error {
 	return err
 }
 
-func (w *world) revert(object string) error {
+// revert plans again after a conflict, as `muster undo` does.
+func (w *world) revert(object string) (err error) {
+	for range 8 {
+		if err = w.revertOnce(object); status.Code(err) != codes.Aborted {
+			break
+		}
+	}
+	return err
+}
+
+func (w *world) revertOnce(object string) error {
 	resource := when(object == "config", "configmaps", w.features[0]+"s.apps")
 	request := &undov1.PlanRequest{Namespace: w.namespace, Object: &undov1.Selector{Resource: resource, Name: name}}
 	plan, err := undov1.NewUndoServiceClient(w.client.Conn()).Plan(w.ctx, request)

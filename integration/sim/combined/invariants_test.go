@@ -158,7 +158,7 @@ func (w *world) checkTraffic() {
 	if w.lasts("outage", serving == 0 && idle > 0, 15*time.Second) {
 		w.violate("outage", "the Service has no endpoint, although the stable version has %d healthy pods", idle)
 	}
-	older := now.count(func(p podView) bool { return p.serves && p.version == w.previous })
+	older := now.count(func(p podView) bool { return p.serves && p.version == w.previous && p.version != w.switched })
 	current := now.count(func(p podView) bool { return p.healthy() && p.version == w.switched })
 	if w.lasts("regression", older > 0 && current >= now.replicas && current > 0, 2*time.Second) {
 		w.violate("regression", "traffic has returned from %s to %s", w.switched, w.previous)
