@@ -30,6 +30,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/agent/volume/transfer"
 	"github.com/musterhq/muster/internal/membership/gossip"
+	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/timeseries"
@@ -76,6 +77,8 @@ type Agent struct {
 	// scraper reads the pods' own metrics, at the addresses that the network has assigned.
 	scraper   *podscrape.Scraper
 	addresses podscrape.Addresses
+	// host is the last result of Config.CheckHost.
+	host atomic.Pointer[nodefault.Fault]
 	// imagesChanged is signalled after an image was pulled or removed.
 	imagesChanged chan struct{}
 }
@@ -212,10 +215,12 @@ func (a *Agent) start(ctx context.Context, group *errgroup.Group) error {
 		}
 	})()
 	group.Go(func() error { return registrar.Run(ctx) })
+	a.inspectHost(ctx)
 	net, err := a.network.Setup(ctx)
 	if err != nil {
 		return err
 	}
+	group.Go(func() error { return a.reportFaults(ctx, registrar) })
 	return a.runPods(ctx, a.addresses.Observe(fencedNetwork{net, a.replicas}), registrar)
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -141,6 +142,8 @@ type Config struct {
 	Observe func(ctx context.Context) (pressure.Observations, error)
 	// MetricsHistoryBytes limits the metrics history on disk; 0 disables and deletes it.
 	MetricsHistoryBytes int64
+	// CheckHost returns what the kernel or the runtime lacks for ordinary pods. It may be nil.
+	CheckHost func(ctx context.Context) nodefault.Fault
 	// Registered is called once the Node exists. It may be nil.
 	Registered func()
 	// Metrics is served at /metrics, and the agent adds its own collectors; nil creates a registry.

@@ -44,6 +44,9 @@ func (a *Agent) checks(ctx context.Context) []*agentv1.HealthCheck {
 		{"network", a.checkNetwork}, {"proxy", a.checkProxy}, {"dns", a.checkDNS}, {"disk", a.checkDisk},
 		{"volumes", a.checkVolumes},
 	}
+	if fault := a.hostFault(); fault.Reason != "" {
+		checks = append(checks, check{"host", func(context.Context) (string, error) { return "", warning{errors.New(fault.Message)} }})
+	}
 	if a.uplink.Tunnelled() {
 		checks = append(checks, check{"tunnel", a.checkTunnel})
 	}
@@ -131,11 +134,15 @@ func (a *Agent) checkNetwork(context.Context) (string, error) {
 	if !a.network.Ready() {
 		return "", errors.New("not set up yet: the agent's log shows what it is waiting for")
 	}
+	// A restart or a rollback would not help, so this is a warning. If the node is not Ready, checkNode fails.
+	if problem := a.network.Health().Problem; problem.Reason != "" {
+		return "", warning{errors.New(problem.Message)}
+	}
 	return "set up; `muster doctor` tests the traffic to other nodes", a.network.CNIError()
 }
 
-func (a *Agent) checkProxy(ctx context.Context) (string, error) {
-	if _, err := a.checkNetwork(ctx); err != nil {
+func (a *Agent) checkProxy(context.Context) (string, error) {
+	if !a.network.Ready() || a.network.CNIError() != nil {
 		return "", errors.New("waiting for the network")
 	}
 	svc, ok := a.services.Get(metav1.NamespaceDefault, apiService)

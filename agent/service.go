@@ -71,5 +71,6 @@ func (a *Agent) notReadyReason(ctx context.Context) (reason, message string) {
 		// This is kubelet's message, which users and tools search for.
 		return "KubeletNotReady", "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady message:Network plugin returns error: " + err.Error()
 	}
-	return "", ""
+	fault := a.blockingFault()
+	return fault.Reason, fault.Message
 }

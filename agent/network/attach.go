@@ -40,6 +40,9 @@ func (n *Network) Attach(ctx context.Context, podUID, netnsPath string, sysctls 
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("attach pod %s: %w", podUID, err)
 	}
+	if err := deleteLink(podLinkName(testPodUID(addr))); err != nil { // A TestPod may have borrowed the address.
+		return netip.Addr{}, fmt.Errorf("attach pod %s: %w", podUID, err)
+	}
 	if err := n.connect(podUID, netnsPath, addr, bridge, mtu); err != nil {
 		return netip.Addr{}, fmt.Errorf("attach pod %s: %w", podUID, err)
 	}

@@ -92,8 +92,13 @@ func tunnelOf(podCIDR netip.Prefix) netip.Addr {
 	if first.Is4() {
 		return first
 	}
-	raw := first.AsSlice()
-	for bit := podCIDR.Bits(); bit < 8*len(raw); bit++ {
+	return lastOf(podCIDR)
+}
+
+// lastOf returns the highest address of a CIDR.
+func lastOf(cidr netip.Prefix) netip.Addr {
+	raw := cidr.Masked().Addr().AsSlice()
+	for bit := cidr.Bits(); bit < 8*len(raw); bit++ {
 		raw[bit/8] |= 0x80 >> (bit % 8)
 	}
 	last, _ := netip.AddrFromSlice(raw)

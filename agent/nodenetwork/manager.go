@@ -84,6 +84,11 @@ type Manager struct {
 	secondaryRules proxy.Applier // Service rules of the secondary IP family; nil unless dual-stack
 	plugins        *cni.Network  // nil with the built-in pod network
 
+	// idleAtStart and the first health are set before ready is closed. See monitor.
+	idleAtStart   bool
+	health        atomic.Pointer[Health]
+	healthChanged chan struct{}
+
 	// addresses are the node IPs that were detected last, in a dual-stack cluster.
 	addresses atomic.Pointer[[]netip.Addr]
 	// singleStackReason is why the node cannot be dual-stack, if it cannot.
@@ -100,6 +105,7 @@ func New(cfg Config) *Manager {
 	m := &Manager{
 		cfg: cfg, customDNS: watchCustomDNS(cfg.Client, cfg.Logger),
 		started: make(chan struct{}), registered: make(chan struct{}), ready: make(chan struct{}),
+		healthChanged: make(chan struct{}, 1),
 	}
 	dns.AddIndexes(cfg.Services, cfg.EndpointSlices)
 	if cfg.Connect == nil {
@@ -130,6 +136,12 @@ func (m *Manager) start(ctx context.Context, group *errgroup.Group) error {
 	m.warnIfSingleStack()
 	if m.network, err = connect(); err != nil {
 		return err
+	}
+	if err := m.prepareMonitor(ctx); err != nil {
+		return err
+	}
+	if m.isProbed() {
+		group.Go(func() error { return m.monitor(ctx) })
 	}
 	close(m.ready)
 	return nil

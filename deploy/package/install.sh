@@ -88,13 +88,15 @@ check_machine() {
 	[ "$(uname -s)" = Linux ] || fail "servers and nodes run on Linux; for the client commands on $(uname -s), unpack the release's archive"
 	[ "$(id -u)" = 0 ] || fail 'run this script as root, for example with sudo'
 	[ -d /run/systemd/system ] || fail "this machine does not run systemd; unpack the release's archive and run \`muster start\`"
-	case $(uname -m) in
-	x86_64) deb=amd64 ;;
-	aarch64) deb=arm64 ;;
-	*) fail "Muster supports amd64 and arm64, not $(uname -m)" ;;
+	# A 32-bit system may run a 64-bit kernel, as Raspberry Pi OS does.
+	if have apt-get; then architecture=$(dpkg --print-architecture); else architecture=$(uname -m); fi
+	case $architecture:$(uname -m) in
+	amd64:* | arm64:* | x86_64:* | aarch64:*) ;;
+	*:x86_64 | *:aarch64) fail "this system is $architecture, although its kernel is 64-bit; Muster needs a 64-bit operating system (amd64 or arm64)" ;;
+	*) fail "Muster supports amd64 and arm64, not $architecture" ;;
 	esac
 	if have apt-get; then
-		pattern="muster_[^/ ]*_$deb\\.deb"
+		pattern="muster_[^/ ]*_$architecture\\.deb"
 	elif have dnf; then
 		pattern="muster-[^/ ]*\\.$(uname -m)\\.rpm"
 	else
@@ -197,7 +199,7 @@ fetch() {
 download() {
 	fetch SHA256SUMS
 	line=$(tr -d '\r' <"$work/SHA256SUMS" | grep -Ex "[0-9a-f]{64}  $pattern" | head -n 1)
-	[ -n "$line" ] || fail "${from%/}/SHA256SUMS lists no package for this machine ($(uname -m))"
+	[ -n "$line" ] || fail "${from%/}/SHA256SUMS lists no package for this machine ($architecture)"
 	package=${line#*  }
 	say "getting $package from $from"
 	fetch "$package"
@@ -267,18 +269,44 @@ report() {
 	fail "$1. To check this machine, run: muster doctor"
 }
 
+# verify runs the doctor, and fails unless this machine can run pods. Other findings are only shown.
+verify() {
+	find_data
+	say 'checking this machine'
+	deadline=$(($(date +%s) + 20))
+	# The node is registered, but may still be setting up its network.
+	until health=$(muster health --data-dir "$data_dir" 2>&1) && health=''; do
+		[ "$(date +%s)" -lt "$deadline" ] && ! printf %s "$health" | grep -q '  last error  ' || break
+		sleep 0.2
+	done
+	findings=$(muster doctor --data-dir "$data_dir" 2>/dev/null) || {
+		sleep 2 # The other nodes may not have their routes to a new node yet.
+		findings=$(muster doctor --data-dir "$data_dir" 2>/dev/null) || true
+	}
+	printf '%s\n' "$findings" | awk -F '  +' 'NR > 1 && $1 != "" {show = $2 != "ok"} show' >&2
+	if printf '%s\n' "$findings" | grep -Eq '^(cgroups|containerd|service|pod traffic|pod network|dns)  +failed'; then
+		fail "Muster is installed and $service.service is running, but pods will not work here. Fix the failed checks above, then run: muster doctor"
+	fi
+	[ -n "$health" ] || return 0
+	printf '%s\n' "$health" | grep -v '  ok  ' >&2
+	fail "Muster is installed and $service.service is running, but it is not healthy. Fix the cause above, then run: muster health"
+}
+
+# write_kubeconfig leaves an existing kubeconfig as it is, because that may be for another cluster.
+write_kubeconfig() {
+	kubeconfig=~root/.kube/config written=''
+	find_data
+	[ "$service" != muster-agent ] && [ ! -e "$kubeconfig" ] || return 0
+	! muster kubeconfig --server-dir "$server_dir" --output "$kubeconfig" >/dev/null 2>&1 || written=yes
+}
+
 next_steps() {
 	if [ "$service" = muster-agent ]; then
 		say 'this machine is a node. To see it, run on a server: kubectl get nodes'
 		return
 	fi
-	kubeconfig=~root/.kube/config
 	say "Muster is running. As root, try:"
-	find_data
-	# An existing kubeconfig may be for another cluster, and stays as it is.
-	if [ -e "$kubeconfig" ] || ! muster kubeconfig --server-dir "$server_dir" --output "$kubeconfig" >/dev/null 2>&1; then
-		echo "  export KUBECONFIG=$server_dir/kubeconfig"
-	fi
+	[ -n "$written" ] || echo "  export KUBECONFIG=$server_dir/kubeconfig"
 	echo '  kubectl get nodes'
 	echo '  muster dashboard       # a link to the web dashboard'
 	echo '  muster token create    # a token to join more machines'
@@ -293,6 +321,7 @@ main() {
 	trap 'exit 130' INT TERM
 	read_proxy
 	download
+	versions=$(echo /usr/libexec/muster/*)
 	install_package
 	save_proxy
 	configure
@@ -303,9 +332,13 @@ main() {
 	if systemctl --quiet is-active "$service"; then
 		say "$service.service is already running. To follow an upgrade, run on a server: muster upgrade status"
 		[ -z "$settings" ] || say "to apply a changed configuration, run: systemctl restart $service"
+		# An upgrade restarts the service, and has its own health checks.
+		[ "$versions" != "$(echo /usr/libexec/muster/*)" ] || verify
 		return
 	fi
 	start_service
+	write_kubeconfig
+	verify
 	next_steps
 }
 

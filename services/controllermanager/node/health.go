@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/nodelink"
 )
 
@@ -122,6 +123,16 @@ func (h Health) Verdict(ready bool, now time.Time) (v Verdict, decided bool, wai
 		return Verdict{corev1.ConditionFalse, h.last.Reason, h.last.Message}, true, 0
 	}
 	return Verdict{corev1.ConditionUnknown, "NodeStatusUnknown", "The node's agent stopped responding."}, true, 0
+}
+
+// withAgentFailure names the error of an agent that keeps failing. A probe sees only that the agent is starting
+// or gone.
+func (v Verdict) withAgentFailure(n *corev1.Node) Verdict {
+	f := nodefault.Of(n, nodefault.AgentFailed)
+	if f.Reason != "" && (v.Status == corev1.ConditionFalse || v.Status == corev1.ConditionUnknown && len(n.Status.Addresses) == 0) {
+		return Verdict{corev1.ConditionFalse, f.Reason, "The node's agent has failed: " + f.Message}
+	}
+	return v
 }
 
 // Matches reports whether the node's Ready condition already equals the verdict.

@@ -178,6 +178,7 @@ func (m *Monitor) updateCondition(ctx context.Context, name string, health Healt
 	if (report.Outcome == NoResponse || report == outOfReach) && neverReached(node) {
 		verdict.Message = neverReachedMessage
 	}
+	verdict = verdict.withAgentFailure(node)
 	if verdict.Matches(node) {
 		return next
 	}

@@ -57,7 +57,9 @@ server. To use it with kubectl, run ` + "`muster kubeconfig --output ~/.kube/con
 			memory.apply()
 			return notify.During(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
 				config.Ready = ready
-				return vitals.During(ctx, config.Logger, func(ctx context.Context) error { return node.Run(ctx, config) })
+				return vitals.During(ctx, config.Logger, func(ctx context.Context) error {
+					return node.Supervise(ctx, config, func(ctx context.Context) error { return node.Run(ctx, config) })
+				})
 			})
 		},
 	}

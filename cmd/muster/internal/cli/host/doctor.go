@@ -35,8 +35,9 @@ other. The command changes nothing. Without root, some checks are skipped.
 
 On a cluster member, or with a kubeconfig, the command also connects to the TCP ports
 of the other members. If two machines cannot reach each other, run it on both. On a
-node, it sends packets through the pod network to the other ready nodes, unless a CNI
-plugin provides that network, and reports each path, a blocked port or the MTU to set.
+node, it briefly attaches two test pods, unless a CNI plugin provides the pod network.
+They send packets to each other, to cluster DNS, to a Service and to the other ready
+nodes. The command reports each path, a blocked port or the MTU to set.
 Before a cluster exists, it checks the CIDRs in --pod-cidr and --service-cidr.
 
 The command exits with status 1 if a check fails. Warnings do not affect the status.`,

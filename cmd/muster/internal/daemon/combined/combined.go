@@ -22,6 +22,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
+	"github.com/musterhq/muster/cmd/muster/internal/daemon/supervise"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -50,8 +51,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Run runs the server and the node until ctx ends or either fails; pods keep running. If the server is
-// removed from its cluster, the node keeps running. Both follow a change of the machine's address, unless an
+// Run runs the server and the node until ctx ends; pods keep running. A node that fails is restarted, and so is
+// a server if the node has other servers. If the server is removed from its cluster, the node keeps running. Both follow a change of the machine's address, unless an
 // address was configured.
 func Run(ctx context.Context, c Config) error {
 	c.Server.DataDir, c.Node.DataDir = filepath.Join(c.DataDir, "server"), filepath.Join(c.DataDir, "agent")
@@ -98,10 +99,12 @@ func (c *Config) run(ctx context.Context) error {
 	serving := make(chan struct{})
 	group.Go(func() error { return c.serve(ctx, sync.OnceFunc(func() { close(serving) })) })
 	group.Go(func() error {
-		if err := c.enroll(ctx, serving); err != nil {
-			return err
-		}
-		return node.Run(ctx, c.Node)
+		return node.Supervise(ctx, c.Node, func(ctx context.Context) error {
+			if err := c.enroll(ctx, serving); err != nil {
+				return err
+			}
+			return node.Run(ctx, c.Node)
+		})
 	})
 	if err := group.Wait(); err != nil && !errors.Is(err, context.Canceled) {
 		return err
@@ -166,13 +169,32 @@ func (c *Config) serve(ctx context.Context, ready func()) error {
 			c.Server.Ready()
 		}
 	}
-	err := server.Run(ctx, config)
+	err := supervise.Supervise(ctx, supervise.Component{
+		DataDir: config.DataDir, Restart: c.restartServer,
+		Run: func(ctx context.Context) error { return server.Run(ctx, config) },
+		Benign: func(err error) bool {
+			member, _ := join.IsMember(config.DataDir)
+			return !member || server.Removed(err)
+		},
+	})
 	if !server.Removed(err) {
 		return err
 	}
 	c.Logger.Warn("server was removed; this machine now runs only a node", "cause", err)
 	config.Ready()
 	return nil
+}
+
+// restartServer reports whether the process keeps running after its server has failed. The first failure ends
+// the process, which fails `systemctl start` and gives the server a clean start. If the server fails again, a node
+// that can use other servers must not go down with it.
+func (c *Config) restartServer(err error, repeated bool, backoff time.Duration) bool {
+	m, failed := join.LoadMembership(c.Server.DataDir)
+	if !repeated || failed != nil || len(m.APIAddresses) < 2 || !c.enrolled() {
+		return false
+	}
+	c.Logger.Error("the server failed; restarting it while the node keeps running", "error", err, "after", backoff)
+	return true
 }
 
 // afterBoth returns two functions, and calls f once both have been called.

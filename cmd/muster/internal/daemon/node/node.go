@@ -140,12 +140,11 @@ func Run(ctx context.Context, config Config) error {
 	if n.runtime, err = config.runtime(n.member.Load, n.pair); err != nil {
 		return err
 	}
-	if err := n.runtime.CheckSnapshotter(ctx); err != nil {
-		if config.Snapshotter != "" {
+	defer n.runtime.Close()
+	if config.Snapshotter != "" { // checkHost reports the default snapshotter, with which pods may have started.
+		if err := n.runtime.CheckSnapshotter(ctx); err != nil {
 			return err
 		}
-		// A server in the same process must keep running, and containerd may be fixed meanwhile.
-		config.Logger.Error("the default snapshotter is unavailable, so containers cannot start", "node", self.Name, "error", err)
 	}
 	for {
 		err := n.runAt(ctx, ip)
@@ -195,7 +194,7 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 		ProxyMode:  config.ProxyMode, Overlay: config.Overlay, CNIDir: config.CNIDir, CgroupParent: config.CgroupParent, UnsafeSysctls: config.UnsafeSysctls, Labels: config.Labels, Taints: config.Taints, Cloud: config.Cloud, Eviction: config.Eviction,
 		ClusterDomain: m.Networking.Domain, ClusterDNS: m.Networking.DNSAddress(), ServiceCIDR: m.Networking.ServiceCIDR, ClusterCIDR: m.Networking.PodCIDR,
 		Plan: m.Networking, PodsMax: m.Networking.PodsPerNode(), MaxPods: config.MaxPods, Reserved: config.Reserved, Registered: config.Ready, Logger: config.Logger,
-		PodsKeepRunning: func(ctx context.Context) bool { return !isShuttingDown(ctx) },
+		CheckHost: n.checkHost, PodsKeepRunning: func(ctx context.Context) bool { return !isShuttingDown(ctx) },
 	})
 	if err != nil {
 		return err

@@ -99,6 +99,7 @@ type access struct {
 	kubeconfig.Access
 	server, node bool
 	nodeName     string
+	agentDir     string              // the node's agent.Config.DataDir
 	plugins      bool                // CNI plugins provide the pod network
 	plan         clusternetwork.Plan // the cluster's network configuration
 }
@@ -127,9 +128,9 @@ func member(dataDir string) (access, error) {
 			return a, err
 		}
 		if m.Kind == datadir.Node {
-			a.nodeName = m.Name
+			a.nodeName, a.agentDir = m.Name, filepath.Join(m.Dir, "agent")
 		}
-		a.plugins = a.plugins || m.Kind == datadir.Node && nodenetwork.HasPlugins(filepath.Join(m.Dir, "agent"))
+		a.plugins = a.plugins || m.Kind == datadir.Node && nodenetwork.HasPlugins(a.agentDir)
 		*is, a.KeyPair, a.GRPC, a.plan = true, pair, m.APIAddresses, m.Networking
 	}
 	return a, nil

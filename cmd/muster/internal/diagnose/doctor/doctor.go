@@ -1,5 +1,5 @@
 // Package doctor runs the preflight and diagnostic checks of `muster doctor` on a machine, and suggests a
-// remedy for each failure. It changes nothing.
+// remedy for each failure. It leaves nothing changed.
 package doctor
 
 import (
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
@@ -50,6 +51,8 @@ type Machine struct {
 	Clock          Reading[bool]          // whether it is synchronized
 	Members        Reading[Members]
 	WireGuard      Reading[WireGuard]
+	Failures       Reading[[]string] // of the server and the node
+	Traffic        Reading[[]connectivity.Fault]
 	Peers          Reading[[]PeerProbe]
 	DNS            Reading[string] // the address that responded
 	Backups        Reading[*health.Backups]
@@ -86,6 +89,8 @@ func Examine(ctx context.Context, m Machine) []Finding {
 		{"certificates", on(m.Certificates, evaluateCertificates)},
 		{"members", on(m.Members, evaluateMembers)},
 		{"wireguard", on(m.WireGuard, evaluateWireGuard)},
+		{"service", on(m.Failures, evaluateFailures)},
+		{"pod traffic", on(m.Traffic, evaluateTraffic)},
 		{"pod network", on(m.Peers, evaluatePeers)},
 		{"dns", on(m.DNS, evaluateDNS)},
 		{"backups", on(m.Backups, evaluateBackups)},

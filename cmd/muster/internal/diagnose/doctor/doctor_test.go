@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/doctor"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/model/nodefault"
 )
 
 func reads[T any](value T) doctor.Reading[T] {
@@ -142,7 +144,7 @@ func TestExamine(t *testing.T) {
 			m.Members = reads(doctor.Members{Endpoints: []doctor.Endpoint{{Member: "s2", Address: "10.0.0.2:6444", Err: context.DeadlineExceeded}}})
 		}, "members", failed, "s2 cannot be reached at 10.0.0.2:6444: timed out.", "UDP 7946, 7947 and 8472"},
 		"a blocked overlay": {func(m *doctor.Machine) {
-			m.Peers = reads([]doctor.PeerProbe{{Node: "n2", Err: errors.New("allow UDP 8472")}, {Node: "n3", Err: network.ErrNoPing}})
+			m.Peers = reads([]doctor.PeerProbe{{Node: "n2", Err: errors.New("allow UDP 8472")}, {Node: "n3", Err: connectivity.ErrNoPing}})
 		}, "pod network", failed, "To n2: allow UDP 8472.", "firewalls"},
 		"a blocked direct path": {func(m *doctor.Machine) {
 			m.Peers = reads([]doctor.PeerProbe{{Node: "n2", Path: "WireGuard through the relay 10.0.0.1:6447", Warning: "UDP 6448 is blocked"}})
@@ -153,7 +155,13 @@ func TestExamine(t *testing.T) {
 		"all relays are blocked": {func(m *doctor.Machine) {
 			m.WireGuard = reads(doctor.WireGuard{Implementation: "wireguard-go", Tunnelled: true, Relays: []doctor.Endpoint{{Address: "10.0.0.1:6447", Err: context.DeadlineExceeded}}})
 		}, "wireguard", failed, "10.0.0.1:6447 does not respond", "UDP 6447"},
-		"no ping":             {func(m *doctor.Machine) { m.Peers = reads([]doctor.PeerProbe{{Node: "n2", Err: network.ErrNoPing}}) }, "pod network", warning, "not tested", ""},
+		"no ping": {func(m *doctor.Machine) {
+			m.Peers = reads([]doctor.PeerProbe{{Node: "n2", Err: connectivity.ErrNoPing}})
+		}, "pod network", warning, "not tested", ""},
+		"blocked pods": {func(m *doctor.Machine) {
+			m.Traffic = reads([]connectivity.Fault{{Fault: nodefault.Fault{Reason: nodefault.DNSBlocked, Message: "no DNS"}}})
+		}, "pod traffic", failed, "No DNS.", ""},
+		"a failing node":      {func(m *doctor.Machine) { m.Failures = reads([]string{"no /dev/net/tun"}) }, "service", failed, "/dev/net/tun", "retries"},
 		"no list":             {func(m *doctor.Machine) { m.Members = reads(doctor.Members{Unlisted: errors.New("x")}) }, "members", failed, "No server returned", "muster members"},
 		"no DNS":              {func(m *doctor.Machine) { m.DNS = fails[string](&doctor.Fault{Detail: "silent", Remedy: "start"}) }, "dns", failed, "silent", "start"},
 		"not root":            {func(m *doctor.Machine) { m.Drops = fails[[]network.Drop](fs.ErrPermission) }, "forwarding", warning, "requires root", "sudo"},

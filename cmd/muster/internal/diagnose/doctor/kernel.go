@@ -12,8 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/cgroups/v3"
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/agent/node"
 )
 
 // Kernel describes the running kernel.
@@ -136,10 +137,7 @@ func readOptions(file string) map[string]string {
 }
 
 // Cgroups describes the machine's cgroup version and controllers.
-type Cgroups struct {
-	Version     int // 0 for none
-	Controllers []string
-}
+type Cgroups = node.Cgroups
 
 func evaluateCgroups(c Cgroups) Finding {
 	if c.Version == 0 {
@@ -157,25 +155,9 @@ func evaluateCgroups(c Cgroups) Finding {
 	f := Finding{Status: Failed, Detail: fmt.Sprintf("Version %d lacks %s: resource limits cannot be enforced.", c.Version, strings.Join(missing, ", ")),
 		Remedy: "Use a kernel that has the missing controllers."}
 	if slices.Contains(missing, "memory") {
-		f.Remedy = lines("Add cgroup_enable=memory to the kernel command line and reboot", "(on a Raspberry Pi: /boot/firmware/cmdline.txt).")
+		f.Remedy = "Add " + node.EnableMemoryCgroup + "."
 	}
 	return f
 }
 
-const cgroupRoot = "/sys/fs/cgroup"
-
-func readCgroups(context.Context) (Cgroups, error) {
-	switch cgroups.Mode() {
-	case cgroups.Unavailable:
-		return Cgroups{}, nil
-	case cgroups.Unified:
-		content, err := os.ReadFile(filepath.Join(cgroupRoot, "cgroup.controllers"))
-		return Cgroups{Version: 2, Controllers: strings.Fields(string(content))}, err
-	}
-	c := Cgroups{Version: 1}
-	controllers, err := os.ReadDir(cgroupRoot)
-	for _, controller := range controllers {
-		c.Controllers = append(c.Controllers, controller.Name())
-	}
-	return c, err
-}
+func readCgroups(context.Context) (Cgroups, error) { return node.ReadCgroups() }

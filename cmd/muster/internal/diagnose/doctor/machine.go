@@ -51,11 +51,11 @@ func This(c Config) Machine {
 		m.Volumes = readVolumes(c.DataDir)
 	}
 	if here.node && !here.plugins {
-		m.WireGuard, m.Peers = here.readWireGuard, here.probePeers
+		m.WireGuard, m.Traffic, m.Peers = here.readWireGuard, here.readTraffic, here.probePeers
 	}
 	joined := here.KeyPair != nil
 	if joined {
-		m.Certificates = readCertificates(c.DataDir)
+		m.Certificates, m.Failures = readCertificates(c.DataDir), readFailures(c.DataDir)
 	}
 	if c.Kubeconfig != "" || c.Context != "" || err == nil && here.KeyPair == nil && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "" {
 		here.Access, err = kubeconfig.LoadContext(c.Kubeconfig, c.Context)

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/sdk"
@@ -51,23 +49,16 @@ func (a access) probePeers(ctx context.Context) ([]PeerProbe, error) {
 	if err != nil {
 		return nil, err
 	}
-	peers := nodenetwork.ReadyPeers(nodes, a.nodeName, len(nodes))
-	out := make([]PeerProbe, len(peers))
-	var group errgroup.Group
-	group.SetLimit(maxConcurrentDials)
-	for i, p := range peers {
-		group.Go(func() error {
-			err := network.Probe(ctx, p)
-			if errors.Is(err, network.ErrNoResponse) && network.RoutedOverlay(p) == network.OverlayWireGuard {
-				err = network.Probe(ctx, p) // WireGuard repeats a lost handshake after 5 seconds.
-			}
-			if out[i] = (PeerProbe{Node: p.Node, Err: err}); errors.Is(err, os.ErrPermission) {
-				return err
-			}
-			return nil
-		})
+	peers := nodenetwork.ProbePeers(nodes, a.nodeName, a.plan, len(nodes))
+	if len(peers) == 0 {
+		return nil, nil
 	}
-	if err := group.Wait(); err != nil || !hasWireGuard() {
+	result, err := a.probe(ctx, peers)
+	var out []PeerProbe
+	for _, p := range result.Peers {
+		out = append(out, PeerProbe{Node: p.Node, Err: p.Err})
+	}
+	if err != nil || !hasWireGuard() {
 		return out, err
 	}
 	return out, describePaths(ctx, out, peers, links, links[a.nodeName])
@@ -91,7 +82,7 @@ func evaluatePeers(probes []PeerProbe) Finding {
 		if p.Err != nil {
 			problems = append(problems, fmt.Sprintf("%s: %v.", to, p.Err))
 		}
-		if p.Err != nil && !errors.Is(p.Err, network.ErrNoPing) {
+		if p.Err != nil && !errors.Is(p.Err, connectivity.ErrNoPing) {
 			f.Status, f.Remedy = Failed, "Pods on this node cannot reach pods on these nodes. Check both machines and the firewalls between them."
 		}
 		if p.Warning != "" {

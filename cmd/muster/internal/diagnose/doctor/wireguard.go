@@ -18,6 +18,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/model/nodelink"
@@ -185,7 +186,7 @@ func describePaths(ctx context.Context, probes []PeerProbe, peers []network.Peer
 		default:
 			p.Path = "WireGuard directly to " + endpoint.String()
 		}
-		if address := directAddress(self, link); address.IsValid() && (relayed || errors.Is(p.Err, network.ErrNoResponse)) {
+		if address := directAddress(self, link); address.IsValid() && (relayed || errors.Is(p.Err, connectivity.ErrNoResponse)) {
 			group.Go(func() error {
 				if err := probeNode(ctx, address, link.Key); err != nil {
 					p.Warning = fmt.Sprintf("UDP %d at %s does not respond; allow that port for a direct path", nodelink.WireGuardPort, address)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/musterhq/muster/cmd/muster/internal/daemon/supervise"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 )
 
@@ -20,6 +21,9 @@ const (
 	Warning Status = "warning"
 	Failed  Status = "failed"
 )
+
+// LastError is the name of the check that has the error with which an unhealthy member last stopped.
+const LastError = "last error"
 
 // Check is the result of one health check.
 type Check struct {
@@ -60,10 +64,18 @@ func Ask(ctx context.Context, dataDir, host string) ([]Report, error) {
 	for i, m := range members {
 		group.Go(func() {
 			out[i] = member{m}.runChecks(ctx, host)
+			if cause := supervise.LastError(m.Dir); cause != "" && len(out[i].Failed()) > 0 {
+				out[i].Checks = slices.Insert(out[i].Checks, 0, Check{LastError, Failed, cause})
+			}
 			out[i].Checks = append(out[i].Checks, member{m}.certificates())
 		})
 	}
 	group.Wait()
+	// The node of `muster start` may have failed before it became a member.
+	hasNode := slices.ContainsFunc(members, func(m datadir.Member) bool { return m.Kind == datadir.Node })
+	if cause := supervise.LastError(datadir.Node.Below(dataDir)); cause != "" && !hasNode {
+		out = append(out, Report{Part: "node", Name: members[0].Name, Checks: []Check{{LastError, Failed, cause}}})
+	}
 	return out, nil
 }
 

@@ -29,6 +29,7 @@ func (q *explainer) checkListening(ctx context.Context, s *corev1.Service, ready
 	seen := q.inspect(ctx, s, first.node)
 	if fault := service.NetworkFault(first.node, seen); fault != "" && (first.pod == nil || !first.pod.Spec.HostNetwork) {
 		q.problemf("proxies on other nodes cannot reach the backends: %s", fault)
+		return
 	}
 	switch refusal, tried := refusalAt(seen.GetRoutes(), ready); {
 	case refusal != "":

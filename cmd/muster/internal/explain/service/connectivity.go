@@ -1,18 +1,25 @@
 package service
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/nodefault"
+	"github.com/musterhq/muster/internal/model/podstate"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
-// NetworkFault describes the first peer that a node could not reach through the pod network; "" if
-// there is none.
+// NetworkFault describes a fault of a node's own pod network, or the first peer that the node could not
+// reach; "" if there is none.
 func NetworkFault(node string, seen *agentv1.InspectServiceResponse) string {
 	for _, p := range seen.GetPeers() {
+		if p.GetError() != "" && p.GetNode() == node {
+			return blocked(node, p.GetError())
+		}
 		if p.GetError() != "" {
 			return fmt.Sprintf("the pod network between nodes %s and %s is broken (%s); `muster doctor` on %[1]s tests every node", node, p.GetNode(), p.GetError())
 		}
@@ -25,7 +32,38 @@ func (f *Facts) networkBroken(*Explanation) string {
 	if !f.usesPodNetwork() {
 		return ""
 	}
-	return NetworkFault(f.Node, f.Seen)
+	return cmp.Or(NetworkFault(f.Node, f.Seen), NetworkFault(f.Backend, f.BackendSeen))
+}
+
+func blocked(node, why string) string {
+	return fmt.Sprintf("the pod network of node %s is broken: %s", node, why)
+}
+
+// nodeBlocksPods reports a pod whose node says that its pod network is broken. That may also be why the pod is
+// not ready.
+func (f *Facts) nodeBlocksPods(*Explanation) string {
+	for _, pod := range f.Pods {
+		fault := nodefault.Of(f.node(pod.Spec.NodeName), nodefault.PodNetworkProblem)
+		if fault.IsLocal() && !pod.Spec.HostNetwork && !podstate.Terminal(pod) {
+			return blocked(pod.Spec.NodeName, fault.Message)
+		}
+	}
+	return ""
+}
+
+// failingBackend returns another node with a pod that did not accept a connection. Only that node can tell whether
+// its own firewall is the cause.
+func (f *Facts) failingBackend() string {
+	for _, address := range f.refusing() {
+		host, _, _ := net.SplitHostPort(address)
+		for _, pod := range f.Pods {
+			has := pod.Status.PodIP == host || slices.Contains(pod.Status.PodIPs, corev1.PodIP{IP: host})
+			if has && pod.Spec.NodeName != f.Node {
+				return pod.Spec.NodeName
+			}
+		}
+	}
+	return ""
 }
 
 func (f *Facts) usesPodNetwork() bool {

@@ -108,7 +108,10 @@ func Gather(ctx context.Context, client *sdk.Client, s *corev1.Service, node str
 		return f, err
 	}
 	f.gatherHints(ctx, client)
-	f.inspect(ctx, client)
+	f.Seen, f.Unseen = f.inspect(ctx, client, f.Node)
+	if f.Backend = f.failingBackend(); f.Backend != "" {
+		f.BackendSeen, _ = f.inspect(ctx, client, f.Backend) // Without it, the verdict follows from Seen.
+	}
 	return f, nil
 }
 
@@ -141,22 +144,21 @@ func (f *Facts) choose() error {
 		}
 	}
 	if f.Node == "" {
-		return errors.New("no node is ready: check `kubectl get nodes`")
+		return errors.New("no node is ready: `muster status` shows why")
 	}
 	return nil
 }
 
 // inspect queries the node through a server, because the user may be unable to reach the node directly.
-func (f *Facts) inspect(ctx context.Context, client *sdk.Client) {
+func (f *Facts) inspect(ctx context.Context, client *sdk.Client, node string) (seen *agentv1.InspectServiceResponse, unseen string) {
 	response, err := clusterv1.NewClusterServiceClient(client.Conn()).InspectService(ctx, &clusterv1.InspectServiceRequest{
-		Node: f.Node, Service: &agentv1.InspectServiceRequest{Namespace: f.Service.Namespace, Name: f.Service.Name},
+		Node: node, Service: &agentv1.InspectServiceRequest{Namespace: f.Service.Namespace, Name: f.Service.Name},
 	})
 	switch status.Code(err) {
 	case codes.OK:
-		f.Seen = response.GetService()
+		return response.GetService(), ""
 	case codes.Unimplemented:
-		f.Unseen = "the node, or the server that relays the request, runs a version without this feature"
-	default:
-		f.Unseen = status.Convert(err).Message()
+		return nil, "the node, or the server that relays the request, runs a version without this feature"
 	}
+	return nil, status.Convert(err).Message()
 }

@@ -24,6 +24,9 @@ type Facts struct {
 	// Seen is that node's report. If the node could not be queried, Seen is nil and Unseen says why.
 	Seen   *agentv1.InspectServiceResponse
 	Unseen string
+	// Backend is the node of an endpoint that Node could not connect to, if any, and BackendSeen is its report.
+	Backend     string
+	BackendSeen *agentv1.InspectServiceResponse
 }
 
 // Explanation describes where a Service's traffic goes.

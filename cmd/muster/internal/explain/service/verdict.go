@@ -20,7 +20,8 @@ func (f *Facts) evaluate(e *Explanation) (works bool, verdict string) {
 		return f.evaluateExternalName(e)
 	}
 	for _, find := range []func(*Explanation) string{
-		f.noEndpoints, f.noReadyEndpoints, f.noLocalEndpoints, f.notApplied, f.networkBroken, f.connectionsFail, f.addressFails, f.dnsFails, f.loadBalancerUnreachable,
+		f.noEndpoints, f.nodeBlocksPods, f.noReadyEndpoints, f.noLocalEndpoints, f.notApplied, f.networkBroken,
+		f.connectionsFail, f.addressFails, f.dnsFails, f.loadBalancerUnreachable,
 	} {
 		if fault := find(e); fault != "" {
 			return false, fault

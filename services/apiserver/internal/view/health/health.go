@@ -74,7 +74,7 @@ func ofNode(node *corev1.Node) (viewv1.Health, string) {
 	case ready.status != "True":
 		return failing, "NotReady"
 	}
-	for _, bad := range []string{"NetworkUnavailable", "DiskPressure", "MemoryPressure", "PIDPressure"} {
+	for _, bad := range []string{"NetworkUnavailable", "DiskPressure", "MemoryPressure", "PIDPressure", "PodNetworkProblem", "HostProblem", "AgentFailed"} {
 		if all[bad].status == "True" {
 			return degraded, bad
 		}

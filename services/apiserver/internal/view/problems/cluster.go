@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 
+	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/security/access"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -16,13 +17,20 @@ import (
 
 const (
 	nodeNotReady = "NodeNotReady"
+	nodePressure = "NodePressure"
 	// restartGrace covers the restart of an agent or a server.
 	restartGrace = 10 * time.Second
 )
 
 func (s *scan) nodes() {
 	for node := range each[corev1.Node](s, nodes, "", healthy) {
-		if p := s.nodeProblem(node); p != nil {
+		p := s.nodeProblem(node)
+		if fault := s.nodeFault(node); fault != nil && p == nil {
+			p = fault
+		} else if fault != nil && p.cause != nodeNotReady {
+			s.report(fault)
+		}
+		if p != nil {
 			s.troubled[node.Name], s.lost = s.report(p), append(s.lost, node)
 		}
 	}
@@ -82,9 +90,12 @@ func (s *scan) nodeProblem(node *corev1.Node) (found *problem) {
 				p.title, p.explanation = "Node "+node.Name+" is unreachable", "The node's agent has stopped responding, so its pods receive no traffic."
 				p.next = "Check the machine and its network, and run `muster doctor` on it. If the machine is gone permanently, delete the Node."
 			}
+			if f := nodefault.Of(node, nodefault.AgentFailed); f.Reason != "" && c.Status == corev1.ConditionFalse {
+				p.explanation, p.next = agentFailed(f), agentFailedNext
+			}
 			return p
 		case c.Status == corev1.ConditionTrue && scarce[c.Type] != "" && found == nil:
-			p.cause, p.title = "NodePressure", fmt.Sprintf("Node %s is low on %s", node.Name, scarce[c.Type])
+			p.cause, p.title = nodePressure, fmt.Sprintf("Node %s is low on %s", node.Name, scarce[c.Type])
 			p.explanation = fmt.Sprintf("The node reports %s. It may evict pods and reject new pods.", c.Type)
 			p.next, found = fmt.Sprintf("Free %s on the node, or move pods to other nodes.", scarce[c.Type]), p
 		}

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/workload"
 )
 
@@ -176,7 +177,8 @@ func (s *scan) externalCause(pod *corev1.Pod) *problem {
 	node := s.troubled[pod.Spec.NodeName]
 	switch {
 	case node != nil && node.cause == nodeNotReady && pod.Status.Phase != corev1.PodFailed,
-		node != nil && pod.Status.Reason == "Evicted":
+		node != nil && (node.cause == nodeNotReady || node.cause == nodePressure) && pod.Status.Reason == "Evicted",
+		node != nil && node.cause == podNetworkBroken && pod.Status.Phase == corev1.PodRunning && !pod.Spec.HostNetwork && !podstate.Ready(pod):
 		return node
 	case pod.Status.Phase != corev1.PodPending || pod.DeletionTimestamp != nil:
 		return nil

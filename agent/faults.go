@@ -1,0 +1,95 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/agent/nodenetwork"
+	"github.com/musterhq/muster/internal/model/nodefault"
+)
+
+// faultRetry is the delay before a failed update of the Node, or a failed check of the host, is repeated.
+const faultRetry = 10 * time.Second
+
+// inspectHost runs Config.CheckHost, and remembers the result.
+func (a *Agent) inspectHost(ctx context.Context) {
+	if a.cfg.CheckHost == nil {
+		return
+	}
+	found := a.cfg.CheckHost(ctx)
+	if found != a.hostFault() && found.Reason != "" {
+		a.cfg.Logger.Error("the host cannot run ordinary pods", "reason", found.Reason, "error", found.Message)
+	}
+	a.host.Store(&found)
+}
+
+func (a *Agent) hostFault() nodefault.Fault {
+	if found := a.host.Load(); found != nil {
+		return *found
+	}
+	return nodefault.Fault{}
+}
+
+// blockingFault returns the fault that keeps the node from being Ready. A node that already ran pods stays Ready
+// in spite of its host's fault, because those pods would be evicted. The network must be ready.
+func (a *Agent) blockingFault() nodefault.Fault {
+	if f := a.hostFault(); f.Reason != "" && a.network.IdleAtStart() {
+		return f
+	}
+	return a.network.Health().NotReady
+}
+
+// reportFaults keeps the Node's conditions in line with the faults until ctx ends. The network must be ready.
+func (a *Agent) reportFaults(ctx context.Context, registrar *node.Registrar) error {
+	changed := make(chan struct{}, 1)
+	defer a.nodes.OnChange(func(_, new *corev1.Node) {
+		if new != nil && new.Name == a.cfg.NodeName {
+			select {
+			case changed <- struct{}{}:
+			default:
+			}
+		}
+	})()
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-a.network.HealthChanged():
+		case <-retry:
+			retry = nil
+			a.inspectHost(ctx)
+		}
+		var err error
+		if self, ok := a.nodes.Get("", a.cfg.NodeName); ok {
+			err = registrar.SetFaults(ctx, self, wantedFaults(self, a.hostFault(), a.network.Health()))
+		}
+		if err != nil && ctx.Err() == nil {
+			a.cfg.Logger.Warn("node status update failed", "error", err)
+		}
+		if retry == nil && (err != nil || a.hostFault().Reason != "") {
+			retry = time.After(faultRetry)
+		}
+	}
+}
+
+// wantedFaults returns the conditions of a running agent's Node.
+func wantedFaults(self *corev1.Node, host nodefault.Fault, network nodenetwork.Health) node.Faults {
+	want := node.Faults{nodefault.AgentFailed: {}, nodefault.HostProblem: host}
+	if !network.Known {
+		return want
+	}
+	want[nodefault.PodNetworkProblem] = network.Problem
+	// CNI plugins and cloud controllers write NetworkUnavailable too.
+	switch present := nodefault.Of(self, corev1.NodeNetworkUnavailable); {
+	case network.Unschedulable && (present.Reason == "" || present.IsLocal()):
+		want[corev1.NodeNetworkUnavailable] = network.Problem
+	case present.IsLocal():
+		want[corev1.NodeNetworkUnavailable] = nodefault.Fault{}
+	}
+	return want
+}

@@ -1,0 +1,23 @@
+package agent
+
+import (
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/agent/nodenetwork"
+	"github.com/musterhq/muster/internal/model/nodefault"
+)
+
+func TestNetworkUnavailableOfOthersIsKept(t *testing.T) {
+	for reason, removed := range map[string]bool{"NoRouteCreated": false, nodefault.ForwardingBlocked: true} {
+		self := new(corev1.Node)
+		self.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionTrue, Reason: reason}}
+		for _, known := range []bool{false, true} {
+			_, written := wantedFaults(self, nodefault.Fault{}, nodenetwork.Health{Known: known})[corev1.NodeNetworkUnavailable]
+			if written != (removed && known) {
+				t.Errorf("%s, known %t: written is %t", reason, known, written)
+			}
+		}
+	}
+}

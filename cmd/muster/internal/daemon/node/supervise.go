@@ -1,0 +1,100 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/musterhq/muster/agent/network"
+	agentnode "github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/cmd/muster/internal/daemon/lock"
+	"github.com/musterhq/muster/cmd/muster/internal/daemon/supervise"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/nodefault"
+	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/sdk"
+)
+
+// reportTimeout bounds the attempt to record a failure on the Node.
+const reportTimeout = 3 * time.Second
+
+// Supervise calls run, which runs the node, and records its failure in the data directory and on the Node. A node
+// alone then returns the error, and its supervisor restarts the process. Alongside a server, the node restarts
+// with backoff, because the cluster's quorum may depend on the process.
+func Supervise(ctx context.Context, config Config, run func(context.Context) error) error {
+	ip, _, _ := config.complete() // run reports the error.
+	return supervise.Supervise(ctx, supervise.Component{
+		DataDir: config.DataDir,
+		Run: func(ctx context.Context) error {
+			err := run(ctx)
+			// A node that keeps failing does not watch its address, which the server must follow.
+			if err != nil && config.BesideServer && !Moved(err) && ip.IsValid() && CheckAddress(ip) != nil {
+				if to, _, failed := config.complete(); failed == nil && to != ip {
+					return movedError{to}
+				}
+			}
+			if err != nil && config.BesideServer {
+				_ = os.MkdirAll(config.DataDir, 0o700) // for the error of a node that has not joined
+			}
+			return err
+		},
+		Benign: func(err error) bool {
+			// Another process that holds the lock runs this node, and a directory without a key may be a mistake.
+			_, noKey := join.LoadPair(config.DataDir, provision.NodePair)
+			return Moved(err) || errors.As(err, new(*lock.HeldError)) || noKey != nil && !config.BesideServer
+		},
+		Restart: func(err error, _ bool, backoff time.Duration) bool {
+			if config.BesideServer {
+				config.Logger.Error("the node failed; restarting it while the server keeps running", "error", err, "after", backoff)
+			}
+			if failed := config.reportFailure(ctx, ip, err); failed != nil {
+				config.Logger.Debug("the Node does not show the failure", "cause", failed)
+			}
+			if config.BesideServer && config.Ready != nil {
+				config.Ready() // Otherwise `systemctl start` would hang, although the server runs.
+			}
+			return config.BesideServer
+		},
+	})
+}
+
+// reportFailure sets the Node's condition AgentFailed, which the next agent that starts removes.
+func (c *Config) reportFailure(ctx context.Context, ip netip.Addr, cause error) error {
+	m, err := join.LoadMembership(c.DataDir)
+	if err != nil {
+		return err
+	}
+	pair, err := join.LoadPair(c.DataDir, provision.NodePair)
+	if err != nil {
+		return err
+	}
+	if c.BesideServer && ip.IsValid() {
+		m.APIAddresses = withOwn(m.APIAddresses, ip)
+	}
+	client, err := sdk.Dial(sdk.Config{Servers: m.APIAddresses, TLS: pair.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-agent", ProbeInterval: -1})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	// Other nodes would take a Node without its WireGuard key for an unencrypted one.
+	create := c.Overlay != network.OverlayWireGuard
+	return agentnode.ReportFailure(ctx, agentnode.Config{Client: client, Name: m.Name, Labels: c.Labels, Taints: c.Taints, Cloud: c.Cloud}, create, cause)
+}
+
+// checkHost implements agent.Config.CheckHost.
+func (n *node) checkHost(ctx context.Context) nodefault.Fault {
+	if c, err := agentnode.ReadCgroups(); err == nil && !slices.Contains(c.Controllers, "memory") {
+		return nodefault.Fault{Reason: "MemoryCgroupMissing",
+			Message: "the kernel has no memory cgroup, so memory limits cannot be enforced: add " + agentnode.EnableMemoryCgroup}
+	}
+	if err := n.runtime.CheckSnapshotter(ctx); err != nil {
+		return nodefault.Fault{Reason: "SnapshotterUnavailable", Message: err.Error()}
+	}
+	return nodefault.Fault{}
+}

@@ -1,0 +1,34 @@
+package service_test
+
+import (
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/explain/service"
+	"github.com/musterhq/muster/internal/model/nodefault"
+	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
+)
+
+func TestBrokenNodeIsNotTheApplicationsFault(t *testing.T) {
+	for name, change := range map[string]func(*service.Facts){
+		"the Node says so": func(f *service.Facts) {
+			f.Nodes[1].Status.Conditions = append(f.Nodes[1].Status.Conditions, corev1.NodeCondition{
+				Type: nodefault.PodNetworkProblem, Status: corev1.ConditionTrue, Reason: nodefault.ForwardingBlocked, Message: "a firewall",
+			})
+		},
+		"the backend's node finds it": func(f *service.Facts) {
+			f.Backend, f.BackendSeen = "n2", &agentv1.InspectServiceResponse{Peers: []*agentv1.PeerProbe{{Node: "n2", Error: "a firewall"}}}
+		},
+	} {
+		f := shop()
+		for _, e := range f.Seen.GetRoutes()[0].GetEndpoints() {
+			e.Error = "connection refused"
+		}
+		change(&f)
+		if e := service.Explain(f); e.Works || !strings.Contains(e.Verdict, "the pod network of node n2 is broken: a firewall") {
+			t.Errorf("%s: works: %t, %s", name, e.Works, e.Verdict)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package problems
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/nodefault"
+)
+
+const (
+	podNetworkBroken = "PodNetworkBroken"
+	agentFailedNext  = "Fix the cause on the node, where `muster doctor` may say more. The agent retries automatically."
+)
+
+func agentFailed(f nodefault.Fault) string {
+	return "The node's agent has failed: " + sentence(f.Message)
+}
+
+// nodeFault returns the most serious fault that a node's agent has reported. The agent has confirmed the fault, so
+// there is no grace period.
+func (s *scan) nodeFault(node *corev1.Node) *problem {
+	for _, kind := range []corev1.NodeConditionType{nodefault.AgentFailed, nodefault.PodNetworkProblem, nodefault.HostProblem} {
+		f := nodefault.Of(node, kind)
+		if f.Reason == "" {
+			continue
+		}
+		c := node.Status.Conditions[slices.IndexFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == kind })]
+		p := &problem{cause: string(kind), subject: nodes.of(node), since: c.LastTransitionTime.Time, explanation: sentence(f.Message),
+			next: "Run `muster doctor` on the node.", command: nodes.of(node).describe()}
+		switch {
+		case kind == nodefault.AgentFailed:
+			p.health, p.title, p.explanation, p.next = failing, "The agent of node "+node.Name+" has failed", agentFailed(f), agentFailedNext
+		case kind == nodefault.HostProblem:
+			p.title = "Node " + node.Name + " cannot run all pods"
+		case f.IsLocal():
+			p.cause, p.health, p.title = podNetworkBroken, failing, "The pod network of node "+node.Name+" is broken"
+		default:
+			p.title = "Node " + node.Name + " loses some pod traffic"
+		}
+		return p
+	}
+	return nil
+}
