@@ -214,9 +214,10 @@ func (a *Agent) start(ctx context.Context, group *errgroup.Group) error {
 			registrar.Lost(a.network.UnclaimedPodCIDR(old.Spec.PodCIDR))
 		}
 	})()
+	upgraded := registrar.Upgraded()
 	group.Go(func() error { return registrar.Run(ctx) })
 	a.inspectHost(ctx)
-	net, err := a.network.Setup(ctx)
+	net, err := a.network.Setup(ctx, upgraded)
 	if err != nil {
 		return err
 	}

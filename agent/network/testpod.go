@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
@@ -60,11 +61,26 @@ func AttachTestPod(stateDir string, isIPv6 bool) (*TestPod, error) {
 		p.Close()
 		return nil, fmt.Errorf("attach a test pod: %w", err)
 	}
+	awaitUp(p.veth.Attrs().Index)
+	awaitUp(n.bridge)
 	p.Addresses = []netip.Addr{addr}
 	if second := n.SecondAddress(addr); second.IsValid() {
 		p.Addresses = append(p.Addresses, second)
 	}
 	return p, nil
+}
+
+// awaitUp waits until the kernel has noticed that an interface has a carrier. That can take a second, in which
+// packets are lost. If the interface stays down, the tests fail.
+func awaitUp(index int) {
+	const limit, interval = 1500 * time.Millisecond, 10 * time.Millisecond
+	for range limit / interval {
+		link, err := netlink.LinkByIndex(index)
+		if err != nil || link.Attrs().OperState == netlink.OperUp || link.Attrs().OperState == netlink.OperUnknown {
+			return
+		}
+		time.Sleep(interval)
+	}
 }
 
 // existingNetwork reads from the bridge what connect needs.

@@ -76,6 +76,7 @@ type Registrar struct {
 	since         map[corev1.NodeConditionType]metav1.Condition
 	uid           types.UID // of the Node
 	lost          chan struct{}
+	upgraded      bool
 	lastAddresses []corev1.NodeAddress // written last
 
 	// reserved is nil if nothing is reserved. Both are final after the first registration.
@@ -135,6 +136,9 @@ func (r *Registrar) Register(ctx context.Context) error {
 	}
 }
 
+// Upgraded reports whether Register found the Node Ready under another version. Call it before Run.
+func (r *Registrar) Upgraded() bool { return r.upgraded }
+
 // attempt has a timeout, so that unresponsive servers cause a log line.
 func (r *Registrar) attempt(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
@@ -171,6 +175,9 @@ func (r *Registrar) register(ctx context.Context) error {
 		return err
 	}
 	r.uid, r.images = stored.UID, stored.Status.Images
+	if IsReady(stored) && stored.Status.NodeInfo.KubeletVersion != version.Kubernetes(version.Version) {
+		r.upgraded = true
+	}
 	r.reserve(&stored.Status)
 	runtimeVersion, runtimeErr := r.runtimeVersion(ctx)
 	status, err := r.status(runtimeVersion)
@@ -309,7 +316,7 @@ func (r *Registrar) Run(ctx context.Context) error {
 			continue
 		case <-renewal.C:
 			wait := renewInterval
-			if err := r.renew(ctx); err != nil {
+			if err := r.renew(ctx); err != nil && ctx.Err() == nil {
 				r.cfg.Logger.Warn("node lease renewal failed", "error", err)
 				wait = measureInterval
 			}

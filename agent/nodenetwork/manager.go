@@ -151,8 +151,10 @@ func (m *Manager) start(ctx context.Context, group *errgroup.Group) error {
 func (m *Manager) WaitStarted(ctx context.Context) error { return await(ctx, m.started) }
 
 // Setup lets Start set up the network, and waits until pods can be attached. Call it once, after the Node
-// is registered. If the setup fails, the group gets the error and cancels ctx.
-func (m *Manager) Setup(ctx context.Context) (pod.Network, error) {
+// is registered. If the setup fails, the group gets the error and cancels ctx. upgraded is true if the node was
+// Ready under another version.
+func (m *Manager) Setup(ctx context.Context, upgraded bool) (pod.Network, error) {
+	m.idleAtStart = !upgraded
 	close(m.registered)
 	if err := await(ctx, m.ready); err != nil {
 		return nil, err

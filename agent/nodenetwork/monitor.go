@@ -66,7 +66,8 @@ func (m *Manager) Health() Health { return *m.health.Load() }
 // HealthChanged receives a value after the result of Health has changed.
 func (m *Manager) HealthChanged() <-chan struct{} { return m.healthChanged }
 
-// IdleAtStart reports whether no pod had started on this node when the agent did. The network must be ready.
+// IdleAtStart reports whether no pod had started on this node when the agent did. It is false after an
+// upgrade, which must not make a node NotReady. The network must be ready.
 func (m *Manager) IdleAtStart() bool { return m.idleAtStart }
 
 // prepareMonitor sets the initial health. Call it before any pod can start.
@@ -74,7 +75,7 @@ func (m *Manager) prepareMonitor(ctx context.Context) error {
 	if err := m.cfg.Pods.WaitSynced(ctx); err != nil {
 		return err
 	}
-	m.idleAtStart = !slices.ContainsFunc(m.cfg.Pods.List(), hasStarted)
+	m.idleAtStart = m.idleAtStart && !slices.ContainsFunc(m.cfg.Pods.List(), hasStarted)
 	health := Health{Known: true}
 	if m.isProbed() {
 		health = newEvidence(m.idleAtStart).Health

@@ -34,7 +34,7 @@ type Health struct {
 // evidence prefers any other way of reporting a fault while a pod may still work.
 type evidence struct {
 	Health
-	// idleAtStart is true if no pod had started when the agent did. worked is true once a probe has passed.
+	// idleAtStart is Manager.IdleAtStart. worked is true once a probe has passed.
 	idleAtStart, worked bool
 	// streaks counts the consecutive probes that found each fault, and isolated those that found the pods cut off.
 	streaks  map[string]int
@@ -86,13 +86,14 @@ func (e evidence) after(result connectivity.Result, ran bool, pods []*corev1.Pod
 	next.Known = e.Known || len(next.streaks) == 0 || next.Problem.Reason != ""
 
 	isNew := e.idleAtStart && !e.worked
-	// Pods that ran before the agent started may have served traffic in spite of the fault, as before an upgrade.
-	podsAreUseless := e.worked && next.isolated >= isolations && !slices.ContainsFunc(pods, worksWithoutNetwork)
+	podsAreUseless := next.isolated >= isolations && !slices.ContainsFunc(pods, worksWithoutNetwork)
+	// If no probe has passed, the node may have served traffic in spite of the fault, as before an upgrade.
+	harmless := e.worked && (podsAreUseless || !slices.ContainsFunc(pods, hasStarted))
 	switch {
 	case !next.Problem.IsLocal() && isNew && local.Reason != "":
 		next.NotReady = nodefault.Fault{Reason: starting, Message: local.Message}
 	case !next.Problem.IsLocal():
-	case e.latched || isNew || !slices.ContainsFunc(pods, hasStarted) || podsAreUseless:
+	case e.latched || isNew || harmless:
 		next.latched, next.NotReady = true, next.Problem
 	default:
 		next.Unschedulable = alternative

@@ -60,7 +60,8 @@ func TestEvidence(t *testing.T) {
 		"a pod uses the host's network":        {pods: running(corev1.PodSpec{HostNetwork: true}), probes: ".FFFFFF", want: spared},
 		"a pod has local data":                 {pods: withData, probes: ".FFFFFF", want: spared},
 		"a Job is running":                     {pods: running(corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever}), probes: ".FFFFFF", want: spared},
-		"a node without pods has none to lose": {probes: "fff", want: "ForwardingBlocked notReady:ForwardingBlocked"},
+		"a node without pods has none to lose": {probes: ".fff", want: "ForwardingBlocked notReady:ForwardingBlocked"},
+		"a drained node is upgraded":           {probes: "FFFFFF", want: spared},
 	} {
 		e := newEvidence(tc.idle)
 		for _, probe := range tc.probes {
