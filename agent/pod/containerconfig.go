@@ -12,9 +12,6 @@ import (
 // containerConfig translates a container's spec for the runtime. An error means that the spec is invalid or
 // refers to something missing.
 func (w *worker) containerConfig(ctx context.Context, pod *corev1.Pod, c *corev1.Container, attempt int, img runtime.Image) (runtime.ContainerConfig, error) {
-	if err := unsupported(pod, c, w.cfg.SELinux); err != nil {
-		return runtime.ContainerConfig{}, err
-	}
 	env, err := w.environmentToStart(ctx, pod, c)
 	if err != nil {
 		return runtime.ContainerConfig{}, err
@@ -53,6 +50,7 @@ func (w *worker) containerConfig(ctx context.Context, pod *corev1.Pod, c *corev1
 	if err := w.applySecurityContext(pod, c, img, &cfg); err != nil {
 		return runtime.ContainerConfig{}, err
 	}
+	w.warnOfSELinuxLabel(pod, c)
 	err = w.addDevices(ctx, pod, c, env, &cfg) // Last, because a plugin may reset a device for this start.
 	return cfg, err
 }

@@ -116,7 +116,7 @@ type Config struct {
 	// Node returns this node's Node for admission, possibly from a cache if cached is set. If it is
 	// nil, the node has no labels and no taints.
 	Node func(ctx context.Context, cached bool) (*corev1.Node, error)
-	// SELinux is true if the host runs SELinux. seLinuxOptions are rejected there, and ignored elsewhere.
+	// SELinux is true if the host runs SELinux. A container that requests a label gets an event there.
 	SELinux bool
 	// AppArmor is true if the host can enforce AppArmor profiles. Otherwise pods that request one are
 	// rejected.
@@ -139,7 +139,7 @@ type Config struct {
 	RejectReason func(pod *corev1.Pod) string
 	Runtime      Runtime
 	Images       image.Store
-	// Credentials runs the image credential providers. It may be nil.
+	// Credentials reads the node's credential files and runs the image credential providers. It may be nil.
 	Credentials *image.Providers
 	// Archives loads the images directory. It may be nil.
 	Archives *image.Directory
