@@ -79,7 +79,12 @@ func (a *Agent) unproxied() egress.Cluster {
 }
 
 func (a *Agent) credentialProviders() *image.Providers {
-	return image.NewProviders(a.cfg.CredentialProviders, accounts{a}, a.cfg.Logger.With("component", "images"))
+	logger := a.cfg.Logger.With("component", "images")
+	providers := image.NewProviders(a.cfg.CredentialProviders, accounts{a}, logger)
+	if a.cfg.KubeletDir != "" {
+		providers.Files = image.NewNodeCredentials(a.cfg.KubeletDir, logger)
+	}
+	return providers
 }
 
 // accountTimeout bounds the API calls for a credential provider.

@@ -36,6 +36,9 @@ type Accounts interface {
 // Providers gets registry credentials from kubelet's image credential providers, and caches them in memory.
 // It is safe for concurrent use.
 type Providers struct {
+	// Files has the credentials that are tried before those of the providers. It may be nil, and is set before first use.
+	Files *NodeCredentials
+
 	all      []Provider
 	accounts Accounts
 	logger   *slog.Logger

@@ -1,5 +1,5 @@
 // Package image pulls container images and garbage-collects unused ones. It implements Kubernetes' pull
-// policies, pull secrets, credential providers and pull backoff.
+// policies, pull secrets, node credentials, credential providers and pull backoff.
 package image
 
 import (
@@ -86,6 +86,7 @@ type request struct {
 	podUID      string
 	text        string // as written in the pod spec
 	name        string // fully qualified
+	named       reference.Named
 	loaded      string // the digest of name in the cluster's registry; empty if unknown
 	credentials []Credential
 	// provided runs the credential providers, at most once.
@@ -104,7 +105,7 @@ func (p *Puller) Ensure(ctx context.Context, podUID string, c *corev1.Container,
 	}
 	p.Archives.wait(ctx)
 	provided := sync.OnceValue(func() []Credential { return p.Providers.lookup(ctx, p.base, podUID, named, notify) })
-	r := request{podUID, c.Image, named.String(), p.store.LoadedDigest(ctx, named.String()), keyring.Lookup(named), provided, notify}
+	r := request{podUID, c.Image, named.String(), named, p.store.LoadedDigest(ctx, named.String()), keyring.Lookup(named), provided, notify}
 	img, err := p.ensure(ctx, c, r)
 	if err == nil && img.Foreign != "" {
 		notify(corev1.EventTypeWarning, "ForeignImage", fmt.Sprintf("Container image %q is built for %s, which does not match this node: "+
@@ -223,9 +224,11 @@ func shorten(text string) string {
 	return strings.ToValidUTF8(text, "?")
 }
 
-// tryAll pulls with each credential until one works, or without any if there is none.
+// tryAll pulls with each credential until one works, or without any if there is none. An expired login in the
+// node's files would affect every pod, so unlike the kubelet, tryAll then also tries without credentials.
 func (p *Puller) tryAll(ctx context.Context, r request) (runtime.Image, error) {
-	credentials := slices.Concat(r.credentials, r.provided())
+	ofNode := p.Providers.fromFiles(r.named, r.notify)
+	credentials := slices.Concat(r.credentials, ofNode, r.provided())
 	if ctx.Err() != nil {
 		return runtime.Image{}, ctx.Err()
 	}
@@ -239,6 +242,13 @@ func (p *Puller) tryAll(ctx context.Context, r request) (runtime.Image, error) {
 			return img, err
 		}
 		errs = append(errs, err)
+	}
+	if len(ofNode) > 0 && errors.Is(errs[len(r.credentials)], runtime.ErrDenied) {
+		if img, err := p.pullShared(ctx, r, source{}); err == nil {
+			r.notify(corev1.EventTypeWarning, "NodeCredentialsIgnored", fmt.Sprintf(
+				"%s rejected the node's registry credentials, so image %q was pulled without credentials", reference.Domain(r.named), r.text))
+			return img, nil
+		}
 	}
 	return runtime.Image{}, utilerrors.NewAggregate(errs)
 }

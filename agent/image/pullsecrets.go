@@ -22,7 +22,7 @@ import (
 // credentials for the same key, all are tried.
 type Keyring map[string][]Credential
 
-// Credential is a registry credential from a Secret or a credential provider.
+// Credential is a registry credential from a Secret, the node's files or a credential provider.
 type Credential struct {
 	Auth runtime.RegistryAuth
 	// Secret is the zero value for the node's credentials, which every pod may use.
@@ -128,10 +128,12 @@ func registryKey(s string) string {
 // Lookup returns the credentials that match an image, the most specific first. As in kubelet, each label of a
 // host may have wildcards (*.example.com), the ports must be equal, and a path must be a prefix of the
 // repository.
-func (k Keyring) Lookup(named reference.Named) []Credential {
+func (k Keyring) Lookup(named reference.Named) []Credential { return k.lookup(named.Name()) }
+
+func (k Keyring) lookup(name string) []Credential {
 	var keys []string
 	for key := range k {
-		if fits(key, named.Name()) {
+		if fits(key, name) {
 			keys = append(keys, key)
 		}
 	}
