@@ -41,11 +41,11 @@ scripts:
   postremove: deploy/package/postremove
 overrides:
   deb:
-    depends: [containerd | containerd.io]
+    depends: [containerd | containerd.io, ca-certificates]
     scripts: {postinstall: deploy/package/postinstall}
   rpm:
-    # containerd.io provides it.
-    depends: [containerd]
+    # containerd.io provides containerd.
+    depends: [containerd, ca-certificates]
 rpm:
   buildhost: localhost # for reproducible builds
   # rpm removes the files of the previous version only after its postinstall.

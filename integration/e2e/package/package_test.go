@@ -106,7 +106,7 @@ func TestPackages(t *testing.T) {
 	t.Run("control", func(t *testing.T) {
 		got := read(t, filepath.Join(control, "control"))
 		for _, line := range []string{
-			`Depends: containerd \| containerd\.io`,
+			`Depends: containerd \| containerd\.io, ca-certificates`,
 			`Maintainer: [^<]+ <\S+@\S+>`,
 			`Description: [^A-Z].{10,70}[^.]`, // a phrase, as lists of packages show it
 		} {

@@ -26,16 +26,18 @@ func serveRelease(t testing.TB, site *machines.Site, dir string) {
 }
 
 // bootFresh boots a machine without kubectl. It has no package repository, so its package database
-// only lists the containerd that it got from the host.
+// only lists the containerd and the CA bundle that it got from the host.
 func bootFresh(t testing.TB, site *machines.Site, name, address string) *machines.Machine {
 	t.Helper()
 	m := site.BootBare(t, name, address)
 	m.Must(t, `rm -rf /usr/bin/kubectl /usr/local/bin/kubectl /etc/apt/{sources.list*,apt.conf.d/*}
 systemctl stop containerd
 mkdir -p /var/lib/dpkg/{info,updates} /var/{lib/apt/lists,cache/apt/archives}/partial /var/log/apt
-touch /var/lib/dpkg/info/containerd.{list,md5sums}
-printf '%s\n' 'Package: containerd' 'Status: install ok installed' 'Version: 1.6' 'Architecture: all' \
-	'Maintainer: none' 'Description: containerd' >/var/lib/dpkg/status`)
+touch /var/lib/dpkg/info/{containerd,ca-certificates}.{list,md5sums}
+for name in containerd ca-certificates; do
+	printf '%s\n' "Package: $name" 'Status: install ok installed' 'Version: 1.6' 'Architecture: all' \
+		'Maintainer: none' "Description: $name" ''
+done >/var/lib/dpkg/status`)
 	return m
 }
 
