@@ -189,14 +189,14 @@ func (w *worker) volumeMount(pod *corev1.Pod, c *corev1.Container, index int, en
 	if err != nil {
 		return runtime.Mount{}, err
 	}
+	out := runtime.Mount{Host: host, Container: filepath.Join("/", m.MountPath), ReadOnly: m.ReadOnly || volume.IsReadOnly(pod, m.Name)}
 	if sub != "" {
 		target := filepath.Join(w.bindDir(), strconv.Itoa(index))
 		if err := volume.BindSubPath(host, sub, target); err != nil {
 			return runtime.Mount{}, fmt.Errorf("failed to prepare subPath for volumeMount %q: %w", m.Name, err)
 		}
-		host = target
+		out.Host, out.SubPathOf = target, host
 	}
-	out := runtime.Mount{Host: host, Container: filepath.Join("/", m.MountPath), ReadOnly: m.ReadOnly || volume.IsReadOnly(pod, m.Name)}
 	switch ptr.Deref(m.RecursiveReadOnly, corev1.RecursiveReadOnlyDisabled) {
 	case corev1.RecursiveReadOnlyEnabled:
 		out.RecursiveReadOnly = runtime.ReadOnlyAlways

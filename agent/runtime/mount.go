@@ -5,6 +5,8 @@ package runtime
 type Mount struct {
 	Host, Container string
 	ReadOnly        bool
+	// SubPathOf is the volume's directory if Host is a mount of a path within the volume.
+	SubPathOf string
 	// RecursiveReadOnly controls whether ReadOnly also applies to the mounts below Host.
 	RecursiveReadOnly RecursiveReadOnly
 	// Propagation is "" for none, "rslave" for host to container, or "rshared" for both ways. The host's

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -21,23 +20,12 @@ import (
 	"github.com/musterhq/muster/agent/logs/console"
 	"github.com/musterhq/muster/agent/logs/writer"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/runtime/containerd/stdin"
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
-// stdinScript wraps the OCI runtime for a container with stdin and no terminal. containerd's shim gives such
-// a container no stdin when it uses a log writer, but the container inherits the runtime's stdin.
-const stdinScript = `#!/bin/sh
-# Created by muster agent.
-case " $* " in
-*" create "*) exec %[1]s "$@" <%[2]s ;;
-esac
-exec %[1]s "$@"
-`
-
-func shellQuote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
-
 func (r *Runtime) consoleDir(podUID, id string) string {
-	return filepath.Join(r.recordsDir(podUID), id+".console")
+	return filepath.Join(r.recordsDir(podUID), id+stdin.DirSuffix)
 }
 
 // prepareConsole creates the container's attach directory, and returns the shim's options.
@@ -59,8 +47,9 @@ func (r *Runtime) prepareConsole(s sandboxRecord, id string, c runtime.Container
 	if c.TTY {
 		return opts, nil
 	}
-	opts.BinaryName = filepath.Join(dir, "runtime")
-	return opts, os.WriteFile(opts.BinaryName, fmt.Appendf(nil, stdinScript, shellQuote(s.OCI.Command()), shellQuote(pipe)), 0o700)
+	var err error
+	opts.BinaryName, err = stdin.Prepare(dir, r.cfg.LogWriter[0], s.OCI.Command())
+	return opts, err
 }
 
 // taskIO makes the shim start the log writer and read a terminal's input.
@@ -167,10 +156,10 @@ func (r *Runtime) reapAfter(ctx context.Context, podUID string, exited <-chan cl
 
 // feedConsole forwards input, and reports whether its end detaches the client. With once, the end closes the
 // container's stdin instead.
-func feedConsole(conn io.Writer, stdin io.Reader, once bool) (detach bool) {
+func feedConsole(conn io.Writer, input io.Reader, once bool) (detach bool) {
 	buf := make([]byte, 32<<10)
 	for {
-		n, err := stdin.Read(buf)
+		n, err := input.Read(buf)
 		if n > 0 && console.Write(conn, console.Input, buf[:n]) != nil {
 			return false // The program has ended.
 		}

@@ -31,11 +31,15 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/conformance"
 	"github.com/musterhq/muster/agent/runtime/containerd"
+	"github.com/musterhq/muster/agent/runtime/containerd/stdin"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
-// TestMain makes the test binary the log writer as well.
+// TestMain makes the test binary the log writer and the stdin wrapper as well.
 func TestMain(m *testing.M) {
+	if stdin.Invoked(os.Args) {
+		log.Fatal(stdin.Exec(os.Args))
+	}
 	if len(os.Args) == 3 && os.Args[1] == "container-log" {
 		cfg, err := writer.Parse(os.Args[2])
 		if err == nil {

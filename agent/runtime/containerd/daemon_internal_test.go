@@ -19,7 +19,10 @@ func TestAllowedOOMScoreAdj(t *testing.T) {
 		"in a user namespace":            {all, "         0     100000      65536\n", 100},
 	} {
 		dir := t.TempDir()
-		for file, content := range map[string]string{"status": "CapEff:\t" + c.capabilities + "\n", "oom_score_adj": "100\n", "uid_map": c.uidMap} {
+		for file, content := range map[string]string{
+			"status": "CapEff:\t" + c.capabilities + "\n", "oom_score_adj": "100\n", "uid_map": c.uidMap,
+			"limits": "Max processes  unlimited  unlimited  processes\nMax open files  1024  524288  files\n",
+		} {
 			if content == "" {
 				continue
 			}
@@ -28,6 +31,9 @@ func TestAllowedOOMScoreAdj(t *testing.T) {
 			}
 		}
 		d, err := readDaemon(dir)
+		if d.maxOpenFiles != 524288 {
+			t.Errorf("%s: the hard limit on open files is %d", name, d.maxOpenFiles)
+		}
 		if got := d.allowedOOMScoreAdj(-997); err != nil || got != c.want {
 			t.Errorf("%s: got %d, %v, want %d", name, got, err, c.want)
 		}

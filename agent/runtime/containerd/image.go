@@ -150,7 +150,19 @@ func (r *Runtime) LoadedDigest(ctx context.Context, ref string) string {
 
 // Pull implements runtime.Images.
 func (r *Runtime) Pull(ctx context.Context, ref string, auth *runtime.RegistryAuth) (runtime.Image, error) {
-	return r.pull(ctx, ref, auth, registry.Config{Mirrors: r.mirrors(), Offline: r.cfg.Offline, CertsDir: r.cfg.RegistryConfig})
+	path := r.configPath(ctx)
+	settings, unreadable := registry.ReadSettings(path)
+	if unreadable != nil {
+		r.cfg.Logger.Warn("containerd's registry settings cannot be read; pulling without them", "path", path, "error", unreadable)
+	}
+	img, err := r.pull(ctx, ref, auth, registry.Config{
+		Mirrors: r.mirrors(), Offline: r.cfg.Offline, CertsDir: r.cfg.RegistryConfig, Settings: settings,
+		MirrorCredentials: r.cfg.MirrorCredentials, Limits: &r.rateLimits, Logger: r.cfg.Logger,
+	})
+	if err != nil && unreadable != nil {
+		err = fmt.Errorf("%w; containerd's registry settings were ignored: %w", err, unreadable)
+	}
+	return img, err
 }
 
 // PullLoaded implements runtime.Images.

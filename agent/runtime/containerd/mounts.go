@@ -39,7 +39,7 @@ func mountMemory(mounts []runtime.Mount) error {
 // withMounts appends mounts to the standard ones, replaces those with the same target, and sorts parents
 // before children. The standard mounts stay first: below a mount that is shared with the host, such as
 // Calico's /sys/fs, they would propagate to the host.
-func withMounts(mounts []runtime.Mount, recursiveReadOnly func() bool) oci.SpecOpts {
+func withMounts(mounts []runtime.Mount, recursiveReadOnly func() bool, flags func(runtime.Mount) []string) oci.SpecOpts {
 	return func(_ context.Context, _ oci.Client, _ *containers.Container, s *oci.Spec) error {
 		s.Mounts = slices.DeleteFunc(s.Mounts, func(d specs.Mount) bool {
 			return slices.ContainsFunc(mounts, func(m runtime.Mount) bool { return replaces(path.Clean(m.Container), d.Destination) })
@@ -59,7 +59,7 @@ func withMounts(mounts []runtime.Mount, recursiveReadOnly func() bool) oci.SpecO
 			}
 			mount := specMount(m, target, recursiveReadOnly)
 			if m.Host != "" {
-				mount.Options = append(mount.Options, mountedWith(m.Host)...)
+				mount.Options = append(mount.Options, flags(m)...)
 			}
 			s.Mounts = append(s.Mounts, mount)
 		}

@@ -39,7 +39,7 @@ type Config struct {
 	Snapshotter string
 	// LogWriter is the command, and at most one argument, that gets a
 	// container's output on the descriptors 3 and 4; the log's path is added.
-	// The command must be an absolute path.
+	// The command must be an absolute path. It is also the wrapper of package stdin.
 	LogWriter []string
 	// LogLosses is the named pipe that log writers report losses to; none if empty.
 	LogLosses string
@@ -49,6 +49,8 @@ type Config struct {
 	// Mirrors returns the registries that are tried before an image's own. It is called for each pull, and
 	// may be nil.
 	Mirrors func() []Mirror
+	// MirrorCredentials returns the node's credentials for a mirror's HOST/REPOSITORY, or nil. It may be nil.
+	MirrorCredentials func(repository string) *runtime.RegistryAuth
 	// RegistryConfig is the directory with a HOST/hosts.toml for each registry; containerd's default when
 	// empty.
 	RegistryConfig string
@@ -59,7 +61,7 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// Mirror is a registry that holds images under their full names.
+// Mirror is a registry that is tried for every image.
 type Mirror = registry.Mirror
 
 // Runtime implements runtime.Runtime.
@@ -78,6 +80,8 @@ type Runtime struct {
 	leftovers leftovers
 	users     sync.Mutex // held while a pod's ID range is allocated
 	weights   sync.Mutex // held while the weights of QoS cgroups are updated
+	// rateLimits has the registries' responses with status 429.
+	rateLimits registry.RateLimits
 	// images caches a *parsedImage by its imageVersion.
 	images *lru.Cache
 	// features caches what each binary of an OCI runtime supports.

@@ -20,14 +20,17 @@ func (r *Runtime) specOpts(ctx context.Context, s sandboxRecord, id string, c ru
 	if err != nil {
 		return nil, err
 	}
+	flags := func(m runtime.Mount) []string {
+		return bindFlags(m, r.cfg.StateDir, d.inUserNamespace || s.FirstUser != 0)
+	}
 	opts := []oci.SpecOpts{
 		withSpecVersion,
 		oci.WithoutRunMount,
-		withoutRlimits,
+		withOpenFiles(min(openFiles, d.maxOpenFiles)),
 		withProcess(c, image),
 		oci.WithCgroup(path.Join(s.CgroupPath, id)),
 		r.withNamespaces(s, c),
-		withMounts(c.Mounts, func() bool { return r.recursiveReadOnly(s.OCI) }),
+		withMounts(c.Mounts, func() bool { return r.recursiveReadOnly(s.OCI) }, flags),
 		oci.WithAnnotations(c.Annotations),
 		oci.WithAnnotations(criAnnotations(s, id, c)),
 	}
@@ -61,10 +64,16 @@ func withSpecVersion(_ context.Context, _ oci.Client, _ *containers.Container, s
 	return nil
 }
 
-// withoutRlimits lets containers inherit containerd's rlimits, as every CRI runtime does.
-func withoutRlimits(_ context.Context, _ oci.Client, _ *containers.Container, s *oci.Spec) error {
-	s.Process.Rlimits = nil
-	return nil
+// openFiles is a container's limit on open files, as in K3s. containerd's own limit depends on its unit file:
+// 1,024 is too low for proxies and databases, and a billion stalls programs that close every descriptor.
+const openFiles = 1 << 20
+
+// withOpenFiles sets the soft and the hard limit, which exec and probes copy. Other rlimits are containerd's.
+func withOpenFiles(limit uint64) oci.SpecOpts {
+	return func(_ context.Context, _ oci.Client, _ *containers.Container, s *oci.Spec) error {
+		s.Process.Rlimits = []specs.POSIXRlimit{{Type: "RLIMIT_NOFILE", Soft: limit, Hard: limit}}
+		return nil
+	}
 }
 
 func (r *Runtime) withNamespaces(s sandboxRecord, c runtime.ContainerConfig) oci.SpecOpts {

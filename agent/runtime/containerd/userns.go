@@ -199,19 +199,3 @@ func mapMount(source, target string, users *os.File) (string, error) {
 	}
 	return target, nil
 }
-
-// mountedWith returns the restrictive flags of the mount that contains a path. Unless they are repeated, runc
-// clears them when it remounts read-only, which fails in a user namespace.
-func mountedWith(name string) []string {
-	var fs unix.Statfs_t
-	if unix.Statfs(name, &fs) != nil {
-		return nil
-	}
-	var out []string
-	for flag, option := range map[int64]string{unix.ST_NOSUID: "nosuid", unix.ST_NODEV: "nodev", unix.ST_NOEXEC: "noexec"} {
-		if fs.Flags&flag != 0 {
-			out = append(out, option)
-		}
-	}
-	return out
-}

@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+
+	"github.com/musterhq/muster/agent/runtime/containerd/daemonconfig"
 )
 
 // DefaultConfig is containerd's configuration file, unless its command line names another.
@@ -17,6 +19,9 @@ const DefaultConfig = "/etc/containerd/config.toml"
 
 // runc is the handler that every node has.
 const runc = "runc"
+
+// unnamed is the name that containerd gives to the runtime in its table default_runtime.
+const unnamed = "default"
 
 // onPath maps handlers that need no configuration to their binaries.
 var onPath = map[string]string{"crun": "crun", "nvidia": "nvidia-container-runtime"}
@@ -43,42 +48,59 @@ type Set struct {
 	path string
 	settings
 	unreadable error
+	// namesSandbox is true if the configuration is unreadable, and mentions a sandbox.
+	namesSandbox bool
 }
 
 // Read reads containerd's configuration file. Get reports errors.
 func Read(path string) Set {
 	s := Set{path: path}
-	s.settings, s.unreadable = readSettings(path)
+	text, err := daemonconfig.Decode(path, criPlugins, &s.settings)
+	if err != nil {
+		return Set{path: path, unreadable: err, namesSandbox: sandboxName.Match(text)}
+	}
+	if c := &s.Containerd; c.Unnamed.Type != "" {
+		runtimes := map[string]ociRuntime{}
+		maps.Copy(runtimes, c.Runtimes)
+		runtimes[unnamed] = c.Unnamed
+		c.Default, c.Runtimes = unnamed, runtimes
+	}
 	return s
 }
 
-// Get returns a handler by name; the empty name is the default. Pods that request no special runtime must
-// start whatever the configuration says, so "" and "runc" fall back to plain runc, with the cause in ignored.
+// Get returns a handler by name; the empty name is the default. If "" or "runc" is unusable, it falls back to
+// plain runc, with the cause in ignored. A sandbox has no fallback, because its pods would lose their isolation.
 func (s Set) Get(name string) (h Handler, ignored, err error) {
-	h, err = s.find(cmp.Or(name, s.Default, runc))
+	resolved := cmp.Or(name, s.Containerd.Default, runc)
+	h, err = s.find(resolved)
 	switch {
 	case err == nil:
 		return h, nil, nil
-	case name == "" || name == runc:
+	case name == "" && s.isSandbox(resolved), name == "" && s.namesSandbox:
+		return h, nil, fmt.Errorf("failed to get sandbox runtime: containerd's default runtime cannot be used, and runc would isolate "+
+			"the pod less: %w; change the default runtime in %s, or give the pod a RuntimeClass", err, s.path)
+	case name == "", name == runc && !s.isSandbox(runc):
 		return Handler{OwnDevices: s.OwnDevices}, err, nil
 	}
 	// The message begins like that of containerd's CRI plugin, which users search for.
 	return h, nil, fmt.Errorf("failed to get sandbox runtime: no runtime for %q is configured: %w; this node's handlers are %s",
-		name, err, strings.Join(s.Names(), ", "))
+		name, err, cmp.Or(strings.Join(s.Names(), ", "), "none"))
 }
+
+func (s Set) isSandbox(name string) bool { return s.Containerd.Runtimes[name].mayBeSandbox(name) }
 
 // Names lists the usable handlers, sorted.
 func (s Set) Names() []string {
-	names := slices.Concat([]string{runc}, slices.Collect(maps.Keys(s.Runtimes)), slices.Collect(maps.Keys(onPath)))
+	names := slices.Concat([]string{runc}, slices.Collect(maps.Keys(s.Containerd.Runtimes)), slices.Collect(maps.Keys(onPath)))
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
 		_, err := s.find(name)
-		return name == "" || err != nil && name != runc
+		return name == "" || err != nil && (name != runc || s.isSandbox(runc))
 	})
 }
 
 func (s Set) find(name string) (Handler, error) {
-	r, configured := s.Runtimes[name]
+	r, configured := s.Containerd.Runtimes[name]
 	h := Handler{
 		Binary: r.Options.BinaryName, Root: r.Options.Root, OwnDevices: s.OwnDevices,
 		NoPivotRoot: r.Options.NoPivotRoot, NoNewKeyring: r.Options.NoNewKeyring, NoHostDevices: r.NoHostDevices,
@@ -86,7 +108,7 @@ func (s Set) find(name string) (Handler, error) {
 	switch {
 	case s.unreadable != nil:
 		return h, s.unreadable
-	case r.Shim != "" || !slices.Contains([]string{"", "io.containerd.runc.v1", "io.containerd.runc.v2"}, r.Type):
+	case r.Shim != "" || !slices.Contains(runcTypes, r.Type):
 		return h, fmt.Errorf("runtime %s needs the shim %s, but Muster supports only OCI runtimes under io.containerd.runc.v2, not gVisor or Kata Containers", name, cmp.Or(r.Shim, r.Type))
 	case !configured && onPath[name] != "":
 		h.Binary = onPath[name]

@@ -37,7 +37,7 @@ func (f *failures) record(host string, response *http.Response, err error) {
 		return
 	}
 	if err == nil && response.StatusCode >= http.StatusBadRequest && response.StatusCode != http.StatusNotFound {
-		err = fmt.Errorf("%d %s", response.StatusCode, http.StatusText(response.StatusCode))
+		err = statusError(response)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -49,6 +49,10 @@ func (f *failures) record(host string, response *http.Response, err error) {
 		f.byHost = map[string]error{}
 	}
 	f.byHost[host] = err
+}
+
+func statusError(response *http.Response) error {
+	return fmt.Errorf("%d %s", response.StatusCode, http.StatusText(response.StatusCode))
 }
 
 // addTo adds to containerd's error those of the hosts whose URLs it does not name.

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
+	"strings"
+	"sync"
 
 	"github.com/containerd/containerd/v2/core/images"
 	"github.com/containerd/containerd/v2/core/remotes"
+	"github.com/containerd/containerd/v2/pkg/reference"
 	"github.com/containerd/errdefs"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
@@ -20,20 +22,37 @@ import (
 // maxMetadata bounds manifests, indexes and image configurations, which are read into memory.
 const maxMetadata = 8 << 20
 
-// resolver wraps a Resolver with size and time limits.
+// resolver wraps a Resolver with limits on size, time and parallel downloads.
 type resolver struct {
 	remotes.Resolver
-	wait   time.Duration
-	failed *failures
+	*pull
 }
 
-// Resolve implements remotes.Resolver.
+// Resolve implements remotes.Resolver. It must be called before the other methods.
 func (r resolver) Resolve(ctx context.Context, ref string) (string, ocispec.Descriptor, error) {
+	spec, err := reference.Parse(ref)
+	if err != nil {
+		return "", ocispec.Descriptor{}, err
+	}
+	r.repository = strings.TrimPrefix(spec.Locator, spec.Hostname()+"/")
+	r.route = &route{image: ref, logger: r.Logger, down: map[string]error{}}
+	if r.route.endpoints, err = r.endpoints(ctx, spec.Hostname()); err != nil {
+		return "", ocispec.Descriptor{}, err
+	}
 	name, desc, err := r.Resolver.Resolve(ctx, ref)
 	if err != nil {
-		err = r.failed.addTo(err)
+		err = r.cause(err)
 	}
 	return name, desc, err
+}
+
+// cause completes containerd's error. A rate limit of the image's own registry replaces the error, which is
+// usually a mirror's "not found".
+func (p *pull) cause(err error) error {
+	if limited := p.route.rateLimit(); limited != nil {
+		return limited
+	}
+	return p.failed.addTo(err)
 }
 
 // Fetcher implements remotes.Resolver.
@@ -42,13 +61,12 @@ func (r resolver) Fetcher(ctx context.Context, ref string) (remotes.Fetcher, err
 	if err != nil {
 		return nil, err
 	}
-	return fetcher{next, r.wait, r.failed}, nil
+	return fetcher{next, r.pull}, nil
 }
 
 type fetcher struct {
-	next   remotes.Fetcher
-	wait   time.Duration
-	failed *failures
+	next remotes.Fetcher
+	*pull
 }
 
 // Fetch implements remotes.Fetcher. A layer may come from a URL in the manifest, fetched by a client without
@@ -60,13 +78,18 @@ func (f fetcher) Fetch(ctx context.Context, desc ocispec.Descriptor) (io.ReadClo
 			return nil, err
 		}
 	}
+	if err := f.downloads.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	release := sync.OnceFunc(func() { f.downloads.Release(1) })
 	ctx, cancel := context.WithCancelCause(ctx)
 	content, err := f.next.Fetch(ctx, desc)
 	if err != nil {
 		cancel(nil)
+		release()
 		return nil, err
 	}
-	guarded := seekable{minrate.Guard(ctx, cancel, content, "the registry", 2*mirrorTimeoutFactor*f.wait, minBytes), content, f.failed}
+	guarded := seekable{minrate.Guard(ctx, cancel, content, "the registry", 2*serverTimeoutFactor*f.Wait, minBytes), content, f.pull, release}
 	if isManifest {
 		return checkManifest(guarded)
 	}
@@ -108,14 +131,22 @@ func (inMemory) Close() error { return nil }
 type seekable struct {
 	io.ReadCloser
 	content io.Reader
-	failed  *failures
+	pull    *pull
+	// release lets another download begin.
+	release func()
+}
+
+// Close implements io.Closer.
+func (s seekable) Close() error {
+	defer s.release()
+	return s.ReadCloser.Close()
 }
 
 // Read implements io.Reader. The first call sends the request.
 func (s seekable) Read(p []byte) (int, error) {
 	n, err := s.ReadCloser.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = s.failed.addTo(err)
+		err = s.pull.cause(err)
 	}
 	return n, err
 }

@@ -13,22 +13,35 @@ import (
 	"strings"
 
 	"github.com/containerd/containerd/v2/core/remotes/docker/config"
+	"github.com/containerd/errdefs"
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/musterhq/muster/internal/userfile"
 )
 
-// hostDir finds a registry's configuration directory, and fails the pull if its hosts.toml is invalid.
-// containerd would only log the error, and continue without the file's mirrors, certificates and credentials.
-func hostDir(root string) func(string) (string, error) {
-	find := config.HostDirFromRoot(root)
-	return func(host string) (string, error) {
-		dir, err := find(host)
-		if err != nil {
-			return "", err
+// defaultDir is the directory for the registries that have none.
+const defaultDir = "_default"
+
+// hostDir returns a host's configuration directory or "", and whether the directory has a hosts.toml. An invalid
+// file fails the pull. containerd would only log the error, and continue without the file's mirrors, certificates
+// and credentials.
+func (c Config) hostDir(host string) (dir string, hasFile bool, err error) {
+	for _, root := range append([]string{c.CertsDir}, filepath.SplitList(c.Settings.Registry.ConfigPath)...) {
+		if root == "" {
+			continue
 		}
-		return dir, checkHosts(filepath.Join(dir, "hosts.toml"))
+		dir, err := config.HostDirFromRoot(root)(host)
+		if errdefs.IsNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return "", false, err
+		}
+		path := filepath.Join(dir, "hosts.toml")
+		info, err := os.Stat(path)
+		return dir, err == nil && info.Size() > 0, checkHosts(path)
 	}
+	return "", false, nil
 }
 
 // checkHosts returns an error with the line that containerd cannot use. A missing file and unknown fields are

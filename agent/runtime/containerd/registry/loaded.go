@@ -3,7 +3,6 @@ package registry
 import (
 	"context"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -21,8 +20,8 @@ const (
 // LoadedDigest returns the digest of a tag in the cluster's own registry. It is empty if the
 // registry does not have the tag, or if no server responds. No other registry is queried.
 func LoadedDigest(ctx context.Context, mirrors []Mirror, tag reference.NamedTagged) string {
-	own := Config{Mirrors: slices.DeleteFunc(slices.Clone(mirrors), func(m Mirror) bool { return !m.Own() }), Wait: DefaultWait}
-	servers, _, err := own.mirrors(reference.Domain(tag), &failures{})
+	p := pull{Config: Config{Mirrors: mirrors, Wait: DefaultWait}, failed: &failures{}}
+	servers, _, err := p.servers(reference.Domain(tag))
 	if err != nil {
 		return "" // The pull reports it.
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/agent/logs/writer"
 	"github.com/musterhq/muster/agent/runtime/containerd/reaper"
+	"github.com/musterhq/muster/agent/runtime/containerd/stdin"
 )
 
 // Hidden subcommands.
@@ -29,6 +30,10 @@ const (
 var commands = map[string]func(args []string) error{LogWriter: writeLog, Reaper: reap}
 
 func init() {
+	if stdin.Invoked(os.Args) {
+		_, _ = fmt.Fprintln(os.Stderr, "muster:", stdin.Exec(os.Args))
+		os.Exit(1)
+	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
 		return
 	}
