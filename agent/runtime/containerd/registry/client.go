@@ -34,7 +34,8 @@ func (m Mirror) client(wait time.Duration, failed *failures) *http.Client {
 		IdleConnTimeout:     dialTimeout,
 		ForceAttemptHTTP2:   true,
 	}
-	return &http.Client{Transport: recordingTransport{&minrate.Transport{Next: direct, Wait: serverTimeoutFactor * wait, Bytes: minBytes}, failed}}
+	timed := &minrate.Transport{Next: direct, Wait: serverTimeoutFactor * wait, Bytes: minBytes}
+	return &http.Client{Transport: recordingTransport{timed, failed}}
 }
 
 // wrapClient adds the proxy and the limits to a client that containerd has created.

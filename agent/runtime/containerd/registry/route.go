@@ -105,7 +105,8 @@ func (r *route) begin(index int) (wrongLayout bool, down error) {
 		if errors.Is(earlier.last, errMissing) {
 			r.logger.Info("registry mirror does not have the image; trying the next host", "mirror", earlier.Host, "image", r.image, "next", e.Host)
 		} else {
-			r.logger.Warn("registry mirror failed; trying the next host", "mirror", earlier.Host, "image", r.image, "next", e.Host, "error", earlier.last)
+			r.logger.Warn("registry mirror failed; trying the next host",
+				"mirror", earlier.Host, "image", r.image, "next", e.Host, "error", earlier.last)
 		}
 	}
 	if down = r.down[e.Host]; down != nil && e.role == ordinary {
