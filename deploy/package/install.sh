@@ -269,6 +269,8 @@ report() {
 	fail "$1. To check this machine, run: muster doctor"
 }
 
+has_failed() { printf '%s\n' "$findings" | grep -Eq "^($1)  +failed"; }
+
 # verify runs the doctor, and fails unless this machine can run pods. Other findings are only shown.
 verify() {
 	find_data
@@ -284,7 +286,8 @@ verify() {
 		findings=$(muster doctor --data-dir "$data_dir" 2>/dev/null) || true
 	}
 	printf '%s\n' "$findings" | awk -F '  +' 'NR > 1 && $1 != "" {show = $2 != "ok"} show' >&2
-	if printf '%s\n' "$findings" | grep -Eq '^(cgroups|containerd|service|pod traffic|pod network|dns)  +failed'; then
+	# If another member is down, the pod network to that member fails through no fault of this machine.
+	if has_failed 'cgroups|containerd|service|pod traffic|dns' || { has_failed 'pod network' && ! has_failed members; }; then
 		fail "Muster is installed and $service.service is running, but pods will not work here. Fix the failed checks above, then run: muster doctor"
 	fi
 	[ -n "$health" ] || return 0

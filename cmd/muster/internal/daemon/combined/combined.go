@@ -193,7 +193,7 @@ func (c *Config) restartServer(err error, repeated bool, backoff time.Duration) 
 	if !repeated || failed != nil || len(m.APIAddresses) < 2 || !c.enrolled() {
 		return false
 	}
-	c.Logger.Error("the server failed; restarting it while the node keeps running", "error", err, "after", backoff)
+	c.Logger.Error("the server failed; restarting it while the node keeps running", "server", m.Name, "error", err, "after", backoff)
 	return true
 }
 

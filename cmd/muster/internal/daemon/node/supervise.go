@@ -49,10 +49,10 @@ func Supervise(ctx context.Context, config Config, run func(context.Context) err
 		},
 		Restart: func(err error, _ bool, backoff time.Duration) bool {
 			if config.BesideServer {
-				config.Logger.Error("the node failed; restarting it while the server keeps running", "error", err, "after", backoff)
+				config.Logger.Error("the node failed; restarting it while the server keeps running", "path", config.DataDir, "error", err, "after", backoff)
 			}
 			if failed := config.reportFailure(ctx, ip, err); failed != nil {
-				config.Logger.Debug("the Node does not show the failure", "cause", failed)
+				config.Logger.Debug("the Node does not show the failure", "path", config.DataDir, "cause", failed)
 			}
 			if config.BesideServer && config.Ready != nil {
 				config.Ready() // Otherwise `systemctl start` would hang, although the server runs.
