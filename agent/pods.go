@@ -80,6 +80,7 @@ func (a *Agent) runPods(ctx context.Context, net pod.Network, registrar *node.Re
 	group.Go(func() error { return images.Run(ctx) })
 	group.Go(func() error { return config.Archives.Run(ctx) })
 	evictor := pressure.Evictor{Monitor: a.monitor, Pods: manager, Images: images, Notify: a.recordNodeEvent, Logger: a.cfg.Logger.With("component", "eviction")}
+	evictor.CheckWrites = registrar.CheckWrites
 	evictor.Histories = append(evictor.Histories, a.snapshots, a.archive) // Copies of volumes can be recreated, and logs are larger than metrics.
 	if a.history != nil {
 		evictor.Histories = append(evictor.Histories, a.history)

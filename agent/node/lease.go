@@ -41,3 +41,10 @@ func (r *Registrar) renew(ctx context.Context) error {
 	}
 	return nil
 }
+
+// CheckWrites returns an error unless the cluster accepts a write from this node. It renews the Lease.
+func (r *Registrar) CheckWrites(ctx context.Context) error {
+	patch := map[string]any{"spec": map[string]any{"renewTime": metav1.NowMicro()}}
+	_, err := sdk.MergePatch[*coordinationv1.Lease](ctx, r.cfg.Client, corev1.NamespaceNodeLease, r.cfg.Name, "", patch)
+	return err
+}

@@ -2,7 +2,6 @@ package pressure
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pod"
-	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/linux/safedir"
 	"github.com/musterhq/muster/internal/process/panics"
 )
@@ -55,9 +53,14 @@ type Evictor struct {
 	Images  Images
 	// Histories are released in this order, if removing dead containers and unused images was not enough.
 	Histories []History
+	// CheckWrites returns an error unless the cluster accepts a write from this node.
+	CheckWrites func(context.Context) error
 	// Notify records an event on the Node.
 	Notify func(eventType, reason, message string)
 	Logger *slog.Logger
+
+	// reported is when the node last said why it evicts no pod.
+	reported time.Time
 }
 
 // Run checks the thresholds every ten seconds until ctx ends.
@@ -86,7 +89,7 @@ func (e *Evictor) reclaim(ctx context.Context) (err error) {
 	signal := due[0].Signal
 	e.Notify(corev1.EventTypeWarning, "EvictionThresholdMet", fmt.Sprintf("Attempting to reclaim %s", signal.Resource()))
 	if signal.onDisk() {
-		if err := e.reclaimDisk(ctx, signal); err != nil { // Continue: pods may still have to be evicted.
+		if err := e.reclaimDisk(ctx, due); err != nil { // Continue: pods may still have to be evicted.
 			e.Logger.Warn("removing dead containers and unused images failed", "error", err)
 		}
 		e.releaseHistories(ctx)
@@ -100,14 +103,15 @@ func (e *Evictor) reclaim(ctx context.Context) (err error) {
 	if err != nil || len(due) == 0 {
 		return err
 	}
-	return e.evict(ctx, due[0], observed)
+	return e.evict(ctx, due, observed)
 }
 
 // reclaimDisk removes dead containers, and unused images if they are on the affected filesystem.
-func (e *Evictor) reclaimDisk(ctx context.Context, signal Signal) error {
+func (e *Evictor) reclaimDisk(ctx context.Context, due []Threshold) error {
 	e.Pods.RemoveDeadContainers(ctx)
 	_, _, observed, err := e.Monitor.sample(ctx)
-	if err != nil || !signal.ofImages() && !observed.OneDisk {
+	ofImages := slices.ContainsFunc(due, func(t Threshold) bool { return t.Signal.ofImages() })
+	if err != nil || !ofImages && !observed.OneDisk {
 		return err
 	}
 	return e.Images.RemoveUnused(ctx)
@@ -128,33 +132,6 @@ func (e *Evictor) releaseHistories(ctx context.Context) {
 			e.Logger.Warn("deleting archived logs or metrics to free disk space failed", "signal", due[0].Signal, "error", err)
 		}
 	}
-}
-
-// evict evicts the first pod in Kubernetes' eviction order.
-func (e *Evictor) evict(ctx context.Context, t Threshold, observed Observations) error {
-	var all []Candidate
-	containers := map[*corev1.Pod]map[string]int64{}
-	for _, p := range e.Pods.Evictable() {
-		used, err := e.Pods.Measure(ctx, p, t.Signal.onDisk())
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err != nil && !errors.Is(err, runtime.ErrNotFound) { // Use the partial result.
-			e.Logger.Warn("measuring a pod's resource usage failed", "pod", p.Namespace+"/"+p.Name, "error", err)
-		}
-		c := Candidate{Pod: p, Requested: requested(p, t.Signal)}
-		c.Used, containers[p] = share(used, t.Signal, observed.OneDisk)
-		all = append(all, c)
-	}
-	if len(all) == 0 {
-		e.Logger.Warn("an eviction threshold is met, but no pod can be evicted", "signal", t.Signal)
-		return nil
-	}
-	Rank(all)
-	first := all[0].Pod
-	why := message(t, observed.Signals[t.Signal], first, containers[first])
-	e.Logger.Warn("evicting a pod because of node pressure", "pod", first.Namespace+"/"+first.Name, "reason", why)
-	return e.Pods.Evict(ctx, string(first.UID), pod.Eviction{Message: why, Grace: e.grace(t, first), Disrupts: true})
 }
 
 func (e *Evictor) grace(t Threshold, p *corev1.Pod) time.Duration {

@@ -39,7 +39,8 @@ func (n *shortNode) Evict(context.Context, string, pod.Eviction) error { return 
 func (n *shortNode) RemoveDeadContainers(context.Context)              { _ = n.take("containers") }
 func (n *shortNode) RemoveUnused(context.Context) error                { return n.take("images") }
 func (n *shortNode) Measure(context.Context, *corev1.Pod, bool) (pod.Used, error) {
-	return pod.Used{}, nil
+	large := sizes{"c": {Bytes: 50 * gib}}
+	return pod.Used{Disk: pod.Disk{Volumes: large, Layers: large}}, nil
 }
 
 type history struct {

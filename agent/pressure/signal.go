@@ -1,6 +1,6 @@
 // Package pressure implements kubelet's node-pressure eviction. When the node runs low on memory, disk space,
 // inodes or PIDs, it sets the Node's conditions, removes dead containers, unused images, archived logs and
-// the metrics history, and then evicts pods one at a time.
+// the metrics history, and then evicts pods one at a time. For a disk, it evicts only pods that use a significant part.
 package pressure
 
 import (

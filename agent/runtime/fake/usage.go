@@ -96,3 +96,14 @@ func (r *Runtime) Write(uid, name string, bytes int64) {
 		}
 	}
 }
+
+// WriteAll sets the size of every container's writable layer.
+func (r *Runtime) WriteAll(bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, p := range r.pods {
+		for _, c := range p.containers {
+			c.written = safedir.Size{Bytes: bytes, Inodes: 1}
+		}
+	}
+}

@@ -70,7 +70,8 @@ func (s *simulation) breakNode(fault, name string) (repair func()) {
 		n.Cut()
 		return n.Heal
 	case "fill-disk":
-		n.Left.Store(&pressure.Observations{Signals: map[pressure.Signal]pressure.Observation{pressure.NodeDisk: {Capacity: 1 << 40}}})
+		n.Runtime.WriteAll(1 << 38)
+		n.Left.Store(&pressure.Observations{Signals: map[pressure.Signal]pressure.Observation{pressure.NodeDisk: {Capacity: 1 << 40}}, OneDisk: true})
 		return func() { n.Left.Store(nil) }
 	default:
 		n.Kill()
