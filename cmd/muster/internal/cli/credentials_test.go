@@ -128,6 +128,7 @@ func TestNodeRevoke(t *testing.T) {
 		t.Fatal(err)
 	}
 	ends(t, 0, "created", "apply", "-f", manifest)
+	ends(t, 0, "(?s)no Node n2.*Nothing was changed", "node", "revoke", "n2", "--force", "--dry-run")
 	ends(t, 1, "no record of a node", "node", "revoke", "n2")
 	ends(t, 0, "node n2 is revoked", "node", "revoke", "n2", "--force")
 	for range 2 {

@@ -25,7 +25,7 @@ func newNode() *cobra.Command {
 
 func newNodeRevoke() *cobra.Command {
 	var flags accessFlags
-	var force bool
+	var force, dryRun bool
 	c := &cobra.Command{
 		Use:   "revoke NAME",
 		Short: "Revoke a node's certificate and delete its Node",
@@ -38,20 +38,25 @@ PVC, its PersistentVolume first gets the reclaim policy Retain.
 The machine keeps the Secrets that it has read, the gossip key, and any join token
 in its configuration. The command lists what to replace.
 
+On a machine that is also a server, only the node is revoked: the server keeps
+running. The command does not ask for confirmation, so check with --dry-run first.
+
 A machine can join under the name again with a token that you create after the
 revocation. The cluster must be at feature level 3.`,
-		Example: `  muster node revoke worker3`,
-		Args:    cmdline.ExactArgs(1),
+		Example: `  muster node revoke worker3 --dry-run
+  muster node revoke worker3`,
+		Args: cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return revokeNode(c, &flags, &credentialv1.RevokeNodeRequest{Name: args[0], Force: force})
+			return revokeNode(c, &flags, &credentialv1.RevokeNodeRequest{Name: args[0], Force: force}, dryRun)
 		},
 	}
 	flags.Add(c)
 	c.Flags().BoolVar(&force, "force", false, "revoke the name even if the cluster has no record of such a node")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "print what the revocation would do, and change nothing")
 	return c
 }
 
-func revokeNode(c *cobra.Command, flags *accessFlags, request *credentialv1.RevokeNodeRequest) error {
+func revokeNode(c *cobra.Command, flags *accessFlags, request *credentialv1.RevokeNodeRequest, dryRun bool) error {
 	access, client, err := flags.Connect()
 	if err != nil {
 		return err
@@ -60,6 +65,13 @@ func revokeNode(c *cobra.Command, flags *accessFlags, request *credentialv1.Revo
 	ctx, cancel := context.WithTimeout(c.Context(), grpccall.Timeout)
 	defer cancel()
 	name, out := request.GetName(), c.OutOrStdout()
+	isServer := slices.Contains(memberNames(ctx, client, access), name)
+	if dryRun {
+		return previewRevocation(ctx, client, name, isServer, out)
+	}
+	if isServer {
+		_, _ = fmt.Fprint(c.ErrOrStderr(), revocationPlan(name, isServer)) // Scripts read the standard output.
+	}
 	err = access.CallUpgraded(client, func(client *sdk.Client) error {
 		_, err := credentialv1.NewCredentialServiceClient(client.Conn()).RevokeNode(ctx, request)
 		return err
@@ -82,9 +94,32 @@ If the machine was stolen or compromised:
   3. Rotate the gossip key: muster rotate gossip-key
   4. Change the Secrets of the pods that ran on it.
 `)
-	if slices.Contains(memberNames(ctx, client, access), name) {
+	if isServer {
 		_, _ = fmt.Fprintf(out, "\nWarning: %[1]s is also a server, and has the CA's key. Run `muster members remove %[1]s` and `muster rotate ca`.\n", name)
 	}
+	return nil
+}
+
+// revocationPlan says what a revocation does.
+func revocationPlan(name string, isServer bool) string {
+	plan := fmt.Sprintf("Revoking %s deletes its Node and its pods, and its local volumes are lost to the cluster.\n", name)
+	if isServer {
+		plan += fmt.Sprintf(`The server on %s keeps running and voting, but the machine runs no new pods.
+To undo the revocation, run muster token create, add join: TOKEN to /etc/muster/muster.yaml there, and run systemctl restart muster.
+`, name)
+	}
+	return plan
+}
+
+func previewRevocation(ctx context.Context, client *sdk.Client, name string, isServer bool, out io.Writer) error {
+	if _, err := sdk.Get[*corev1.Node](ctx, client, "", name); apierrors.IsNotFound(err) {
+		_, _ = fmt.Fprintf(out, "There is no Node %s, so a revocation would only invalidate the certificates of that name.\n", name)
+	} else if err != nil {
+		return grpccall.Wrap("get node", err)
+	} else {
+		_, _ = fmt.Fprint(out, revocationPlan(name, isServer))
+	}
+	_, _ = fmt.Fprintln(out, "Nothing was changed (dry run).")
 	return nil
 }
 
