@@ -18,6 +18,8 @@ import (
 const (
 	tokenRenewFraction = 0.8
 	maxTokenAge        = 24 * time.Hour
+	// tokenLeeway is the clock skew that the API server allows.
+	tokenLeeway = time.Minute
 )
 
 // tokenKind is the cache key of a pod's tokens.
@@ -28,8 +30,14 @@ type tokenKind struct {
 
 // token is a cached service account token.
 type token struct {
-	text          string
-	renew, expire time.Time
+	text string
+	// The times are on the wall clock, by which the token is verified.
+	notBefore, renew, expire time.Time
+}
+
+// fresh reports whether the token needs no renewal. A token that was issued while a clock was ahead does.
+func (t token) fresh(now time.Time) bool {
+	return now.Before(t.renew) && !now.Add(tokenLeeway).Before(t.notBefore)
 }
 
 // Token implements volume.Source. A token that cannot be renewed is used until it expires.
@@ -39,8 +47,8 @@ func (w *worker) Token(ctx context.Context, pod *corev1.Pod, p *corev1.ServiceAc
 		kind.seconds = *p.ExpirationSeconds
 	}
 	known, ok := w.tokens[kind]
-	now := time.Now()
-	if ok && now.Before(known.renew) && !w.m.outdated(signerOf(known.text)) {
+	now := time.Now().Round(0)
+	if ok && known.fresh(now) && !w.m.outdated(signerOf(known.text)) {
 		return known.text, nil
 	}
 	fresh, err := w.requestToken(ctx, pod, kind, now)
@@ -76,18 +84,34 @@ func (w *worker) requestToken(ctx context.Context, pod *corev1.Pod, kind tokenKi
 	}
 	expire := response.Status.ExpirationTimestamp.Time
 	life := min(time.Duration(float64(expire.Sub(now))*tokenRenewFraction), maxTokenAge)
-	return token{text: response.Status.Token, renew: now.Add(life), expire: expire}, nil
+	text := response.Status.Token
+	notBefore := slices.MaxFunc([]time.Time{notBeforeOf(text), now}, time.Time.Compare) // Either clock may be ahead.
+	return token{text: text, notBefore: notBefore, renew: now.Add(life), expire: expire}, nil
+}
+
+// notBeforeOf returns the start of a token's validity, or the Unix epoch.
+func notBeforeOf(token string) time.Time {
+	var claims struct {
+		NotBefore int64 `json:"nbf"`
+	}
+	decodePart(token, 1, &claims)
+	return time.Unix(claims.NotBefore, 0)
+}
+
+// decodePart decodes the header (0) or the claims (1) of a JWT. It ignores a malformed token.
+func decodePart(token string, index int, into any) {
+	if parts := strings.Split(token, "."); index < len(parts) {
+		text, _ := base64.RawURLEncoding.DecodeString(parts[index])
+		_ = json.Unmarshal(text, into)
+	}
 }
 
 // signerOf returns the ID of the key that signed a token, or "".
 func signerOf(token string) string {
-	encoded, _, _ := strings.Cut(token, ".")
 	var header struct {
 		KeyID string `json:"kid"`
 	}
-	if text, err := base64.RawURLEncoding.DecodeString(encoded); err != nil || json.Unmarshal(text, &header) != nil {
-		return ""
-	}
+	decodePart(token, 0, &header)
 	return header.KeyID
 }
 

@@ -15,6 +15,8 @@ const (
 	// lockLost is the age at which the holder of a lock stops. The rest of lockStale allows for clock skew.
 	lockLost  = 20 * time.Minute
 	lockStale = 30 * time.Minute
+	// lockFuture is how far ahead a lock may be dated. A wrong clock must not leave a lock that lasts for years.
+	lockFuture = 24 * time.Hour
 	// Muster's exclusive locks have shorter times, because they block backups. Such a lock is abandoned once a waiting
 	// process has seen no refresh for pruneAbandoned, which does not depend on the holder's clock.
 	pruneRefresh   = 10 * time.Second
@@ -152,7 +154,7 @@ func (r *Repository) checkLocks(ctx context.Context, own ID, mode lockMode) erro
 				// It has no time, and would otherwise block the repository permanently.
 			case err != nil:
 				return err
-			case time.Since(l.Time) > lockStale:
+			case time.Since(l.Time) > lockStale, time.Until(l.Time) > lockFuture:
 				r.removeLock(ctx, id)
 			case mode == writing && l.Exclusive && strings.HasSuffix(l.Hostname, hostSuffix):
 				if err := r.outwait(ctx, id); err != nil {

@@ -11,21 +11,26 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// clockReadings is for how many flushes a step of the clock into the future must last before history expires.
-const clockReadings = int(time.Hour / flushInterval)
+// cutoffs are the times before which samples are merged, downsampled and deleted, in Unix milliseconds.
+type cutoffs struct{ merge, downsample, expire int64 }
+
+func (s *Store) cutoffs() cutoffs {
+	return cutoffs{
+		merge:      time.Now().UnixMilli(), // A merge loses nothing.
+		downsample: s.clock.Cutoff(s.config.Retention).UnixMilli(),
+		expire:     s.clock.Cutoff(s.config.DownsampledRetention).UnixMilli(),
+	}
+}
 
 // compact deletes expired segments, downsamples old segments and merges recent segments.
-func (s *Store) compact(ctx context.Context, wall time.Time) error {
+func (s *Store) compact(ctx context.Context, before cutoffs) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	s.clock = append(s.clock[max(0, len(s.clock)-clockReadings):], wall.UnixMilli())
-	now := slices.Min(s.clock)
-	expired := now - s.config.DownsampledRetention.Milliseconds()
-	errs := []error{s.replace(nil, func(g *segment) bool { return g.maxt < expired })}
-	for _, inputs := range planMerges(s.segments, levelDownsampled, now-s.config.Retention.Milliseconds()) {
+	errs := []error{s.replace(nil, func(g *segment) bool { return g.maxt < before.expire })}
+	for _, inputs := range planMerges(s.segments, levelDownsampled, before.downsample) {
 		errs = append(errs, s.merge(ctx, inputs, levelDownsampled))
 	}
-	for _, inputs := range planMerges(s.segments, levelMerged, wall.UnixMilli()) {
+	for _, inputs := range planMerges(s.segments, levelMerged, before.merge) {
 		errs = append(errs, s.merge(ctx, inputs, levelMerged))
 	}
 	return errors.Join(errs...)

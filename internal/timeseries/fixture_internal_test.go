@@ -70,12 +70,12 @@ func commitRange(t testing.TB, b *Batch, start, end int64, v func(at int64) floa
 
 func constant(v float64) func(int64) float64 { return func(int64) float64 { return v } }
 
-// maintain does what Run does after a flush, with a clock that has been stable for an hour.
+// maintain does what Run does after a flush, with a clock that has been stable for a long time.
 func maintain(t testing.TB, s *Store, now int64) {
 	t.Helper()
 	s.flush()
-	s.clock = nil
-	must(t, s.compact(t.Context(), time.UnixMilli(now)))
+	downsample, expire := now-s.config.Retention.Milliseconds(), now-s.config.DownsampledRetention.Milliseconds()
+	must(t, s.compact(t.Context(), cutoffs{now, downsample, expire}))
 	must(t, s.trim())
 }
 

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/process/retention"
 )
 
 const (
@@ -57,13 +59,13 @@ type Config struct {
 type Store struct {
 	config Config
 	head   *head
+	clock  *retention.Clock
 	disk   func() (free, total int64, err error) // the file system's bytes
 
 	// writing serializes flushes, merges and deletions. Its holder may read segments without mu.
 	writing sync.Mutex
-	order   uint64  // of the last segment written
-	clock   []int64 // the latest readings of the wall clock
-	failing bool    // the last flush failed
+	order   uint64 // of the last segment written
+	failing bool   // the last flush failed
 
 	// mu is read-locked while a query reads files. It is locked before the head's mutex.
 	mu       sync.RWMutex
@@ -79,6 +81,7 @@ func Open(config Config) (*Store, error) {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Store{
 		config: config,
+		clock:  retention.New(nil),
 		head:   newHead(cmp.Or(config.MaxSeries, 50_000), cmp.Or(config.MaxNamespaceSeries, 10_000)),
 		disk:   func() (int64, int64, error) { return diskBytes(config.Dir) },
 	}
@@ -120,9 +123,6 @@ func (s *Store) load() error {
 	if err := s.replace(nil, func(g *segment) bool { return slices.ContainsFunc(all, g.mergedInto) }); err != nil {
 		s.config.Logger.Warn("metrics history cleanup failed", "path", s.config.Dir, "error", err)
 	}
-	if n := len(s.segments); n > 0 {
-		s.clock = []int64{s.segments[n-1].maxt}
-	}
 	return nil
 }
 
@@ -141,7 +141,7 @@ func (s *Store) Run(ctx context.Context) error {
 		var err error
 		if tick%int(flushInterval/spaceInterval) == 0 {
 			s.flush()
-			err = s.compact(ctx, time.Now())
+			err = s.compact(ctx, s.cutoffs())
 		}
 		if err = errors.Join(err, s.trim()); err != nil && ctx.Err() == nil {
 			s.config.Logger.Warn("metrics history cleanup failed", "path", s.config.Dir, "error", err)

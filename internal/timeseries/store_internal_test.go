@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/musterhq/muster/internal/process/retention"
 )
 
 func TestRunBoundsLoss(t *testing.T) {
@@ -138,12 +140,14 @@ func TestWrongClockDeletesNothing(t *testing.T) {
 		commitRange(t, s.NewBatch(), epoch, epoch+hour, constant(1), l)
 		s.flush()
 		s = open(t, s.config)
-		batch := s.NewBatch()
+		batch, wall := s.NewBatch(), wrong
+		s.clock = retention.New(func() time.Time { return time.UnixMilli(wall) })
 		for _, now := range []int64{wrong, wrong + 5*minute, epoch + 2*hour, epoch + 4*hour} {
 			must(t, commit(batch, now, 1, l))
 			s.flush()
 			must(t, commit(batch, now+1, 1, l)) // shares a segment with the next step
-			must(t, s.compact(t.Context(), time.UnixMilli(now)))
+			wall = now
+			must(t, s.compact(t.Context(), s.cutoffs()))
 		}
 		got := samplesOf(t, s, l)
 		if n := search(got, epoch+5*hour) - search(got, epoch); n != 244 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/agent/logs"
 	"github.com/musterhq/muster/internal/process/fair"
+	"github.com/musterhq/muster/internal/process/retention"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )
 
@@ -50,14 +51,17 @@ type Config struct {
 	Live logs.Store
 	// LowOnSpace, if not nil, reports whether the archive must stop growing.
 	LowOnSpace func(context.Context) bool
-	Logger     *slog.Logger
+	// Now is the wall clock for expiry; nil is the system clock.
+	Now    func() time.Time
+	Logger *slog.Logger
 }
 
 // Archive is a node's log archive, and implements NodeLogService. Its methods are safe for concurrent use.
 type Archive struct {
 	logsv1.UnimplementedNodeLogServiceServer
-	cfg  Config
-	wake chan struct{}
+	cfg   Config
+	wake  chan struct{}
+	clock *retention.Clock
 	// turn is held while a search reads a block, so that all searches together use at most one core.
 	turn *fair.Slots
 	// openFiles counts the files that searches are reading.
@@ -80,7 +84,7 @@ type Archive struct {
 // New returns an Archive, and removes the temporary files of an earlier process.
 func New(cfg Config) *Archive {
 	a := &Archive{
-		cfg: cfg, wake: make(chan struct{}, 1), pods: map[string]*pod{}, searches: map[*search]bool{},
+		cfg: cfg, wake: make(chan struct{}, 1), pods: map[string]*pod{}, searches: map[*search]bool{}, clock: retention.New(cfg.Now),
 		turn: fair.NewSlots(1, 0), openFiles: fair.Quota{Size: maxOpenFiles}, running: fair.Quota{Size: maxSearches},
 	}
 	a.report(os.RemoveAll(a.tempDir()))

@@ -165,6 +165,28 @@ func TestRetentionReleaseAndDisabling(t *testing.T) {
 	}
 }
 
+func TestClockJumpErasesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var skew atomic.Int64
+		n := newNode(t, archive.DefaultMaxBytes)
+		n.cfg.Now = func() time.Time { return time.Now().Add(time.Duration(skew.Load())) }
+		n.restart()
+		n.run()
+		time.Sleep(7 * time.Hour)
+		before, during := n.pod("shop", "web-1"), n.pod("shop", "web-2")
+		n.log(before, "before")
+		n.delete(before)
+		skew.Store(int64(1000 * 24 * time.Hour))
+		time.Sleep(2 * time.Hour)
+		n.log(during, "during")
+		n.delete(during)
+		n.restart()
+		n.run()
+		time.Sleep(2 * time.Hour)
+		n.expect(all("shop"), "before during")
+	})
+}
+
 func TestCompressionIsPaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, archive.DefaultMaxBytes)

@@ -17,7 +17,9 @@ func cost(size int64) int64 {
 	return size + overhead
 }
 
-func (a *Archive) expired(f file) bool { return time.Since(time.Unix(0, f.last)) > a.cfg.Retention }
+func (a *Archive) expired(f file) bool {
+	return time.Unix(0, f.last).Before(a.clock.Cutoff(a.cfg.Retention))
+}
 
 // Release removes all archived logs, to free disk space. Archiving continues afterwards.
 func (a *Archive) Release() error {

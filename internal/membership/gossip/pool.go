@@ -50,6 +50,10 @@ type Config struct {
 	// Seeds returns the host:port addresses of members to join. It is called repeatedly, and may block until
 	// its context ends.
 	Seeds func(ctx context.Context) []string
+	// MissingNodes, on a server, returns the host:port addresses of the nodes that are not alive.
+	MissingNodes func(alive func(node string) bool) []string
+	// Search is for a node.
+	Search Search
 	// Transport replaces the network, in tests.
 	Transport memberlist.Transport
 	Logger    *slog.Logger
@@ -59,9 +63,12 @@ type Config struct {
 type Pool struct {
 	config Config
 	logger *slog.Logger
-	// current and port belong to Run.
+	// current, port and greeted belong to Run.
 	current *instance
 	port    int
+	greeted time.Time // when hellos were last due
+	// searching has the addresses of the nodes whose hellos await a response.
+	searching chan string
 	// leaving is advertised in the metadata, because memberlist's events do not distinguish a member that
 	// left from one that failed.
 	leaving atomic.Bool
@@ -85,10 +92,11 @@ func New(config Config) (*Pool, error) {
 		}
 	}
 	p := &Pool{
-		config:  config,
-		logger:  config.Logger.With("component", "gossip"),
-		members: make(map[string]Member),
-		changed: make(chan struct{}),
+		config:    config,
+		logger:    config.Logger.With("component", "gossip"),
+		members:   make(map[string]Member),
+		changed:   make(chan struct{}),
+		searching: make(chan string, maxSearching),
 	}
 	if len(config.AgentAddress) > 255 {
 		return nil, fmt.Errorf("gossip: agent address is too long (%d bytes)", len(config.AgentAddress))
@@ -173,6 +181,7 @@ func (p *Pool) settings(in *instance) *memberlist.Config {
 func (p *Pool) Run(ctx context.Context) error {
 	for {
 		tried := p.rejoin(ctx)
+		p.sayHello()
 		wait := tick.Until(rejoinInterval)
 		if p.current.list.NumMembers() < 2 && (tried || p.config.Role == Node) {
 			wait = firstInterval
@@ -286,13 +295,12 @@ func (e events) NotifyLeave(n *memberlist.Node) {
 	e.note(n, state)
 }
 
-// delegate advertises our metadata; nothing else is exchanged.
+// delegate advertises our metadata, and receives hellos.
 type delegate struct{ pool *Pool }
 
 func (d delegate) NodeMeta(int) []byte {
 	return meta{Agent: d.pool.config.AgentAddress, Leaving: d.pool.leaving.Load()}.encode()
 }
-func (delegate) NotifyMsg([]byte)                {}
 func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
 func (delegate) LocalState(bool) []byte          { return nil }
 func (delegate) MergeRemoteState([]byte, bool)   {}

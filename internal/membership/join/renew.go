@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
@@ -13,6 +14,9 @@ import (
 // renewRetry is the delay after a failed renewal. A third of the certificate's lifetime remains at that
 // point.
 const renewRetry = time.Minute
+
+// stepDelay is how long a step of the clock must last before it causes a renewal.
+const stepDelay = 24 * time.Hour
 
 // Renewer is the part of ClusterService that renews certificates.
 type Renewer interface {
@@ -23,25 +27,35 @@ type Renewer interface {
 // then use the new certificate.
 func KeepRenewed(ctx context.Context, logger *slog.Logger, pair *pki.KeyPair, renewer Renewer) error {
 	logger = logger.With("component", "renewal", "user", pair.Identity().User)
+	clock := retention.New(nil)
 	for {
-		wait := time.Until(pair.RenewAt())
-		for wait > 0 {
+		for wait := untilRenewal(pair, clock); wait > 0; wait = untilRenewal(pair, clock) {
 			// Timers stop while a machine is suspended, so long waits are split.
 			if !sleep(ctx, min(wait, time.Hour)) {
 				return nil
 			}
-			wait = time.Until(pair.RenewAt())
 		}
 		if err := renew(ctx, pair, pki.NewRequest, renewer); err != nil {
 			pair.RenewalFailed()
 			logger.Warn("certificate renewal failed; retrying", "expires", pair.Leaf().NotAfter, "error", err)
-			if !sleep(ctx, renewRetry) {
-				return nil
-			}
-			continue
+		} else {
+			logger.Info("certificate renewed", "expires", pair.Leaf().NotAfter)
 		}
-		logger.Info("certificate renewed", "expires", pair.Leaf().NotAfter)
+		// By a clock that is ahead of the server's, a new certificate may be due too.
+		if untilRenewal(pair, clock) <= 0 && !sleep(ctx, renewRetry) {
+			return nil
+		}
 	}
+}
+
+// untilRenewal returns the time until the certificate is due. If all clocks of the cluster have jumped ahead, a new
+// certificate would be invalid after their correction, so a step counts only once it has lasted or time runs out.
+func untilRenewal(pair *pki.KeyPair, clock *retention.Clock) time.Duration {
+	now := clock.Now(stepDelay)
+	if left := time.Until(pair.Leaf().NotAfter); left > 0 && left < stepDelay {
+		now = time.Now()
+	}
+	return pair.RenewAt().Sub(now)
 }
 
 func renew(ctx context.Context, pair *pki.KeyPair, request func() (keyPEM, csrDER []byte, err error), renewer Renewer) error {
@@ -54,6 +68,13 @@ func renew(ctx context.Context, pair *pki.KeyPair, request func() (keyPEM, csrDE
 	response, err := renewer.Renew(ctx, &clusterv1.RenewRequest{CsrDer: csr})
 	if err != nil {
 		return fmt.Errorf("renew certificate: %w", err)
+	}
+	renewed, err := pki.NewKeyPair(response.GetCertificatePem(), keyPEM, pair.CAPEM())
+	if err == nil {
+		err = pki.CheckValidity(renewed.Leaf(), time.Now())
+	}
+	if err != nil { // The server's clock may be wrong, and the current certificate still works.
+		return fmt.Errorf("check the renewed certificate: %w", err)
 	}
 	return pair.Replace(response.GetCertificatePem(), keyPEM)
 }

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -27,12 +28,13 @@ type Controller struct {
 	crons  *informer.Informer[*batchv1.CronJob]
 	jobs   lookup.ByOwner[*batchv1.Job]
 	states states
+	clock  *retention.Clock
 }
 
 // New creates the controller. Call it before the caches run.
 func New(client *sdk.Client, caches *controller.Caches, events podcontrol.Recorder) *Controller {
 	c := &Controller{
-		client: client, events: events,
+		client: client, events: events, clock: retention.New(nil),
 		crons:  controller.Cache[*batchv1.CronJob](caches),
 		jobs:   lookup.Owners[*batchv1.Job](caches),
 		states: states{crons: map[types.UID]*state{}},
@@ -67,7 +69,9 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if err != nil {
 		return controller.Result{}, err
 	}
-	plan := Decide(Observed{CronJob: cron, Jobs: jobs, Rescheduled: c.states.rescheduled(cron.UID), Now: time.Now()})
+	plan := Decide(Observed{
+		CronJob: cron, Jobs: jobs, Rescheduled: c.states.rescheduled(cron.UID), Now: time.Now(), ClockSettled: c.clock.Settled(),
+	})
 	c.recordEvents(cron, c.states.newNotes(cron.UID, plan.Notes))
 	again := controller.Result{RequeueAfter: plan.RequeueAfter}
 	if plan.Status != nil {

@@ -21,6 +21,9 @@ const (
 	maxWait = time.Minute
 	// maxClockSkew is how far lastScheduleTime may be in the future before a warning is recorded.
 	maxClockSkew = 10 * time.Minute
+	// minCorrection is how far lastScheduleTime must be in the future to be rewound. A smaller change of the clock
+	// repeats no Job.
+	minCorrection = 3 * time.Hour
 )
 
 // Observed is the input of Decide, which does not modify it.
@@ -31,6 +34,8 @@ type Observed struct {
 	// Rescheduled is when the schedule last changed, if known. Earlier scheduled times are skipped.
 	Rescheduled time.Time
 	Now         time.Time
+	// ClockSettled is set if Now is more credible than a stored time that is far ahead of it.
+	ClockSettled bool
 }
 
 // Event is an event to record on the CronJob.
@@ -81,6 +86,7 @@ type decision struct {
 func Decide(o Observed) Plan {
 	d := &decision{Observed: o, status: *o.CronJob.Status.DeepCopy()}
 	d.syncStatus()
+	d.rewind()
 	d.skipEarlierTimes()
 	if o.CronJob.DeletionTimestamp == nil && !ptr.Deref(o.CronJob.Spec.Suspend, false) {
 		d.schedule()
@@ -177,6 +183,17 @@ func (d *decision) since() time.Time {
 		return last.Time
 	}
 	return d.CronJob.CreationTimestamp.Time
+}
+
+// rewind corrects a last handled time that a wrong clock has left in the future, and that would stop the schedule
+// until then.
+func (d *decision) rewind() {
+	since := d.since()
+	if !d.ClockSettled || !since.After(d.Now.Add(minCorrection)) {
+		return
+	}
+	d.status.LastScheduleTime = ptr.To(metav1.NewTime(d.Now.Truncate(time.Second)))
+	d.change("ClockCorrected", "Resuming the schedule, which had stopped at %s in the future", since.UTC().Format(time.RFC1123Z))
 }
 
 // skipEarlierTimes marks the times of a changed schedule that were already past as done. The mark

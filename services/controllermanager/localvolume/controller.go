@@ -7,13 +7,13 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 
 	model "github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
@@ -33,6 +33,7 @@ type Config struct {
 type Controller struct {
 	cfg   Config
 	cache cache
+	clock *retention.Clock
 	wg    sync.WaitGroup
 
 	mu sync.Mutex
@@ -42,7 +43,7 @@ type Controller struct {
 
 // New creates the controller. Call it before the caches run.
 func New(cfg Config) *Controller {
-	return &Controller{cfg: cfg, cache: newCache(cfg.Caches), started: map[string]map[string]context.CancelFunc{}}
+	return &Controller{cfg: cfg, cache: newCache(cfg.Caches), clock: retention.New(nil), started: map[string]map[string]context.CancelFunc{}}
 }
 
 // Name implements controller.Controller.
@@ -108,7 +109,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	steps := map[string]Step{}
 	cluster := planned{c.cache, map[string]int64{}}
 	for _, g := range c.cache.groups(req.Name) {
-		for _, s := range Decide(g, cluster, time.Now()) {
+		for _, s := range Decide(g, cluster, c.clock.Now(replaceAfter)) {
 			steps[s.key()] = s
 			cluster.add(s)
 		}

@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -20,11 +21,12 @@ import (
 type Controller struct {
 	client *sdk.Client
 	jobs   *informer.Informer[*batchv1.Job]
+	clock  *retention.Clock
 }
 
 // New creates the controller. Call it before the caches run.
 func New(client *sdk.Client, caches *controller.Caches) *Controller {
-	return &Controller{client: client, jobs: controller.Cache[*batchv1.Job](caches)}
+	return &Controller{client: client, jobs: controller.Cache[*batchv1.Job](caches), clock: retention.New(nil)}
 }
 
 // Name implements controller.Controller.
@@ -53,7 +55,8 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if !expires {
 		return controller.Result{}, nil
 	}
-	if left := time.Until(due); left > 0 {
+	ttl := time.Duration(*job.Spec.TTLSecondsAfterFinished) * time.Second
+	if left := c.clock.Left(due.Add(-ttl), ttl); left > 0 {
 		return controller.Result{RequeueAfter: left}, nil
 	}
 	// Use a precondition, because a user may just have extended the TTL.

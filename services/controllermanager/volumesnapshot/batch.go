@@ -26,7 +26,7 @@ func (s *served) batchOf(content *snapshotv1.VolumeSnapshotContent) (batch []*sn
 	switch name := content.Annotations[annotationBatch]; {
 	case name != "": // An earlier attempt may have taken exactly these.
 		batch = slices.DeleteFunc(s.contents.ByIndex(batchIndex, name), func(c *snapshotv1.VolumeSnapshotContent) bool { return !pending(c) })
-	case time.Since(content.CreationTimestamp.Time) < settleTime:
+	case time.Since(content.CreationTimestamp.Time).Abs() < settleTime: // A wrong clock may have dated it years ahead.
 		return nil, min(time.Until(content.CreationTimestamp.Add(settleTime)), settleTime)
 	case snapshot == nil || !unfinished(snapshot):
 		batch = append(batch, content)
@@ -34,7 +34,7 @@ func (s *served) batchOf(content *snapshotv1.VolumeSnapshotContent) (batch []*sn
 		for _, other := range s.companions(snapshot) {
 			c, ok := s.contents.Get("", contentName(other))
 			switch {
-			case !ok && statusOf(other).Error == nil && time.Since(other.CreationTimestamp.Time) < time.Minute:
+			case !ok && statusOf(other).Error == nil && time.Since(other.CreationTimestamp.Time).Abs() < time.Minute:
 				return nil, conflictDelay // Its content is about to appear, unless a webhook rejects it.
 			case ok && pending(c) && belongs(c, other) && c.Annotations[annotationBatch] == "":
 				batch = append(batch, c)

@@ -18,6 +18,7 @@ import (
 
 	authenticationv1 "k8s.io/api/authentication/v1"
 
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 )
@@ -55,7 +56,10 @@ func Open(c Config, authorizer *auth.Authorizer, logger *slog.Logger) (*Log, err
 	}
 	var out io.Writer = os.Stdout
 	if c.Path != "-" {
-		file := &lumberjack.Logger{Filename: c.Path, MaxAge: c.MaxAge, MaxBackups: c.MaxBackups, MaxSize: c.MaxSize}
+		file := &expiringFile{
+			Logger: &lumberjack.Logger{Filename: c.Path, MaxBackups: c.MaxBackups, MaxSize: c.MaxSize},
+			maxAge: time.Duration(min(c.MaxAge, maxDays)) * 24 * time.Hour, clock: retention.New(nil), logger: logger.With("component", "audit"),
+		}
 		if _, err := file.Write(nil); err != nil {
 			return nil, fmt.Errorf("open audit log: %w", err)
 		}
@@ -74,7 +78,7 @@ func (l *Log) Close() error {
 	if l == nil {
 		return nil
 	}
-	if c, ok := l.out.(*lumberjack.Logger); ok {
+	if c, ok := l.out.(*expiringFile); ok {
 		return c.Close()
 	}
 	return nil

@@ -49,10 +49,10 @@ func (s *Service) RaiseFeatureLevel(ctx context.Context, r *clusterv1.RaiseFeatu
 func (s *Service) raiseLevel(ctx context.Context) {
 	view := s.config.Replica.Store().View()
 	level, since := raisable(view, s.config.Members())
-	if s.config.RaiseLevelAfter <= 0 || level <= view.Level() || time.Since(since) < s.config.RaiseLevelAfter {
+	if s.config.RaiseLevelAfter <= 0 || level <= view.Level() || s.clock.Left(since, s.config.RaiseLevelAfter) > 0 {
 		return
 	}
-	if unfinished, finished := upgradeOf(view); unfinished != "" || time.Since(finished) < s.config.RaiseLevelAfter {
+	if unfinished, finished := upgradeOf(view); unfinished != "" || !finished.IsZero() && s.clock.Left(finished, s.config.RaiseLevelAfter) > 0 {
 		return
 	}
 	if _, err := s.config.Replica.RaiseLevel(ctx, level); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
@@ -129,6 +130,7 @@ type Service struct {
 	pool   *gossip.Pool // nil when this server does not gossip
 	logger *slog.Logger
 	absent absences
+	clock  *retention.Clock
 	// settled is closed once the state holds config.Networking.
 	settled chan struct{}
 }
@@ -140,7 +142,7 @@ func New(config Config) (*Service, error) {
 	}
 	config.Addresses.Level = config.Replica.Store().Supports()
 	config.Networking = config.Networking.OrDefault()
-	s := &Service{config: config, logger: config.Logger.With("component", "cluster"), settled: make(chan struct{})}
+	s := &Service{config: config, clock: retention.New(nil), logger: config.Logger.With("component", "cluster"), settled: make(chan struct{})}
 	if config.GossipListen == "" && config.GossipTransport == nil {
 		return s, nil
 	}
@@ -149,6 +151,7 @@ func New(config Config) (*Service, error) {
 		Role: gossip.Server, Name: config.Name,
 		Listen: config.GossipListen, Advertise: config.GossipAdvertise, Transport: config.GossipTransport,
 		Key: config.GossipKey, Keyring: config.GossipKeyring, Seeds: s.gossipSeeds, Logger: config.Logger,
+		MissingNodes: func(alive func(string) bool) []string { return missingNodes(config.Replica.Store().View(), alive) },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cluster service: %w", err)

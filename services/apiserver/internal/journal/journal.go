@@ -19,6 +19,7 @@ import (
 
 	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
@@ -69,7 +70,9 @@ type Config struct {
 	// Audit may be nil.
 	Audit *audit.Log
 	// Disk returns the free and total bytes of the file system; nil measures that of Dir's parent.
-	Disk   func() (free, total int64, err error)
+	Disk func() (free, total int64, err error)
+	// Now is the wall clock for expiry; nil is the system clock.
+	Now    func() time.Time
 	Logger *slog.Logger
 }
 
@@ -79,6 +82,7 @@ type Journal struct {
 	config  Config
 	store   *state.Store
 	logger  *slog.Logger
+	clock   *retention.Clock
 	queries *fair.Slots // has an element for each running query
 
 	// mu guards the rest. It is held for the disk operations of at most one file, and never across the network.
@@ -100,7 +104,7 @@ func New(config Config) (*Journal, error) {
 	}
 	j := &Journal{
 		config: config, store: config.Replica.Store(), logger: config.Logger.With("component", "journal"),
-		queries: fair.NewSlots(maxQueries-spareQueries, spareQueries), tombstones: &record.Tombstones{},
+		queries: fair.NewSlots(maxQueries-spareQueries, spareQueries), tombstones: &record.Tombstones{}, clock: retention.New(config.Now),
 	}
 	if !config.Enabled() {
 		if err := os.RemoveAll(config.Dir); err != nil {

@@ -96,6 +96,26 @@ func TestReportsGapsUntilTheyExpire(t *testing.T) {
 	})
 }
 
+func TestClockJumpErasesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var skew atomic.Int64
+		c := newCluster(t)
+		s := c.add(func(config *journal.Config) {
+			config.Now = func() time.Time { return time.Now().Add(time.Duration(skew.Load())) }
+		})
+		time.Sleep(7 * time.Hour)
+		c.create(admin, configMap("default", "a", ""))
+		skew.Store(int64(1000 * 24 * time.Hour))
+		time.Sleep(2 * time.Minute)
+		s.expect(admin, t, configMaps, "CREATE ConfigMap a")
+		s.stop()
+		s.start(t)
+		time.Sleep(time.Hour)
+		skew.Store(0)
+		s.expect(admin, t, configMaps, "CREATE ConfigMap a")
+	})
+}
+
 // stores reports whether the files of a stopped server have an object's content.
 func (s *server) stores(t *testing.T, name string) bool {
 	l := segment.Open(segment.Config{Dir: s.config.Dir, Keys: s.config.Keys, Logger: s.config.Logger})

@@ -54,8 +54,13 @@ func (s Settings) size() int64 { return int64(s.SizeMiB) << 20 }
 // fileSize returns the size of a file under a limit. An eviction then mostly deletes files, and rewrites little.
 func fileSize(limit int64) int64 { return min(maxFileSize, limit/32) }
 
-// cutoff returns the time before which records have expired, in Unix nanoseconds.
-func (s Settings) cutoff() int64 { return time.Now().Add(-time.Duration(s.Days) * day).UnixNano() }
+func (s Settings) period() time.Duration { return time.Duration(s.Days) * day }
+
+// retainedSince returns the time before which queries omit records, in Unix nanoseconds.
+func (j *Journal) retainedSince() int64 {
+	period := j.config.period()
+	return j.clock.Now(period).Add(-period).UnixNano()
+}
 
 // limit returns the size that the files may have now, given their current size.
 func (j *Journal) limit(size int64) int64 {
@@ -80,7 +85,7 @@ func (j *Journal) tidy(ctx context.Context) error {
 			limit := j.limit(j.log.Size())
 			j.log.SetFileSize(fileSize(limit))
 			more, err = j.log.Tidy(segment.Policy{
-				Cutoff: j.config.cutoff(), Limit: limit,
+				Cutoff: j.clock.Cutoff(j.config.period()).UnixNano(), Limit: limit,
 				Erased: j.tombstones.Last, ErasedIn: j.tombstones.LastIn, Forgotten: j.tombstones.Cover,
 			})
 			return err

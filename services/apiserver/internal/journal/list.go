@@ -19,7 +19,7 @@ import (
 
 // ListChanges implements HistoryService.
 func (j *Journal) ListChanges(ctx context.Context, r *historyv1.ListChangesRequest) (*historyv1.ListChangesResponse, error) {
-	out := &historyv1.ListChangesResponse{RetainedSince: record.Timestamp(j.config.cutoff())}
+	out := &historyv1.ListChangesResponse{RetainedSince: record.Timestamp(j.retainedSince())}
 	method, needs := historyv1.HistoryService_ListChanges_FullMethodName, permission("list", r.GetNamespace())
 	err := j.serve(ctx, method, r.GetResource()+"/"+r.GetName(), needs, func(c *caller) error {
 		q, err := j.newQuery(c, r)
@@ -117,7 +117,7 @@ func (p *changesPage) add(r *historyv1.Record) error {
 
 // ListEvents implements HistoryService.
 func (j *Journal) ListEvents(ctx context.Context, r *historyv1.ListEventsRequest) (*historyv1.ListEventsResponse, error) {
-	out := &historyv1.ListEventsResponse{RetainedSince: record.Timestamp(j.config.cutoff())}
+	out := &historyv1.ListEventsResponse{RetainedSince: record.Timestamp(j.retainedSince())}
 	needs := auth.Request{Verb: "list", Resource: schema.GroupResource{Resource: record.Events}, Namespace: r.GetNamespace()}
 	err := j.serve(ctx, historyv1.HistoryService_ListEvents_FullMethodName, r.GetKind()+"/"+r.GetName(), needs, func(c *caller) error {
 		q, err := j.newQuery(c, r)

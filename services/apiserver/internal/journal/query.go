@@ -56,7 +56,7 @@ type pagedRequest interface {
 func (j *Journal) newQuery(c *caller, r pagedRequest) (q query, err error) {
 	q = query{
 		namespace: r.GetNamespace(), limit: int(cmp.Or(r.GetLimit(), defaultLimit)),
-		since: max(j.config.cutoff(), unixNano(r.GetSince(), 0)), until: unixNano(r.GetUntil(), math.MaxInt64),
+		since: max(j.retainedSince(), unixNano(r.GetSince(), 0)), until: unixNano(r.GetUntil(), math.MaxInt64),
 		lastChange: math.MaxUint64, from: c.first, through: c.view.Revision(),
 	}
 	if q.limit > maxLimit {

@@ -59,6 +59,12 @@ func reload(logger *slog.Logger, file string, pair *pki.KeyPair) {
 	}
 }
 
+// isDue reports whether a certificate is due for renewal, or was issued while the clock was ahead.
+func isDue(pair *pki.KeyPair) bool {
+	now := time.Now()
+	return now.After(pair.RenewAt()) || now.Before(pair.Leaf().NotBefore)
+}
+
 func renewAndWarn(ctx context.Context, logger *slog.Logger, dataDir string) error {
 	m, err := datadir.Read(dataDir)
 	if err != nil {
@@ -67,7 +73,7 @@ func renewAndWarn(ctx context.Context, logger *slog.Logger, dataDir string) erro
 	var notRenewed error
 	if path, ok := adminFile(m); ok {
 		// OfMembers reports an unreadable file.
-		if access, err := kubeconfig.Load(path); err == nil && time.Now().After(access.KeyPair.RenewAt()) {
+		if access, err := kubeconfig.Load(path); err == nil && isDue(access.KeyPair) {
 			notRenewed = Renewer{Here: []datadir.Member{m}, Renewed: func(c Certificate) {
 				logger.Info("renewed the admin kubeconfig; copies of it are not renewed", "file", c.File, "expires", c.Expires)
 			}}.Kubeconfig(ctx, path, "")

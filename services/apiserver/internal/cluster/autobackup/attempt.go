@@ -41,6 +41,7 @@ func (s *Service) attempt(ctx context.Context, p record[destination], task task,
 	if _, err := s.apply(ctx, p.put(), s.acquire(record[lease]{key: leaseKey})); err != nil {
 		return err
 	}
+	s.timeline.now(p.value, time.Now(), s.clock.Uptime())
 	work, done := context.WithCancel(ctx)
 	var renewing sync.WaitGroup
 	var superseded bool

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/process/tick"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -101,6 +102,10 @@ type Service struct {
 	// Run uses these fields.
 	copied   uint64
 	uncopied bool
+	// clock, timeline and leaseWatch keep wrong clocks out of the schedule. Only Run uses them.
+	clock      *retention.Clock
+	timeline   timeline
+	leaseWatch leaseWatch
 	// polled caches the records that Run reads at every poll.
 	polled struct {
 		keys        record[recoveryKeys]
@@ -111,7 +116,7 @@ type Service struct {
 
 // New validates the settings. Run takes the backups.
 func New(config Config) (s *Service, err error) {
-	s = &Service{config: config, logger: config.Logger.With("component", "backup")}
+	s = &Service{config: config, clock: retention.New(nil), logger: config.Logger.With("component", "backup")}
 	explicit := config.Storage.Location != ""
 	switch {
 	case config.Identity == nil:
@@ -190,14 +195,25 @@ func (s *Service) step(ctx context.Context) error {
 	if known.value != s.own || p.revision == 0 {
 		return s.announce(ctx, view, known, p)
 	}
+	if !s.timeline.known { // The timeline would mistake the attempts in a replayed log for new ones.
+		latest, err := s.latest(ctx)
+		if err != nil {
+			return err
+		}
+		view, p = latest, s.polled.destination.refresh(latest, p.key)
+	}
+	uptime := s.clock.Uptime()
+	now := s.timeline.now(p.value, time.Now(), uptime)
 	switch t := read[lease](view, leaseKey); {
+	case t.revision != 0 && s.leaseWatch.abandoned(t.revision, uptime):
+		fallthrough
 	case t.value.Server == s.config.Name: // The work is done, or the lease is from an earlier process.
 		_, err := s.apply(ctx, t.remove())
 		return err
 	case t.revision != 0:
 		return nil
 	}
-	request, now := read[struct{}](view, requestKey).revision, time.Now()
+	request := read[struct{}](view, requestKey).revision
 	if task, at := p.value.next(s.own.Every, request, s.config.Name, now); task != nothing && !at.After(now) {
 		if s.uncopied {
 			s.copyKeys(keys)

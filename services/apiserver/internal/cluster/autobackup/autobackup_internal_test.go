@@ -253,6 +253,7 @@ func TestNext(t *testing.T) {
 		"killed its server":      {destination{Began: now, Failures: 1, Open: true, Files: made(0)}, backUp, retryAfter},
 		"did not restore":        {destination{Began: now, Failures: 1, Files: made(0)}, retest, retryAfter},
 		"and a new one is due":   {destination{Began: now, Failures: 1, Files: made(12 * time.Hour)}, backUp, retryAfter},
+		"the clock jumped":       {destination{Began: now, Files: made(-8760 * time.Hour)}, backUp, 0},
 		"the clock was set back": {destination{Began: now.AddDate(1, 0, 0), Files: made(-8760 * time.Hour)}, backUp, 0},
 	} {
 		if task, at := c.place.next(12*time.Hour, 0, "s1", now); task != c.task || at.Sub(now) != c.in {

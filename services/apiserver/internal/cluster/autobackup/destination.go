@@ -101,6 +101,8 @@ func (p destination) next(every time.Duration, request uint64, server string, no
 		return nothing, time.Time{}
 	case p.Began.Sub(now) > maxClockSkew, p.Began.IsZero() && p.Since.Sub(now) > maxClockSkew:
 		return backUp, now
+	case p.Failures == 0 && p.last().Taken.Sub(now) > retryAfter: // The clock stepped during the attempt.
+		return backUp, now
 	case p.Failures == 0:
 		return backUp, p.due(every)
 	}

@@ -34,9 +34,11 @@ type step struct {
 	action action
 	// reason explains a wait or a discard.
 	reason string
-	claim  *corev1.PersistentVolumeClaim
-	volume *corev1.PersistentVolume
-	node   *corev1.Node
+	// timedOut is set if the request finishes only because traceFor has passed.
+	timedOut bool
+	claim    *corev1.PersistentVolumeClaim
+	volume   *corev1.PersistentVolume
+	node     *corev1.Node
 }
 
 // decide returns a request's next step. It concludes nothing about a volume's data from a missing annotation.
@@ -57,6 +59,15 @@ func decide(view state.View, r request) step {
 		return decideVolume(view, r, s, original)
 	}
 	return s
+}
+
+// decide is like the function, but a step of the clock does not end the search for a volume's data.
+func (s *Service) decide(view state.View, r request) step {
+	next := decide(view, r)
+	if next.timedOut && s.clock.Now(traceFor).Sub(localvolume.KnownSince(next.node)) <= traceFor {
+		next.action = trace
+	}
+	return next
 }
 
 func (s step) bound() bool { return s.claim != nil && s.claim.Spec.VolumeName == s.volume.Name }
@@ -95,8 +106,10 @@ func decideVolume(view state.View, r request, s step, original bool) step {
 	switch {
 	case original && placement.Epoch > r.Epoch: // The new primary admits pods only to the data that it has brought.
 		s.action = finish
-	case released && (s.node == nil || time.Since(localvolume.KnownSince(s.node)) > traceFor):
+	case released && s.node == nil:
 		s.action = finish
+	case released && time.Since(localvolume.KnownSince(s.node)) > traceFor:
+		s.action, s.timedOut = finish, true
 	case released:
 		s.action = trace
 	case !source.Backup:

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -76,6 +77,7 @@ type Service struct {
 
 	writer
 	config Config
+	clock  *retention.Clock
 	// reading admits one call at a time, because each holds a backup's state in memory.
 	reading chan struct{}
 
@@ -117,7 +119,7 @@ type job struct {
 func New(config Config) *Service {
 	return &Service{
 		writer: writer{config.Objects, config.Replica}, config: config, reading: make(chan struct{}, 1),
-		jobs: map[string]*job{}, outcomes: map[string]outcome{}, served: map[string]time.Time{},
+		jobs: map[string]*job{}, outcomes: map[string]outcome{}, served: map[string]time.Time{}, clock: retention.New(nil),
 	}
 }
 
@@ -153,7 +155,7 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 		if own[r.id()] = true; s.jobs[r.id()] == nil {
 			s.jobs[r.id()] = &job{transfers: r.hasBackup()}
 		}
-		switch j, next := s.jobs[r.id()], decide(view, r); {
+		switch j, next := s.jobs[r.id()], s.decide(view, r); {
 		case j.cancel != nil:
 			// A transfer continues while its node is briefly not ready.
 			if j.step.action == fill && next.action != fill && (next.action != wait || next.node == nil) {

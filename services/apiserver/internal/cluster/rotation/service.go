@@ -160,6 +160,10 @@ func (s *Service) behind(view state.View, r record, members []string) []*rotatio
 // advance begins the next phase if this one is over.
 func (s *Service) advance(ctx context.Context, view state.View, r record) error {
 	all, now := members(view, s.config.Servers()), time.Now().UTC()
+	if r.Phase == ready && r.Since.After(now.Add(settleTime)) { // A wrong clock began the phase, which would not end.
+		r.Since = now
+		return s.write(ctx, r)
+	}
 	behind := s.behind(view, r, all)
 	if !r.due(behind, now) {
 		return nil

@@ -10,6 +10,7 @@ import (
 
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -21,6 +22,11 @@ const (
 	batch = 1000
 	// batches limits the transactions per sweep.
 	batches = 100
+	// stepDelay is how long a step of the clock must last before entries expire by it. Entries do not record their
+	// lifetimes, which range from a minute to years.
+	stepDelay = 24 * time.Hour
+	// reportedStep is the smallest step that is logged.
+	reportedStep = time.Minute
 )
 
 // Replica is the part of the replicated store that Sweeper needs.
@@ -36,8 +42,7 @@ type Replica interface {
 // Config is what New needs.
 type Config struct {
 	Replica Replica
-	// Now is the clock that decides expiry; nil is the system clock. Clock errors shift expiry by the same
-	// amount.
+	// Now is the wall clock; nil is the system clock.
 	Now    func() time.Time
 	Logger *slog.Logger
 }
@@ -46,7 +51,10 @@ type Config struct {
 type Sweeper struct {
 	replica Replica
 	now     func() time.Time
+	clock   *retention.Clock
 	logger  *slog.Logger
+	// stepped is set while a step of the clock delays expiry.
+	stepped bool
 }
 
 // New returns a Sweeper; Run runs it.
@@ -57,7 +65,8 @@ func New(config Config) (*Sweeper, error) {
 	if config.Now == nil {
 		config.Now = time.Now
 	}
-	return &Sweeper{replica: config.Replica, now: config.Now, logger: config.Logger.With("component", "expiry")}, nil
+	logger := config.Logger.With("component", "expiry")
+	return &Sweeper{replica: config.Replica, now: config.Now, clock: retention.New(config.Now), logger: logger}, nil
 }
 
 // Run deletes expired entries while this member is the leader, until ctx ends. It writes nothing while no
@@ -82,16 +91,26 @@ func (s *Sweeper) Run(ctx context.Context) error {
 func (s *Sweeper) sweep(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, interval)
 	defer cancel()
-	now := s.now().Unix()
+	now := s.clock.Now(stepDelay)
+	s.reportStep(s.now().Sub(now))
 	for range batches {
 		next, ok := s.replica.Store().View().NextExpiry()
-		if !ok || next > now || !s.replica.IsLeader() {
+		if !ok || next > now.Unix() || !s.replica.IsLeader() || s.clock.Left(time.Unix(next, 0).Add(-stepDelay), stepDelay) > 0 {
 			return nil
 		}
-		tx := &storev1.Transaction{Expire: &storev1.Expire{UntilUnix: now, Limit: batch}}
+		tx := &storev1.Transaction{Expire: &storev1.Expire{UntilUnix: now.Unix(), Limit: batch}}
 		if _, err := s.replica.Apply(ctx, tx); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// reportStep warns once about a step, while an administrator can still correct the clock without a loss.
+func (s *Sweeper) reportStep(ahead time.Duration) {
+	stepped := ahead >= reportedStep
+	if stepped && !s.stepped {
+		s.logger.Warn("the clock jumped ahead; stored data does not expire by the new time yet", "time", s.now(), "by", ahead.Round(time.Second))
+	}
+	s.stepped = stepped
 }

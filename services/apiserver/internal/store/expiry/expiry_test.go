@@ -16,6 +16,7 @@ import (
 
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -43,11 +44,14 @@ func (r *replica) Apply(ctx context.Context, tx *storev1.Transaction) (*storev1.
 }
 
 // begin runs a Sweeper, which stops with the test.
-func begin(t *testing.T) (*objects.Service, *replica) {
+func begin(t *testing.T) (*objects.Service, *replica) { return beginAhead(t, 0) }
+
+func beginAhead(t *testing.T, skew time.Duration) (*objects.Service, *replica) {
 	t.Helper()
 	service, memory := objectstest.New(t)
 	r := &replica{Replica: memory}
 	r.leads.Store(true)
+	r.skew.Store(int64(skew))
 	sweeper, err := expiry.New(expiry.Config{
 		Replica: r, Logger: slog.New(slog.DiscardHandler),
 		Now: func() time.Time { return time.Now().Add(time.Duration(r.skew.Load())) },
@@ -140,31 +144,44 @@ func TestBacklog(t *testing.T) {
 	})
 }
 
-// A clock that moves makes events go earlier or later by that, and no more.
-func TestClockMoves(t *testing.T) {
+func TestClockJumpExpiresNothingEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, r := begin(t)
 		create(t, s, "a")
-		time.Sleep(20 * time.Minute)
+		r.skew.Store(int64(1000 * 24 * time.Hour))
+		time.Sleep(59 * time.Minute)
+		if count(r) != 1 {
+			t.Fatal("the event expired early")
+		}
+		time.Sleep(2 * time.Minute)
+		if count(r) != 0 {
+			t.Fatal("the event did not expire after its hour")
+		}
 		create(t, s, "b")
-		r.skew.Store(int64(39 * time.Minute))
-		time.Sleep(time.Minute - time.Second)
-		if n := count(r); n != 2 {
-			t.Fatalf("%d events are left, 39 minutes early and less than 21 after they came", n)
-		}
-		time.Sleep(15 * time.Second)
-		if n := count(r); n != 1 {
-			t.Fatalf("%d events are left, 39 minutes early and 21 after the first came", n)
-		}
 		r.skew.Store(int64(-100 * 365 * 24 * time.Hour))
 		time.Sleep(2 * time.Hour)
-		if n := count(r); n != 1 {
-			t.Fatalf("%d events are left by a clock of long ago", n)
+		if count(r) != 1 {
+			t.Fatal("the event expired by a clock of long ago")
 		}
-		r.skew.Store(int64(-time.Minute))
-		time.Sleep(15 * time.Second)
-		if n := count(r); n != 0 {
-			t.Fatalf("%d events are left an hour after the last was due", n)
+		r.skew.Store(0)
+		time.Sleep(25 * time.Hour)
+		if count(r) != 0 {
+			t.Fatal("expiry did not resume")
+		}
+	})
+}
+
+func TestStartDuringAClockJump(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, r := beginAhead(t, 1000*24*time.Hour)
+		create(t, s, "a")
+		time.Sleep(retention.StartDelay - time.Minute)
+		if count(r) != 1 {
+			t.Fatal("a new process trusted its clock")
+		}
+		time.Sleep(2 * time.Minute)
+		if count(r) != 0 {
+			t.Fatal("expiry did not resume")
 		}
 	})
 }

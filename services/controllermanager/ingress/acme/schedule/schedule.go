@@ -13,6 +13,10 @@ import (
 // maxResumes is how many consecutive interrupted attempts are resumed without backoff.
 const maxResumes = 3
 
+// No rate limit is recorded for longer than maxLimit, and no other delay is longer than maxDelay. A later time was
+// written by a wrong clock, and would let the certificate expire.
+const maxLimit, maxDelay = 8 * day, 2 * day
+
 // Want is a requested certificate.
 type Want struct {
 	// Issuer is the issuer's name. Server identifies its current ACME server and account.
@@ -55,6 +59,13 @@ type Plan struct {
 
 // Decide returns what to do now. r must be the result of Record.For(w).
 func Decide(now time.Time, w Want, h Current, r Record) Plan {
+	credible := func(t time.Time, within time.Duration) time.Time {
+		if t.Sub(now) > within {
+			return time.Time{}
+		}
+		return t
+	}
+	r.Limited, r.Attempt.Next, r.Advice.Again = credible(r.Limited, maxLimit), credible(r.Attempt.Next, maxDelay), credible(r.Advice.Again, maxDelay)
 	why := mismatch(w, h)
 	if why == "" {
 		renew := Renewal(h.Leaf, r)
