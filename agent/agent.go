@@ -247,6 +247,7 @@ func (a *Agent) gossip(ctx context.Context) error {
 		Role: gossip.Node, Name: a.cfg.NodeName, Listen: a.cfg.GossipListen, Advertise: a.cfg.NodeIP,
 		AgentAddress: a.cfg.Listener.Addr().String(), Key: a.cfg.GossipKey, Keyring: a.cfg.GossipKeyring,
 		Transport: a.cfg.GossipTransport,
+		Search:    a.cfg.ServerSearch,
 		Seeds:     func(context.Context) []string { return a.cfg.GossipJoin() },
 		Logger:    a.cfg.Logger,
 	})

@@ -76,6 +76,8 @@ type Config struct {
 	// GossipJoin returns gossip members to join, as host:port. It is called from any goroutine whenever the
 	// agent has no peers.
 	GossipJoin func() []string
+	// ServerSearch finds servers whose addresses have changed.
+	ServerSearch gossip.Search
 	// GossipListen is NodeIP and DefaultGossipPort when empty.
 	GossipListen string
 	// Runtime runs the containers. RuntimeName is the prefix of container IDs; "containerd" when empty.

@@ -95,7 +95,8 @@ func (a *Agent) checkServer(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("%w: to rejoin, restart with --join and a new token from `muster token create`", join.ErrRevoked)
 	}
 	if err != nil && !apierrors.IsNotFound(err) {
-		return "", errors.New("no server responds: pods keep running, but the node receives no updates; run `muster doctor` to see which servers are unreachable")
+		return "", errors.New("no server responds: pods keep running, but the node receives no updates; run `muster doctor` to see which " +
+			"servers are unreachable; if their addresses have changed, set server-address in muster.yaml and restart muster-agent")
 	}
 	return "reached at " + a.client.Server(), nil
 }

@@ -91,9 +91,14 @@ func (m Membership) refreshed(ctx context.Context, lister Lister) (Membership, b
 		m.Networking = plan
 		return m, true
 	}
+	return m.withServers(response.GetMembers())
+}
+
+// withServers returns the membership with the servers' addresses, and whether they changed.
+func (m Membership) withServers(members []*clusterv1.Member) (Membership, bool) {
 	known := slices.Sorted(slices.Values(m.APIAddresses))
 	var api, gossip []string
-	for _, member := range response.GetMembers() {
+	for _, member := range members {
 		if _, _, err := net.SplitHostPort(member.GetApiAddress()); err != nil {
 			// The server has not announced its address yet, and may be one of the known ones.
 			api = append(api, known...)

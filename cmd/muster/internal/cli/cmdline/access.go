@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/endpoints"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -76,7 +77,7 @@ func (f *AccessFlags) DialTo(access kubeconfig.Access) (*sdk.Client, error) {
 	if err := access.CheckDates(); err != nil {
 		return nil, err
 	}
-	config := access.Client()
+	config := endpoints.WithLocalFallback(access).Client()
 	if config.Token != nil { // Log in first: an interactive login takes longer than a call's timeout.
 		if _, err := config.Token(f.command.Context()); err != nil {
 			return nil, fmt.Errorf("log in: %w", err)

@@ -51,6 +51,9 @@ server. To use it with kubectl, run ` + "`muster kubeconfig --output ~/.kube/con
 			if config.Join, err = token.read(c, config.Logger, config.DataDir); err != nil {
 				return err
 			}
+			if err := node.CheckServerAddress(config.ServerAddress); err != nil {
+				return cmdline.UsageError(err)
+			}
 			if err := checkNode(&config); err != nil {
 				return err
 			}
@@ -68,6 +71,7 @@ server. To use it with kubectl, run ` + "`muster kubeconfig --output ~/.kube/con
 	f.StringVar(&config.Name, "name", "", "`NAME` of the node (default: the hostname)")
 	f.StringVar(&config.NodeIP, "node-ip", "", "IP `ADDRESS` of the node; for dual-stack, an IPv4 and an IPv6 address separated by a comma (default: the source address of the route to the servers, or of the default route)")
 	acceptList(f, "node-ip")
+	f.StringVar(&config.ServerAddress, "server-address", "", "IP address or DNS name of a server, as `HOST`; a node that has joined uses it when no server responds at a known address")
 	f.StringVar(&config.DataDir, "data-dir", "/var/lib/muster/agent", "`DIR` in which the node stores its data")
 	addExternalIP(c, &config.ExternalIP)
 	addNodeFlags(c, &config)

@@ -58,6 +58,8 @@ type Config struct {
 	ImagesDir string
 	// Join is the join token. It is not needed once the directory contains an identity.
 	Join string
+	// ServerAddress is the host to try when no known server responds; none if empty.
+	ServerAddress string
 	// Containerd is the address of containerd's socket.
 	Containerd   string
 	ProxyMode    string
@@ -95,7 +97,7 @@ type Config struct {
 	// Taints apply only when the Node is first registered.
 	Taints []corev1.Taint
 	Cloud  agentnode.Cloud
-	// Ready, if not nil, is called whenever the node has registered.
+	// Ready, if not nil, is called whenever the node has registered, or has learned that it was revoked.
 	Ready  func()
 	Logger *slog.Logger
 }
@@ -153,6 +155,10 @@ func Run(ctx context.Context, config Config) error {
 			n.terminatePods(ctx, ip)
 			return err
 		}
+		if servers := (serversMovedError{}); errors.As(err, &servers) {
+			n.adopt(servers.to)
+			continue
+		}
 		if !errors.As(err, &moved) || config.BesideServer {
 			return err
 		}
@@ -185,7 +191,10 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 	if err != nil {
 		return err
 	}
+	search, found := searchFrom(ip)
+	registered := make(chan struct{})
 	a, err := agent.New(agent.Config{
+		ServerSearch: search, Registered: func() { close(registered); config.ready() },
 		NodeName: m.Name, NodeIP: ip, SecondIP: n.second, DataDir: filepath.Join(config.DataDir, "agent"), PublicLogs: publicLogs, KubeletDir: kubeletDir, Servers: m.APIAddresses,
 		ExternalIP: config.ExternalIP, Tunnel: config.Tunnel, CurrentServers: func() []string { return n.member.Load().APIAddresses }, ImagesDir: config.ImagesDir,
 		KeyPair: n.pair, GossipKeyring: ring, GossipListen: config.gossipAddress(ip), GossipJoin: func() []string { return n.member.Load().GossipAddresses }, Runtime: n.runtime,
@@ -193,7 +202,7 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 		LogArchive: archive.Limits{MaxBytes: int64(config.LogArchiveMiB) << 20, Retention: config.LogRetention},
 		ProxyMode:  config.ProxyMode, Overlay: config.Overlay, CNIDir: config.CNIDir, CgroupParent: config.CgroupParent, UnsafeSysctls: config.UnsafeSysctls, Labels: config.Labels, Taints: config.Taints, Cloud: config.Cloud, Eviction: config.Eviction,
 		ClusterDomain: m.Networking.Domain, ClusterDNS: m.Networking.DNSAddress(), ServiceCIDR: m.Networking.ServiceCIDR, ClusterCIDR: m.Networking.PodCIDR,
-		Plan: m.Networking, PodsMax: m.Networking.PodsPerNode(), MaxPods: config.MaxPods, Reserved: config.Reserved, Registered: config.Ready, Logger: config.Logger,
+		Plan: m.Networking, PodsMax: m.Networking.PodsPerNode(), MaxPods: config.MaxPods, Reserved: config.Reserved, Logger: config.Logger,
 		CheckHost: n.checkHost, PodsKeepRunning: func(ctx context.Context) bool { return !isShuttingDown(ctx) },
 	})
 	if err != nil {
@@ -209,6 +218,8 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return n.runAgent(process, ctx, a) })
 	group.Go(func() error { return n.serveLocalAPI(ctx) })
+	group.Go(func() error { return n.followServers(ctx, found) })
+	group.Go(func() error { return n.awaitRegistration(ctx, registered, m.APIAddresses) })
 	group.Go(func() error { return losses.Listen(ctx, config.logLosses(), config.Logger) })
 	group.Go(func() error {
 		return join.KeepServers(ctx, config.Logger, config.DataDir, ip.String(), m, clusterv1.NewClusterServiceClient(client.Conn()),

@@ -22,7 +22,7 @@ func (s *controlPlane) readdress(authority *pki.CA) error {
 	moved := s.moveKubeconfig(old)
 	missing := missingNames(old, s.config.addresses()...)
 	if moved || slices.Contains(missing, address) {
-		s.logger.Warn("server address changed; agents that know no other server need a new token: muster agent --join TOKEN", "address", address)
+		s.logger.Warn("server address changed; a node that does not reconnect within a minute needs the key server-address", "address", address)
 	}
 	if len(missing) == 0 {
 		return nil

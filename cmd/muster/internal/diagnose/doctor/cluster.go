@@ -69,6 +69,8 @@ func evaluateMembers(m Members) Finding {
 	if m.Unlisted != nil {
 		if len(detail) == 0 {
 			f.Remedy = lines("Check the servers: muster members", "If they are healthy, the network may drop large packets: lower the MTU of this machine's interface.")
+		} else {
+			f.Remedy = lines(f.Remedy, "If the servers' addresses have changed, set `server-address` in muster.yaml and restart muster-agent.")
 		}
 		detail = append(detail, "No server returned the member list.")
 	}
