@@ -151,7 +151,7 @@ func (s *Server) wireControllers() (err error) {
 	if err != nil {
 		return err
 	}
-	if s.sweeper, err = expiry.New(expiry.Config{Replica: s.replica, Now: s.config.Now, Logger: s.config.Logger}); err != nil {
+	if s.sweeper, err = expiry.New(expiry.Config{Name: s.config.Name, Replica: s.replica, Now: s.config.Now, Logger: s.config.Logger}); err != nil {
 		return err
 	}
 	s.signer, err = csrsigner.New(csrsigner.Config{

@@ -41,6 +41,8 @@ type Replica interface {
 
 // Config is what New needs.
 type Config struct {
+	// Name of this server.
+	Name    string
 	Replica Replica
 	// Now is the wall clock; nil is the system clock.
 	Now    func() time.Time
@@ -49,6 +51,7 @@ type Config struct {
 
 // Sweeper proposes the deletion of expired entries.
 type Sweeper struct {
+	name    string
 	replica Replica
 	now     func() time.Time
 	clock   *retention.Clock
@@ -66,7 +69,7 @@ func New(config Config) (*Sweeper, error) {
 		config.Now = time.Now
 	}
 	logger := config.Logger.With("component", "expiry")
-	return &Sweeper{replica: config.Replica, now: config.Now, clock: retention.New(config.Now), logger: logger}, nil
+	return &Sweeper{name: config.Name, replica: config.Replica, now: config.Now, clock: retention.New(config.Now), logger: logger}, nil
 }
 
 // Run deletes expired entries while this member is the leader, until ctx ends. It writes nothing while no
@@ -110,7 +113,8 @@ func (s *Sweeper) sweep(ctx context.Context) error {
 func (s *Sweeper) reportStep(ahead time.Duration) {
 	stepped := ahead >= reportedStep
 	if stepped && !s.stepped {
-		s.logger.Warn("the clock jumped ahead; stored data does not expire by the new time yet", "time", s.now(), "by", ahead.Round(time.Second))
+		s.logger.Warn("the clock jumped ahead; stored data does not expire by the new time yet",
+			"server", s.name, "time", s.now(), "by", ahead.Round(time.Second))
 	}
 	s.stepped = stepped
 }
