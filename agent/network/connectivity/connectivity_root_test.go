@@ -35,6 +35,10 @@ func cluster(t *testing.T, overlay string) (a, b *node) {
 			Node: n.Name, NodeIP: netip.MustParseAddr(fmt.Sprint("192.168.77.", i+1)), PodCIDR: netip.MustParsePrefix(fmt.Sprintf("10.244.%d.0/29", i)),
 			SecondIP: netip.MustParseAddr(fmt.Sprint("fd77::", i+1)), Second: netip.MustParsePrefix(fmt.Sprintf("fd00:0:0:%d::/64", i)),
 		}
+		// A node cannot forward IPv6 to a neighbour while its link-local address is tentative.
+		if err := network.SetInside(n.Path(), map[string]string{"net.ipv6.conf.default.accept_dad": "0"}); err != nil {
+			t.Fatal(err)
+		}
 		members[n.Namespace] = netip.PrefixFrom(n.peer.NodeIP, 24)
 	}
 	nettest.Switch(t, members)

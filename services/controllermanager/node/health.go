@@ -129,7 +129,7 @@ func (h Health) Verdict(ready bool, now time.Time) (v Verdict, decided bool, wai
 // or gone.
 func (v Verdict) withAgentFailure(n *corev1.Node) Verdict {
 	f := nodefault.Of(n, nodefault.AgentFailed)
-	if f.Reason != "" && (v.Status == corev1.ConditionFalse || v.Status == corev1.ConditionUnknown && len(n.Status.Addresses) == 0) {
+	if f.Reason != "" && v.Status == corev1.ConditionFalse {
 		return Verdict{corev1.ConditionFalse, f.Reason, "The node's agent has failed: " + f.Message}
 	}
 	return v
