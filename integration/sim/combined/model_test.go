@@ -127,7 +127,7 @@ func (w *world) learnStable() {
 		w.stable = now.version
 	case w.lasts("complete", complete && now.state.Phase == "" && now.version.good(), 7*time.Second): // includes minReadySeconds
 		w.stable = now.version
-	case before.state.Phase == rollout.Promoting && now.version != before.version:
+	case (before.state.Phase == rollout.Promoting || before.state.Weight() == 100) && now.version != before.version:
 		w.stable = ""
 	case now.version != w.stable && (!now.checked() || now.replicas == 0):
 		w.stable = ""
