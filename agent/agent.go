@@ -137,7 +137,7 @@ func (a *Agent) newNetwork() *nodenetwork.Manager {
 	c := &a.cfg
 	return nodenetwork.New(nodenetwork.Config{
 		NodeName: c.NodeName, NodeIP: c.NodeIP, SecondIP: c.SecondIP, DataDir: c.DataDir,
-		ProxyMode: c.ProxyMode, Overlay: c.Overlay, CNIDir: c.CNIDir,
+		ProxyMode: c.ProxyMode, Overlay: c.Overlay, CNIDir: c.CNIDir, Options: c.Network,
 		ClusterDomain: c.ClusterDomain, ClusterDNS: c.ClusterDNS, ServiceCIDR: c.ServiceCIDR, ClusterCIDR: c.ClusterCIDR, Plan: c.Plan,
 		KeyPair: c.KeyPair, Dialer: a.dialer.Dial, Connect: c.Connect, Announce: c.Announce, Metrics: c.Metrics, Logger: c.Logger,
 		Client: a.client, Pods: a.pods, Services: a.services, EndpointSlices: a.slices, Nodes: a.nodes, Recorder: a.recorder,

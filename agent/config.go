@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/agent/image"
 	"github.com/musterhq/muster/agent/logs/archive"
 	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/runtime"
@@ -92,6 +93,8 @@ type Config struct {
 	ProxyMode string
 	// Overlay is vxlan, wireguard or routes; vxlan when empty.
 	Overlay string
+	// Network adapts the pod network to the host.
+	Network nodenetwork.Options
 	// CNIDir holds the configuration of CNI plugins, which replace the built-in pod network; none when empty.
 	CNIDir string
 	// CgroupParent holds the pods' cgroups, in kubelet's layout; DefaultCgroup when empty.

@@ -64,12 +64,17 @@ func TestPodsReachEachOtherByIPv6Alone(t *testing.T) {
 				conn.FlushRuleset()
 				return errors.Join(conn.Flush(), a.net.Repair(t.Context()))
 			})
-			a.Do(t, func() error { return wantDrops(network.Drop{Family: "ip6", Table: "filter", Chain: "FORWARD"}) })
 			a.cfg.MTU = 1279
 			if small, err := network.New(a.cfg); err != nil {
 				t.Error(err)
 			} else if err := a.Try(func() error { return small.Setup(t.Context()) }); err == nil || !strings.Contains(err.Error(), "raise the MTU by 1") {
 				t.Errorf("with too small an MTU: %v", err)
+			}
+			a.cfg.MTU = 9000
+			if large, err := network.New(a.cfg); err != nil {
+				t.Error(err)
+			} else if err := a.Try(func() error { return large.Setup(t.Context()) }); err == nil || !strings.Contains(err.Error(), "lower pod-mtu") {
+				t.Errorf("with too large an MTU: %v", err)
 			}
 			a.cfg.MTU = 0
 			a.start(t) // another process
@@ -181,8 +186,6 @@ func TestPodsReachEachOtherByIPv6(t *testing.T) {
 		n.Do(t, func() error { return n.net.Repair(t.Context()) })
 		n.sync(t, peers...)
 	}
-	outside.Do(t, func() error { return wantDrops() })
-	a.Do(t, func() error { return wantDrops(network.Drop{Family: "ip6", Table: "filter", Chain: "FORWARD"}) })
 	reach(t, pods["a1"], addrs["b1"], addrs["a1"])
 	a.Do(t, func() error {
 		if err := network.Remove(network.DefaultBridge, a.cfg.StateDir); err != nil {

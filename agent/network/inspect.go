@@ -4,85 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
 
-	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 	"github.com/vishvananda/netlink"
 
 	"github.com/musterhq/muster/agent/network/wireguard"
-	"github.com/musterhq/muster/internal/linux/netlist"
 )
-
-// Drop is another program's chain that drops forwarded packets by default.
-type Drop struct {
-	// Family is "ip", "ip6" or "inet", as the nft program writes it.
-	Family, Table, Chain string
-}
-
-// Drops lists other programs' chains that drop forwarded packets by default, such as Docker's. A packet that
-// one table drops cannot be accepted by another, and the agent does not modify foreign tables. Tables that
-// already have a rule for the bridge are skipped.
-func Drops(bridge string) ([]Drop, error) {
-	conn, err := nftables.New()
-	if err != nil {
-		return nil, err
-	}
-	families := map[string]nftables.TableFamily{"inet": nftables.TableFamilyINet}
-	isIPv6 := routes(bridge, netlink.FAMILY_V6)
-	if isIPv6 {
-		families["ip6"] = nftables.TableFamilyIPv6
-	}
-	if !isIPv6 || routes(bridge, netlink.FAMILY_V4) { // also before the bridge exists
-		families["ip"] = nftables.TableFamilyIPv4
-	}
-	var out []Drop
-	for name, family := range families {
-		chains, err := conn.ListChainsOfTableFamily(family)
-		if err != nil {
-			return nil, fmt.Errorf("list chains: %w", err)
-		}
-		for _, c := range chains {
-			if c.Hooknum != nil && *c.Hooknum == *nftables.ChainHookForward && c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop &&
-				!mentionsDevice(conn, chains, c.Table.Name, bridge) {
-				out = append(out, Drop{Family: name, Table: c.Table.Name, Chain: c.Name})
-			}
-		}
-	}
-	return out, nil
-}
-
-// routes reports whether the node's pods use a family, that is, whether the bridge has such an address.
-func routes(bridge string, family int) bool {
-	link, err := netlink.LinkByName(bridge)
-	if err != nil {
-		return false
-	}
-	list, err := netlist.Addresses(link, family)
-	return err == nil && slices.ContainsFunc(list, func(a netlink.Addr) bool { return a.IP.IsGlobalUnicast() })
-}
-
-// mentionsDevice reports whether a rule of the table names the interface.
-func mentionsDevice(conn *nftables.Conn, chains []*nftables.Chain, table, device string) bool {
-	for _, c := range chains {
-		if c.Table.Name != table {
-			continue
-		}
-		rules, err := conn.GetRules(c.Table, c)
-		if err != nil {
-			continue // Assume that an unreadable chain does not accept pod traffic.
-		}
-		for _, r := range rules {
-			for _, e := range r.Exprs {
-				if compare, ok := e.(*expr.Cmp); ok && strings.TrimRight(string(compare.Data), "\x00") == device {
-					return true
-				}
-			}
-		}
-	}
-	return false
-}
 
 // LeastMTU is the minimum MTU of IPv6, which applications also rely on.
 const LeastMTU = 1280

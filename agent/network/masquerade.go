@@ -86,16 +86,6 @@ func (n *Network) hasMasquerade() bool {
 	return n.hasIPv4() && !n.isDualStack() || has(nftables.TableFamilyIPv6, masqueradeTable, masqueradeChain)
 }
 
-// warnOfDrops logs the foreign chains that drop pod traffic.
-func (n *Network) warnOfDrops() error {
-	drops, err := Drops(n.cfg.Bridge)
-	for _, d := range drops {
-		n.logger.Warn("a firewall chain drops forwarded packets by default, which can block pod traffic; add rules that accept packets from and to the bridge",
-			"table", d.Table, "chain", d.Chain, "bridge", n.cfg.Bridge)
-	}
-	return err
-}
-
 func removeMasquerade() error {
 	conn, err := nftables.New()
 	if err != nil {

@@ -10,6 +10,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -154,7 +155,7 @@ func (n *Network) Setup(ctx context.Context) error {
 	if err := n.ensureMasquerade(); err != nil {
 		return fmt.Errorf("set up masquerade: %w", err)
 	}
-	return n.warnOfDrops()
+	return nil
 }
 
 // Repair restores what other programs removed: a firewall reload may flush all tables, and a network manager
@@ -183,6 +184,10 @@ func (n *Network) ensureDevices() error {
 	if err != nil {
 		return err
 	}
+	if limit := n.maxMTU(n.cfg.Overlay, underlay); n.cfg.MTU > limit {
+		return fmt.Errorf("pod-mtu is %d, but the MTU of %s leaves only %d bytes for pods: lower pod-mtu",
+			n.cfg.MTU, underlay.Attrs().Name, limit)
+	}
 	n.mtu = n.mtuOf(n.cfg.Overlay, underlay)
 	if n.hasIPv6() && n.mtu < LeastMTU {
 		return fmt.Errorf("the MTU of %s leaves %d bytes for pods, but IPv6 needs %d: raise the MTU by %d", underlay.Attrs().Name, n.mtu, LeastMTU, LeastMTU-n.mtu)
@@ -208,12 +213,15 @@ func (n *Network) ensureDevices() error {
 	return n.routeToServices(n.extraServiceCIDRs...)
 }
 
-// mtuOf returns the size of the largest pod packet that an overlay carries.
+// mtuOf returns the MTU of pods with an overlay.
 func (n *Network) mtuOf(overlay string, underlay netlink.Link) int {
+	return cmp.Or(n.cfg.MTU, n.maxMTU(overlay, underlay))
+}
+
+// maxMTU returns the size of the largest pod packet that an overlay carries.
+func (n *Network) maxMTU(overlay string, underlay netlink.Link) int {
 	mtu := underlay.Attrs().MTU
 	switch {
-	case n.cfg.MTU != 0:
-		return n.cfg.MTU
 	case overlay == OverlayVXLAN:
 		return mtu - overheadOf(n.cfg.NodeIP)
 	case overlay == OverlayWireGuard && n.hasIPv6(): // The node fragments encrypted packets that are too large.

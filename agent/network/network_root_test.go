@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -165,28 +164,6 @@ func TestRoutesFromTheNetwork(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-// wantDrops makes a chain for IPv6 as ufw does, and wants to be told of it where that
-// is of any matter.
-func wantDrops(want ...network.Drop) error {
-	conn, err := nftables.New()
-	if err != nil {
-		return err
-	}
-	drop := nftables.ChainPolicyDrop
-	table := conn.AddTable(&nftables.Table{Name: "filter", Family: nftables.TableFamilyIPv6})
-	conn.AddChain(&nftables.Chain{Name: "FORWARD", Table: table, Type: nftables.ChainTypeFilter,
-		Hooknum: nftables.ChainHookForward, Priority: nftables.ChainPriorityFilter, Policy: &drop})
-	if err := conn.Flush(); err != nil {
-		return err
-	}
-	got, err := network.Drops(network.DefaultBridge)
-	if err == nil && !slices.Equal(got, want) {
-		err = fmt.Errorf("these drop what pods send: %v, want %v", got, want)
-	}
-	conn.DelTable(table)
-	return errors.Join(err, conn.Flush())
 }
 
 // A firewall that is loaded anew (nft -f /etc/nftables.conf) deletes all tables, and a network

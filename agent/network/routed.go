@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 
@@ -30,13 +31,7 @@ func RoutedOverlay(peer Peer) string {
 }
 
 // CurrentVXLANPort returns the UDP port of the node's VXLAN interface, or the default if there is no interface.
-func CurrentVXLANPort() int {
-	link, _ := netlink.LinkByName(vxlanDevice)
-	if vxlan, ok := link.(*netlink.Vxlan); ok {
-		return vxlan.Port
-	}
-	return VXLANPort
-}
+func CurrentVXLANPort() int { return cmp.Or(VXLANPortInUse(), VXLANPort) }
 
 // VXLANOverhead returns how many bytes VXLAN adds to a packet for the node with this address.
 func VXLANOverhead(nodeIP netip.Addr) int { return overheadOf(nodeIP) }

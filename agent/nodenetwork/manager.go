@@ -36,6 +36,7 @@ type Config struct {
 	ExternalIP                 netip.Addr
 	DataDir                    string
 	ProxyMode, Overlay, CNIDir string
+	Options                    Options // agent.Config.Network
 	ClusterDomain              string
 	ClusterDNS                 netip.Addr
 	ServiceCIDR, ClusterCIDR   netip.Prefix

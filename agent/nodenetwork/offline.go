@@ -46,6 +46,7 @@ func (m *Manager) loadCheckpoint() {
 func (m *Manager) resume(ctx context.Context, group *errgroup.Group) (connect func() (pod.Network, error), err error) {
 	if m.cfg.Connect == nil {
 		m.watchKernel(ctx, group)
+		m.keepForwarding(ctx, group)
 	}
 	if m.cfg.Announce != nil {
 		group.Go(func() error { return m.announceAddresses(ctx, m.cfg.Announce) })

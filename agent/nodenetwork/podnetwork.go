@@ -33,6 +33,7 @@ func (m *Manager) newPodNetwork(ctx context.Context, group *errgroup.Group) (pod
 	net, err := network.New(network.Config{
 		PodCIDR: m.podCIDR, ClusterCIDR: m.cfg.ClusterCIDR, ServiceCIDR: m.cfg.ServiceCIDR, Second: m.secondaryCIDRs(), NodeIP: m.cfg.NodeIP,
 		Overlay: m.cfg.Overlay, StateDir: networkDir(m.cfg.DataDir), Sysctls: sysctls(m.cfg.DataDir), Logger: m.cfg.Logger,
+		Port: m.cfg.Options.VXLANPort, MTU: m.cfg.Options.PodMTU,
 		PrivateKey: func() wgtypes.Key { return m.encryption.active.Private() },
 	})
 	if err != nil {
@@ -54,6 +55,7 @@ func (m *Manager) newPodNetwork(ctx context.Context, group *errgroup.Group) (pod
 		loops.Go(func() error { return m.syncPeers(ctx, net) })
 		return errors.Join(loops.Wait(), net.Close())
 	})
+	group.Go(func() error { return m.checkVXLANPorts(ctx) })
 	return builtinNetwork{net}, nil
 }
 

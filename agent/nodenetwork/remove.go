@@ -10,6 +10,7 @@ import (
 	"github.com/musterhq/muster/agent/announce"
 	"github.com/musterhq/muster/agent/dns"
 	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/forward"
 	"github.com/musterhq/muster/agent/network/sysctl"
 	"github.com/musterhq/muster/agent/nodenetwork/checkpoint"
 	policies "github.com/musterhq/muster/agent/policy/nftables"
@@ -30,7 +31,7 @@ func Exists(dataDir string) bool {
 }
 
 // Remove deletes what the agent with this DataDir has set up in the calling thread's network namespace:
-// interfaces, routes, Service rules, NetworkPolicies, DNS and sysctls. The agent must have stopped. Remove is
+// interfaces, routes, Service and forwarding rules, NetworkPolicies, DNS and sysctls. The agent must have stopped. Remove is
 // idempotent, and returns a network.OwnerError if the network belongs to an agent with another DataDir.
 func Remove(ctx context.Context, dataDir string) error {
 	if err := network.CheckOwner(network.DefaultBridge, networkDir(dataDir)); err != nil {
@@ -40,7 +41,7 @@ func Remove(ctx context.Context, dataDir string) error {
 		return err
 	}
 	errs := []error{removeServices(ctx), removePolicies(), dns.RemoveDevice(network.DNSDevice), checkpoint.Remove(checkpointPath(dataDir)), announce.Remove()}
-	if err := errors.Join(errs...); err != nil {
+	if err := errors.Join(append(errs, forward.Remove(ctx, forward.NodeChain))...); err != nil {
 		return err
 	}
 	if err := network.Remove(network.DefaultBridge, networkDir(dataDir)); err != nil {

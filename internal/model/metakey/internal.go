@@ -40,6 +40,7 @@ func internalKeys() []Key {
 		written(Annotation, "muster.io/external-ip", node, "The value of the key `external-ip`"),
 		written(Annotation, "muster.io/observed-ip", node, "The public address of a node behind NAT"),
 		written(Annotation, "muster.io/tunnel", node, "The servers reach the node through a tunnel"),
+		written(Annotation, "muster.io/vxlan-port", node, "The node's VXLAN port, if it is not 8472"),
 		written(Annotation, "muster.io/overlay", node, "The node's overlay, if it has no WireGuard key"),
 		written(Annotation, "muster.io/wireguard-key", node, "The node's public WireGuard key"),
 		written(Annotation, "muster.io/wireguard-key-proof", node, "Proof that the key belongs to the node"),

@@ -11,7 +11,7 @@ import (
 var linuxOnly = map[string][]string{
 	"": {
 		"start", "init", "server", "agent", "dev", "apiserver", "scheduler", "controller-manager",
-		"health", "doctor", "support", "leave", "uninstall",
+		"health", "doctor", "support", "firewall", "leave", "uninstall",
 	},
 	"ingress":  {"serve"},
 	"snapshot": {"restore"},

@@ -102,7 +102,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Run a cluster:", "start init server agent dev"},
 	{"Run control plane components separately:", "apiserver scheduler controller-manager"},
 	{"Deploy workloads:", "apply rollout undo image ingress"},
-	{"Manage the cluster:", "dashboard members upgrade backup snapshot volume leave uninstall"},
+	{"Manage the cluster:", "dashboard members upgrade backup snapshot volume firewall leave uninstall"},
 	{"Manage access and keys:", "kubeconfig token certificates node rotate encryption"},
 	{"Troubleshoot:", "status logs events history top explain health doctor support"},
 }

@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -14,6 +15,8 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/musterhq/muster/agent/network/forward"
+	"github.com/musterhq/muster/agent/network/ruleset"
 	"github.com/musterhq/muster/internal/linux/netlist"
 )
 
@@ -65,6 +68,9 @@ func (c *Cluster) setUpBridge(bridge *netlink.Bridge) error {
 	if err := netlink.LinkSetUp(bridge); err != nil {
 		return fmt.Errorf("bring up bridge %s: %w", c.bridge(), err)
 	}
+	if err := c.passDocker(); err != nil {
+		return err
+	}
 	if c.IPv6 {
 		return nil // Members reach each other without forwarding on the host.
 	}
@@ -80,6 +86,19 @@ func (c *Cluster) setUpBridge(bridge *netlink.Bridge) error {
 	}
 	return c.masquerade()
 }
+
+// passDocker lets the members' packets pass Docker's DROP policy. With br_netfilter, it also applies between members.
+func (c *Cluster) passDocker() error {
+	_, err := forward.Sync(context.Background(), forwardChain(c.bridge()), func(t ruleset.Table) []forward.Rule {
+		if !t.Filters(c.gateway().Addr()) {
+			return nil
+		}
+		return []forward.Rule{{In: c.bridge()}, {Out: c.bridge(), Match: forward.Established}}
+	})
+	return err
+}
+
+func forwardChain(bridge string) string { return strings.ToUpper(bridge) }
 
 // usedSubnets finds the 10.89.X networks that this machine routes anywhere.
 func usedSubnets() (map[int]bool, error) {

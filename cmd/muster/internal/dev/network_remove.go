@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/musterhq/muster/agent/network/forward"
 	"github.com/musterhq/muster/internal/linux/netlist"
 )
 
@@ -23,7 +25,7 @@ func bridgesOf(name string) ([]netlink.Link, error) {
 	return slices.DeleteFunc(links, func(l netlink.Link) bool { return l.Attrs().Alias != aliasPrefix+name }), nil
 }
 
-// removeNetwork removes a cluster's bridges and nftables tables by name, because its state file may be lost.
+// removeNetwork removes a cluster's bridges and firewall rules by name, because its state file may be lost.
 func removeNetwork(name string) error {
 	bridges, err := bridgesOf(name)
 	if err != nil {
@@ -31,7 +33,7 @@ func removeNetwork(name string) error {
 	}
 	for _, link := range bridges {
 		bridge := link.Attrs().Name
-		if err := removeTable(tableName(bridge)); err != nil {
+		if err := errors.Join(removeTable(tableName(bridge)), forward.Remove(context.Background(), forwardChain(bridge))); err != nil {
 			return err
 		}
 		if index, err := strconv.Atoi(strings.TrimPrefix(bridge, "muster-dev")); err == nil {

@@ -88,7 +88,8 @@ func checkNode(config *node.Config) error {
 	}
 	return errors.Join(checkAllocatable(config), cmdline.OneOf("proxy-mode", config.ProxyMode, proxy.ModeAuto, proxy.ModeIPVS, proxy.ModeNFTables),
 		cmdline.OneOf("overlay", config.Overlay, network.OverlayVXLAN, network.OverlayWireGuard, network.OverlayRoutes), cmdline.OneOf("tunnel", config.Tunnel, tunnelModes...),
-		checkPlugins(config), checkRuntime(config), pod.CheckUnsafeSysctls(config.UnsafeSysctls))
+		checkPlugins(config), checkPodNetwork(config.Network, config.CNIDir),
+		checkRuntime(config), pod.CheckUnsafeSysctls(config.UnsafeSysctls))
 }
 
 func checkPlugins(config *node.Config) error {
@@ -129,6 +130,7 @@ func addNodeFlags(c *cobra.Command, config *node.Config) {
 	_ = c.RegisterFlagCompletionFunc("proxy-mode", cobra.FixedCompletions([]string{proxy.ModeAuto, proxy.ModeIPVS, proxy.ModeNFTables}, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("overlay", cobra.FixedCompletions([]string{network.OverlayVXLAN, network.OverlayWireGuard, network.OverlayRoutes}, cobra.ShellCompDirectiveNoFileComp))
 	addTunnelFlag(c, config)
+	addPodNetworkFlags(c, &config.Network)
 	addRuntimeFlags(c, config)
 	addRegisterFlags(c, config)
 	addAllocatableFlags(c, config)

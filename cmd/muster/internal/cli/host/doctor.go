@@ -47,6 +47,7 @@ The command exits with status 1 if a check fails. Warnings do not affect the sta
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			config.Containerd = cmp.Or(config.Containerd, containerdOf(config.DataDir))
+			config.Firewall, _ = firewallConfig(config.DataDir) // PreRunE warns of an invalid configuration file.
 			findings := examine(c.Context(), config)
 			if err := output.Print(c.OutOrStdout(), findings, func(out io.Writer) error { return printFindings(out, findings) }); err != nil {
 				return err

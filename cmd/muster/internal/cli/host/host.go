@@ -9,7 +9,7 @@ func Commands() map[string][]*cobra.Command {
 	return map[string][]*cobra.Command{
 		"": {
 			newStart(), newInit(), newServer(), newAgent(), newDev(), newAPIServer(), newScheduler(), newControllerManager(),
-			newHealth(), newDoctor(), newSupport(), newLeave(), newUninstall(),
+			newHealth(), newDoctor(), newSupport(), newFirewall(), newLeave(), newUninstall(),
 		},
 		"ingress":  {newIngressServe()},
 		"snapshot": {newSnapshotRestore()},

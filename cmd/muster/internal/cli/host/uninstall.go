@@ -23,7 +23,8 @@ func newUninstall() *cobra.Command {
 		SuggestFor: []string{"remove", "purge", "destroy"},
 		Short:      "Remove all of Muster's pods, network settings and data from this machine",
 		Long: `Remove everything that Muster created on this machine: pods with their containers and
-images, the pod network, Service rules, mounts, cgroups, logs and the data directory.
+images, the pod network, Service rules, firewall rules, mounts, cgroups, logs and the
+data directory.
 Persistent volume data stays on disk unless you add --volumes. The command first shows
 what it will remove, and asks for confirmation.
 

@@ -25,6 +25,7 @@ import (
 	"github.com/musterhq/muster/agent/logs/losses"
 	"github.com/musterhq/muster/agent/network"
 	agentnode "github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/runtime/containerd"
@@ -66,6 +67,8 @@ type Config struct {
 	Overlay      string
 	CNIDir       string // for CNI plugins; empty for the built-in pod network
 	CgroupParent string
+	// Network adapts the pod network to the host.
+	Network nodenetwork.Options
 	// Mirrors are registry mirrors, https://host[:port], tried for every image after the built-in registry.
 	Mirrors []string
 	// RegistryConfig is the directory of the registries' hosts.toml files.
@@ -197,6 +200,7 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 		ServerSearch: search, Registered: func() { close(registered); config.ready() },
 		NodeName: m.Name, NodeIP: ip, SecondIP: n.second, DataDir: filepath.Join(config.DataDir, "agent"), PublicLogs: publicLogs, KubeletDir: kubeletDir, Servers: m.APIAddresses,
 		ExternalIP: config.ExternalIP, Tunnel: config.Tunnel, CurrentServers: func() []string { return n.member.Load().APIAddresses }, ImagesDir: config.ImagesDir,
+		Network: config.Network,
 		KeyPair: n.pair, GossipKeyring: ring, GossipListen: config.gossipAddress(ip), GossipJoin: func() []string { return n.member.Load().GossipAddresses }, Runtime: n.runtime,
 		CRISocket: config.CRISocket, CRIRuntime: n.runtime, CredentialProviders: providers, MetricsHistoryBytes: int64(config.MetricsHistoryMiB) << 20,
 		LogArchive: archive.Limits{MaxBytes: int64(config.LogArchiveMiB) << 20, Retention: config.LogRetention},

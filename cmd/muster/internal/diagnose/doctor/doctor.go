@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
+	"github.com/musterhq/muster/cmd/muster/internal/firewall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 )
 
@@ -42,8 +43,8 @@ type Machine struct {
 	Containerd     Reading[string] // its version
 	Unit           Reading[Unit]
 	Sockets        Reading[[]Socket]
-	Firewalls      Reading[[]Firewall]
-	Drops          Reading[[]network.Drop]
+	Firewalls      Reading[firewall.Plan]
+	Forwarding     Reading[firewall.Plan]
 	Path           Reading[network.Path]
 	Addresses      Reading[Addresses]
 	Pressure       Reading[node.Pressure]
@@ -79,8 +80,8 @@ func Examine(ctx context.Context, m Machine) []Finding {
 		{"containerd", on(m.Containerd, evaluateContainerd)},
 		{"systemd unit", on(m.Unit, evaluateUnit)},
 		{"ports", on(m.Sockets, evaluatePorts)},
-		{"firewall", on(m.Firewalls, evaluateFirewalls)},
-		{"forwarding", on(m.Drops, evaluateDrops)},
+		{"firewall", on(m.Firewalls, evaluateFirewall)},
+		{"forwarding", on(m.Forwarding, evaluateForwarding)},
 		{"mtu", on(m.Path, evaluatePath)},
 		{"addresses", on(m.Addresses, evaluateAddresses)},
 		{"resources", on(m.Pressure, evaluatePressure)},

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/doctor"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
+	"github.com/musterhq/muster/cmd/muster/internal/firewall"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/nodefault"
 )
@@ -49,8 +50,8 @@ func healthy() doctor.Machine {
 		Cgroups:    reads(doctor.Cgroups{Version: 2, Controllers: []string{"cpuset", "cpu", "memory", "pids"}}),
 		Containerd: reads("containerd://1.7.0"),
 		Sockets:    reads([]doctor.Socket{socket("0.0.0.0:6443", "muster"), socket("127.0.0.53:53", "resolved"), socket("127.0.0.1:10250", "x"), socket("0.0.0.0:80", "nginx")}),
-		Firewalls:  reads([]doctor.Firewall{{Name: "ufw", Pods: true}}),
-		Drops:      reads([]network.Drop(nil)),
+		Firewalls:  reads(firewall.Plan{Changes: []firewall.Change{{Firewall: "ufw"}}}),
+		Forwarding: reads(firewall.Plan{Docker: []string{"iptables"}}),
 		Path:       reads(network.Path{Device: "eth0", MTU: 1500, Room: 1450, Overlay: 1450}),
 		Addresses:  reads(doctor.Addresses{Machine: []clusternetwork.Network{reached("192.168.1.0/24")}}),
 		Pressure:   reads(node.Pressure{}),
@@ -60,6 +61,12 @@ func healthy() doctor.Machine {
 		Peers:      reads([]doctor.PeerProbe{{Node: "n2"}}),
 		DNS:        reads("10.96.0.10:53"),
 	}
+}
+
+// lacks returns the plan for a ufw that lacks a rule.
+func lacks(known bool) doctor.Reading[firewall.Plan] {
+	step := firewall.Step{Command: []string{"ufw", "allow", "in", "on", "muster0"}}
+	return reads(firewall.Plan{Changes: []firewall.Change{{Firewall: "ufw", Steps: []firewall.Step{step}, Forwards: true, Known: known}}})
 }
 
 func reached(prefix string) clusternetwork.Network {
@@ -104,17 +111,19 @@ func TestExamine(t *testing.T) {
 		"a kubelet":       {func(m *doctor.Machine) { m.Sockets = reads([]doctor.Socket{socket("[::]:10250", "kubelet")}) }, "ports", failed, "10250", "Stop"},
 		"a DNS server":    {func(m *doctor.Machine) { m.Sockets = reads([]doctor.Socket{socket("0.0.0.0:53", "dnsmasq")}) }, "ports", failed, "53", "bind-interfaces"},
 		"somebody's port": {func(m *doctor.Machine) { m.Sockets = reads([]doctor.Socket{socket("0.0.0.0:7946", "")}) }, "ports", warning, "Port 7946 is in use.", "sudo"},
-		"ufw":             {func(m *doctor.Machine) { m.Firewalls = reads([]doctor.Firewall{{Name: "ufw"}}) }, "firewall", failed, "ufw is active", "ufw allow in on muster0"},
-		"firewalld":       {func(m *doctor.Machine) { m.Firewalls = reads([]doctor.Firewall{{Name: "firewalld"}}) }, "firewall", failed, "firewalld is active", "firewall-cmd --reload"},
-		"ufw and WireGuard": {func(m *doctor.Machine) {
-			m.Firewalls = reads([]doctor.Firewall{{Name: "ufw", Pods: true, BlocksWireGuard: true}})
-		}, "firewall", failed, "no rule for muster-wg", "ufw allow in on muster-wg"},
-		"Docker": {func(m *doctor.Machine) {
-			m.Drops = reads([]network.Drop{{Family: "ip", Table: "filter", Chain: "FORWARD"}})
-		}, "forwarding", failed, "Chain FORWARD", "iptables -I FORWARD -i muster0 -j ACCEPT"},
-		"a table of one's own": {func(m *doctor.Machine) {
-			m.Drops = reads([]network.Drop{{Family: "inet", Table: "fw", Chain: "fwd"}})
-		}, "forwarding", failed, "Chain fwd", "nft insert rule inet fw fwd oifname muster0 accept"},
+		"ufw":             {func(m *doctor.Machine) { m.Firewalls = lacks(false) }, "firewall", failed, "ufw is active", "muster firewall`. It makes this change:\n  ufw allow in on muster0"},
+		"half a change":   {func(m *doctor.Machine) { m.Firewalls = lacks(true) }, "firewall", warning, "lacks some", "muster firewall"},
+		"unsaved rules": {func(m *doctor.Machine) {
+			m.Firewalls = reads(firewall.Plan{Changes: []firewall.Change{{Firewall: "iptables", Unsaved: "there is no file"}}})
+		}, "firewall", warning, "until the next reboot", "there is no file"},
+		"forwarding is closed":    {func(m *doctor.Machine) { m.Forwarding = lacks(false) }, "forwarding", failed, "ufw drops pod traffic", "muster firewall"},
+		"forwarding is half open": {func(m *doctor.Machine) { m.Forwarding = lacks(true) }, "forwarding", warning, "node port", "muster firewall"},
+		"Docker without the agent's rules": {func(m *doctor.Machine) {
+			m.Forwarding = reads(firewall.Plan{Docker: []string{"iptables"}, Unattended: []string{"iptables"}})
+		}, "forwarding", failed, "FORWARD chain of iptables", "MUSTER-FORWARD"},
+		"the VXLAN port": {func(m *doctor.Machine) {
+			m.Sockets = reads([]doctor.Socket{{Address: netip.MustParseAddrPort("0.0.0.0:4789"), Program: "x", VXLAN: true}})
+		}, "ports", failed, "4789", "vxlan-port"},
 		"a smaller MTU": {func(m *doctor.Machine) {
 			m.Path = reads(network.Path{Device: "eth0", MTU: 1400, Room: 1350, Overlay: 1450})
 		}, "mtu", failed, "large packets are dropped", "Restart the agent"},
@@ -164,7 +173,7 @@ func TestExamine(t *testing.T) {
 		"a failing node":      {func(m *doctor.Machine) { m.Failures = reads([]string{"no /dev/net/tun"}) }, "service", failed, "/dev/net/tun", "retries"},
 		"no list":             {func(m *doctor.Machine) { m.Members = reads(doctor.Members{Unlisted: errors.New("x")}) }, "members", failed, "No server returned", "muster members"},
 		"no DNS":              {func(m *doctor.Machine) { m.DNS = fails[string](&doctor.Fault{Detail: "silent", Remedy: "start"}) }, "dns", failed, "silent", "start"},
-		"not root":            {func(m *doctor.Machine) { m.Drops = fails[[]network.Drop](fs.ErrPermission) }, "forwarding", warning, "requires root", "sudo"},
+		"not root":            {func(m *doctor.Machine) { m.Forwarding = fails[firewall.Plan](fs.ErrPermission) }, "forwarding", warning, "requires root", "sudo"},
 		"nobody knows":        {func(m *doctor.Machine) { m.Clock = fails[bool](errors.New("broken")) }, "clock", warning, "Not checked: broken", ""},
 		"no fault, no check":  {func(m *doctor.Machine) { m.DNS = nil }, "", "", "", ""},
 		"no fault whatsoever": {func(*doctor.Machine) {}, "", "", "", ""},

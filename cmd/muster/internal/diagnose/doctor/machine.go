@@ -8,6 +8,7 @@ import (
 
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/agent/pressure"
+	"github.com/musterhq/muster/cmd/muster/internal/firewall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
@@ -26,6 +27,8 @@ type Config struct {
 	Kubeconfig string
 	// Networking is the configuration of a cluster that is about to be created here.
 	Networking clusternetwork.Choice
+	// Firewall describes the traffic that the machine needs.
+	Firewall firewall.Config
 	// Context in the kubeconfig; empty for the current context.
 	Context string
 }
@@ -35,12 +38,12 @@ func This(c Config) Machine {
 	dir := nearestExisting(c.DataDir)
 	here, err := member(c.DataDir)
 	m := Machine{
-		Sockets: readSockets, Firewalls: readFirewalls, Sync: readSync(dir), Clock: readClock,
+		Sockets: readSockets(c.Firewall.Node.VXLANPort), Firewalls: readFirewall(c.Firewall), Sync: readSync(dir), Clock: readClock,
 		Pressure: func(context.Context) (node.Pressure, error) { return pressure.Check(dir) },
 	}
 	if here.node || !here.server { // or it may become a node
 		m.Kernel, m.Cgroups, m.Containerd = readKernel(c.Snapshotter), readCgroups, readContainerd(c.Containerd, c.Snapshotter)
-		m.Drops, m.Path = readDrops, readPath
+		m.Forwarding, m.Path = m.Firewalls, readPath
 	}
 	if here.server {
 		m.Backups = readBackups(c.DataDir)

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,14 @@ func (a access) probePeers(ctx context.Context) ([]PeerProbe, error) {
 	}
 	result, err := a.probe(ctx, peers)
 	var out []PeerProbe
+	byName := map[string]*corev1.Node{}
+	for _, n := range nodes {
+		byName[n.Name] = n
+	}
 	for _, p := range result.Peers {
+		if self := byName[a.nodeName]; self != nil && p.Err != nil {
+			p.Err = cmp.Or(nodenetwork.VXLANPortMismatch(self, byName[p.Node]), p.Err)
+		}
 		out = append(out, PeerProbe{Node: p.Node, Err: p.Err})
 	}
 	if err != nil || !hasWireGuard() {

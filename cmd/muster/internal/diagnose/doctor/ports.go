@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -26,6 +27,8 @@ type Socket struct {
 	// Program and PID are empty if the caller may not inspect the process.
 	Program string
 	PID     int
+	// VXLAN is true if the socket is on the port that the node needs for VXLAN.
+	VXLAN bool
 }
 
 // self is the name of our own processes.
@@ -49,7 +52,6 @@ var ports = map[int]func(netip.Addr) bool{
 	combined.NodeGossipPort:         notLoopback,
 	agent.DefaultPort:               notLoopback,
 	provision.LocalPort:             anywhere,
-	network.VXLANPort:               anywhere,
 	proxyHealthPort:                 anywhere,
 	// The cluster's DNS listens on a dedicated address.
 	dnsPort: netip.Addr.IsUnspecified,
@@ -60,10 +62,13 @@ func notLoopback(a netip.Addr) bool { return !a.IsLoopback() }
 
 func evaluatePorts(sockets []Socket) Finding {
 	var taken []string
-	var dns, unknown, fixed bool
+	var dns, unknown, fixed, vxlan bool
 	for _, s := range sockets {
 		port := int(s.Address.Port())
 		clash := ports[port]
+		if s.VXLAN {
+			clash = anywhere
+		}
 		if clash == nil || !clash(s.Address.Addr()) || s.Program == self {
 			continue
 		}
@@ -71,7 +76,7 @@ func evaluatePorts(sockets []Socket) Finding {
 		if s.Program == "" {
 			by, unknown = fmt.Sprintf("Port %d is in use.", port), true
 		}
-		dns = dns || port == dnsPort
+		dns, vxlan = dns || port == dnsPort, vxlan || s.VXLAN
 		fixed = fixed || port != apiserver.PortDashboard
 		taken = append(taken, by)
 	}
@@ -84,14 +89,26 @@ func evaluatePorts(sockets []Socket) Finding {
 		f.Status, f.Remedy = Warning, "Run `sudo muster doctor` to identify the program: it may be Muster."
 	case !fixed:
 		f.Status, f.Remedy = Warning, "A server on this machine runs without the dashboard, unless you set dashboard-port to a free port."
+	case vxlan:
+		f.Remedy = lines("Stop that program or use another machine.", "Only the VXLAN port can be changed: set vxlan-port on all nodes.")
 	case dns:
 		f.Remedy = lines(f.Remedy, "A program can keep port 53 if it binds to specific addresses (dnsmasq: bind-interfaces).")
 	}
 	return f
 }
 
-// readSockets lists the sockets on Muster's ports.
-func readSockets(context.Context) ([]Socket, error) {
+// readSockets lists the sockets on Muster's ports. vxlanPort is 0 for the default.
+func readSockets(vxlanPort int) Reading[[]Socket] {
+	return func(context.Context) ([]Socket, error) {
+		inUse := network.VXLANPortInUse()
+		if inUse != 0 && cmp.Or(vxlanPort, inUse) == inUse { // The node has the port, with a socket without a process.
+			return listSockets(-1)
+		}
+		return listSockets(cmp.Or(vxlanPort, network.VXLANPort))
+	}
+}
+
+func listSockets(vxlanPort int) ([]Socket, error) {
 	var out []Socket
 	inodes := map[string][]int{} // indexes of out
 	for _, protocol := range []string{"tcp", "tcp6", "udp", "udp6"} {
@@ -103,17 +120,16 @@ func readSockets(context.Context) ([]Socket, error) {
 			return nil, err
 		}
 		for line := range strings.Lines(string(content)) {
-			if address, inode, ok := listening(line); ok && ports[int(address.Port())] != nil {
+			address, inode, ok := listening(line)
+			isVXLAN := int(address.Port()) == vxlanPort && strings.HasPrefix(protocol, "udp")
+			if ok && (isVXLAN || ports[int(address.Port())] != nil) {
 				inodes[inode] = append(inodes[inode], len(out))
-				out = append(out, Socket{Address: address})
+				out = append(out, Socket{Address: address, VXLAN: isVXLAN})
 			}
 		}
 	}
 	if len(out) > 0 {
 		findOwners(out, inodes)
-	}
-	if path, err := network.FindPath(netip.Addr{}); err == nil && path.Overlay > 0 { // The VXLAN socket has no process.
-		out = slices.DeleteFunc(out, func(s Socket) bool { return s.Address.Port() == network.VXLANPort })
 	}
 	return out, nil
 }

@@ -79,25 +79,6 @@ func TestListening(t *testing.T) {
 	}
 }
 
-func TestFirewallsAt(t *testing.T) {
-	const unit = "run/systemd/units/invocation:firewalld.service"
-	for name, test := range map[string]struct {
-		files map[string]string
-		want  []Firewall
-	}{
-		"none":              {nil, nil},
-		"ufw is off":        {map[string]string{"etc/ufw/ufw.conf": "# ENABLED=yes\nENABLED=no\n"}, nil},
-		"ufw":               {map[string]string{"etc/ufw/ufw.conf": "ENABLED=yes\n"}, []Firewall{{Name: "ufw"}}},
-		"ufw with rules":    {map[string]string{"etc/ufw/ufw.conf": "ENABLED=yes\n", "etc/ufw/user.rules": "-A ufw-user-input -i muster0 -j ACCEPT"}, []Firewall{{Name: "ufw", Pods: true}}},
-		"firewalld":         {map[string]string{unit: ""}, []Firewall{{Name: "firewalld"}}},
-		"firewalld, opened": {map[string]string{unit: "", "etc/firewalld/zones/trusted.xml": `<interface name="muster0"/>`}, []Firewall{{Name: "firewalld", Pods: true}}},
-	} {
-		if got, err := firewallsAt(below(t, test.files), false); err != nil || !slices.Equal(got, test.want) {
-			t.Errorf("%s: %+v, %v", name, got, err)
-		}
-	}
-}
-
 // Each machine tries the ports that it uses, and no others.
 func TestEndpoints(t *testing.T) {
 	servers := []*clusterv1.Member{{Id: "s1", RaftAddress: "10.0.0.1:6444", ApiAddress: "10.0.0.1:6442", RestAddress: "10.0.0.1:6443"}, {Id: "new", RaftAddress: "10.0.0.9:6444"}}

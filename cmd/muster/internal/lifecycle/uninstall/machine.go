@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/agent/runtime/containerd"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
+	"github.com/musterhq/muster/cmd/muster/internal/firewall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
@@ -53,6 +54,8 @@ type Machine struct {
 	Volumes []string
 	// Running are the processes that use the directories.
 	Running []Process
+	// Firewall is true if `muster firewall` has added rules.
+	Firewall bool
 }
 
 // directories are the members' subdirectories of the data directory.
@@ -89,6 +92,8 @@ func Find(ctx context.Context, dataDir, socket string) (Machine, error) {
 	if err := m.findNode(ctx, socket); err != nil {
 		return m, err
 	}
+	steps, _ := firewall.Removal(ctx, dir) // A firewall that cannot be read must not prevent the rest of the removal.
+	m.Firewall = len(steps) > 0
 	m.Running, err = running(ctx, m.Members)
 	return m, err
 }
@@ -149,4 +154,4 @@ func (m *Machine) findNode(ctx context.Context, socket string) error {
 }
 
 // Empty reports whether there is nothing to remove.
-func (m Machine) Empty() bool { return len(m.Members) == 0 && m.Node == nil }
+func (m Machine) Empty() bool { return len(m.Members) == 0 && m.Node == nil && !m.Firewall }

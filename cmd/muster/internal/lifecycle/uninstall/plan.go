@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
+	"github.com/musterhq/muster/cmd/muster/internal/firewall"
 )
 
 // Options of a removal.
@@ -63,6 +64,10 @@ func (m Machine) Plan(o Options) []Step {
 		step.strict = true
 		steps = append(steps, step)
 	}
+	if m.Firewall { // after the steps that need the cluster
+		add("remove the rules that `muster firewall` added", func(ctx context.Context) error { return firewall.Remove(ctx, m.DataDir) })
+		steps[len(steps)-1].strict = len(o.Stopped) > 0
+	}
 	if o.KeepData {
 		if m.Node != nil {
 			add("unmount the pods' volumes", func(context.Context) error { return m.Node.Unmount() })
@@ -97,6 +102,9 @@ func (m Machine) Consequences(o Options) []string {
 	}
 	if !o.KeepData {
 		out = append(out, m.VolumesStay(o.Volumes)...)
+	}
+	if o.KeepData && m.Firewall {
+		out = append(out, "Before you start Muster again, run `muster firewall`.")
 	}
 	if o.KeepData {
 		return append(out, fmt.Sprintf("The data stays in %s: Muster resumes with it when you start it again.", m.DataDir))
