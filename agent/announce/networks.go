@@ -2,6 +2,7 @@ package announce
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -9,6 +10,10 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/agent/network/watch"
 )
 
 // scanInterval is how often interfaces are rescanned while the addresses are unchanged. It is longer than a
@@ -157,7 +162,20 @@ func (n *Networks) Retain() error {
 	for address, at := range places {
 		on[at] = append(on[at], address)
 	}
-	return writeStandby(on)
+	n.standby.mu.Lock()
+	defer n.standby.mu.Unlock()
+	return n.standby.write(on)
+}
+
+// Watch returns a function that repairs changes by other programs until its context ends. Call Watch before
+// the other methods. The function may run concurrently with them.
+func (n *Networks) Watch(watcher *watch.Watcher) func(context.Context) {
+	n.standby.watcher, n.standby.version = watcher, watcher.Version(unix.NFPROTO_NETDEV, standbyTable)
+	repairs := watcher.Subscribe("load balancer addresses", func(e watch.Event) bool {
+		cameUp := e.Kind == watch.LinkChanged && e.Link.Up && e.Link.Master == 0
+		return e.Table == standbyTable || cameUp || e.Kind == watch.AddressDeleted && solicitedNodes.Contains(e.Address)
+	})
+	return func(ctx context.Context) { repairs.Run(ctx, n.standby.repair) }
 }
 
 // probe checks for other machines that have the addresses. Answer calls it once, at the first scan after a

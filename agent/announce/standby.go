@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/google/nftables"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/network/nft"
+	"github.com/musterhq/muster/agent/network/watch"
 	"github.com/musterhq/muster/internal/linux/netlist"
 )
 
@@ -23,15 +25,17 @@ const (
 	// lifetime is how long the kernel responds after the table was last written. It bounds what is left after
 	// a rollback to a version that does not know the table.
 	lifetime = time.Hour
-	// refresh is how often an unchanged table is rewritten. Any write makes the agent verify its other
-	// tables.
+	// refresh is how often an unchanged table is rewritten.
 	refresh = 10 * time.Minute
-	// recheck is how often the table is read, to restore addresses that it has lost.
+	// recheck is how often the table is read, to restore addresses that its rules have released.
 	recheck = time.Minute
 )
 
 // standby maintains the nftables table that responds for the addresses without this process.
 type standby struct {
+	mu        sync.Mutex
+	watcher   *watch.Watcher
+	version   watch.Version
 	addresses map[device][]netip.Addr
 
 	written, checked time.Time
@@ -39,14 +43,40 @@ type standby struct {
 
 // set makes the kernel respond for exactly these addresses.
 func (s *standby) set(addresses map[device][]netip.Addr) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if maps.EqualFunc(addresses, s.addresses, slices.Equal) && time.Since(s.written) < refresh && s.intact() {
 		return nil
 	}
+	return s.write(addresses)
+}
+
+// write replaces the table. The caller holds mu.
+func (s *standby) write(addresses map[device][]netip.Addr) error {
 	s.addresses, s.written, s.checked = make(map[device][]netip.Addr, len(addresses)), time.Now(), time.Now()
 	for at, list := range addresses {
 		s.addresses[at] = slices.Clone(list) // The responders modify their slices.
 	}
-	return writeStandby(addresses)
+	version := s.watcher.Version(unix.NFPROTO_NETDEV, standbyTable)
+	err := writeStandby(addresses, s.watcher)
+	if err == nil {
+		s.version = version
+	}
+	return err
+}
+
+// repair restores the table and the multicast groups after another program has changed them.
+func (s *standby) repair() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	changed := s.watcher.Version(unix.NFPROTO_NETDEV, standbyTable).Changes != s.version.Changes
+	switch {
+	case changed || len(s.addresses) > 0 && !(nft.Family{Table: nftables.TableFamilyNetdev}).HasRules(standbyTable):
+		return s.write(s.addresses)
+	case len(s.addresses) == 0:
+		return nil
+	}
+	return joinGroups(s.addresses)
 }
 
 // intact reports whether the kernel still has all addresses. It checks at most once per recheck.
@@ -60,9 +90,9 @@ func (s *standby) intact() bool {
 }
 
 // Remove stops the kernel from responding. It succeeds if there is no table.
-func Remove() error { return writeStandby(nil) }
+func Remove() error { return writeStandby(nil, nil) }
 
-func writeStandby(addresses map[device][]netip.Addr) error {
+func writeStandby(addresses map[device][]netip.Addr, watcher *watch.Watcher) error {
 	conn, err := nftables.New()
 	if err != nil {
 		return err
@@ -81,7 +111,7 @@ func writeStandby(addresses map[device][]netip.Addr) error {
 	for at, list := range addresses {
 		errs = append(errs, addResponder(conn, table, at, list))
 	}
-	if err := errors.Join(append(errs, conn.Flush(), joinGroups(addresses))...); err != nil {
+	if err := errors.Join(append(errs, watcher.Quietly(conn.Flush), joinGroups(addresses))...); err != nil {
 		return fmt.Errorf("write table %s: %w", standbyTable, err)
 	}
 	return nil

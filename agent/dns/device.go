@@ -7,11 +7,12 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/musterhq/muster/agent/network/nft"
+	"github.com/musterhq/muster/agent/network/watch"
 	"github.com/musterhq/muster/internal/linux/netlist"
 )
 
@@ -44,15 +45,19 @@ func ensureDevice(name string, address netip.Addr) error {
 		return fmt.Errorf("add address %s: %w", address, err)
 	}
 	if !hasTable(name, address) { // An existing table has the peers of the previous run.
-		if err := writeFailoverTable(name, address, nil); err != nil {
+		if err := writeFailoverTable(name, address, nil, nil); err != nil {
 			return fmt.Errorf("create table: %w", err)
 		}
 	}
 	return netlink.LinkSetUp(link)
 }
 
-// deviceInterval is how often the interface is checked.
-const deviceInterval = 30 * time.Second
+// affects selects the events that damage the interface with this name, or its table.
+func affects(name string) watch.Filter {
+	return func(e watch.Event) bool {
+		return e.Table == name || e.On(name) && (e.Kind == watch.LinkChanged || e.Kind == watch.AddressDeleted)
+	}
+}
 
 // SetPeers names up to MaxPeers other nodes that answer this node's queries while the agent is
 // stopped, by their addresses in the pod network. It does not block.
@@ -61,43 +66,41 @@ func (s *Server) SetPeers(peers []netip.Addr) {
 		return
 	}
 	s.peers.Store(&peers)
-	select {
-	case s.newPeers <- struct{}{}:
-	default:
-	}
+	s.repairs.Trigger()
 }
 
 // maintainDevice writes the peers to the failover table. It also restores the interface and the table after
-// another program removed them, such as a firewall that flushes the ruleset when it reloads.
-func (s *Server) maintainDevice(ctx context.Context, failover bool) error {
-	tick := time.NewTicker(deviceInterval)
-	defer tick.Stop()
+// another program changed them, such as a firewall that flushes the ruleset when it reloads.
+func (s *Server) maintainDevice(ctx context.Context, failover bool) {
+	name, address, watcher := s.cfg.Device, s.cfg.Address, s.cfg.Watcher
+	family := uint8(nft.FamilyOf(address).Table)
 	var written *[]netip.Addr
-	none := new([]netip.Addr)
-	for {
-		peers := s.peers.Load()
-		if !failover { // Without the local table, peers would get every query.
-			peers = none
-		}
-		var err error
-		if !isIntact(s.cfg.Device, s.cfg.Address) {
-			written, err = nil, ensureDevice(s.cfg.Device, s.cfg.Address)
-		}
-		if err == nil && peers != written {
-			err = writeFailoverTable(s.cfg.Device, s.cfg.Address, *peers)
-		}
-		if err == nil {
-			written = peers
-		} else {
-			s.logger.Warn("configuring the DNS interface failed", "device", s.cfg.Device, "error", err)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		case <-s.newPeers:
-		}
+	version := watcher.Version(family, name)
+	if !failover {
+		written = new([]netip.Addr) // The previous run's peers must go.
+		s.repairs.Trigger()
 	}
+	s.repairs.Run(ctx, func() error {
+		if !isIntact(name, address) {
+			if err := ensureDevice(name, address); err != nil {
+				return err
+			}
+		}
+		current, now := s.peers.Load(), watcher.Version(family, name)
+		unknown := current == nil && failover // The table has the peers of the previous run.
+		if now.Changes == version.Changes && (unknown || current == written && now == version) {
+			return nil
+		}
+		var peers []netip.Addr
+		if failover && !unknown { // Without the local table, peers would get every query.
+			peers = *current
+		}
+		if err := writeFailoverTable(name, address, peers, watcher); err != nil {
+			return err
+		}
+		written, version = current, now
+		return nil
+	})
 }
 
 // isIntact reports whether the interface is up with the address, and its table exists.

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/network/nft"
+	"github.com/musterhq/muster/agent/network/watch"
 )
 
 // While the agent is stopped, the kernel sends DNS queries to other nodes. Two nftables tables do
@@ -35,21 +36,14 @@ var (
 	failoverPriority = nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest - 19)
 )
 
-func familyOf(address netip.Addr) nft.Family {
-	if address.Is6() {
-		return nft.IPv6
-	}
-	return nft.IPv4
-}
-
 // writeFailoverTable replaces the failover table. Without peers, queries remain unanswered while
 // the agent is stopped.
-func writeFailoverTable(name string, address netip.Addr, peers []netip.Addr) error {
+func writeFailoverTable(name string, address netip.Addr, peers []netip.Addr, watcher *watch.Watcher) error {
 	conn, err := nftables.New()
 	if err != nil {
 		return err
 	}
-	f, reg, self := familyOf(address), nft.Reg(0), netip.PrefixFrom(address, address.BitLen())
+	f, reg, self := nft.FamilyOf(address), nft.Reg(0), netip.PrefixFrom(address, address.BitLen())
 	t := &nftables.Table{Name: name, Family: f.Table}
 	conn.AddTable(t) // so that the next line never fails
 	conn.DelTable(t)
@@ -67,7 +61,7 @@ func writeFailoverTable(name string, address netip.Addr, peers []netip.Addr) err
 		[]expr.Any{&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseTransportHeader, Len: 1}}, nft.Equal(reg, unreachable),
 		[]expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}}))
 	if len(peers) == 0 {
-		return conn.Flush()
+		return watcher.Quietly(conn.Flush)
 	}
 
 	var rules [][]expr.Any
@@ -83,13 +77,13 @@ func writeFailoverTable(name string, address netip.Addr, peers []netip.Addr) err
 	// Programs on the node send from the DNS address itself, which the peer has too.
 	addNATChain(conn, t, "postrouting", nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
 		nft.Exprs(nft.Translated(reg), f.SourceAddr(reg), nft.In(reg, self), nft.Masquerade()))
-	return conn.Flush()
+	return watcher.Quietly(conn.Flush)
 }
 
 // holdLocalTable creates the local table, which exists until release is called or the process
 // exits. The table also accepts peers' queries at this node's addresses within pods.
 func holdLocalTable(name string, address netip.Addr, pods netip.Prefix) (release func() error, err error) {
-	f, reg := familyOf(address), nft.Reg(0)
+	f, reg := nft.FamilyOf(address), nft.Reg(0)
 	t := &nftables.Table{Name: name + "-local", Family: f.Table}
 	conn, socket, err := dialOwner()
 	if err != nil {
@@ -181,7 +175,7 @@ func dnat(to netip.AddrPort) []expr.Any {
 	return []expr.Any{
 		&expr.Immediate{Register: address, Data: to.Addr().AsSlice()},
 		&expr.Immediate{Register: port, Data: binary.BigEndian.AppendUint16(nil, to.Port())},
-		&expr.NAT{Type: expr.NATTypeDestNAT, Family: familyOf(to.Addr()).NAT, RegAddrMin: address, RegProtoMin: port},
+		&expr.NAT{Type: expr.NATTypeDestNAT, Family: nft.FamilyOf(to.Addr()).NAT, RegAddrMin: address, RegProtoMin: port},
 	}
 }
 
@@ -196,7 +190,7 @@ func addChain(conn *nftables.Conn, chain *nftables.Chain, rules ...[]expr.Any) {
 	}
 }
 
-func hasTable(name string, address netip.Addr) bool { return familyOf(address).HasTable(name) }
+func hasTable(name string, address netip.Addr) bool { return nft.FamilyOf(address).HasRules(name) }
 
 func removeTable(name string) error {
 	conn, err := nftables.New()

@@ -105,7 +105,9 @@ func TestQueriesFailOver(t *testing.T) {
 			stop := start(node)
 			node.Serve(t, server)
 			peer.Serve(t, server)
-			node.Do(t, func() error { return writeFailoverTable("dns-test", server.Addr(), []netip.Addr{in(n.peer).Addr()}) })
+			node.Do(t, func() error {
+				return writeFailoverTable("dns-test", server.Addr(), []netip.Addr{in(n.peer).Addr()}, nil)
+			})
 			run(node, "nft list ruleset")
 			for range 2 { // A restart keeps the peers.
 				expect(node)

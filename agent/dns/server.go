@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
+	"github.com/musterhq/muster/agent/network/watch"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/corefile"
 )
@@ -60,6 +61,8 @@ type Config struct {
 	ResolvConf string
 	Upstreams  []netip.AddrPort
 
+	// Watcher reports changes to the interface and its table; it may be nil.
+	Watcher *watch.Watcher
 	// Metrics registers the server's metrics; it may be nil.
 	Metrics prometheus.Registerer
 	Logger  *slog.Logger
@@ -75,9 +78,9 @@ type Server struct {
 	ready   chan struct{}
 	metrics metrics
 	ctx     context.Context // of Run; cancels upstream queries
-	// peers is nil until SetPeers is called, which signals newPeers.
-	peers    atomic.Pointer[[]netip.Addr]
-	newPeers chan struct{}
+	// peers is nil until SetPeers is called, which triggers repairs.
+	peers   atomic.Pointer[[]netip.Addr]
+	repairs *watch.Subscription
 }
 
 // New checks the configuration.
@@ -95,9 +98,10 @@ func New(cfg Config) (*Server, error) {
 		return nil, errors.New("new dns server: services, endpoint slices and logger are required")
 	}
 	logger := cfg.Logger.With("component", "dns")
-	s := &Server{cfg: cfg, logger: logger, ready: make(chan struct{}), newPeers: make(chan struct{}, 1), metrics: newMetrics(cfg.Metrics),
+	s := &Server{cfg: cfg, logger: logger, ready: make(chan struct{}), metrics: newMetrics(cfg.Metrics),
 		zone: zone{domain: dns.CanonicalName(cfg.Domain), server: cfg.Address, services: cfg.Services, slices: cfg.EndpointSlices,
 			ours: append([]netip.Prefix{cfg.ServiceCIDR, cfg.ClusterCIDR}, cfg.Second...)}}
+	s.repairs = cfg.Watcher.Subscribe("DNS interface", affects(cfg.Device))
 	s.Configure(corefile.Config{})
 	return s, nil
 }
@@ -137,7 +141,7 @@ func (s *Server) Run(ctx context.Context) error {
 		} else {
 			s.logger.Warn("DNS failover is unavailable: pods cannot resolve names while the agent is stopped", "error", err)
 		}
-		group.Go(func() error { return s.maintainDevice(ctx, err == nil) })
+		group.Go(func() error { s.maintainDevice(ctx, err == nil); return nil })
 	}
 	close(s.ready)
 	return group.Wait()

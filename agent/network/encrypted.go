@@ -44,7 +44,7 @@ func (n *Network) ensureWireGuard() (err error) {
 		if err := netlink.RouteReplace(route); err != nil {
 			return fmt.Errorf("add an unreachable route for %s: %w", r.ClusterCIDR, err)
 		}
-		if err := netlink.RuleAdd(nodeRule(familyOf(r.PodCIDR.Addr()))); err != nil && !errors.Is(err, unix.EEXIST) {
+		if err := ensureNodeRule(familyOf(r.PodCIDR.Addr())); err != nil {
 			return fmt.Errorf("add a routing rule (the kernel must support policy routing): %w", err)
 		}
 	}
@@ -54,6 +54,25 @@ func (n *Network) ensureWireGuard() (err error) {
 		}
 	}
 	return n.wireGuard.Ensure(n.mtu)
+}
+
+// ensureNodeRule adds the rule with the protocol "kernel", because systemd-networkd deletes other rules when it
+// starts. It removes the rule of an older version, which has no protocol.
+func ensureNodeRule(family int) error {
+	rule := nodeRule(family)
+	rule.Protocol = unix.RTPROT_KERNEL
+	if err := netlink.RuleAdd(rule); errors.Is(err, unix.EEXIST) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	present, err := netlist.Whole(func() ([]netlink.Rule, error) {
+		return netlink.RuleListFiltered(family, rule, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PRIORITY)
+	})
+	if err != nil || len(present) < 2 {
+		return err
+	}
+	return netlink.RuleDel(nodeRule(family)) // the oldest match
 }
 
 func nodeRule(family int) *netlink.Rule {
@@ -88,7 +107,7 @@ func (n *Network) syncWireGuard(peers []Peer) error {
 		members = append(members, member)
 	}
 	// After a failure the interface drops packets, which is better than another route.
-	errs := []error{n.wireGuard.Sync(n.cfg.PrivateKey(), members)}
+	errs := []error{n.wireGuard.Sync(n.privateKey, members)}
 	for _, member := range members {
 		for _, to := range member.AllowedIPs {
 			route := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(to), Protocol: routeProtocol}
@@ -166,6 +185,9 @@ func removeWireGuard(stateDir string) error {
 	errs := []error{removeEncryptionRules(), wireguard.Remove(stateDir)}
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		err := netlink.RuleDel(nodeRule(family))
+		for err == nil { // After a rollback, there are two.
+			err = netlink.RuleDel(nodeRule(family))
+		}
 		if !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EAFNOSUPPORT) && !errors.Is(err, unix.EOPNOTSUPP) {
 			errs = append(errs, err)
 		}

@@ -31,25 +31,15 @@ const (
 
 var afterDNAT = nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest + 10)
 
-func nftFamily(a netip.Addr) nft.Family {
-	if a.Is6() {
-		return nft.IPv6
-	}
-	return nft.IPv4
-}
-
 // applyEncryptionRules writes the table of each IP family, and repairs it if another program has changed it.
 func (n *Network) applyEncryptionRules(nodes map[netip.Addr]bool) error {
-	for i, r := range n.ranges() {
-		f := nftFamily(r.PodCIDR.Addr())
-		if i == len(n.encryptionTables) {
-			t, err := nft.NewTableOf(f.Table, encryptionTable, n.logger, &nftables.Set{Name: setNodes, KeyType: f.Address})
-			if err != nil {
-				return err
-			}
-			n.encryptionTables = append(n.encryptionTables, t)
+	for _, r := range n.ranges() {
+		f := nft.FamilyOf(r.PodCIDR.Addr())
+		t, err := n.table(f, encryptionTable, &nftables.Set{Name: setNodes, KeyType: f.Address})
+		if err != nil {
+			return err
 		}
-		t, elements := n.encryptionTables[i], nft.Elements{}
+		elements := nft.Elements{}
 		for a := range nodes {
 			if a.Is6() == r.PodCIDR.Addr().Is6() {
 				elements[nft.AddrKey(a)] = ""
@@ -72,7 +62,7 @@ func (n *Network) encryptionChains(t *nft.Table, r Ranges, mss uint16) map[strin
 	add := func(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority *nftables.ChainPriority, rules ...[]expr.Any) {
 		out[name] = nft.Chain{Chain: &nftables.Chain{Name: name, Type: kind, Hooknum: hook, Priority: priority}, Rules: rules}
 	}
-	f, reg := nftFamily(r.PodCIDR.Addr()), nft.Reg(0)
+	f, reg := nft.FamilyOf(r.PodCIDR.Addr()), nft.Reg(0)
 	drop := []expr.Any{&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}}
 	accept := []expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}}
 	from := func(p netip.Prefix) []expr.Any { return nft.Exprs(f.SourceAddr(reg), nft.In(reg, p)) }
@@ -89,12 +79,14 @@ func (n *Network) encryptionChains(t *nft.Table, r Ranges, mss uint16) map[strin
 	// Select pod and Service traffic, and not the host's. IPVS forwards through the output hook.
 	add("prerouting", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, afterDNAT, nft.Exprs(toNode, nft.Goto(chainSelect)))
 	add(chainSelect, "", nil, nil, nft.Exprs(from(r.PodCIDR), nft.Goto(chainMark)), nft.Exprs(nft.Translated(reg), nft.Goto(chainMark)))
-	viaService := nft.Exprs(nft.Original(reg), nft.ConnectionDest(reg, false), nft.NotMember(reg, t.Set(setNodes)))
-	add("output", nftables.ChainTypeRoute, nftables.ChainHookOutput, afterDNAT, nft.Exprs(toNode, viaService, nft.Goto(chainMark)),
+	// IPVS does not set the status "dnat", but the proxy marks the host's packets to Services for masquerading.
+	add("output", nftables.ChainTypeRoute, nftables.ChainHookOutput, afterDNAT,
+		nft.Exprs(toNode, nft.Original(reg), nft.Translated(reg), nft.Goto(chainMark)),
+		nft.Exprs(toNode, nft.Original(reg), nft.HasMark(reg), nft.Goto(chainMark)),
 		nft.Exprs(toNode, notFromOwnPods, nft.SourceLocal(reg), accept), nft.Exprs(toNode, nft.Goto(chainMark)))
 	mark := [][]expr.Any{
 		// A reply returns the way that the request came, which is WireGuard only for a request to a pod IP.
-		nft.Exprs(nft.Reply(reg), nft.ConnectionDest(reg, false), nft.NotIn(reg, r.PodCIDR), accept),
+		nft.Exprs(nft.Reply(reg), nft.ConnectionDest(reg, false), nft.Outside(reg, r.PodCIDR), accept),
 	}
 	if n.cfg.NodeIP.Is6() == r.PodCIDR.Addr().Is6() {
 		// This connection is older than the switch to WireGuard. The kernel would drop it on another interface.
@@ -103,7 +95,7 @@ func (n *Network) encryptionChains(t *nft.Table, r Ranges, mss uint16) map[strin
 	add(chainMark, "", nil, nil, append(mark, nft.SetMarkBits(reg, nodeMark))...)
 
 	// Peers accept only this node's pod CIDR as a source. And a pod on a third node must reply through this node.
-	add("masquerade", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
+	add("nat-postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
 		nft.Exprs(toWireGuard, notFromOwnPods, nft.ClearMark(reg), nft.Masquerade()),
 		nft.Exprs(from(r.ClusterCIDR), notFromOwnPods, nft.OutNot(reg, n.cfg.Bridge), nft.ClearMark(reg), nft.Masquerade()))
 
@@ -139,7 +131,7 @@ func serverChains() map[string]nft.Chain {
 // ClampServerConnections prepares a node with OverlayWireGuard for its first connection to a server, which precedes
 // Setup. It does nothing if the node's rules exist.
 func ClampServerConnections(nodeIP netip.Addr, logger *slog.Logger) error {
-	f := nftFamily(nodeIP)
+	f := nft.FamilyOf(nodeIP)
 	if f.HasTable(encryptionTable) {
 		return nil
 	}

@@ -23,26 +23,29 @@ const (
 // host clients reach host ports on 127.0.0.1, and pods must not be able to exploit that.
 var loopback = netip.MustParsePrefix("127.0.0.0/8")
 
-// ensureMasquerade rewrites the tables in one transaction. Pod traffic that leaves the cluster gets the
-// node's address, and traffic between pods keeps its source.
+// ensureMasquerade writes the tables, or repairs them. Pod traffic that leaves the cluster gets the node's
+// address, and traffic between pods keeps its source.
 func (n *Network) ensureMasquerade() error {
-	conn, err := nftables.New()
-	if err != nil {
-		return err
-	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	reg := nft.Reg(0)
 	for _, r := range n.ranges() {
-		n.masquerade(conn, nftFamily(r.PodCIDR.Addr()), r.PodCIDR, r.ClusterCIDR)
+		f := nft.FamilyOf(r.PodCIDR.Addr())
+		chain := &nftables.Chain{Name: masqueradeChain, Type: nftables.ChainTypeNAT,
+			Hooknum: nftables.ChainHookPostrouting, Priority: nftables.ChainPriorityNATSource}
+		rule := nft.Exprs(f.SourceAddr(reg), nft.In(reg, r.PodCIDR), f.DestAddr(reg), nft.NotIn(reg, r.ClusterCIDR),
+			nft.OutNot(reg, n.cfg.Bridge), nft.Masquerade())
+		if err := n.applyRule(f, masqueradeTable, chain, rule); err != nil {
+			return err
+		}
 	}
 	if !n.hasIPv4() {
-		return conn.Flush()
+		return nil
 	}
-	guarded := recreateTable(conn, &nftables.Table{Name: loopbackTable, Family: nftables.TableFamilyIPv4})
-	reg := nft.Reg(0)
-	guard := conn.AddChain(&nftables.Chain{Name: loopbackChain, Table: guarded, Type: nftables.ChainTypeFilter,
-		Hooknum: nftables.ChainHookPrerouting, Priority: nftables.ChainPriorityRaw})
-	conn.AddRule(&nftables.Rule{Table: guarded, Chain: guard, Exprs: nft.Exprs(
-		nft.InNot(reg, "lo"), nft.DestAddr(reg), nft.In(reg, loopback), []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})})
-	if err := conn.Flush(); err != nil {
+	guard := &nftables.Chain{Name: loopbackChain, Type: nftables.ChainTypeFilter,
+		Hooknum: nftables.ChainHookPrerouting, Priority: nftables.ChainPriorityRaw}
+	rule := nft.Exprs(nft.InNot(reg, "lo"), nft.DestAddr(reg), nft.In(reg, loopback), []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})
+	if err := n.applyRule(nft.IPv4, loopbackTable, guard, rule); err != nil {
 		return err
 	}
 	return n.cfg.Sysctls.Set("net/ipv4/conf/" + n.cfg.Bridge + "/route_localnet=1")
@@ -51,39 +54,31 @@ func (n *Network) ensureMasquerade() error {
 // hasIPv4 reports whether pods have IPv4 addresses. Only IPv4 loopback traffic can be forwarded to pods.
 func (n *Network) hasIPv4() bool { return n.cfg.PodCIDR.Addr().Is4() || n.isDualStack() }
 
-// recreateTable replaces any existing table of the same name with an empty one.
-func recreateTable(conn *nftables.Conn, t *nftables.Table) *nftables.Table {
-	conn.AddTable(t) // so that the next line never fails
-	conn.DelTable(t)
-	return conn.AddTable(t)
-}
-
-func (n *Network) masquerade(conn *nftables.Conn, f nft.Family, pods, cluster netip.Prefix) {
-	table := recreateTable(conn, &nftables.Table{Name: masqueradeTable, Family: f.Table})
-	chain := conn.AddChain(&nftables.Chain{Name: masqueradeChain, Table: table, Type: nftables.ChainTypeNAT,
-		Hooknum: nftables.ChainHookPostrouting, Priority: nftables.ChainPriorityNATSource})
-	reg := nft.Reg(0)
-	conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: nft.Exprs(
-		f.SourceAddr(reg), nft.In(reg, pods),
-		f.DestAddr(reg), nft.NotIn(reg, cluster),
-		nft.OutNot(reg, n.cfg.Bridge), nft.Masquerade())})
-}
-
-// hasMasquerade reports whether the tables still have their rules.
-func (n *Network) hasMasquerade() bool {
-	conn, err := nftables.New()
+// applyRule makes a table hold one chain with one rule.
+func (n *Network) applyRule(f nft.Family, table string, chain *nftables.Chain, rule []expr.Any) error {
+	t, err := n.table(f, table)
 	if err != nil {
-		return false
+		return err
 	}
-	has := func(family nftables.TableFamily, name, chain string) bool {
-		table := &nftables.Table{Name: name, Family: family}
-		rules, err := conn.GetRules(table, &nftables.Chain{Name: chain, Table: table})
-		return err == nil && len(rules) > 0
+	return t.Apply(nft.Content{Chains: map[string]nft.Chain{chain.Name: {Chain: chain, Rules: [][]expr.Any{rule}}}})
+}
+
+// table returns one of the network's tables. The caller holds n.mu.
+func (n *Network) table(f nft.Family, name string, sets ...*nftables.Set) (*nft.Table, error) {
+	key := nftables.Table{Name: name, Family: f.Table}
+	if t := n.tables[key]; t != nil {
+		return t, nil
 	}
-	if n.hasIPv4() && !(has(nftables.TableFamilyIPv4, masqueradeTable, masqueradeChain) && has(nftables.TableFamilyIPv4, loopbackTable, loopbackChain)) {
-		return false
+	t, err := nft.NewTableOf(f.Table, name, n.logger, sets...)
+	if err != nil {
+		return nil, err
 	}
-	return n.hasIPv4() && !n.isDualStack() || has(nftables.TableFamilyIPv6, masqueradeTable, masqueradeChain)
+	t.Share(n.cfg.Ledger)
+	if n.tables == nil {
+		n.tables = map[nftables.Table]*nft.Table{}
+	}
+	n.tables[key] = t
+	return t, nil
 }
 
 func removeMasquerade() error {

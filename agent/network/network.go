@@ -19,7 +19,9 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 
+	"github.com/google/nftables"
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/network/sysctl"
 	"github.com/musterhq/muster/agent/network/wireguard"
@@ -76,7 +78,9 @@ type Config struct {
 	Userspace bool
 	// Sysctls records the original values of the sysctls that are changed.
 	Sysctls sysctl.Journal
-	Logger  *slog.Logger
+	// Ledger is shared within the network namespace; nil gives each table a private one.
+	Ledger *nft.Ledger
+	Logger *slog.Logger
 }
 
 // Network is the pod network on this node. It is safe for concurrent use.
@@ -85,13 +89,20 @@ type Network struct {
 	gateway   netip.Addr
 	addresses *addresses
 	logger    *slog.Logger
+	underlay  atomic.Int64 // link index
+	// tracked maps the name of a pod's link to its Attachment. reconnecting is held while Repair uses them.
+	tracked      sync.Map
+	reconnecting sync.Mutex
 
 	mu                sync.Mutex // guards the fields below, which Setup sets
 	mtu               int
 	bridge            int            // link index
 	extraServiceCIDRs []netip.Prefix // in addition to those in cfg
 	wireGuard         *wireguard.Device
-	encryptionTables  []*nft.Table // by IP family
+	tables            map[nftables.Table]*nft.Table
+	// peers and privateKey are those of the last SyncPeers. peers is nil before that.
+	peers      []Peer
+	privateKey wgtypes.Key
 	// unencrypted is true once the remains of an earlier overlay wireguard are removed.
 	unencrypted bool
 }
@@ -158,25 +169,6 @@ func (n *Network) Setup(ctx context.Context) error {
 	return nil
 }
 
-// Repair restores what other programs removed: a firewall reload may flush all tables, and a network manager
-// may delete unknown configuration. SyncPeers restores the rest.
-func (n *Network) Repair(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if err := n.ensureDevices(); err != nil {
-		return fmt.Errorf("repair network: %w", err)
-	}
-	if n.hasMasquerade() {
-		return nil
-	}
-	if err := n.ensureMasquerade(); err != nil {
-		return fmt.Errorf("repair masquerade: %w", err)
-	}
-	n.logger.Warn("pod masquerade rules were deleted by another program and have been restored")
-	return nil
-}
-
 func (n *Network) ensureDevices() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -184,6 +176,7 @@ func (n *Network) ensureDevices() error {
 	if err != nil {
 		return err
 	}
+	n.underlay.Store(int64(underlay.Attrs().Index))
 	if limit := n.maxMTU(n.cfg.Overlay, underlay); n.cfg.MTU > limit {
 		return fmt.Errorf("pod-mtu is %d, but the MTU of %s leaves only %d bytes for pods: lower pod-mtu",
 			n.cfg.MTU, underlay.Attrs().Name, limit)
@@ -206,7 +199,7 @@ func (n *Network) ensureDevices() error {
 		}
 	}
 	for _, r := range n.ranges() {
-		if err := n.ensureFamily(r, underlay); err != nil {
+		if err := errors.Join(n.ensureFamily(r, underlay), n.ensureDefaults(r)); err != nil {
 			return fmt.Errorf("set up %s: %w", familyName(r.PodCIDR.Addr()), err)
 		}
 	}

@@ -25,8 +25,8 @@ type Peer struct {
 	// Only a node with OverlayWireGuard uses the remaining fields. Key is the peer's public key, or zero, and
 	// Carried are those of its own addresses that pods reach through WireGuard. Pod traffic to its Blocked
 	// addresses is dropped. Overlay is the overlay of a peer without a key, if known.
-	Key              wgtypes.Key
-	Carried, Blocked [2]netip.Addr
+	Key              wgtypes.Key   `json:",omitzero"`
+	Carried, Blocked [2]netip.Addr `json:",omitzero"`
 	Overlay          string
 }
 
@@ -99,13 +99,22 @@ func (n *Network) SyncPeers(ctx context.Context, peers []Peer) error {
 		}
 		wanted = append(wanted, p)
 	}
+	n.peers = wanted
+	if n.isEncrypted() {
+		n.privateKey = n.cfg.PrivateKey()
+	}
+	return n.applyPeers()
+}
+
+// applyPeers writes n.peers to the kernel. The caller holds n.mu.
+func (n *Network) applyPeers() error {
 	sync := map[string]func([]Peer) error{OverlayVXLAN: n.syncVXLAN, OverlayWireGuard: n.syncMixed, OverlayRoutes: n.syncRoutes}[n.cfg.Overlay]
-	err := sync(wanted)
+	err := sync(n.peers)
 	if !n.isEncrypted() && !n.unencrypted {
 		removeErr := removeWireGuard(n.cfg.StateDir)
 		n.unencrypted, err = removeErr == nil, errors.Join(err, removeErr)
 	}
-	if err := errors.Join(err, n.removeRoutes(wanted)); err != nil {
+	if err := errors.Join(err, n.removeRoutes(n.peers)); err != nil {
 		return fmt.Errorf("sync peers: %w", err)
 	}
 	return nil

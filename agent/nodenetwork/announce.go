@@ -15,6 +15,9 @@ import (
 
 // announceAddresses answers ARP and NDP for the load balancer IPs that this node owns.
 func (m *Manager) announceAddresses(ctx context.Context, wire announce.Wire) error {
+	if host, ok := wire.(*announce.Networks); ok && m.kernel != nil {
+		m.applied.spawn(host.Watch(m.kernel))
+	}
 	var sample atomic.Pointer[corev1.Service]
 	announcer := announce.New(announce.Config{
 		Wire: wire, Ask: m.queryPeers, Problem: m.recordAnnounceEvent, Logger: m.cfg.Logger.With("component", "announce"),

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/cni"
+	"github.com/musterhq/muster/agent/network/watch"
 )
 
 // pluginSettings are the sysctls that CNI plugins rely on. Packets between pods on one bridge must also pass
@@ -31,10 +32,10 @@ func (m *Manager) pluginNetwork(ctx context.Context, group *errgroup.Group) (pod
 	if err := exec.CommandContext(ctx, "modprobe", "br_netfilter").Run(); err != nil {
 		m.cfg.Logger.Debug("load br_netfilter", "error", err)
 	}
-	for _, setting := range pluginSettings {
-		if err := sysctls(m.cfg.DataDir).Set(setting); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
-		}
+	repairs := m.kernel.Subscribe("forwarding", func(e watch.Event) bool { return e.Kind == watch.SettingChanged && e.Link.Name == "" })
+	m.keep(repairs, m.applyPluginSettings)
+	if err := m.applyPluginSettings(); err != nil {
+		return nil, err
 	}
 	plugins, err := cni.New(cni.Config{
 		Dir: m.cfg.CNIDir, StateDir: pluginsDir(m.cfg.DataDir), Pod: m.podOf,
@@ -46,6 +47,15 @@ func (m *Manager) pluginNetwork(ctx context.Context, group *errgroup.Group) (pod
 	m.plugins = plugins
 	group.Go(func() error { return plugins.Run(ctx) })
 	return plugins, nil
+}
+
+func (m *Manager) applyPluginSettings() error {
+	for _, setting := range pluginSettings {
+		if err := sysctls(m.cfg.DataDir).Set(setting); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 // CNIError returns why the CNI plugins cannot attach pods, or nil if they can or are not used. The network

@@ -35,7 +35,7 @@ func watchCustomDNS(client *sdk.Client, logger *slog.Logger) *informer.Informer[
 // the server listens.
 func (m *Manager) prepareDNS(ctx context.Context, group *errgroup.Group) (start func() (<-chan struct{}, error), err error) {
 	server, err := dns.New(dns.Config{
-		Address: m.cfg.ClusterDNS, Device: network.DNSDevice, Domain: m.cfg.ClusterDomain,
+		Address: m.cfg.ClusterDNS, Device: network.DNSDevice, Domain: m.cfg.ClusterDomain, Watcher: m.kernel,
 		Services: m.cfg.Services, EndpointSlices: m.cfg.EndpointSlices,
 		Known:       func() bool { return m.checkpointed || m.cfg.Services.HasSynced() && m.cfg.EndpointSlices.HasSynced() },
 		ServiceCIDR: m.cfg.ServiceCIDR, ClusterCIDR: m.cfg.ClusterCIDR,

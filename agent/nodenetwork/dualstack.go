@@ -11,9 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/network"
-	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/proxy"
-	"github.com/musterhq/muster/agent/proxy/nftables"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
@@ -138,9 +136,9 @@ func (m *Manager) secondaryOptions(options proxy.Options) proxy.Options {
 }
 
 // secondaryProxy creates the service proxy of the secondary IP family. It always uses nftables.
-func (m *Manager) secondaryProxy(ctx context.Context, group *errgroup.Group, ledger *nft.Ledger) (*proxy.Runner, error) {
+func (m *Manager) secondaryProxy(ctx context.Context, group *errgroup.Group) (*proxy.Runner, error) {
 	ipv6 := !m.cfg.Plan.IsIPv6()
-	applier, err := nftables.New(nftables.Config{IPv6: ipv6, Ledger: ledger, Logger: m.cfg.Logger})
+	applier, err := m.applier(secondaryServices)
 	if err != nil {
 		return nil, err
 	}
@@ -150,6 +148,7 @@ func (m *Manager) secondaryProxy(ctx context.Context, group *errgroup.Group, led
 	runner, err = proxy.NewRunner(proxy.Config{
 		Applier: applier, Metrics: m.familyMetrics(ipv6), Logger: m.cfg.Logger,
 		Applied: m.serveHealthChecks(ctx, group, ipv6, func() bool { return runner.Healthy() }),
+		Stable:  m.servicesAreStable,
 		Rules:   func() proxy.Rules { return compute(m.secondaryOptions(m.proxyOptions(nil))) },
 	})
 	return runner, err

@@ -67,6 +67,7 @@ func (m *Manager) updateEncryptedPeers(ctx context.Context, net *network.Network
 	e.verdicts, e.blocked = verdicts, blocked
 	err = net.SyncPeers(ctx, peers)
 	e.paths.SetNodes(links)
+	m.applied.network.links.Store(&links)
 	return err
 }
 

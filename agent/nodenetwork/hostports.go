@@ -9,23 +9,21 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/proxy"
-	"github.com/musterhq/muster/agent/proxy/nftables"
 	"github.com/musterhq/muster/internal/model/ports"
 )
 
 // forwardHostPorts forwards host ports to pods. It uses nftables in every proxy mode, because IPVS does not
 // forward from loopback.
-func (m *Manager) forwardHostPorts(ctx context.Context, group *errgroup.Group, ledger *nft.Ledger) error {
-	applier, err := nftables.NewHostPorts(nftables.Config{IPv6: m.cfg.Plan.IsIPv6(), Ledger: ledger, Logger: m.cfg.Logger})
+func (m *Manager) forwardHostPorts(ctx context.Context, group *errgroup.Group) error {
+	applier, err := m.applier(primaryHostPorts)
 	if err != nil {
 		return err
 	}
 	known, warned := []netip.Addr{m.cfg.NodeIP}, map[types.UID]bool{}
 	misplaced := map[types.UID]bool{}
 	runner, err := proxy.NewRunner(proxy.Config{
-		Applier: applier, Logger: m.cfg.Logger,
+		Applier: applier, Logger: m.cfg.Logger, Stable: func() bool { return m.plugins == nil },
 		Rules: func() proxy.Rules {
 			if addresses, err := proxy.AllNodeAddresses(m.cfg.ServiceCIDR); err == nil {
 				known = withLoopback(addresses, m.cfg.ServiceCIDR)
@@ -47,7 +45,7 @@ func (m *Manager) forwardHostPorts(ctx context.Context, group *errgroup.Group, l
 	}
 	runners := []*proxy.Runner{runner}
 	if m.isDualStack() {
-		second, err := m.secondaryHostPorts(ledger)
+		second, err := m.secondaryHostPorts()
 		if err != nil {
 			return err
 		}
@@ -64,7 +62,7 @@ func (m *Manager) forwardHostPorts(ctx context.Context, group *errgroup.Group, l
 					runner.Notify()
 				}
 			})()
-			return runner.Run(ctx)
+			return m.runProxy(ctx, runner)
 		})
 	}
 	return nil
@@ -121,13 +119,13 @@ func withLoopback(addresses []netip.Addr, services netip.Prefix) []netip.Addr {
 
 // secondaryHostPorts forwards host ports for the secondary IP family. Conflicts are reported for the primary
 // family only.
-func (m *Manager) secondaryHostPorts(ledger *nft.Ledger) (*proxy.Runner, error) {
-	applier, err := nftables.NewHostPorts(nftables.Config{IPv6: !m.cfg.Plan.IsIPv6(), Ledger: ledger, Logger: m.cfg.Logger})
+func (m *Manager) secondaryHostPorts() (*proxy.Runner, error) {
+	applier, err := m.applier(secondaryHostPorts)
 	if err != nil {
 		return nil, err
 	}
 	return proxy.NewRunner(proxy.Config{
-		Applier: applier, Logger: m.cfg.Logger,
+		Applier: applier, Logger: m.cfg.Logger, Stable: func() bool { return m.plugins == nil },
 		Rules: func() proxy.Rules {
 			options := m.secondaryOptions(m.proxyOptions(nil))
 			options.NodeAddresses = withLoopback(options.NodeAddresses, options.ServiceCIDR)

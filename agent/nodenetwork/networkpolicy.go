@@ -6,15 +6,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/policy/enforcer"
-	"github.com/musterhq/muster/agent/policy/nftables"
 )
 
 // enforcePolicies starts the NetworkPolicy enforcer for this node's pods.
-func (m *Manager) enforcePolicies(ctx context.Context, group *errgroup.Group, net podNetwork, ledger *nft.Ledger) (*enforcer.Enforcer, error) {
-	applier, err := nftables.New(ledger, m.cfg.Logger)
+func (m *Manager) enforcePolicies(ctx context.Context, group *errgroup.Group, net podNetwork) (*enforcer.Enforcer, error) {
+	applier, err := m.policyApplier()
 	if err != nil {
 		return nil, err
 	}

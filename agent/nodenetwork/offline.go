@@ -18,7 +18,8 @@ import (
 )
 
 // Routes, Service rules, host ports and NetworkPolicies are in the kernel, and an agent leaves them
-// alone until a server has responded. DNS and health checks need the process, so an agent that
+// alone until a server has responded, unless they are damaged (see repair.go).
+// DNS and health checks need the process, so an agent that
 // reaches no server serves them from a checkpoint.
 
 // resumeAfter is how long a restarted agent waits for current objects before it uses the checkpoint.
@@ -38,6 +39,7 @@ func (m *Manager) loadCheckpoint() {
 	m.cfg.Services.Preload(saved.Services)
 	m.cfg.EndpointSlices.Preload(saved.EndpointSlices)
 	m.customDNS.Preload(saved.ConfigMaps)
+	m.loadApplied(saved.Applied)
 	m.checkpointed = true
 }
 
@@ -59,6 +61,7 @@ func (m *Manager) resume(ctx context.Context, group *errgroup.Group) (connect fu
 			return nil, err
 		}
 	}
+	m.resumeRepairs()
 	startDNS, err := m.prepareDNS(ctx, group)
 	if err != nil {
 		return nil, err
@@ -85,12 +88,15 @@ func (m *Manager) awaitResume(ctx context.Context, online <-chan struct{}) (offl
 
 // saveCheckpoints saves the caches, which must be synced, until ctx ends.
 func (m *Manager) saveCheckpoints(ctx context.Context) {
-	changed := make(chan struct{}, 1)
+	changed := m.applied.changed
 	defer m.cfg.Services.OnChange(func(_, _ *corev1.Service) { signal(changed) })()
 	defer m.cfg.EndpointSlices.OnChange(func(_, _ *discoveryv1.EndpointSlice) { signal(changed) })()
 	defer m.customDNS.OnChange(func(_, _ *corev1.ConfigMap) { signal(changed) })()
 	checkpoint.Keep(ctx, checkpointPath(m.cfg.DataDir), func() checkpoint.Objects {
-		return checkpoint.Objects{Services: m.cfg.Services.List(), EndpointSlices: m.cfg.EndpointSlices.List(), ConfigMaps: m.customDNS.List()}
+		return checkpoint.Objects{
+			Services: m.cfg.Services.List(), EndpointSlices: m.cfg.EndpointSlices.List(), ConfigMaps: m.customDNS.List(),
+			Applied: m.encodeApplied(),
+		}
 	}, changed, m.cfg.Logger)
 }
 

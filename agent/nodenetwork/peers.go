@@ -20,13 +20,12 @@ import (
 const (
 	// peerRetry is the delay before a failed peer update is retried.
 	peerRetry = time.Second
-	// repairInterval is the resync period of the pod network, the same as that of the Service rules.
-	repairInterval = 30 * time.Second
+	// resyncInterval is how often the key's age is checked, and settings without events are repaired.
+	resyncInterval = 10 * time.Minute
 )
 
-// syncPeers keeps the other nodes' pods reachable, and repairs what other programs change in the host's
-// network.
-func (m *Manager) syncPeers(ctx context.Context, net *network.Network) error {
+// syncPeers keeps the other nodes' pods reachable. It calls repair when a repair is due without an event.
+func (m *Manager) syncPeers(ctx context.Context, net *network.Network, repair func()) error {
 	changed := make(chan struct{}, 1)
 	changed <- struct{}{}
 	notify := func() { signal(changed) }
@@ -38,29 +37,27 @@ func (m *Manager) syncPeers(ctx context.Context, net *network.Network) error {
 			notify()
 		}
 	})()
-	repair := time.NewTicker(repairInterval)
-	defer repair.Stop()
+	resync := time.NewTicker(resyncInterval)
+	defer resync.Stop()
 	var helperExited <-chan struct{}
 	if device := net.WireGuard(); device != nil {
 		helperExited = device.Exited()
 	}
-	for failed := false; ; {
-		needsRepair := true
+	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-			needsRepair = failed && m.encryption != nil // The helper may have failed to restart.
-		case <-repair.C:
+		case <-resync.C:
+			repair()
 		case <-helperExited:
-		}
-		if needsRepair {
-			if err := net.Repair(ctx); err != nil && ctx.Err() == nil {
-				m.cfg.Logger.Warn("repairing the pod network failed", "error", err)
-			}
+			repair()
+			continue
 		}
 		err := m.updatePeers(ctx, net)
-		if failed = err != nil; failed && ctx.Err() == nil {
+		m.applied.network.current.Store(net)
+		signal(m.applied.changed)
+		if err != nil && ctx.Err() == nil {
 			m.cfg.Logger.Warn("syncing routes to other nodes failed", "error", err)
 			time.AfterFunc(peerRetry, notify)
 		}

@@ -49,6 +49,7 @@ func (m *Manager) syncServiceCIDRs(ctx context.Context, net podNetwork, changed 
 					m.cfg.Logger.Warn("routing additional Service CIDRs failed", "error", err) // The next repair tries again.
 				}
 			}
+			signal(m.applied.changed)
 			changed()
 		}
 	})

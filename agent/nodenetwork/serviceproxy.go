@@ -4,24 +4,21 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/agent/network/nft"
+	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/watch"
 	"github.com/musterhq/muster/agent/proxy"
-	"github.com/musterhq/muster/agent/proxy/ipvs"
-	"github.com/musterhq/muster/agent/proxy/nftables"
+	"github.com/musterhq/muster/internal/model/nodelink"
 )
 
-func (m *Manager) proxy(ctx context.Context, group *errgroup.Group, ledger *nft.Ledger) (*proxy.Runner, error) {
-	mode, err := m.detectProxyMode()
-	if err != nil {
-		return nil, err
-	}
-	applier, err := m.applier(mode, ledger)
+func (m *Manager) proxy(ctx context.Context, group *errgroup.Group) (*proxy.Runner, error) {
+	applier, err := m.applier(primaryServices)
 	if err != nil {
 		return nil, err
 	}
@@ -32,8 +29,10 @@ func (m *Manager) proxy(ctx context.Context, group *errgroup.Group, ledger *nft.
 	runner, err = proxy.NewRunner(proxy.Config{
 		Applier: applier, Metrics: m.familyMetrics(ipv6), Logger: m.cfg.Logger,
 		Applied: m.serveHealthChecks(ctx, group, ipv6, func() bool { return runner.Healthy() }),
+		// IPVS does not report when a removed endpoint has lost its last connection.
+		Stable: func() bool { return applier.Mode() != proxy.ModeIPVS && m.servicesAreStable() },
 		Rules: func() proxy.Rules {
-			addresses, err := proxy.NodeAddresses(mode, m.cfg.NodeIP, m.cfg.ServiceCIDR)
+			addresses, err := proxy.NodeAddresses(applier.Mode(), m.cfg.NodeIP, m.cfg.ServiceCIDR)
 			if err == nil {
 				known = addresses
 			} else {
@@ -43,6 +42,38 @@ func (m *Manager) proxy(ctx context.Context, group *errgroup.Group, ledger *nft.
 		},
 	})
 	return runner, err
+}
+
+// runProxy runs a runner, and notifies it when the node's addresses change.
+func (m *Manager) runProxy(ctx context.Context, runner *proxy.Runner) error {
+	addresses := m.kernel.Subscribe("node addresses", func(e watch.Event) bool {
+		return (e.Kind == watch.AddressAdded || e.Kind == watch.AddressDeleted) && !e.On(network.ServicesDevice) && !e.Address.IsLinkLocalUnicast()
+	})
+	var group errgroup.Group
+	group.Go(func() error { addresses.Run(ctx, func() error { runner.Notify(); return nil }); return nil })
+	group.Go(func() error { return runner.Run(ctx) })
+	return group.Wait()
+}
+
+// servicesAreStable reports whether the Service rules depend neither on the sockets of host processes nor on the
+// addresses by which the node reaches the servers. Neither has events.
+func (m *Manager) servicesAreStable() bool {
+	if api, ok := m.cfg.EndpointSlices.Get("default", "kubernetes"); ok && api.Annotations[nodelink.ServersAnnotation] != "" {
+		return false
+	}
+	return !slices.ContainsFunc(m.cfg.Services.List(), func(s *corev1.Service) bool {
+		return s.Spec.Type == corev1.ServiceTypeLoadBalancer || len(s.Spec.ExternalIPs) > 0
+	})
+}
+
+// affectsServices reports whether a Node's change can change this node's Service rules. Other nodes' addresses
+// matter only to Services that are not stable.
+func (m *Manager) affectsServices(old, now *corev1.Node) bool {
+	if now == nil || now.Name != m.cfg.NodeName {
+		return false
+	}
+	return old == nil || old.Labels[corev1.LabelTopologyZone] != now.Labels[corev1.LabelTopologyZone] ||
+		!slices.Equal(old.Status.Addresses, now.Status.Addresses)
 }
 
 // serviceRules returns the function that computes the rules of one IP family, for one goroutine. It records
@@ -97,13 +128,6 @@ func (m *Manager) detectProxyMode() (string, error) {
 		return "", errors.New("proxy mode ipvs supports only IPv4, but the cluster's primary IP family is IPv6: use auto or nftables")
 	}
 	return proxy.ModeNFTables, nil
-}
-
-func (m *Manager) applier(mode string, ledger *nft.Ledger) (proxy.Applier, error) {
-	if mode == proxy.ModeNFTables {
-		return nftables.New(nftables.Config{IPv6: m.cfg.Plan.IsIPv6(), Ledger: ledger, Logger: m.cfg.Logger})
-	}
-	return ipvs.New(ipvs.Config{Sysctls: sysctls(m.cfg.DataDir), Ledger: ledger, Logger: m.cfg.Logger})
 }
 
 // ProxyMode returns the service proxy's mode, or "" if there is no proxy. The network must be ready.

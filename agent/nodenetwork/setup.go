@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
-	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/proxy"
 	"github.com/musterhq/muster/agent/proxy/conntrack"
@@ -20,18 +19,17 @@ func (m *Manager) connect(ctx context.Context, group *errgroup.Group, startDNS f
 	if err != nil {
 		return nil, err
 	}
-	ledger := new(nft.Ledger)
-	policies, err := m.enforcePolicies(ctx, group, net, ledger)
+	policies, err := m.enforcePolicies(ctx, group, net)
 	if err != nil {
 		return nil, err
 	}
-	runner, err := m.proxy(ctx, group, ledger)
+	runner, err := m.proxy(ctx, group)
 	if err != nil {
 		return nil, err
 	}
 	runners := []*proxy.Runner{runner}
 	if m.isDualStack() {
-		second, err := m.secondaryProxy(ctx, group, ledger)
+		second, err := m.secondaryProxy(ctx, group)
 		if err != nil {
 			return nil, err
 		}
@@ -51,11 +49,11 @@ func (m *Manager) connect(ctx context.Context, group *errgroup.Group, startDNS f
 			defer m.cfg.Services.OnChange(func(_, _ *corev1.Service) { runner.Notify() })()
 			defer m.cfg.EndpointSlices.OnChange(func(_, _ *discoveryv1.EndpointSlice) { runner.Notify() })()
 			defer m.cfg.Nodes.OnChange(func(old, now *corev1.Node) {
-				if now != nil && now.Name == m.cfg.NodeName && (old == nil || old.Labels[corev1.LabelTopologyZone] != now.Labels[corev1.LabelTopologyZone]) {
+				if m.affectsServices(old, now) {
 					runner.Notify()
 				}
 			})()
-			return runner.Run(ctx)
+			return m.runProxy(ctx, runner)
 		})
 	}
 	group.Go(func() error {
@@ -65,7 +63,7 @@ func (m *Manager) connect(ctx context.Context, group *errgroup.Group, startDNS f
 			}
 		})
 	})
-	if err := m.forwardHostPorts(ctx, group, ledger); err != nil {
+	if err := m.forwardHostPorts(ctx, group); err != nil {
 		return nil, err
 	}
 	names, err := startDNS()

@@ -3,9 +3,11 @@ package proxy
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os/exec"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 )
 
 // The proxy modes.
@@ -23,7 +25,7 @@ func Detect(mode string) (string, error) {
 		return ModeNFTables, nil
 	case ModeIPVS:
 		if err := ipvsAvailable(); err != nil {
-			return "", fmt.Errorf("proxy mode ipvs: %w; use nftables, or load the modules ip_vs and ip_vs_rr", err)
+			return "", fmt.Errorf("proxy mode ipvs: %w; use nftables, or load the modules ip_vs, ip_vs_rr and dummy", err)
 		}
 		return ModeIPVS, nil
 	case ModeAuto, "":
@@ -36,21 +38,25 @@ func Detect(mode string) (string, error) {
 	}
 }
 
-// ipvsAvailable checks for IPVS. It runs modprobe if needed, because the kernel reports IPVS only once the
-// module is loaded.
+// ipvsAvailable checks for what IPVS mode needs. It runs modprobe if needed, because the kernel reports IPVS
+// only once the module is loaded.
 func ipvsAvailable() error {
-	if hasIPVS() {
-		return nil
-	}
-	for _, module := range []string{"ip_vs", "ip_vs_rr"} {
-		if err := exec.Command("modprobe", module).Run(); err != nil {
-			return errors.New("the kernel does not support IPVS")
-		}
-	}
-	if !hasIPVS() {
+	loaded := hasIPVS() || exec.Command("modprobe", "ip_vs").Run() == nil && exec.Command("modprobe", "ip_vs_rr").Run() == nil && hasIPVS()
+	switch {
+	case !loaded:
 		return errors.New("the kernel does not support IPVS")
+	case !hasDummy():
+		return errors.New("the kernel does not support dummy interfaces")
 	}
 	return nil
+}
+
+// hasDummy reports whether the kernel has the dummy driver, or can load it. It creates no interface, because the
+// driver rejects a multicast MAC address.
+func hasDummy() bool {
+	attrs := netlink.NewLinkAttrs()
+	attrs.Name, attrs.HardwareAddr = "muster-test", net.HardwareAddr{1, 0, 0, 0, 0, 0}
+	return !errors.Is(netlink.LinkAdd(&netlink.Dummy{LinkAttrs: attrs}), unix.EOPNOTSUPP)
 }
 
 func hasIPVS() bool {

@@ -6,12 +6,17 @@ package proxy
 import (
 	"context"
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 )
 
-// Table is the nftables table that the appliers of both modes create.
-const Table = "muster-proxy"
+// The nftables tables. The appliers of both modes create Table, and the others when they need them.
+const (
+	Table          = "muster-proxy"
+	InClusterTable = "muster-inside"
+	HostPortsTable = "muster-hostports"
+)
 
 // Protocol is the protocol of a Service port.
 type Protocol string
@@ -22,7 +27,8 @@ const (
 	UDP Protocol = "UDP"
 )
 
-// Rules is the desired state of the kernel. It is sorted, so that equivalent rules are equal values.
+// Rules is the desired state of the kernel. It is sorted, so that equivalent rules are equal values. The
+// agent's checkpoint holds it as JSON.
 type Rules struct {
 	Services []Service
 	// NodeAddresses are the addresses on which node ports are served.
@@ -49,27 +55,34 @@ type Service struct {
 	Protocol  Protocol
 	ClusterIP netip.Addr // the zero Addr for none
 	Port      uint16
-	NodePort  uint16 // 0 for none
+	NodePort  uint16 `json:",omitzero"` // 0 for none
 	// External holds the load balancer addresses and externalIPs, which are also served on Port. Some may be
 	// the node's own addresses.
-	External []netip.Addr
+	External []netip.Addr `json:",omitzero"`
 	// Affinity is how long a client stays with an endpoint; 0 for no affinity.
-	Affinity  time.Duration
+	Affinity  time.Duration    `json:",omitzero"`
 	Endpoints []netip.AddrPort // ready endpoints, sorted; if empty, connections are rejected
 	// Draining endpoints keep their UDP flows but get no new ones, because they are terminating or others are
 	// closer. TCP connections are always kept.
-	Draining []netip.AddrPort
+	Draining []netip.AddrPort `json:",omitzero"`
 	// Remote is true if all endpoints are known to be on other nodes, so that no hairpin rules are needed.
-	Remote bool
+	Remote bool `json:",omitzero"`
 	// PreserveSource keeps the client's address on the node port and the external
 	// addresses (externalTrafficPolicy Local: the endpoints are all on this node).
-	PreserveSource bool
+	PreserveSource bool `json:",omitzero"`
 	// Silent drops packets instead of rejecting them while there are no endpoints, because other nodes have
 	// some.
-	Silent bool
+	Silent bool `json:",omitzero"`
 	// Inside restricts the service to in-cluster clients: pods and the node itself. It takes precedence over
 	// the general service with the same node port and external addresses.
-	Inside bool
+	Inside bool `json:",omitzero"`
+}
+
+// Equal reports whether both rules result in the same kernel rules.
+func (r Rules) Equal(o Rules) bool {
+	services, others := r.Services, o.Services
+	r.Services, o.Services = nil, nil
+	return slices.EqualFunc(services, others, func(a, b Service) bool { return a.Equal(&b) }) && reflect.DeepEqual(r, o)
 }
 
 // Split separates the services for in-cluster clients from the others.
@@ -91,7 +104,7 @@ func (r Rules) Split() (others, inside Rules) {
 }
 
 // Applier writes rules to the kernel. It owns its table (or its virtual servers) and changes
-// nothing else. Sync and Cleanup are called from one goroutine, Endpoints from any.
+// nothing else. Calls of Sync and Cleanup never overlap. Endpoints is safe for concurrent use.
 type Applier interface {
 	// Sync applies rules atomically: a connection sees the old or the new rules, never none. It also repairs
 	// changes by other programs.

@@ -19,8 +19,11 @@ type Config struct {
 	// Interval is the minimum time between two Syncs; 20 ms if zero. A burst of changes costs one Sync per
 	// interval.
 	Interval time.Duration
-	// Resync is how often unchanged rules are reapplied, to repair changes by other programs; 30 s if zero.
+	// Resync is how often the rules are computed and applied without a Notify; 30 s if zero.
 	Resync time.Duration
+	// Stable, if set, is called after each Sync. It suspends the resync by reporting that any change to the
+	// rules will cause a Notify.
+	Stable func() bool
 	// MaxBackoff bounds the backoff after failed Syncs; 10 s if zero.
 	MaxBackoff time.Duration
 	// Metrics registers the runner's metrics; it may be nil.
@@ -40,6 +43,8 @@ type Runner struct {
 	// applied is the time of the last successful Sync, relative to made.
 	made    time.Time
 	applied atomic.Int64
+	// idle is true while no Sync is due and the resync is suspended.
+	idle atomic.Bool
 }
 
 // NewRunner checks the configuration.
@@ -83,9 +88,9 @@ func (r *Runner) Notify() {
 // Synced is closed when the first Sync has succeeded.
 func (r *Runner) Synced() <-chan struct{} { return r.synced }
 
-// Healthy reports whether a Sync has succeeded recently. It tolerates one failed resync.
+// Healthy reports whether a Sync has succeeded recently or none is due. It tolerates one failed resync.
 func (r *Runner) Healthy() bool {
-	return time.Since(r.made)-time.Duration(r.applied.Load()) <= 2*r.cfg.Resync+r.cfg.MaxBackoff
+	return r.idle.Load() || time.Since(r.made)-time.Duration(r.applied.Load()) <= 2*r.cfg.Resync+r.cfg.MaxBackoff
 }
 
 // Run applies the rules immediately and after every change, until ctx ends. The rules remain when it returns,
@@ -132,12 +137,18 @@ func (r *Runner) wait(ctx context.Context, failures int) {
 		return
 	}
 	sleep(ctx, r.cfg.Interval)
-	timer := time.NewTimer(r.cfg.Resync)
-	defer timer.Stop()
+	var resync <-chan time.Time
+	if r.cfg.Stable != nil && r.cfg.Stable() {
+		r.idle.Store(true)
+		defer r.idle.Store(false)
+		defer func() { r.applied.Store(int64(time.Since(r.made))) }() // The rules were current until now.
+	} else {
+		resync = time.After(r.cfg.Resync)
+	}
 	select {
 	case <-ctx.Done():
 	case <-r.changed:
-	case <-timer.C:
+	case <-resync:
 	}
 }
 

@@ -86,6 +86,25 @@ func TestRunnerResyncs(t *testing.T) {
 	})
 }
 
+func TestStableRulesAreNotResynced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &recorder{}
+		runner, err := proxy.NewRunner(proxy.Config{
+			Applier: r, Rules: func() proxy.Rules { return proxy.Rules{} }, Stable: func() bool { return true }, Logger: slog.New(slog.DiscardHandler),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		go runner.Run(t.Context())
+		time.Sleep(time.Hour)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if len(r.times) != 1 || !runner.Healthy() {
+			t.Errorf("synced at %v, healthy %v; want one sync and health", r.times, runner.Healthy())
+		}
+	})
+}
+
 func TestRunnerRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &recorder{}

@@ -58,6 +58,15 @@ func In(reg uint32, p netip.Prefix) []expr.Any { return masked(reg, p, expr.CmpO
 // NotIn matches if the address in reg is outside the prefix.
 func NotIn(reg uint32, p netip.Prefix) []expr.Any { return masked(reg, p, expr.CmpOpNeq) }
 
+// Outside is like NotIn, but compares with a range.
+func Outside(reg uint32, p netip.Prefix) []expr.Any {
+	first, last := p.Masked().Addr().AsSlice(), p.Addr().AsSlice()
+	for i, mask := range net.CIDRMask(p.Bits(), 8*len(last)) {
+		last[i] |= ^mask
+	}
+	return []expr.Any{&expr.Range{Op: expr.CmpOpNeq, Register: reg, FromData: first, ToData: last}}
+}
+
 func masked(reg uint32, p netip.Prefix, op expr.CmpOp) []expr.Any {
 	addr := p.Masked().Addr().AsSlice()
 	return []expr.Any{
@@ -104,7 +113,8 @@ func bits(reg, mask, xor uint32) expr.Any {
 		Mask: binaryutil.NativeEndian.PutUint32(mask), Xor: binaryutil.NativeEndian.PutUint32(xor)}
 }
 
-// ConnectionDest loads the destination address of a connection's first packet, or of its replies.
+// ConnectionDest loads the destination address of a connection's first packet, or of its replies. Follow it only
+// with Equal or Outside: nft 1.0.6 (Debian 12) aborts when it lists a mask or a set lookup on this value.
 func ConnectionDest(reg uint32, reply bool) []expr.Any {
 	load := &expr.Ct{Key: expr.CtKeyDST, Register: reg}
 	if reply {

@@ -1,6 +1,8 @@
 package nft
 
 import (
+	"net/netip"
+
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
@@ -55,4 +57,18 @@ func (f Family) HasTable(name string) bool {
 	}
 	t, err := conn.ListTableOfFamily(name, f.Table)
 	return err == nil && t != nil
+}
+
+// HasRules reports whether the kernel has a table of this family that has not been flushed.
+func (f Family) HasRules(table string) bool {
+	count, err := countRules(&nftables.Table{Name: table, Family: f.Table}, "")
+	return err == nil && count > 0
+}
+
+// FamilyOf returns the family of an address.
+func FamilyOf(a netip.Addr) Family {
+	if a.Is6() {
+		return IPv6
+	}
+	return IPv4
 }

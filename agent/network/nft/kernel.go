@@ -1,7 +1,6 @@
 package nft
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -161,41 +160,22 @@ func (t *Table) intact() bool {
 		}
 	}
 	for _, c := range t.have.Chains {
-		if got, err := t.countRules(c.Name); err != nil || got != len(c.Rules) {
+		if got, err := countRules(t.Table, c.Name); err != nil || got != len(c.Rules) {
 			return false
 		}
 	}
 	return true
 }
 
-// countRules does not decode the rules: the library fails on some, such as those with "ct original".
-func (t *Table) countRules(chain string) (int, error) {
+// countRules counts the rules of a chain, or of the table if chain is empty. It does not decode the rules: the
+// library fails on some, such as those with "ct original".
+func countRules(t *nftables.Table, chain string) (int, error) {
 	req := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP)
 	req.AddData(&nl.Nfgenmsg{NfgenFamily: uint8(t.Family), Version: unix.NFNETLINK_V0})
 	req.AddData(nl.NewRtAttr(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(t.Name)))
-	req.AddData(nl.NewRtAttr(unix.NFTA_RULE_CHAIN, nl.ZeroTerminated(chain)))
+	if chain != "" {
+		req.AddData(nl.NewRtAttr(unix.NFTA_RULE_CHAIN, nl.ZeroTerminated(chain)))
+	}
 	messages, err := req.Execute(unix.NETLINK_NETFILTER, 0)
 	return len(messages), err
-}
-
-// generation returns the ruleset's generation ID, which counts all transactions in the namespace.
-func generation() (uint32, error) {
-	req := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETGEN, 0)
-	req.AddRawData([]byte{unix.AF_UNSPEC, unix.NFNETLINK_V0, 0, 0})
-	messages, err := req.Execute(unix.NETLINK_NETFILTER, 0)
-	if err != nil {
-		return 0, fmt.Errorf("get nftables generation: %w", err)
-	}
-	for _, m := range messages {
-		attrs, err := nl.ParseRouteAttr(m[4:])
-		if err != nil {
-			return 0, fmt.Errorf("get nftables generation: %w", err)
-		}
-		for _, attr := range attrs {
-			if attr.Attr.Type == unix.NFTA_GEN_ID && len(attr.Value) == 4 {
-				return binary.BigEndian.Uint32(attr.Value), nil
-			}
-		}
-	}
-	return 0, errors.New("get nftables generation: empty response")
 }

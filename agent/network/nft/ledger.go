@@ -1,11 +1,20 @@
 package nft
 
-import "sync"
+import (
+	"sync"
 
-// Ledger detects ruleset changes by other programs, so that the slow verification of a large table is needed
-// only then. The kernel has just one generation counter, so the tables of a network namespace share a Ledger.
-// The zero value is ready to use.
+	"github.com/google/nftables"
+
+	"github.com/musterhq/muster/agent/network/watch"
+)
+
+// Ledger detects changes by other programs, so that a large table is verified or rewritten only then. The
+// tables of a network namespace share a Ledger. The zero value is ready to use.
 type Ledger struct {
+	// Watcher knows which table has changed. Without it, the ruleset's generation shows only that some table
+	// may have.
+	Watcher *watch.Watcher
+
 	mu sync.Mutex
 	// last is the ruleset's generation after our latest transaction.
 	last uint32
@@ -13,19 +22,28 @@ type Ledger struct {
 	foreign int
 }
 
-// begin is called before a transaction, with the lock held. It returns the number of foreign changes so far.
-func (l *Ledger) begin() (foreign int, err error) {
-	gen, err := generation()
-	if err != nil {
-		return 0, err
+// version returns what has happened to a table, apart from the transactions of commit.
+func (l *Ledger) version(t *nftables.Table) (watch.Version, error) {
+	if l.Watcher != nil {
+		return l.Watcher.Version(uint8(t.Family), t.Name), nil
 	}
-	if gen != l.last {
-		l.last = gen
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	generation, err := watch.Generation()
+	if err == nil && generation != l.last {
+		l.last = generation
 		l.foreign++
 	}
-	return l.foreign, nil
+	return watch.Version{Losses: l.foreign}, err
 }
 
-// end is called after a transaction that changed something. If another program's transaction came in between,
-// the generation grew by more than one, which the next begin detects.
-func (l *Ledger) end() { l.last++ }
+// commit makes a transaction, which must not be empty.
+func (l *Ledger) commit(conn *nftables.Conn) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.Watcher.Quietly(conn.Flush)
+	if err == nil {
+		l.last++ // If another program's transaction came in between, version finds a higher generation.
+	}
+	return err
+}

@@ -9,6 +9,9 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/agent/network/watch"
 )
 
 // Elements maps a set's keys to values. The value is empty in a plain set, the target chain in a verdict map,
@@ -42,12 +45,14 @@ type Table struct {
 	conn   *nftables.Conn
 	logger *slog.Logger
 
-	// have is the content after our last transaction, or nil if unknown. foreign is the ledger's count of
-	// foreign changes at that time.
+	// have is the content after our last transaction, or nil if unknown. deleted is true if that transaction
+	// deleted the table. version is the ledger's at that time.
 	have    *Content
+	deleted bool
 	owned   owned // reference counts for have.Parts
 	ledger  *Ledger
-	foreign int
+	version watch.Version
+	repairs int
 }
 
 // Share makes the table use a shared ledger. Call it before Apply.
@@ -81,7 +86,7 @@ func NewTableOf(family nftables.TableFamily, name string, logger *slog.Logger, s
 	if err != nil {
 		return nil, fmt.Errorf("open nftables: %w", err)
 	}
-	if _, err := generation(); err != nil {
+	if _, err := watch.Generation(); err != nil {
 		return nil, fmt.Errorf("the kernel does not support nftables: %w", err)
 	}
 	return t, nil
@@ -92,39 +97,37 @@ func (t *Table) Set(name string) *nftables.Set { return t.byName[name] }
 
 // Apply makes the table hold want. The change takes effect atomically.
 func (t *Table) Apply(want Content) error {
-	t.ledger.mu.Lock()
-	defer t.ledger.mu.Unlock()
-	foreign, err := t.ledger.begin()
+	version, err := t.ledger.version(t.Table)
 	if err != nil {
 		return err
 	}
-	if t.have != nil && foreign != t.foreign && !t.intact() {
+	if t.have != nil && version != t.version && (version.Changes != t.version.Changes || !t.intact()) {
 		t.logger.Warn("nftables table was modified by another program; rewriting it", "table", t.Name)
 		t.have = nil
+		t.repairs++
 	}
-	changed, err := t.change(want)
-	if err != nil {
+	t.deleted = false
+	if err := t.change(want); err != nil {
 		t.have = nil
 		return fmt.Errorf("write table %s: %w", t.Name, err)
 	}
-	if changed {
-		t.ledger.end()
-	}
-	t.have, t.foreign = &want, foreign
+	t.have, t.version = &want, version
 	return nil
 }
 
+// Repairs returns how often Apply has found that another program had changed the table.
+func (t *Table) Repairs() int { return t.repairs }
+
 // change writes only the difference if the current content is known.
-func (t *Table) change(want Content) (changed bool, err error) {
+func (t *Table) change(want Content) error {
 	if t.have != nil && t.have.Key == want.Key {
-		changed, err := t.update(want)
+		err := t.update(want)
 		if err == nil {
-			return changed, nil
+			return nil
 		}
 		t.logger.Warn("nftables table update failed; rewriting the table", "table", t.Name, "error", err)
 	}
-	t.have = nil
-	return true, t.replace(want)
+	return t.replace(want)
 }
 
 // replace rewrites the whole table. Only the elements of dynamic sets are preserved.
@@ -154,18 +157,17 @@ func (t *Table) replace(want Content) error {
 	if err := t.carryOver(dynamicElements); err != nil {
 		return err
 	}
-	return t.conn.Flush()
+	return t.ledger.commit(t.conn)
 }
 
-func (t *Table) update(want Content) (changed bool, err error) {
-	changed = t.addChains(want.Chains, t.have.Chains)
+func (t *Table) update(want Content) error {
+	changed := t.addChains(want.Chains, t.have.Chains)
 	if changed && !addsBaseChain(want.Chains, t.have.Chains) {
 		// A packet keeps the rules with which it started, but sees current map elements. It would find a chain
 		// empty that was added together with the element that leads to it.
-		if err := t.conn.Flush(); err != nil {
-			return false, err
+		if err := t.ledger.commit(t.conn); err != nil {
+			return err
 		}
-		t.ledger.end()
 		changed = false
 	}
 	fewer, more := t.owned.replace(t.have.Parts, want.Parts)
@@ -181,10 +183,13 @@ func (t *Table) update(want Content) (changed bool, err error) {
 		}
 		changed = true
 		if err := errors.Join(t.remove(s, remove), t.add(s, add)); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return t.removeChains(t.have.Chains, want.Chains) || changed, t.conn.Flush()
+	if removed := t.removeChains(t.have.Chains, want.Chains); !removed && !changed {
+		return nil
+	}
+	return t.ledger.commit(t.conn)
 }
 
 // addsBaseChain reports whether a missing chain has a hook, and therefore takes effect immediately.
@@ -244,22 +249,21 @@ func diff(have, want Elements) (remove []string, add []Element) {
 	return remove, add
 }
 
-// Delete removes the table. It succeeds if there is none.
+// Delete removes the table. It succeeds if there is none, or if the kernel lacks the table's family. Another
+// Delete costs no transaction, unless another program may have created the table.
 func (t *Table) Delete() error {
-	t.ledger.mu.Lock()
-	defer t.ledger.mu.Unlock()
-	if _, err := t.ledger.begin(); err != nil {
+	version, err := t.ledger.version(t.Table)
+	if err != nil || t.deleted && version == t.version {
 		return err
 	}
 	t.have = nil
-	t.conn.AddTable(t.Table)
-	t.conn.DelTable(t.Table)
-	switch err := t.conn.Flush(); {
-	case errors.Is(err, os.ErrNotExist):
-	case err != nil:
-		return fmt.Errorf("delete table %s: %w", t.Name, err)
-	default:
-		t.ledger.end()
+	if _, err := t.conn.ListTableOfFamily(t.Name, t.Family); !errors.Is(err, os.ErrNotExist) {
+		t.conn.DelTable(t.Table)
+		err := t.ledger.commit(t.conn)
+		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EAFNOSUPPORT) {
+			return fmt.Errorf("delete table %s: %w", t.Name, err)
+		}
 	}
+	t.deleted, t.version = true, version
 	return nil
 }

@@ -140,7 +140,9 @@ func (r *routing) updateLink(m syscall.NetlinkMessage) Event {
 
 func (r *routing) routeEvent(kind Kind, m syscall.NetlinkMessage) Event {
 	const protocolOffset = 5
-	return Event{Kind: kind, Protocol: m.Data[protocolOffset], Link: r.links[number(attribute(m, unix.SizeofRtMsg, unix.RTA_OIF))]}
+	destination, _ := netip.AddrFromSlice(attribute(m, unix.SizeofRtMsg, unix.RTA_DST))
+	link := r.links[number(attribute(m, unix.SizeofRtMsg, unix.RTA_OIF))]
+	return Event{Kind: kind, Protocol: m.Data[protocolOffset], Address: destination, Link: link}
 }
 
 func addressOf(m syscall.NetlinkMessage) netip.Addr {

@@ -17,7 +17,7 @@ const (
 )
 
 // A failed repair is retried with backoff, or after the next event.
-const minBackoff, maxBackoff = 250 * time.Millisecond, 30 * time.Second
+const minBackoff, maxBackoff = 250 * time.Millisecond, 2 * time.Second
 
 // settle lets a command such as "ip route flush" finish, and lets urgent repairs go first.
 const settle = 30 * time.Millisecond

@@ -35,7 +35,7 @@ func TestRepairsAreLimited(t *testing.T) {
 		"a burst":             {time.Second, undone(0), 20, 22},
 		"a fight":             {100 * time.Second, undone(0), 100, 122},
 		"a slow fight":        {100 * time.Second, undone(500 * time.Millisecond), 20, 25},
-		"a permanent failure": {100 * time.Second, func(*watch.Subscription) error { return errors.New("failed") }, 8, 11},
+		"a permanent failure": {100 * time.Second, func(*watch.Subscription) error { return errors.New("failed") }, 50, 55},
 	} {
 		if got := countRepairs(t, test.period, test.repair); got < test.least || got > test.most {
 			t.Errorf("%s: %d repairs, want %d to %d", name, got, test.least, test.most)

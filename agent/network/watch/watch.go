@@ -38,7 +38,7 @@ type Event struct {
 	// Link is the affected link, if there is one. With LinkChanged, Link is zero after a deletion, and Before is
 	// zero after a creation.
 	Link, Before Link
-	// Address is that of an address event.
+	// Address is that of an address event, or the start of a route's destination.
 	Address netip.Addr
 	// Protocol identifies the creator of a route.
 	Protocol uint8

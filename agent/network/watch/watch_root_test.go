@@ -68,7 +68,7 @@ func TestEvents(t *testing.T) {
 	} {
 		t.Log(step.script)
 		s := w.Subscribe("test", func(e watch.Event) bool { return e.Kind == step.kind && e.Table+e.Link.Name == step.name })
-		node.Do(t, func() error { return shell(step.script) })
+		node.Shell(t, step.script)
 		await(t, s)
 	}
 }
@@ -88,7 +88,7 @@ func TestOverflowWakesAllSubscriptions(t *testing.T) {
 	run(t, w)
 	await(t, s)
 	s = w.Subscribe("test", func(e watch.Event) bool { return e.On("br0") })
-	node.Do(t, func() error { return shell("ip link add br0 type bridge") })
+	node.Shell(t, "ip link add br0 type bridge")
 	await(t, s)
 }
 

@@ -1,5 +1,5 @@
-// Package checkpoint saves the objects that a node needs to serve DNS and health checks, so that
-// an agent can serve them when it starts while no server is reachable.
+// Package checkpoint saves what a node needs to serve DNS and health checks and to repair its rules, so that
+// an agent can do so when it starts while no server is reachable.
 package checkpoint
 
 import (
@@ -34,10 +34,15 @@ type Objects struct {
 	Services       []*corev1.Service
 	EndpointSlices []*discoveryv1.EndpointSlice
 	ConfigMaps     []*corev1.ConfigMap
+	// Applied describes the kernel's state. A version that does not maintain it drops it from the file.
+	Applied []byte
 }
 
 // file holds each object in its protobuf encoding.
-type file struct{ Services, EndpointSlices, ConfigMaps [][]byte }
+type file struct {
+	Services, EndpointSlices, ConfigMaps [][]byte
+	Applied                              []byte
+}
 
 // Load reads a checkpoint. The error wraps fs.ErrNotExist if there is none.
 func Load(path string) (o Objects, err error) {
@@ -50,6 +55,7 @@ func Load(path string) (o Objects, err error) {
 	if err := errors.Join(err, decode(f.Services, &o.Services), decode(f.EndpointSlices, &o.EndpointSlices), decode(f.ConfigMaps, &o.ConfigMaps)); err != nil {
 		return Objects{}, fmt.Errorf("decode %s: %w", path, err)
 	}
+	o.Applied = f.Applied
 	return o, nil
 }
 
@@ -105,7 +111,7 @@ func write(path string, content []byte) error {
 
 // encodeAll returns the same bytes for the same objects in any order.
 func encodeAll(o Objects) ([]byte, error) {
-	var f file
+	f := file{Applied: o.Applied}
 	err := errors.Join(
 		encode(o.Services, &f.Services, func(s *corev1.Service) ([]byte, error) {
 			return (&corev1.Service{ObjectMeta: trim(s), Spec: s.Spec}).Marshal()

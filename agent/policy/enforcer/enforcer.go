@@ -25,8 +25,8 @@ import (
 const (
 	// A burst of changes costs one sync per interval. A slow sync is followed by a longer interval.
 	minInterval, maxInterval = 5 * time.Millisecond, 60 * time.Millisecond
-	// resync is how often unchanged rules are reapplied, to repair changes by other programs.
-	resync = 30 * time.Second
+	// resync is how often the rules are computed without a change, to drop the addresses of terminated pods.
+	resync = 5 * time.Minute
 	// backoff is the delay after a failed sync.
 	backoff = time.Second
 	// peerSyncTimeout is how long a sync waits for the peer pods that policies select. It is longer than a
@@ -137,11 +137,7 @@ func (e *Enforcer) Run(ctx context.Context) error {
 		if err == nil {
 			e.release(waiting)
 			e.reportDenials()
-			again := resync
-			if len(e.rules.Pods) > 0 {
-				again = reportInterval
-			}
-			e.wait(ctx, min(max(4*time.Since(start), minInterval), maxInterval), again)
+			e.wait(ctx, min(max(4*time.Since(start), minInterval), maxInterval))
 			continue
 		}
 		if ctx.Err() == nil {
@@ -151,7 +147,7 @@ func (e *Enforcer) Run(ctx context.Context) error {
 		e.waiting = append(e.waiting, waiting...)
 		e.mu.Unlock()
 		e.notify()
-		e.wait(ctx, backoff, resync)
+		e.wait(ctx, backoff)
 	}
 	return nil
 }
@@ -186,20 +182,25 @@ func (e *Enforcer) listen() (stop func()) {
 	}
 }
 
-// wait sleeps for the interval, and then until there is a change or a resync is due.
-func (e *Enforcer) wait(ctx context.Context, interval, resync time.Duration) {
-	for _, c := range []<-chan struct{}{nil, e.changed} {
-		d := resync
-		if c == nil {
-			d = interval
+// wait sleeps for the interval, and then until there is a change or a resync is due. Meanwhile it reports denials.
+func (e *Enforcer) wait(ctx context.Context, interval time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(interval):
+	}
+	for due := time.After(resync); ; e.reportDenials() {
+		var report <-chan time.Time
+		if len(e.rules.Pods) > 0 {
+			report = time.After(reportInterval)
 		}
-		timer := time.NewTimer(d)
 		select {
+		case <-report:
+			continue
 		case <-ctx.Done():
-		case <-c:
-		case <-timer.C:
+		case <-e.changed:
+		case <-due:
 		}
-		timer.Stop()
+		return
 	}
 }
 

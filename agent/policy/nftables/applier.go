@@ -8,18 +8,19 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 
-	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/policy"
 )
 
-const tableName = "muster-policies"
+// Table is the name of the table of each family.
+const Table = "muster-policies"
 
 // Applier owns the "muster-policies" tables in the calling thread's network namespace. They exist only while
-// a pod is isolated. Sync and Cleanup are called from one goroutine.
+// a pod is isolated. Calls of its methods never overlap.
 type Applier struct {
 	tables []*table
 	// numbers are the classes' IDs in the kernel. An ID is never reused.
@@ -37,7 +38,7 @@ type table struct {
 func New(ledger *nft.Ledger, logger *slog.Logger) (*Applier, error) {
 	a := &Applier{numbers: map[string]uint32{}}
 	for _, f := range families {
-		t, err := nft.NewTableOf(f.table, tableName, logger.With("component", "policies"), f.sets()...)
+		t, err := nft.NewTableOf(f.table, Table, logger.With("component", "policies"), f.sets()...)
 		if err != nil {
 			return nil, fmt.Errorf("new policy applier: %w", err)
 		}
@@ -58,29 +59,25 @@ func (a *Applier) Sync(rules policy.Rules) error {
 }
 
 func (t *table) sync(rules *policy.Rules, numbers []uint32) error {
-	isolates := false
-	for pod := range rules.Pods {
-		isolates = isolates || pod.BitLen() == t.bits
+	if t.absent = !t.isolates(rules); t.absent {
+		return t.Delete()
 	}
-	if isolates {
-		t.absent = false
-		return t.Apply(nft.Content{Key: rules.DNS.String(), Chains: t.chains(t.Table, rules.DNS), Elements: t.elements(rules, numbers)})
-	}
-	if t.absent {
-		return nil
-	}
-	err := t.remove()
-	t.absent = err == nil
-	return err
+	return t.Apply(nft.Content{Key: rules.DNS.String(), Chains: t.chains(t.Table, rules.DNS), Elements: t.elements(rules, numbers)})
 }
 
-// remove deletes the table. A kernel without the family has none.
-func (t *table) remove() error {
-	err := t.Delete()
-	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EAFNOSUPPORT) {
-		return nil
+// Missing reports whether a table that the rules need is absent or flushed.
+func Missing(rules policy.Rules) bool {
+	return slices.ContainsFunc(families, func(f family) bool { return f.isolates(&rules) && !(nft.Family{Table: f.table}).HasRules(Table) })
+}
+
+// isolates reports whether the rules isolate a pod of this family.
+func (f family) isolates(rules *policy.Rules) bool {
+	for pod := range rules.Pods {
+		if pod.BitLen() == f.bits {
+			return true
+		}
 	}
-	return err
+	return false
 }
 
 // number assigns each class an ID that is stable for as long as the class exists.
@@ -103,7 +100,7 @@ func (a *Applier) number(classes []string) []uint32 {
 func (a *Applier) Cleanup() error {
 	var errs []error
 	for _, t := range a.tables {
-		errs = append(errs, t.remove())
+		errs = append(errs, t.Delete())
 	}
 	return errors.Join(errs...)
 }
@@ -115,7 +112,7 @@ type Refusal struct {
 	Protocol corev1.Protocol
 }
 
-// Refused lists the recently denied connections. It is called from the same goroutine as Sync.
+// Refused lists the recently denied connections.
 func (a *Applier) Refused() ([]Refusal, error) {
 	var out []Refusal
 	for _, t := range a.tables {

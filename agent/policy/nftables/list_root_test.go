@@ -5,7 +5,6 @@
 package nftables_test
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 )
@@ -16,16 +15,11 @@ func TestTableIsReadable(t *testing.T) {
 	r.enforce(`{`+ofWeb+`, ingress: [{from: [{podSelector: {}}], ports: [{port: 80}, {port: 90, endPort: 99}]}]}`,
 		`{`+ofClient+`, egress: [{to: [{ipBlock: {cidr: 192.0.2.0/24}}]}]}`)
 	r.refused("remote", "web", "web")
-	var listed []byte
-	r.node.Do(t, func() (err error) {
-		listed, err = exec.Command("nft", "list", "table", "ip", "muster-policies").CombinedOutput()
-		return err
-	})
-	t.Logf("%s", listed)
+	listed := r.node.Ruleset(t)
 	for _, want := range []string{
 		r.addressOf("web").String() + " . 0x", "192.0.2.0/24 . ", "tcp . 90-99", "ct direction reply", "@ingress jump ingress", "@refused", "counter packets",
 	} {
-		if !strings.Contains(string(listed), want) {
+		if !strings.Contains(listed, want) {
 			t.Errorf("nft does not list %q in:\n%s", want, listed)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
+	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/moby/ipvs"
@@ -54,6 +56,11 @@ type Applier struct {
 	have    *kernelState        // nil if unknown
 	settled map[frontend]server // in sync with the kernel, with no draining endpoints
 	checked time.Time
+
+	// These fields serve Affected and Poll, which run concurrently with Sync.
+	socket   *os.File
+	vips     atomic.Pointer[map[netip.Addr]bool] // the interface's addresses; nil before the first Sync
+	expected atomic.Int64                        // the number of virtual servers; 0 during a Sync
 }
 
 // kernelState is the kernel's current state of the objects that we own.
@@ -88,7 +95,15 @@ func New(cfg Config) (proxy.Applier, error) {
 	if err != nil {
 		return nil, fmt.Errorf("new ipvs applier: %w", err)
 	}
-	return &Applier{handle: handle, table: table, inCluster: inCluster, sysctls: cfg.Sysctls, settled: map[frontend]server{}}, nil
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		handle.Close()
+		return nil, fmt.Errorf("new ipvs applier: %w", err)
+	}
+	a := &Applier{handle: handle, table: table, inCluster: inCluster, sysctls: cfg.Sysctls, settled: map[frontend]server{}}
+	a.socket = os.NewFile(uintptr(fd), "ipvs")
+	a.expect(0)
+	return a, nil
 }
 
 // Mode implements proxy.Applier.
@@ -99,10 +114,12 @@ func (a *Applier) Sync(ctx context.Context, rules proxy.Rules) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	a.expected.Store(0)
 	if err := a.inCluster.Around(rules, a.sync); err != nil {
 		a.have, a.settled = nil, map[frontend]server{}
 		return fmt.Errorf("sync ipvs: %w", err)
 	}
+	a.expect(len(a.have.servers))
 	if err := conntrack.DeleteStale(a.last, rules); err != nil {
 		return err
 	}
@@ -119,6 +136,7 @@ func (a *Applier) sync(rules proxy.Rules) error {
 		return err
 	}
 	servers, vips := plan(rules)
+	a.vips.Store(&vips)
 	due := time.Since(a.checked) > recheck
 	if due {
 		a.settled = map[frontend]server{}
@@ -208,6 +226,7 @@ func (a *Applier) ensure(f frontend, want server) error {
 
 // Cleanup implements proxy.Applier.
 func (a *Applier) Cleanup(context.Context) error {
+	a.expected.Store(0)
 	var errs []error
 	// No rules are available here, so take the Service addresses from the interface.
 	link, err := ensureDevice()

@@ -80,8 +80,14 @@ func (a *Applier) Sync(ctx context.Context, rules proxy.Rules) error {
 	if a.inCluster != nil {
 		apply = func(all proxy.Rules) error { return a.inCluster.Around(all, a.apply) }
 	}
+	repairs := a.table.Repairs()
 	if err := apply(rules); err != nil {
 		return err
+	}
+	if a.table.Repairs() != repairs { // Flows that began without the rules would never be translated.
+		if err := conntrack.DeleteStale(proxy.Rules{}, rules); err != nil {
+			return err
+		}
 	}
 	if err := conntrack.DeleteStale(a.last, rules); err != nil {
 		return err

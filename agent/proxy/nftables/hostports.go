@@ -11,14 +11,11 @@ import (
 
 // hostPorts applies the rules for pods' host ports. They have a separate table in both proxy modes, and take
 // precedence over Services. The table exists only while there are host ports, which most nodes do not have.
-type hostPorts struct {
-	*Applier
-	absent bool
-}
+type hostPorts struct{ *Applier }
 
 // NewHostPorts checks that the kernel has nftables.
 func NewHostPorts(cfg Config) (proxy.Applier, error) {
-	a, err := newApplier(cfg, "muster-hostports", nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest-2))
+	a, err := newApplier(cfg, proxy.HostPortsTable, nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest-2))
 	if err != nil {
 		return nil, err
 	}
@@ -28,16 +25,11 @@ func NewHostPorts(cfg Config) (proxy.Applier, error) {
 // Sync implements proxy.Applier.
 func (h *hostPorts) Sync(ctx context.Context, rules proxy.Rules) error {
 	if len(rules.Services) > 0 {
-		h.absent = false
 		return h.Applier.Sync(ctx, rules)
-	}
-	if h.absent {
-		return nil
 	}
 	last := h.last
 	if err := h.Cleanup(ctx); err != nil {
 		return err
 	}
-	h.absent = true
 	return conntrack.DeleteStale(last, rules)
 }

@@ -10,14 +10,11 @@ import (
 // endpoints than external clients of the same node port, which IPVS cannot express. The rules have a separate
 // table, which comes after host ports and before the main table, and exists only while there are such
 // services.
-type InCluster struct {
-	*Applier
-	absent bool
-}
+type InCluster struct{ *Applier }
 
 // NewInCluster checks that the kernel has nftables.
 func NewInCluster(cfg Config) (*InCluster, error) {
-	a, err := newApplier(cfg, "muster-inside", nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest-1))
+	a, err := newApplier(cfg, proxy.InClusterTable, nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest-1))
 	if err != nil {
 		return nil, err
 	}
@@ -30,21 +27,16 @@ func NewInCluster(cfg Config) (*InCluster, error) {
 func (i *InCluster) Around(rules proxy.Rules, others func(proxy.Rules) error) error {
 	rest, inside := rules.Split()
 	if len(inside.Services) > 0 {
-		i.absent = false
 		if err := i.apply(inside); err != nil {
 			return err
 		}
 		return others(rest)
 	}
-	if err := others(rest); err != nil || i.absent {
+	if err := others(rest); err != nil {
 		return err
 	}
 	return i.Remove()
 }
 
 // Remove removes the table, even if an earlier process created it.
-func (i *InCluster) Remove() error {
-	err := i.table.Delete()
-	i.absent = err == nil
-	return err
-}
+func (i *InCluster) Remove() error { return i.table.Delete() }

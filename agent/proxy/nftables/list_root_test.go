@@ -7,7 +7,6 @@ package nftables_test
 import (
 	"log/slog"
 	"net/netip"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -28,18 +27,14 @@ func TestTableIsReadable(t *testing.T) {
 	sticky := rules.Services[0]
 	sticky.Port, sticky.NodePort, sticky.Affinity = 81, 30081, time.Hour
 	rules.Services = append(rules.Services, sticky)
-	var listed []byte
 	node.Do(t, func() error {
 		a, err := nftables.New(nftables.Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			return err
 		}
-		if err := a.Sync(t.Context(), rules); err != nil {
-			return err
-		}
-		listed, err = exec.Command("nft", "list", "ruleset").CombinedOutput()
-		return err
+		return a.Sync(t.Context(), rules)
 	})
+	listed := node.Ruleset(t)
 	for _, want := range []string{
 		"10.96.7.7 . tcp . 80 : goto cluster-2",
 		"10.96.7.7 . tcp . 81 : goto cluster-2-",
@@ -50,7 +45,7 @@ func TestTableIsReadable(t *testing.T) {
 		"ip saddr . ip daddr @hairpin masquerade fully-random",
 		"numgen inc mod 2",
 	} {
-		if !strings.Contains(string(listed), want) {
+		if !strings.Contains(listed, want) {
 			t.Errorf("nft does not list %q in:\n%s", want, listed)
 		}
 	}

@@ -99,6 +99,9 @@ func (m *Manager) SetNodes(nodes map[string]nodelink.Link) {
 	m.notify()
 }
 
+// Wake makes the Manager read the device now, because other code may have recreated it. It does not block.
+func (m *Manager) Wake() { m.notify() }
+
 func (m *Manager) notify() {
 	select {
 	case m.changed <- struct{}{}:

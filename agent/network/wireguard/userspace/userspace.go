@@ -46,7 +46,7 @@ func run(name, socket string) error {
 		return fmt.Errorf("attach to %s: %w", name, err)
 	}
 	// Its log has a line for each failed packet, which nothing would rotate.
-	dev := device.NewDevice(packets, conn.NewDefaultBind(), device.NewLogger(device.LogLevelSilent, ""))
+	dev := device.NewDevice(packets, fragmentingBind{conn.NewDefaultBind()}, device.NewLogger(device.LogLevelSilent, ""))
 	if err := dev.Up(); err != nil {
 		return err
 	}
