@@ -89,7 +89,7 @@ test-quickstart: setup images ## The README's quick start on a real cluster; nee
 test-kernel: setup images cni-plugins ## Packages against the kernel and containerd, each in its own namespaces; needs root
 	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal sdk services integration -- -tags root -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 15m $(ARGS)
 
-test-e2e: setup images debian-kubectl debian-nginx released browser ## End-to-end tests: real clusters, the dashboard, released data, the manual under systemd; needs root
+test-e2e: setup images debian-docker debian-kubectl debian-nginx released browser ## End-to-end tests: real clusters, the dashboard, released data, the manual under systemd; needs root
 	@scripts/go-test $@-cluster e2e integration/e2e/{cluster,dashboard} -- -tags e2e $(E2E) -timeout 25m $(ARGS) || failed=1; \
 	EXCEPT='e2e/(cluster|dashboard|quickstart)/' scripts/go-test $@ e2e integration/api integration -- -tags e2e $(E2E) -timeout 25m $(ARGS); exit $${failed:-0}
 
@@ -98,7 +98,7 @@ test-long: setup ## Upgrades, key rotation, crash points, random seeds and the r
 
 test-e2e-long: images debian-kubectl released browser
 	@$(TOOL) -n nfpm >/dev/null && scripts/setup vde-switch vde-wirefilter tcpdump
-	@scripts/go-test $@ long integration/e2e/upgrade integration/e2e -- -tags e2e,long -skip '^TestConformance$$' $(E2E) -timeout 60m $(ARGS)
+	@EXCEPT=e2e/hosts/ scripts/go-test $@ long integration/e2e/upgrade integration/e2e -- -tags e2e,long -skip '^TestConformance$$' $(E2E) -timeout 60m $(ARGS)
 
 test-kernel-long: images
 	@scripts/go-test $@ long agent cmd internal sdk services integration/{sim,api,chaos,ingress,volumesim} -- -tags root,long -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 20m $(ARGS)
@@ -137,6 +137,9 @@ check-generated: ## Fail if a generated file is out of date
 browser:
 	@command -v "$${CHROMIUM:-chromium}" >/dev/null || scripts/setup chromium
 	@scripts/dashboard
+
+debian-docker:
+	@scripts/debian-unpack docker docker.io iptables
 
 debian-kubectl:
 	@scripts/debian-file kubernetes-client usr/bin/kubectl

@@ -30,10 +30,19 @@ bench-wan: images ## Measure the time from a change of a node's public address u
 test-vm: setup images ## IPVS, cgroup v2, project quotas and the quick start on Debian's kernel, under QEMU
 	scripts/test-vm
 
+HOSTS = go test -tags e2e,long -count 1 -parallel 2 -v -timeout 120m ./integration/e2e/hosts
+
+test-hosts: images debian-docker ## The quick start and a traffic matrix on each kind of host; ARCH=amd64 ARGS='-run Hosts/ufw' runs a part; needs root
+	@scripts/setup mmdebstrap qemu-system-arm && scripts/debian-unpack ufw ufw iptables && scripts/debian-unpack firewalld firewalld dbus
+	@GOWORK=off GOBIN=$(CURDIR)/build/hosts/containerd2 go install -tags no_cri github.com/containerd/containerd/v2/cmd/containerd{,-shim-runc-v2}@v2.4.2
+	@for arch in $(or $(ARCH),amd64 arm64); do scripts/vm-host $$arch; GOARCH=$$arch go build -o build/hosts/whoami-$$arch ./deploy/examples/whoami; done
+	@$(MAKE) --no-print-directory package OUT=build/hosts/release >/dev/null
+	$(HOSTS) -run TestHosts $(ARGS)
+
 test-all: setup ## Every test target, including QEMU and third-party suites; takes hours, needs root
 	@scripts/stages lint check-generated check-compatibility test test-kernel test-e2e test-long chaos-sim chaos fuzz \
-		test-wan test-vm test-power test-package compose-check chaos-compose test-compose-vm \
-		test-databases test-helm test-login test-monitoring test-operators test-plugins test-promql test-differential conformance gateway-conformance cyclonus
+		test-wan test-vm test-hosts test-power test-package compose-check chaos-compose test-compose-vm \
+		test-databases test-helm test-login test-monitoring test-operators test-plugins test-promql test-differential conformance conformance-ipvs gateway-conformance cyclonus
 
 test-power: ## Cut the power of a machine in QEMU that runs a cluster, and check what remains
 	scripts/test-vm power
@@ -123,6 +132,11 @@ conformance-sample: build ## Run a sample of the conformance specs
 conformance-wan: build ## Run the sample, or the specs in FOCUS, on a public server and two nodes behind NAT; SUITE=DIR reuses a build; needs root
 	@[ -n '$(SUITE)' ] || { scripts/setup mmdebstrap && scripts/conformance -build; }
 	SUITE='$(abspath $(or $(SUITE),build/conformance))' go test -tags e2e,long -run TestConformance -count 1 -v -timeout 60m ./integration/e2e/wan
+
+conformance-ipvs: build ## Run the sample and the network specs, or the specs in FOCUS, with IPVS and cgroup v2 under QEMU; SUITE=DIR reuses a build; needs root
+	@scripts/setup mmdebstrap && scripts/vm-host amd64 && { [ -n '$(SUITE)' ] || scripts/conformance -build; }
+	@$(MAKE) --no-print-directory package ARCH=amd64 OUT=build/hosts/release >/dev/null
+	SUITE='$(abspath $(or $(SUITE),build/conformance))' $(HOSTS) -run TestConformance
 
 cyclonus: build ## Run the Cyclonus NetworkPolicy suite; ARGS=-sample runs a subset
 	@scripts/cyclonus $(ARGS)

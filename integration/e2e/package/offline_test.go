@@ -12,7 +12,7 @@ import (
 // The machine has no route out, no registry and no package repository.
 func TestOfflineInstall(t *testing.T) {
 	release := buildPackages(t)
-	m := bootFresh(t, machines.New(t), "offline", "10.0.0.1")
+	m := machines.New(t).BootFresh(t, "offline", "10.0.0.1")
 	m.Must(t, `mkdir -p /var/lib/muster/images /etc/muster/manifests
 gzip <`+harness.Root()+`/build/images/whoami.tar >/var/lib/muster/images/whoami.tar.gz
 cp `+harness.Root()+`/deploy/examples/ingress/site.yaml /etc/muster/manifests

@@ -25,22 +25,6 @@ func serveRelease(t testing.TB, site *machines.Site, dir string) {
 	web.Wait(t, "curl -fsS "+releaseURL+"/SHA256SUMS")
 }
 
-// bootFresh boots a machine without kubectl. It has no package repository, so its package database
-// only lists the containerd and the CA bundle that it got from the host.
-func bootFresh(t testing.TB, site *machines.Site, name, address string) *machines.Machine {
-	t.Helper()
-	m := site.BootBare(t, name, address)
-	m.Must(t, `rm -rf /usr/bin/kubectl /usr/local/bin/kubectl /etc/apt/{sources.list*,apt.conf.d/*}
-systemctl stop containerd
-mkdir -p /var/lib/dpkg/{info,updates} /var/{lib/apt/lists,cache/apt/archives}/partial /var/log/apt
-touch /var/lib/dpkg/info/{containerd,ca-certificates}.{list,md5sums}
-for name in containerd ca-certificates; do
-	printf '%s\n' "Package: $name" 'Status: install ok installed' 'Version: 1.6' 'Architecture: all' \
-		'Maintainer: none' "Description: $name" ''
-done >/var/lib/dpkg/status`)
-	return m
-}
-
 // mustFail runs a script that must fail with a message.
 func mustFail(t *testing.T, m *machines.Machine, script, want string) {
 	t.Helper()
@@ -52,7 +36,7 @@ func mustFail(t *testing.T, m *machines.Machine, script, want string) {
 func checkInstallScript(t *testing.T, release string) {
 	site := machines.New(t)
 	serveRelease(t, site, release)
-	first, second := bootFresh(t, site, "first", "10.0.0.1"), bootFresh(t, site, "second", "10.0.0.2")
+	first, second := site.BootFresh(t, "first", "10.0.0.1"), site.BootFresh(t, "second", "10.0.0.2")
 
 	first.Must(t, "mkdir damaged; cp "+release+"/{*.deb,SHA256SUMS} damaged; truncate -s -1 damaged/*.deb")
 	for options, want := range map[string]string{

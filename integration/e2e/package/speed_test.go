@@ -59,7 +59,7 @@ func BenchmarkInstall(b *testing.B) {
 		if machine != nil {
 			machine.Crash(b)
 		}
-		machine = bootFresh(b, site, "first", "10.0.0.1")
+		machine = site.BootFresh(b, "first", "10.0.0.1")
 		b.StartTimer()
 		begin := time.Now()
 		for _, step := range steps {

@@ -30,7 +30,7 @@ type Site struct {
 // Machine is a machine of a site. It sees the repository and the temporary directory of the test
 // at their usual paths, read-only.
 type Machine struct {
-	Name, Address string
+	Shell
 
 	site *Site
 	dir  string
@@ -81,7 +81,8 @@ func (s *Site) Boot(t testing.TB, name, address string) *Machine {
 // until the test ends, and its journal is logged if the test fails.
 func (s *Site) BootBare(t testing.TB, name, address string) *Machine {
 	t.Helper()
-	m := &Machine{Name: name, Address: address, site: s, dir: t.TempDir()}
+	m := &Machine{site: s, dir: t.TempDir()}
+	m.Shell = Shell{Name: name, Address: address, run: m.Run, limit: poll.Limit}
 	t.Cleanup(func() {
 		if t.Failed() {
 			out, _ := exec.Command("journalctl", "--directory", m.Path("/var/log/journal"), "--unit=muster*", "--lines=60").CombinedOutput()
@@ -91,6 +92,22 @@ func (s *Site) BootBare(t testing.TB, name, address string) *Machine {
 	})
 	m.PowerOn(t)
 	m.Must(t, "ln -s "+harness.OwnKubectl()+" /usr/bin/kubectl; systemctl start containerd")
+	return m
+}
+
+// BootFresh boots a machine for install.sh, without kubectl and with containerd stopped. The machine
+// has no package repository, so its package database lists only the dependencies of Muster's package.
+func (s *Site) BootFresh(t testing.TB, name, address string) *Machine {
+	t.Helper()
+	m := s.BootBare(t, name, address)
+	m.Must(t, `rm -rf /usr/bin/kubectl /usr/local/bin/kubectl /etc/apt/{sources.list*,apt.conf.d/*}
+systemctl stop containerd
+mkdir -p /var/lib/dpkg/{info,updates} /var/{lib/apt/lists,cache/apt/archives}/partial /var/log/apt
+for package in containerd ca-certificates; do
+	touch /var/lib/dpkg/info/$package.{list,md5sums}
+	printf '%s\n' "Package: $package" 'Status: install ok installed' 'Version: 1.6' 'Architecture: all' \
+		'Maintainer: none' "Description: $package" '' >>/var/lib/dpkg/status
+done`)
 	return m
 }
 

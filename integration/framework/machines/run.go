@@ -9,15 +9,11 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
-	"testing"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/internal/testing/poll"
 )
-
-// Admin is a line of a script that lets kubectl act as the administrator on a server.
-const Admin = "export KUBECONFIG=/var/lib/muster/server/kubeconfig\n"
 
 // Run runs a Bash script on the machine, as root in /root, and returns its combined output.
 func (m *Machine) Run(ctx context.Context, script string) (string, error) {
@@ -32,48 +28,6 @@ func (m *Machine) Run(ctx context.Context, script string) (string, error) {
 		err = nil // The script left a process in the background.
 	}
 	return out.String(), err
-}
-
-// Must runs a script with `set -eo pipefail` and returns its output. It ends the test unless the
-// script succeeds and prints each string in want.
-func (m *Machine) Must(t testing.TB, script string, want ...string) string {
-	t.Helper()
-	out, err := m.check(t.Context(), script, want)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
-}
-
-// Wait is like Must, but repeats the script until it succeeds.
-func (m *Machine) Wait(t testing.TB, script string, want ...string) (out string) {
-	t.Helper()
-	poll.NoError(t, func() (err error) {
-		out, err = m.check(t.Context(), script, want)
-		return err
-	})
-	return out
-}
-
-func (m *Machine) check(ctx context.Context, script string, want []string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, poll.Limit)
-	defer cancel()
-	out, err := m.Run(ctx, "set -eo pipefail\n"+script)
-	for _, text := range want {
-		if !strings.Contains(out, text) {
-			err = errors.Join(err, fmt.Errorf("the output lacks %q", text))
-		}
-	}
-	if err != nil {
-		return out, fmt.Errorf("%s# %s\n%s\n%w", m.Name, script, out, err)
-	}
-	return out, nil
-}
-
-// Apply applies a manifest as the administrator. The machine must be a server.
-func (m *Machine) Apply(t testing.TB, manifest string) {
-	t.Helper()
-	m.Must(t, Admin+"kubectl apply -f - <<'END'\n"+manifest+"\nEND")
 }
 
 // Dial opens a TCP connection from the machine to an IP address and port.
@@ -93,14 +47,6 @@ func (m *Machine) Dial(ctx context.Context, address string) (conn net.Conn, err 
 	}()
 	<-done
 	return conn, err
-}
-
-// JoinScript creates a join token on a server, and returns a line of a script that writes the
-// token to the configuration file of another machine.
-func (m *Machine) JoinScript(t testing.TB) string {
-	t.Helper()
-	token := strings.TrimSpace(m.Must(t, "muster token create 2>/dev/null"))
-	return "echo 'join: " + token + "' >>/etc/muster/muster.yaml\n"
 }
 
 // Command returns a command that runs a program of the host, with the host's files, in the
