@@ -28,6 +28,7 @@ var scripts = []string{
 	"statefulset rolling halt budget: apply unready, wait 40, abort, wait 15, drain 1",
 	"daemonset rolling restart-on-change: configure good, wait 35, kill-server 1, wait 35, apply crash",
 	"deployment canary manual: apply good, complete, wait 5, apply crash, wait 5, apply stable, wait 10, apply former, wait 5",
+	"deployment min-ready budget quota: apply good, wait 3, pause on, wait 8, scale 5, wait 5, drain 1, wait 1, drain 2, wait 1, drain 3",
 	"deployment blue-green: apply unready, wait 5, checks off, wait 3, pause on, wait 3",
 	"daemonset rolling manual: apply good, wait 20, power-off 3, wait 55, repair, wait 5, power-off 3, wait 5, repair, wait 5",
 	"daemonset rolling manual: apply good, complete, wait 5, apply crash, wait 5, apply stable, wait 10, apply former, wait 5",

@@ -56,7 +56,9 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.For(controller.Self[*policyv1.PodDisruptionBudget]),
 		controller.For(c.budgetsOf),
 		controller.For(c.budgetsOfRollout),
-		controller.Reads[*appsv1.Deployment](),
+		// The replicas can change without a change of any pod, as when a quota is exhausted.
+		controller.For(func(d *appsv1.Deployment) []controller.Request { return c.budgetsOfTemplate(d.Namespace, &d.Spec.Template) }),
+		controller.For(func(s *appsv1.StatefulSet) []controller.Request { return c.budgetsOfTemplate(s.Namespace, &s.Spec.Template) }),
 	}
 }
 
@@ -72,6 +74,11 @@ func (c *Controller) budgetsOf(pod *corev1.Pod) []controller.Request {
 		}
 	}
 	return requests
+}
+
+// budgetsOfTemplate returns the budgets that select a workload's pods.
+func (c *Controller) budgetsOfTemplate(namespace string, template *corev1.PodTemplateSpec) []controller.Request {
+	return c.budgetsOf(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: template.Labels}})
 }
 
 // Reconcile implements controller.Controller.

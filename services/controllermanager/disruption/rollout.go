@@ -16,7 +16,7 @@ func (c *Controller) budgetsOfRollout(rs *appsv1.ReplicaSet) []controller.Reques
 	if rs.Annotations[rollout.StateAnnotation] == "" {
 		return nil
 	}
-	return c.budgetsOf(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: rs.Namespace, Labels: rs.Spec.Template.Labels}})
+	return c.budgetsOfTemplate(rs.Namespace, &rs.Spec.Template)
 }
 
 // discountWithdrawn replaces the pods that a rollout has withdrawn from Services with unready copies. Otherwise the
