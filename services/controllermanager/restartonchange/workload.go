@@ -50,7 +50,7 @@ type workload struct {
 	hold string
 	// A StatefulSet keeps as many pods as partition says, counted from firstOrdinal.
 	firstOrdinal, partition int
-	// rolling is true while there are several revisions, and busy while the workload's controller is about to act.
+	// rolling is true while there are several revisions or no pod has the template yet, and busy while the controller is about to act.
 	// That controller then uses the availability limits.
 	rolling, busy bool
 	// rejected is true while a ReplicaSet cannot create pods, as under a quota.
@@ -99,7 +99,7 @@ func ofDeployment(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) *workload {
 			w.busy = w.busy || size != w.desired || rs.Status.ObservedGeneration < rs.Generation
 		}
 	}
-	w.rolling = active > 1
+	w.rolling = active > 1 || w.failed.IsZero() && d.Status.Replicas > 0 && d.Status.UpdatedReplicas == 0
 	return w
 }
 
@@ -116,6 +116,7 @@ func ofDaemonSet(set *appsv1.DaemonSet) *workload {
 	for _, c := range set.Status.Conditions {
 		w.follow(string(c.Type), c.Reason, c.LastTransitionTime)
 	}
+	w.rolling = w.rolling || w.failed.IsZero() && set.Status.CurrentNumberScheduled > 0 && set.Status.UpdatedNumberScheduled == 0
 	return w
 }
 
@@ -133,6 +134,7 @@ func ofStatefulSet(set *appsv1.StatefulSet) *workload {
 	for _, c := range set.Status.Conditions {
 		w.follow(string(c.Type), c.Reason, c.LastTransitionTime)
 	}
+	w.rolling = w.rolling || w.failed.IsZero() && set.Status.Replicas > 0 && set.Status.UpdatedReplicas == 0
 	return w
 }
 
