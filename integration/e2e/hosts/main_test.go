@@ -28,5 +28,5 @@ dpkg-deb --build empty muster_1_amd64.deb; sha256sum *.deb >SHA256SUMS`
 		m.Install(t, harness.Muster(), harness.Root())
 		m.Must(t, "ln -s "+harness.OwnKubectl()+" /usr/bin/muster-kubectl; ln -s muster-kubectl /usr/bin/kubectl")
 	}
-	c.check(t, hosts[0])
+	c.check(t, host{features: []feature{docker}})
 }
