@@ -70,7 +70,8 @@ func (n *NodeCredentials) ForMirror(repository string) *runtime.RegistryAuth {
 func (n *NodeCredentials) read() (keyring Keyring, problems error) {
 	for _, path := range n.paths {
 		var err error
-		if keyring, err = readCredentials(path); !errors.Is(err, fs.ErrNotExist) {
+		// A config.json in the working directory usually belongs to another program.
+		if keyring, err = readCredentials(path); !errors.Is(err, fs.ErrNotExist) && path != configFile {
 			problems = errors.Join(problems, err)
 		}
 		if keyring != nil {

@@ -104,3 +104,22 @@ func TestUnusableNodeCredentialsAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestUnrelatedConfigFileIsNotReported(t *testing.T) {
+	credentials, _ := credentialFiles(t)
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("config.json", []byte("[]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	puller := image.NewPuller(t.Context(), fake.New("reg.test/app:1"), records(t, ""))
+	puller.Providers = &image.Providers{Files: credentials}
+	c := &corev1.Container{Image: "reg.test/app:1", ImagePullPolicy: corev1.PullAlways}
+	_, err := puller.Ensure(t.Context(), "pod", c, nil, func(kind, _, message string) {
+		if kind == corev1.EventTypeWarning {
+			t.Error(message)
+		}
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}

@@ -74,7 +74,7 @@ func limitTokens(next http.RoundTripper) http.RoundTripper {
 	})
 }
 
-// guardRedirects does not forward a registry's Authorization header to another port or from HTTPS to HTTP.
+// guardRedirects does not forward a registry's Authorization header from HTTPS to HTTP.
 // net/http drops the header only for another domain.
 func guardRedirects(next http.RoundTripper) http.RoundTripper {
 	return roundTripper(func(req *http.Request) (*http.Response, error) {
@@ -83,8 +83,7 @@ func guardRedirects(next http.RoundTripper) http.RoundTripper {
 			first = first.Response.Request
 		}
 		downgraded := first.URL.Scheme == "https" && req.URL.Scheme != "https"
-		otherPort := first.URL.Port() != req.URL.Port() && !sameHost(first.URL.Host, req.URL.Host)
-		if (downgraded || otherPort) && req.Header.Get("Authorization") == first.Header.Get("Authorization") {
+		if downgraded && req.Header.Get("Authorization") == first.Header.Get("Authorization") {
 			req = req.Clone(req.Context())
 			req.Header.Del("Authorization")
 		}

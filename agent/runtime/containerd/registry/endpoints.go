@@ -76,7 +76,8 @@ func (p *pull) mirrorEndpoints(ctx context.Context, address, registry string) ([
 	if err != nil {
 		return nil, err
 	}
-	host, err := p.mirrorAt(ctx, u, registry)
+	// This mirror is tried for every registry, so it would collect all of the cluster's pull secrets.
+	host, err := p.mirrorAt(ctx, u, registry, false)
 	if err != nil {
 		return nil, err
 	}
@@ -94,13 +95,9 @@ func (p *pull) configured(ctx context.Context, registry string) ([]docker.Regist
 	if err != nil {
 		return nil, err
 	}
+	options := config.HostOptions{Credentials: p.credentials(registry, nil, true)}
 	if hasFile {
-		trust := &trust{pull: p, registry: registry}
-		hosts, err := p.configure(ctx, registry, dir, config.HostOptions{Credentials: trust.credentials})
-		if err == nil && filepath.Base(dir) != defaultDir {
-			trust.server = hosts[len(hosts)-1].Host
-		}
-		return hosts, err
+		return p.configure(ctx, registry, dir, options)
 	}
 	var hosts []docker.RegistryHost
 	for _, address := range p.Settings.mirrors(registry) {
@@ -108,7 +105,7 @@ func (p *pull) configured(ctx context.Context, registry string) ([]docker.Regist
 		if err != nil {
 			return nil, fmt.Errorf("containerd's configuration: %w", err)
 		}
-		host, err := p.mirrorAt(ctx, u, registry)
+		host, err := p.mirrorAt(ctx, u, registry, true)
 		if err != nil {
 			return nil, err
 		}
@@ -117,7 +114,6 @@ func (p *pull) configured(ctx context.Context, registry string) ([]docker.Regist
 	if slices.ContainsFunc(hosts, func(h docker.RegistryHost) bool { return sameHost(h.Host, registry) }) {
 		return hosts, nil
 	}
-	options := config.HostOptions{Credentials: (&trust{pull: p, registry: registry}).credentials}
 	if options.DefaultTLS, err = p.Settings.tlsConfig(registry); err != nil {
 		return nil, err
 	}
@@ -126,7 +122,7 @@ func (p *pull) configured(ctx context.Context, registry string) ([]docker.Regist
 }
 
 // mirrorAt returns the host at a URL. The certificates and headers for that host apply, but not its own mirrors.
-func (p *pull) mirrorAt(ctx context.Context, u *url.URL, registry string) (docker.RegistryHost, error) {
+func (p *pull) mirrorAt(ctx context.Context, u *url.URL, registry string, shareCredentials bool) (docker.RegistryHost, error) {
 	dir, hasFile, err := p.hostDir(u.Host)
 	if err != nil {
 		return docker.RegistryHost{}, err
@@ -134,8 +130,8 @@ func (p *pull) mirrorAt(ctx context.Context, u *url.URL, registry string) (docke
 	if hasFile && filepath.Base(dir) == defaultDir {
 		dir = "" // Its headers are meant for its own hosts.
 	}
-	trust := &trust{pull: p, registry: registry, mirror: u}
-	options := config.HostOptions{Credentials: trust.credentials, DefaultScheme: u.Scheme, UpdateClient: p.wrapMirrorClient}
+	credentials := p.credentials(registry, u, shareCredentials)
+	options := config.HostOptions{Credentials: credentials, DefaultScheme: u.Scheme, UpdateClient: p.wrapMirrorClient}
 	if options.DefaultTLS, err = p.Settings.tlsConfig(u.Host); err != nil {
 		return docker.RegistryHost{}, err
 	}

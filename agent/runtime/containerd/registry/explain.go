@@ -41,7 +41,7 @@ func explain(err error, image, certs string, hasBundle func() bool) error {
 		return fmt.Errorf("%w (to allow a registry without TLS, write 'server = \"http://%s\"' into %s/hosts.toml on this node)", err, host, dir)
 	case errors.Is(err, docker.ErrInvalidAuthorization), strings.Contains(text, ": 401 Unauthorized"):
 		return denied{fmt.Errorf("%w (the image does not exist, or it is private "+
-			"and the pod needs an imagePullSecret that %s accepts)", err, host)}
+			"and the pod needs an imagePullSecret that %s accepts, or the node a login in /var/lib/kubelet/config.json)", err, host)}
 	case strings.Contains(text, ": 403 Forbidden"):
 		return denied{err}
 	case strings.Contains(text, "no match for platform"):

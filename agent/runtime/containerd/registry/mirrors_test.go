@@ -2,7 +2,6 @@ package registry_test
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -78,14 +77,18 @@ func TestMirrorLayouts(t *testing.T) {
 		"m HEAD /v2/hub/v2/origin.test/team/app", "m HEAD /v2/hub/team/app", "m GET /v2/hub/team/app")
 }
 
-func TestCredentialsStayWithTheirHost(t *testing.T) {
+func TestMirrorCredentials(t *testing.T) {
 	s := &site{T: t}
 	mirror, origin := s.serve("m", private), s.serve("o", private)
 	pod := &runtime.RegistryAuth{Username: "pod", Password: "p"}
 	c := registry.Config{CertsDir: t.TempDir()}
 	configure(t, c.CertsDir, "origin.test", "hosts.toml", fmt.Appendf(nil, "server = %q\n[host.%q]\n", origin.URL, mirror.URL))
-	s.expect(fetch(t, c, "origin.test/app:1", pod, nil),
-		"m HEAD /v2/app", "o HEAD /v2/app", "o HEAD /v2/app pod", "m GET /v2/app", "o GET /v2/app pod")
+	s.expect(fetch(t, c, "origin.test/app:1", pod, nil), "m HEAD /v2/app", "m HEAD /v2/app pod", "m GET /v2/app pod")
+
+	everywhere := c
+	everywhere.Mirrors = []registry.Mirror{{URL: s.serve("all", private).URL}}
+	s.expect(fetch(t, everywhere, "origin.test/app:1", pod, nil), "all HEAD /v2/origin.test/app", "all HEAD /v2/app",
+		"m HEAD /v2/app", "m HEAD /v2/app pod", "all GET /v2/app", "m GET /v2/app pod")
 
 	c.MirrorCredentials = func(repository string) *runtime.RegistryAuth {
 		if repository != mirror.Listener.Addr().String()+"/app" {
@@ -100,20 +103,21 @@ func TestCredentialsStayWithTheirHost(t *testing.T) {
 		"m HEAD /v2/origin.test/app", "m HEAD /v2/app", "m HEAD /v2/app url", "m GET /v2/app url")
 }
 
-func TestRedirectGetsNoCredentials(t *testing.T) {
+func TestRedirectToAnotherRegistry(t *testing.T) {
 	s := &site{T: t}
 	storage := s.serve("storage", private)
 	origin := s.serve("o", func(w http.ResponseWriter, r *http.Request) int {
-		w.Header().Set("Location", storage.URL+"/file")
-		return cmp.Or(private(w, r), http.StatusTemporaryRedirect)
+		w.Header().Set("Location", storage.URL+r.URL.Path)
+		return http.StatusTemporaryRedirect
 	})
 	c := registry.Config{CertsDir: t.TempDir()}
 	configure(t, c.CertsDir, "origin.test", "hosts.toml", fmt.Appendf(nil, "server = %q\n", origin.URL))
 	err := fetch(t, c, "origin.test/app:1", &runtime.RegistryAuth{Username: "pod", Password: "p"}, nil)
-	if err = registry.Explain(err, "origin.test/app:1", c.CertsDir); !errors.Is(err, runtime.ErrDenied) {
-		t.Errorf("got %v", err)
+	s.expect(err, "o HEAD /v2/app", "storage HEAD /v2/app", "o HEAD /v2/app", "storage HEAD /v2/app pod",
+		"o GET /v2/app", "storage GET /v2/app pod")
+	if err = registry.Explain(fetch(t, c, "origin.test/app:1", nil, nil), "origin.test/app:1", c.CertsDir); !errors.Is(err, runtime.ErrDenied) {
+		t.Errorf("without credentials: %v", err)
 	}
-	s.expect(nil, "o HEAD /v2/app", "o HEAD /v2/app pod", "storage HEAD /file")
 }
 
 func TestFallbacksAreLoggedOnce(t *testing.T) {
@@ -158,6 +162,8 @@ func TestContainerdSettings(t *testing.T) {
 		}
 		c := registry.Config{Settings: settings}
 		s.expect(fetch(t, c, "origin.test/app:1", nil, nil), "m HEAD /v2/app", "m HEAD /v2/app u", "m GET /v2/app u")
+		s.expect(fetch(t, c, "origin.test/app:1", &runtime.RegistryAuth{Username: "pod", Password: "p"}, nil),
+			"m HEAD /v2/app", "m HEAD /v2/app pod", "m GET /v2/app pod")
 		s.expect(fetch(t, c, "other.test/app:1", nil, nil), "other HEAD /v2/app", "other GET /v2/app")
 		s.expect(fetch(t, c, "third.test/app:1", nil, nil))
 	}

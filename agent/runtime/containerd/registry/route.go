@@ -72,6 +72,11 @@ func (r *route) has(host string) bool {
 	return slices.ContainsFunc(r.endpoints, func(e *endpoint) bool { return sameHost(e.Host, host) })
 }
 
+// endsAt reports whether a host is the last resort, such as the server in a hosts.toml.
+func (r *route) endsAt(host string) bool {
+	return sameHost(r.endpoints[len(r.endpoints)-1].Host, host)
+}
+
 func (r *route) roundTrip(index int, req *http.Request) (*http.Response, error) {
 	e := r.endpoints[index]
 	missing := &http.Response{StatusCode: http.StatusNotFound, Status: "404 Not Found", Body: http.NoBody, Request: req}
