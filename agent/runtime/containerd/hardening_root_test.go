@@ -46,6 +46,10 @@ func TestHardenedHost(t *testing.T) {
 	if want := fmt.Sprintf("rw\nro\nsub\n%d\n", limit); err != nil || string(out) != want {
 		t.Errorf("exec: got %q, %v, want %q", out, err, want)
 	}
+	out, _, err = r.Exec(t.Context(), "p", c.ID, script("grep -cE ' /(rw|ro|sub|options) .*nosuid' /proc/mounts"), poll.Limit)
+	if err != nil || string(out) != "4\n" {
+		t.Errorf("mounts with nosuid: got %q, %v, want 4", out, err)
+	}
 	links, _ := filepath.Glob(state + "/pods/p/*/*.console/runtime")
 	if target, err := os.Readlink(strings.Join(links, "")); err != nil || filepath.Base(target) != "runc" {
 		t.Errorf("the container still depends on %s: %v", target, err)

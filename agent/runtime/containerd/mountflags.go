@@ -11,18 +11,20 @@ import (
 )
 
 // bindFlags returns the restrictive flags of a container's bind mount. They are those of its source, with one
-// exception. Hardening guides mount /var with noexec and nosuid, but pods run scripts from ConfigMaps and
-// emptyDir volumes, and runc 1.2 clears both flags for the kubelet. They are therefore cleared for volumes that
-// merely share the mount of stateDir. A volume with mount options has a dedicated mount.
+// exception. Hardening guides mount /var with noexec, but pods run scripts from ConfigMaps and emptyDir volumes, and
+// runc 1.2 clears the flag for the kubelet. It is therefore cleared for volumes that merely share the mount of
+// stateDir. A volume with mount options has a dedicated mount.
 //
 // locked is true in a user namespace, where the kernel does not let runc clear a flag.
 func bindFlags(m runtime.Mount, stateDir string, locked bool) []string {
 	flags := mountedWith(m.Host)
-	hardened := slices.Contains(flags, "noexec") || slices.Contains(flags, "nosuid")
-	if hardened && !locked && sameMount(cmp.Or(m.SubPathOf, m.Host), stateDir) {
-		return []string{"nodev"} // Without any flag, runc 1.1 would not remount.
+	if locked || !slices.Contains(flags, "noexec") || !sameMount(cmp.Or(m.SubPathOf, m.Host), stateDir) {
+		return flags
 	}
-	return flags
+	if slices.Contains(flags, "nosuid") {
+		return []string{"nodev", "nosuid"}
+	}
+	return []string{"nodev"} // Without any flag, runc 1.1 would not remount.
 }
 
 // mountedWith returns the restrictive flags of the mount that contains a path. Unless they are repeated, runc
