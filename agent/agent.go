@@ -79,6 +79,8 @@ type Agent struct {
 	addresses podscrape.Addresses
 	// host is the last result of Config.CheckHost.
 	host atomic.Pointer[nodefault.Fault]
+	// hostWorked is true once Config.CheckHost has found no fault, so that pods may be running.
+	hostWorked atomic.Bool
 	// imagesChanged is signalled after an image was pulled or removed.
 	imagesChanged chan struct{}
 }

@@ -23,6 +23,9 @@ func (a *Agent) inspectHost(ctx context.Context) {
 	if found != a.hostFault() && found.Reason != "" {
 		a.cfg.Logger.Error("the host cannot run ordinary pods", "reason", found.Reason, "error", found.Message)
 	}
+	if found.Reason == "" {
+		a.hostWorked.Store(true)
+	}
 	a.host.Store(&found)
 }
 
@@ -36,7 +39,7 @@ func (a *Agent) hostFault() nodefault.Fault {
 // blockingFault returns the fault that keeps the node from being Ready. A node that already ran pods stays Ready
 // in spite of its host's fault, because those pods would be evicted. The network must be ready.
 func (a *Agent) blockingFault() nodefault.Fault {
-	if f := a.hostFault(); f.Reason != "" && a.network.IdleAtStart() {
+	if f := a.hostFault(); f.Reason != "" && !a.hostWorked.Load() && a.network.IdleAtStart() {
 		return f
 	}
 	return a.network.Health().NotReady
@@ -59,6 +62,7 @@ func (a *Agent) reportFaults(ctx context.Context, registrar *node.Registrar) err
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+			a.inspectHost(ctx) // A new default runtime changes the Node's runtime handlers.
 		case <-a.network.HealthChanged():
 		case <-retry:
 			retry = nil

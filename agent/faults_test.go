@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"context"
+	"log/slog"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,5 +21,17 @@ func TestNetworkUnavailableOfOthersIsKept(t *testing.T) {
 				t.Errorf("%s, known %t: written is %t", reason, known, written)
 			}
 		}
+	}
+}
+
+// Pods may have started since the host worked, and a NotReady node would lose them.
+func TestLaterHostFaultIsReportedButDoesNotBlock(t *testing.T) {
+	var found nodefault.Fault
+	a := &Agent{cfg: Config{Logger: slog.New(slog.DiscardHandler), CheckHost: func(context.Context) nodefault.Fault { return found }}}
+	a.inspectHost(t.Context())
+	found.Reason = "DefaultRuntimeUnusable"
+	a.inspectHost(t.Context())
+	if a.hostFault() != found || !a.hostWorked.Load() {
+		t.Errorf("fault %+v, worked %v", a.hostFault(), a.hostWorked.Load())
 	}
 }

@@ -36,6 +36,12 @@ func (r *Runtime) Handlers(ctx context.Context) []runtime.Handler {
 	return out
 }
 
+// CheckDefaultHandler returns an error if pods without a RuntimeClass cannot start.
+func (r *Runtime) CheckDefaultHandler(ctx context.Context) error {
+	_, _, err := handler.Read(r.configPath(ctx)).Get("")
+	return err
+}
+
 // findHandler reads containerd's configuration for each new sandbox, so a new handler needs no restart.
 func (r *Runtime) findHandler(ctx context.Context, name string) (handler.Handler, error) {
 	path := r.configPath(ctx)

@@ -17,6 +17,17 @@ import (
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
+func TestSandboxAsDefaultHandler(t *testing.T) {
+	d := startDaemon(t)
+	r := d.runtime(t)
+	must(t, r.CheckDefaultHandler(t.Context()))
+	const config = "[plugins.cri.containerd.default_runtime]\nruntime_type = 'io.containerd.runsc.v1'"
+	must(t, os.WriteFile(d.dir+"/config.toml", []byte(config), 0o600))
+	if err := r.CheckDefaultHandler(t.Context()); !strings.Contains(fmt.Sprint(err), "change the default runtime in "+d.dir) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestHandlerInstalledLater(t *testing.T) {
 	d := startDaemon(t)
 	r := d.runtime(t)

@@ -96,5 +96,8 @@ func (n *node) checkHost(ctx context.Context) nodefault.Fault {
 	if err := n.runtime.CheckSnapshotter(ctx); err != nil {
 		return nodefault.Fault{Reason: "SnapshotterUnavailable", Message: err.Error()}
 	}
+	if err := n.runtime.CheckDefaultHandler(ctx); err != nil {
+		return nodefault.Fault{Reason: "DefaultRuntimeUnusable", Message: err.Error()}
+	}
 	return nodefault.Fault{}
 }

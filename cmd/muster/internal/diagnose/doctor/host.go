@@ -19,7 +19,7 @@ import (
 
 const containerdTimeout = 5 * time.Second
 
-// readContainerd queries the version of containerd at a socket, and checks its snapshotter.
+// readContainerd queries the version of containerd at a socket, and checks its snapshotter and default runtime.
 func readContainerd(socket, snapshotter string) Reading[string] {
 	return func(ctx context.Context) (string, error) {
 		err := unix.Access(socket, unix.W_OK)
@@ -43,6 +43,9 @@ func readContainerd(socket, snapshotter string) Reading[string] {
 		}
 		if err := runtime.CheckSnapshotter(ctx); err != nil {
 			return "", &Fault{Detail: "The " + err.Error() + "."}
+		}
+		if err := runtime.CheckDefaultHandler(ctx); err != nil {
+			return "", &Fault{Detail: "Pods without a RuntimeClass cannot start: " + err.Error() + "."}
 		}
 		return version, nil
 	}
