@@ -70,6 +70,7 @@ func (m *Manager) probeNow(ctx context.Context) (out []*agentv1.PeerProbe) {
 	if i := slices.IndexFunc(result.Faults, func(f connectivity.Fault) bool { return f.IsLocal() && !f.Uncertain }); i >= 0 {
 		out = append(out, &agentv1.PeerProbe{Node: m.cfg.NodeName, Error: result.Faults[i].Message})
 	}
+	BlameVXLANPorts(result.Peers, m.cfg.Nodes.List(), m.cfg.NodeName)
 	for _, p := range result.Peers {
 		probe := &agentv1.PeerProbe{Node: p.Node}
 		if p.Failed() {

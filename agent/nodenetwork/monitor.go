@@ -169,6 +169,7 @@ func (m *Manager) probe(ctx context.Context, before evidence, config connectivit
 	if err != nil {
 		m.cfg.Logger.Info("the pod network was not tested", "cause", err)
 	}
+	BlameVXLANPorts(result.Peers, m.cfg.Nodes.List(), m.cfg.NodeName)
 	after := before.after(result, err == nil, m.cfg.Pods.List(), len(m.healthyPeers()) > 0)
 	switch {
 	case after.Problem == before.Problem:

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/ports"
 	"github.com/musterhq/muster/sdk"
@@ -51,14 +52,27 @@ func vxlanPortOf(n *corev1.Node) string {
 	return cmp.Or(n.Annotations[VXLANPortAnnotation], strconv.Itoa(network.VXLANPort))
 }
 
-// VXLANPortMismatch returns an error if two nodes need VXLAN to reach each other, but use different ports.
-func VXLANPortMismatch(self, peer *corev1.Node) error {
+// vxlanPortMismatch returns an error if two nodes need VXLAN to reach each other, but use different ports.
+func vxlanPortMismatch(self, peer *corev1.Node) error {
 	encrypted := overlayOf(self).Key != "" && overlayOf(peer).Key != ""
 	if encrypted || vxlanPortOf(self) == vxlanPortOf(peer) {
 		return nil
 	}
 	return fmt.Errorf("node %s uses UDP port %s for VXLAN, but %s uses %s: set the same vxlan-port on all nodes, and restart their agents",
 		self.Name, vxlanPortOf(self), peer.Name, vxlanPortOf(peer))
+}
+
+// BlameVXLANPorts replaces the error of each failed peer that has another VXLAN port, which no firewall rule would fix.
+func BlameVXLANPorts(peers []connectivity.Peer, nodes []*corev1.Node, self string) {
+	byName := make(map[string]*corev1.Node, len(nodes))
+	for _, n := range nodes {
+		byName[n.Name] = n
+	}
+	for i, p := range peers {
+		if p.Failed() && byName[self] != nil && byName[p.Node] != nil {
+			peers[i].Err = cmp.Or(vxlanPortMismatch(byName[self], byName[p.Node]), p.Err)
+		}
+	}
 }
 
 // checkVXLANPorts keeps the node's port in its Node, and reports the nodes with another port, until ctx ends.
@@ -111,7 +125,7 @@ func (m *Manager) publishVXLANPort(ctx context.Context) error {
 // reportVXLANPorts reports the first mismatch by name, unless that is the one that was reported last. It returns the mismatch.
 func (m *Manager) reportVXLANPorts(self *corev1.Node, reported string) (first string) {
 	for _, peer := range m.cfg.Nodes.List() {
-		if err := VXLANPortMismatch(self, peer); err != nil && (first == "" || err.Error() < first) {
+		if err := vxlanPortMismatch(self, peer); err != nil && (first == "" || err.Error() < first) {
 			first = err.Error()
 		}
 	}

@@ -1,6 +1,7 @@
 package nodenetwork
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/internal/model/nodelink"
 )
 
@@ -30,10 +32,12 @@ func TestVXLANPortMismatch(t *testing.T) {
 	}
 	for want, pair := range map[string][2]*corev1.Node{
 		"node a uses UDP port 8472 for VXLAN, but b uses 4789": {with("a", "", ""), with("b", "4789", "key")},
-		"<nil>": {with("a", "", "key"), with("b", "4789", "key")},
-		"nil":   {with("a", "4789", ""), with("b", "4789", "")},
+		"lost": {with("a", "", "key"), with("b", "4789", "key")},
+		"los":  {with("a", "4789", ""), with("b", "4789", "")},
 	} {
-		if got := fmt.Sprint(VXLANPortMismatch(pair[0], pair[1])); !strings.Contains(got, want) {
+		peers := []connectivity.Peer{{Node: "b", Err: errors.New("lost")}, {Node: "deleted", Err: errors.New("lost")}}
+		BlameVXLANPorts(peers, pair[:], "a")
+		if got := peers[0].Err.Error(); !strings.Contains(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

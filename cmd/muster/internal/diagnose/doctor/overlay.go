@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,15 +54,9 @@ func (a access) probePeers(ctx context.Context) ([]PeerProbe, error) {
 		return nil, nil
 	}
 	result, err := a.probe(ctx, peers)
+	nodenetwork.BlameVXLANPorts(result.Peers, nodes, a.nodeName)
 	var out []PeerProbe
-	byName := map[string]*corev1.Node{}
-	for _, n := range nodes {
-		byName[n.Name] = n
-	}
 	for _, p := range result.Peers {
-		if self := byName[a.nodeName]; self != nil && p.Err != nil {
-			p.Err = cmp.Or(nodenetwork.VXLANPortMismatch(self, byName[p.Node]), p.Err)
-		}
 		out = append(out, PeerProbe{Node: p.Node, Err: p.Err})
 	}
 	if err != nil || !hasWireGuard() {
