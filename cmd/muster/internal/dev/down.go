@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/internal/linux/cgroup"
 )
@@ -171,13 +172,17 @@ func (c *Cluster) removeCgroups() error {
 	return cgroup.RemoveEmpty("muster-dev") // removed with the last cluster
 }
 
-// restoreForwarding disables IP forwarding when the last cluster is removed, if that cluster enabled it.
+// restoreForwarding disables IP forwarding when the last cluster is removed, if that cluster enabled it. Docker or
+// another program that has started since then keeps it.
 func (c *Cluster) restoreForwarding() error {
 	if !c.ForwardingWasOff {
 		return nil
 	}
 	others, err := otherClusters()
 	if err != nil || others {
+		return err
+	}
+	if needed, err := network.Kept(); err != nil || len(needed) > 0 {
 		return err
 	}
 	if err := os.WriteFile(forwardingFile, []byte("0"), 0); err != nil && !strings.Contains(err.Error(), "read-only") {
