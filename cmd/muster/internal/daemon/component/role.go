@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strconv"
 	"syscall"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
@@ -36,6 +37,9 @@ import (
 	"github.com/musterhq/muster/services/controllermanager"
 	"github.com/musterhq/muster/services/scheduler"
 )
+
+// listenRetry is how often a role in a server retries a port that is in use.
+const listenRetry = 10 * time.Second
 
 // service is what a role runs.
 type service interface {
@@ -123,7 +127,8 @@ type Instance struct {
 	metrics *prometheus.Registry
 }
 
-// ErrNotStarted means that an instance could not start: its configuration is invalid or its port is in use.
+// ErrNotStarted means that an instance could not start: its configuration is invalid, or it is standalone and its
+// port is in use.
 var ErrNotStarted = errors.New("not started")
 
 // Run runs an instance until ctx ends. Instances elect a leader among themselves. A startup error wraps
@@ -150,21 +155,36 @@ func (r Role) run(ctx context.Context, i Instance) (err error) {
 		return fmt.Errorf("%w: %w", ErrNotStarted, err)
 	}
 	lis, err := r.listen()
-	if err != nil {
+	if inServer := i.Peers != nil; err != nil && !inServer {
 		return fmt.Errorf("%w: %w", ErrNotStarted, err)
-	}
-	both, err := r.newServer(lis, s, i, monitoringHandler(i, review.New(client)))
-	if err != nil {
-		_ = lis.Close()
-		return err
+	} else if err != nil {
+		i.Logger.Error("the component's port is unavailable; it runs without its metrics and diagnostics", "role", r.Name, "error", err)
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return both.Run(ctx) })
+	group.Go(func() error { return r.serve(ctx, lis, s, i, monitoringHandler(i, review.New(client))) })
 	group.Go(func() error { return s.Run(ctx) })
 	if i.Client != nil {
 		group.Go(func() error { return i.Client(ctx, client) })
 	}
 	return group.Wait()
+}
+
+// serve serves the role's port until ctx ends. If lis is nil, it first waits until the port is free.
+func (r Role) serve(ctx context.Context, lis net.Listener, s service, i Instance, api http.Handler) error {
+	for lis == nil {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(listenRetry):
+		}
+		lis, _ = r.listen() // The first failure was logged.
+	}
+	both, err := r.newServer(lis, s, i, api)
+	if err != nil {
+		_ = lis.Close()
+		return err
+	}
+	return both.Run(ctx)
 }
 
 func (r Role) listen() (net.Listener, error) {

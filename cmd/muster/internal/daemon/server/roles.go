@@ -16,8 +16,7 @@ const (
 )
 
 // superviseRole runs a role until ctx ends, and restarts it when it fails. Meanwhile the apiserver keeps
-// serving and another server's instance leads. Only a role that cannot start at all, for example because its
-// port is in use, stops the server.
+// serving and another server's instance leads. Only a role whose configuration is invalid stops the server.
 func superviseRole(ctx context.Context, logger *slog.Logger, run func(context.Context) error) error {
 	wait := initialBackoff
 	for ran := false; ; {
