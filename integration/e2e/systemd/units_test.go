@@ -56,6 +56,7 @@ func TestMachine(t *testing.T) {
 	t.Run("a revoked node rejoins with a new token", func(t *testing.T) {
 		m.Must(t, "muster node revoke first", "is also a server")
 		m.Wait(t, "! muster health", "certificate was revoked")
+		m.Must(t, "systemctl restart muster; muster members", "\nfirst ") // The node never registers, and the start still completes.
 		m.Wait(t, "! muster doctor", "certificate was revoked")
 		m.Must(t, m.JoinScript(t)+"systemctl restart muster")
 		m.Wait(t, "muster health", "registered and ready")

@@ -52,8 +52,8 @@ type Config struct {
 }
 
 // Run runs the server and the node until ctx ends; pods keep running. A node that fails is restarted, and so is
-// a server if the node has other servers. If the server is removed from its cluster, the node keeps running. Both follow a change of the machine's address, unless an
-// address was configured.
+// a server if the node has other servers. If the server is removed from its cluster, the node keeps running. Both
+// follow a change of the machine's address, unless an address was configured.
 func Run(ctx context.Context, c Config) error {
 	c.Server.DataDir, c.Node.DataDir = filepath.Join(c.DataDir, "server"), filepath.Join(c.DataDir, "agent")
 	c.Server.Logger, c.Node.Logger = c.Logger, c.Logger
@@ -194,6 +194,9 @@ func (c *Config) restartServer(err error, repeated bool, backoff time.Duration) 
 		return false
 	}
 	c.Logger.Error("the server failed; restarting it while the node keeps running", "server", m.Name, "error", err, "after", backoff)
+	if c.Server.Ready != nil {
+		c.Server.Ready() // Otherwise `systemctl start` would hang, although the node runs.
+	}
 	return true
 }
 

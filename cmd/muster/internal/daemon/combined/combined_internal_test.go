@@ -1,6 +1,8 @@
 package combined
 
 import (
+	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -97,6 +99,27 @@ func TestNodeGetsTheNameOfItsServer(t *testing.T) {
 	for name, want := range map[string]string{"one": "one", "renamed": ""} {
 		if c.Node.Name = name; strings.Join(c.ownNode(), ",") != want {
 			t.Errorf("the token of node %s is for %q", name, c.ownNode())
+		}
+	}
+}
+
+func TestServiceStartsAlthoughItsServerKeepsFailing(t *testing.T) {
+	cluster, err := provision.NewCluster("c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, ready := Config{Logger: slog.New(slog.DiscardHandler)}, false
+	c.Server.DataDir, c.Node.DataDir, c.Server.Ready = t.TempDir(), t.TempDir(), func() { ready = true }
+	servers := []string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}
+	if err := cluster.WriteServer(provision.Server{DataDir: c.Server.DataDir, Name: "one", Servers: servers}); err != nil {
+		t.Fatal(err)
+	}
+	if err := cluster.WriteNode(c.Node.DataDir, "one", servers); err != nil {
+		t.Fatal(err)
+	}
+	for _, repeated := range []bool{false, true} {
+		if restarts := c.restartServer(io.EOF, repeated, time.Second); restarts != repeated || ready != repeated {
+			t.Errorf("repeated %t: restarts %t, ready %t", repeated, restarts, ready)
 		}
 	}
 }
