@@ -1,9 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -20,6 +22,10 @@ const (
 	serverAddressInterval = 30 * time.Second
 	// searchWarnInterval limits the warnings about addresses that lead to no server.
 	searchWarnInterval = time.Minute
+	// learnTime is long enough for a node to learn a new address from a server that responds.
+	learnTime = 40 * time.Second
+	// impostorTime is how long the servers must be gone before a node follows one of the impostors.
+	impostorTime = 15 * time.Minute
 	// revokedInterval is how often an unregistered node asks whether it was revoked.
 	revokedInterval = 2 * time.Second
 )
@@ -66,6 +72,7 @@ func (n *node) followServers(ctx context.Context, hosts <-chan string) error {
 	if n.config.ServerAddress != "" {
 		configured = time.After(0)
 	}
+	copies := impostors{}
 	for warned := (time.Time{}); ; {
 		var host string
 		select {
@@ -80,6 +87,10 @@ func (n *node) followServers(ctx context.Context, hosts <-chan string) error {
 			continue
 		}
 		if err := join.CheckCertificate(ctx, n.pair, m.APIAddresses); err == nil || errors.Is(err, join.ErrRevoked) {
+			copies.add(host)
+			continue
+		}
+		if copies.has(host) && host != n.config.ServerAddress {
 			continue
 		}
 		next, err := m.Relocated(ctx, address, n.pair, nil)
@@ -92,6 +103,26 @@ func (n *node) followServers(ctx context.Context, hosts <-chan string) error {
 			n.config.Logger.Warn("no known server responds, and a new address cannot be used", "address", address, "error", err)
 		}
 	}
+}
+
+// impostors has the unknown hosts that sent hellos while a known server responded. A host that keeps doing so is not a
+// server that has moved, but for example a copy of its virtual machine, which has valid certificates. The node must
+// not switch to that copy while the real server restarts.
+type impostors map[string]sightings
+
+type sightings struct{ first, last time.Time }
+
+func (s sightings) stale() bool { return time.Since(s.last) >= impostorTime }
+
+func (i impostors) add(host string) {
+	maps.DeleteFunc(i, func(_ string, s sightings) bool { return s.stale() })
+	now := time.Now()
+	i[host] = sightings{first: cmp.Or(i[host].first, now), last: now}
+}
+
+func (i impostors) has(host string) bool {
+	s := i[host]
+	return !s.stale() && s.last.Sub(s.first) > learnTime
 }
 
 // adopt switches to the servers' new addresses. No agent may be running.

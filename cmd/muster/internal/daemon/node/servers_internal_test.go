@@ -1,0 +1,26 @@
+package node
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestImpostorsAreRememberedThroughAReboot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		copies := impostors{}
+		if copies.add("192.0.2.2"); copies.has("192.0.2.2") {
+			t.Error("a server that briefly has both addresses is an impostor")
+		}
+		time.Sleep(time.Minute)
+		copies.add("192.0.2.2")
+		time.Sleep(10 * time.Minute)
+		if !copies.has("192.0.2.2") || copies.has("192.0.2.3") {
+			t.Errorf("after a reboot of the server: %v", copies)
+		}
+		time.Sleep(impostorTime)
+		if copies.add("192.0.2.3"); copies.has("192.0.2.2") || len(copies) != 1 {
+			t.Errorf("later: %v", copies)
+		}
+	})
+}
