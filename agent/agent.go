@@ -224,6 +224,7 @@ func (a *Agent) start(ctx context.Context, group *errgroup.Group) error {
 		return err
 	}
 	group.Go(func() error { return a.reportFaults(ctx, registrar) })
+	group.Go(func() error { return a.withdrawFaults(ctx, registrar) })
 	return a.runPods(ctx, a.addresses.Observe(fencedNetwork{net, a.replicas}), registrar)
 }
 
