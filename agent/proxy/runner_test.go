@@ -95,7 +95,7 @@ func TestStableRulesAreNotResynced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		go runner.Run(t.Context())
+		go func() { _ = runner.Run(t.Context()) }()
 		time.Sleep(time.Hour)
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -135,7 +135,7 @@ func TestPodsTakePrecedenceOverTestPods(t *testing.T) {
 			*pod, err = network.AttachTestPod(a.stateDir, false)
 			return err
 		})
-		defer a.Try(func() error { (*pod).Close(); return nil })
+		defer a.Do(t, func() error { (*pod).Close(); return nil })
 	}
 	if first.Addresses[0] == second.Addresses[0] {
 		t.Errorf("both test pods have %s", first.Addresses[0])

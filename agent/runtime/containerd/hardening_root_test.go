@@ -24,7 +24,7 @@ func TestHardenedHost(t *testing.T) {
 		must(t, os.MkdirAll(source, 0o755))
 		must(t, os.MkdirAll(target, 0o755))
 		must(t, unix.Mount(source, target, "", unix.MS_BIND, ""))
-		t.Cleanup(func() { unix.Unmount(target, unix.MNT_DETACH) })
+		t.Cleanup(func() { _ = unix.Unmount(target, unix.MNT_DETACH) })
 		must(t, unix.Mount("", target, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_NOEXEC|unix.MS_NOSUID, ""))
 	}
 	bind(state, state)

@@ -55,7 +55,7 @@ func TestRelocatedTrustsOnlyServersOfTheCluster(t *testing.T) {
 		check(err)
 		server := grpc.NewServer(grpc.Creds(credentials.NewTLS(serving.ServerTLS(tls.RequestClientCert, "h2"))))
 		clusterv1.RegisterClusterServiceServer(server, movedServer{clusterID: c.clusterID})
-		go server.Serve(listener)
+		go func() { _ = server.Serve(listener) }()
 		got, err := m.Relocated(t.Context(), listener.Addr().String(), pair, nil)
 		server.Stop()
 		if !slices.Equal(got.APIAddresses, []string{c.want}) || (err == nil) != (name == "the server") {

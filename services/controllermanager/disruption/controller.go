@@ -57,8 +57,12 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.For(c.budgetsOf),
 		controller.For(c.budgetsOfRollout),
 		// The replicas can change without a change of any pod, as when a quota is exhausted.
-		controller.For(func(d *appsv1.Deployment) []controller.Request { return c.budgetsOfTemplate(d.Namespace, &d.Spec.Template) }),
-		controller.For(func(s *appsv1.StatefulSet) []controller.Request { return c.budgetsOfTemplate(s.Namespace, &s.Spec.Template) }),
+		controller.For(func(d *appsv1.Deployment) []controller.Request {
+			return c.budgetsOfTemplate(d.Namespace, &d.Spec.Template)
+		}),
+		controller.For(func(s *appsv1.StatefulSet) []controller.Request {
+			return c.budgetsOfTemplate(s.Namespace, &s.Spec.Template)
+		}),
 	}
 }
 

@@ -54,10 +54,13 @@ func script(steps []Step) (text string) {
 // inOrder checks that the text has all parts, in this order.
 func inOrder(t *testing.T, text string, parts ...string) {
 	t.Helper()
-	for rest, ok := text, true; len(parts) > 0; parts = parts[1:] {
-		if _, rest, ok = strings.Cut(rest, parts[0]); !ok {
-			t.Fatalf("%q is missing or misplaced in:\n%s", parts[0], text)
+	rest := text
+	for _, part := range parts {
+		_, after, found := strings.Cut(rest, part)
+		if !found {
+			t.Fatalf("%q is missing or misplaced in:\n%s", part, text)
 		}
+		rest = after
 	}
 }
 
