@@ -28,7 +28,7 @@ var keyWriters = map[string]string{
 		~rollout-request ~rollout-state ~restart-on-change ~restore ~provision-on ~certificate ~certificate-retry ~share-hosts-with
 		~health-check-path ~health-check-interval ~health-check-timeout ~health-check-host ~health-check-ports ~front-of
 		~issuer ~seal ~acme-for ~former-token-sha256 ~routes-of ~routes-by ~front ~applied ~volume ~volume-attachment ~volume-lock`,
-	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~wireguard-key
+	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~vxlan-port ~wireguard-key
 		~wireguard-key-proof ~path ~size-limit ~disarmed ~data-lost ~promised upgrade.~order upgrade.~report`,
 	"editor node": `~sleep-after ~record-metrics ~restart-state ~replaces ~agent-versions`,
 	// The role "edit" includes neither snapshots nor EndpointSlices.

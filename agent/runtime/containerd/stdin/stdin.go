@@ -10,7 +10,7 @@ package stdin
 import (
 	"fmt"
 	"os"
-	"path/filepath"
+	"path" // path/filepath is initialized too late for package reexec.
 	"slices"
 	"strings"
 	"syscall"
@@ -30,10 +30,10 @@ const (
 // Prepare returns the path that the shim must run instead of the OCI runtime command. wrapper is a binary
 // that calls Exec if Invoked is true.
 func Prepare(dir, wrapper, command string) (string, error) {
-	if err := os.WriteFile(filepath.Join(dir, commandFile), []byte(command), 0o600); err != nil {
+	if err := os.WriteFile(path.Join(dir, commandFile), []byte(command), 0o600); err != nil {
 		return "", err
 	}
-	link := filepath.Join(dir, linkName)
+	link := path.Join(dir, linkName)
 	return link, os.Symlink(wrapper, link)
 }
 
@@ -44,8 +44,8 @@ func Invoked(args []string) bool {
 
 // Exec replaces this process with the OCI runtime, and returns only if that fails.
 func Exec(args []string) error {
-	link, dir := args[0], filepath.Dir(args[0])
-	command, err := os.ReadFile(filepath.Join(dir, commandFile))
+	link, dir := args[0], path.Dir(args[0])
+	command, err := os.ReadFile(path.Join(dir, commandFile))
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func Exec(args []string) error {
 		if err := switchLink(link, binary); err != nil {
 			return err
 		}
-		if err := redirect(filepath.Join(dir, console.Stdin)); err != nil {
+		if err := redirect(path.Join(dir, console.Stdin)); err != nil {
 			return fmt.Errorf("open the container's stdin pipe: %w", err)
 		}
 	}
@@ -67,14 +67,14 @@ func Exec(args []string) error {
 
 // lookPath replaces exec.LookPath, whose package is initialized too late for package reexec.
 func lookPath(command string) (string, error) {
-	if filepath.IsAbs(command) {
+	if path.IsAbs(command) {
 		return command, nil
 	}
-	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
-		path := filepath.Join(dir, command)
-		info, err := os.Stat(path)
-		if err == nil && filepath.IsAbs(path) && info.Mode().IsRegular() && info.Mode()&0o111 != 0 {
-			return path, nil
+	for _, dir := range strings.Split(os.Getenv("PATH"), ":") {
+		binary := path.Join(dir, command)
+		info, err := os.Stat(binary)
+		if err == nil && path.IsAbs(binary) && info.Mode().IsRegular() && info.Mode()&0o111 != 0 {
+			return binary, nil
 		}
 	}
 	return "", fmt.Errorf("%s is not on containerd's PATH", command)
