@@ -103,10 +103,13 @@ func checkConfig(t *testing.T, text string) error {
 		t.Fatal(err)
 	}
 	var said strings.Builder
-	if code := cli.Main(cli.Command(), []string{"start", "--config", file}, io.Discard, &said); code == 0 || !strings.Contains(said.String(), "unknown key nosuch") {
-		return errors.New(said.String())
+	for _, service := range []string{"start", "agent"} { // Some keys are only for a node without a server.
+		code := cli.Main(cli.Command(), []string{service, "--config", file}, io.Discard, &said)
+		if code != 0 && strings.Contains(said.String(), "unknown key nosuch") {
+			return nil
+		}
 	}
-	return nil
+	return errors.New(said.String())
 }
 
 // command matches a muster invocation, up to the next shell or table delimiter.

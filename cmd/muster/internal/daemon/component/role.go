@@ -158,7 +158,8 @@ func (r Role) run(ctx context.Context, i Instance) (err error) {
 	if inServer := i.Peers != nil; err != nil && !inServer {
 		return fmt.Errorf("%w: %w", ErrNotStarted, err)
 	} else if err != nil {
-		i.Logger.Error("the component's port is unavailable; it runs without its metrics and diagnostics", "role", r.Name, "error", err)
+		i.Logger.Error("the component's port is unavailable; it runs without its metrics and diagnostics",
+			"role", r.Name, "port", r.Port, "error", err)
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return r.serve(ctx, lis, s, i, monitoringHandler(i, review.New(client))) })
