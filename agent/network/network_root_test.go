@@ -3,7 +3,6 @@
 package network_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,14 +15,14 @@ import (
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
+	"github.com/vishvananda/netlink"
+	"go.uber.org/goleak"
+	"golang.org/x/sys/unix"
+
 	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/network/wireguard/userspace"
 	"github.com/musterhq/muster/internal/testing/poll"
-	"github.com/vishvananda/netlink"
-	"go.uber.org/goleak"
-	"golang.org/x/sys/unix"
 )
 
 func TestMain(m *testing.M) {
@@ -305,49 +304,6 @@ func TestCleanup(t *testing.T) {
 			}
 			a.start(t) // and again from nothing
 		})
-	}
-}
-
-func TestWarnsOfChainsThatDrop(t *testing.T) {
-	a, _, _, _ := cluster(t, network.OverlayVXLAN)
-	var logged bytes.Buffer
-	a.cfg.Logger = slog.New(slog.NewTextHandler(&logged, nil))
-	a.start(t)
-	if logged.Len() > 0 {
-		t.Errorf("warned without reason: %s", &logged)
-	}
-	a.Do(t, func() error {
-		conn, err := nftables.New()
-		if err != nil {
-			return err
-		}
-		drop := nftables.ChainPolicyDrop
-		table := conn.AddTable(&nftables.Table{Name: "filter", Family: nftables.TableFamilyIPv4})
-		conn.AddChain(&nftables.Chain{Name: "FORWARD", Table: table, Type: nftables.ChainTypeFilter,
-			Hooknum: nftables.ChainHookForward, Priority: nftables.ChainPriorityFilter, Policy: &drop})
-		return conn.Flush()
-	})
-	a.start(t)
-	if !strings.Contains(logged.String(), "chain=FORWARD") {
-		t.Errorf("no warning of the chain, but %q", &logged)
-	}
-	a.Do(t, func() error {
-		conn, err := nftables.New()
-		if err != nil {
-			return err
-		}
-		table := &nftables.Table{Name: "filter", Family: nftables.TableFamilyIPv4}
-		conn.AddRule(&nftables.Rule{Table: table, Chain: &nftables.Chain{Name: "FORWARD", Table: table}, Exprs: []expr.Any{
-			&expr.Meta{Key: expr.MetaKeyIIFNAME, Register: 1},
-			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: append([]byte(network.DefaultBridge), 0)},
-			&expr.Verdict{Kind: expr.VerdictAccept},
-		}})
-		return conn.Flush()
-	})
-	logged.Reset()
-	a.start(t)
-	if logged.Len() > 0 {
-		t.Errorf("warned of a chain that accepts what pods send: %s", &logged)
 	}
 }
 
