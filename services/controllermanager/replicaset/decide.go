@@ -86,7 +86,7 @@ func Decide(o Observed) Plan {
 	missing := want - len(pairs.replicas) - pairs.pendingCreates
 	if missing < 0 {
 		// Pending creations cannot be ranked yet, so only observed pods are deleted.
-		plan.Delete = append(plan.Delete, victims(pairs.replicas, o.Related, min(-missing, burst), o.Now)...)
+		plan.Delete = append(plan.Delete, victims(o, pairs.replicas, min(-missing, burst))...)
 		return plan
 	}
 	stranded := pairs.stranded(o, &plan)

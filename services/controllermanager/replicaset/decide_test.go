@@ -127,6 +127,17 @@ func TestVictims(t *testing.T) {
 	}
 }
 
+// A Deployment removes its unavailable pods without counting them against maxUnavailable.
+func TestScaleDownKeepsTheAvailablePodOnACrowdedNode(t *testing.T) {
+	rs := set(1)
+	rs.Spec.MinReadySeconds = 5
+	pods := []*corev1.Pod{pod("available", on("crowded")), pod("new", readyFor(time.Second))}
+	plan := replicaset.Decide(replicaset.Observed{Set: rs, Pods: pods, Now: now, Related: map[string]int{"n1": 1, "crowded": 2}})
+	if len(plan.Delete) != 1 || plan.Delete[0].Name != "new" {
+		t.Errorf("deletes %v, want only the pod that is not yet available", plan.Delete)
+	}
+}
+
 func TestStatus(t *testing.T) {
 	rs := set(5)
 	rs.Spec.MinReadySeconds = 30

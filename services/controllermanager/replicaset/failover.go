@@ -68,7 +68,7 @@ func loserOf(o Observed, original, replacement *corev1.Pod, plan *Plan) *corev1.
 	if recovered && (podstate.Ready(original) || !podstate.Ready(replacement)) {
 		return replacement
 	}
-	if available, _ := podstate.Available(replacement, o.Set.Spec.MinReadySeconds, o.Now); available || recovered {
+	if o.available(replacement) || recovered {
 		return original
 	}
 	if failoverDue(o, replacement, plan) {

@@ -14,20 +14,21 @@ import (
 	"github.com/musterhq/muster/internal/model/restart"
 )
 
-// victims returns the n pods to delete first, in Kubernetes' order.
-func victims(pods []*corev1.Pod, related map[string]int, n int, now time.Time) []*corev1.Pod {
+// victims returns the n pods to delete first.
+func victims(o Observed, pods []*corev1.Pod, n int) []*corev1.Pod {
 	if n >= len(pods) {
 		return pods
 	}
 	sorted := slices.Clone(pods)
-	slices.SortStableFunc(sorted, func(a, b *corev1.Pod) int { return compareLoss(a, b, related, now) })
+	slices.SortStableFunc(sorted, o.compareLoss)
 	return sorted[:n]
 }
 
-// compareLoss sorts pods for deletion: unscheduled, not running, not ready, lower deletion cost, asleep,
-// more related pods on the node, ready more recently, more restarts, newer. Times are compared on a logarithmic
-// scale, so that the newest pod is not always the one deleted.
-func compareLoss(a, b *corev1.Pod, related map[string]int, now time.Time) int {
+// compareLoss sorts pods for deletion: unscheduled, not running, not ready, lower deletion cost, not yet available,
+// asleep, more related pods on the node, ready more recently, more restarts, newer. Kubernetes has the same order,
+// without availability and sleep. Times are compared on a logarithmic scale, so that the newest pod is not always the
+// one deleted.
+func (o Observed) compareLoss(a, b *corev1.Pod) int {
 	if c := compareBool(a.Spec.NodeName != "", b.Spec.NodeName != ""); c != 0 {
 		return c
 	}
@@ -40,24 +41,32 @@ func compareLoss(a, b *corev1.Pod, related map[string]int, now time.Time) int {
 	if c := cmp.Compare(deletionCost(a), deletionCost(b)); c != 0 {
 		return c
 	}
+	if c := compareBool(o.available(a), o.available(b)); c != 0 { // A Deployment expects the unavailable pods to go first.
+		return c
+	}
 	if c := compareBool(!podstate.Asleep(a), !podstate.Asleep(b)); c != 0 { // A pod that is asleep has no clients.
 		return c
 	}
-	if c := cmp.Compare(related[b.Spec.NodeName], related[a.Spec.NodeName]); c != 0 {
+	if c := cmp.Compare(o.Related[b.Spec.NodeName], o.Related[a.Spec.NodeName]); c != 0 {
 		return c
 	}
 	if podstate.Ready(a) && podstate.Ready(b) {
-		if c, differ := compareSince(readySince(a), readySince(b), a, b, now); differ {
+		if c, differ := compareSince(readySince(a), readySince(b), a, b, o.Now); differ {
 			return c
 		}
 	}
 	if c := compareRestarts(a, b); c != 0 {
 		return c
 	}
-	if c, differ := compareSince(a.CreationTimestamp, b.CreationTimestamp, a, b, now); differ {
+	if c, differ := compareSince(a.CreationTimestamp, b.CreationTimestamp, a, b, o.Now); differ {
 		return c
 	}
 	return 0
+}
+
+func (o Observed) available(pod *corev1.Pod) bool {
+	available, _ := podstate.Available(pod, o.Set.Spec.MinReadySeconds, o.Now)
+	return available
 }
 
 // compareBool puts false first.

@@ -29,12 +29,12 @@ func restarting(o Observed, active []*corev1.Pod, want int, plan *Plan) (staying
 		return staying
 	}
 	for _, pod := range staying {
-		if available, _ := podstate.Available(pod, o.Set.Spec.MinReadySeconds, o.Now); available {
+		if o.available(pod) {
 			lacking--
 		}
 	}
 	if spare := len(surging) - max(lacking, 0); spare > 0 {
-		plan.Delete = append(plan.Delete, victims(surging, o.Related, spare, o.Now)...)
+		plan.Delete = append(plan.Delete, victims(o, surging, spare)...)
 	}
 	return staying
 }
