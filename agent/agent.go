@@ -1,5 +1,5 @@
 // Package agent is the node agent, Muster's equivalent of the kubelet. It registers the Node, starts the
-// node's networking (agent/nodenetwork), runs the pods that are assigned to the node (agent/pod), and serves
+// node's networking (agent/network), runs the pods that are assigned to the node (agent/pod), and serves
 // the kubelet API.
 package agent
 
@@ -19,13 +19,13 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/musterhq/muster/agent/logs/archive"
+	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/uplink"
 	"github.com/musterhq/muster/agent/node"
-	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/podscrape"
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/stats"
-	"github.com/musterhq/muster/agent/uplink"
 	"github.com/musterhq/muster/agent/volume/persistent"
 	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/agent/volume/transfer"
@@ -54,7 +54,7 @@ type Agent struct {
 	nodes    *informer.Informer[*corev1.Node]
 	recorder *events.Recorder
 	monitor  *pressure.Monitor
-	network  *nodenetwork.Manager
+	network  *network.Manager
 	uplink   *uplink.Uplink
 	// dialer reaches the agents of other nodes.
 	dialer *tunnel.Dialer
@@ -135,9 +135,9 @@ func (c *Config) clientConfig() sdk.Config {
 	return sdk.Config{Servers: c.Servers, TLS: c.KeyPair.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-agent", Dialer: c.Dialer, Logger: c.Logger}
 }
 
-func (a *Agent) newNetwork() *nodenetwork.Manager {
+func (a *Agent) newNetwork() *network.Manager {
 	c := &a.cfg
-	return nodenetwork.New(nodenetwork.Config{
+	return network.New(network.Config{
 		NodeName: c.NodeName, NodeIP: c.NodeIP, SecondIP: c.SecondIP, DataDir: c.DataDir,
 		ProxyMode: c.ProxyMode, Overlay: c.Overlay, CNIDir: c.CNIDir, Options: c.Network,
 		ClusterDomain: c.ClusterDomain, ClusterDNS: c.ClusterDNS, ServiceCIDR: c.ServiceCIDR, ClusterCIDR: c.ClusterCIDR, Plan: c.Plan,

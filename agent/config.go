@@ -16,12 +16,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent/announce"
 	"github.com/musterhq/muster/agent/cri"
 	"github.com/musterhq/muster/agent/image"
 	"github.com/musterhq/muster/agent/logs/archive"
+	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/announce"
 	"github.com/musterhq/muster/agent/node"
-	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/runtime"
@@ -94,7 +94,7 @@ type Config struct {
 	// Overlay is vxlan, wireguard or routes; vxlan when empty.
 	Overlay string
 	// Network adapts the pod network to the host.
-	Network nodenetwork.Options
+	Network network.Options
 	// CNIDir holds the configuration of CNI plugins, which replace the built-in pod network; none when empty.
 	CNIDir string
 	// CgroupParent holds the pods' cgroups, in kubelet's layout; DefaultCgroup when empty.

@@ -6,8 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/node"
-	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/internal/model/nodefault"
 )
 
@@ -82,7 +82,7 @@ func (a *Agent) reportFaults(ctx context.Context, registrar *node.Registrar) err
 }
 
 // wantedFaults returns the conditions of a running agent's Node.
-func wantedFaults(self *corev1.Node, host nodefault.Fault, network nodenetwork.Health) node.Faults {
+func wantedFaults(self *corev1.Node, host nodefault.Fault, network network.Health) node.Faults {
 	want := node.Faults{nodefault.AgentFailed: {}, nodefault.HostProblem: host}
 	if !network.Known {
 		return want

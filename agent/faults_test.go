@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent/nodenetwork"
+	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/internal/model/nodefault"
 )
 
@@ -16,7 +16,7 @@ func TestNetworkUnavailableOfOthersIsKept(t *testing.T) {
 		self := new(corev1.Node)
 		self.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionTrue, Reason: reason}}
 		for _, known := range []bool{false, true} {
-			_, written := wantedFaults(self, nodefault.Fault{}, nodenetwork.Health{Known: known})[corev1.NodeNetworkUnavailable]
+			_, written := wantedFaults(self, nodefault.Fault{}, network.Health{Known: known})[corev1.NodeNetworkUnavailable]
 			if written != (removed && known) {
 				t.Errorf("%s, known %t: written is %t", reason, known, written)
 			}

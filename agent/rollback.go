@@ -6,8 +6,8 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/node"
-	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/internal/model/nodefault"
 )
 
@@ -25,7 +25,7 @@ func (a *Agent) withdrawFaults(ctx context.Context, registrar *node.Registrar) e
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
 	defer cancel()
-	none := wantedFaults(self, nodefault.Fault{}, nodenetwork.Health{Known: true})
+	none := wantedFaults(self, nodefault.Fault{}, network.Health{Known: true})
 	if err := registrar.SetFaults(ctx, self, none); err != nil {
 		a.cfg.Logger.Warn("node status update failed", "error", err)
 	}

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent/network"
-	"github.com/musterhq/muster/agent/uplink"
+	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/agent/network/uplink"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/transport/tunnel"
@@ -29,7 +29,7 @@ const shortcutTimeout = 3 * time.Second
 func (a *Agent) newUplink() *uplink.Uplink {
 	c := &a.cfg
 	mode := c.Tunnel
-	if mode != nodelink.TunnelAlways && (c.Overlay != network.OverlayWireGuard || c.CNIDir != "") {
+	if mode != nodelink.TunnelAlways && (c.Overlay != podnetwork.OverlayWireGuard || c.CNIDir != "") {
 		mode = nodelink.TunnelNever
 	}
 	return uplink.New(uplink.Config{
@@ -91,7 +91,7 @@ func (a *Agent) reachInPodNetwork(ctx context.Context, n *corev1.Node) (*agentv1
 	if err != nil || a.cfg.CNIDir != "" || !a.network.Ready() {
 		return nil, status.Errorf(codes.NotFound, "the address of node %q in the pod network is not known here", n.Name)
 	}
-	conn, err := a.dialer.Direct.Dial(ctx, netip.AddrPortFrom(network.Peer{PodCIDR: podCIDR}.Gateway(), DefaultPort).String())
+	conn, err := a.dialer.Direct.Dial(ctx, netip.AddrPortFrom(podnetwork.Peer{PodCIDR: podCIDR}.Gateway(), DefaultPort).String())
 	if err == nil {
 		_ = conn.Close()
 	}

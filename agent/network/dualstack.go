@@ -1,128 +1,164 @@
 package network
 
 import (
-	"errors"
+	"context"
 	"fmt"
-	"io/fs"
-	"net"
 	"net/netip"
-	"os"
 	"slices"
 
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/linux/netlist"
+	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
-// In a dual-stack cluster, a pod's secondary address is derived from its primary one (see
-// clusternetwork.SecondAddress), so nothing more is stored. With a tunnel, both families use the same one,
-// and nodes need no secondary address. With direct routes, the next hop is the node's address of the same
-// family.
+// In a dual-stack cluster, the secondary IP family gets the same pod IPs, Service rules, host ports and DNS
+// records as the primary family.
 
-const (
-	settings6   = "net/ipv6/conf/"
-	forwarding6 = settings6 + "all/forwarding"
-)
-
-func (n *Network) isDualStack() bool { return n.cfg.Second != (Ranges{}) }
-
-func (n *Network) hasIPv6() bool { return n.isDualStack() || n.cfg.NodeIP.Is6() }
-
-// SecondAddress returns a pod's secondary address, given its primary one. It is invalid in a single-stack
-// cluster.
-func (n *Network) SecondAddress(first netip.Addr) netip.Addr {
-	return clusternetwork.SecondAddress(first, n.cfg.PodCIDR, n.cfg.Second.PodCIDR)
+// isDualStack reports whether this node's pods have addresses of both IP families.
+func (m *Manager) isDualStack() bool {
+	return m.cfg.Plan.SecondPart(m.podCIDR).IsValid() && m.whySingleStack() == ""
 }
 
-// SecondNodeIP returns a stable address of the other family on the interface that has first. It is invalid if
-// there is none.
-func SecondNodeIP(first netip.Addr) (netip.Addr, error) {
-	link, err := deviceOf(first)
-	if err != nil {
-		return netip.Addr{}, err
-	}
-	family := netlink.FAMILY_V6
-	if first.Is6() {
-		family = netlink.FAMILY_V4
-	}
-	list, err := netlist.Addresses(link, family)
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("list addresses of %s: %w", link.Attrs().Name, err)
-	}
-	list = slices.DeleteFunc(list, func(a netlink.Addr) bool {
-		return a.Flags&(unix.IFA_F_TEMPORARY|unix.IFA_F_DEPRECATED|unix.IFA_F_TENTATIVE|unix.IFA_F_DADFAILED) != 0 || !a.IP.IsGlobalUnicast()
+// whySingleStack returns why this node must stay single-stack in a dual-stack cluster, or "". The result is
+// cached.
+func (m *Manager) whySingleStack() string {
+	m.singleStackOnce.Do(func() {
+		path, err := podnetwork.FindPath(m.cfg.NodeIP)
+		if err != nil {
+			path.Room = podnetwork.LeastMTU // Network setup reports the error.
+		}
+		second, err := m.secondaryIP()
+		m.singleStackReason = dualStackObstacle(m.cfg.Overlay, m.cfg.Plan.IsIPv6() || podnetwork.HasIPv6(), err == nil && second.IsValid(), path)
 	})
-	if own := slices.DeleteFunc(slices.Clone(list), isFloating); len(own) > 0 {
-		list = own
+	return m.singleStackReason
+}
+
+// dualStackObstacle returns why pods cannot be dual-stack, or "". The cluster may have been single-stack when
+// the node joined.
+func dualStackObstacle(overlay string, kernel, address bool, path podnetwork.Path) string {
+	switch {
+	case !kernel:
+		return "IPv6 is disabled in the kernel: remove ipv6.disable from the kernel command line and reboot"
+	case overlay == podnetwork.OverlayRoutes && !address:
+		return "the node's interface has an address of only one IP family, but --overlay routes needs both: add the address and restart the agent, or use vxlan on all nodes"
+	case overlay == podnetwork.OverlayRoutes:
+		return ""
+	case path.Room < podnetwork.LeastMTU:
+		return fmt.Sprintf("the MTU of %s is %d, which leaves %d for pods, and IPv6 needs %d", path.Device, path.MTU, path.Room, podnetwork.LeastMTU)
 	}
-	var found netip.Addr
-	for _, a := range list {
-		if addr := addrOf(a.IP); !found.IsValid() || addr.Less(found) {
-			found = addr
+	return ""
+}
+
+// warnIfSingleStack logs a warning and records a Node event if the node cannot be dual-stack.
+func (m *Manager) warnIfSingleStack() {
+	why := m.whySingleStack()
+	if why == "" || m.cfg.Plan.Second == (clusternetwork.Ranges{}) {
+		return
+	}
+	has, lacks := "IPv4", "NoIPv6"
+	if m.cfg.Plan.IsIPv6() {
+		has, lacks = "IPv6", "NoIPv4"
+	}
+	m.cfg.Logger.Warn("pods on this node are single-stack in a dual-stack cluster", "family", has, "reason", why)
+	if n, ok := m.cfg.Nodes.Get("", m.cfg.NodeName); ok {
+		m.cfg.Recorder.Event(n, corev1.EventTypeWarning, lacks, "Pods on this node have only %s addresses in a dual-stack cluster: %s", has, why)
+	}
+}
+
+// secondaryCIDRs returns the CIDRs of the secondary IP family, or the zero value if pods are single-stack.
+func (m *Manager) secondaryCIDRs() podnetwork.Ranges {
+	if !m.isDualStack() {
+		return podnetwork.Ranges{}
+	}
+	s := m.cfg.Plan.Second
+	return podnetwork.Ranges{PodCIDR: m.cfg.Plan.SecondPart(m.podCIDR), ClusterCIDR: s.PodCIDR, ServiceCIDR: s.ServiceCIDR}
+}
+
+// DetectNodeIPs finds the node's addresses, one for each IP family. The secondary address can change: an IPv6
+// address appears some time after boot, and providers renumber networks.
+func (m *Manager) DetectNodeIPs() []netip.Addr {
+	if m.cfg.SecondIP.IsValid() {
+		return m.configuredIPs()
+	}
+	out := []netip.Addr{m.cfg.NodeIP}
+	if m.cfg.Plan.Second == (clusternetwork.Ranges{}) || m.whySingleStack() != "" {
+		return out
+	}
+	before := m.addresses.Load()
+	second, err := m.secondaryIP()
+	switch {
+	case err != nil:
+		m.cfg.Logger.Warn("detecting the node's secondary IP failed", "error", err)
+		if before != nil {
+			return *before
 		}
+	case second.IsValid():
+		out = append(out, second)
 	}
-	return found, nil
+	if before == nil || !slices.Equal(*before, out) {
+		m.addresses.Store(&out)
+		m.cfg.NodeIPsChanged()
+	}
+	return out
 }
 
-// forward6 enables IPv6 forwarding. A router ignores router advertisements unless accept_ra is 2, so the
-// machine would otherwise lose its default route.
-func (n *Network) forward6(underlay netlink.Link) error {
-	uplinks, err := n.uplinks(underlay)
+func (m *Manager) secondaryIP() (netip.Addr, error) {
+	if m.cfg.SecondIP.IsValid() {
+		return m.cfg.SecondIP, nil
+	}
+	return podnetwork.SecondNodeIP(m.cfg.NodeIP)
+}
+
+// configuredIPs returns the addresses in the configuration.
+func (m *Manager) configuredIPs() []netip.Addr { return valid(m.cfg.NodeIP, m.cfg.SecondIP) }
+
+// NodeIPs returns the addresses that were detected last.
+func (m *Manager) NodeIPs() []netip.Addr {
+	if known := m.addresses.Load(); known != nil {
+		return *known
+	}
+	return m.configuredIPs()
+}
+
+// secondaryOptions adapts the primary family's proxy options to the secondary IP family.
+func (m *Manager) secondaryOptions(options proxy.Options) proxy.Options {
+	ranges := m.secondaryCIDRs()
+	addresses, err := proxy.AllNodeAddresses(ranges.ServiceCIDR)
 	if err != nil {
-		return err
+		m.cfg.Logger.Warn("listing node addresses failed; NodePorts are unavailable in the secondary IP family", "error", err)
 	}
-	for _, name := range uplinks {
-		accept := settings6 + name + "/accept_ra"
-		if present, err := os.ReadFile("/proc/sys/" + accept); err == nil && string(present) == "1\n" {
-			if err := n.cfg.Sysctls.Set(accept + "=2"); err != nil {
-				return err
-			}
-		}
-	}
-	settings := append([]string{forwarding6 + "=1"}, ownSettings6(n.cfg.Bridge)...)
-	if tunnel := n.tunnelDevice(); tunnel != "" {
-		settings = append(settings, ownSettings6(tunnel)...)
-	}
-	return n.cfg.Sysctls.Set(settings...)
+	options.NodeAddresses, options.ClusterCIDR, options.ServiceCIDR = addresses, ranges.ClusterCIDR, ranges.ServiceCIDR
+	return options
 }
 
-// ownSettings6 enables IPv6 on one of the agent's interfaces. Its addresses are unique, and duplicate address
-// detection would delay the link-local ones. Pods must not be able to advertise a default route to the node.
-func ownSettings6(device string) []string {
-	return []string{settings6 + device + "/disable_ipv6=0", settings6 + device + "/accept_dad=0", settings6 + device + "/accept_ra=0"}
-}
-
-// uplinks returns the interfaces that may receive the default route by router advertisement: the underlay
-// and, while forwarding is still off, all physical interfaces and those that already have such a route.
-func (n *Network) uplinks(underlay netlink.Link) ([]string, error) {
-	out := []string{underlay.Attrs().Name}
-	if present, err := os.ReadFile("/proc/sys/" + forwarding6); err != nil || string(present) != "0\n" {
-		return out, err
-	}
-	hasRARoute := map[int]bool{}
-	routes, err := netlist.RoutesLike(netlink.FAMILY_V6, &netlink.Route{Protocol: unix.RTPROT_RA}, netlink.RT_FILTER_PROTOCOL)
+// secondaryProxy creates the service proxy of the secondary IP family. It always uses nftables.
+func (m *Manager) secondaryProxy(ctx context.Context, group *errgroup.Group) (*proxy.Runner, error) {
+	ipv6 := !m.cfg.Plan.IsIPv6()
+	applier, err := m.applier(secondaryServices)
 	if err != nil {
-		return nil, fmt.Errorf("list routes: %w", err)
+		return nil, err
 	}
-	for _, r := range routes {
-		hasRARoute[r.LinkIndex] = true
-	}
-	links, err := netlist.Links()
-	if err != nil {
-		return nil, fmt.Errorf("list links: %w", err)
-	}
-	for _, l := range links {
-		if hardware := l.Type() == "device" && l.Attrs().Flags&net.FlagLoopback == 0; hardware || hasRARoute[l.Attrs().Index] {
-			out = append(out, l.Attrs().Name)
-		}
-	}
-	return out, nil
+	m.secondaryRules = applier
+	compute := m.serviceRules()
+	var runner *proxy.Runner
+	runner, err = proxy.NewRunner(proxy.Config{
+		Applier: applier, Metrics: m.familyMetrics(ipv6), Logger: m.cfg.Logger,
+		Applied: m.serveHealthChecks(ctx, group, ipv6, func() bool { return runner.Healthy() }),
+		Stable:  m.servicesAreStable,
+		Rules:   func() proxy.Rules { return compute(m.secondaryOptions(m.proxyOptions(nil))) },
+	})
+	return runner, err
 }
 
-// HasIPv6 reports whether IPv6 is available in this network namespace.
-func HasIPv6() bool {
-	_, err := os.Stat("/proc/sys/" + forwarding6)
-	return !errors.Is(err, fs.ErrNotExist)
+// familyMetrics returns a registerer that adds kube-proxy's ip_family label.
+func (m *Manager) familyMetrics(ipv6 bool) prometheus.Registerer {
+	family := "IPv4"
+	if ipv6 {
+		family = "IPv6"
+	}
+	return prometheus.WrapRegistererWith(prometheus.Labels{"ip_family": family}, m.cfg.Metrics)
 }

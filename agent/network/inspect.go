@@ -1,51 +1,185 @@
 package network
 
 import (
+	"context"
 	"errors"
-	"fmt"
+	"net"
 	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
 
-	"github.com/vishvananda/netlink"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent/network/wireguard"
+	"github.com/musterhq/muster/agent/network/connectivity"
+	"github.com/musterhq/muster/agent/network/dns"
+	"github.com/musterhq/muster/agent/network/proxy"
+	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
-// LeastMTU is the minimum MTU of IPv6, which applications also rely on.
-const LeastMTU = 1280
+const (
+	// maxTestedEndpoints is how many endpoints of a Service are tested.
+	maxTestedEndpoints = 16
+	// dialTimeout bounds each test connection.
+	dialTimeout = time.Second
+	// maxProbedPeers is how many other nodes the pod network is tested against.
+	maxProbedPeers = 32
+)
 
-// Path describes the path of packets to pods on other nodes.
-type Path struct {
-	// Device is the underlay interface, and MTU its MTU.
-	Device string
-	MTU    int
-	// Room is what the overlay leaves for pods. Overlay is the current MTU of the WireGuard or VXLAN interface,
-	// or 0 if there is neither.
-	Room, Overlay int
+// InspectService reports how this node resolves and forwards a Service.
+func (m *Manager) InspectService(ctx context.Context, req *agentv1.InspectServiceRequest) (*agentv1.InspectServiceResponse, error) {
+	if !m.Ready() {
+		return nil, status.Errorf(codes.Unavailable, "the network of node %s is not set up yet", m.cfg.NodeName)
+	}
+	svc, ok := m.cfg.Services.Get(req.GetNamespace(), req.GetName())
+	if !ok {
+		return nil, status.Errorf(codes.NotFound, "node %s has not seen service %s/%s", m.cfg.NodeName, req.GetNamespace(), req.GetName())
+	}
+	response := &agentv1.InspectServiceResponse{DnsName: svc.Name + "." + svc.Namespace + ".svc." + m.cfg.ClusterDomain + "."}
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	if m.isProbed() {
+		probes.Go(func() { response.Peers = m.probeNow(ctx) })
+	}
+	answers, err := dns.Ask(ctx, m.cfg.ClusterDNS, response.GetDnsName(), svc.Spec.Type == corev1.ServiceTypeExternalName)
+	if response.DnsAnswers = answers; err != nil {
+		response.DnsError = err.Error()
+	}
+	if m.primaryRules == nil {
+		return response, nil // this network has no proxy
+	}
+	if response.Routes, err = m.routes(svc); err != nil {
+		return nil, status.Errorf(codes.Internal, "read the service rules of node %s: %v", m.cfg.NodeName, err)
+	}
+	if len(response.GetRoutes()) > 0 {
+		response.ProxyMode = m.primaryRules.Mode()
+	}
+	m.testEndpoints(ctx, response.GetRoutes())
+	testClusterIPs(ctx, svc, response.GetRoutes())
+	return response, nil
 }
 
-// FindPath returns the path from the existing VXLAN interface, or else from the interface that has nodeIP.
-func FindPath(nodeIP netip.Addr) (Path, error) {
-	var p Path
-	var under netlink.Link
-	link, err := netlink.LinkByName(vxlanDevice)
-	vxlan, ok := link.(*netlink.Vxlan)
-	switch {
-	case err == nil && ok:
-		p.Overlay = vxlan.MTU
-		if own, ok := netip.AddrFromSlice(vxlan.SrcAddr); ok {
-			nodeIP = own.Unmap()
+// probeNow tests the pod network to other nodes. A fault on this node comes first, under this node's name.
+func (m *Manager) probeNow(ctx context.Context) (out []*agentv1.PeerProbe) {
+	config := ProbeConfig(m.cfg.DataDir, m.cfg.Plan, ProbePeers(m.cfg.Nodes.List(), m.cfg.NodeName, m.cfg.Plan, maxProbedPeers))
+	config.Service = netip.AddrPort{}
+	result, _ := connectivity.Run(ctx, config) // The client lists the nodes without a result as untested.
+	if i := slices.IndexFunc(result.Faults, func(f connectivity.Fault) bool { return f.IsLocal() && !f.Uncertain }); i >= 0 {
+		out = append(out, &agentv1.PeerProbe{Node: m.cfg.NodeName, Error: result.Faults[i].Message})
+	}
+	BlameVXLANPorts(result.Peers, m.cfg.Nodes.List(), m.cfg.NodeName)
+	for _, p := range result.Peers {
+		probe := &agentv1.PeerProbe{Node: p.Node}
+		if p.Failed() {
+			probe.Error = p.Err.Error()
 		}
-		under, err = netlink.LinkByIndex(vxlan.VtepDevIndex)
-	case err == nil || errors.As(err, &netlink.LinkNotFoundError{}):
-		under, err = deviceOf(nodeIP)
+		out = append(out, probe)
 	}
+	return out
+}
+
+// routes reads from the kernel where connections to the Service's addresses are forwarded.
+func (m *Manager) routes(svc *corev1.Service) ([]*agentv1.ServiceRoute, error) {
+	options := m.proxyOptions([]netip.Addr{m.cfg.NodeIP})
+	out, err := routesOf(svc, m.primaryRules, options, m.cfg.NodeIP)
+	if err != nil || m.secondaryRules == nil {
+		return out, err
+	}
+	options = m.secondaryOptions(options)
+	if len(options.NodeAddresses) == 0 {
+		return out, nil
+	}
+	second, err := routesOf(svc, m.secondaryRules, options, options.NodeAddresses[0])
+	return append(out, second...), err
+}
+
+func routesOf(svc *corev1.Service, kernel proxy.Applier, options proxy.Options, node netip.Addr) ([]*agentv1.ServiceRoute, error) {
+	rules := proxy.Compute([]*corev1.Service{svc}, nil, options)
+	var fronts []proxy.Frontend
+	for i := range rules.Services {
+		fronts = append(fronts, rules.Services[i].Frontends(node)...)
+	}
+	if len(fronts) == 0 {
+		return nil, nil
+	}
+	held, err := kernel.Endpoints(fronts)
 	if err != nil {
-		return Path{}, fmt.Errorf("find the interface that connects to other nodes: %w", err)
+		return nil, err
 	}
-	p.Device, p.MTU = under.Attrs().Name, under.Attrs().MTU
-	p.Room = p.MTU - overheadOf(nodeIP)
-	if link, err := netlink.LinkByName(wireguard.Interface); err == nil {
-		p.Room, p.Overlay = wireguard.MTU(p.MTU, nodeIP), link.Attrs().MTU
+	var out []*agentv1.ServiceRoute
+	for _, f := range fronts {
+		route := &agentv1.ServiceRoute{Protocol: string(f.Protocol), Address: f.Address.String(), NodePort: f.NodePort}
+		for _, e := range held[f] {
+			route.Endpoints = append(route.Endpoints, &agentv1.RouteEndpoint{Address: e.String()})
+		}
+		out = append(out, route)
 	}
-	return p, nil
+	return out, nil
+}
+
+// testEndpoints connects to endpoints, because a ready pod may not listen on the port. It skips addresses
+// outside the pod CIDR: any user can write those into an EndpointSlice.
+func (m *Manager) testEndpoints(ctx context.Context, routes []*agentv1.ServiceRoute) {
+	byAddress := map[string][]*agentv1.RouteEndpoint{}
+	for _, route := range routes {
+		for _, e := range route.GetEndpoints() {
+			to, err := netip.ParseAddrPort(e.GetAddress())
+			if err != nil || route.GetProtocol() != string(proxy.TCP) || !m.cfg.ClusterCIDR.Contains(to.Addr()) && !m.cfg.Plan.Second.PodCIDR.Contains(to.Addr()) {
+				continue
+			}
+			if _, known := byAddress[e.GetAddress()]; known || len(byAddress) < maxTestedEndpoints {
+				byAddress[e.GetAddress()] = append(byAddress[e.GetAddress()], e)
+			}
+		}
+	}
+	var group sync.WaitGroup
+	for address, endpoints := range byAddress {
+		group.Go(func() {
+			why := dialError(ctx, address)
+			for _, e := range endpoints {
+				e.Tested, e.Error = true, why
+			}
+		})
+	}
+	group.Wait()
+}
+
+// testClusterIPs connects through the kernel's rules, where all endpoints have accepted a connection.
+func testClusterIPs(ctx context.Context, svc *corev1.Service, routes []*agentv1.ServiceRoute) {
+	var group sync.WaitGroup
+	for _, r := range routes {
+		host, _, _ := net.SplitHostPort(r.GetAddress())
+		if slices.Contains(svc.Spec.ClusterIPs, host) && len(r.GetEndpoints()) > 0 &&
+			!slices.ContainsFunc(r.GetEndpoints(), func(e *agentv1.RouteEndpoint) bool { return !e.GetTested() || e.GetError() != "" }) {
+			group.Go(func() { r.Error = dialError(ctx, r.GetAddress()) })
+		}
+	}
+	group.Wait()
+}
+
+// dialError describes why a connection to address fails, or returns "" if it succeeds.
+func dialError(ctx context.Context, address string) string {
+	dialer := net.Dialer{Timeout: dialTimeout}
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close()
+		return ""
+	}
+	var number syscall.Errno
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+		return "no answer" // `muster explain service` compares this text, across versions.
+	}
+	if errors.As(err, &number) {
+		return number.Error()
+	}
+	return err.Error()
+}
+
+// HasServiceRules reports whether the kernel forwards a Service to at least one endpoint.
+func (m *Manager) HasServiceRules(svc *corev1.Service) (bool, error) {
+	routes, err := m.routes(svc)
+	return slices.ContainsFunc(routes, func(r *agentv1.ServiceRoute) bool { return len(r.GetEndpoints()) > 0 }), err
 }

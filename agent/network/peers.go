@@ -1,253 +1,160 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
+	"slices"
+	"time"
 
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
-	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/linux/netlist"
+	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/version"
 )
 
-// Peer is another node of the cluster.
-type Peer struct {
-	Node    string
-	NodeIP  netip.Addr
-	PodCIDR netip.Prefix
-	// Second is the peer's pod CIDR of the secondary family in a dual-stack cluster. SecondIP is the next hop
-	// for it with direct routes.
-	Second   netip.Prefix
-	SecondIP netip.Addr
-	// Only a node with OverlayWireGuard uses the remaining fields. Key is the peer's public key, or zero, and
-	// Carried are those of its own addresses that pods reach through WireGuard. Pod traffic to its Blocked
-	// addresses is dropped. Overlay is the overlay of a peer without a key, if known.
-	Key              wgtypes.Key   `json:",omitzero"`
-	Carried, Blocked [2]netip.Addr `json:",omitzero"`
-	Overlay          string
-}
+const (
+	// peerRetry is the delay before a failed peer update is retried.
+	peerRetry = time.Second
+	// resyncInterval is how often the key's age is checked, and settings without events are repaired.
+	resyncInterval = 10 * time.Minute
+)
 
-// Gateway returns the peer's own address in the pod network, of the primary family.
-func (p Peer) Gateway() netip.Addr { return gatewayOf(p.PodCIDR) }
-
-// nextHops maps the peer's pod CIDRs to its node address of the same family.
-func (p Peer) nextHops() map[netip.Prefix]netip.Addr {
-	out := map[netip.Prefix]netip.Addr{p.PodCIDR: p.NodeIP}
-	if p.Second.IsValid() {
-		out[p.Second] = p.SecondIP
-	}
-	return out
-}
-
-// ensureVXLAN creates the VXLAN interface. Learning is disabled: SyncPeers writes the forwarding entries.
-func (n *Network) ensureVXLAN(underlay netlink.Link) error {
-	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.MTU, attrs.HardwareAddr = vxlanDevice, n.mtuOf(OverlayVXLAN, underlay), mac(vxlanMAC, n.cfg.NodeIP)
-	want := &netlink.Vxlan{LinkAttrs: attrs, VxlanId: n.cfg.VNI, VtepDevIndex: underlay.Attrs().Index,
-		SrcAddr: n.cfg.NodeIP.AsSlice(), Port: n.cfg.Port, Learning: false}
-	present, err := netlink.LinkByName(vxlanDevice)
-	if err == nil && !sameVXLAN(present, want) {
-		if err := netlink.LinkDel(present); err != nil {
-			return fmt.Errorf("delete interface with outdated settings: %w", err)
-		}
-	}
-	var link netlink.Link = want
-	switch {
-	case err == nil && sameVXLAN(present, want):
-		link = present
-	case err == nil || errors.As(err, &netlink.LinkNotFoundError{}):
-		if err := netlink.LinkAdd(want); err != nil {
-			return fmt.Errorf("add: %w", err)
-		}
-	default:
+// syncPeers keeps the other nodes' pods reachable. It calls repair when a repair is due without an event.
+func (m *Manager) syncPeers(ctx context.Context, net *podnetwork.Network, repair func()) error {
+	changed := make(chan struct{}, 1)
+	changed <- struct{}{}
+	notify := func() { signal(changed) }
+	if err := m.cfg.Nodes.WaitSynced(ctx); err != nil {
 		return err
 	}
-	return netlink.LinkSetUp(link)
-}
-
-func sameVXLAN(link netlink.Link, want *netlink.Vxlan) bool {
-	got, ok := link.(*netlink.Vxlan)
-	return ok && got.VxlanId == want.VxlanId && got.Port == want.Port && got.VtepDevIndex == want.VtepDevIndex &&
-		got.SrcAddr.Equal(want.SrcAddr) && !got.Learning && got.MTU == want.MTU &&
-		got.HardwareAddr.String() == want.HardwareAddr.String()
-}
-
-// SyncPeers makes the pods of exactly these nodes reachable. This node may be
-// among them.
-func (n *Network) SyncPeers(ctx context.Context, peers []Peer) error {
-	if err := ctx.Err(); err != nil {
-		return err
+	defer m.cfg.Nodes.OnChange(func(old, new *corev1.Node) {
+		if old == nil || new == nil || peerOf(old) != peerOf(new) || secondaryIPOf(old) != secondaryIPOf(new) || overlayOf(old) != overlayOf(new) {
+			notify()
+		}
+	})()
+	resync := time.NewTicker(resyncInterval)
+	defer resync.Stop()
+	var helperExited <-chan struct{}
+	if device := net.WireGuard(); device != nil {
+		helperExited = device.Exited()
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	wanted := make([]Peer, 0, len(peers))
-	for _, p := range peers {
-		p.PodCIDR = p.PodCIDR.Masked()
-		p.Overlay = n.overlayTo(p)
-		// WireGuard nodes behind different NATs can have the same address.
-		if p.NodeIP == n.cfg.NodeIP && p.Overlay != OverlayWireGuard || p.PodCIDR == n.cfg.PodCIDR {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-resync.C:
+			repair()
+		case <-helperExited:
+			repair()
 			continue
 		}
-		if !p.NodeIP.IsValid() || !p.PodCIDR.IsValid() || familyOf(p.NodeIP) != familyOf(n.cfg.NodeIP) || familyOf(p.PodCIDR.Addr()) != familyOf(n.cfg.NodeIP) {
-			continue // The node has no address or pod CIDR yet.
-		}
-		if !n.isDualStack() || p.Overlay == OverlayRoutes && !p.SecondIP.IsValid() {
-			p.Second = netip.Prefix{}
-		}
-		wanted = append(wanted, p)
-	}
-	n.peers = wanted
-	if n.isEncrypted() {
-		n.privateKey = n.cfg.PrivateKey()
-	}
-	return n.applyPeers()
-}
-
-// applyPeers writes n.peers to the kernel. The caller holds n.mu.
-func (n *Network) applyPeers() error {
-	sync := map[string]func([]Peer) error{OverlayVXLAN: n.syncVXLAN, OverlayWireGuard: n.syncMixed, OverlayRoutes: n.syncRoutes}[n.cfg.Overlay]
-	err := sync(n.peers)
-	if !n.isEncrypted() && !n.unencrypted {
-		removeErr := removeWireGuard(n.cfg.StateDir)
-		n.unencrypted, err = removeErr == nil, errors.Join(err, removeErr)
-	}
-	if err := errors.Join(err, n.removeRoutes(n.peers)); err != nil {
-		return fmt.Errorf("sync peers: %w", err)
-	}
-	return nil
-}
-
-func (n *Network) syncRoutes(peers []Peer) error {
-	var errs []error
-	for _, p := range peers {
-		for pods, machine := range p.nextHops() {
-			route := &netlink.Route{Dst: ipNet(pods), Gw: machine.AsSlice(), Protocol: routeProtocol}
-			if err := netlink.RouteReplace(route); err != nil { // A node may be on another segment in just one family.
-				errs = append(errs, fmt.Errorf("route to node %s via %s: %w", p.Node, machine, err))
-			}
+		err := m.updatePeers(ctx, net)
+		m.applied.network.current.Store(net)
+		signal(m.applied.changed)
+		if err != nil && ctx.Err() == nil {
+			m.cfg.Logger.Warn("syncing routes to other nodes failed", "error", err)
+			time.AfterFunc(peerRetry, notify)
 		}
 	}
-	return errors.Join(errs...)
 }
 
-func (n *Network) syncVXLAN(peers []Peer) error {
-	link, err := netlink.LinkByName(vxlanDevice)
-	if err != nil {
-		return fmt.Errorf("find %s: %w", vxlanDevice, err)
+func (m *Manager) updatePeers(ctx context.Context, net *podnetwork.Network) error {
+	publishErr := m.publishOverlay(ctx)
+	nodes := m.cfg.Nodes.List()
+	if m.encryption != nil {
+		return errors.Join(publishErr, m.updateEncryptedPeers(ctx, net, nodes))
 	}
-	index := link.Attrs().Index
-	keep := make(map[string]bool, 2*len(peers))
-	for _, p := range peers {
-		for _, e := range peerNeighbours(index, p) {
-			if err := netlink.NeighSet(e); err != nil {
-				return fmt.Errorf("add neighbour entry for node %s: %w", p.Node, err)
-			}
-			keep[neighbourKey(e)] = true
-		}
-		for pods := range p.nextHops() {
-			if err := routeOverVXLAN(index, pods); err != nil {
-				return fmt.Errorf("route to node %s: %w", p.Node, err)
-			}
+	return errors.Join(publishErr, net.SyncPeers(ctx, plainPeers(nodes, m.cfg.NodeName, m.podCIDR, m.cfg.Plan)))
+}
+
+// plainPeers returns the peers of a node without encryption. A node can choose its pod CIDR when it registers, so it
+// gets no route for a CIDR that overlaps this node's or an older node's.
+func plainPeers(nodes []*corev1.Node, self string, own netip.Prefix, plan clusternetwork.Plan) (peers []podnetwork.Peer) {
+	cidrs := cidrClaims{}
+	cidrs.claim(own)
+	for _, n := range slices.SortedFunc(slices.Values(nodes), access.CompareSeniority) {
+		if p, ok := completePeer(n, plan); ok && n.Name != self && cidrs.claim(p.PodCIDR) {
+			peers = append(peers, p)
 		}
 	}
-	return removeNeighbours(index, keep)
+	return peers
 }
 
-func routeOverVXLAN(index int, pods netip.Prefix) error {
-	route := &netlink.Route{LinkIndex: index, Dst: ipNet(pods), Gw: tunnelOf(pods).AsSlice(), Flags: int(netlink.FLAG_ONLINK), Protocol: routeProtocol}
-	err := netlink.RouteReplace(route)
-	if !errors.Is(err, unix.EINVAL) || pods.Addr().Is4() {
-		return err
-	}
-	// Linux 6.1 rejects an IPv6 gateway while the previous overlay's route covers it, so move that route first.
-	if err := netlink.RouteReplace(&netlink.Route{LinkIndex: index, Dst: route.Dst, Protocol: routeProtocol}); err != nil {
-		return err
-	}
-	return netlink.RouteReplace(route)
-}
+// cidrClaims maps each claimed CIDR to true, and each wider CIDR that contains a claimed one to false.
+type cidrClaims map[netip.Prefix]bool
 
-// peerNeighbours returns a peer's FDB entry, and a neighbour entry for each of its pod CIDRs.
-func peerNeighbours(index int, p Peer) []*netlink.Neigh {
-	hardware := mac(vxlanMAC, p.NodeIP)
-	out := []*netlink.Neigh{{LinkIndex: index, Family: unix.AF_BRIDGE, State: netlink.NUD_PERMANENT, Flags: netlink.NTF_SELF,
-		IP: p.NodeIP.AsSlice(), HardwareAddr: hardware}}
-	for pods := range p.nextHops() {
-		out = append(out, &netlink.Neigh{LinkIndex: index, Family: familyOf(pods.Addr()), State: netlink.NUD_PERMANENT, Type: unix.RTN_UNICAST,
-			IP: tunnelOf(pods).AsSlice(), HardwareAddr: hardware})
+// claim adds a CIDR, unless it overlaps an earlier one.
+func (c cidrClaims) claim(cidr netip.Prefix) bool {
+	if _, overlaps := c[cidr.Masked()]; overlaps {
+		return false
 	}
-	return out
-}
-
-func neighbourKey(e *netlink.Neigh) string {
-	return fmt.Sprintf("%d %s %s", e.Family, e.IP, e.HardwareAddr)
-}
-
-func removeNeighbours(index int, keep map[string]bool) error {
-	var errs []error
-	families := []int{unix.AF_BRIDGE, unix.AF_INET}
-	if HasIPv6() {
-		families = append(families, unix.AF_INET6)
-	}
-	for _, family := range families {
-		present, err := netlist.Neighbours(index, family)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("list neighbour entries: %w", err))
-			continue
+	var wider []netip.Prefix
+	for bits := cidr.Bits() - 1; bits >= 0; bits-- {
+		parent := netip.PrefixFrom(cidr.Addr(), bits).Masked()
+		if claimed, known := c[parent]; claimed {
+			return false
+		} else if known {
+			break // No wider CIDR is claimed.
 		}
-		for i := range present {
-			e := &present[i]
-			e.Family = family
-			if keep[neighbourKey(e)] || e.State&netlink.NUD_PERMANENT == 0 {
-				continue
-			}
-			if err := netlink.NeighDel(e); err != nil && !errors.Is(err, unix.ENOENT) {
-				errs = append(errs, fmt.Errorf("delete neighbour entry %s: %w", e.IP, err))
-			}
+		wider = append(wider, parent)
+	}
+	for _, parent := range wider {
+		c[parent] = false
+	}
+	c[cidr.Masked()] = true
+	return true
+}
+
+// completePeer adds the secondary IP family to peerOf. It returns false until the node can have pods.
+func completePeer(n *corev1.Node, plan clusternetwork.Plan) (podnetwork.Peer, bool) {
+	p := peerOf(n)
+	if !p.NodeIP.IsValid() || !p.PodCIDR.IsValid() {
+		return p, false
+	}
+	p.Second, p.SecondIP = plan.SecondPart(p.PodCIDR), secondaryIPOf(n)
+	return p, true
+}
+
+// peerOf extracts a node's IP and pod CIDR. Either is zero if it is not known yet.
+func peerOf(n *corev1.Node) podnetwork.Peer {
+	p := podnetwork.Peer{Node: n.Name}
+	for _, a := range n.Status.Addresses {
+		if a.Type == corev1.NodeInternalIP && !p.NodeIP.IsValid() {
+			p.NodeIP, _ = netip.ParseAddr(a.Address)
 		}
 	}
-	return errors.Join(errs...)
+	p.PodCIDR, _ = netip.ParsePrefix(n.Spec.PodCIDR)
+	return p
 }
 
-// removeRoutes removes our routes, except those to these peers and to Services.
-func (n *Network) removeRoutes(keep []Peer) error {
-	wanted := map[string]bool{}
-	for _, r := range n.ranges() {
-		wanted[r.ServiceCIDR.Masked().String()] = true
-		wanted[r.ClusterCIDR.Masked().String()] = n.isEncrypted()
+// ReadyPeers returns up to limit other ready nodes that run this agent. They follow self in the
+// order of names, so that each node chooses different ones.
+func ReadyPeers(nodes []*corev1.Node, self string, limit int) []podnetwork.Peer {
+	var peers []podnetwork.Peer
+	for _, n := range nodes {
+		if p := peerOf(n); n.Name != self && node.IsReady(n) && p.PodCIDR.IsValid() && version.IsMuster(n.Status.NodeInfo.KubeletVersion) {
+			peers = append(peers, p)
+		}
 	}
-	for _, p := range n.extraServiceCIDRs {
-		wanted[p.String()] = true
-	}
-	for _, p := range keep {
-		wanted[p.PodCIDR.String()], wanted[p.Second.Masked().String()] = true, true
-	}
-	return removeRoutes(wanted)
+	slices.SortFunc(peers, func(x, y podnetwork.Peer) int {
+		return cmp.Or(cmp.Compare(rank(x.Node < self), rank(y.Node < self)), cmp.Compare(x.Node, y.Node))
+	})
+	return peers[:min(len(peers), limit)]
 }
 
-// removeRoutes removes our routes to all but the wanted networks.
-func removeRoutes(wanted map[string]bool) error {
-	families := []int{netlink.FAMILY_V4}
-	if HasIPv6() {
-		families = append(families, netlink.FAMILY_V6)
-	}
-	var errs []error
-	for _, family := range families {
-		present, err := netlist.RoutesLike(family, &netlink.Route{Protocol: routeProtocol}, netlink.RT_FILTER_PROTOCOL)
-		if err != nil {
-			return fmt.Errorf("list routes: %w", err)
-		}
-		for i := range present {
-			if present[i].Dst != nil && wanted[present[i].Dst.String()] {
-				continue
-			}
-			present[i].Flags &= int(netlink.FLAG_ONLINK) // The kernel rejects its own status flags, such as linkdown.
-			if err := netlink.RouteDel(&present[i]); err != nil && !errors.Is(err, unix.ESRCH) {
-				errs = append(errs, fmt.Errorf("delete route to %s: %w", present[i].Dst, err))
-			}
+// secondaryIPOf returns a node's address in the secondary IP family, or the zero address.
+func secondaryIPOf(n *corev1.Node) netip.Addr {
+	first := peerOf(n).NodeIP
+	for _, a := range n.Status.Addresses {
+		if ip, err := netip.ParseAddr(a.Address); err == nil && a.Type == corev1.NodeInternalIP && ip.Is6() != first.Is6() {
+			return ip
 		}
 	}
-	return errors.Join(errs...)
+	return netip.Addr{}
 }

@@ -1,111 +1,92 @@
 package network
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
+	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
+	"log/slog"
+	"os"
+	"path/filepath"
 
-	"github.com/vishvananda/netlink"
-
-	"github.com/musterhq/muster/internal/linux/netlist"
-	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/agent/network/announce"
+	"github.com/musterhq/muster/agent/network/checkpoint"
+	"github.com/musterhq/muster/agent/network/dns"
+	"github.com/musterhq/muster/agent/network/forward"
+	"github.com/musterhq/muster/agent/network/podnetwork"
+	policies "github.com/musterhq/muster/agent/network/policy/nftables"
+	"github.com/musterhq/muster/agent/network/proxy"
+	"github.com/musterhq/muster/agent/network/proxy/ipvs"
+	"github.com/musterhq/muster/agent/network/proxy/nftables"
+	"github.com/musterhq/muster/agent/network/sysctl"
 )
 
-const (
-	// aliasPrefix starts the bridge's link alias, which names the node's StateDir. The alias identifies the
-	// owner of all other objects in the network namespace.
-	aliasPrefix = "muster node "
-	// maxAlias is the kernel's limit.
-	maxAlias = 255
-)
+func networkDir(dataDir string) string { return filepath.Join(dataDir, "network") }
 
-func alias(stateDir string) string {
-	if len(aliasPrefix+stateDir) <= maxAlias {
-		return aliasPrefix + stateDir
+func sysctls(dataDir string) sysctl.Journal {
+	return sysctl.Journal{Path: filepath.Join(dataDir, "sysctls.json")}
+}
+
+// Exists reports whether the agent with this DataDir has set up a network on this host.
+func Exists(dataDir string) bool {
+	return podnetwork.IsOwned(podnetwork.DefaultBridge, networkDir(dataDir))
+}
+
+// Remove deletes what the agent with this DataDir has set up in the calling thread's network namespace:
+// interfaces, routes, Service and forwarding rules, NetworkPolicies, DNS and sysctls. The agent must have stopped. Remove is
+// idempotent, and returns a network.OwnerError if the network belongs to an agent with another DataDir.
+func Remove(ctx context.Context, dataDir string) error {
+	if err := podnetwork.CheckOwner(podnetwork.DefaultBridge, networkDir(dataDir)); err != nil {
+		return err
 	}
-	sum := sha256.Sum256([]byte(stateDir))
-	return aliasPrefix + hex.EncodeToString(sum[:])
-}
-
-// OwnerError means that the pod network in this namespace belongs to another node.
-type OwnerError struct {
-	Bridge string
-	// StateDir is the state directory of that node.
-	StateDir string
-}
-
-func (e *OwnerError) Error() string {
-	return fmt.Sprintf("the pod network on this machine (%s) belongs to another node, whose data is in %s", e.Bridge, e.StateDir)
-}
-
-// CheckOwner returns an OwnerError if a node with another StateDir created the bridge. A bridge from an
-// older version has no alias, and is treated as this node's.
-func CheckOwner(bridge, stateDir string) error {
-	link, err := netlink.LinkByName(bridge)
-	if errors.As(err, &netlink.LinkNotFoundError{}) {
-		return nil
+	if err := removePlugins(ctx, dataDir); err != nil {
+		return err
 	}
+	errs := []error{removeServices(ctx), removePolicies(), dns.RemoveDevice(podnetwork.DNSDevice), checkpoint.Remove(checkpointPath(dataDir)), announce.Remove()}
+	if err := errors.Join(append(errs, forward.Remove(ctx, forward.NodeChain))...); err != nil {
+		return err
+	}
+	if err := podnetwork.Remove(podnetwork.DefaultBridge, networkDir(dataDir)); err != nil {
+		return err
+	}
+	kept, err := podnetwork.Kept()
 	if err != nil {
-		return fmt.Errorf("find %s: %w", bridge, err)
+		return err
 	}
-	marked := link.Attrs().Alias
-	if owner, ok := strings.CutPrefix(marked, aliasPrefix); ok && marked != alias(stateDir) {
-		return &OwnerError{Bridge: bridge, StateDir: owner}
+	return sysctls(dataDir).Restore(kept...)
+}
+
+// ipvsProcFile exists if the kernel has loaded IPVS. Querying IPVS itself would load it.
+const ipvsProcFile = "/proc/thread-self/net/ip_vs"
+
+// removeServices removes the rules of either proxy, for either address family: the mode may
+// have changed.
+func removeServices(ctx context.Context) error {
+	logger := slog.New(slog.DiscardHandler)
+	var appliers []func() (proxy.Applier, error)
+	if _, err := os.Stat(ipvsProcFile); err == nil {
+		appliers = append(appliers, func() (proxy.Applier, error) { return ipvs.New(ipvs.Config{Logger: logger}) })
+	}
+	for _, ipv6 := range []bool{false, true} {
+		cfg := nftables.Config{IPv6: ipv6, Logger: logger}
+		appliers = append(appliers,
+			func() (proxy.Applier, error) { return nftables.New(cfg) },
+			func() (proxy.Applier, error) { return nftables.NewHostPorts(cfg) })
+	}
+	for _, make := range appliers {
+		applier, err := make()
+		if err != nil {
+			return err
+		}
+		if err := applier.Cleanup(ctx); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// IsOwned reports whether the bridge exists and is marked as owned by the node with this StateDir.
-func IsOwned(bridge, stateDir string) bool {
-	link, err := netlink.LinkByName(bridge)
-	return err == nil && link.Attrs().Alias == alias(stateDir)
-}
-
-// Remove removes everything that a Network with this bridge and StateDir created: interfaces, routes, rules
-// and address allocations. Pods that are still attached lose their network. It is idempotent.
-func Remove(bridge, stateDir string) error {
-	if err := CheckOwner(bridge, stateDir); err != nil {
+func removePolicies() error {
+	applier, err := policies.New(nil, slog.New(slog.DiscardHandler))
+	if err != nil {
 		return err
 	}
-	links, err := netlist.Links()
-	if err != nil {
-		return fmt.Errorf("list links: %w", err)
-	}
-	index := slices.IndexFunc(links, func(l netlink.Link) bool { return l.Attrs().Name == bridge && l.Type() == "bridge" })
-	errs := []error{removeWireGuard(stateDir), removeRoutes(nil), removeMasquerade()}
-	for _, link := range links {
-		// A veth with such a name on another bridge is not ours.
-		master := link.Attrs().MasterIndex
-		pod := isPodLink(link) && (master == 0 || index >= 0 && master == links[index].Attrs().Index)
-		if pod || link.Attrs().Name == vxlanDevice && link.Type() == "vxlan" {
-			errs = append(errs, deleteLink(link.Attrs().Name))
-		}
-	}
-	errs = append(errs, safedir.Remove(stateDir))
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("remove the pod network: %w", err)
-	}
-	if index < 0 {
-		return nil
-	}
-	return deleteLink(bridge) // last, since it identifies the owner of the rest
-}
-
-// forwardingLinkTypes are the interface types that usually need IP forwarding.
-var forwardingLinkTypes = []string{"bridge", "veth", "tuntap", "wireguard", "macvlan", "vxlan", "ipvlan"}
-
-// Kept lists the sysctls that are not restored when the pod network is removed, because containers, virtual
-// machines or a VPN now seem to need them.
-func Kept() ([]string, error) {
-	links, err := netlist.Links()
-	if err != nil {
-		return nil, fmt.Errorf("list links: %w", err)
-	}
-	if slices.ContainsFunc(links, func(l netlink.Link) bool { return slices.Contains(forwardingLinkTypes, l.Type()) }) {
-		return []string{forwarding, forwarding6}, nil
-	}
-	return nil, nil
+	return applier.Cleanup()
 }

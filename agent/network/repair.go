@@ -2,138 +2,133 @@ package network
 
 import (
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
-	"net/netip"
-	"slices"
+	"os"
+	"sync"
+	"sync/atomic"
 
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/musterhq/muster/agent/network/nft"
+	"github.com/musterhq/muster/agent/network/policy"
+	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/agent/network/watch"
-	"github.com/musterhq/muster/agent/network/wireguard"
-	"github.com/musterhq/muster/internal/linux/netlist"
 )
 
-// Repair restores everything that Setup, ServeRanges and SyncPeers have written, and reconnects the tracked pods.
-// If nothing is wrong, it causes no event that Affected selects.
-func (n *Network) Repair(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
+// A repair applies again what was applied last, so it needs neither a server nor the informers. The checkpoint
+// carries that state over a restart. It may be behind after a crash, so it is applied only if the kernel's
+// state is damaged.
+
+// applied holds what the agent keeps in the kernel.
+type applied struct {
+	ledger *nft.Ledger
+	// spawn runs a function until the agent stops.
+	spawn func(func(context.Context))
+	// changed is signalled when the checkpoint is outdated.
+	changed chan struct{}
+
+	policies keptPolicies
+	rules    [ruleSets]keptRules
+	network  keptNetwork
+}
+
+// savedState is the checkpoint's part of applied. Nil means unknown.
+type savedState struct {
+	// Origin identifies the boot and the configuration for which the rest is valid.
+	Origin   string
+	Policies *policy.Rules
+	Rules    [ruleSets]*proxy.Rules
+	Network  *savedNetwork
+}
+
+// keeper serializes the writes of a component and their repairs.
+type keeper[T any] struct {
+	mu    sync.Mutex
+	apply func(T) error
+	last  atomic.Pointer[T]
+}
+
+// set applies rules, and records them for repairs. It signals changed unless they are equal to the last rules.
+func (k *keeper[T]) set(rules T, equal func(T, T) bool, changed chan<- struct{}) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if err := k.apply(rules); err != nil {
 		return err
 	}
-	if err := errors.Join(n.ensureDevices(), n.ensureMasquerade(), n.restorePeers(), n.reconnectPods()); err != nil {
-		return fmt.Errorf("repair network: %w", err)
+	if before := k.last.Swap(&rules); before == nil || !equal(*before, rules) {
+		signal(changed)
 	}
 	return nil
 }
 
-func (n *Network) restorePeers() error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.peers == nil || n.bridge == 0 || n.isEncrypted() && n.wireGuard == nil {
-		return nil // SyncPeers has not been called, or ensureDevices has never succeeded.
+func (k *keeper[T]) repair() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if last := k.last.Load(); last != nil {
+		return k.apply(*last)
 	}
-	return n.applyPeers()
+	return nil
 }
 
-// Affected selects the events after which Repair is due. It takes no lock.
-func (n *Network) Affected(e watch.Event) bool {
-	own := e.On(n.cfg.Bridge, vxlanDevice, wireguard.Interface)
-	underlay := int(n.underlay.Load())
-	onUnderlay := underlay != 0 && (e.Link.Index == underlay || e.Before.Index == underlay)
-	switch e.Kind {
-	case watch.TableChanged:
-		return e.Table == masqueradeTable || e.Table == loopbackTable || e.Table == encryptionTable
-	case watch.LinkChanged:
-		return own || onUnderlay || n.disconnects(e)
-	case watch.AddressAdded: // The routes through the underlay were deleted with its address.
-		return e.Address == n.cfg.NodeIP || onUnderlay && n.cfg.Overlay == OverlayRoutes
-	case watch.AddressDeleted:
-		return own
-	case watch.RouteDeleted:
-		return own || e.Protocol == routeProtocol
-	case watch.RouteReplaced:
-		return e.Protocol != routeProtocol && slices.ContainsFunc(n.ranges(), func(r Ranges) bool {
-			return r.ClusterCIDR.Contains(e.Address) || r.ServiceCIDR.Contains(e.Address)
-		})
-	case watch.RuleDeleted:
-		return n.isEncrypted()
-	case watch.NeighbourDeleted:
-		return e.On(vxlanDevice)
-	case watch.SettingChanged:
-		return own || e.Link.Name == ""
+// watchKernel starts the Watcher. A kernel that cannot be watched lacks nftables, which the setup reports.
+func (m *Manager) watchKernel(ctx context.Context, group *errgroup.Group) {
+	var err error
+	if m.kernel, err = watch.Open(m.cfg.Logger.With("component", "network")); err == nil {
+		group.Go(func() error { return m.kernel.Run(ctx) })
+	} else {
+		m.cfg.Logger.Warn("watching the kernel failed; changes by other programs will not be repaired", "error", err)
 	}
-	return false
+	m.applied.ledger, m.applied.changed = &nft.Ledger{Watcher: m.kernel}, make(chan struct{}, 1)
+	m.applied.spawn = func(run func(context.Context)) { group.Go(func() error { run(ctx); return nil }) }
 }
 
-// ensureDefaults restores what the kernel sets up for the bridge and the tunnel interface: forwarding, and the
-// route to the node's pod CIDR.
-func (n *Network) ensureDefaults(r Ranges) error {
-	const metric6 = 256
-	route := &netlink.Route{LinkIndex: n.bridge, Dst: ipNet(r.PodCIDR), Protocol: unix.RTPROT_KERNEL, Priority: metric6}
-	var errs []error
-	if r.PodCIDR.Addr().Is4() {
-		route.Priority, route.Scope, route.Src = 0, netlink.SCOPE_LINK, gatewayOf(r.PodCIDR).AsSlice()
-		for _, device := range slices.DeleteFunc([]string{n.cfg.Bridge, n.tunnelDevice()}, func(name string) bool { return name == "" }) {
-			errs = append(errs, n.cfg.Sysctls.Set("net/ipv4/conf/"+device+"/forwarding=1"))
+// keep runs the repairs of a subscription until the agent stops.
+func (m *Manager) keep(s *watch.Subscription, repair func() error) {
+	m.applied.spawn(func(ctx context.Context) { s.Run(ctx, repair) })
+}
+
+func (m *Manager) origin() string {
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // Without it, a reboot looks like a flush.
+	c := &m.cfg
+	return fmt.Sprintln(string(boot), c.NodeName, c.NodeIP, c.Overlay, c.ProxyMode, c.CNIDir, c.ClusterCIDR, c.ServiceCIDR, c.ClusterDNS)
+}
+
+// encodeApplied returns the state for the checkpoint.
+func (m *Manager) encodeApplied() []byte {
+	s := savedState{Origin: m.origin(), Policies: m.applied.policies.last.Load(), Network: m.applied.network.saved()}
+	for i := range s.Rules {
+		s.Rules[i] = m.applied.rules[i].last.Load()
+	}
+	encoded, _ := json.Marshal(s) // It has only plain data.
+	return encoded
+}
+
+// loadApplied adopts the state of the previous process, if it is still valid.
+func (m *Manager) loadApplied(encoded []byte) {
+	var s savedState
+	if json.Unmarshal(encoded, &s) != nil || s.Origin != m.origin() {
+		return
+	}
+	m.applied.policies.last.Store(s.Policies)
+	m.applied.network.previous = s.Network
+	for i, rules := range s.Rules {
+		m.applied.rules[i].last.Store(rules)
+	}
+}
+
+// resumeRepairs starts to repair what the previous process applied. The setup meets the same errors, and
+// reports them.
+func (m *Manager) resumeRepairs() {
+	if m.applied.policies.last.Load() != nil {
+		_, _ = m.policyApplier()
+	}
+	for set := range ruleSets {
+		if m.applied.rules[set].last.Load() != nil {
+			_, _ = m.applier(set)
 		}
 	}
-	if err := netlink.RouteAdd(route); err != nil && !errors.Is(err, unix.EEXIST) {
-		errs = append(errs, fmt.Errorf("add route to pod CIDR %s: %w", r.PodCIDR, err))
+	if m.applied.network.previous != nil {
+		_ = m.resumeNetwork()
 	}
-	return errors.Join(errs...)
-}
-
-// State is what a later process needs to repair the network. The agent's checkpoint holds it as JSON.
-type State struct {
-	PodCIDR      netip.Prefix
-	Second       Ranges
-	ServiceCIDRs []netip.Prefix
-	Peers        []Peer
-	Pods         []Attachment
-}
-
-// State returns the current state.
-func (n *Network) State() State {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return State{PodCIDR: n.cfg.PodCIDR, Second: n.cfg.Second, ServiceCIDRs: n.extraServiceCIDRs, Peers: n.peers, Pods: n.attachments()}
-}
-
-// Resume adopts the state of an earlier process, in place of Setup. It changes nothing in the kernel, and
-// reports whether something is obviously missing there.
-func (n *Network) Resume(s State) (damaged bool) {
-	n.mu.Lock()
-	n.extraServiceCIDRs, n.peers = s.ServiceCIDRs, s.Peers
-	if n.isEncrypted() {
-		n.privateKey = n.cfg.PrivateKey()
-	}
-	n.mu.Unlock()
-	allocated := n.addresses.all()
-	for _, a := range s.Pods {
-		delete(allocated, a.UID)
-		n.Track(a)
-	}
-	for uid := range allocated { // The pod was attached after the state was saved.
-		n.Track(Attachment{UID: uid})
-	}
-	if underlay, err := deviceOf(n.cfg.NodeIP); err == nil {
-		n.underlay.Store(int64(underlay.Attrs().Index))
-	}
-	wanted := []netip.Prefix{n.cfg.PodCIDR, n.cfg.ServiceCIDR.Masked()}
-	for _, p := range s.Peers {
-		wanted = append(wanted, p.PodCIDR)
-	}
-	return !hasRoutes(wanted) || !nft.FamilyOf(n.cfg.NodeIP).HasRules(masqueradeTable)
-}
-
-// hasRoutes reports whether the main table has a route to each of the CIDRs, which are of one family.
-func hasRoutes(cidrs []netip.Prefix) bool {
-	routes, err := netlist.Routes(nil, familyOf(cidrs[0].Addr()))
-	present := make(map[string]bool, len(routes))
-	for _, r := range routes {
-		present[r.Dst.String()] = true
-	}
-	return err == nil && !slices.ContainsFunc(cidrs, func(p netip.Prefix) bool { return !present[p.String()] })
 }

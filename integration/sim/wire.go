@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/musterhq/muster/agent/announce"
+	"github.com/musterhq/muster/agent/network/announce"
 )
 
 // segment is the network that connects the nodes' wires.

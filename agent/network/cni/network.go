@@ -21,7 +21,7 @@ import (
 	"github.com/containernetworking/cni/libcni"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 )
 
 const (
@@ -102,7 +102,7 @@ func (n *Network) Attach(ctx context.Context, podUID, netnsPath string, sysctls 
 			return nil, err
 		}
 	}
-	return a.addresses, network.SetInside(netnsPath, sysctls)
+	return a.addresses, podnetwork.SetInside(netnsPath, sysctls)
 }
 
 func (n *Network) add(ctx context.Context, podUID, netnsPath string) (*attachment, error) {

@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/model/nodefault"
 )
 
@@ -30,7 +30,7 @@ type Config struct {
 	// Service is the address of a Service that accepts TCP connections. It is not tested if it is invalid.
 	Service netip.AddrPort
 	// Peers are tested in their secondary IP family too if they have a SecondIP.
-	Peers []network.Peer
+	Peers []podnetwork.Peer
 	// Patient waits long enough for WireGuard to repeat a lost handshake.
 	Patient bool
 }
@@ -55,7 +55,7 @@ type Result struct {
 type probe struct {
 	Config
 	host           netns.NsHandle
-	client, server *network.TestPod
+	client, server *podnetwork.TestPod
 }
 
 // Run attaches two test pods to the bridge in the calling thread's namespace, and tests their traffic. It needs
@@ -66,8 +66,8 @@ func Run(ctx context.Context, cfg Config) (result Result, err error) {
 		return result, fmt.Errorf("open the host's network namespace: %w", err)
 	}
 	defer p.host.Close()
-	for _, pod := range []**network.TestPod{&p.client, &p.server} {
-		if *pod, err = network.AttachTestPod(cfg.StateDir, cfg.DNS.Addr().Is6()); err != nil {
+	for _, pod := range []**podnetwork.TestPod{&p.client, &p.server} {
+		if *pod, err = podnetwork.AttachTestPod(cfg.StateDir, cfg.DNS.Addr().Is6()); err != nil {
 			return result, err
 		}
 		defer (*pod).Close()

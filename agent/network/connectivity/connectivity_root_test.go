@@ -14,16 +14,16 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/network/nettest"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 )
 
 type node struct {
 	*nettest.Namespace
-	net      *network.Network
+	net      *podnetwork.Network
 	stateDir string
-	peer     network.Peer
+	peer     podnetwork.Peer
 }
 
 // cluster returns two dual-stack nodes, whose pod CIDRs have five addresses for pods.
@@ -31,12 +31,12 @@ func cluster(t *testing.T, overlay string) (a, b *node) {
 	nodes, members := []*node{{}, {}}, map[*nettest.Namespace]netip.Prefix{}
 	for i, n := range nodes {
 		n.Namespace, n.stateDir = nettest.New(t, fmt.Sprint("node", i)), t.TempDir()
-		n.peer = network.Peer{
+		n.peer = podnetwork.Peer{
 			Node: n.Name, NodeIP: netip.MustParseAddr(fmt.Sprint("192.168.77.", i+1)), PodCIDR: netip.MustParsePrefix(fmt.Sprintf("10.244.%d.0/29", i)),
 			SecondIP: netip.MustParseAddr(fmt.Sprint("fd77::", i+1)), Second: netip.MustParsePrefix(fmt.Sprintf("fd00:0:0:%d::/64", i)),
 		}
 		// A node cannot forward IPv6 to a neighbour while its link-local address is tentative.
-		if err := network.SetInside(n.Path(), map[string]string{"net.ipv6.conf.default.accept_dad": "0"}); err != nil {
+		if err := podnetwork.SetInside(n.Path(), map[string]string{"net.ipv6.conf.default.accept_dad": "0"}); err != nil {
 			t.Fatal(err)
 		}
 		members[n.Namespace] = netip.PrefixFrom(n.peer.NodeIP, 24)
@@ -45,9 +45,9 @@ func cluster(t *testing.T, overlay string) (a, b *node) {
 	for _, n := range nodes {
 		n.AddAddress(t, "eth0", netip.PrefixFrom(n.peer.SecondIP, 64))
 		n.Do(t, func() (err error) {
-			n.net, err = network.New(network.Config{
+			n.net, err = podnetwork.New(podnetwork.Config{
 				PodCIDR: n.peer.PodCIDR, ClusterCIDR: netip.MustParsePrefix("10.244.0.0/16"), ServiceCIDR: netip.MustParsePrefix("10.96.0.0/12"),
-				Second: network.Ranges{PodCIDR: n.peer.Second, ClusterCIDR: netip.MustParsePrefix("fd00::/56"), ServiceCIDR: netip.MustParsePrefix("fd96::/112")},
+				Second: podnetwork.Ranges{PodCIDR: n.peer.Second, ClusterCIDR: netip.MustParsePrefix("fd00::/56"), ServiceCIDR: netip.MustParsePrefix("fd96::/112")},
 				NodeIP: n.peer.NodeIP, StateDir: n.stateDir, Overlay: overlay, Logger: slog.New(slog.DiscardHandler),
 			})
 			if err == nil {
@@ -56,7 +56,7 @@ func cluster(t *testing.T, overlay string) (a, b *node) {
 			if err != nil {
 				return err
 			}
-			return n.net.SyncPeers(t.Context(), []network.Peer{nodes[0].peer, nodes[1].peer})
+			return n.net.SyncPeers(t.Context(), []podnetwork.Peer{nodes[0].peer, nodes[1].peer})
 		})
 		for _, port := range []uint16{53, 443, 10053, 10256} {
 			n.Serve(t, netip.AddrPortFrom(n.peer.Gateway(), port))
@@ -75,7 +75,7 @@ func (n *node) countLinks(t *testing.T) (count int) {
 }
 
 func TestRun(t *testing.T) {
-	const vxlan, routes = network.OverlayVXLAN, network.OverlayRoutes
+	const vxlan, routes = podnetwork.OverlayVXLAN, podnetwork.OverlayRoutes
 	for name, tc := range map[string]struct {
 		overlay    string
 		onPeer     bool
@@ -107,7 +107,7 @@ func TestRun(t *testing.T) {
 			var result connectivity.Result
 			a.Do(t, func() (err error) {
 				result, err = connectivity.Run(t.Context(), connectivity.Config{
-					StateDir: a.stateDir, Name: "example.", Peers: []network.Peer{b.peer},
+					StateDir: a.stateDir, Name: "example.", Peers: []podnetwork.Peer{b.peer},
 					DNS: netip.AddrPortFrom(a.peer.Gateway(), 53), Service: netip.AddrPortFrom(a.peer.Gateway(), 443),
 				})
 				return err
@@ -128,11 +128,11 @@ func TestRun(t *testing.T) {
 }
 
 func TestPodsTakePrecedenceOverTestPods(t *testing.T) {
-	a, _ := cluster(t, network.OverlayVXLAN)
-	var first, second *network.TestPod
-	for _, pod := range []**network.TestPod{&first, &second} {
+	a, _ := cluster(t, podnetwork.OverlayVXLAN)
+	var first, second *podnetwork.TestPod
+	for _, pod := range []**podnetwork.TestPod{&first, &second} {
 		a.Do(t, func() (err error) {
-			*pod, err = network.AttachTestPod(a.stateDir, false)
+			*pod, err = podnetwork.AttachTestPod(a.stateDir, false)
 			return err
 		})
 		defer a.Do(t, func() error { (*pod).Close(); return nil })
@@ -150,7 +150,7 @@ func TestPodsTakePrecedenceOverTestPods(t *testing.T) {
 			return err
 		})
 	}
-	if err := a.Try(func() error { _, err := network.AttachTestPod(a.stateDir, false); return err }); err == nil {
+	if err := a.Try(func() error { _, err := podnetwork.AttachTestPod(a.stateDir, false); return err }); err == nil {
 		t.Error("a test pod was attached to a full node")
 	}
 }

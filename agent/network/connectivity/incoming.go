@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/linux/netlist"
 )
 
@@ -22,11 +22,11 @@ var errNotSent = errors.New("the query was not sent")
 // provoke makes a peer send a packet to a pod that this node's firewall sees as a new connection, and waits for
 // it. The packet is the response to a DNS query from the pod's address. A packet socket sends the query, so
 // connection tracking never sees it, and the peer needs no support for the test.
-func (p *probe) provoke(ctx context.Context, peer network.Peer) error {
+func (p *probe) provoke(ctx context.Context, peer podnetwork.Peer) error {
 	server := netip.AddrPortFrom(peer.Gateway(), peerDNSPort)
 	return exchange(ctx, p.client.Namespace, server, p.Name, func(conn net.Conn, message []byte) error {
 		local := netip.AddrPortFrom(p.client.Addresses[0], conn.LocalAddr().(*net.UDPAddr).AddrPort().Port())
-		err := network.Within(p.host, func() error { return sendUntracked(server.Addr(), udpPacket(local, server, message)) })
+		err := podnetwork.Within(p.host, func() error { return sendUntracked(server.Addr(), udpPacket(local, server, message)) })
 		if err != nil {
 			return fmt.Errorf("%w: %w", errNotSent, err)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/vishvananda/netns"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/model/nodefault"
 )
 
@@ -50,7 +50,7 @@ func (p *probe) testFamily(ctx context.Context, family int, reason string) Fault
 		name, setting = "IPv6", "net.ipv6.conf.all.forwarding"
 	}
 	return fault(reason, false, "pods on this node cannot connect to each other over %s, because a firewall's FORWARD chain blocks %s or %s is 0: %s",
-		name, network.DefaultBridge, setting, firewallRemedy)
+		name, podnetwork.DefaultBridge, setting, firewallRemedy)
 }
 
 // testDNS queries this node's DNS server. These packets pass the INPUT chain.
@@ -67,7 +67,7 @@ func (p *probe) testDNS(ctx context.Context) Fault {
 		return fault(nodefault.DNSBlocked, true, "cluster DNS at %s responds neither to pods nor to the node: check the agent with `muster health`", p.DNS)
 	}
 	return fault(nodefault.DNSBlocked, false, "pods on this node cannot reach cluster DNS at %s, because a firewall's INPUT chain blocks %s: %s",
-		p.DNS, network.DefaultBridge, firewallRemedy)
+		p.DNS, podnetwork.DefaultBridge, firewallRemedy)
 }
 
 func (p *probe) testService(ctx context.Context) Fault {

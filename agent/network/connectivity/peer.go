@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/internal/model/nodelink"
 )
@@ -45,22 +45,22 @@ type path struct {
 	remedy   string
 }
 
-func (p *probe) pathTo(peer network.Peer) (path, error) {
+func (p *probe) pathTo(peer podnetwork.Peer) (path, error) {
 	var overlay string
 	var port int
-	err := network.Within(p.host, func() error {
-		overlay, port = network.RoutedOverlay(peer), network.CurrentVXLANPort()
+	err := podnetwork.Within(p.host, func() error {
+		overlay, port = podnetwork.RoutedOverlay(peer), podnetwork.CurrentVXLANPort()
 		return nil
 	})
 	switch {
 	case err != nil:
 		return path{}, err
-	case overlay == network.OverlayVXLAN:
+	case overlay == podnetwork.OverlayVXLAN:
 		remedy := fmt.Sprintf("allow UDP %d between the nodes, in both directions; across NAT, use overlay wireguard", port)
-		return path{pings, network.VXLANOverhead(peer.NodeIP), remedy}, nil
-	case overlay == network.OverlayRoutes:
+		return path{pings, podnetwork.VXLANOverhead(peer.NodeIP), remedy}, nil
+	case overlay == podnetwork.OverlayRoutes:
 		return path{pings, 0, "overlay routes needs all nodes on one network segment that permits the pods' addresses"}, nil
-	case overlay == network.OverlayWireGuard:
+	case overlay == podnetwork.OverlayWireGuard:
 		remedy := fmt.Sprintf("allow UDP %d between the nodes, or UDP %d from both nodes to the servers", nodelink.WireGuardPort, nodelink.RelayPort)
 		if p.Patient {
 			return path{2 * wireGuardPings, wireguard.Overhead(peer.NodeIP), remedy}, nil
@@ -70,7 +70,7 @@ func (p *probe) pathTo(peer network.Peer) (path, error) {
 	return path{}, fmt.Errorf("this node has no route to %s: check its agent's log; overlay routes needs all nodes on one network segment", peer.PodCIDR)
 }
 
-func (p *probe) testPeer(ctx context.Context, peer network.Peer) Peer {
+func (p *probe) testPeer(ctx context.Context, peer podnetwork.Peer) Peer {
 	result := Peer{Node: peer.Node}
 	path, err := p.pathTo(peer)
 	if err != nil {
@@ -83,7 +83,7 @@ func (p *probe) testPeer(ctx context.Context, peer network.Peer) Peer {
 	}
 	result.Incoming, err = p.testIncoming(ctx, peer)
 	if err == nil && result.Err == nil && len(p.client.Addresses) > 1 && peer.Second.IsValid() && peer.SecondIP.IsValid() {
-		err = p.testOutgoing(ctx, network.Peer{PodCIDR: peer.Second}.Gateway(), path)
+		err = p.testOutgoing(ctx, podnetwork.Peer{PodCIDR: peer.Second}.Gateway(), path)
 	}
 	if err != nil && !result.Failed() {
 		result.Err = err
@@ -135,7 +135,7 @@ func (p *probe) explainSilence(ctx context.Context, to netip.Addr, path path) er
 }
 
 // testIncoming returns an error if this node accepts replies from a peer, but no new connections to its pods.
-func (p *probe) testIncoming(ctx context.Context, peer network.Peer) (arrived bool, err error) {
+func (p *probe) testIncoming(ctx context.Context, peer podnetwork.Peer) (arrived bool, err error) {
 	server := netip.AddrPortFrom(peer.Gateway(), peerDNSPort)
 	// Both kinds of query are sent together, so they meet the same congestion.
 	for range attempts {

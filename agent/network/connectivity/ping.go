@@ -16,7 +16,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 )
 
 const (
@@ -64,7 +64,7 @@ func (p pinger) largest(ctx context.Context, sizes ...int) (best int, rtt time.D
 		protocol, request, headers = "ip6:58", ipv6.ICMPTypeEchoRequest, ipv6.HeaderLen
 	}
 	var conn *net.IPConn
-	err = network.Within(p.from, func() (err error) {
+	err = podnetwork.Within(p.from, func() (err error) {
 		conn, err = net.DialIP(protocol, nil, &net.IPAddr{IP: p.to.AsSlice()})
 		return err
 	})

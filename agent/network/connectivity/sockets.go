@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/vishvananda/netns"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 )
 
 const (
@@ -48,7 +48,7 @@ func cause(err error) string {
 
 // dial opens a connection that expires with ctx.
 func dial(ctx context.Context, from netns.NsHandle, protocol string, to netip.AddrPort) (conn net.Conn, err error) {
-	err = network.Within(from, func() (err error) {
+	err = podnetwork.Within(from, func() (err error) {
 		conn, err = new(net.Dialer).DialContext(ctx, protocol, to.String())
 		return err
 	})
@@ -80,7 +80,7 @@ func connect(ctx context.Context, from netns.NsHandle, to netip.AddrPort) error 
 // transfer sends size bytes over TCP to an address in another namespace, and back.
 func transfer(ctx context.Context, from, to netns.NsHandle, address netip.Addr, size int) error {
 	var listener *net.TCPListener
-	err := network.Within(to, func() (err error) {
+	err := podnetwork.Within(to, func() (err error) {
 		listener, err = net.ListenTCP("tcp", &net.TCPAddr{IP: address.AsSlice()})
 		return err
 	})

@@ -15,8 +15,8 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/xt"
 
-	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/nft"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/ruleset"
 	"github.com/musterhq/muster/agent/network/wireguard"
 )
@@ -62,7 +62,7 @@ func (t Traffic) Rules() []Rule {
 	if t.Plugins {
 		rules = append(rules, Rule{Source: t.PodCIDR})
 	} else {
-		rules = append(rules, Rule{In: network.DefaultBridge}, Rule{In: wireguard.Interface}, Rule{In: network.VXLANDevice, Dest: t.PodCIDR})
+		rules = append(rules, Rule{In: podnetwork.DefaultBridge}, Rule{In: wireguard.Interface}, Rule{In: podnetwork.VXLANDevice, Dest: t.PodCIDR})
 	}
 	var direct []Rule
 	for _, peer := range t.Peers {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/forward"
 	"github.com/musterhq/muster/agent/network/nettest"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/ruleset"
 	"github.com/musterhq/muster/agent/network/sysctl"
 )
@@ -42,7 +42,7 @@ func testPolicy(t *testing.T, family string, address func(network, host int) net
 	node.Do(t, func() error {
 		return sysctl.Journal{}.Set("net/ipv4/ip_forward=1", "net/ipv6/conf/all/forwarding=1", "net/ipv6/conf/default/accept_dad=0")
 	})
-	pod, podIP := attach(1, network.DefaultBridge)
+	pod, podIP := attach(1, podnetwork.DefaultBridge)
 	lan, lanIP := attach(2, "eth0")
 	_, containerIP := attach(3, "docker0")
 	nodePort := netip.AddrPortFrom(address(2, 1).Addr(), 30001)

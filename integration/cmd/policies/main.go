@@ -14,7 +14,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/musterhq/muster/agent/policy"
+	"github.com/musterhq/muster/agent/network/policy"
 )
 
 func main() {

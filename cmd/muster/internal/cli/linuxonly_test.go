@@ -57,7 +57,7 @@ func TestClientLinksNoDaemons(t *testing.T) {
 		t.Fatalf("go list: %v\n%s", err, out)
 	}
 	for _, daemon := range []string{
-		"agent", "agent/network", "services/apiserver", "services/apiserver/internal/store/replica", "services/controllermanager",
+		"agent", "agent/network/podnetwork", "services/apiserver", "services/apiserver/internal/store/replica", "services/controllermanager",
 		"services/ingress", "cmd/muster/internal/cli/host", "github.com/vishvananda/netlink",
 	} {
 		if slices.Contains(deps, daemon) {

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/internal/linux/cgroup"
 )
@@ -182,7 +182,7 @@ func (c *Cluster) restoreForwarding() error {
 	if err != nil || others {
 		return err
 	}
-	if needed, err := network.Kept(); err != nil || len(needed) > 0 {
+	if needed, err := podnetwork.Kept(); err != nil || len(needed) > 0 {
 		return err
 	}
 	if err := os.WriteFile(forwardingFile, []byte("0"), 0); err != nil && !strings.Contains(err.Error(), "read-only") {

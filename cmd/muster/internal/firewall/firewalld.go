@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/forward"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 )
 
 // The zone trusts the pod CIDR. The other rules are in policies, which apply whatever zone a machine is in. Binding
@@ -65,7 +65,7 @@ func (h host) planFirewalld(ctx context.Context, n needs, p *Plan) (Change, erro
 	}
 	change := Change{Firewall: "firewalld", Steps: permanent.steps(n)}
 	change.Forwards = len(permanent.zoneSteps(n)) > 0
-	change.Known = !change.Forwards || permanent.binds(network.DefaultBridge)
+	change.Known = !change.Forwards || permanent.binds(podnetwork.DefaultBridge)
 	if n.node && strictForwardPorts.MatchString(h.read("/etc/firewalld/firewalld.conf")) {
 		p.note("firewalld has StrictForwardPorts=yes, which blocks Services from outside the cluster. That setting is not changed.")
 	}

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/forward"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/ruleset"
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/combined"
@@ -102,7 +102,7 @@ func (n needs) podRules() (rules []rule) {
 		return nil
 	}
 	if !n.plugins {
-		for _, name := range []string{network.DefaultBridge, network.VXLANDevice, wireguard.Interface} {
+		for _, name := range []string{podnetwork.DefaultBridge, podnetwork.VXLANDevice, wireguard.Interface} {
 			rules = append(rules, rule{Rule: forward.Rule{In: name}})
 		}
 	}

@@ -18,8 +18,8 @@ import (
 
 	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/forward"
-	"github.com/musterhq/muster/agent/nodenetwork"
-	"github.com/musterhq/muster/agent/proxy"
+	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
@@ -46,7 +46,7 @@ type Config struct {
 	// These are the service's settings. Address is the machine's, or empty to detect it.
 	Address, Overlay, ProxyMode, CNIDir string
 	Networking                          clusternetwork.Choice
-	Node                                nodenetwork.Options
+	Node                                network.Options
 }
 
 // cover adds those of the prefixes that no other contains.
@@ -109,7 +109,7 @@ func (c Config) observe(ctx context.Context, s settings) (n needs, notes []strin
 			n.machines = cover(n.machines, hosts(address.Addr())...)
 		}
 	}
-	if c.Overlay == network.OverlayRoutes || len(n.peers) > 0 {
+	if c.Overlay == podnetwork.OverlayRoutes || len(n.peers) > 0 {
 		if n.peers = cover(s.From, n.peers...); len(s.From) == 0 {
 			notes = append(notes, "Only known nodes may send to pod IPs. Run the command again after you add a node, or use --from.")
 		}
@@ -122,15 +122,15 @@ func (c Config) observe(ctx context.Context, s settings) (n needs, notes []strin
 
 func (c Config) observeNode(members []datadir.Member) needs {
 	dir := agentDir(c.DataDir)
-	_, ipvsErr := net.InterfaceByName(network.ServicesDevice)
+	_, ipvsErr := net.InterfaceByName(podnetwork.ServicesDevice)
 	n := needs{
 		node:    len(members) == 0 || slices.ContainsFunc(members, func(m datadir.Member) bool { return m.Kind == datadir.Node }),
-		running: nodenetwork.Exists(dir), plugins: c.CNIDir != "" || nodenetwork.HasPlugins(dir),
-		vxlanPort: cmp.Or(c.Node.VXLANPort, network.VXLANPortInUse(), network.VXLANPort),
+		running: network.Exists(dir), plugins: c.CNIDir != "" || network.HasPlugins(dir),
+		vxlanPort: cmp.Or(c.Node.VXLANPort, podnetwork.VXLANPortInUse(), podnetwork.VXLANPort),
 		automatic: !c.Node.NoForwardRules, scopeFile: forward.ScopeFile(dir),
 	}
 	n.ipvs = ipvsErr == nil || c.ProxyMode == proxy.ModeIPVS || !n.running && !n.plugins && c.ProxyMode != proxy.ModeNFTables
-	peers, _ := network.RoutedPeers()
+	peers, _ := podnetwork.RoutedPeers()
 	n.peers = cover(nil, hosts(peers...)...)
 	var err error
 	if n.scope, err = forward.LoadScope(dir); errors.Is(err, fs.ErrNotExist) {

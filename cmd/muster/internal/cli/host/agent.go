@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/agent"
-	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/cni"
+	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/agent/pod"
-	"github.com/musterhq/muster/agent/proxy"
 	"github.com/musterhq/muster/agent/runtime/containerd/registry"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
@@ -87,7 +87,7 @@ func checkNode(config *node.Config) error {
 		return cmdline.UsageError(fmt.Errorf("--%w", err))
 	}
 	return errors.Join(checkAllocatable(config), cmdline.OneOf("proxy-mode", config.ProxyMode, proxy.ModeAuto, proxy.ModeIPVS, proxy.ModeNFTables),
-		cmdline.OneOf("overlay", config.Overlay, network.OverlayVXLAN, network.OverlayWireGuard, network.OverlayRoutes), cmdline.OneOf("tunnel", config.Tunnel, tunnelModes...),
+		cmdline.OneOf("overlay", config.Overlay, podnetwork.OverlayVXLAN, podnetwork.OverlayWireGuard, podnetwork.OverlayRoutes), cmdline.OneOf("tunnel", config.Tunnel, tunnelModes...),
 		checkPlugins(config), checkPodNetwork(config.Network, config.CNIDir),
 		checkRuntime(config), pod.CheckUnsafeSysctls(config.UnsafeSysctls))
 }
@@ -98,7 +98,7 @@ func checkPlugins(config *node.Config) error {
 		return nil
 	case !filepath.IsAbs(config.CNIDir):
 		return cmdline.UsageError(fmt.Errorf("--cni-conf-dir: %q is not an absolute path; CNI plugins usually install their configuration in %s", config.CNIDir, cni.DefaultDir))
-	case config.Overlay != network.OverlayVXLAN:
+	case config.Overlay != podnetwork.OverlayVXLAN:
 		return cmdline.UsageError(errors.New("--overlay applies only to the built-in pod network and cannot be combined with --cni-conf-dir"))
 	}
 	return nil
@@ -128,7 +128,7 @@ func addNodeFlags(c *cobra.Command, config *node.Config) {
 	f.StringVar(&config.RegistryConfig, "registry-config", registry.CertsDir, "`DIR` with a HOST/hosts.toml file for each registry, which sets its mirrors, certificates and credentials")
 	f.StringSliceVar(&config.UnsafeSysctls, "allowed-unsafe-sysctls", nil, "unsafe `SYSCTLS` or patterns that pods may set, such as kernel.msgmax,net.core.*")
 	_ = c.RegisterFlagCompletionFunc("proxy-mode", cobra.FixedCompletions([]string{proxy.ModeAuto, proxy.ModeIPVS, proxy.ModeNFTables}, cobra.ShellCompDirectiveNoFileComp))
-	_ = c.RegisterFlagCompletionFunc("overlay", cobra.FixedCompletions([]string{network.OverlayVXLAN, network.OverlayWireGuard, network.OverlayRoutes}, cobra.ShellCompDirectiveNoFileComp))
+	_ = c.RegisterFlagCompletionFunc("overlay", cobra.FixedCompletions([]string{podnetwork.OverlayVXLAN, podnetwork.OverlayWireGuard, podnetwork.OverlayRoutes}, cobra.ShellCompDirectiveNoFileComp))
 	addTunnelFlag(c, config)
 	addPodNetworkFlags(c, &config.Network)
 	addRuntimeFlags(c, config)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
@@ -27,7 +27,7 @@ from the cluster.`
 // addNetworkingFlags adds the network flags of a new cluster, whose CIDRs are checked against this machine's
 // routes.
 func addNetworkingFlags(c *cobra.Command, identity *server.Identity) {
-	identity.Networks = network.Reached
+	identity.Networks = podnetwork.Reached
 	addChoiceFlags(c, &identity.Networking)
 }
 

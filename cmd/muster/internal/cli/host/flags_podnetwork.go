@@ -7,15 +7,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/agent/network"
-	"github.com/musterhq/muster/agent/nodenetwork"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 )
 
 // addPodNetworkFlags adds the flags that adapt the pod network to the host and its network.
-func addPodNetworkFlags(c *cobra.Command, options *nodenetwork.Options) {
+func addPodNetworkFlags(c *cobra.Command, options *network.Options) {
 	f := c.Flags()
 	f.IntVar(&options.VXLANPort, "vxlan-port", 0,
-		"UDP `PORT` of VXLAN traffic between nodes, which must be the same on all nodes (default "+strconv.Itoa(network.VXLANPort)+")")
+		"UDP `PORT` of VXLAN traffic between nodes, which must be the same on all nodes (default "+strconv.Itoa(podnetwork.VXLANPort)+")")
 	f.IntVar(&options.PodMTU, "pod-mtu", 0,
 		"MTU of pods in `BYTES`, for a network that carries less than the node's interface "+
 			"(default: that interface's MTU minus the overlay's headers)")
@@ -23,7 +23,7 @@ func addPodNetworkFlags(c *cobra.Command, options *nodenetwork.Options) {
 		"keep iptables rules that let pods and Services pass Docker's DROP policy on the FORWARD chain; false removes the rules").NoOptDefVal = "true"
 }
 
-func checkPodNetwork(options nodenetwork.Options, cniDir string) error {
+func checkPodNetwork(options network.Options, cniDir string) error {
 	if cniDir != "" && (options.VXLANPort != 0 || options.PodMTU != 0) {
 		return cmdline.UsageError(errors.New("--vxlan-port and --pod-mtu apply only to the built-in pod network, not with --cni-conf-dir"))
 	}

@@ -1,7 +1,7 @@
 package component
 
 import (
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/lbpool"
 )
@@ -12,7 +12,7 @@ func CheckPool(pool lbpool.Pool, plan clusternetwork.Plan) error {
 	if pool.IsEmpty() {
 		return nil
 	}
-	taken, err := network.Taken()
+	taken, err := podnetwork.Taken()
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/linux/netlist"
 )
 
@@ -111,7 +111,7 @@ func (m machine) fixed() machine {
 // of the same IP family.
 func thisMachine(ctx context.Context, logger *slog.Logger, ip netip.Addr) machine {
 	addresses := func(device string) ([]netip.Addr, error) { return addressesOf(device, ip.Is6()) }
-	return machine{device: deviceOf, addresses: addresses, floating: network.Floating, changes: addressChanges(ctx, logger)}
+	return machine{device: deviceOf, addresses: addresses, floating: podnetwork.Floating, changes: addressChanges(ctx, logger)}
 }
 
 // addressChanges returns a channel that holds one value after any number of changes.

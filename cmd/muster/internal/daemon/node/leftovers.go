@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent"
-	"github.com/musterhq/muster/agent/nodenetwork"
+	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/runtime/containerd"
 	"github.com/musterhq/muster/cmd/muster/internal/reexec"
 	"github.com/musterhq/muster/internal/linux/safedir"
@@ -59,7 +59,7 @@ func (r Leftovers) runtime() (*containerd.Runtime, error) {
 
 // Exist reports whether anything is left outside the data directory.
 func (r Leftovers) Exist(ctx context.Context) bool {
-	if nodenetwork.Exists(r.agentDir()) {
+	if network.Exists(r.agentDir()) {
 		return true
 	}
 	runtime, err := r.runtime()
@@ -124,7 +124,7 @@ func (r Leftovers) Unmount() error {
 
 // RemoveNetwork removes network interfaces, routes, Service rules, DNS and settings.
 func (r Leftovers) RemoveNetwork(ctx context.Context) error {
-	return nodenetwork.Remove(ctx, r.agentDir())
+	return network.Remove(ctx, r.agentDir())
 }
 
 // RemoveRest removes the pods' logs, cgroups and entries in kubelet's directory, once no pod is left.

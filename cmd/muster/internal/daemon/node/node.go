@@ -24,8 +24,8 @@ import (
 	"github.com/musterhq/muster/agent/logs/archive"
 	"github.com/musterhq/muster/agent/logs/losses"
 	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	agentnode "github.com/musterhq/muster/agent/node"
-	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/runtime/containerd"
@@ -68,7 +68,7 @@ type Config struct {
 	CNIDir       string // for CNI plugins; empty for the built-in pod network
 	CgroupParent string
 	// Network adapts the pod network to the host.
-	Network nodenetwork.Options
+	Network network.Options
 	// Mirrors are registry mirrors, https://host[:port], tried for every image after the built-in registry.
 	Mirrors []string
 	// RegistryConfig is the directory of the registries' hosts.toml files.
@@ -113,8 +113,8 @@ func Run(ctx context.Context, config Config) error {
 	if err != nil {
 		return err
 	}
-	if config.Overlay == network.OverlayWireGuard && config.CNIDir == "" {
-		if err := network.ClampServerConnections(ip, config.Logger); err != nil {
+	if config.Overlay == podnetwork.OverlayWireGuard && config.CNIDir == "" {
+		if err := podnetwork.ClampServerConnections(ip, config.Logger); err != nil {
 			return fmt.Errorf("overlay wireguard: %w", err)
 		}
 	}
@@ -249,7 +249,7 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 
 // warnOverlaps logs the machine's networks that overlap the cluster's CIDRs, which can no longer be changed.
 func warnOverlaps(logger *slog.Logger, plan clusternetwork.Plan) {
-	machine, err := network.Reached()
+	machine, err := podnetwork.Reached()
 	if err != nil {
 		logger.Warn("CIDR overlap check failed", "cidr", plan.PodCIDR, "error", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	agentnode "github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/lock"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/supervise"
@@ -83,7 +83,7 @@ func (c *Config) reportFailure(ctx context.Context, ip netip.Addr, cause error) 
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	// Other nodes would take a Node without its WireGuard key for an unencrypted one.
-	create := c.Overlay != network.OverlayWireGuard
+	create := c.Overlay != podnetwork.OverlayWireGuard
 	return agentnode.ReportFailure(ctx, agentnode.Config{Client: client, Name: m.Name, Labels: c.Labels, Taints: c.Taints, Cloud: c.Cloud}, create, cause)
 }
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 	networkingv1 "k8s.io/api/networking/v1"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
@@ -44,7 +44,7 @@ func readAddresses(plan func(context.Context) (clusternetwork.Plan, error), addi
 		if formed {
 			a.Additional = additionalCIDRs(ctx)
 		}
-		a.Machine, err = network.Reached()
+		a.Machine, err = podnetwork.Reached()
 		return a, err
 	}
 }

@@ -16,7 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent"
-	"github.com/musterhq/muster/agent/nodenetwork"
+	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/combined"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
@@ -132,7 +132,7 @@ func member(dataDir string) (access, error) {
 		if m.Kind == datadir.Node {
 			a.nodeName, a.agentDir = m.Name, filepath.Join(m.Dir, "agent")
 		}
-		a.plugins = a.plugins || m.Kind == datadir.Node && nodenetwork.HasPlugins(a.agentDir)
+		a.plugins = a.plugins || m.Kind == datadir.Node && network.HasPlugins(a.agentDir)
 		*is, a.KeyPair, a.GRPC, a.plan = true, pair, m.APIAddresses, m.Networking
 	}
 	return a, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/vishvananda/netlink"
 
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/linux/netlist"
 )
 
@@ -33,9 +33,9 @@ func readDNS(api string) Reading[string] {
 }
 
 func dnsAddress() (string, error) {
-	link, err := netlink.LinkByName(network.DNSDevice)
+	link, err := netlink.LinkByName(podnetwork.DNSDevice)
 	if err != nil {
-		return "", &Fault{fmt.Sprintf("DNS is not running on this node: interface %s is missing.", network.DNSDevice), dnsRemedy}
+		return "", &Fault{fmt.Sprintf("DNS is not running on this node: interface %s is missing.", podnetwork.DNSDevice), dnsRemedy}
 	}
 	addresses, err := netlist.Addresses(link, netlink.FAMILY_ALL)
 	if err != nil {
@@ -43,7 +43,7 @@ func dnsAddress() (string, error) {
 	}
 	addresses = slices.DeleteFunc(addresses, func(a netlink.Addr) bool { return a.IP.IsLinkLocalUnicast() })
 	if len(addresses) == 0 {
-		return "", &Fault{fmt.Sprintf("DNS is not running on this node: interface %s has no address.", network.DNSDevice), dnsRemedy}
+		return "", &Fault{fmt.Sprintf("DNS is not running on this node: interface %s has no address.", podnetwork.DNSDevice), dnsRemedy}
 	}
 	return net.JoinHostPort(addresses[0].IP.String(), strconv.Itoa(dnsPort)), nil
 }

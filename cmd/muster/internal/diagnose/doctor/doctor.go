@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/connectivity"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
 	"github.com/musterhq/muster/cmd/muster/internal/firewall"
@@ -45,7 +45,7 @@ type Machine struct {
 	Sockets        Reading[[]Socket]
 	Firewalls      Reading[firewall.Plan]
 	Forwarding     Reading[firewall.Plan]
-	Path           Reading[network.Path]
+	Path           Reading[podnetwork.Path]
 	Addresses      Reading[Addresses]
 	Pressure       Reading[node.Pressure]
 	Sync           Reading[time.Duration] // of a small write to the data directory's disk

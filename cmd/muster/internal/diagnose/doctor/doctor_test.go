@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/connectivity"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/doctor"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
@@ -52,7 +52,7 @@ func healthy() doctor.Machine {
 		Sockets:    reads([]doctor.Socket{socket("0.0.0.0:6443", "muster"), socket("127.0.0.53:53", "resolved"), socket("127.0.0.1:10250", "x"), socket("0.0.0.0:80", "nginx")}),
 		Firewalls:  reads(firewall.Plan{Changes: []firewall.Change{{Firewall: "ufw"}}}),
 		Forwarding: reads(firewall.Plan{Docker: []string{"iptables"}}),
-		Path:       reads(network.Path{Device: "eth0", MTU: 1500, Room: 1450, Overlay: 1450}),
+		Path:       reads(podnetwork.Path{Device: "eth0", MTU: 1500, Room: 1450, Overlay: 1450}),
 		Addresses:  reads(doctor.Addresses{Machine: []clusternetwork.Network{reached("192.168.1.0/24")}}),
 		Pressure:   reads(node.Pressure{}),
 		Sync:       reads(time.Millisecond),
@@ -125,9 +125,9 @@ func TestExamine(t *testing.T) {
 			m.Sockets = reads([]doctor.Socket{{Address: netip.MustParseAddrPort("0.0.0.0:4789"), Program: "x", VXLAN: true}})
 		}, "ports", failed, "4789", "vxlan-port"},
 		"a smaller MTU": {func(m *doctor.Machine) {
-			m.Path = reads(network.Path{Device: "eth0", MTU: 1400, Room: 1350, Overlay: 1450})
+			m.Path = reads(podnetwork.Path{Device: "eth0", MTU: 1400, Room: 1350, Overlay: 1450})
 		}, "mtu", failed, "large packets are dropped", "Restart the agent"},
-		"a small MTU": {func(m *doctor.Machine) { m.Path = reads(network.Path{Device: "eth0", MTU: 1300, Room: 1250}) }, "mtu", warning, "leaves 1250", "1330"},
+		"a small MTU": {func(m *doctor.Machine) { m.Path = reads(podnetwork.Path{Device: "eth0", MTU: 1300, Room: 1250}) }, "mtu", warning, "leaves 1250", "1330"},
 		"addresses in use": {func(m *doctor.Machine) {
 			m.Addresses = reads(doctor.Addresses{Machine: []clusternetwork.Network{reached("10.0.0.0/8"), reached("10.100.1.0/24")}})
 		}, "addresses", failed, "The Service CIDR 10.96.0.0/12 overlaps 10.100.1.0/24", "muster start --pod-cidr 172.16.0.0/16 --service-cidr 172.17.0.0/16"},

@@ -7,8 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/connectivity"
-	"github.com/musterhq/muster/agent/nodenetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/sdk"
 )
@@ -49,12 +49,12 @@ func (a access) probePeers(ctx context.Context) ([]PeerProbe, error) {
 	if err != nil {
 		return nil, err
 	}
-	peers := nodenetwork.ProbePeers(nodes, a.nodeName, a.plan, len(nodes))
+	peers := network.ProbePeers(nodes, a.nodeName, a.plan, len(nodes))
 	if len(peers) == 0 {
 		return nil, nil
 	}
 	result, err := a.probe(ctx, peers)
-	nodenetwork.BlameVXLANPorts(result.Peers, nodes, a.nodeName)
+	network.BlameVXLANPorts(result.Peers, nodes, a.nodeName)
 	var out []PeerProbe
 	for _, p := range result.Peers {
 		out = append(out, PeerProbe{Node: p.Node, Err: p.Err})

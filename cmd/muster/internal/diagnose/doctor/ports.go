@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/musterhq/muster/agent"
-	"github.com/musterhq/muster/agent/network"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/combined"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/services/apiserver"
@@ -100,11 +100,11 @@ func evaluatePorts(sockets []Socket) Finding {
 // readSockets lists the sockets on Muster's ports. vxlanPort is 0 for the default.
 func readSockets(vxlanPort int) Reading[[]Socket] {
 	return func(context.Context) ([]Socket, error) {
-		inUse := network.VXLANPortInUse()
+		inUse := podnetwork.VXLANPortInUse()
 		if inUse != 0 && cmp.Or(vxlanPort, inUse) == inUse { // The node has the port, with a socket without a process.
 			return listSockets(-1)
 		}
-		return listSockets(cmp.Or(vxlanPort, network.VXLANPort))
+		return listSockets(cmp.Or(vxlanPort, podnetwork.VXLANPort))
 	}
 }
 

@@ -9,19 +9,19 @@ import (
 
 	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/connectivity"
-	"github.com/musterhq/muster/agent/nodenetwork"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
 )
 
 // probe sends the packets of test pods, on this node and to peers.
-func (a access) probe(ctx context.Context, peers []network.Peer) (connectivity.Result, error) {
+func (a access) probe(ctx context.Context, peers []podnetwork.Peer) (connectivity.Result, error) {
 	if os.Geteuid() != 0 {
 		return connectivity.Result{}, fs.ErrPermission
 	}
-	config := nodenetwork.ProbeConfig(a.agentDir, a.plan, peers)
+	config := network.ProbeConfig(a.agentDir, a.plan, peers)
 	config.Patient = true
 	result, err := connectivity.Run(ctx, config)
-	if errors.Is(err, network.ErrNoBridge) {
+	if errors.Is(err, podnetwork.ErrNoBridge) {
 		return result, &Fault{"The pod network is not set up on this node.", dnsRemedy}
 	}
 	return result, err

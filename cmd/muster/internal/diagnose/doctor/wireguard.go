@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/connectivity"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/model/nodelink"
@@ -158,7 +158,7 @@ func probeRelay(ctx context.Context, address string, size int, timeout time.Dura
 
 // describePaths adds each peer's path to its probe, and tests the direct path of a peer that should have one but
 // does not use it.
-func describePaths(ctx context.Context, probes []PeerProbe, peers []network.Peer, links map[string]nodelink.Link, self nodelink.Link) error {
+func describePaths(ctx context.Context, probes []PeerProbe, peers []podnetwork.Peer, links map[string]nodelink.Link, self nodelink.Link) error {
 	device, err := readDevice()
 	if err != nil {
 		return err
@@ -173,10 +173,10 @@ func describePaths(ctx context.Context, probes []PeerProbe, peers []network.Peer
 		p, link := &probes[i], links[peer.Node]
 		endpoint := endpoints[link.Key]
 		relayed := endpoint != nil && endpoint.Port == nodelink.RelayPort
-		switch overlay := network.RoutedOverlay(peer); {
+		switch overlay := podnetwork.RoutedOverlay(peer); {
 		case overlay == "":
 			continue
-		case overlay != network.OverlayWireGuard:
+		case overlay != podnetwork.OverlayWireGuard:
 			p.Path, p.Warning = overlay, "pod traffic is not encrypted; set `overlay: wireguard` on that node"
 			continue
 		case endpoint == nil:

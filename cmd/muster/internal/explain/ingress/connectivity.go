@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
-	"github.com/musterhq/muster/agent/policy"
+	"github.com/musterhq/muster/agent/network/policy"
 	"github.com/musterhq/muster/cmd/muster/internal/explain/service"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"

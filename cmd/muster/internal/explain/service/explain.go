@@ -13,7 +13,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/agent/proxy"
+	"github.com/musterhq/muster/agent/network/proxy"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 

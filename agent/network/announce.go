@@ -1,0 +1,91 @@
+package network
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/agent/network/announce"
+	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/sdk"
+)
+
+// announceAddresses answers ARP and NDP for the load balancer IPs that this node owns.
+func (m *Manager) announceAddresses(ctx context.Context, wire announce.Wire) error {
+	if host, ok := wire.(*announce.Networks); ok && m.kernel != nil {
+		m.applied.spawn(host.Watch(m.kernel))
+	}
+	var sample atomic.Pointer[corev1.Service]
+	announcer := announce.New(announce.Config{
+		Wire: wire, Ask: m.queryPeers, Problem: m.recordAnnounceEvent, Logger: m.cfg.Logger.With("component", "announce"),
+		Synced: func(ctx context.Context) error {
+			select {
+			case <-m.ready:
+				return m.cfg.Services.WaitSynced(ctx)
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		},
+		Owned: func() []netip.Addr {
+			addresses, one := m.ownedAddresses()
+			sample.Store(one)
+			return addresses
+		},
+		Majority: func(ctx context.Context) bool { return m.stillOwns(ctx, sample.Load()) },
+	})
+	defer m.cfg.Services.OnChange(func(old, new *corev1.Service) {
+		if old != nil && lbpool.FromPool(&old.Status) || new != nil && lbpool.FromPool(&new.Status) {
+			announcer.Notify()
+		}
+	})()
+	return announcer.Run(ctx)
+}
+
+func (m *Manager) owns(s *corev1.Service) bool {
+	return s != nil && lbpool.Owner(&s.Status) == m.cfg.NodeName
+}
+
+// ownedAddresses also returns one of their Services that another node would take over if this
+// one were lost. One with the policy Local may have nowhere to go, and is the last choice.
+func (m *Manager) ownedAddresses() (addresses []netip.Addr, sample *corev1.Service) {
+	for address, s := range lbpool.Announcers(m.cfg.Services.List()) {
+		if !m.owns(s) {
+			continue
+		}
+		addresses = append(addresses, address)
+		if sample == nil || sample.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal {
+			sample = s
+		}
+	}
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	return addresses, sample
+}
+
+// stillOwns reads the Service from the servers. After an outage they may respond before the watch has
+// resumed, and the node must not announce addresses that have since moved.
+func (m *Manager) stillOwns(ctx context.Context, cached *corev1.Service) bool {
+	if cached == nil {
+		return m.reachesQuorum(ctx)
+	}
+	s, err := sdk.Get[*corev1.Service](ctx, m.cfg.Client, cached.Namespace, cached.Name)
+	return err == nil && m.owns(s)
+}
+
+// recordAnnounceEvent records a warning event on the Service that has the address. `muster explain
+// service` looks for the prefix "Node NAME " and for " ADDRESS," in the messages.
+func (m *Manager) recordAnnounceEvent(t announce.Problem) {
+	for _, s := range m.cfg.Services.List() {
+		switch {
+		case !m.owns(s) || !slices.Contains(lbpool.Addresses(s), t.Address):
+		case t.ConflictingMAC != "":
+			m.cfg.Recorder.Event(s, corev1.EventTypeWarning, "AddressConflict",
+				"The host with MAC address %s also uses %s, so clients may reach either host: remove the address from that host or from the load balancer pool", t.ConflictingMAC, t.Address)
+		default:
+			m.cfg.Recorder.Event(s, corev1.EventTypeWarning, "AddressOutsideNetwork",
+				"Node %s is not on a subnet that contains %s, so the address cannot be announced: use addresses from the nodes' subnet in the load balancer pool", m.cfg.NodeName, t.Address)
+		}
+	}
+}

@@ -1,0 +1,145 @@
+package network
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+
+	"github.com/musterhq/muster/agent/network/dns"
+	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/internal/model/corefile"
+	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/sdk/informer"
+)
+
+// dnsConfigRetry is the delay between attempts to watch the ConfigMap on older servers, which deny nodes
+// access to it.
+const dnsConfigRetry = time.Minute
+
+func watchCustomDNS(client *sdk.Client, logger *slog.Logger) *informer.Informer[*corev1.ConfigMap] {
+	return informer.New[*corev1.ConfigMap](client, informer.Options{
+		Namespace: corefile.Namespace, FieldSelector: "metadata.name=" + corefile.Name, Logger: logger,
+	})
+}
+
+// prepareDNS runs the DNS server once start is called, or from the checkpoint if that takes too
+// long. Call start when Services, EndpointSlices and Nodes are synced. Its channel is closed when
+// the server listens.
+func (m *Manager) prepareDNS(ctx context.Context, group *errgroup.Group) (start func() (<-chan struct{}, error), err error) {
+	server, err := dns.New(dns.Config{
+		Address: m.cfg.ClusterDNS, Device: podnetwork.DNSDevice, Domain: m.cfg.ClusterDomain, Watcher: m.kernel,
+		Services: m.cfg.Services, EndpointSlices: m.cfg.EndpointSlices,
+		Known:       func() bool { return m.checkpointed || m.cfg.Services.HasSynced() && m.cfg.EndpointSlices.HasSynced() },
+		ServiceCIDR: m.cfg.ServiceCIDR, ClusterCIDR: m.cfg.ClusterCIDR,
+		Second: []netip.Prefix{m.cfg.Plan.Second.ServiceCIDR, m.cfg.Plan.Second.PodCIDR}, Metrics: m.cfg.Metrics, Logger: m.cfg.Logger,
+	})
+	if err != nil {
+		return nil, err
+	}
+	known, online := make(chan struct{}), make(chan struct{})
+	group.Go(func() error { return m.syncDNSConfig(ctx, server, func() { close(known) }) })
+	group.Go(func() error {
+		if m.awaitResume(ctx, online) {
+			m.cfg.Logger.Info("serving DNS before the node is set up", "checkpoint", m.checkpointed)
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+		defer m.cfg.Services.OnChange(func(_, _ *corev1.Service) { server.Changed() })()
+		defer m.cfg.EndpointSlices.OnChange(func(_, _ *discoveryv1.EndpointSlice) { server.Changed() })()
+		return server.Run(ctx)
+	})
+	return func() (<-chan struct{}, error) {
+		select {
+		case <-known: // Otherwise custom names could get NXDOMAIN.
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		close(online)
+		group.Go(func() error { m.saveCheckpoints(ctx); return nil })
+		group.Go(func() error { m.syncDNSPeers(ctx, server); return nil })
+		return server.Ready(), nil
+	}, nil
+}
+
+// syncDNSPeers chooses the nodes that answer this node's queries while the agent is stopped.
+func (m *Manager) syncDNSPeers(ctx context.Context, server *dns.Server) {
+	if m.cfg.CNIDir != "" { // The nodes' addresses in a plugin's network are unknown.
+		server.SetPeers(nil)
+		return
+	}
+	changed := make(chan struct{}, 1)
+	defer m.cfg.Nodes.OnChange(func(old, new *corev1.Node) {
+		if old == nil || new == nil || node.IsReady(old) != node.IsReady(new) || peerOf(old) != peerOf(new) {
+			signal(changed)
+		}
+	})()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+		var peers []netip.Addr
+		for _, p := range ReadyPeers(m.cfg.Nodes.List(), m.cfg.NodeName, dns.MaxPeers) {
+			peers = append(peers, p.Gateway())
+		}
+		server.SetPeers(peers)
+	}
+}
+
+// syncDNSConfig applies the coredns-custom ConfigMap to the DNS server, and ignores an invalid one. It calls
+// known after the first response from a server.
+func (m *Manager) syncDNSConfig(ctx context.Context, server *dns.Server, known func()) error {
+	custom := m.customDNS
+	defer custom.OnChange(func(_, new *corev1.ConfigMap) {
+		config, err := corefile.Config{}, error(nil)
+		if new != nil {
+			config, err = corefile.Read(new.Data)
+		}
+		if err != nil {
+			err = fmt.Errorf("ConfigMap %s/%s is ignored: %w", corefile.Namespace, corefile.Name, err)
+			m.cfg.Logger.Warn("invalid custom DNS configuration; keeping the previous configuration", "error", err)
+		} else {
+			server.Configure(config)
+		}
+		m.dnsConfigErr.Store(&err)
+	})()
+	known = sync.OnceFunc(known)
+	synced := make(chan struct{})
+	go func() {
+		defer close(synced)
+		if custom.WaitSynced(ctx) == nil {
+			known()
+		}
+	}()
+	defer func() { <-synced }()
+	for ctx.Err() == nil {
+		err := custom.Run(ctx)
+		known()
+		if ctx.Err() == nil {
+			m.cfg.Logger.Info("custom DNS configuration is not available from this server; upgrade the server if it runs an older version", "error", err)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(dnsConfigRetry):
+		}
+	}
+	return nil
+}
+
+// DNSConfigError returns why the coredns-custom ConfigMap is invalid, or nil.
+func (m *Manager) DNSConfigError() error {
+	if err := m.dnsConfigErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package network
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/agent/network/wireguard"
+	"github.com/musterhq/muster/internal/testing/poll"
+	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/sdk/events"
+	"github.com/musterhq/muster/sdk/informer"
+	"github.com/musterhq/muster/sdk/sdktest"
+)
+
+func TestPublishOverlay(t *testing.T) {
+	client, logger := sdktest.New(t).Client(t), slog.New(slog.DiscardHandler)
+	nodes := informer.New[*corev1.Node](client, informer.Options{})
+	var running sync.WaitGroup
+	running.Go(func() { _ = nodes.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	// current waits until the informer has the stored Node.
+	current := func(name string) *corev1.Node {
+		stored, err := sdk.Get[*corev1.Node](t.Context(), client, "", name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		poll.True(t, "the Node is cached", func() bool {
+			cached, ok := nodes.Get("", name)
+			return ok && cached.ResourceVersion == stored.ResourceVersion
+		})
+		return stored
+	}
+	register := func(name string) *Manager {
+		if _, err := sdk.Create(t.Context(), client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
+			t.Fatal(err)
+		}
+		return &Manager{cfg: Config{NodeName: name, DataDir: t.TempDir(), Overlay: podnetwork.OverlayRoutes, Client: client, Nodes: nodes, Logger: logger,
+			Recorder: events.New(events.Config{Client: client, Logger: logger})}}
+	}
+	publish := func(m *Manager) *corev1.Node {
+		current(m.cfg.NodeName)
+		if err := m.publishOverlay(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		return current(m.cfg.NodeName)
+	}
+	a, b := register("a"), register("b")
+	if before := current("b"); publish(b).ResourceVersion != before.ResourceVersion {
+		t.Error("a Node was written in a cluster without WireGuard")
+	}
+
+	a.encryption, _ = loadEncryption(networkDir(a.cfg.DataDir), "a")
+	first := overlayOf(publish(a))
+	if _, err := wireguard.Verify("a", first.Key, first.proof); err != nil {
+		t.Error(err)
+	}
+	if got := overlayOf(publish(b)).overlay; got != podnetwork.OverlayRoutes {
+		t.Errorf("the node without WireGuard published the overlay %q", got)
+	}
+
+	request := map[string]any{"metadata": map[string]any{"annotations": map[string]string{wireguard.RotateAnnotation: "now"}}}
+	if _, err := sdk.MergePatch[*corev1.Node](t.Context(), client, "", "a", "", request); err != nil {
+		t.Fatal(err)
+	}
+	current("a")
+	unreachable, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := a.publishOverlay(unreachable); err == nil || a.encryption.active.Public().String() != first.Key {
+		t.Errorf("a key that was not published is in use (%v)", err)
+	}
+	second := overlayOf(publish(a))
+	onDisk, _ := wireguard.LoadKey(networkDir(a.cfg.DataDir), "a")
+	if second.Key == first.Key || second.rotate || second.Key != a.encryption.active.Public().String() || second.Key != onDisk.Public().String() {
+		t.Errorf("after the rotation of %s: %+v", first.Key, second)
+	}
+
+	a.encryption = nil
+	for _, m := range []*Manager{a, b} {
+		if left := publish(m).Annotations; len(left) > 0 {
+			t.Errorf("node %s keeps %v after the switch back", m.cfg.NodeName, left)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/agent/network/wireguard/paths"
+	"github.com/musterhq/muster/agent/pod"
+)
+
+// podNetwork assigns IPs to this node's pods. It is the built-in network or CNI plugins.
+type podNetwork interface {
+	pod.Network
+	// PolicyTargets returns the IPs, by pod UID, of the pods whose NetworkPolicies the agent must enforce.
+	PolicyTargets() (map[string][]netip.Addr, error)
+}
+
+// newPodNetwork sets up the configured network. If the node has switched between the built-in network and CNI
+// plugins, its pods get new IPs.
+func (m *Manager) newPodNetwork(ctx context.Context, group *errgroup.Group) (podNetwork, error) {
+	if m.cfg.CNIDir != "" {
+		return m.pluginNetwork(ctx, group)
+	}
+	if err := removePlugins(ctx, m.cfg.DataDir); err != nil {
+		m.cfg.Logger.Warn("CNI cleanup failed; delete the pods that CNI plugins had attached", "error", err)
+	}
+	if stop := m.applied.network.stopResumed; stop != nil {
+		stop()
+	}
+	net, err := podnetwork.New(m.networkConfig(m.podCIDR, m.secondaryCIDRs()))
+	if err != nil {
+		return nil, err
+	}
+	if err := net.Setup(ctx); err != nil {
+		return nil, errors.Join(fmt.Errorf("set up network: %w", err), net.Close())
+	}
+	if net.WireGuard() != nil {
+		m.encryption.paths = m.newPaths(net, m.cfg.Metrics)
+	}
+	repairs := m.kernel.Subscribe("pod network", net.Affected)
+	repairs.Trigger() // for changes during Setup
+	group.Go(func() error {
+		loops, ctx := errgroup.WithContext(ctx)
+		if m.encryption != nil {
+			loops.Go(func() error { return m.encryption.paths.Run(ctx) })
+		}
+		loops.Go(func() error { return m.syncPeers(ctx, net, repairs.Trigger) })
+		loops.Go(func() error { repairs.Run(ctx, func() error { return m.repairNetwork(ctx, net) }); return nil })
+		return errors.Join(loops.Wait(), net.Close())
+	})
+	group.Go(func() error { return m.checkVXLANPorts(ctx) })
+	return builtinNetwork{net}, nil
+}
+
+func (m *Manager) networkConfig(podCIDR netip.Prefix, second podnetwork.Ranges) podnetwork.Config {
+	return podnetwork.Config{
+		PodCIDR: podCIDR, ClusterCIDR: m.cfg.ClusterCIDR, ServiceCIDR: m.cfg.ServiceCIDR, Second: second, NodeIP: m.cfg.NodeIP,
+		Overlay: m.cfg.Overlay, StateDir: networkDir(m.cfg.DataDir), Sysctls: sysctls(m.cfg.DataDir), Logger: m.cfg.Logger,
+		Port: m.cfg.Options.VXLANPort, MTU: m.cfg.Options.PodMTU,
+		Ledger: m.applied.ledger, PrivateKey: func() wgtypes.Key { return m.encryption.active.Private() },
+	}
+}
+
+func (m *Manager) newPaths(net *podnetwork.Network, metrics prometheus.Registerer) *paths.Manager {
+	device := net.WireGuard()
+	return paths.New(paths.Config{
+		NodeName: m.cfg.NodeName, Device: device, Lock: &device.Peers, Servers: m.cfg.CurrentServers, Metrics: metrics, Logger: m.cfg.Logger,
+	})
+}
+
+// builtinNetwork is Muster's own pod network.
+type builtinNetwork struct{ *podnetwork.Network }
+
+// Attach implements pod.Network.
+func (f builtinNetwork) Attach(ctx context.Context, podUID, netnsPath string, sysctls map[string]string) ([]netip.Addr, error) {
+	f.Untrack(podUID)
+	first, err := f.Network.Attach(ctx, podUID, netnsPath, sysctls)
+	if err != nil {
+		return nil, err
+	}
+	f.Track(podnetwork.Attachment{UID: podUID, NetNS: netnsPath, Sysctls: sysctls})
+	return valid(first, f.SecondAddress(first)), nil
+}
+
+// Detach implements pod.Network.
+func (f builtinNetwork) Detach(ctx context.Context, podUID, netnsPath string) error {
+	f.Untrack(podUID)
+	return f.Network.Detach(ctx, podUID, netnsPath)
+}
+
+// PolicyTargets implements podNetwork. It returns all pods.
+func (f builtinNetwork) PolicyTargets() (map[string][]netip.Addr, error) {
+	allocated, err := f.Allocated()
+	out := make(map[string][]netip.Addr, len(allocated))
+	for uid, first := range allocated {
+		out[uid] = valid(first, f.SecondAddress(first))
+	}
+	return out, err
+}
+
+// valid omits second if it is invalid, as in a single-stack cluster.
+func valid[T interface{ IsValid() bool }](first, second T) []T {
+	if second.IsValid() {
+		return []T{first, second}
+	}
+	return []T{first}
+}

@@ -1,0 +1,132 @@
+package podnetwork
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/musterhq/muster/agent/network/wireguard"
+)
+
+// Ranges holds the CIDRs of one address family.
+type Ranges struct{ PodCIDR, ClusterCIDR, ServiceCIDR netip.Prefix }
+
+func (c *Config) first() Ranges { return Ranges{c.PodCIDR, c.ClusterCIDR, c.ServiceCIDR} }
+
+// ranges returns the CIDRs of each family that the node's pods use.
+func (n *Network) ranges() []Ranges {
+	if n.isDualStack() {
+		return []Ranges{n.cfg.first(), n.cfg.Second}
+	}
+	return []Ranges{n.cfg.first()}
+}
+
+func (r Ranges) validate(isIPv6 bool) error {
+	for name, p := range map[string]netip.Prefix{"pod": r.PodCIDR, "cluster": r.ClusterCIDR, "service": r.ServiceCIDR} {
+		if !p.IsValid() || p.Addr().Is6() != isIPv6 {
+			return fmt.Errorf("%s CIDR %q is invalid or has the wrong IP family", name, p)
+		}
+	}
+	switch {
+	case !r.ClusterCIDR.Contains(r.PodCIDR.Addr()):
+		return fmt.Errorf("pod CIDR %s is not inside cluster CIDR %s", r.PodCIDR, r.ClusterCIDR)
+	case r.ServiceCIDR.Overlaps(r.ClusterCIDR):
+		return fmt.Errorf("the Service CIDR %s overlaps the cluster CIDR %s", r.ServiceCIDR, r.ClusterCIDR)
+	}
+	return nil
+}
+
+// ensureFamily enables forwarding for one family, assigns the bridge and tunnel addresses, and adds the route
+// to the Service CIDR. That route gives the node's own connections a source address that every node can
+// reach.
+func (n *Network) ensureFamily(r Ranges, underlay netlink.Link) error {
+	forward := n.forward4
+	if r.PodCIDR.Addr().Is6() {
+		if !HasIPv6() {
+			return errors.New("the cluster's pods use IPv6, but IPv6 is disabled on this machine: enable it (check the kernel parameter ipv6.disable)")
+		}
+		forward = n.forward6
+	}
+	if err := forward(underlay); err != nil {
+		return err
+	}
+	if err := ensureAddress(n.cfg.Bridge, netip.PrefixFrom(gatewayOf(r.PodCIDR), r.PodCIDR.Bits())); err != nil {
+		return err
+	}
+	if tunnel := n.tunnelDevice(); tunnel != "" {
+		// Masquerading uses the address of the output interface, so peers must route that address back here.
+		if err := ensureAddress(tunnel, hostPrefix(tunnelOf(r.PodCIDR))); err != nil {
+			return err
+		}
+	}
+	return n.routeToServices(r.ServiceCIDR)
+}
+
+// tunnelDevice returns the overlay's interface, or "" with direct routes.
+func (n *Network) tunnelDevice() string {
+	return map[string]string{OverlayVXLAN: vxlanDevice, OverlayWireGuard: wireguard.Interface}[n.cfg.Overlay]
+}
+
+func ensureAddress(device string, address netip.Prefix) error {
+	link, err := netlink.LinkByName(device)
+	if err != nil {
+		return err
+	}
+	return setOnlyAddress(&netlink.Handle{}, link, address)
+}
+
+func (n *Network) forward4(netlink.Link) error {
+	return n.cfg.Sysctls.Set(forwarding+"=1", "net/ipv4/conf/all/rp_filter=2", "net/ipv4/conf/all/send_redirects=0",
+		"net/ipv4/conf/"+n.cfg.Bridge+"/send_redirects=0")
+}
+
+// gatewayOf returns the node's address on the bridge, which is the pods' gateway.
+func gatewayOf(podCIDR netip.Prefix) netip.Addr { return podCIDR.Masked().Addr().Next() }
+
+// tunnelOf returns the node's address on the tunnel interface: the first of its pod CIDR. In IPv6 that is the
+// subnet-router anycast address, so the last is used instead.
+func tunnelOf(podCIDR netip.Prefix) netip.Addr {
+	first := podCIDR.Masked().Addr()
+	if first.Is4() {
+		return first
+	}
+	return lastOf(podCIDR)
+}
+
+// lastOf returns the highest address of a CIDR.
+func lastOf(cidr netip.Prefix) netip.Addr {
+	raw := cidr.Masked().Addr().AsSlice()
+	for bit := cidr.Bits(); bit < 8*len(raw); bit++ {
+		raw[bit/8] |= 0x80 >> (bit % 8)
+	}
+	last, _ := netip.AddrFromSlice(raw)
+	return last
+}
+
+// hostPrefix returns the /32 or /128 of an address.
+func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
+
+// familyOf returns the netlink family of an address.
+func familyOf(a netip.Addr) int {
+	if a.Is6() {
+		return netlink.FAMILY_V6
+	}
+	return netlink.FAMILY_V4
+}
+
+func familyName(a netip.Addr) string {
+	if a.Is6() {
+		return "IPv6"
+	}
+	return "IPv4"
+}
+
+// overheadOf returns the VXLAN overhead in bytes for the family of nodeIP.
+func overheadOf(nodeIP netip.Addr) int {
+	if nodeIP.Is6() {
+		return 70
+	}
+	return 50
+}

@@ -1,0 +1,84 @@
+package network
+
+import (
+	"context"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+
+	"github.com/musterhq/muster/agent/network/proxy"
+	"github.com/musterhq/muster/agent/network/proxy/conntrack"
+	"github.com/musterhq/muster/agent/pod"
+)
+
+// connect sets up the network and starts the loops that sync Nodes, Services and EndpointSlices. It returns
+// once the first rules are applied. startDNS and stopChecks end the use of the checkpoint.
+func (m *Manager) connect(ctx context.Context, group *errgroup.Group, startDNS func() (<-chan struct{}, error), stopChecks func()) (pod.Network, error) {
+	net, err := m.newPodNetwork(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	policies, err := m.enforcePolicies(ctx, group, net)
+	if err != nil {
+		return nil, err
+	}
+	runner, err := m.proxy(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	runners := []*proxy.Runner{runner}
+	if m.isDualStack() {
+		second, err := m.secondaryProxy(ctx, group)
+		if err != nil {
+			return nil, err
+		}
+		runners = append(runners, second)
+	}
+	for _, wait := range []func(context.Context) error{m.cfg.Services.WaitSynced, m.cfg.EndpointSlices.WaitSynced, m.cfg.Nodes.WaitSynced} {
+		if err := wait(ctx); err != nil {
+			return nil, err
+		}
+	}
+	stopChecks()
+	group.Go(func() error { return m.nodeHealthServer(runners).Run(ctx) })
+	ready := []<-chan struct{}{}
+	for _, runner := range runners {
+		ready = append(ready, runner.Synced())
+		group.Go(func() error {
+			defer m.cfg.Services.OnChange(func(_, _ *corev1.Service) { runner.Notify() })()
+			defer m.cfg.EndpointSlices.OnChange(func(_, _ *discoveryv1.EndpointSlice) { runner.Notify() })()
+			defer m.cfg.Nodes.OnChange(func(old, now *corev1.Node) {
+				if m.affectsServices(old, now) {
+					runner.Notify()
+				}
+			})()
+			return m.runProxy(ctx, runner)
+		})
+	}
+	group.Go(func() error {
+		return m.syncServiceCIDRs(ctx, net, func() {
+			for _, runner := range runners {
+				runner.Notify()
+			}
+		})
+	})
+	if err := m.forwardHostPorts(ctx, group); err != nil {
+		return nil, err
+	}
+	names, err := startDNS()
+	if err != nil {
+		return nil, err
+	}
+	for _, done := range append(ready, names) {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	if err := conntrack.Configure(sysctls(m.cfg.DataDir)); err != nil {
+		m.cfg.Logger.Warn("configuring connection tracking failed", "error", err)
+	}
+	return policyNetwork{net, policies}, nil
+}
