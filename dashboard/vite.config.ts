@@ -4,7 +4,7 @@ export default defineConfig({
   // The server replaces this placeholder in each response.
   html: { cspNonce: 'CSP_NONCE' },
   build: {
-    outDir: '../services/apiserver/internal/dashboard/dist',
+    outDir: '../services/apiserver/internal/features/dashboard/dist',
     emptyOutDir: true,
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },

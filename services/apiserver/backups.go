@@ -10,8 +10,8 @@ import (
 
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
-	"github.com/musterhq/muster/services/apiserver/internal/cluster/autobackup"
-	"github.com/musterhq/muster/services/apiserver/internal/cluster/restore"
+	"github.com/musterhq/muster/services/apiserver/internal/features/autobackup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
 

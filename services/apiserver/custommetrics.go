@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
-	"github.com/musterhq/muster/services/apiserver/internal/custommetrics"
+	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
 )
 
 // newCustomMetrics returns the built-in custom and external metrics APIs, or nil if they are disabled.

@@ -2,8 +2,8 @@ package apiserver
 
 import (
 	editv1 "github.com/musterhq/muster/proto/muster/edit/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/edit"
-	"github.com/musterhq/muster/services/apiserver/internal/undo"
+	"github.com/musterhq/muster/services/apiserver/internal/features/edit"
+	"github.com/musterhq/muster/services/apiserver/internal/features/undo"
 )
 
 // registerEdit registers EditService.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 
-	"github.com/musterhq/muster/services/apiserver/internal/journal"
+	"github.com/musterhq/muster/services/apiserver/internal/features/journal"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/keyring"
 )

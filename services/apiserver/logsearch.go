@@ -11,7 +11,7 @@ import (
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
-	"github.com/musterhq/muster/services/apiserver/internal/logsearch"
+	"github.com/musterhq/muster/services/apiserver/internal/features/logsearch"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
 

@@ -14,8 +14,8 @@ import (
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
-	"github.com/musterhq/muster/services/apiserver/internal/metricshistory"
-	"github.com/musterhq/muster/services/apiserver/internal/metricshistory/fanout"
+	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory"
+	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
 )
 
 // A server records series for the whole cluster, so it allows more active series than a node.

@@ -13,8 +13,8 @@ import (
 	"github.com/musterhq/muster/internal/restic/remote"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
-	"github.com/musterhq/muster/services/apiserver/internal/cluster/autobackup"
-	"github.com/musterhq/muster/services/apiserver/internal/cluster/restore"
+	"github.com/musterhq/muster/services/apiserver/internal/features/autobackup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica"
 )
 

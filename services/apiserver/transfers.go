@@ -4,7 +4,7 @@ import (
 	"time"
 
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/transfer"
+	"github.com/musterhq/muster/services/apiserver/internal/features/transfer"
 )
 
 // exportStallTimeout is how long an export's output may block, as a pager or a password prompt makes it do.

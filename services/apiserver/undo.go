@@ -2,7 +2,7 @@ package apiserver
 
 import (
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/undo"
+	"github.com/musterhq/muster/services/apiserver/internal/features/undo"
 )
 
 // registerUndo registers the service that plans undos from the journal.

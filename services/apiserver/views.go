@@ -6,7 +6,7 @@ import (
 
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/view"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view"
 )
 
 // registerViews registers ViewService.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/custommetric"
 	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
-	"github.com/musterhq/muster/services/apiserver/internal/custommetrics"
+	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
 )
 
 // servesMetrics reports whether this server serves a version of the custom or external metrics API itself. An

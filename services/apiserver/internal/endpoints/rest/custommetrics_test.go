@@ -24,8 +24,8 @@ import (
 	"github.com/musterhq/muster/internal/security/pki"
 	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
-	"github.com/musterhq/muster/services/apiserver/internal/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
+	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
 )

@@ -1,0 +1,159 @@
+package view
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/security/access"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/auth"
+	"github.com/musterhq/muster/services/apiserver/internal/cluster/controlplane"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
+	"github.com/musterhq/muster/services/apiserver/internal/objects"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+const (
+	// problemsTick is how often problems are found without a change. Grace periods end with time alone, and
+	// neither events nor the control plane are watched.
+	problemsTick = 5 * time.Second
+	// problemsShare is the ratio of the pause after a refresh to its duration. It leaves most of the user's CPU
+	// budget to tables.
+	problemsShare = 30
+	// maxPrefixed limits the events or ReplicaSets that are decoded for one name.
+	maxPrefixed = 100
+)
+
+// WatchProblems implements ViewService.
+func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grpc.ServerStreamingServer[viewv1.WatchProblemsResponse]) error {
+	ctx, namespace := stream.Context(), request.GetNamespace()
+	finder, source := problems.Finder{Namespace: namespace}, problemSource{}
+	var last *viewv1.WatchProblemsResponse
+	var controlPlane *viewv1.GetControlPlaneResponse
+	var polled time.Time
+	// poll may wait for other servers, so it runs between refreshes, outside the user's CPU budget.
+	poll := func() {
+		if namespace == "" && time.Since(polled) >= problemsTick {
+			controlPlane, polled = s.controlPlane(ctx), time.Now()
+		}
+	}
+	poll()
+	return s.watch(ctx, call{
+		method: viewv1.ViewService_WatchProblems_FullMethodName, namespace: namespace, resources: problems.Resources(),
+		interval: time.Second, idle: problemsTick,
+	}, func(snap *snapshot) error {
+		if err := snap.require(namespace, slices.Concat([]string{"pods"}, problems.Resources())...); err != nil {
+			return err
+		}
+		source = problemSource{snap, source.decoded, map[*state.Entry]metav1.Object{}}
+		response := finder.Find(source, controlPlane, snap.now)
+		source.snap, source.previous = nil, nil
+		if last == nil || !proto.Equal(response, last) {
+			snap.send(stream, response)
+		}
+		send := snap.reply
+		last, snap.reply = response, func() error {
+			defer poll()
+			if send == nil {
+				return nil
+			}
+			return send()
+		}
+		snap.transferTime = max(snap.transferTime, min(problemsShare*time.Since(snap.now), 2*problemsTick))
+		return nil
+	})
+}
+
+// controlPlane returns the state of the control plane, or nil if it is unknown or the caller may not read it.
+func (s *Service) controlPlane(ctx context.Context) *viewv1.GetControlPlaneResponse {
+	user, ok := access.UserFrom(ctx)
+	if !ok || s.config.ControlPlane == nil {
+		return nil
+	}
+	if allowed, _ := s.config.Authorizer.Decide(auth.Request{User: user, Verb: "get", Resource: controlplane.Resource}); !allowed {
+		return nil
+	}
+	response, _ := s.config.ControlPlane(ctx) // The problems of objects are still worth showing.
+	return response
+}
+
+// problemSource adapts a snapshot to problems.Source. It reads events, ReplicaSets and Secrets by name, because
+// they are too many to summarize.
+type problemSource struct {
+	snap *snapshot
+	// decoded has the objects that this refresh has read by name, and previous those of the last refresh.
+	previous, decoded map[*state.Entry]metav1.Object
+}
+
+func (p problemSource) MayList(resource, namespace string) bool {
+	return p.snap.mayList(resource, namespace)
+}
+
+func (p problemSource) Items(resource, namespace string) iter.Seq[problems.Item] {
+	return func(yield func(problems.Item) bool) {
+		for it := range p.snap.items(resource, namespace) {
+			if !yield(problemItem{it}) {
+				return
+			}
+		}
+	}
+}
+
+func (p problemSource) Get(resource, namespace, name string) metav1.Object {
+	if it := p.snap.find(resource, namespace, name); it != nil {
+		return it.object()
+	}
+	if e, ok := p.snap.view.Get(state.Key{Resource: resource, Namespace: namespace, Name: name}); ok {
+		return p.decode(e)
+	}
+	return nil
+}
+
+func (p problemSource) Prefixed(resource, namespace, prefix string) (found []metav1.Object) {
+	var entries []*state.Entry
+	for e := range p.snap.view.ListAfter(resource, namespace, state.Key{Resource: resource, Namespace: namespace, Name: prefix}) {
+		if !strings.HasPrefix(e.Key.Name, prefix) {
+			break
+		}
+		entries = append(entries, e)
+	}
+	for _, e := range entries[max(len(entries)-maxPrefixed, 0):] {
+		found = append(found, p.decode(e))
+	}
+	return found
+}
+
+// decode returns bare metadata for an entry that cannot be decoded.
+func (p problemSource) decode(e *state.Entry) metav1.Object {
+	obj := p.decoded[e]
+	if obj == nil {
+		obj = p.previous[e]
+	}
+	if obj == nil {
+		obj = &metav1.ObjectMeta{}
+		if kind := p.snap.kind(e.Key.Resource); kind != nil {
+			if decoded, err := objects.DecodeEntry(kind, e); err == nil {
+				obj = decoded
+			}
+		}
+	}
+	p.decoded[e] = obj
+	return obj
+}
+
+// problemItem adapts an item to problems.Item.
+type problemItem struct{ it *item }
+
+func (p problemItem) Object() metav1.Object { return p.it.object() }
+
+func (p problemItem) Summary() problems.Summary {
+	return problems.Summary{Namespace: p.it.namespace, Name: p.it.name, Health: p.it.health, Labels: p.it.labels,
+		OwnerKind: p.it.ownerKind, OwnerName: p.it.ownerName, Restarted: p.it.restarted, Level: p.it.level}
+}

@@ -1,0 +1,28 @@
+package problems
+
+import (
+	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
+)
+
+// failedRollout reports a checked rollout that was rolled back or has halted.
+func (s *scan) failedRollout(k kind, workload registry.Object, ready int32) {
+	failed, r := health.RolloutOf(workload), k.of(workload)
+	if failed.Failure == nil {
+		return
+	}
+	p := &problem{cause: "RolloutRolledBack", subject: r, health: severity(ready), since: failed.Failure.LastTransitionTime.Time,
+		title: "The rollout of " + r.name + " was rolled back", explanation: sentence(failed.Failure.Message), command: r.command("muster rollout status"),
+		next: "The spec still has the failed pod template. Correct or revert the template, or try it again with `muster rollout retry`."}
+	if failed.Label == string(rollout.Halted) {
+		const next = "Correct the pod template, roll back with `muster rollout abort`, or continue with `muster rollout retry`."
+		if cause := s.blamed[r]; cause != nil && cause.subject == r { // The failing pods still run, and explain more.
+			cause.explanation += " The rollout has halted."
+			cause.next += " " + next
+			return
+		}
+		p.cause, p.title, p.next = "RolloutHalted", "The rollout of "+r.name+" has halted", next
+	}
+	s.report(p)
+}

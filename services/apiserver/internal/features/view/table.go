@@ -1,0 +1,277 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+
+	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
+	"github.com/musterhq/muster/services/apiserver/internal/objects"
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
+)
+
+const (
+	defaultWindow = 100
+	maxWindow     = 500
+	maxSelector   = 4096 // bytes
+	// cellLifetime is how long the cells of an unchanged object are reused. Some contain times, such as "5m ago".
+	cellLifetime = 5 * time.Second
+)
+
+// table is the state of one WatchTable stream.
+type table struct {
+	request   *viewv1.WatchTableRequest
+	resources []string
+	workloads bool
+	words     []string
+
+	// These are set by the first refresh, and again if the resource's CRD changes.
+	kind    *registry.Kind
+	layout  layout
+	columns []*viewv1.Column
+	column  int // the index of the sort column, or -1
+	labels  labels.Selector
+	fields  fields.Selector
+
+	// These are what the client has.
+	started          bool
+	total, unhealthy uint32
+	window           []shown
+	rendered         time.Time // when all cells were last computed
+}
+
+type shown struct {
+	item  *item
+	cells []string
+}
+
+// WatchTable implements ViewService.
+func (s *Service) WatchTable(request *viewv1.WatchTableRequest, stream viewv1.ViewService_WatchTableServer) error {
+	words, err := parseWords("filter", request.Filter)
+	switch {
+	case err != nil:
+	case request.Limit > maxWindow:
+		err = apierrors.NewBadRequest(fmt.Sprintf("limit must be at most %d", maxWindow))
+	case len(request.LabelSelector)+len(request.FieldSelector) > maxSelector:
+		err = apierrors.NewBadRequest(fmt.Sprintf("the selectors must be at most %d bytes long", maxSelector))
+	}
+	if err != nil {
+		return rpc.Refused(err)
+	}
+	t := &table{request: request, words: words, resources: []string{request.Resource}, workloads: request.Resource == "workloads"}
+	c := call{
+		method: viewv1.ViewService_WatchTable_FullMethodName, namespace: request.Namespace, resources: t.resources,
+		interval: 100 * time.Millisecond, idle: 2 * cellLifetime,
+	}
+	if t.workloads {
+		t.resources = workloadResources()
+		c.resources = append(workloadResources(), "services", ingresses, httpRoutes)
+	} else if findKind(s.config.Objects.Kinds(), request.Resource) == nil {
+		s.config.Objects.CatchUp(stream.Context()) // The CRD may have just been created through another server.
+		if findKind(s.config.Objects.Kinds(), request.Resource) == nil {
+			return rpc.Refused(notServed(request.Resource))
+		}
+	}
+	return s.watch(stream.Context(), c, func(snap *snapshot) error {
+		response, err := t.refresh(snap)
+		if response != nil {
+			snap.send(stream, response)
+		}
+		return err
+	})
+}
+
+func notServed(resource string) error {
+	err := apierrors.NewNotFound(schema.GroupResource{}, "")
+	err.ErrStatus.Message = fmt.Sprintf("the server does not store the resource %q", clip(resource))
+	return err
+}
+
+// parseWords splits a filter into words in lower case.
+func parseWords(field, text string) ([]string, error) {
+	if len(text) > maxText {
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("%s must be at most %d bytes long", field, maxText))
+	}
+	return strings.Fields(strings.ToLower(text)), nil
+}
+
+// prepare interprets the request for the resource's current kind.
+func (t *table) prepare(kind *registry.Kind) (err error) {
+	t.kind, t.layout = kind, layoutOf(kind)
+	if t.workloads {
+		t.layout = workloadLayout()
+	}
+	var columns []*viewv1.Column
+	for _, c := range t.layout.columns {
+		columns = append(columns, &viewv1.Column{Name: c.Name, Wide: c.Wide})
+	}
+	if t.workloads {
+		columns = append(columns, &viewv1.Column{Name: "Hosts"})
+	}
+	if t.started && !slices.EqualFunc(columns, t.columns, func(a, b *viewv1.Column) bool { return a.Name == b.Name }) {
+		return apierrors.NewServiceUnavailable("the columns of " + t.request.Resource + " have changed: watch the table again")
+	}
+	t.columns, t.column = columns, -1
+	if sort := t.request.Sort; !slices.Contains([]string{"", "namespace", "name", "age", "health"}, sort) {
+		if t.column = slices.IndexFunc(columns, func(c *viewv1.Column) bool { return c.Name == sort }); t.column < 0 {
+			return apierrors.NewBadRequest(fmt.Sprintf("cannot sort by %q: use name, namespace, age, health or the name of a column", clip(sort)))
+		}
+	}
+	t.labels, t.fields, err = objects.ParseSelectors(kind, t.request.LabelSelector, t.request.FieldSelector)
+	return err
+}
+
+// refresh returns the next response, or nil if nothing has changed for the client.
+func (t *table) refresh(snap *snapshot) (*viewv1.WatchTableResponse, error) {
+	kind := snap.kind(t.resources[0])
+	if kind == nil {
+		return nil, notServed(t.request.Resource)
+	}
+	if kind != t.kind {
+		if err := t.prepare(kind); err != nil {
+			return nil, err
+		}
+	}
+	if !t.workloads {
+		snap.name, _ = t.fields.RequiresExactMatch("metadata.name")
+	}
+	if err := snap.require(t.request.Namespace, t.resources...); err != nil {
+		return nil, err
+	}
+	hosts := hostFinder{snap: snap}
+	buffer := matchBuffers.Get().(*[]match)
+	defer matchBuffers.Put(buffer)
+	matches, unhealthy := t.match(snap, &hosts, (*buffer)[:0])
+	*buffer = matches
+	defer clear(matches)
+
+	response := &viewv1.WatchTableResponse{Total: uint32(len(matches)), Unhealthy: unhealthy}
+	response.Rows = t.show(t.cut(matches), &hosts, snap.now)
+	response.Size = uint32(len(t.window))
+	if !t.started {
+		response.Columns = t.columns
+	} else if len(response.Rows) == 0 && response.Total == t.total && response.Unhealthy == t.unhealthy {
+		return nil, nil
+	}
+	t.started, t.total, t.unhealthy = true, response.Total, response.Unhealthy
+	return response, nil
+}
+
+// match appends the selected items, by namespace and name, and counts the unhealthy ones.
+func (t *table) match(snap *snapshot, hosts *hostFinder, matches []match) (_ []match, unhealthy uint32) {
+	selects := !t.labels.Empty() || !t.fields.Empty()
+	for _, resource := range t.resources {
+		controlled := t.workloads && resource == jobs
+		for it := range snap.items(resource, t.request.Namespace) {
+			bad := health.Unhealthy(it.health)
+			if t.request.Unhealthy && !bad || controlled && it.ownerKind != "" ||
+				selects && (!t.fields.Matches(it) || !t.labels.Matches(it.labels)) || !t.contains(it, hosts, snap.now) {
+				continue
+			}
+			if bad {
+				unhealthy++
+			}
+			m := match{item: it}
+			switch sort := t.request.Sort; {
+			case t.column == len(t.layout.columns):
+				m.text = hosts.of(it)
+			case t.column >= 0:
+				m.text = t.layout.digest(it, snap.now).keys[t.column]
+			case sort == "name":
+				m.text = it.name
+			case sort == "age":
+				m.number = -it.created
+			case sort == "health":
+				m.number = -int64(it.health)
+			}
+			matches = append(matches, m)
+		}
+	}
+	if t.workloads {
+		slices.SortStableFunc(matches, func(a, b match) int {
+			return cmp.Or(cmp.Compare(a.item.namespace, b.item.namespace), cmp.Compare(a.item.name, b.item.name))
+		})
+	}
+	return matches, unhealthy
+}
+
+// contains reports whether a row contains all words of the filter.
+func (t *table) contains(it *item, hosts *hostFinder, now time.Time) bool {
+	if len(t.words) == 0 {
+		return true
+	}
+	text := t.layout.digest(it, now).text
+	if t.workloads {
+		text += "\n" + hosts.of(it)
+	}
+	return !slices.ContainsFunc(t.words, func(word string) bool { return !strings.Contains(text, word) })
+}
+
+// cut returns the requested window of the matches, in the requested order.
+func (t *table) cut(matches []match) []match {
+	n := len(matches)
+	from := int(min(t.request.Offset, uint32(n)))
+	to := min(from+int(cmp.Or(t.request.Limit, defaultWindow)), n)
+	if t.request.Descending {
+		from, to = n-to, n-from
+	}
+	if sort := t.request.Sort; sort != "" && sort != "namespace" {
+		for i := range matches {
+			matches[i].rank = i
+		}
+		sortWindow(matches, from, to)
+	}
+	if t.request.Descending {
+		slices.Reverse(matches[from:to])
+	}
+	return matches[from:to]
+}
+
+// show replaces the window, and returns the rows that look different than before.
+func (t *table) show(matches []match, hosts *hostFinder, now time.Time) (changed []*viewv1.Row) {
+	known := map[*item][]string{}
+	if now.Sub(t.rendered) >= cellLifetime {
+		t.rendered = now
+	} else {
+		for _, row := range t.window {
+			known[row.item] = row.cells[:len(t.layout.columns)]
+		}
+	}
+	window := make([]shown, len(matches))
+	for i, m := range matches {
+		it := m.item
+		cells, ok := known[it]
+		if !ok {
+			cells = t.layout.cells(it, now)
+		}
+		if t.workloads {
+			cells = append(slices.Clip(cells), hosts.of(it))
+		}
+		window[i] = shown{it, cells}
+		if i >= len(t.window) || !window[i].looksLike(t.window[i]) {
+			changed = append(changed, &viewv1.Row{
+				Position: uint32(i), Object: it.reference(), Created: &timestamppb.Timestamp{Seconds: it.created},
+				Health: it.health, Status: it.status, Cells: cells,
+			})
+		}
+	}
+	t.window = window
+	return changed
+}
+
+func (s shown) looksLike(other shown) bool {
+	a, b := s.item, other.item
+	return a.kind == b.kind && a.namespace == b.namespace && a.name == b.name && a.created == b.created &&
+		a.health == b.health && a.status == b.status && slices.Equal(s.cells, other.cells)
+}
