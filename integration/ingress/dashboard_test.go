@@ -13,8 +13,8 @@ import (
 	clusterpki "github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/services/apiserver"
-	"github.com/musterhq/muster/services/controllermanager/ingress/offline"
-	"github.com/musterhq/muster/services/controllermanager/ingress/translate"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/offline"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
 
 // The objects that a server creates for --dashboard-host translate to one route with a verified backend,

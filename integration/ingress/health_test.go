@@ -15,7 +15,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/testing/poll"
-	gateways "github.com/musterhq/muster/services/controllermanager/ingress/gateway/translate"
+	gateways "github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
 )
 
 // checked is a Service that asks for health checks.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
-	"github.com/musterhq/muster/services/controllermanager/ingress/annotations"
-	"github.com/musterhq/muster/services/controllermanager/ingress/offline"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/offline"
 )
 
 // Whatever the annotations and paths of the scenes are mangled into, the translation passes on

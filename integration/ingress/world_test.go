@@ -18,9 +18,9 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
-	"github.com/musterhq/muster/services/controllermanager/ingress/annotations"
-	"github.com/musterhq/muster/services/controllermanager/ingress/offline"
-	"github.com/musterhq/muster/services/controllermanager/ingress/translate"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/offline"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 	"github.com/musterhq/muster/services/ingress/proxy"
 	"github.com/musterhq/muster/services/ingress/proxy/proxytest"
 )

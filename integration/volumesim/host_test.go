@@ -25,7 +25,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
-	placement "github.com/musterhq/muster/services/controllermanager/localvolume"
+	placement "github.com/musterhq/muster/services/controllermanager/features/localvolume"
 )
 
 // host runs an agent or a controller, and restarts it after a crash. The world's lock protects the fields.

@@ -9,8 +9,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/controllermanager/ingress/annotations"
-	"github.com/musterhq/muster/services/controllermanager/ingress/translate"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
 
 // annotations parses the annotations as the controller does, and reports those that close the Ingress, and

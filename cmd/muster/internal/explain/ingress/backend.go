@@ -16,7 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/controllermanager/ingress/translate"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
 
 // target is a port of a Service, as a rule names it.

@@ -22,7 +22,7 @@ import (
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/controllermanager/ingress/annotations"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
 
 // Explanation is how an object is served.

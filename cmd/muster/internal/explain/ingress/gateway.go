@@ -15,7 +15,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/controllermanager/ingress/gateway/translate"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
 )
 
 // Gateway explains a Gateway.

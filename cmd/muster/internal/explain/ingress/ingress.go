@@ -16,8 +16,8 @@ import (
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/controllermanager/ingress/acme/request"
-	"github.com/musterhq/muster/services/controllermanager/ingress/translate"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/request"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
 
 // Class reports whether Muster serves an Ingress.

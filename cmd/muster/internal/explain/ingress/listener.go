@@ -11,7 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/musterhq/muster/services/controllermanager/ingress/acme/request"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/request"
 )
 
 func (q *explainer) listener(ctx context.Context, g *gatewayv1.Gateway, l gatewayv1.Listener) {

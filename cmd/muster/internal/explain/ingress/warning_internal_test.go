@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/internal/model/warning"
-	"github.com/musterhq/muster/services/controllermanager/ingress/offline"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/offline"
 )
 
 // Some warnings are known by their last words, so these are the controller's own.

@@ -20,8 +20,8 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
-	"github.com/musterhq/muster/services/controllermanager/ingress/offline"
-	"github.com/musterhq/muster/services/controllermanager/ingress/translate"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/offline"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
 
 // Config says what to check.

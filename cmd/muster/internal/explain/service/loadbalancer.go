@@ -11,7 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
-	"github.com/musterhq/muster/services/controllermanager/loadbalancer"
+	"github.com/musterhq/muster/services/controllermanager/features/loadbalancer"
 )
 
 // loadBalancer describes the state of a Service's load balancer, or returns "" for other Service types.

@@ -12,7 +12,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/explain/service"
 	"github.com/musterhq/muster/internal/model/lbpool"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
-	"github.com/musterhq/muster/services/controllermanager/loadbalancer"
+	"github.com/musterhq/muster/services/controllermanager/features/loadbalancer"
 )
 
 func TestExplainLoadBalancer(t *testing.T) {
