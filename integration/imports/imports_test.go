@@ -24,7 +24,7 @@ type rule struct {
 
 var rules = []rule{
 	{"proto", []string{module}, []string{module + "proto"}, "contracts depend on nothing of ours"},
-	{"sdk", []string{module}, []string{module + "sdk", module + "proto", module + "internal/transport/rtt", module + "internal/process/tick", module + "internal/process/fair"}, "users of the SDK get only the contracts with it"},
+	{"sdk", []string{module}, []string{module + "sdk", module + "proto", module + "internal/transport/rtt", module + "internal/process/tick", module + "internal/process/wait", module + "internal/process/fair"}, "users of the SDK get only the contracts with it"},
 	{"agent", []string{module + "services", module + "cmd"}, nil, "the agent knows the services by their contracts"},
 	{"services", []string{module + "agent", module + "cmd"}, nil, "the services know the agent by its contract"},
 	{"services/apiserver", []string{module + "services"}, []string{module + "services/apiserver"}, "services do not know each other"},

@@ -1,4 +1,5 @@
-// Package durable writes files atomically, so that they survive a crash or a power loss.
+// Package durable replaces and renames files atomically. Once a function returns, its change survives a power
+// loss, unless the function's name ends in NoSync. Other packages do not call os.Rename.
 package durable
 
 import (
@@ -14,7 +15,10 @@ import (
 // ReplaceFile atomically replaces a file: a crash or a power loss leaves either the old or the new content.
 // Its errors are those of package os.
 func ReplaceFile(path string, content []byte, mode fs.FileMode) error {
-	return replaceFile(path, content, func(file *os.File) error { return file.Chmod(mode) })
+	return Replace(path, func(file *os.File) error {
+		_, err := file.Write(content)
+		return errors.Join(err, file.Chmod(mode))
+	})
 }
 
 // RewriteFile is ReplaceFile for a file that users manage: it follows symlinks, and keeps the mode and owner.
@@ -30,13 +34,14 @@ func RewriteFile(path string, content []byte, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	return replaceFile(path, content, func(file *os.File) error {
-		return errors.Join(keepOwner(file, info), file.Chmod(info.Mode()))
+	return Replace(path, func(file *os.File) error {
+		_, err := file.Write(content)
+		return errors.Join(err, keepOwner(file, info), file.Chmod(info.Mode()))
 	})
 }
 
-// replaceFile writes a temporary file, calls prepare to set its mode, and renames it.
-func replaceFile(path string, content []byte, prepare func(*os.File) error) error {
+// Replace is ReplaceFile for streamed content. write gets a temporary file with mode 0600, and must not close it.
+func Replace(path string, write func(*os.File) error) error {
 	failpoint.Hit("durable/create")
 	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp")
 	if err != nil {
@@ -44,9 +49,9 @@ func replaceFile(path string, content []byte, prepare func(*os.File) error) erro
 	}
 	defer os.Remove(file.Name()) // already gone on success
 	failpoint.Hit("durable/write")
-	_, err = file.Write(content)
+	err = write(file)
 	failpoint.Hit("durable/written")
-	if err := errors.Join(err, prepare(file), file.Sync(), file.Close()); err != nil {
+	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return err
 	}
 	failpoint.Hit("durable/synced")
@@ -60,6 +65,31 @@ func replaceFile(path string, content []byte, prepare func(*os.File) error) erro
 	failpoint.Hit("durable/replaced")
 	return nil
 }
+
+// TempSuffix is appended to a path to name the temporary file of ReplaceFileNoSync, which a crash can leave behind.
+const TempSuffix = ".new"
+
+// ReplaceFileNoSync atomically replaces a file that need not survive a power loss, after which it may be empty.
+// Calls for one path must not overlap. The umask applies to mode.
+func ReplaceFileNoSync(path string, content []byte, mode fs.FileMode) error {
+	temp := path + TempSuffix
+	if err := os.WriteFile(temp, content, mode); err != nil {
+		_ = os.Remove(temp) // A partial file must not take space on a full disk.
+		return err
+	}
+	return os.Rename(temp, path)
+}
+
+// Rename moves a file or directory, whose content the caller has synced, and syncs its new parent directory.
+func Rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(to))
+}
+
+// RenameNoSync moves a file or directory. A power loss can undo the move until the caller calls SyncDir.
+func RenameNoSync(from, to string) error { return os.Rename(from, to) }
 
 // keepOwner gives a new file the owner and group of the one that it replaces.
 func keepOwner(file *os.File, old fs.FileInfo) error {

@@ -33,7 +33,24 @@ func TestReplaceFile(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeReplacedStays(t *testing.T) {
+func TestReplaceFileNoSyncOverwritesALeftoverTemporaryFile(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "file")
+	if err := os.WriteFile(path+durable.TempSuffix, []byte("interrupted"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := durable.ReplaceFileNoSync(path, []byte("new"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != "new" {
+		t.Errorf("read %q, %v", got, err)
+	}
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
+		t.Errorf("the directory has %v, %v, want only the file", entries, err)
+	}
+}
+
+func TestFailedReplacementLeavesNoTemporaryFile(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "taken")
 	if err := os.Mkdir(path, 0o755); err != nil {
@@ -50,8 +67,7 @@ func TestWhatCannotBeReplacedStays(t *testing.T) {
 	}
 }
 
-// A file that people keep stays where a link leads to it, with its mode.
-func TestRewriteFile(t *testing.T) {
+func TestRewriteFileKeepsSymlinkAndMode(t *testing.T) {
 	dir := t.TempDir()
 	path, link := filepath.Join(dir, "file"), filepath.Join(dir, "link")
 	if err := os.WriteFile(path, []byte("old"), 0o640); err != nil {
