@@ -194,7 +194,8 @@ func (c *Config) complete() error {
 	}
 	if c.PodsMax > 0 && c.PodsMax < cmp.Or(c.MaxPods, node.DefaultMaxPods) {
 		if c.MaxPods > node.DefaultMaxPods {
-			c.Logger.Warn("max-pods exceeds the number of addresses in the node's pod CIDR; using a lower limit", "pods", c.PodsMax)
+			c.Logger.Warn("max-pods exceeds the number of addresses in the node's pod CIDR; using a lower limit. "+
+				"More pods need a cluster with a smaller node-cidr-mask-size", "pods", c.PodsMax)
 		}
 		c.MaxPods = c.PodsMax
 	}

@@ -30,7 +30,8 @@ func (a *Agent) serveCRI(ctx context.Context) error {
 		NetworkReady: func() bool { return a.network.Ready() && a.network.CNIError() == nil },
 	})
 	if err != nil && ctx.Err() == nil {
-		a.cfg.Logger.Warn("serving the CRI socket failed; crictl and node add-ons will not find pods", "path", a.cfg.CRISocket, "error", err)
+		a.cfg.Logger.Warn("serving the CRI socket failed; crictl and node add-ons will not find pods. Set cri-socket to an unused path",
+			"path", a.cfg.CRISocket, "error", err)
 	}
 	return nil
 }

@@ -177,7 +177,8 @@ func (s *Scraper) admit(pod *corev1.Pod, l labels.Labels) bool {
 	}
 	if !r.series[hash] && !r.warned[pod.UID] {
 		r.warned[pod.UID] = true
-		s.cfg.Logger.Warn("some metrics of a pod are not recorded because there are too many series",
+		s.cfg.Logger.Warn("some metrics of a pod are not recorded because there are too many series; "+
+			"use fewer labels, or list fewer metrics in muster.io/record-metrics",
 			"pod", pod.Namespace+"/"+pod.Name, "limitPerPod", maxRecordedPerPod, "limitPerNode", maxRecordedPerNode)
 	}
 	return r.series[hash]

@@ -139,7 +139,8 @@ func (s *Server) Run(ctx context.Context) error {
 		if err == nil {
 			defer func() { _ = release() }() // It only closes a socket.
 		} else {
-			s.logger.Warn("DNS failover is unavailable: pods cannot resolve names while the agent is stopped", "error", err)
+			s.logger.Warn("DNS failover is unavailable: pods cannot resolve names while the agent is stopped; it needs Linux 5.12 or later",
+				"error", err)
 		}
 		group.Go(func() error { s.maintainDevice(ctx, err == nil); return nil })
 	}

@@ -102,7 +102,8 @@ func (t *Table) Apply(want Content) error {
 		return err
 	}
 	if t.have != nil && version != t.version && (version.Changes != t.version.Changes || !t.intact()) {
-		t.logger.Warn("nftables table was modified by another program; rewriting it", "table", t.Name)
+		t.logger.Warn("nftables table was modified by another program; rewriting it. Configure the firewall not to flush the whole ruleset",
+			"table", t.Name)
 		t.have = nil
 		t.repairs++
 	}

@@ -85,7 +85,8 @@ type problem struct {
 func New(cfg Config) *Manager {
 	cfg.PauseLimit = cmp.Or(cfg.PauseLimit, PauseLimit)
 	if err := Recover(cfg.Local); err != nil {
-		cfg.Logger.Warn("cleanup of interrupted volume snapshots failed", "directory", cfg.Local.Dir, "error", err)
+		cfg.Logger.Warn("cleanup of interrupted volume snapshots failed; the agent tries again when it restarts",
+			"directory", cfg.Local.Dir, "error", err)
 	}
 	m := &Manager{
 		cfg: cfg, wake: make(chan struct{}, 1), pausing: make(chan struct{}, 1),
@@ -164,6 +165,6 @@ func (m *Manager) scratch() string { return filepath.Join(m.cfg.Local.Dir, captu
 
 func (m *Manager) discard(dir string) {
 	if err := directory.Remove(dir); err != nil {
-		m.cfg.Logger.Warn("deleting temporary snapshot data failed", "path", dir, "error", err)
+		m.cfg.Logger.Warn("deleting temporary snapshot data failed; the agent tries again when it restarts", "path", dir, "error", err)
 	}
 }

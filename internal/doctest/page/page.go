@@ -16,18 +16,18 @@ type Text struct {
 // Block is a fenced block of code.
 type Block struct {
 	Text
-	// Language is the word behind the fence.
+	// Language is the word after the opening fence.
 	Language string
 	// Section is the anchor of the heading above.
 	Section string
 }
 
-// Page is what a test looks at.
+// Page is a parsed Markdown file.
 type Page struct {
 	Blocks []Block
-	// Code is what stands between backquotes in the text, Links where links lead.
+	// Code holds the code spans outside blocks, and Links the targets of links.
 	Code, Links []Text
-	// Anchors are the names of headings that a link can lead to.
+	// Anchors are the link anchors of the headings.
 	Anchors map[string]bool
 }
 
@@ -50,7 +50,7 @@ func Read(path string) (*Page, error) {
 // Parse reads the text of a page.
 func Parse(text string) *Page {
 	p := &Page{Anchors: map[string]bool{}}
-	var prose strings.Builder // with an empty line in the place of each that is code
+	var prose strings.Builder // Each line of a code block becomes an empty line.
 	var block *Block
 	number, section := 0, ""
 	for line := range strings.Lines(text) {
@@ -78,7 +78,7 @@ func Parse(text string) *Page {
 	return p
 }
 
-// blank keeps the lines of what it takes out.
+// blank removes everything but newlines, so that line numbers stay correct.
 func blank(s string) string { return strings.Repeat("\n", strings.Count(s, "\n")) }
 
 // anchor names a heading as GitHub does.

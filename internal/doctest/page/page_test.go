@@ -7,7 +7,7 @@ import (
 	"github.com/musterhq/muster/internal/doctest/page"
 )
 
-func TestParse(t *testing.T) {
+func TestParseFindsBlocksCodeLinksAndAnchors(t *testing.T) {
 	got := page.Parse("# Lost server, or `two`\n\nSee [there](docs/a.md#b) and `muster\nmembers`.\n\n```console\nfirst# `ls`\n```\n\n`[x](y)`\n")
 	want := &page.Page{
 		Blocks:  []page.Block{{Text: page.Text{Line: 7, Text: "first# `ls`\n"}, Language: "console", Section: "lost-server-or-two"}},

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// naming lists the log keys that identify an object.
-var naming = strings.Fields(`address auditID bridge caller cidr client container definition device endpoint event file frontend group host identity
-	image issuer KUBECONFIG leader lease log member name network node path peer place pod policy port promoted seeds server servers service
-	table token topic type uid user version volume webhook`)
+// objectKeys lists the log keys that identify an object.
+var objectKeys = strings.Fields(`address auditID bridge caller cidr client container definition device endpoint event file frontend
+	group host identity image issuer KUBECONFIG leader lease log member name network node path peer place pod policy port
+	promoted seeds server servers service table token topic type uid user version volume webhook`)
 
 // bound lists loggers that add an identifying key to every line: the files that use the logger, the
 // key, and the file that adds it.
@@ -25,7 +25,7 @@ var bound = []struct{ files, key, by string }{
 	{"services/apiserver/internal/store/replica/", "member", "services/apiserver/internal/store/replica/config.go"},
 }
 
-// processWide lists the beginnings of lines about the process that writes them, or about its work
+// processWide lists the prefixes of messages about the process that writes them, or about its work
 // on all objects.
 var processWide = []string{
 	"configuration may not work",
@@ -42,14 +42,14 @@ var processWide = []string{
 	"deleting expired objects", "default FlowSchema reconciliation", "local APIService reconciliation", "ClusterRole aggregation",
 }
 
-// one matches a message about a single object that the node's name does not identify.
-var one = regexp.MustCompile(`\b(?:a|an|sync) (pod|container|volume|image|service|webhook)\b`)
+// singleObject matches a message about a single object that the node's name does not identify.
+var singleObject = regexp.MustCompile(`\b(?:a|an|sync) (pod|container|volume|image|service|webhook)\b`)
 
 func TestLogLinesNameTheirObjects(t *testing.T) {
-	s := product(t)
+	s := loadSource(t)
 	for _, b := range bound {
 		if !slices.Contains(s.bound[b.by], b.key) {
-			t.Errorf("%s gives no logger the key %q any more: update the list bound", b.by, b.key)
+			t.Errorf("%s no longer adds the key %q to a logger: update the list named bound", b.by, b.key)
 		}
 	}
 	used := map[string]bool{}
@@ -60,19 +60,20 @@ func TestLogLinesNameTheirObjects(t *testing.T) {
 				keys = append(keys, b.key)
 			}
 		}
-		if found := one.FindStringSubmatch(line.message); found != nil && !slices.Contains(keys, found[1]) && !slices.Contains(keys, "log") &&
-			!slices.Contains(keys, "container") {
+		found := singleObject.FindStringSubmatch(line.message)
+		if found != nil && !slices.Contains(keys, found[1]) && !slices.Contains(keys, "log") && !slices.Contains(keys, "container") {
 			t.Errorf("%s: %q does not say which %s: add the key %q", line.at, line.message, found[1], found[1])
 		}
-		if slices.ContainsFunc(keys, func(key string) bool { return slices.Contains(naming, key) }) {
+		if slices.ContainsFunc(keys, func(key string) bool { return slices.Contains(objectKeys, key) }) {
 			continue
 		}
 		if i := slices.IndexFunc(processWide, func(begin string) bool { return strings.HasPrefix(line.message, begin) }); i >= 0 {
 			used[processWide[i]] = true
 			continue
 		}
-		t.Errorf("%s: %q names no object. Give it a key such as \"server\", \"pod\" or \"path\". If one of its keys %q names the object, add that to "+
-			"the list naming in internal/doctest/wording/logs_test.go; if the line is about the process itself, add it to processWide", line.at, line.message, line.keys)
+		t.Errorf("%s: %q names no object. Add a key such as server, pod or path. If one of its keys %q names the object, add that key to "+
+			"objectKeys in internal/doctest/wording/logs_test.go. If the line is about the process, add it to processWide",
+			line.at, line.message, line.keys)
 	}
 	for _, begin := range processWide {
 		if !used[begin] {

@@ -1,5 +1,5 @@
-// Package wording_test checks the product's messages: log lines name their objects, and the error
-// reference quotes every warning and error correctly.
+// Package wording_test checks the product's messages: log lines name their objects, and every message
+// that the error reference quotes exists in the source.
 package wording_test
 
 import (
@@ -19,22 +19,22 @@ import (
 
 const root = "../../.."
 
-// source is what the product can say.
+// source holds the strings and log calls of all files except tests.
 type source struct {
-	// texts are its strings; those that are added up are one.
+	// texts are the string literals and their concatenations.
 	texts []string
 	lines []logLine
-	// bound has for each file the keys that it gives to loggers by With.
+	// bound maps each file to the keys that it passes to Logger.With.
 	bound map[string][]string
 }
 
 // logLine is a call of a logger with a constant message.
 type logLine struct {
-	file, at, level, message string
-	keys                     []string
+	file, at, message string
+	keys              []string
 }
 
-var read = sync.OnceValues(func() (*source, error) {
+var parseSource = sync.OnceValues(func() (*source, error) {
 	s, files := &source{bound: map[string][]string{}}, token.NewFileSet()
 	for _, dir := range []string{"agent", "cmd", "internal", "sdk", "services"} {
 		err := fs.WalkDir(os.DirFS(root), dir, func(path string, _ fs.DirEntry, err error) error {
@@ -54,9 +54,9 @@ var read = sync.OnceValues(func() (*source, error) {
 	return s, nil
 })
 
-func product(t *testing.T) *source {
+func loadSource(t *testing.T) *source {
 	t.Helper()
-	s, err := read()
+	s, err := parseSource()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,8 +65,8 @@ func product(t *testing.T) *source {
 
 var (
 	level = regexp.MustCompile(`^(Debug|Info|Warn|Error)(Context)?$`)
-	// other are those whose methods are named as a logger's are.
-	other = regexp.MustCompile(`^(t|tb|status|http)$`)
+	// notLogger matches receivers and packages that have a logger's method names, such as Error.
+	notLogger = regexp.MustCompile(`^(t|tb|status|http)$`)
 )
 
 func (s *source) add(path string, files *token.FileSet, file *ast.File) {
@@ -79,7 +79,7 @@ func (s *source) add(path string, files *token.FileSet, file *ast.File) {
 			continue
 		}
 		method, ok := call.Fun.(*ast.SelectorExpr)
-		if !ok || other.MatchString(lastName(method.X)) {
+		if !ok || notLogger.MatchString(lastName(method.X)) {
 			continue
 		}
 		if method.Sel.Name == "With" {
@@ -91,7 +91,7 @@ func (s *source) add(path string, files *token.FileSet, file *ast.File) {
 		}
 		if found != nil && len(args) > 0 && textOf(args[0]) != "" {
 			at := path + ":" + strconv.Itoa(files.Position(call.Pos()).Line)
-			s.lines = append(s.lines, logLine{path, at, found[1], textOf(args[0]), keysOf(args[1:])})
+			s.lines = append(s.lines, logLine{path, at, textOf(args[0]), keysOf(args[1:])})
 		}
 	}
 }
@@ -114,11 +114,11 @@ func keysOf(args []ast.Expr) []string {
 	return out
 }
 
-// textOf is what is constant of a string.
+// textOf returns the literal parts of a string expression.
 func textOf(node ast.Node) string {
 	switch node := node.(type) {
 	case *ast.BasicLit:
-		text, _ := strconv.Unquote(node.Value) // nothing of a number
+		text, _ := strconv.Unquote(node.Value) // A number yields "".
 		return text
 	case *ast.BinaryExpr:
 		if node.Op == token.ADD {
@@ -128,13 +128,13 @@ func textOf(node ast.Node) string {
 	return ""
 }
 
-// row is one of a table in the manual.
+// row is a row of a Markdown table.
 type row struct {
 	at    string
 	cells []string
 }
 
-// rows are those of the tables with a heading, such as "| task |".
+// rows returns the rows of the page's tables whose header begins with heading.
 func rows(t *testing.T, page, heading string) []row {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join(root, page))
@@ -159,7 +159,7 @@ func rows(t *testing.T, page, heading string) []row {
 
 var span = regexp.MustCompile("`([^`]+)`")
 
-// quoted is what stands in backquotes.
+// quoted returns the code spans of a cell.
 func quoted(cell string) []string {
 	var out []string
 	for _, found := range span.FindAllStringSubmatch(cell, -1) {

@@ -137,7 +137,8 @@ func (c *check) round(ctx context.Context, b *Backend) {
 			now[e] = before[e] + 1
 		}
 		if now[e] == maxFailures {
-			c.log.Warn("endpoint failed its health check and gets no requests", "endpoint", e.Address, "error", errs[i])
+			c.log.Warn("endpoint failed its health check and gets no requests; check the pod, and its Service's health check annotations",
+				"endpoint", e.Address, "error", errs[i])
 		} else if now[e] == 0 && before[e] >= maxFailures {
 			c.log.Info("endpoint passed its health check again", "endpoint", e.Address)
 		}

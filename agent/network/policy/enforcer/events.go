@@ -25,7 +25,7 @@ func (e *Enforcer) reportDenials() {
 	e.reportedAt = time.Now()
 	refused, err := e.cfg.Applier.Refused()
 	if err != nil {
-		e.cfg.Logger.Warn("reading denied connections failed", "error", err)
+		e.cfg.Logger.Warn("reading denied connections failed; policies are enforced, but cause no events", "error", err)
 		return
 	}
 	reported, budget := make(map[nftables.Refusal]bool, len(refused)), maxEventsPerReport

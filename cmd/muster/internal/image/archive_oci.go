@@ -145,7 +145,8 @@ func (a *ociArchive) variants(of v1.Descriptor) (*Index, []v1.Image, error) {
 		variants = append(variants, image)
 	}
 	if len(variants) == 0 {
-		return nil, nil, errors.New("the archive contains none of the images in its index")
+		return nil, nil, errors.New("the archive contains none of the images in its index: " +
+			"save the image again, for this machine's architecture")
 	}
 	return &Index{of.MediaType, content}, variants, nil
 }

@@ -40,7 +40,8 @@ func (s *Service) removeReplaced(ctx context.Context) {
 		s.logger.Warn("removing a dead server failed", "server", dead, "error", err)
 		return
 	}
-	s.logger.Warn("a dead server was removed because another server has replaced it", "server", dead, "timeout", s.config.RemoveDeadAfter)
+	s.logger.Warn("a dead server was removed because another server has replaced it; if it returns, it must rejoin",
+		"server", dead, "timeout", s.config.RemoveDeadAfter)
 }
 
 // replaced returns a dead voter to remove: the one that has been silent longest, if for long enough, while

@@ -150,7 +150,8 @@ func (s *Service) checkServerName(ctx context.Context, name string) error {
 		return status.Error(codes.Internal, err.Error())
 	}
 	if pki.IdentityOf(certificate).Generation < record.Generation {
-		return status.Errorf(codes.AlreadyExists, "another machine has since joined as server %q", name)
+		return status.Errorf(codes.AlreadyExists, "another machine has since joined as server %q: "+
+			"move this server's directory away, and join under another name", name)
 	}
 	return nil
 }

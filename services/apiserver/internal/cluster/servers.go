@@ -66,7 +66,7 @@ func (s *Service) servers(view state.View) map[string]Addresses {
 	for entry := range view.List(serversTable, "") {
 		var a Addresses
 		if err := json.Unmarshal(entry.Value(), &a); err != nil {
-			s.logger.Warn("decoding a server record failed", "server", entry.Key.Name, "error", err)
+			s.logger.Warn("decoding a server record failed; restart that server to rewrite it", "server", entry.Key.Name, "error", err)
 			continue
 		}
 		out[entry.Key.Name] = a

@@ -180,7 +180,8 @@ func (c *Config) serve(ctx context.Context, ready func()) error {
 	if !server.Removed(err) {
 		return err
 	}
-	c.Logger.Warn("server was removed; this machine now runs only a node", "cause", err)
+	c.Logger.Warn("server was removed; this machine now runs only a node. Switch to the service muster-agent, or rejoin the server",
+		"cause", err)
 	config.Ready()
 	return nil
 }

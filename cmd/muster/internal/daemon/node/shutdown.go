@@ -49,7 +49,8 @@ func (n *node) terminatePods(ctx context.Context, ip netip.Addr) {
 		err = n.agent.Halt(ctx, n.config.Shutdown)
 	}
 	if err := errors.Join(err, n.runtime.End(ctx, orphanGrace)); err != nil {
-		n.config.Logger.Warn("graceful pod termination failed; systemd will stop the remaining pods", "error", err)
+		n.config.Logger.Warn("graceful pod termination failed; systemd will stop the remaining pods, which start again after the next boot",
+			"error", err)
 	}
 }
 

@@ -72,7 +72,7 @@ func (o Order) Current(seen int64, now time.Time) error {
 		return errors.New("the upgrade order is older than one that this machine has already seen")
 	}
 	if now.After(o.Expires) {
-		return fmt.Errorf("the upgrade order expired at %s", o.Expires.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the upgrade order expired at %s: `muster upgrade resume` signs it again", o.Expires.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

@@ -154,7 +154,8 @@ func (u *upgrader) checkProgram(ctx context.Context, t task) error {
 	}
 	reported, err := versionOf(ctx, u.Layout.Binary(t.version))
 	if err == nil && t.binary != (order.Binary{}) && !order.SameVersion(t.version, reported) {
-		return errors.Join(fmt.Errorf("the binary is version %s, not %s", reported, t.version), os.Remove(u.Layout.Binary(t.version)))
+		mismatch := fmt.Errorf("the binary is version %s, not %s: specify the version that its `muster version` prints", reported, t.version)
+		return errors.Join(mismatch, os.Remove(u.Layout.Binary(t.version)))
 	}
 	return err
 }

@@ -80,7 +80,8 @@ func (i *issuer) run(ctx context.Context, compiler cel.Compiler, logger *slog.Lo
 	}
 	close(i.initialized)
 	if err != nil && ctx.Err() == nil {
-		logger.Warn("OIDC issuer discovery failed; its tokens are rejected until discovery succeeds", "issuer", i.config.Issuer.URL, "error", err)
+		logger.Warn("OIDC issuer discovery failed; its tokens are rejected until discovery succeeds. "+
+			"Check its url and certificateAuthority", "issuer", i.config.Issuer.URL, "error", err)
 		err = i.await(ctx, time.Second)
 	}
 	if err == nil {

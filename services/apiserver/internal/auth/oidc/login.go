@@ -146,7 +146,8 @@ func (s *Issuers) Exchange(ctx context.Context, r *sessionv1.LoginRequest) (*ses
 	}
 	secrets, err := s.clientSecrets()
 	if err != nil {
-		s.config.Logger.Error("reading the OIDC client secrets failed", "file", s.config.SecretsFile, "error", err)
+		s.config.Logger.Error("reading the OIDC client secrets failed; "+
+			"OIDC logins fail until you correct the file in dashboard-oidc-secrets", "file", s.config.SecretsFile, "error", err)
 		return nil, status.Error(codes.Unavailable, "the server cannot read its OIDC client secrets")
 	}
 	secret := secrets[r.GetIssuer()]

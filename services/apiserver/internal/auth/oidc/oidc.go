@@ -152,7 +152,8 @@ func (s *Issuers) Verify(ctx context.Context, token string) (user access.User, o
 	}
 	i := s.current.Load().issuers[unverified.issuer()]
 	if i == nil {
-		return access.User{}, true, fmt.Errorf("the token's issuer %.200q is not in the authentication configuration", unverified.issuer())
+		return access.User{}, true, fmt.Errorf("the token's issuer %.200q is not in the authentication configuration: "+
+			"url must match it exactly, including a trailing slash", unverified.issuer())
 	}
 	user, err = i.verify(ctx, token, unverified.expires())
 	return user, true, err

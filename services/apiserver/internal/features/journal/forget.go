@@ -69,7 +69,8 @@ func (j *Journal) checkTombstone(c *caller, t record.Tombstone) error {
 	}
 	return j.locked(func() error {
 		if j.tombstones.Count[t.Namespace] >= maxTombstones {
-			return status.Errorf(codes.ResourceExhausted, "the limit of %d forgotten objects per namespace within %d days is reached", maxTombstones, tombstoneDays)
+			return status.Errorf(codes.ResourceExhausted, "the limit of %d forgotten objects per namespace within %d days is reached: "+
+				"to erase all history, restart all servers with --history-days 0", maxTombstones, tombstoneDays)
 		}
 		return nil
 	})

@@ -38,7 +38,8 @@ func selectorBytes(spec *resourcev1.ResourceClaimSpec) (n int) {
 func validateClaim(spec *resourcev1.ResourceClaimSpec, path *field.Path) field.ErrorList {
 	if n := selectorBytes(spec); n > maxSelectorBytes {
 		return field.ErrorList{field.Forbidden(path.Child("devices", "requests"),
-			fmt.Sprintf("the CEL selectors have %d bytes in total, and the limit is %d", n, maxSelectorBytes))}
+			fmt.Sprintf("the CEL selectors have %d bytes in total, and the limit is %d: move shared selectors to the DeviceClass",
+				n, maxSelectorBytes))}
 	}
 	devices, at, names := &spec.Devices, path.Child("devices"), requestNamesOf(spec)
 	return slices.Concat(

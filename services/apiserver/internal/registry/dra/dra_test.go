@@ -193,6 +193,7 @@ func TestSelectorsOfAClaimAreLimitedInTotal(t *testing.T) {
 	}
 	kindtest.CheckNew(t, samples(claims, [][3]string{
 		{"at the limit", selectors(8), ""},
-		{"above the limit", selectors(9), "spec.devices.requests: Forbidden: the CEL selectors have 73728 bytes in total, and the limit is 65536"},
+		{"above the limit", selectors(9), "spec.devices.requests: Forbidden: the CEL selectors have 73728 bytes in total, " +
+			"and the limit is 65536: move shared selectors to the DeviceClass"},
 	}))
 }

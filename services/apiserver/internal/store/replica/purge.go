@@ -48,7 +48,8 @@ func (p *purge) run(ctx context.Context) error {
 			wait = purgeRetry
 			text := err.Error()
 			if was := p.lastError.Swap(&text); was == nil || *was != text {
-				p.replica.config.Logger.Warn("removing data from before the current encryption key failed", "error", err)
+				p.replica.config.Logger.Warn("removing data from before the current encryption key failed; "+
+					"the server needs a leader, and free space for a snapshot", "error", err)
 			}
 		}
 		await.Sleep(ctx, wait)

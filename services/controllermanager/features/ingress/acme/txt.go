@@ -102,7 +102,8 @@ func (o *orderer) cleanUp(ctx context.Context, c *certificate) error {
 			r = r.RemovalFailed(time.Now(), t, err.Error())
 			break
 		} else if err != nil {
-			o.Logger.Warn("ACME challenge record was not removed from DNS", "issuer", name, "secret", c.key.Namespace+"/"+c.key.Name, "record", t.Name, "value", t.Value, "error", err)
+			o.Logger.Warn("ACME challenge record was not removed from DNS; delete the TXT record at your DNS provider",
+				"issuer", name, "secret", c.key.Namespace+"/"+c.key.Name, "record", t.Name, "value", t.Value, "error", err)
 		}
 		r = r.Removed([]schedule.TXT{t})
 	}

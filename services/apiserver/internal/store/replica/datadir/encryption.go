@@ -34,7 +34,8 @@ func OpenKeys(config Config) (*KeyManager, error) {
 		return nil, Unreadable(path, err)
 	}
 	if config.KeyFiles.SharesDisk(config.Dir) {
-		config.Logger.Warn("the encryption key file is on the same file system as the data", "path", config.KeyFiles.Key)
+		config.Logger.Warn("the encryption key file is on the same file system as the data, "+
+			"so it is lost or stolen with the disk; move it to another medium", "path", config.KeyFiles.Key)
 	}
 	return &KeyManager{dir: config.Dir, supports: config.Supports, Ring: ring}, nil
 }
