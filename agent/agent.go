@@ -32,6 +32,7 @@ import (
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/process/metrics"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/timeseries"
 	"github.com/musterhq/muster/internal/transport/egress"
@@ -237,10 +238,8 @@ func (a *Agent) killStaleCommands(ctx context.Context) error {
 			return ctx.Err()
 		}
 		a.cfg.Logger.Warn("cleanup of stale exec commands failed", "error", err)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, killCommandsRetry) {
 			return ctx.Err()
-		case <-time.After(killCommandsRetry):
 		}
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/replica/disk"
 	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk/informer"
 )
@@ -146,10 +147,8 @@ func (a *Agent) watchVolumes(ctx context.Context, own *informer.Informer[*corev1
 			return ctx.Err()
 		}
 		a.cfg.Logger.Warn("watching PersistentVolumes failed; local volumes are not managed", "error", err)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, volumesRetry) {
 			return ctx.Err()
-		case <-time.After(volumesRetry):
 		}
 	}
 }

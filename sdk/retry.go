@@ -3,11 +3,11 @@ package sdk
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 )
 
@@ -36,7 +36,8 @@ func retryUntil[R any](ctx context.Context, end time.Time, shouldRetry func(cont
 		defer cancel()
 	}
 	var r R
-	for wait := minBackoff; sleep(ctx, wait, retryAfter(err)); wait = min(2*wait, maxBackoff) {
+	backoff := wait.Backoff{Initial: minBackoff, Max: maxBackoff}
+	for waitToRetry(ctx, backoff.Next(), retryAfter(err)) {
 		if r, err = call(ctx); err == nil || !shouldRetry(ctx, err) {
 			break
 		}
@@ -76,19 +77,12 @@ func retryAfter(err error) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// sleep waits for d with 50% jitter, but no less than least. It returns false if ctx ends, and does so
+// waitToRetry waits for d with 50% jitter, but no less than least. It returns false if ctx ends, and does so
 // immediately if ctx's deadline is too close.
-func sleep(ctx context.Context, d, least time.Duration) bool {
-	d = max(d/2+rand.N(d/2+1), least)
+func waitToRetry(ctx context.Context, d, least time.Duration) bool {
+	d = max(wait.Jitter(d), least)
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < d {
 		return false
 	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
+	return wait.Sleep(ctx, d)
 }

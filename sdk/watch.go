@@ -137,7 +137,7 @@ func (w *Watcher[T]) Next() ([]Event[T], error) {
 			return nil, wrap(err, "watch", w.typ, w.opts.Namespace, "")
 		}
 		w.wait = min(max(2*w.wait, 10*time.Millisecond), time.Second)
-		if !sleep(w.ctx, w.wait, retryAfter(err)) {
+		if !waitToRetry(w.ctx, w.wait, retryAfter(err)) {
 			return nil, cmp.Or(w.ctx.Err(), wrap(err, "watch", TypeNameOf[T](), w.opts.Namespace, ""))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -46,19 +47,17 @@ type amounts map[corev1.ResourceName]*resource.Quantity
 // Run updates the Node until ctx ends.
 func (e ExtendedResources) Run(ctx context.Context) error {
 	var last extendedState
-	for wait := time.Duration(0); ; {
-		var retry <-chan time.Time
+	backoff := wait.Backoff{Initial: 100 * time.Millisecond, Max: measureInterval}
+	for {
+		retry := wait.Forever
 		if next, err := e.update(ctx, last); err == nil {
-			last, wait = next, 0
+			last = next
+			backoff.Reset()
 		} else if ctx.Err() == nil {
-			wait = min(max(2*wait, 100*time.Millisecond), measureInterval)
-			retry = time.After(wait)
+			retry = backoff.Next()
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, e.Changed, retry) {
 			return nil
-		case <-e.Changed:
-		case <-retry:
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/sdk"
@@ -119,7 +120,8 @@ func (r *Registrar) Lost(podCIDR string) {
 
 // Register creates the Node or adopts the existing one. It retries until it succeeds or ctx ends.
 func (r *Registrar) Register(ctx context.Context) error {
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
+	backoff := wait.Backoff{Initial: 50 * time.Millisecond, Max: 2 * time.Second}
+	for {
 		err := r.attempt(ctx)
 		if err == nil {
 			return nil
@@ -128,10 +130,8 @@ func (r *Registrar) Register(ctx context.Context) error {
 			return ctx.Err() // The attempt failed only because it was cancelled.
 		}
 		r.cfg.Logger.Warn("node registration failed; retrying", "error", err)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, backoff.Next()) {
 			return ctx.Err()
-		case <-time.After(wait):
 		}
 	}
 }

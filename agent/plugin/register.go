@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -67,7 +69,8 @@ func Dial(socket string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 
 // serve registers the plugin at a socket, and deregisters it when the socket is gone.
 func (w Watcher) serve(ctx context.Context, socket string) {
-	for wait := firstRetry; ctx.Err() == nil; wait = min(2*wait, lastRetry) {
+	backoff := wait.Backoff{Initial: firstRetry, Max: lastRetry}
+	for ctx.Err() == nil {
 		deregister, err := w.register(ctx, socket)
 		if err == nil {
 			<-ctx.Done()
@@ -79,10 +82,7 @@ func (w Watcher) serve(ctx context.Context, socket string) {
 		if ctx.Err() == nil {
 			w.Logger.Warn("plugin registration failed; retrying", "socket", socket, "error", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
+		wait.Sleep(ctx, backoff.Next())
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/workload"
 	"github.com/musterhq/muster/internal/process/fair"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -88,7 +89,8 @@ func (s *Scraper) Run(ctx context.Context) error {
 			s.mu.Lock()
 			active = len(s.targets) > 0
 			s.mu.Unlock()
-			if wait(ctx, nil, min(time.Until(slot.Add(recordInterval)), recordInterval)); ctx.Err() != nil {
+			wait.Sleep(ctx, min(time.Until(slot.Add(recordInterval)), recordInterval))
+			if ctx.Err() != nil {
 				return nil
 			}
 		}
@@ -104,7 +106,7 @@ func (s *Scraper) record(ctx context.Context, now time.Time) {
 		scrapes = append(scrapes, current)
 	}
 	for _, current := range scrapes {
-		wait(ctx, current, scrapeTimeout)
+		wait.For(ctx, current, scrapeTimeout)
 	}
 	if ctx.Err() != nil {
 		return

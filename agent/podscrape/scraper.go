@@ -17,7 +17,6 @@ import (
 	"net/netip"
 	"net/url"
 	"sync"
-	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"google.golang.org/grpc/codes"
@@ -30,6 +29,7 @@ import (
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/process/fair"
+	"github.com/musterhq/muster/internal/process/wait"
 	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
 )
 
@@ -167,21 +167,13 @@ func (s *Scraper) readPod(ctx context.Context, tenant, name string, q query) (*p
 	for attempt := 1; ; attempt++ {
 		current, slow := s.refresh(t)
 		if !slow {
-			wait(ctx, current, waitTimeout)
+			wait.For(ctx, current, waitTimeout)
 		}
 		reading, err := t.read(q.names, q.selects)
 		if !errors.Is(err, errPending) || attempt == 2 || slow {
 			return reading, err
 		}
-		wait(ctx, nil, minInterval) // The first rate needs a second sample.
-	}
-}
-
-func wait(ctx context.Context, done <-chan struct{}, limit time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-done:
-	case <-time.After(limit):
+		wait.Sleep(ctx, minInterval) // The first rate needs a second sample.
 	}
 }
 

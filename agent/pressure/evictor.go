@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/internal/linux/safedir"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -94,10 +95,8 @@ func (e *Evictor) reclaim(ctx context.Context) (err error) {
 		}
 		e.releaseHistories(ctx)
 	}
-	select {
-	case <-ctx.Done():
+	if !wait.Sleep(ctx, taintDelay) {
 		return ctx.Err()
-	case <-time.After(taintDelay):
 	}
 	_, due, observed, err := e.Monitor.sample(ctx)
 	if err != nil || len(due) == 0 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -50,13 +51,7 @@ func (d *disks) ask(ctx context.Context) {
 		return
 	default:
 	}
-	timeout := time.NewTimer(firstDiskTimeout)
-	defer timeout.Stop()
-	select {
-	case <-d.first:
-	case <-timeout.C:
-	case <-ctx.Done():
-	}
+	wait.For(ctx, d.first, firstDiskTimeout)
 }
 
 func (d *disks) of(uid string) (pod.Disk, time.Time) {
@@ -79,10 +74,8 @@ func (s *Stats) Run(ctx context.Context) error {
 		if first {
 			close(s.disks.first)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, max(diskInterval, diskShare*time.Since(begin))) {
 			return ctx.Err()
-		case <-time.After(max(diskInterval, diskShare*time.Since(begin))):
 		}
 	}
 }

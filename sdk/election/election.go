@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/process/tick"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/rtt"
 	"github.com/musterhq/muster/sdk"
 )
@@ -157,7 +158,7 @@ func (e *elector) acquire(ctx context.Context) bool {
 		if err != nil && ctx.Err() == nil {
 			e.log.Debug("lease not acquired", "error", err)
 		}
-		sleep(ctx, e.retryDelay())
+		wait.Sleep(ctx, e.retryDelay())
 	}
 	return false
 }
@@ -237,13 +238,4 @@ func (e *elector) renew(ctx context.Context) (wait time.Duration, leading bool) 
 	}
 	e.log.Warn("leader lease renewal timed out", "error", err)
 	return 0, false
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 )
 
@@ -83,12 +84,7 @@ func (c *Caller) session() *session {
 func (c *Caller) run() {
 	begun := time.Now()
 	err := c.serve()
-	rest := time.NewTimer(reopenAfter - time.Since(begun))
-	defer rest.Stop()
-	select {
-	case <-rest.C:
-	case <-c.ctx.Done():
-	}
+	wait.Sleep(c.ctx, reopenAfter-time.Since(begun))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.opening = false

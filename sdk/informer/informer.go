@@ -18,7 +18,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -32,6 +31,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -212,7 +212,7 @@ func (i *Informer[T]) Run(ctx context.Context) error {
 				i.log.Warn("the servers do not serve this type, retrying; upgrade them if they run an older version", "error", err)
 			}
 			unserved = true
-			if !sleep(ctx, servedInterval) {
+			if !wait.Sleep(ctx, servedInterval) {
 				return nil
 			}
 			continue
@@ -226,7 +226,7 @@ func (i *Informer[T]) Run(ctx context.Context) error {
 		}
 		failures++
 		i.log.Warn("watch interrupted", "error", err, "failures", failures)
-		if !sleep(ctx, backoff(failures)) {
+		if !wait.Sleep(ctx, backoff(failures)) {
 			return nil
 		}
 	}
@@ -357,17 +357,5 @@ func isPermanent(err error) bool {
 
 // backoff grows from 20 ms to 5 s, with 50% jitter.
 func backoff(failures int) time.Duration {
-	d := min(20*time.Millisecond<<min(failures, 8), 5*time.Second)
-	return d/2 + rand.N(d/2)
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
+	return wait.Jitter(wait.Exponential(20*time.Millisecond, 5*time.Second, failures))
 }

@@ -21,6 +21,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/election"
@@ -276,10 +277,8 @@ func (m *Manager) elect(ctx context.Context) error {
 			return err
 		}
 		m.cfg.Logger.Warn("releasing the controller manager lease so that another server can take over", "identity", m.cfg.Identity, "cause", err)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, stepDownDelay) {
 			return nil
-		case <-time.After(stepDownDelay):
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/ingress/proxy"
@@ -92,25 +93,19 @@ func (f *Syncer) Run(ctx context.Context, loaded func()) {
 	f.services.OnChange(f.setPorts)
 	f.log.Info("serving", "shards", f.shards.Len(), "frontends", f.services.Len())
 	loaded()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(retryInterval):
-			f.reopen()
-		}
+	for wait.Sleep(ctx, retryInterval) {
+		f.reopen()
 	}
 }
 
 func (f *Syncer) runWithRetry(ctx context.Context, run func(context.Context) error) {
-	for wait := retryInterval; ; wait = min(2*wait, 30*retryInterval) {
+	backoff := wait.Backoff{Initial: retryInterval, Max: 30 * retryInterval}
+	for {
 		if err := run(ctx); err != nil {
 			f.log.Error("ingress configuration watch failed, retrying", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, backoff.Next()) {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

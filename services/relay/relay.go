@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/wgwire"
 )
 
@@ -99,22 +100,19 @@ func (r *Relay) currentKeys() map[string]wgwire.Key {
 
 // Run listens while any node has a key, until ctx ends.
 func (r *Relay) Run(ctx context.Context) error {
-	var retry <-chan time.Time
-	for failing := false; ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-r.changed:
-		case <-retry:
-		}
+	retry := wait.Forever
+	for wait.For(ctx, r.changed, retry) {
 		err := r.serve(ctx)
-		if err != nil && !failing {
+		if err == nil {
+			retry = wait.Forever
+			continue
+		}
+		if retry == wait.Forever { // Only the first of consecutive failures is logged.
 			r.cfg.Logger.Error("relay cannot listen, so nodes behind NAT may not reach each other; will retry", "port", nodelink.RelayPort, "error", err)
 		}
-		if failing, retry = err != nil, nil; failing {
-			retry = time.After(listenRetry)
-		}
+		retry = listenRetry
 	}
+	return nil
 }
 
 // forwarder is a relay while it listens.

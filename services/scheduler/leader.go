@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/scheduler/core/devices"
 )
@@ -40,7 +41,7 @@ func (s *Scheduler) catchUp(ctx context.Context) <-chan struct{} {
 	go func() {
 		defer close(done)
 		for allSynced(ctx, s.devices...) && ctx.Err() == nil && !s.observesAllocations(ctx) {
-			sleep(ctx, catchUpDelay)
+			wait.Sleep(ctx, catchUpDelay)
 		}
 	}()
 	return done
@@ -52,7 +53,7 @@ func (s *Scheduler) observesAllocations(ctx context.Context) bool {
 	for claim, err := range sdk.All[*resourcev1.ResourceClaim](ctx, s.client, sdk.ListOptions{}) {
 		if err != nil {
 			s.log.Debug("listing ResourceClaims failed", "lease", LeaseName, "error", err)
-			sleep(ctx, relistDelay)
+			wait.Sleep(ctx, relistDelay)
 			return false
 		}
 		if claim.Status.Allocation != nil {
@@ -69,14 +70,7 @@ func (s *Scheduler) observesAllocations(ctx context.Context) bool {
 		if len(missing) == 0 {
 			return true
 		}
-		sleep(ctx, batchDelay)
+		wait.Sleep(ctx, batchDelay)
 	}
 	return false
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/musterhq/muster/agent/device"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // defaultGrace is kubelet's.
@@ -168,11 +169,9 @@ func (m *Manager) expire(ctx context.Context, name corev1.ResourceName) {
 	if !known || lost.plugin != nil {
 		return
 	}
-	for wait, again := time.Until(lost.deadline), true; again; wait = m.cfg.Grace {
-		select {
-		case <-ctx.Done():
+	for delay, again := time.Until(lost.deadline), true; again; delay = m.cfg.Grace {
+		if !wait.Sleep(ctx, delay) {
 			return
-		case <-time.After(wait):
 		}
 		again = m.drop(name, lost.deadline)
 		m.cfg.Changed()

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	healthv1 "k8s.io/kubelet/pkg/apis/dra-health/v1"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // These are kubelet's values.
@@ -46,10 +48,8 @@ func (m *Manager) watchHealth(ctx context.Context, i *instance) {
 		if status.Code(err) == codes.Unimplemented {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, healthRetry) {
 			return
-		case <-time.After(healthRetry):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/fields"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -15,10 +16,8 @@ import (
 // allocating their devices. A stopping driver leaves them, because it cannot know whether it is being updated.
 func (m *Manager) cleanSlices(ctx context.Context) {
 	for !m.findDrivers(ctx) {
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, m.cfg.Grace) {
 			return
-		case <-time.After(m.cfg.Grace):
 		}
 	}
 	for {

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/agent/logs"
 	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/process/retention"
+	"github.com/musterhq/muster/internal/process/wait"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )
 
@@ -154,7 +155,7 @@ func (a *Archive) work(ctx context.Context) {
 		}
 		if err := a.compress(f, &p); !errors.Is(err, os.ErrNotExist) { // Otherwise the file was dropped.
 			a.report(err)
-			sleep(ctx, time.Duration(cost(f.size))*time.Second/compressRate)
+			wait.Sleep(ctx, time.Duration(cost(f.size))*time.Second/compressRate)
 		}
 	}
 }
@@ -189,12 +190,5 @@ func (a *Archive) signal() {
 	select {
 	case a.wake <- struct{}{}:
 	default:
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }

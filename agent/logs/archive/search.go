@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/musterhq/muster/internal/model/logquery"
+	"github.com/musterhq/muster/internal/process/wait"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )
 
@@ -81,7 +82,7 @@ func (a *Archive) Scan(r *logsv1.ScanRequest, stream logsv1.NodeLogService_ScanS
 		if err != nil || !q.GetFollow() {
 			return err
 		}
-		sleep(s.ctx, min(max(followInterval, 20*listing), maxFollowInterval))
+		wait.Sleep(s.ctx, min(max(followInterval, 20*listing), maxFollowInterval))
 	}
 }
 

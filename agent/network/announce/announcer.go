@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/rtt"
 )
 
@@ -231,12 +232,7 @@ func (a *Announcer) renew(ctx context.Context) {
 		} else if a.askNodes(ctx) {
 			a.extend(time.Now())
 		}
-		timer := time.NewTimer(time.Until(begin.Add(interval)))
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		}
-		timer.Stop()
+		wait.Sleep(ctx, time.Until(begin.Add(interval)))
 	}
 }
 

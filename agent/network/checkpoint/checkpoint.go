@@ -17,6 +17,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -86,10 +88,7 @@ func Keep(ctx context.Context, path string, current func() Objects, changed <-ch
 		if last {
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		wait.Sleep(ctx, pause)
 		if err == nil {
 			select {
 			case <-ctx.Done():

@@ -3,6 +3,8 @@ package cni
 import (
 	"context"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // statusInterval is how often the plugins' STATUS is polled.
@@ -35,10 +37,8 @@ func (n *Network) Run(ctx context.Context) error {
 		n.mu.Lock()
 		n.status = status
 		n.mu.Unlock()
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, statusInterval) {
 			return nil
-		case <-time.After(statusInterval):
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -59,10 +61,7 @@ func exchangeUDPFirst(ctx context.Context, query *dns.Msg, upstream netip.AddrPo
 	tcpQuery := query.Copy() // Packing modifies a message.
 	go func() {
 		var whole *dns.Msg
-		select {
-		case <-needTCP:
-		case <-time.After(udpAttempts * resendAfter):
-		case <-tcpCtx.Done():
+		if !wait.For(tcpCtx, needTCP, udpAttempts*resendAfter) {
 			overTCP <- nil
 			return
 		}

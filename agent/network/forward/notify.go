@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // legacyLock is the file that iptables-legacy holds open while it runs. The kernel does not report changes to its tables.
@@ -23,13 +25,8 @@ func Notify(ctx context.Context, dataDir string, changed func()) {
 	if fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK); err == nil {
 		watchFiles(ctx, os.NewFile(uintptr(fd), "inotify"), dataDir, changed)
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pollInterval):
-			changed()
-		}
+	for wait.Sleep(ctx, pollInterval) {
+		changed()
 	}
 }
 

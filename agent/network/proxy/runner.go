@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Config configures a Runner.
@@ -132,31 +134,16 @@ func (r *Runner) markSynced() {
 // change or a resync, or the back-off after a failure.
 func (r *Runner) wait(ctx context.Context, failures int) {
 	if failures > 0 {
-		backoff := r.cfg.Interval << min(failures, 16)
-		sleep(ctx, min(backoff, r.cfg.MaxBackoff))
+		wait.Sleep(ctx, wait.Exponential(r.cfg.Interval, r.cfg.MaxBackoff, failures))
 		return
 	}
-	sleep(ctx, r.cfg.Interval)
-	var resync <-chan time.Time
+	wait.Sleep(ctx, r.cfg.Interval)
+	resync := r.cfg.Resync
 	if r.cfg.Stable != nil && r.cfg.Stable() {
+		resync = wait.Forever
 		r.idle.Store(true)
 		defer r.idle.Store(false)
 		defer func() { r.applied.Store(int64(time.Since(r.made))) }() // The rules were current until now.
-	} else {
-		resync = time.After(r.cfg.Resync)
 	}
-	select {
-	case <-ctx.Done():
-	case <-r.changed:
-	case <-resync:
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
+	wait.For(ctx, r.changed, resync)
 }

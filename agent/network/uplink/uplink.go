@@ -20,6 +20,7 @@ import (
 
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/tunnel"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
@@ -224,16 +225,14 @@ func (u *Uplink) readStatus(ctx context.Context) {
 
 func (u *Uplink) followStatus(ctx context.Context) {
 	for {
-		wait := notReadyInterval
+		delay := notReadyInterval
 		if u.status.Load().Ready {
-			wait = readyInterval
+			delay = readyInterval
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, delay) {
 			return
-		case <-time.After(wait):
-			u.readStatus(ctx)
 		}
+		u.readStatus(ctx)
 	}
 }
 
@@ -245,19 +244,16 @@ func (u *Uplink) publish(ctx context.Context, tunnelled bool) {
 		}
 	})()
 	for failed := false; ctx.Err() == nil; {
-		var retry <-chan time.Time
+		retry := wait.Forever
 		err := u.annotate(ctx, tunnelled)
 		if err != nil && ctx.Err() == nil {
-			if retry = time.After(patchRetry); !failed {
+			retry = patchRetry
+			if !failed {
 				u.cfg.Logger.Warn("updating the node's tunnel annotations failed; retrying", "node", u.cfg.Node, "error", err)
 			}
 		}
 		failed = err != nil
-		select {
-		case <-ctx.Done():
-		case <-retry:
-		case <-u.changed:
-		}
+		wait.For(ctx, u.changed, retry)
 	}
 }
 

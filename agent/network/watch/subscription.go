@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Another program may undo each repair immediately. Repairs therefore have a budget: each costs minCost, or
@@ -61,16 +63,15 @@ func (s *Subscription) Trigger() {
 func (s *Subscription) Run(ctx context.Context, repair func() error) {
 	defer s.cancel()
 	spent := time.Now()
-	var backoff time.Duration
-	for s.await(ctx, backoff) {
+	backoff := wait.Backoff{Initial: minBackoff, Max: maxBackoff}
+	retry := wait.Forever
+	for wait.For(ctx, s.due, retry) && ctx.Err() == nil {
 		delay := time.Until(spent) - burst
 		if !s.Urgent {
 			delay = max(delay, settle)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, delay) {
 			return
-		case <-time.After(delay):
 		}
 		select {
 		case <-s.due: // This repair covers it.
@@ -83,28 +84,15 @@ func (s *Subscription) Run(ctx context.Context, repair func() error) {
 		}
 		spent = spent.Add(min(max(minCost, costFactor*time.Since(start)), maxCost))
 		if err == nil {
-			backoff = 0
+			backoff.Reset()
+			retry = wait.Forever
 			continue
 		}
-		if backoff == 0 && ctx.Err() == nil {
+		if retry == wait.Forever && ctx.Err() == nil {
 			s.logger.Warn("repairing the node's network configuration failed; retrying", "name", s.name, "error", err)
 		}
-		backoff = min(max(2*backoff, minBackoff), maxBackoff)
+		retry = backoff.Next()
 	}
-}
-
-// await waits for an event, or for the backoff if that is not zero. It returns false if ctx ends first.
-func (s *Subscription) await(ctx context.Context, backoff time.Duration) bool {
-	var retry <-chan time.Time
-	if backoff > 0 {
-		retry = time.After(backoff)
-	}
-	select {
-	case <-ctx.Done():
-	case <-s.due:
-	case <-retry:
-	}
-	return ctx.Err() == nil
 }
 
 func (s *Subscription) cancel() {

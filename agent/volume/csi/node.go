@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -14,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -73,23 +73,17 @@ func (m *Manager) nodeChanged(old, new *corev1.Node) {
 // syncNodes calls syncNode on demand. A server of an older version denies it until the server is upgraded, so
 // only the first of consecutive failures is logged.
 func (m *Manager) syncNodes(ctx context.Context) {
-	var retry <-chan time.Time
-	for failures := 0; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-m.nodeStale:
-		case <-retry:
-		}
+	retry := wait.Forever
+	for failures := 0; wait.For(ctx, m.nodeStale, retry); {
 		err := m.write(ctx, func() error { return m.syncNode(ctx) })
 		if err == nil || ctx.Err() != nil {
-			failures, retry = 0, nil
+			failures, retry = 0, wait.Forever
 			continue
 		}
 		if failures == 0 {
 			m.cfg.Logger.Warn("reporting the node's CSI drivers and volumes failed; retrying", "node", m.cfg.NodeName, "error", err)
 		}
-		retry = time.After(backoff(failures, refreshInterval))
+		retry = wait.Exponential(firstRetry, refreshInterval, failures)
 		failures++
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -20,10 +21,6 @@ const (
 	firstRetry, lastRetry = 500 * time.Millisecond, 15 * time.Second
 )
 
-func backoff(failures int, limit time.Duration) time.Duration {
-	return min(firstRetry<<min(failures, 10), limit)
-}
-
 // reconcile is a volume's goroutine. It returns when nothing is left of the volume on this node.
 func (m *Manager) reconcile(ctx context.Context, v *volume) {
 	var wg sync.WaitGroup
@@ -32,7 +29,8 @@ func (m *Manager) reconcile(ctx context.Context, v *volume) {
 	defer cancel()
 	wg.Go(func() { m.measure(ctx, v) })
 	refreshAt := time.Now().Add(refreshInterval)
-	for failures := 0; ; {
+	backoff := wait.Backoff{Initial: firstRetry, Max: lastRetry}
+	for {
 		refresh := !time.Now().Before(refreshAt)
 		m.locked(v, func() { v.busy = true })
 		err := m.pass(ctx, v, refresh)
@@ -43,18 +41,14 @@ func (m *Manager) reconcile(ctx context.Context, v *volume) {
 		if err == nil && refresh {
 			refreshAt = time.Now().Add(refreshInterval)
 		}
-		wait := time.Until(refreshAt)
+		delay := time.Until(refreshAt)
 		if err == nil {
-			failures = 0
+			backoff.Reset()
 		} else {
-			wait = backoff(failures, lastRetry)
-			failures++
+			delay = backoff.Next()
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, v.wake, delay) {
 			return
-		case <-v.wake:
-		case <-time.After(wait):
 		}
 	}
 }

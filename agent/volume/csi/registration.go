@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/plugin"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -137,10 +138,8 @@ func (m *Manager) watchCSIDrivers(ctx context.Context) {
 		if err := m.csiDrivers.Run(ctx); err != nil && !failed {
 			m.cfg.Logger.Warn("watching CSIDrivers failed; retrying", "node", m.cfg.NodeName, "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, refreshInterval) {
 			return
-		case <-time.After(refreshInterval):
 		}
 	}
 }

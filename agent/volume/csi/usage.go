@@ -7,6 +7,7 @@ import (
 	csipb "github.com/container-storage-interface/spec/lib/go/csi"
 
 	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Usage returns the latest measurements of a pod's volumes. It does not call drivers.
@@ -28,13 +29,7 @@ func (m *Manager) Usage(podUID string) []driver.Measurement {
 // measure measures a volume until ctx ends. It has its own goroutine, so that a slow measurement delays no
 // mount.
 func (m *Manager) measure(ctx context.Context, v *volume) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-v.measure:
-		case <-time.After(refreshInterval):
-		}
+	for wait.For(ctx, v.measure, refreshInterval) {
 		if err := m.measureOnce(ctx, v); err != nil {
 			m.cfg.Logger.Debug("volume usage measurement failed", "driver", v.Driver, "volume", v.Handle, "error", err)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -39,15 +40,13 @@ func (s *Volumes) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.cfg.CSI.Run(ctx) })
-	for wait := time.Duration(0); ; {
-		select {
-		case <-ctx.Done():
+	for delay := time.Duration(0); ; {
+		if !wait.Sleep(ctx, delay) {
 			return ctx.Err()
-		case <-time.After(wait):
 		}
 		begin := time.Now()
 		s.measure(ctx)
-		wait = max(measureInterval, measureShare*time.Since(begin))
+		delay = max(measureInterval, measureShare*time.Since(begin))
 	}
 }
 
@@ -60,10 +59,7 @@ func (s *Volumes) measure(ctx context.Context) {
 	s.mu.Unlock()
 	for at, src := range all {
 		done := s.startMeasurement(ctx, at, src)
-		select {
-		case <-done:
-		case <-time.After(measureTimeout):
-		case <-ctx.Done():
+		if !wait.For(ctx, done, measureTimeout) {
 			return
 		}
 	}

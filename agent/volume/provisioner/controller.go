@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -103,11 +104,11 @@ func (c *Controller) Run(ctx context.Context) error {
 		}
 	})
 	for {
-		wait := interval
+		delay := interval
 		for _, pv := range c.cfg.Volumes.List() {
 			c.reconcile(ctx, pv)
 			if pv.DeletionTimestamp != nil && c.cfg.InUse(volumebinding.LocalDriver, pv.Spec.CSI.VolumeHandle) {
-				wait = retry // Nothing signals that the pod has released it.
+				delay = retry // Nothing signals that the pod has released it.
 			}
 		}
 		if err := c.publishCapacity(ctx); err != nil && ctx.Err() == nil {
@@ -116,11 +117,8 @@ func (c *Controller) Run(ctx context.Context) error {
 		if err := c.warn(ctx); err != nil && ctx.Err() == nil {
 			c.cfg.Logger.Warn("checking for orphaned and overcommitted volumes failed", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, c.wake, delay) {
 			return ctx.Err()
-		case <-c.wake:
-		case <-time.After(wait):
 		}
 	}
 }

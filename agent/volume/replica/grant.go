@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/process/wait"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -115,8 +116,8 @@ func (n *Node) Fence(ctx context.Context, request *volumev1.FenceRequest) (*volu
 			last = granted
 		}
 	}
-	if err := sleep(ctx, time.Until(last.Add(localvolume.LeaseDuration+fenceMargin))); err != nil {
-		return nil, err
+	if !wait.Sleep(ctx, time.Until(last.Add(localvolume.LeaseDuration+fenceMargin))) {
+		return nil, ctx.Err()
 	}
 	return &volumev1.FenceResponse{}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/process/wait"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -79,7 +80,7 @@ func (s *leases) load(n *Node) {
 func (s *leases) run(ctx context.Context) error {
 	for {
 		start := time.Now()
-		due, wait := s.review(ctx)
+		due, delay := s.review(ctx)
 		var wg sync.WaitGroup
 		failed := make(signal, 1)
 		for standby, held := range due {
@@ -91,15 +92,15 @@ func (s *leases) run(ctx context.Context) error {
 		}
 		wg.Wait()
 		if len(failed) > 0 {
-			wait = renewRetry
+			delay = renewRetry
 		}
-		if wait > 0 { // A burst of changes must not cause a burst of renewals.
-			if err := sleep(ctx, renewRetry/4); err != nil {
-				return err
+		if delay > 0 { // A burst of changes must not cause a burst of renewals.
+			if !wait.Sleep(ctx, renewRetry/4) {
+				return ctx.Err()
 			}
-			wait = max(wait-time.Since(start), 1)
+			delay = max(delay-time.Since(start), 1)
 		}
-		if err := s.wake.wait(ctx, wait); err != nil {
+		if err := s.wake.wait(ctx, delay); err != nil {
 			return err
 		}
 	}

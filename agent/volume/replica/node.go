@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/fair"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/rtt"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
@@ -259,19 +261,8 @@ func (s signal) raise() {
 	}
 }
 
-// wait returns when the signal is raised, after timeout unless it is 0, or with an error when ctx ends. A nil
-// signal is never raised.
+// wait returns when the signal is raised, after timeout unless it is 0, or with an error when ctx ends.
 func (s signal) wait(ctx context.Context, timeout time.Duration) error {
-	var expired <-chan time.Time
-	if timeout != 0 {
-		expired = time.After(timeout)
-	}
-	select {
-	case <-ctx.Done():
-	case <-s:
-	case <-expired:
-	}
+	wait.For(ctx, s, cmp.Or(timeout, wait.Forever))
 	return ctx.Err()
 }
-
-func sleep(ctx context.Context, d time.Duration) error { return signal(nil).wait(ctx, max(d, 1)) }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/process/wait"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -192,8 +193,8 @@ func (n *Node) runSweeps(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := sleep(ctx, sweepInterval); err != nil {
-			return err
+		if !wait.Sleep(ctx, sweepInterval) {
+			return ctx.Err()
 		}
 		own := map[string]bool{}
 		for _, pv := range n.cfg.Volumes() {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/internal/process/budget"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -59,12 +60,12 @@ func (n *Node) runJob(ctx context.Context, j job) {
 		n.noteTransfer(j.group, err)
 		n.noteUnreadable(j, err)
 		// A transfer that takes longer than the interval must not pause the pods back to back.
-		wait := max(j.interval-time.Since(start), j.interval/4)
+		delay := max(j.interval-time.Since(start), j.interval/4)
 		if err == nil {
 			retry, failures = firstRetry, 0
 			if !paused {
 				// Idle groups share one wakeup, and their status writes one Raft log entry.
-				wait = time.Until(time.Now().Truncate(j.interval).Add(j.interval))
+				delay = time.Until(time.Now().Truncate(j.interval).Add(j.interval))
 			}
 		} else {
 			failures++
@@ -78,9 +79,9 @@ func (n *Node) runJob(ctx context.Context, j job) {
 			if paused {
 				retry = max(retry, j.interval/4)
 			}
-			wait, retry = min(retry, j.interval), min(2*retry, j.interval)
+			delay, retry = min(retry, j.interval), min(2*retry, j.interval)
 		}
-		if sleep(ctx, wait) != nil {
+		if !wait.Sleep(ctx, delay) {
 			return
 		}
 	}

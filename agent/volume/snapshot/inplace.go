@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // inPlace returns the volumes' own directories as trees, for a disk that has no space for copies. If a pod uses
@@ -29,10 +31,8 @@ func (m *Manager) inPlace(ctx context.Context, targets []*target, noSpace error)
 	for i := range trees {
 		trees[i].Time = now
 	}
-	select {
-	case <-ctx.Done():
+	if !wait.Sleep(ctx, cmp.Or(m.cfg.Settle, time.Second)) {
 		return nil, ctx.Err()
-	case <-time.After(cmp.Or(m.cfg.Settle, time.Second)):
 	}
 	m.noteResult(targets, nil)
 	return trees, nil

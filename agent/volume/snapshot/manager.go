@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/cgroup"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -113,18 +114,14 @@ func (m *Manager) Run(ctx context.Context) error {
 	// The last agent's captures may hold borrowed space, so this cannot wait for a server. It must not delay
 	// a shutdown either. The provisioner repeats it, and reports errors.
 	go func() { _ = m.cfg.Local.FinishDeletions() }()
-	var due <-chan time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-m.wake:
-		case <-due:
-		}
-		if due = nil; m.sweep(ctx) {
-			due = time.After(sweepInterval)
+	due := wait.Forever
+	for wait.For(ctx, m.wake, due) {
+		due = wait.Forever
+		if m.sweep(ctx) {
+			due = sweepInterval
 		}
 	}
+	return ctx.Err()
 }
 
 // Changed makes Run check whether the shadows still fit. Call it when a volume was added or expanded.

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/linux/cgroup"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // PauseLimit is the longest time for which pods are frozen.
@@ -156,10 +157,8 @@ func freezeAll(ctx context.Context, all []cgroup.Freezer) error {
 		if allFrozen(all) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, time.Millisecond) {
 			return ctx.Err()
-		case <-time.After(time.Millisecond):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/internal/linux/filetree"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -212,26 +213,17 @@ func (l *Lease) watch() {
 			l.revoke(revoked(l.keeper.cfg.Local.Dir, l.floor))
 		}
 		untilShort := time.Duration(float64(left) / fastestWrite * float64(time.Second))
-		if !l.sleep(min(max(untilShort, minCheck), maxCheck)) {
+		if !wait.Sleep(l.ctx, min(max(untilShort, minCheck), maxCheck)) {
 			return
 		}
 	}
 }
 
 func (l *Lease) audit() {
-	for l.sleep(auditInterval) {
+	for wait.Sleep(l.ctx, auditInterval) {
 		if _, err := l.Ensure(0); errors.Is(err, ErrNoSpace) {
 			l.revoke(err)
 		}
-	}
-}
-
-func (l *Lease) sleep(d time.Duration) bool {
-	select {
-	case <-l.ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

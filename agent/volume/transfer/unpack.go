@@ -20,6 +20,7 @@ import (
 	"github.com/musterhq/muster/internal/linux/filetree/archive"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/budget"
+	"github.com/musterhq/muster/internal/process/wait"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 )
 
@@ -95,10 +96,8 @@ func (i importer) reserve(ctx context.Context) (reserved *corev1.PersistentVolum
 		if !busy || time.Now().After(deadline) {
 			return reserved, err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, releaseInterval) {
 			return nil, ctx.Err()
-		case <-time.After(releaseInterval):
 		}
 	}
 }

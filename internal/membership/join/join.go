@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
@@ -110,11 +111,9 @@ func Join(ctx context.Context, r Request) (*Granted, error) {
 			warned = time.Now()
 			r.Logger.Warn("no server in the join token has responded yet; retrying", "servers", servers, "cause", reason(last))
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, retryDelay) {
 			return nil, fmt.Errorf("join: none of the token's servers responded (%s): check that they are running and that this machine can reach their port: %s",
 				strings.Join(servers, ", "), reason(last))
-		case <-time.After(retryDelay):
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/membership/gossip"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 )
@@ -53,25 +54,27 @@ type Holder struct {
 func KeepKeys(ctx context.Context, logger *slog.Logger, h Holder, cluster Syncer) error {
 	logger = logger.With("component", "rotation")
 	reported := &rotationv1.SyncRequest{Name: h.Membership.Name}
-	for retry := fastSyncInterval; ; {
+	backoff := wait.Backoff{Initial: fastSyncInterval, Max: syncInterval}
+	for {
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
 		want, err := cluster.Sync(attempt, reported, grpc.WaitForReady(true))
 		cancel()
-		wait := syncInterval
+		delay := syncInterval
 		if err != nil {
 			h.logSyncError(logger, err)
-			wait, retry = retry, min(2*retry, syncInterval)
+			delay = backoff.Next()
 		} else {
 			next := h.applyStep(ctx, logger, reported, want)
-			switch retry = fastSyncInterval; {
+			backoff.Reset()
+			switch {
 			case next.GetStep() != reported.GetStep():
-				wait = 0
+				delay = 0
 			case want.GetRunning() || next.GetProblem() != "":
-				wait = fastSyncInterval
+				delay = fastSyncInterval
 			}
 			reported = next
 		}
-		if !sleep(ctx, wait) {
+		if !wait.Sleep(ctx, delay) {
 			return nil
 		}
 	}

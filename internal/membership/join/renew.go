@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/process/retention"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
@@ -29,9 +30,9 @@ func KeepRenewed(ctx context.Context, logger *slog.Logger, pair *pki.KeyPair, re
 	logger = logger.With("component", "renewal", "user", pair.Identity().User)
 	clock := retention.New(nil)
 	for {
-		for wait := untilRenewal(pair, clock); wait > 0; wait = untilRenewal(pair, clock) {
+		for delay := untilRenewal(pair, clock); delay > 0; delay = untilRenewal(pair, clock) {
 			// Timers stop while a machine is suspended, so long waits are split.
-			if !sleep(ctx, min(wait, time.Hour)) {
+			if !wait.Sleep(ctx, min(delay, time.Hour)) {
 				return nil
 			}
 		}
@@ -42,7 +43,7 @@ func KeepRenewed(ctx context.Context, logger *slog.Logger, pair *pki.KeyPair, re
 			logger.Info("certificate renewed", "expires", pair.Leaf().NotAfter)
 		}
 		// By a clock that is ahead of the server's, a new certificate may be due too.
-		if untilRenewal(pair, clock) <= 0 && !sleep(ctx, renewRetry) {
+		if untilRenewal(pair, clock) <= 0 && !wait.Sleep(ctx, renewRetry) {
 			return nil
 		}
 	}
@@ -77,17 +78,6 @@ func renew(ctx context.Context, pair *pki.KeyPair, request func() (keyPEM, csrDE
 		return fmt.Errorf("check the renewed certificate: %w", err)
 	}
 	return pair.Replace(response.GetCertificatePem(), keyPEM)
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }
 
 // Servers renews through the first server that responds.

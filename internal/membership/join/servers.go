@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -36,17 +37,18 @@ type Lister interface {
 // custom CIDRs from the membership file. Members on server machines, identified by the address own, restart
 // one at a time.
 func KeepServers(ctx context.Context, logger *slog.Logger, dataDir, own string, m Membership, lister Lister, changed func(Membership)) error {
-	wait := minRefreshInterval
-	for written := true; ; wait = min(2*wait, refreshInterval) {
+	backoff := wait.Backoff{Initial: minRefreshInterval, Max: refreshInterval}
+	for written := true; ; {
 		if next, ok := m.refreshed(ctx, lister); ok {
 			if next.Networking.OrDefault() != m.Networking.OrDefault() {
 				err := errors.Join(errNetworking, next.Save(dataDir))
-				if !sleep(ctx, restartDelay(own, next.APIAddresses)) {
+				if !wait.Sleep(ctx, restartDelay(own, next.APIAddresses)) {
 					return nil
 				}
 				return err
 			}
-			m, written, wait = next, false, minRefreshInterval
+			m, written = next, false
+			backoff.Reset()
 			logger.Info("server list changed", "servers", m.APIAddresses)
 			changed(m)
 		}
@@ -57,7 +59,7 @@ func KeepServers(ctx context.Context, logger *slog.Logger, dataDir, own string, 
 			}
 			written = err == nil
 		}
-		if !sleep(ctx, wait) {
+		if !wait.Sleep(ctx, backoff.Next()) {
 			return nil
 		}
 	}

@@ -10,6 +10,8 @@ package tick
 import (
 	"context"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 var start = time.Now()
@@ -25,10 +27,5 @@ func Until(interval time.Duration) time.Duration {
 
 // Wait waits for the next tick. It returns false if ctx ends first.
 func Wait(ctx context.Context, interval time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(Until(interval)):
-		return true
-	}
+	return wait.Sleep(ctx, Until(interval))
 }

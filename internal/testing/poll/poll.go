@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Limit is how long a test waits for anything before it fails. It is not derived from the
@@ -30,14 +32,13 @@ func Until(ctx context.Context, check func() error) error {
 	begin := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
-	for interval := firstInterval; ; interval = min(2*interval, maxInterval) {
+	backoff := wait.Backoff{Initial: firstInterval, Max: maxInterval}
+	for {
 		err := check()
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, backoff.Next()) {
 			return fmt.Errorf("gave up after %v: %w", time.Since(begin).Round(time.Second), err)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -74,9 +76,7 @@ func (e *Estimator) WithTimeout(ctx context.Context, floor time.Duration) (conte
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func(start time.Time) {
 		for left := floor; left > 0; left = e.Timeout(floor) - time.Since(start) {
-			select {
-			case <-time.After(left):
-			case <-ctx.Done():
+			if !wait.Sleep(ctx, left) {
 				return
 			}
 		}

@@ -3,12 +3,12 @@ package tunnel
 import (
 	"context"
 	"crypto/tls"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"sync"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/rtt"
 )
 
@@ -46,12 +46,13 @@ type Client struct {
 // Observe queries each server until it responds, without opening a tunnel. It returns when ctx ends.
 func (c *Client) Observe(ctx context.Context) {
 	forEachServer(ctx, c.Servers, func(ctx context.Context, server string) {
-		for wait := minBackoff; ; wait = min(2*wait, maxObserveBackoff) {
+		backoff := wait.Backoff{Initial: minBackoff, Max: maxObserveBackoff}
+		for {
 			if r, err := c.connect(ctx, server, frame{Op: opObserve}); err == nil {
 				_ = r.conn.Close()
 				return
 			}
-			if !sleep(ctx, wait) {
+			if !wait.Sleep(ctx, backoff.Next()) {
 				return
 			}
 		}
@@ -77,8 +78,9 @@ func (c *Client) keep(ctx context.Context, server string) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	closePrevious := func() {}
-	for wait := time.Duration(0); sleep(ctx, wait/2+rand.N(wait/2+1)); {
-		wait = min(max(2*wait, minBackoff), maxBackoff)
+	backoff := wait.Backoff{Initial: minBackoff, Max: maxBackoff}
+	for delay := time.Duration(0); wait.Sleep(ctx, wait.Jitter(delay)); {
+		delay = backoff.Next()
 		// Until the first heartbeat has measured the link, the server must assume a slow one.
 		r, err := c.connect(ctx, server, frame{Op: opOpen, State: State{Status: c.Status().bounded(), RoundTrip: rtt.Max}})
 		if err != nil {
@@ -97,7 +99,8 @@ func (c *Client) keep(ctx context.Context, server string) {
 		})
 		<-suspect
 		if time.Since(opened) > maxBackoff {
-			wait = 0
+			delay = 0
+			backoff.Reset()
 		}
 	}
 }
@@ -163,7 +166,7 @@ func (s *session) beat(ctx context.Context, status func() Status) {
 		case <-ctx.Done():
 		}
 		late.Stop()
-		if !sleep(ctx, heartbeatInterval-time.Since(sent)) {
+		if !wait.Sleep(ctx, heartbeatInterval-time.Since(sent)) {
 			return
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/rtt"
 )
 
@@ -208,16 +209,6 @@ func silenceTimeout(roundTrip time.Duration) time.Duration {
 	return heartbeatInterval + 2*rtt.Timeout(roundTrip, responseTimeout)
 }
 
-// sleep reports whether d passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 func ipOf(a net.Addr) netip.Addr {
 	parsed, _ := netip.ParseAddrPort(a.String())
 	return parsed.Addr().Unmap().WithZone("")
@@ -243,7 +234,7 @@ func forEachServer(ctx context.Context, servers func(context.Context) []string, 
 				delete(running, server)
 			}
 		}
-		if !sleep(ctx, maxBackoff) {
+		if !wait.Sleep(ctx, maxBackoff) {
 			return
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // subscription collects the nodes that changed, so that a slow watcher costs no more than one entry per node.
@@ -46,11 +48,8 @@ func (h *Hub) serveWatch(conn net.Conn) {
 				return
 			}
 		}
-		select {
-		case <-h.life.Done():
+		if !wait.For(h.life, s.wake, heartbeatInterval) {
 			return
-		case <-s.wake:
-		case <-time.After(heartbeatInterval):
 		}
 	}
 }
@@ -97,7 +96,7 @@ type report struct {
 // Run watches until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
 	forEachServer(ctx, w.Servers, func(ctx context.Context, server string) {
-		for failing := false; ctx.Err() == nil; sleep(ctx, heartbeatInterval/2) {
+		for failing := false; ctx.Err() == nil; wait.Sleep(ctx, heartbeatInterval/2) {
 			r, err := call(ctx, w.Dial, w.TLS, server, frame{Op: opWatch})
 			if err == nil {
 				w.watch(ctx, r)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // The exponential backoff after a pod failure, as in Kubernetes.
@@ -44,10 +45,7 @@ func (f Failures) wait(now time.Time) time.Duration {
 	if f.Count == 0 {
 		return 0
 	}
-	delay := maxBackoff
-	if doublings := f.Count - 1; doublings < 10 {
-		delay = min(minBackoff<<doublings, maxBackoff)
-	}
+	delay := wait.Exponential(minBackoff, maxBackoff, f.Count-1)
 	return max(0, f.Last.Add(delay).Sub(now))
 }
 

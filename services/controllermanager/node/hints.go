@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -19,12 +20,7 @@ func (m *Monitor) hints(ctx context.Context) {
 			return
 		}
 		m.log.Warn("node liveness watch failed, retrying", "error", err)
-		timer := time.NewTimer(hintRetry)
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		}
-		timer.Stop()
+		wait.Sleep(ctx, hintRetry)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -32,12 +33,7 @@ func (r *Liveness) Run(ctx context.Context) error {
 		if err := r.listen(ctx); ctx.Err() == nil { // listen always returns an error.
 			r.log.Debug("node liveness watch failed, retrying", "error", err)
 		}
-		timer := time.NewTimer(hintRetry)
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		}
-		timer.Stop()
+		wait.Sleep(ctx, hintRetry)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/rtt"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	"github.com/musterhq/muster/services/controllermanager/internal/unary"
@@ -140,10 +141,7 @@ func until(ctx context.Context, condition func() bool) (_ context.Context, stop 
 	go func() {
 		defer cancel()
 		for ctx.Err() == nil && !condition() {
-			select {
-			case <-ctx.Done():
-			case <-time.After(suspicionInterval):
-			}
+			wait.Sleep(ctx, suspicionInterval)
 		}
 	}()
 	return ctx, cancel

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // target is a node under probe. It has a goroutine only during a probe, because the stacks of thousands of waiting
@@ -121,11 +123,5 @@ func (t *target) wake() {
 
 // wait pauses a probe for d, until another probe is requested, or until ctx is canceled.
 func (t *target) wait(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.poke:
-	case <-timer.C:
-	}
+	wait.For(ctx, t.poke, d)
 }

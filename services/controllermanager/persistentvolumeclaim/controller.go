@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
@@ -157,10 +158,8 @@ func (c *Controller) awaitVolume(ctx context.Context, volume *corev1.PersistentV
 		if ok && volumebinding.Size(v.Spec.Capacity) >= volumebinding.Size(volume.Spec.Capacity) {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, time.Millisecond) {
 			return
-		case <-time.After(time.Millisecond):
 		}
 	}
 }

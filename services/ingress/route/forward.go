@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/ingress/traffic"
 	"github.com/musterhq/muster/services/ingress/upstream"
 )
@@ -123,10 +124,7 @@ func (a *attempts) next(last *upstream.Endpoint, response *http.Response, err er
 
 func pause(ctx context.Context, d time.Duration) error {
 	if d > 0 {
-		select {
-		case <-ctx.Done():
-		case <-time.After(d):
-		}
+		wait.Sleep(ctx, d)
 	}
 	return ctx.Err()
 }

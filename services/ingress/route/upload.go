@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/ingress/upstream"
 )
 
@@ -69,6 +70,6 @@ func (x *Exchange) delayReset() {
 		return
 	}
 	if x.body.control.Flush() == nil {
-		_ = pause(r.Context(), resetDelay)
+		wait.Sleep(r.Context(), resetDelay)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -105,10 +106,8 @@ func (c *check) fails(e *Endpoint) bool { return c != nil && (*c.failures.Load()
 func (c *check) run(ctx context.Context, b *Backend) {
 	for {
 		c.round(ctx, b)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, c.key.Interval) {
 			return
-		case <-time.After(c.key.Interval):
 		}
 	}
 }

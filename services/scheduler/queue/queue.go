@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	helpers "k8s.io/component-helpers/scheduling/corev1"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/scheduler/core"
 )
 
@@ -149,13 +150,7 @@ func (q *Queue) Pop(ctx context.Context, limit int) []*Item {
 		if len(out) > 0 {
 			return out
 		}
-		t := time.NewTimer(next)
-		select {
-		case <-ctx.Done():
-		case <-q.notify:
-		case <-t.C:
-		}
-		t.Stop()
+		wait.For(ctx, q.notify, next)
 	}
 	return nil
 }
@@ -269,7 +264,7 @@ func (q *Queue) Retry(it *Item) {
 	it.renew()
 	it.failures++
 	it.unschedulable = false
-	q.wait(it, min(minBackoff<<min(it.failures-1, 10), maxBackoff))
+	q.wait(it, wait.Exponential(minBackoff, maxBackoff, it.failures-1))
 }
 
 // Wake activates the unschedulable pods for which helps returns true.

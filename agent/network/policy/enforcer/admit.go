@@ -11,6 +11,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -120,9 +121,7 @@ func (e *Enforcer) catchUp(ctx context.Context, namespace, pod string) error {
 	}
 	for _, want := range present.Items {
 		for !e.knows(want.Namespace, want.Name, want.ResourceVersion) {
-			select {
-			case <-time.After(time.Millisecond):
-			case <-asking.Done():
+			if !wait.Sleep(asking, time.Millisecond) {
 				return errNotEnforced // If the policy was deleted instead, the retry does not list it.
 			}
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/agent/network/policy"
 	"github.com/musterhq/muster/agent/network/policy/nftables"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/events"
 	"github.com/musterhq/muster/sdk/informer"
@@ -184,10 +185,7 @@ func (e *Enforcer) listen() (stop func()) {
 
 // wait sleeps for the interval, and then until there is a change or a resync is due. Meanwhile it reports denials.
 func (e *Enforcer) wait(ctx context.Context, interval time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(interval):
-	}
+	wait.Sleep(ctx, interval)
 	for due := time.After(resync); ; e.reportDenials() {
 		var report <-chan time.Time
 		if len(e.rules.Pods) > 0 {

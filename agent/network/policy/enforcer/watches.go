@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/network/policy"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 )
@@ -28,10 +29,7 @@ func runInformer(ctx context.Context, run func(context.Context) error, logger *s
 			reported = true
 			refused()
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(forbiddenRetry):
-		}
+		wait.Sleep(ctx, forbiddenRetry)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // kube-proxy's addresses: health checks on all interfaces, and diagnostics on loopback.
@@ -68,10 +70,7 @@ func (n *Node) serve(ctx context.Context, address string, handler http.Handler) 
 			n.Logger.Warn("serving the kube-proxy health endpoint failed", "address", address, "error", err)
 			logged = true
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retry):
-		}
+		wait.Sleep(ctx, retry)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -83,7 +84,8 @@ func takeover(objects sdk.Metadata, existing *metav1.PartialObjectMetadata, mana
 // wait for.
 func (cfg Config) waitForDeletions(ctx context.Context, p *plan) error {
 	r := &retryLoop{Config: cfg, reported: map[string]bool{}}
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := wait.Backoff{Initial: minBackoff, Max: maxBackoff}
+	for {
 		if err := cfg.inspectExisting(ctx, p); err != nil {
 			return fmt.Errorf("nothing was applied: %w", err)
 		}
@@ -100,7 +102,8 @@ func (cfg Config) waitForDeletions(ctx context.Context, p *plan) error {
 		if cfg.DryRun {
 			return nil
 		}
-		if sleep(ctx, backoff); ctx.Err() != nil {
+		wait.Sleep(ctx, backoff.Next())
+		if ctx.Err() != nil {
 			return fmt.Errorf("nothing was applied: %s (%s): %w", inNamespace(waiting[0].Manifest), waiting[0].From, waiting[0].reason)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/readiness"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -34,7 +35,8 @@ const (
 // dependencies are not ready are retried until ctx ends. all includes the manifests of the other waves.
 func (cfg Config) applySequentially(ctx context.Context, manifests, all []manifest.Manifest, served []sdk.Kind) ([]readiness.Object, error) {
 	r := &retryLoop{Config: cfg, expectations: expectationsOf(all), reported: map[string]bool{}, last: map[string]error{}}
-	backoff, left := minBackoff, manifests
+	backoff := wait.Backoff{Initial: minBackoff, Max: maxBackoff}
+	left := manifests
 	for {
 		done := len(r.written)
 		waiting := r.round(ctx, cfg.plan(left, served, func(gvk schema.GroupVersionKind) bool { return r.expects(gvk, served) }))
@@ -42,11 +44,10 @@ func (cfg Config) applySequentially(ctx context.Context, manifests, all []manife
 			return r.written, r.result(ctx, waiting)
 		}
 		if len(r.written) > done {
-			backoff = minBackoff
+			backoff.Reset()
 		} else {
 			r.reportWaiting(waiting)
-			sleep(ctx, backoff)
-			backoff = min(2*backoff, maxBackoff)
+			wait.Sleep(ctx, backoff.Next())
 		}
 		left = left[:0:0]
 		for _, w := range waiting {
@@ -55,13 +56,6 @@ func (cfg Config) applySequentially(ctx context.Context, manifests, all []manife
 		if now, err := cfg.Client.Kinds(ctx); err == nil {
 			served = now
 		}
-	}
-}
-
-func sleep(ctx context.Context, backoff time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(backoff):
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // startTimeout is how long a start is monitored. A process that is still starting then, such as a server that
@@ -33,10 +34,7 @@ func (c *Cluster) awaitStart(ctx context.Context, m *Member, process string) err
 		if responds || ctx.Err() != nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollInterval):
-		}
+		wait.Sleep(ctx, pollInterval)
 	}
 }
 

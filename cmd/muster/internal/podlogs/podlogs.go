@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/internal/process/wait"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )
 
@@ -93,10 +94,8 @@ func Print(ctx context.Context, client logsv1.LogServiceClient, q *logsv1.Query,
 			announced = true
 			s.notice("Warning: the connection to the server was lost; reconnecting")
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, retryInterval) {
 			return nil
-		case <-time.After(retryInterval):
 		}
 		q = s.resume()
 	}

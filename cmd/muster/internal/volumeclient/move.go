@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -168,7 +169,7 @@ func (o Operator) awaitRetired(ctx context.Context, host string, names []string)
 			if err != nil || !slices.Contains(localvolume.PlacementOf(pv).Former, localvolume.Former{Node: host}) {
 				break
 			}
-			if pause(ctx) != nil {
+			if !wait.Sleep(ctx, pollInterval) {
 				o.say("Node %s has not removed its old copies yet.", host)
 				return
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -37,8 +38,8 @@ func (o Operator) MoveStandbys(ctx context.Context, node string) (err error) {
 	}()
 	o.say("Waiting for node %s to give up its copies of volumes.", node)
 	for range retireTimeout / pollInterval {
-		if err := pause(ctx); err != nil {
-			return err
+		if !wait.Sleep(ctx, pollInterval) {
+			return context.Cause(ctx)
 		}
 		if pvs, err = o.copiedTo(ctx, host); err != nil || len(pvs) == 0 {
 			return err

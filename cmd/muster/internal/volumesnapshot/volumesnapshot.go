@@ -18,6 +18,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -128,10 +129,8 @@ func Wait(ctx context.Context, client *sdk.Client, snapshots []*snapshotv1.Volum
 		case status.Error != nil && (status.BoundVolumeSnapshotContentName != nil || time.Since(began) > graceTime):
 			return fmt.Errorf("VolumeSnapshot %q failed: %s", s.Name, ptr.Deref(status.Error.Message, "unknown error"))
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollInterval) {
 			return ctx.Err()
-		case <-time.After(pollInterval):
 		}
 	}
 	return nil

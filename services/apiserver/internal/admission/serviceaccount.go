@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -88,10 +89,7 @@ func (accountRetry) Error() string { return "the default ServiceAccount does not
 
 // Do implements ExternalCall.
 func (accountRetry) Do(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(accountInterval):
-	}
+	wait.Sleep(ctx, accountInterval)
 }
 
 func (a serviceAccounts) check(r *Request) error {

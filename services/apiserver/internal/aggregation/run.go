@@ -9,6 +9,7 @@ import (
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 
 	"github.com/musterhq/muster/internal/process/tick"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/apiregistration"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -58,10 +59,7 @@ func (a *Aggregator) Run(ctx context.Context) error {
 		if started := a.synced != (synced{}) || time.Since(began) > startTime; started && !a.wait(ctx, view) {
 			continue
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(settleTime):
-		}
+		wait.Sleep(ctx, settleTime)
 	}
 	for _, end := range followed {
 		end()
@@ -86,7 +84,7 @@ type dependencies struct {
 // follow checks a server periodically, and immediately when its Service or endpoints change.
 func (a *Aggregator) follow(ctx context.Context, s *server) {
 	defer s.transport.CloseIdleConnections()
-	failures := 0
+	backoff := wait.Backoff{Initial: pollInterval, Max: checkInterval}
 	for {
 		view := a.config.Store.View()
 		before := a.dependenciesOf(view, s)
@@ -96,13 +94,12 @@ func (a *Aggregator) follow(ctx context.Context, s *server) {
 		}
 		pause := checkInterval
 		if said := a.report(ctx, s, v); said && v == passed && s.describe(ctx) {
-			failures = 0
+			backoff.Reset()
 		} else {
-			pause = min(pollInterval<<min(failures, 8), checkInterval)
-			failures++
+			pause = backoff.Next()
 		}
 		if a.pause(ctx, pause, func() bool { return before != a.dependenciesOf(a.config.Store.View(), s) }) {
-			failures = 0
+			backoff.Reset()
 			s.transport.CloseIdleConnections() // They may lead to a terminating pod.
 		}
 	}
@@ -116,10 +113,8 @@ func (a *Aggregator) dependenciesOf(view state.View, s *server) dependencies {
 // pause waits for d, or until ctx ends. It returns true early if changed does.
 func (a *Aggregator) pause(ctx context.Context, d time.Duration, changed func() bool) bool {
 	for end := time.Now().Add(d); time.Now().Before(end); {
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollInterval) {
 			return false
-		case <-time.After(pollInterval):
 		}
 		if changed() {
 			return true

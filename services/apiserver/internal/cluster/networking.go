@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -75,10 +76,8 @@ func (s *Service) syncNetworking(ctx context.Context) error {
 				clusternetwork.Text(s.config.Networking.PodCIDRs()), clusternetwork.Text(s.config.Networking.ServiceCIDRs()), s.config.Networking.Domain,
 				clusternetwork.Text(has.PodCIDRs()), clusternetwork.Text(has.ServiceCIDRs()), has.Domain)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, networkingRetry) {
 			return nil
-		case <-time.After(networkingRetry):
 		}
 	}
 }

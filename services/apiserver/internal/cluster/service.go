@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/process/retention"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
@@ -180,10 +181,8 @@ func (s *Service) announce(ctx context.Context) error {
 			return nil
 		}
 		s.logger.Debug("announcing the server's addresses failed", "server", s.config.Name, "error", err)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, retry) {
 			return nil
-		case <-time.After(retry):
 		}
 	}
 }

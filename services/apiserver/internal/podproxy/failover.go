@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
@@ -47,11 +48,8 @@ func (f *Finder) dialWithFailover(ctx context.Context, endpoints []Endpoint) (ne
 	var detour net.Conn
 	var searching sync.WaitGroup
 	searching.Go(func() {
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, unavailable, detourDelay) {
 			return
-		case <-unavailable:
-		case <-time.After(detourDelay):
 		}
 		if detour = f.dialDetours(ctx, endpoints); detour != nil {
 			cancel()
@@ -79,10 +77,8 @@ func (f *Finder) dialOwnAgent(ctx context.Context, e Endpoint, unavailable func(
 			return conn, err
 		}
 		unavailable()
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, agentInterval) {
 			return nil, err
-		case <-time.After(agentInterval):
 		}
 	}
 }

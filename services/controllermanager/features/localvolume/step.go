@@ -16,6 +16,7 @@ import (
 	model "github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -33,11 +34,9 @@ func (c *Controller) run(ctx context.Context, s Step) {
 		limit = maxRequestRetry
 	}
 	reported := ""
-	for wait, backoff := s.Delay, firstRetry; ; wait, backoff = backoff, min(2*backoff, limit) {
-		select {
-		case <-ctx.Done():
+	for delay, backoff := s.Delay, firstRetry; ; delay, backoff = backoff, min(2*backoff, limit) {
+		if !wait.Sleep(ctx, delay) {
 			return
-		case <-time.After(wait):
 		}
 		err := c.attempt(ctx, s)
 		if err == nil || ctx.Err() != nil {

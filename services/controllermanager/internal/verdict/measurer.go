@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/process/fair"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Interval is how often a controller calls Measure during a step.
@@ -125,10 +126,8 @@ func (m *Measurer) Measure(namespace, trial string, checks rollout.Checks) Measu
 
 func (m *Measurer) follow(ctx context.Context, of subject, w *watch) {
 	for wanted := true; wanted; {
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, countPeriod) {
 			return
-		case <-time.After(countPeriod):
 		}
 		m.mu.Lock()
 		if wanted = time.Since(w.wanted) < idleTimeout; wanted {

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Limits for downloading a URL. Like kubectl, fetch retries after a server error.
@@ -33,10 +35,8 @@ func fetch(ctx context.Context, url string) ([]byte, error) {
 		if err == nil || !again || attempt == attempts {
 			return raw, err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, retryDelay) {
 			return nil, err
-		case <-time.After(retryDelay):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -52,10 +53,8 @@ func Run(ctx context.Context, config Config) (err error) {
 	}
 	w := newWatcher(config)
 	for w.step(ctx, time.Now()); config.Dir != "" || !w.due.IsZero(); w.step(ctx, time.Now()) {
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, interval) {
 			return nil
-		case <-time.After(interval):
 		}
 	}
 	return nil

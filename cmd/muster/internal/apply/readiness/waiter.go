@@ -24,6 +24,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/explain/ingress"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -114,13 +115,11 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 		if left = still; len(left) == 0 {
 			return failed.summary(len(objects), "will not become ready")
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollInterval) {
 			for _, a := range left {
 				fail(a)
 			}
 			return failed.summary(len(objects), "were not ready when the wait "+stopReason(ctx))
-		case <-time.After(pollInterval):
 		}
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/supervise"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver"
@@ -236,10 +237,8 @@ func (c *Config) enroll(ctx context.Context, serving <-chan struct{}) error {
 		if retried {
 			c.Logger.Info("node is waiting for its server", "cause", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, retryInterval) {
 			return ctx.Err()
-		case <-time.After(retryInterval):
 		}
 	}
 }
@@ -250,11 +249,7 @@ func (c *Config) awaitOnlyServer(ctx context.Context, serving <-chan struct{}) {
 	if m, err := join.LoadMembership(c.Server.DataDir); err != nil || len(m.APIAddresses) > 1 {
 		return
 	}
-	select {
-	case <-serving:
-	case <-ctx.Done():
-	case <-time.After(requestTimeout):
-	}
+	wait.For(ctx, serving, requestTimeout)
 }
 
 // enrolled reports whether the node's identity is complete, currently valid and from the server's cluster.

@@ -25,6 +25,7 @@ import (
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/process/support"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/transport/serve"
@@ -173,10 +174,8 @@ func (r Role) run(ctx context.Context, i Instance) (err error) {
 // serve serves the role's port until ctx ends. If lis is nil, it first waits until the port is free.
 func (r Role) serve(ctx context.Context, lis net.Listener, s service, i Instance, api http.Handler) error {
 	for lis == nil {
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, listenRetry) {
 			return nil
-		case <-time.After(listenRetry):
 		}
 		lis, _ = r.listen() // The first failure was logged.
 	}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/rtt"
 )
 
@@ -85,10 +86,7 @@ func (b *Balancer) check(ctx context.Context, s *backend) {
 			n = -1
 			b.setState(s, slow, err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(checkInterval):
-		}
+		wait.Sleep(ctx, checkInterval)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/localapi"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // listenRetryInterval is the wait before retrying a port that is in use.
@@ -30,10 +31,8 @@ func (n *node) serveLocalAPI(ctx context.Context) error {
 			n.config.Logger.Warn("local API port is unavailable; `muster doctor` shows which process uses it", "server", provision.LocalServer, "error", err)
 			warned = true
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, listenRetryInterval) {
 			return nil
-		case <-time.After(listenRetryInterval):
 		}
 	}
 }

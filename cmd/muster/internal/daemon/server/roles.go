@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // A failed role restarts with exponential backoff, which resets once the role has run for maxBackoff.
@@ -18,7 +19,7 @@ const (
 // superviseRole runs a role until ctx ends, and restarts it when it fails. Meanwhile the apiserver keeps
 // serving and another server's instance leads. Only a role whose configuration is invalid stops the server.
 func superviseRole(ctx context.Context, logger *slog.Logger, run func(context.Context) error) error {
-	wait := initialBackoff
+	backoff := wait.Backoff{Initial: initialBackoff, Max: maxBackoff}
 	for ran := false; ; {
 		begun := time.Now()
 		err := run(ctx)
@@ -30,12 +31,12 @@ func superviseRole(ctx context.Context, logger *slog.Logger, run func(context.Co
 		}
 		ran = true
 		if time.Since(begun) > maxBackoff {
-			wait = initialBackoff
+			backoff.Reset()
 		}
-		logger.Error("component failed; restarting it", "error", err, "after", wait)
-		if !pause(ctx, wait) {
+		delay := backoff.Next()
+		logger.Error("component failed; restarting it", "error", err, "after", delay)
+		if !wait.Sleep(ctx, delay) {
 			return nil
 		}
-		wait = min(2*wait, maxBackoff)
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/process/support"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver"
@@ -217,7 +218,7 @@ func (s *controlPlane) repaired(file string, cause error) {
 // reissueInvalid replaces certificates that a clock jump has invalidated, until ctx ends. No server would
 // accept them for a renewal.
 func (s *controlPlane) reissueInvalid(ctx context.Context) error {
-	for pause(ctx, validityInterval) {
+	for wait.Sleep(ctx, validityInterval) {
 		for name, pair := range s.pairs {
 			if cause := pair.CheckDates(); cause != nil && s.authority.CheckDates() == nil {
 				if _, err := pair.Reissue(s.authority); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/notify"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -33,11 +34,12 @@ type Component struct {
 
 // Supervise runs the component until it returns nil, ctx ends or Restart declines.
 func Supervise(ctx context.Context, c Component) error {
-	for backoff := initialBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := wait.Backoff{Initial: initialBackoff, Max: maxBackoff}
+	for {
 		stable := time.AfterFunc(stableAfter, c.forget)
 		err := c.Run(ctx)
 		if !stable.Stop() {
-			backoff = initialBackoff
+			backoff.Reset()
 		}
 		if err == nil || ctx.Err() != nil {
 			c.forget()
@@ -48,14 +50,13 @@ func Supervise(ctx context.Context, c Component) error {
 		}
 		repeated := LastError(c.DataDir) != ""
 		c.record(err)
-		if !c.Restart(err, repeated, backoff) {
+		delay := backoff.Next()
+		if !c.Restart(err, repeated, delay) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, delay) {
 			c.forget()
 			return nil
-		case <-time.After(backoff):
 		}
 	}
 }

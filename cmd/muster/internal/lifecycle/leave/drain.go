@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 )
@@ -54,10 +55,8 @@ func drain(ctx context.Context, client *sdk.Client, node string, out io.Writer) 
 		}
 		seen = here
 		refused := evict(ctx, client, pods)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, evictionRetryInterval) {
 			return &stuckError{node: node, pods: pods, refused: refused}
-		case <-time.After(evictionRetryInterval):
 		}
 	}
 }

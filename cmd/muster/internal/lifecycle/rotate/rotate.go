@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 )
 
@@ -177,10 +178,8 @@ func Follow(ctx context.Context, out io.Writer, key Key, getStatus func(context.
 				_, _ = io.WriteString(out, now)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollInterval) {
 			return errors.New("interrupted; the rotation continues in the background, and `muster rotate` shows its status")
-		case <-time.After(pollInterval):
 		}
 	}
 }

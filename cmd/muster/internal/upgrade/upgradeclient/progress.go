@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/memberclient"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/order"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgradestatus"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 func titleOf(o order.Order) string {
@@ -51,10 +52,8 @@ func (u *Client) Follow(ctx context.Context) error {
 			u.printf("%s", v.Summary())
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, time.Second) {
 			return errors.New("the upgrade continues in the background: `muster upgrade status` shows its progress, and `muster upgrade abort` stops it")
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/order"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgradestatus"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -158,8 +159,8 @@ func (u *upgrader) awaitHealthy(ctx context.Context, version string, timeout tim
 		case now.Sub(healthySince) >= stablePeriod:
 			return nil
 		}
-		if err := pause(ctx, busyInterval); err != nil {
-			return err
+		if !wait.Sleep(ctx, busyInterval) {
+			return ctx.Err()
 		}
 	}
 }
@@ -179,13 +180,4 @@ func (u *upgrader) checkServices(ctx context.Context, version string) (pids stri
 		}
 	}
 	return pids, false, u.machine.healthy(ctx)
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

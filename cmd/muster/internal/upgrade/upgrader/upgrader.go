@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/lock"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgradestatus"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -86,7 +87,11 @@ func Run(ctx context.Context, config Config) error {
 			u.cluster.close() // the servers or certificates may have changed
 			u.warn(err)
 		}
-		_ = pause(ctx, map[bool]time.Duration{true: busyInterval, false: idleInterval}[busy]) // the next step notices
+		interval := idleInterval
+		if busy {
+			interval = busyInterval
+		}
+		wait.Sleep(ctx, interval) // The next step notices a cancellation.
 	}
 }
 
@@ -114,8 +119,8 @@ func (u *upgrader) awaitPackage(ctx context.Context) error {
 		if time.Since(u.installing) >= packageTimeout {
 			return nil
 		}
-		if err := pause(ctx, busyInterval); err != nil {
-			return err
+		if !wait.Sleep(ctx, busyInterval) {
+			return ctx.Err()
 		}
 	}
 	u.installing = time.Time{}

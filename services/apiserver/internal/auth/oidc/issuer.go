@@ -18,6 +18,7 @@ import (
 	"k8s.io/apiserver/plugin/pkg/authenticator/token/oidc"
 	"k8s.io/client-go/util/cert"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/transport/egress"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
@@ -94,10 +95,7 @@ func (i *issuer) run(ctx context.Context, compiler cel.Compiler, logger *slog.Lo
 // await waits for discovery to succeed. If ctx ends first, it returns the discovery error.
 func (i *issuer) await(ctx context.Context, every time.Duration) error {
 	for i.health() != nil && ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-time.After(every):
-		}
+		wait.Sleep(ctx, every)
 	}
 	return i.health()
 }

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
 
 	"github.com/musterhq/muster/internal/userfile"
@@ -53,10 +54,7 @@ func (i *issuer) discoverEndpoints(ctx context.Context, logger *slog.Logger) {
 			return
 		}
 		logger.Debug("OIDC endpoint discovery failed", "issuer", i.config.Issuer.URL, "status", code, "error", err)
-		select {
-		case <-ctx.Done():
-		case <-time.After(discoveryRetry):
-		}
+		wait.Sleep(ctx, discoveryRetry)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	api "k8s.io/apiserver/pkg/apis/apiserver"
 	"k8s.io/apiserver/pkg/authentication/cel"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/userfile"
 )
@@ -111,10 +112,8 @@ func (s *Issuers) Run(ctx context.Context) error {
 				group.Go(func() { i.run(life, s.compiler, s.config.Logger) })
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, reloadInterval) {
 			return nil
-		case <-time.After(reloadInterval):
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // The backoff of CatchUp. A new server needs a moment to learn the addresses of the others.
@@ -18,16 +20,15 @@ const (
 // CatchUp fetches the images that were pushed before this server joined, or while it was down. It
 // retries until the server has them all or ctx ends.
 func (r *Registry) CatchUp(ctx context.Context) error {
-	for delay := minCatchUpDelay; ; delay = min(2*delay, maxCatchUpDelay) {
+	backoff := wait.Backoff{Initial: minCatchUpDelay, Max: maxCatchUpDelay}
+	for {
 		err := r.FetchMissing(ctx)
 		if err == nil {
 			return nil
 		}
 		r.logger.Debug("fetching images from other servers failed", "path", r.store.dir, "error", err)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, backoff.Next()) {
 			return nil
-		case <-time.After(delay):
 		}
 	}
 }

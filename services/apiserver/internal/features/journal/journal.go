@@ -166,15 +166,6 @@ func (j *Journal) wait(ctx context.Context, revision uint64) {
 	}
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-}
-
 // locked calls f with the lock and the current tombstones, unless the journal cannot be used.
 func (j *Journal) locked(f func() error) error {
 	j.mu.Lock()

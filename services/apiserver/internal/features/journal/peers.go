@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 )
 
@@ -41,7 +42,7 @@ func (j *Journal) fill(ctx context.Context) {
 			_ = j.locked(func() error { j.log.Skip(through, time.Now().UnixNano()); return nil })
 		default:
 			attempt++
-			sleep(ctx, fillRetry)
+			wait.Sleep(ctx, fillRetry)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )
 
@@ -154,12 +155,7 @@ func (r *run) reconnect(ctx context.Context, initial []*feed) {
 	for _, f := range initial {
 		feeds[f.node] = f
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(reconnectInterval):
-		}
+	for wait.Sleep(ctx, reconnectInterval) {
 		nodes, _ := r.cluster.Nodes(ctx) // Without a quorum, the calls in progress continue.
 		for _, node := range nodes {
 			if feeds[node.Name] == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/timeseries"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/record"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -20,10 +21,8 @@ const (
 func every(ctx context.Context, interval, delay time.Duration, f func(time.Time)) {
 	for {
 		next := time.Now().Add(-delay).Truncate(interval).Add(interval)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, time.Until(next.Add(delay))) {
 			return
-		case <-time.After(time.Until(next.Add(delay))):
 		}
 		// After a clock step or a suspension, the current state says nothing about the planned time.
 		if late := time.Since(next.Add(delay)); late >= 0 && late < interval {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -102,9 +103,7 @@ func (m *Meter) measure(ctx context.Context, names []string) (map[string]span, e
 	defer leave()
 	m.scrape(ctx, names)
 	if once := m.measuredOnce(names); len(once) > 0 {
-		select {
-		case <-ctx.Done():
-		case <-time.After(minInterval):
+		if wait.Sleep(ctx, minInterval) {
 			m.scrape(ctx, once)
 		}
 	}

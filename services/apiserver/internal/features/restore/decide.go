@@ -15,15 +15,15 @@ import (
 type action int
 
 const (
-	wait    action = iota
-	mark           // make the pods wait again, because a client has removed an annotation
-	fill           // send the data to the node
-	search         // look for the volume of a deleted node on the other nodes
-	trace          // look for data that no backup and no node has, on nodes that join
-	replace        // let the scheduler place a new volume
-	finish         // the nodes are responsible for the volume's data
-	inherit        // continue with the PVC that has replaced the request's PVC
-	discard        // nothing is left to restore into
+	postpone action = iota
+	mark            // make the pods wait again, because a client has removed an annotation
+	fill            // send the data to the node
+	search          // look for the volume of a deleted node on the other nodes
+	trace           // look for data that no backup and no node has, on nodes that join
+	replace         // let the scheduler place a new volume
+	finish          // the nodes are responsible for the volume's data
+	inherit         // continue with the PVC that has replaced the request's PVC
+	discard         // nothing is left to restore into
 )
 
 // traceFor is how long after a restore of the cluster a joining node is searched for the data of an empty volume.

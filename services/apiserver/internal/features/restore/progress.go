@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -73,10 +74,8 @@ func (s *Service) follow(ctx context.Context, open []request, send func(*report)
 		if open = remaining; len(open) == 0 || time.Since(active) >= podTimeout {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollInterval) {
 			return status.FromContextError(ctx.Err()).Err()
-		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -128,7 +127,7 @@ func (s *Service) progress(view state.View, r request) (out *report, unused bool
 		out.State, out.Message = failed, next.reason
 	case j.err != nil && j.cancel == nil:
 		out.State, out.Message = failed, r.retrying(j.err)
-	case next.action == wait:
+	case next.action == postpone:
 		out.State, out.Message, unused = waiting, next.reason, next.volume == nil
 		for pod := range list[corev1.Pod](view, "pods", r.Claim.Namespace) {
 			// Only the scheduler provisions a volume, so a pod that has a node, such as a finished one, does not count.

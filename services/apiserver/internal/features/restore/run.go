@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/process/retention"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -135,10 +136,7 @@ func (s *Service) Run(ctx context.Context) error {
 			store.WaitChange(ctx, table, view.Revision())
 			continue
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollInterval):
-		}
+		wait.Sleep(ctx, pollInterval)
 	}
 	return nil
 }
@@ -158,10 +156,10 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 		switch j, next := s.jobs[r.id()], s.decide(view, r); {
 		case j.cancel != nil:
 			// A transfer continues while its node is briefly not ready.
-			if j.step.action == fill && next.action != fill && (next.action != wait || next.node == nil) {
+			if j.step.action == fill && next.action != fill && (next.action != postpone || next.node == nil) {
 				j.cancel()
 			}
-		case time.Now().Before(j.next), next.action == wait && !j.due(next.reason), next.action == fill && s.busy(next.node, j.transfers):
+		case time.Now().Before(j.next), next.action == postpone && !j.due(next.reason), next.action == fill && s.busy(next.node, j.transfers):
 		case next.action == trace && j.searched == view.Count("nodes", ""), next.action == discard && next.claim == nil && j.lingers():
 		default:
 			if next.action == fill {

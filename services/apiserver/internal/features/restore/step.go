@@ -28,7 +28,7 @@ func (s *Service) attempt(ctx context.Context, r request, j *job, planned step) 
 	}
 	reason, kind, message, limit := "RestoreWaiting", corev1.EventTypeNormal, "", maxBackoff
 	switch {
-	case planned.action == wait:
+	case planned.action == postpone:
 		message = planned.reason
 	case errors.As(err, new(waitError)):
 		message, limit = err.Error(), maxWait
@@ -56,7 +56,7 @@ func (s *Service) attempt(ctx context.Context, r request, j *job, planned step) 
 
 // perform performs an action if the request still needs it: the local state may have been stale.
 func (s *Service) perform(ctx context.Context, id string, j *job, planned action) error {
-	if planned == wait {
+	if planned == postpone {
 		return nil
 	}
 	brief, cancel := context.WithTimeout(ctx, writeTimeout)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
@@ -255,14 +256,13 @@ func (i *importer) neverUsed(ctx context.Context) bool {
 // poll returns the result of check once it is final, or after the timeout.
 func poll(ctx context.Context, timeout time.Duration, check func() (final bool, err error)) error {
 	deadline := time.Now().Add(timeout)
-	for delay := firstPoll; ; delay = min(2*delay, maxPoll) {
+	backoff := wait.Backoff{Initial: firstPoll, Max: maxPoll}
+	for {
 		if final, err := check(); final || time.Now().After(deadline) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, backoff.Next()) {
 			return status.FromContextError(ctx.Err()).Err()
-		case <-time.After(delay):
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/status"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // The limits of one user on one server.
@@ -34,12 +36,12 @@ type budget struct {
 // spend runs work, which must not block, as soon as the user's debt is within credit and it has its turn.
 func (b *budget) spend(ctx context.Context, credit time.Duration, turn func() (release func(), err error), work func() error) error {
 	for {
-		wait, err := b.try(credit, turn, work)
-		if wait <= 0 {
+		delay, err := b.try(credit, turn, work)
+		if delay <= 0 {
 			return err
 		}
-		if err := sleep(ctx, wait); err != nil {
-			return err
+		if !wait.Sleep(ctx, delay) {
+			return status.FromContextError(ctx.Err()).Err()
 		}
 	}
 }
@@ -63,13 +65,4 @@ func (b *budget) try(credit time.Duration, turn func() (func(), error), work fun
 	err = work()
 	b.repaid = b.repaid.Add(min(time.Since(start), maxCharge) * cpuDivisor)
 	return 0, err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return status.FromContextError(ctx.Err()).Err()
-	case <-time.After(d):
-		return nil
-	}
 }

@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 
 	"github.com/musterhq/muster/internal/process/fair"
@@ -126,8 +127,8 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 				return err
 			}
 		}
-		if err := sleep(ctx, pause); err != nil {
-			return err
+		if !wait.Sleep(ctx, pause) {
+			return status.FromContextError(ctx.Err()).Err()
 		}
 		s.awaitChange(ctx, c, revision)
 	}

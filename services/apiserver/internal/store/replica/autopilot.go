@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/musterhq/muster/internal/process/failpoint"
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -169,15 +170,9 @@ func (r *Replica) waitPromoted(ctx context.Context, id string) error {
 		case !ok, !r.IsLeader():
 			return errNotLeader // the caller retries at the new leader
 		}
-		timer := time.NewTimer(idleProbeInterval) // configurations from a snapshot send no signal
-		select {
-		case <-changed:
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if !wait.For(ctx, changed, idleProbeInterval) { // configurations from a snapshot send no signal
 			return context.Cause(ctx)
 		}
-		timer.Stop()
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/store/replica/internal/await"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/logstore"
 )
 
@@ -95,7 +95,7 @@ func (s *fastFailover) failOver(ctx context.Context) {
 		return
 	}
 	s.waitForLog(ctx)
-	await.Sleep(ctx, time.Duration(turn)*s.heartbeat()/turnDivisor)
+	wait.Sleep(ctx, time.Duration(turn)*s.heartbeat()/turnDivisor)
 	if s.earlierMayWin(ctx, line[:turn]) || ctx.Err() != nil || !s.stillVacant(last) {
 		return
 	}
@@ -147,7 +147,7 @@ func (s *fastFailover) portClosed(ctx context.Context, address string) bool {
 		if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
 			return err != nil
 		}
-		await.Sleep(ctx, settleTime)
+		wait.Sleep(ctx, settleTime)
 	}
 	return false
 }
@@ -156,7 +156,7 @@ func (s *fastFailover) portClosed(ctx context.Context, address string) bool {
 // delay the others.
 func (s *fastFailover) waitForLog(ctx context.Context) {
 	raft := s.replica.raft
-	for last := uint64(0); last != raft.LastIndex() && ctx.Err() == nil; await.Sleep(ctx, settleTime) {
+	for last := uint64(0); last != raft.LastIndex() && ctx.Err() == nil; wait.Sleep(ctx, settleTime) {
 		last = raft.LastIndex()
 	}
 }

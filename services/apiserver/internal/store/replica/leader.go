@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/musterhq/muster/services/apiserver/internal/store/replica/internal/await"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // leaderTracker follows the current leader and notifies waiters of changes.
@@ -54,7 +54,7 @@ func (l *leaderTracker) run(ctx context.Context, prove func(context.Context) boo
 		}
 		l.notify()
 		if retry > 0 {
-			await.Sleep(ctx, retry)
+			wait.Sleep(ctx, retry)
 			if ctx.Err() != nil {
 				return nil
 			}

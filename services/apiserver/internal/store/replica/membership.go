@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/process/failpoint"
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/transport"
 )
@@ -86,7 +87,7 @@ func (r *Replica) viaLeader(ctx context.Context, here func(context.Context) erro
 		case status.Code(err) == codes.FailedPrecondition:
 			return fmt.Errorf("%w: %s", errRejected, status.Convert(err).Message())
 		}
-		waitToRetry(ctx, changed)
+		wait.For(ctx, changed, retryDelay)
 		if ctx.Err() != nil {
 			return fmt.Errorf("%w: %w: %w", ErrNoLeader, err, context.Cause(ctx))
 		}

@@ -210,14 +210,3 @@ func (q *proposals) retry() {
 		q.try(b)
 	}
 }
-
-// waitToRetry waits for retryDelay, or until the leader changes.
-func waitToRetry(ctx context.Context, changed <-chan struct{}) {
-	timer := time.NewTimer(retryDelay)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-changed:
-	case <-ctx.Done():
-	}
-}

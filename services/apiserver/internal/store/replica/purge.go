@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/keyring"
-	"github.com/musterhq/muster/services/apiserver/internal/store/replica/internal/await"
 )
 
 const (
@@ -36,7 +36,7 @@ type purge struct {
 
 func (p *purge) run(ctx context.Context) error {
 	for p.replica.storage.keys != nil && ctx.Err() == nil {
-		store, wait := p.replica.config.Store, checkInterval
+		store, delay := p.replica.config.Store, checkInterval
 		revision, encrypted := store.View().Revision(), p.replica.storage.keys.Ring.Current() != nil
 		if err := p.reconcile(ctx); err == nil {
 			p.lastError.Store(nil)
@@ -45,14 +45,14 @@ func (p *purge) run(ctx context.Context) error {
 				continue
 			}
 		} else if ctx.Err() == nil {
-			wait = purgeRetry
+			delay = purgeRetry
 			text := err.Error()
 			if was := p.lastError.Swap(&text); was == nil || *was != text {
 				p.replica.config.Logger.Warn("removing data from before the current encryption key failed; "+
 					"the server needs a leader, and free space for a snapshot", "error", err)
 			}
 		}
-		await.Sleep(ctx, wait)
+		wait.Sleep(ctx, delay)
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (p *purge) remove(ctx context.Context, key *keyring.Key) error {
 		return fmt.Errorf("start a new log segment: %w", err)
 	}
 	if len(r.Members()) > 1 {
-		await.Sleep(ctx, purgeGrace)
+		wait.Sleep(ctx, purgeGrace)
 	}
 	if !s.files.Covers(first, key.ID) {
 		if err := r.raft.Snapshot().Error(); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -127,7 +128,7 @@ func (r *Replica) readIndex(ctx context.Context) (uint64, error) {
 			return index, err
 		}
 		r.config.Logger.Debug("retrying read index request", "error", err)
-		waitToRetry(ctx, changed)
+		wait.For(ctx, changed, retryDelay)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/musterhq/muster/internal/process/failpoint"
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -41,7 +42,7 @@ func (r *Replica) TransferLeadership(ctx context.Context, id string) (string, er
 		if now, _ := r.Leader(); now != "" && (now == id || id == "" && now != was) {
 			return now, nil
 		}
-		waitToRetry(ctx, changed)
+		wait.For(ctx, changed, retryDelay)
 		if ctx.Err() != nil {
 			return "", fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(ctx))
 		}

@@ -16,10 +16,11 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/wait"
+	utilwait "k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk/informer"
 )
 
@@ -47,7 +48,7 @@ func (p *prober) await(ctx context.Context, frontend string, c ingressconfig.Cha
 	wasOpen := p.open(frontend) != nil
 	serving := map[string]bool{}
 	var last error
-	err := wait.PollUntilContextTimeout(ctx, probeInterval, serveTimeout, true, func(context.Context) (bool, error) {
+	err := utilwait.PollUntilContextTimeout(ctx, probeInterval, serveTimeout, true, func(context.Context) (bool, error) {
 		if last = publish(); last == nil {
 			last = p.round(ctx, frontend, c, serving)
 		}
@@ -59,10 +60,7 @@ func (p *prober) await(ctx context.Context, frontend string, c ingressconfig.Cha
 			last.Error(), ingressconfig.Namespace)
 	}
 	if !wasOpen {
-		select {
-		case <-ctx.Done():
-		case <-time.After(serviceRulesDelay):
-		}
+		wait.Sleep(ctx, serviceRulesDelay)
 	}
 	return ctx.Err()
 }

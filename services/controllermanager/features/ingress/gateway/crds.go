@@ -18,6 +18,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	"sigs.k8s.io/gateway-api/pkg/consts"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
@@ -126,10 +127,7 @@ func (f *crdWatcher) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if err := f.follow(ctx, redefined); err != nil && ctx.Err() == nil {
 			f.log.Warn("Gateway API CRD watch failed, retrying", "error", err)
-			select {
-			case <-ctx.Done():
-			case <-time.After(retryInterval):
-			}
+			wait.Sleep(ctx, retryInterval)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -83,7 +84,7 @@ func New(client *sdk.Client, events Recorder) *Reporter {
 func (t *Reporter) Run(ctx context.Context) error {
 	var g errgroup.Group
 	g.Go(func() error {
-		for sleep(ctx, inheritDelay) {
+		for wait.Sleep(ctx, inheritDelay) {
 			if t.inherit(ctx) == nil { // Leader election already logs unreachable servers.
 				break
 			}
@@ -95,7 +96,7 @@ func (t *Reporter) Run(ctx context.Context) error {
 		if next := t.round(time.Now()); !next.IsZero() {
 			due = time.After(time.Until(next))
 		}
-		sleep(ctx, roundInterval)
+		wait.Sleep(ctx, roundInterval)
 		select {
 		case <-ctx.Done():
 			return g.Wait()
@@ -112,15 +113,6 @@ func (t *Reporter) Reset() {
 	clear(t.known)
 	for _, s := range t.sources {
 		clear(s.held)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

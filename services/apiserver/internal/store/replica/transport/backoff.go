@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/musterhq/muster/services/apiserver/internal/store/replica/internal/await"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // The delay before resending an accepted snapshot doubles from the minimum to the maximum, which is about
@@ -39,7 +39,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	pause := minResendDelay
 	found, _ := t.resends.last.Load(id)
 	if last, ok := found.(sentSnapshot); ok && last.index == request.LastLogIndex {
-		await.Sleep(t.resends.calling, last.pause-time.Since(last.at))
+		wait.Sleep(t.resends.calling, last.pause-time.Since(last.at))
 		pause = min(2*last.pause, maxResendDelay)
 	}
 	err := t.NetworkTransport.InstallSnapshot(id, target, request, response, data)

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/musterhq/muster/services/apiserver/internal/store/replica/internal/await"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // The two protocols on the Raft port. They are negotiated by ALPN or, without TLS, sent as the first line.
@@ -85,7 +85,7 @@ func (m *Mux) Run(ctx context.Context) error {
 		case err != nil:
 			// Most likely out of file descriptors, which may be temporary.
 			m.logger.Warn("accepting a Raft connection failed", "error", err)
-			await.Sleep(ctx, 50*time.Millisecond)
+			wait.Sleep(ctx, 50*time.Millisecond)
 			continue
 		}
 		routing.Go(func() { m.route(ctx, conn) })

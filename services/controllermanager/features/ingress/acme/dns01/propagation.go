@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -27,19 +29,17 @@ func (c *Config) Await(ctx context.Context, records []Record) error {
 			return err
 		}
 	}
-	select {
-	case <-time.After(c.delay):
-		return nil
-	case <-ctx.Done():
+	if !wait.Sleep(ctx, c.delay) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 func (c *Config) poll(ctx context.Context, records []Record) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	servers := map[string][]string{} // by zone
-	interval := minCheckInterval
+	backoff := wait.Backoff{Initial: minCheckInterval, Max: maxCheckInterval}
 	for _, r := range records {
 		var last error
 		for {
@@ -55,10 +55,7 @@ func (c *Config) poll(ctx context.Context, records []Record) error {
 			if deadline, _ := ctx.Deadline(); last == nil || time.Now().Before(deadline) {
 				last = err // A check that was cut short does not show the cause.
 			}
-			select {
-			case <-time.After(interval):
-				interval = min(2*interval, maxCheckInterval)
-			case <-ctx.Done():
+			if !wait.Sleep(ctx, backoff.Next()) {
 				return &Error{
 					fmt.Sprintf("TXT record %s did not propagate within %v, so validation was not requested: %v", r.Name, c.timeout, last),
 					"Check that the zone is delegated to the DNS provider. With split-horizon DNS, an administrator must set dns-resolvers in SECRET. For a slow provider, raise dns-propagation-timeout.",

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -78,7 +80,7 @@ func (r Record) For(w Want) Record {
 func (r Record) Begun(now time.Time, w Want, inUse *x509.Certificate) Record {
 	a := &r.Attempt
 	a.Version, a.Number, a.Problem = w.Version, a.Number+1, ""
-	backoff := min(initialBackoff<<min(a.Number-1, 16), maxBackoff)
+	backoff := wait.Exponential(initialBackoff, maxBackoff, a.Number-1)
 	if inUse != nil && now.Before(inUse.NotAfter) {
 		backoff = min(backoff, max(inUse.NotAfter.Sub(now)/4, urgentBackoff))
 	}

@@ -1,11 +1,7 @@
-// Package await has the two ways of waiting that the replica and its transport share.
+// Package await has the change signal that the replica and its transport share.
 package await
 
-import (
-	"context"
-	"sync"
-	"time"
-)
+import "sync"
 
 // Signal wakes all goroutines that wait for a change. The zero value is ready for use.
 type Signal struct {
@@ -29,15 +25,5 @@ func (s *Signal) Notify() {
 	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil
-	}
-}
-
-// Sleep waits for d, or until ctx ends.
-func Sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
 	}
 }
