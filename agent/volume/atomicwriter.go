@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
@@ -61,7 +62,7 @@ func writeGeneration(dir string, group *int64, files []file) error {
 	if err := os.Symlink(filepath.Base(fresh), tmp); err != nil {
 		return err
 	}
-	return os.Rename(tmp, filepath.Join(dir, dataLink))
+	return durable.RenameNoSync(tmp, filepath.Join(dir, dataLink))
 }
 
 func removeOldGenerations(dir string) error {

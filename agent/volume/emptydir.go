@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
@@ -47,5 +48,5 @@ func makeEmptyDir(dir string, group *int64) error {
 	if err := os.Chmod(fresh, mode); err != nil { // MkdirAll is subject to the umask.
 		return err
 	}
-	return os.Rename(fresh, dir)
+	return durable.RenameNoSync(fresh, dir)
 }

@@ -114,7 +114,7 @@ func writeSegment(dir string, order uint64, level int, produce func(*segmentWrit
 	if err := w.finish(file); err != nil {
 		return nil, err
 	}
-	if err := os.Rename(file.Name(), g.path); err != nil {
+	if err := durable.RenameNoSync(file.Name(), g.path); err != nil {
 		return nil, err
 	}
 	if err := durable.SyncDir(dir); err != nil {

@@ -122,7 +122,7 @@ func (a *Archive) keep(p logs.Pod, path string) error {
 		}
 	}
 	f.path = stem + rawSuffix
-	if err := os.Rename(temp, f.path); err != nil {
+	if err := durable.RenameNoSync(temp, f.path); err != nil {
 		return err
 	}
 	a.queue, a.raw = append(a.queue, f), a.raw+cost(f.size)
@@ -154,7 +154,7 @@ func (a *Archive) compress(f file, p *packer) error {
 		return err
 	}
 	a.mu.Lock()
-	err = os.Rename(temp, strings.TrimSuffix(f.path, rawSuffix)+packedSuffix)
+	err = durable.RenameNoSync(temp, strings.TrimSuffix(f.path, rawSuffix)+packedSuffix)
 	a.packed += cost(size)
 	a.mu.Unlock()
 	if err := cmp.Or(err, durable.SyncDir(filepath.Dir(f.path))); err != nil {

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"encoding/json"
-	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/musterhq/muster/agent/logs"
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/model/logquery"
 	"github.com/musterhq/muster/internal/model/workload"
 )
@@ -89,13 +89,14 @@ func (a *Archive) writeRecord(p *pod) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+".new", content, 0o600); err != nil {
-		return errors.Join(err, os.RemoveAll(path+".new"))
+	if err := durable.ReplaceFileNoSync(path, content, 0o600); err != nil {
+		return err
 	}
-	if a.packed += cost(int64(len(content))); a.packed > a.cfg.MaxBytes {
+	a.packed += cost(int64(len(content)))
+	if a.packed > a.cfg.MaxBytes {
 		a.signal()
 	}
-	return os.Rename(path+".new", path)
+	return nil
 }
 
 func readRecord(dir string) (*pod, error) {

@@ -18,6 +18,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -63,7 +64,8 @@ func Load(path string) (o Objects, err error) {
 
 // Remove deletes a checkpoint, if there is one.
 func Remove(path string) error {
-	for _, name := range []string{temporary(path), path} {
+	// Older versions name the temporary file *.tmp.
+	for _, name := range []string{path + durable.TempSuffix, path + ".tmp", path} {
 		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -78,7 +80,8 @@ func Keep(ctx context.Context, path string, current func() Objects, changed <-ch
 		last := ctx.Err() != nil
 		content, err := encodeAll(current())
 		if err == nil && !bytes.Equal(content, saved) {
-			err = write(path, content)
+			// No pod that could use the checkpoint survives a power loss.
+			err = durable.ReplaceFileNoSync(path, content, 0o600)
 		}
 		pause := max(minPause, time.Duration(len(content))*time.Second/bytesPerSecond)
 		if saved = content; err != nil {
@@ -96,16 +99,6 @@ func Keep(ctx context.Context, path string, current func() Objects, changed <-ch
 			}
 		}
 	}
-}
-
-func temporary(path string) string { return path + ".tmp" }
-
-// write does not sync the file: no pod that could use the checkpoint survives a power loss.
-func write(path string, content []byte) error {
-	if err := os.WriteFile(temporary(path), content, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(temporary(path), path)
 }
 
 // encodeAll returns the same bytes for the same objects in any order.

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+
+	"github.com/musterhq/muster/internal/linux/durable"
 )
 
 // addresses allocates pod IPs (IPAM). Each allocation is a file that is named after the address and holds the
@@ -102,11 +104,7 @@ func (a *addresses) free() (netip.Addr, error) {
 
 // write creates the file atomically.
 func (a *addresses) write(addr netip.Addr, pod string) error {
-	temporary := filepath.Join(a.dir, "tmp-"+addr.String())
-	if err := os.WriteFile(temporary, []byte(pod+"\n"), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(temporary, filepath.Join(a.dir, addr.String()))
+	return durable.ReplaceFileNoSync(filepath.Join(a.dir, addr.String()), []byte(pod+"\n"), 0o600)
 }
 
 func (a *addresses) release(pod string) error {

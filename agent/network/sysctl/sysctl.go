@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/linux/durable"
 )
 
 const (
@@ -143,8 +145,7 @@ func (j Journal) note(name string, c change) error {
 		return err
 	}
 	// No fsync is needed: the settings do not survive a power loss either.
-	temporary := j.Path + ".new"
-	if err := errors.Join(os.WriteFile(temporary, content, 0o600), os.Rename(temporary, j.Path)); err != nil {
+	if err := durable.ReplaceFileNoSync(j.Path, content, 0o600); err != nil {
 		return fmt.Errorf("record sysctl %s: %w", name, err)
 	}
 	return nil

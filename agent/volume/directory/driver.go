@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/agent/volume/bind"
 	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
@@ -63,7 +64,7 @@ func (d Driver) Stage(_ context.Context, v driver.Volume, _ string) error {
 	if err := d.Prepare(tmp, v.Size); err != nil {
 		return err
 	}
-	return os.Rename(tmp, path)
+	return durable.RenameNoSync(tmp, path)
 }
 
 // Publish implements driver.Driver.
@@ -113,7 +114,7 @@ func (d Driver) Delete(handle string) error {
 		return err
 	}
 	// Rename first, so that a partially deleted volume is not mistaken for a complete one.
-	err := os.Rename(d.Path(handle), d.Path(deletingPrefix+handle))
+	err := durable.RenameNoSync(d.Path(handle), d.Path(deletingPrefix+handle))
 	// Either an earlier deletion was interrupted and the name was reused, or a disk is mounted here.
 	if errors.Is(err, os.ErrExist) || errors.Is(err, unix.EBUSY) {
 		return errors.Join(Remove(d.Path(deletingPrefix+handle)), Remove(d.Path(handle)))

@@ -125,7 +125,7 @@ func Remove(dir string) error {
 
 // Discard hands a directory on the volumes' file system to FinishDeletions. It succeeds if there is none.
 func (d Driver) Discard(dir string) error {
-	if err := os.Rename(dir, d.Path(deletingPrefix+rand.Text())); !errors.Is(err, os.ErrNotExist) {
+	if err := durable.RenameNoSync(dir, d.Path(deletingPrefix+rand.Text())); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -153,7 +153,7 @@ func (m *Manager) commit(batch string) error {
 	if err := directory.Sync(batch); err != nil {
 		return err
 	}
-	if err := os.Rename(batch, m.path(readyPrefix+rand.Text())); err != nil {
+	if err := durable.RenameNoSync(batch, m.path(readyPrefix+rand.Text())); err != nil {
 		return err
 	}
 	return m.publish()
@@ -180,7 +180,7 @@ func (m *Manager) publish() error {
 			return err
 		}
 		for _, s := range snapshots {
-			if err := os.Rename(filepath.Join(dir, s.Name()), m.path(s.Name())); err != nil {
+			if err := durable.RenameNoSync(filepath.Join(dir, s.Name()), m.path(s.Name())); err != nil {
 				return err
 			}
 		}
@@ -213,7 +213,7 @@ func (m *Manager) delete(handle string) error {
 		return err
 	}
 	// A partially deleted snapshot must not be mistaken for a complete one, even after a power cut.
-	if err := errors.Join(os.Rename(m.path(handle), gone), durable.SyncDir(m.path(""))); err != nil {
+	if err := errors.Join(durable.RenameNoSync(m.path(handle), gone), durable.SyncDir(m.path(""))); err != nil {
 		return err
 	}
 	_ = directory.Remove(filepath.Join(gone, dataName)) // This is fast for a subvolume.

@@ -160,7 +160,7 @@ func (m *machine) save(file string) {
 			}
 			save := []string{"snapshot", "save", file, "--kubeconfig", filepath.Join(dir, "kubeconfig")}
 			for round := range 2 { // without a file of before, and with one
-				for _, p := range failpoint.Points("backup/save/") {
+				for _, p := range failpoint.Points("durable/") {
 					if round == 0 {
 						_ = os.Remove(file)
 					}

@@ -12,7 +12,7 @@ type Point struct {
 
 // points lists all points. One test covers the points that share a prefix.
 var points = []Point{
-	// Atomically replaced files: identities, snapshot metadata, membership.json.
+	// Atomically replaced files: identities, snapshot metadata, membership.json, saved backups.
 	{"durable/create", "the temporary file is about to be created"},
 	{"durable/write", "the new file is created and empty"},
 	{"durable/written", "the new file is written and not synced"},
@@ -112,10 +112,6 @@ var points = []Point{
 	{"replica/recover/alone", "the member is the only one"},
 
 	// Backups.
-	{"backup/save/begin", "the temporary backup file is created"},
-	{"backup/save/written", "a backup is written and not synced"},
-	{"backup/save/synced", "a backup is synced and has its temporary name"},
-	{"backup/save/renamed", "a backup is renamed, and the rename may not be durable"},
 	{"backup/restore/read", "a backup was read, and no log was created from it"},
 	{"backup/restore/made", "a log was created from a backup"},
 

@@ -3,16 +3,13 @@
 package backup
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
-	"github.com/musterhq/muster/internal/process/failpoint"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -90,29 +87,16 @@ func CheckReplace(path string) error {
 // Save writes the parts that next returns, until io.EOF, to a file with mode 0600. It verifies the content
 // while writing, and renames the file into place only once it is valid and synced. Verifying an encrypted
 // file needs its key.
-func Save(path string, next func() ([]byte, error), keys ...Key) (summary *Summary, err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("save snapshot to %s: %w", path, err)
-		}
-	}()
-	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp") // of mode 0600
+func Save(path string, next func() ([]byte, error), keys ...Key) (*Summary, error) {
+	var summary *Summary
+	err := durable.Replace(path, func(file *os.File) (err error) {
+		summary, err = Source{Keys: keys}.scan(io.TeeReader(&partReader{next: next}, file))
+		return err
+	})
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("save snapshot to %s: %w", path, err)
 	}
-	defer os.Remove(file.Name())
-	failpoint.Hit("backup/save/begin")
-	summary, err = Source{Keys: keys}.scan(io.TeeReader(&partReader{next: next}, file))
-	failpoint.Hit("backup/save/written")
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return nil, err
-	}
-	failpoint.Hit("backup/save/synced")
-	if err := os.Rename(file.Name(), path); err != nil {
-		return nil, err
-	}
-	failpoint.Hit("backup/save/renamed")
-	return summary, durable.SyncDir(filepath.Dir(path))
+	return summary, nil
 }
 
 // partReader reads a stream of parts.

@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/linux/durable"
 )
 
 // DefaultRoot contains the clusters that have no --data-dir.
@@ -216,11 +218,7 @@ func (c *Cluster) save() error {
 	if err != nil {
 		return fmt.Errorf("write cluster: %w", err)
 	}
-	path := filepath.Join(c.dir, stateFile)
-	if err := os.WriteFile(path+".tmp", append(content, '\n'), 0o600); err != nil {
-		return fmt.Errorf("write cluster: %w", err)
-	}
-	if err := os.Rename(path+".tmp", path); err != nil {
+	if err := durable.ReplaceFileNoSync(filepath.Join(c.dir, stateFile), append(content, '\n'), 0o600); err != nil {
 		return fmt.Errorf("write cluster: %w", err)
 	}
 	return nil

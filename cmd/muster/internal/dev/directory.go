@@ -124,7 +124,7 @@ func entriesOf(dir string) ([]string, error) {
 
 // The names that a cluster creates: directory entries, member directories and log files.
 var (
-	ownedEntry = regexp.MustCompile(`^(logs|kubeconfig|resolv\.conf|cluster\.json\.tmp|(server|node)[0-9]+)$`)
+	ownedEntry = regexp.MustCompile(`^(logs|kubeconfig|resolv\.conf|cluster\.json\.(new|tmp)|(server|node)[0-9]+)$`)
 	memberName = regexp.MustCompile(`^(server|node)[0-9]+$`)
 	processLog = regexp.MustCompile(`^((server|node)[0-9]+-(server|agent|containerd)|balancer)\.log$`)
 )

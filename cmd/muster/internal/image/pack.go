@@ -76,7 +76,7 @@ func writeArchive(output string, tag name.Tag, image v1.Image) error {
 	if err := tarball.WriteToFile(temporary, tag, image); err != nil {
 		return errors.Join(err, os.Remove(temporary))
 	}
-	return os.Rename(temporary, output)
+	return durable.RenameNoSync(temporary, output)
 }
 
 // layer returns a layer that is regenerated from the files on every read, so it needs neither memory nor disk

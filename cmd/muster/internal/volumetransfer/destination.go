@@ -15,6 +15,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/linux/filetree"
 	"github.com/musterhq/muster/internal/linux/filetree/archive"
 )
@@ -104,7 +105,7 @@ func writeFile(path, format string, r io.Reader) error {
 		err = f.Sync()
 	}
 	if err = cmp.Or(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+		err = durable.RenameNoSync(f.Name(), path)
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
@@ -140,7 +141,7 @@ func writeDirectory(ctx context.Context, path string, r io.Reader) ([]string, er
 	defer removeAll(private)
 	dir := filepath.Join(private, "data")
 	// An existing directory is reused, because it may be the working directory.
-	err = os.Rename(path, dir)
+	err = durable.RenameNoSync(path, dir)
 	existed := err == nil
 	if errors.Is(err, fs.ErrNotExist) {
 		err = os.Mkdir(dir, 0o700)
@@ -179,7 +180,7 @@ func moveDirectory(from, to string) error {
 	if err := dir.Chmod(info.Mode() | 0o200); err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(from, to), dir.Chmod(info.Mode()))
+	return cmp.Or(durable.RenameNoSync(from, to), dir.Chmod(info.Mode()))
 }
 
 // removeAll also removes read-only directories from a private tree.

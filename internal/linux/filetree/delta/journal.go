@@ -7,8 +7,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/linux/filetree"
 )
 
@@ -95,14 +95,7 @@ func (j *journalWriter) commit() error {
 	if err := j.file.Sync(); err != nil {
 		return err
 	}
-	if err := os.Rename(j.file.Name(), j.path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(j.path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return durable.Rename(j.file.Name(), j.path)
 }
 
 func (j *journalWriter) close() {

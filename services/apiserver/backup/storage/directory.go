@@ -58,7 +58,7 @@ func (f *Directory) Put(ctx context.Context, name string, write func(io.Writer) 
 	if err := errors.Join(write(&reserveWriter{ctx: ctx, dir: f, file: file}), file.Sync(), file.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(file.Name(), path); err != nil {
+	if err := durable.RenameNoSync(file.Name(), path); err != nil {
 		return err
 	}
 	return errors.Join(ignoreUnsupportedSync(durable.SyncDir(f.Dir)), ignoreUnsupportedSync(durable.SyncDir(filepath.Dir(f.Dir))))

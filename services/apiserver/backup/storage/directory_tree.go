@@ -89,7 +89,7 @@ func (t *directoryTree) save(ctx context.Context, path string, data []byte) erro
 	if err := errors.Join(err, file.Close(), ctx.Err()); err != nil {
 		return err
 	}
-	if err := os.Rename(file.Name(), path); err != nil {
+	if err := durable.RenameNoSync(file.Name(), path); err != nil {
 		return err
 	}
 	return ignoreUnsupportedSync(durable.SyncDir(dir))

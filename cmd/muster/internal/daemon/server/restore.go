@@ -52,7 +52,7 @@ func (i *Identity) Restore(ctx context.Context, file backup.Source, keepIdentity
 	}
 	failpoint.Hit("server/restore/whole")
 	// Rename replaces only an empty directory.
-	if err := os.Rename(dir, i.DataDir); err != nil {
+	if err := durable.RenameNoSync(dir, i.DataDir); err != nil {
 		return nil, fmt.Errorf("move data directory into place: %w", err)
 	}
 	failpoint.Hit("server/restore/renamed")

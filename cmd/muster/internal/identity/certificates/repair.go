@@ -167,7 +167,7 @@ func repairAdmin(m datadir.Member, cluster *provision.Cluster, address string, r
 	switch {
 	case cause != nil:
 		// A user may have added contexts to the file.
-		if err = os.Rename(path, path+".damaged"); err == nil {
+		if err = durable.RenameNoSync(path, path+".damaged"); err == nil {
 			servers := slices.Compact(slices.Sorted(slices.Values(append(serverHosts(m), address))))
 			err = cluster.WriteAdmin(path, cluster.CA.ClusterName(), provision.Address(address, provision.RESTPort), servers)
 		}

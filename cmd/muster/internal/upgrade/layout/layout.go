@@ -157,10 +157,7 @@ func replace(path string, create func(temp string) error) error {
 	if err := create(temp); err != nil {
 		return err
 	}
-	if err := os.Rename(temp, path); err != nil {
-		return err
-	}
-	return durable.SyncDir(filepath.Dir(path))
+	return durable.Rename(temp, path)
 }
 
 // Digest returns the SHA-256 of a file, in hex.

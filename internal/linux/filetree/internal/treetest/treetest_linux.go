@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/linux/durable"
 )
 
 // Must ends the test if any error is set.
@@ -97,7 +99,7 @@ func Mutate(r *rand.Rand, dir string, n int) {
 		case 4, 5:
 			_ = os.Link(pick(), path)
 		case 6:
-			_ = os.Rename(pick(), path)
+			_ = durable.RenameNoSync(pick(), path)
 		case 7:
 			_ = os.Symlink(fmt.Sprint("missing/", r.IntN(2)), path)
 		case 8:

@@ -176,10 +176,7 @@ func (d *draft) keep(kind string, as digest.Digest) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	if err := os.Rename(d.path, path); err != nil {
-		return err
-	}
-	return durable.SyncDir(filepath.Dir(path))
+	return durable.Rename(d.path, path)
 }
 
 // discard removes the draft if it was not kept.

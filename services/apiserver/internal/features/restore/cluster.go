@@ -186,13 +186,10 @@ func restoreImages(ctx context.Context, from storage.Storage, images backup.Volu
 	err := withSnapshot(ctx, []storage.Storage{from}, images, func(repository *restic.Repository, id restic.ID) error {
 		return repository.Restore(ctx, id, partial)
 	})
-	if err == nil {
-		err = os.Rename(partial, filepath.Join(dataDir, "images"))
-	}
 	if err != nil {
 		return err
 	}
-	return durable.SyncDir(dataDir)
+	return durable.Rename(partial, filepath.Join(dataDir, "images"))
 }
 
 // offline is an objects.Replica of a state that has no Raft log yet. One goroutine uses it at a time.

@@ -89,7 +89,7 @@ func (k *sink) finish() error {
 		return err
 	}
 	failpoint.Hit("replica/snapshot/described")
-	if err := os.Rename(k.dir, strings.TrimSuffix(k.dir, tmpSuffix)); err != nil {
+	if err := durable.RenameNoSync(k.dir, strings.TrimSuffix(k.dir, tmpSuffix)); err != nil {
 		return err
 	}
 	failpoint.Hit("replica/snapshot/renamed")
@@ -123,7 +123,7 @@ func (k *sink) describeLegacy(from io.Reader) ([]byte, error) {
 	if _, err := io.Copy(sum, from); err != nil {
 		return nil, err
 	}
-	if err := os.Rename(k.file.Name(), filepath.Join(k.dir, legacyFile)); err != nil {
+	if err := durable.RenameNoSync(k.file.Name(), filepath.Join(k.dir, legacyFile)); err != nil {
 		return nil, err
 	}
 	return json.Marshal(legacyMeta{SnapshotMeta: k.meta, CRC: sum.Sum(nil)})

@@ -193,7 +193,7 @@ func (s *Store) reap() {
 func (s *Store) remove(id string) error {
 	path := filepath.Join(s.dir, id)
 	failpoint.Hit("replica/snapshot/retire")
-	if err := os.Rename(path, path+tmpSuffix); err != nil {
+	if err := durable.RenameNoSync(path, path+tmpSuffix); err != nil {
 		return err
 	}
 	failpoint.Hit("replica/snapshot/retired")
