@@ -10,6 +10,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -30,10 +32,8 @@ func Retry(ctx context.Context, call func() error) error {
 		if status.Code(err) != codes.Unavailable || retries == 0 {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, 200*time.Millisecond) {
 			return err
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -169,8 +170,8 @@ func (o Operator) follow(ctx context.Context, pv *corev1.PersistentVolume, r req
 			o.say("%s: %s (%s)", title(pv), text, age(began))
 			printed = time.Now()
 		}
-		if err := pause(ctx); err != nil {
-			return nil, err
+		if !wait.Sleep(ctx, pollInterval) {
+			return nil, context.Cause(ctx)
 		}
 		var next *corev1.PersistentVolume
 		if next, unreachable = o.get(ctx, pv.Name); unreachable == nil {
@@ -180,15 +181,6 @@ func (o Operator) follow(ctx context.Context, pv *corev1.PersistentVolume, r req
 		}
 	}
 	return pv, nil
-}
-
-func pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(pollInterval):
-		return nil
-	}
 }
 
 // withdraw removes a request. It returns the volume if the request has succeeded in the meantime.

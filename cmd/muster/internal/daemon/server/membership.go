@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/process/failpoint"
 	"github.com/musterhq/muster/internal/process/tick"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver"
@@ -132,7 +133,7 @@ func (s *controlPlane) awaitMembership(ctx context.Context) error {
 			if added, err := s.queryPeers(ready); added || err != nil {
 				return err
 			}
-			if !pause(ready, peerRetryInterval) {
+			if !wait.Sleep(ready, peerRetryInterval) {
 				break
 			}
 		}
@@ -246,7 +247,7 @@ func memberStatus(members []*clusterv1.Member, from, name, raftAddress string) i
 
 // logWaiting periodically logs why the server is not ready, until ctx ends.
 func (s *controlPlane) logWaiting(ctx context.Context) {
-	for pause(ctx, waitLogInterval) {
+	for wait.Sleep(ctx, waitLogInterval) {
 		args := []any{"others", s.peers()}
 		if why := s.notReadyReason.Load(); why != nil {
 			args = append(args, "last error", *why)
@@ -268,16 +269,4 @@ func (s *controlPlane) keepServers(ctx context.Context) error {
 			s.servers.Store(&m.APIAddresses)
 			s.updateKubeconfigServers(m.APIAddresses)
 		})
-}
-
-// pause returns false when ctx ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/process/failpoint"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver"
@@ -112,7 +113,7 @@ func checkNoLeader(ctx context.Context, dir string, m join.Membership, remains a
 			answered = answered || err == nil
 		}
 		// Servers that respond may be about to elect a leader.
-		if !answered || time.Now().After(until) || !pause(ctx, peerRetryInterval) {
+		if !answered || time.Now().After(until) || !wait.Sleep(ctx, peerRetryInterval) {
 			break
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/internal/process/wait"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 )
 
@@ -37,10 +38,8 @@ func Now(ctx context.Context, client backupv1.BackupServiceClient, out, steps io
 		if done, err := t.update(s.GetPlaces(), time.Now()); done {
 			return s, err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollInterval) {
 			return nil, context.Cause(ctx)
-		case <-time.After(pollInterval):
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/internal/membership/quorum"
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -68,10 +69,8 @@ func (c *Client) waitFor(ctx context.Context, found func([]*clusterv1.Member) bo
 		if err == nil && found(response.GetMembers()) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, time.Second) {
 			return context.Cause(ctx)
-		case <-time.After(time.Second):
 		}
 	}
 }
