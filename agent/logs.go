@@ -13,14 +13,12 @@ import (
 	"github.com/musterhq/muster/agent/logs"
 	"github.com/musterhq/muster/agent/logs/archive"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
 // The directories of logs in Config.DataDir.
 const liveLogsDir, logArchiveDir = "logs", "log-archive"
-
-// archiveMargin is how far from an eviction threshold the log archive stops growing.
-const archiveMargin = 256 << 20
 
 // maxLogChunk bounds one message of a log.
 const maxLogChunk = 32 << 10
@@ -140,7 +138,7 @@ func (a *Agent) newLogArchive() *archive.Archive {
 // nearDiskPressure reports whether the data directory's filesystem is close to an eviction threshold.
 func (a *Agent) nearDiskPressure(ctx context.Context) bool {
 	disk, err := runtime.DiskOf(a.cfg.DataDir)
-	return err == nil && disk.Available < a.evictionReserve(ctx, disk)+archiveMargin
+	return err == nil && disk.Available < a.evictionReserve(ctx, disk)+diskpolicy.LogArchiveMargin
 }
 
 // RemoveLogs removes the logs of all pods of the agent with this DataDir, including those in public, its

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 )
 
 // interval is the garbage collection period, as in Kubernetes.
@@ -97,17 +98,18 @@ func (c *Collector) collect(ctx context.Context) error {
 	if disk.Capacity <= 0 {
 		return errors.New("invalid capacity 0 on image filesystem")
 	}
-	if excess(disk, highPercent) <= 0 {
+	if excess(disk, diskpolicy.ImageGCHighPercent) <= 0 {
 		return nil
 	}
 	c.logger.Info("image filesystem usage is above the high threshold; removing unused images", "capacity", disk.Capacity, "available", disk.Available)
 	var failed []string
 	var errs []error
-	for excess(disk, lowPercent) > 0 {
+	for excess(disk, diskpolicy.ImageGCLowPercent) > 0 {
 		unused := slices.DeleteFunc(c.usageTable.removable(now), func(digest string) bool { return slices.Contains(failed, digest) })
 		if len(unused) == 0 {
 			return errors.Join(append(errs, fmt.Errorf("cannot free %d more bytes on the image filesystem, "+
-				"because the remaining images are in use, too recent or in --images-dir: delete other data or enlarge the filesystem", excess(disk, lowPercent)))...)
+				"because the remaining images are in use, too recent or in --images-dir: delete other data or enlarge the filesystem",
+				excess(disk, diskpolicy.ImageGCLowPercent)))...)
 		}
 		if err := c.remove(ctx, unused[0]); err != nil {
 			failed, errs = append(failed, unused[0]), append(errs, err)

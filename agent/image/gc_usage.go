@@ -9,12 +9,8 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 )
 
-// The thresholds of image garbage collection, as in Kubernetes.
-const (
-	highPercent = 85 // disk usage at which collection starts
-	lowPercent  = 80 // disk usage at which it stops
-	minAge      = 2 * time.Minute
-)
+// minAge is how long a new image is safe from garbage collection, as in Kubernetes.
+const minAge = 2 * time.Minute
 
 // excess returns how many bytes must be freed to bring disk usage down to percent; 0 or less if none.
 func excess(d runtime.Disk, percent int64) int64 {

@@ -173,6 +173,8 @@ type Pressure struct {
 	Memory, Disk, PIDs bool
 	// FullDisk names the full filesystem and gives the remedy.
 	FullDisk string
+	// DiskThreshold is the threshold that causes the disk pressure, such as "10%" or "5% of the inodes".
+	DiskThreshold string
 }
 
 // Memory returns the available and total memory in bytes, by the kernel's estimate. If the agent runs in a

@@ -14,9 +14,9 @@ func Observe(dataDir string) (Observations, error) {
 	return out, err
 }
 
-// Check returns the host's pressure conditions under the default thresholds, ignoring the image filesystem.
-func Check(dataDir string) (node.Pressure, error) {
-	thresholds, err := Settings{}.Thresholds()
+// Check returns the host's pressure conditions, ignoring the image filesystem.
+func (s Settings) Check(dataDir string) (node.Pressure, error) {
+	thresholds, err := s.Thresholds()
 	if err != nil {
 		return node.Pressure{}, err
 	}

@@ -1,6 +1,10 @@
 package pressure
 
-import "golang.org/x/sys/unix"
+import (
+	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/model/diskpolicy"
+)
 
 // defaultImageDir is where containerd keeps its images by default.
 const defaultImageDir = "/var/lib/containerd"
@@ -21,6 +25,17 @@ func reserveOf(thresholds []Threshold, signal Signal, capacity int64) (reserve i
 	return reserve
 }
 
+// DiskThreshold returns the higher of the nodefs and imagefs thresholds. Invalid settings yield the defaults.
+func (s Settings) DiskThreshold() diskpolicy.Threshold {
+	thresholds, err := s.Thresholds()
+	if err != nil {
+		return nil
+	}
+	return func(capacity int64) int64 {
+		return max(reserveOf(thresholds, NodeDisk, capacity), reserveOf(thresholds, ImageDisk, capacity))
+	}
+}
+
 // DiskReserve returns how many bytes of dir's file system must stay free so that the node with this data directory
 // evicts no pod. It is 0 if there is no such node, or if the node does not use that file system. It needs no running
 // agent, and therefore assumes that the images may be on either of the node's file systems.
@@ -37,7 +52,7 @@ func (s Settings) DiskReserve(dataDir, dir string) int64 {
 	capacity := int64(disk.Blocks-disk.Bfree+disk.Bavail) * disk.Bsize
 	switch {
 	case same(&node):
-		return max(reserveOf(thresholds, NodeDisk, capacity), reserveOf(thresholds, ImageDisk, capacity))
+		return s.DiskThreshold().Floor(capacity)
 	case unix.Statfs(defaultImageDir, &images) == nil && same(&images):
 		return reserveOf(thresholds, ImageDisk, capacity)
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 )
 
 // Signal is an eviction signal, by its name in the settings.
@@ -38,8 +40,10 @@ type signalInfo struct {
 // signalTable is ordered by urgency, memory first.
 var signalTable = []signalInfo{
 	{Memory, corev1.NodeMemoryPressure, corev1.ResourceMemory, Amount{Number: 100 << 20}, "memory"},
-	{NodeDisk, corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, Amount{Percent: 10}, "space on the data directory's filesystem (pod volumes and logs)"},
-	{ImageDisk, corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, Amount{Percent: 15}, "space on containerd's image filesystem"},
+	{NodeDisk, corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, Amount{Percent: diskpolicy.DefaultNodePercent},
+		"space on the data directory's filesystem (pod volumes and logs)"},
+	{ImageDisk, corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, Amount{Percent: diskpolicy.DefaultImagePercent},
+		"space on containerd's image filesystem"},
 	{NodeInodes, corev1.NodeDiskPressure, "inodes", Amount{Percent: 5}, "inodes on the data directory's filesystem (pod volumes and logs)"},
 	{ImageInodes, corev1.NodeDiskPressure, "inodes", Amount{Percent: 5}, "inodes on containerd's image filesystem"},
 	{Processes, corev1.NodePIDPressure, "pids", Amount{Percent: 5}, "process IDs"},

@@ -32,7 +32,10 @@ func add(s *node.Pressure, t Threshold, lately bool) {
 		if s.Disk {
 			return
 		}
-		s.Disk = true
+		s.Disk, s.DiskThreshold = true, t.Below.String()
+		if t.Signal.inodes() {
+			s.DiskThreshold += " of the inodes"
+		}
 		s.FullDisk = fmt.Sprintf("less than %s of the %s is free, so no new pods are scheduled on this node: delete data or enlarge the filesystem", t.Below, m.what)
 		if lately {
 			s.FullDisk = fmt.Sprintf("less than %s of the %s was free recently, so no new pods are scheduled on this node until the transition period ends", t.Below, m.what)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/internal/linux/filetree"
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -76,7 +77,7 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 	grants = l.counted(grants)
 	switch r.Kind {
 	case Journal:
-		l.floor = max(l.reserve, margin(disk.Capacity))
+		l.floor = max(l.reserve, diskpolicy.VolumeCopyFloor(disk.Capacity))
 		l.strict = l.ownOnly && k.fit(ctx, grants, free)
 	case Capture:
 		l.floor = captureFloor(disk.Available, disk.Capacity, l.reserve, r.Bytes)
@@ -85,7 +86,7 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 			return nil, ErrStarting
 		}
 		promised := k.promised(ctx, grants, false)
-		l.floor, l.strict = max(l.reserve, min(margin(disk.Capacity), promised)), true
+		l.floor, l.strict = max(l.reserve, min(diskpolicy.VolumeCopyFloor(disk.Capacity), promised)), true
 		if promised <= free {
 			break
 		}
@@ -98,7 +99,7 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 		if r.Kind == Volume {
 			all = k.promised(ctx, grants, false)
 		}
-		l.floor = max(l.reserve, min(margin(disk.Capacity), others))
+		l.floor = max(l.reserve, min(diskpolicy.VolumeCopyFloor(disk.Capacity), others))
 		l.strict = all <= free
 	}
 	return l, nil

@@ -4,13 +4,11 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
 const (
-	// marginShare and maxMargin give what pods can still write while a copy is being deleted for them.
-	marginShare = 20
-	maxMargin   = 1 << 30
 	// metadataSpace is what a capture that needs almost no space may use of a disk that is already short,
 	// so that the disk's volumes can still be backed up and moved.
 	metadataSpace = 64 << 20
@@ -49,12 +47,9 @@ type Request struct {
 	Paths []string
 }
 
-// margin returns how much of a disk stays free for the pods' next writes.
-func margin(capacity int64) int64 { return min(capacity/marginShare, maxMargin) }
-
 // captureFloor returns the free space at which a capture is deleted.
 func captureFloor(available, capacity, reserve, need int64) int64 {
-	floor := max(reserve, margin(capacity))
+	floor := max(reserve, diskpolicy.VolumeCopyFloor(capacity))
 	if need > 0 {
 		return floor
 	}

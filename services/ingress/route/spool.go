@@ -7,14 +7,12 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 )
 
-// Spools leave minFreePercent of their file system free, because a node evicts pods below 10 %. The
-// first negligible bytes are exempt, so that small uploads still work on a nearly full disk.
-const (
-	minFreePercent = 11
-	negligible     = 64 << 20
-)
+// negligible is how many bytes the spools may always hold, so that small uploads work on a nearly full disk.
+const negligible = 64 << 20
 
 var (
 	errSpool         = errors.New("buffer the request body")
@@ -80,7 +78,8 @@ func (s *spool) checkDisk(n int64) error {
 	if err := unix.Fstatfs(int(s.file.Fd()), &fs); err != nil {
 		return err
 	}
-	if fs.Bavail < fs.Blocks/100*minFreePercent+uint64(n)/max(uint64(fs.Bsize), 1) {
+	free, capacity := int64(fs.Bavail)*fs.Bsize, int64(fs.Blocks)*fs.Bsize
+	if free-n < diskpolicy.RequestBufferFloor(capacity) {
 		return errDiskFull
 	}
 	return nil

@@ -12,15 +12,11 @@ import (
 	"syscall"
 
 	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 )
 
-const (
-	// reserve is the space that backups leave free, in bytes. The disk may also hold the Raft log, which
-	// rejects writes below 96 MiB.
-	reserve = 256 << 20
-	// tmpSuffix marks a file that is being written.
-	tmpSuffix = ".tmp"
-)
+// tmpSuffix marks a file that is being written.
+const tmpSuffix = ".tmp"
 
 // Directory implements Storage on a local directory, which Put creates if needed.
 type Directory struct {
@@ -34,7 +30,7 @@ type Directory struct {
 // CheckSpace returns an error unless the disk has the given bytes free in addition to the reserve.
 func (f *Directory) CheckSpace(bytes int64) error {
 	free, err := f.Free(f.Dir)
-	if need := reserve + uint64(bytes); err == nil && free < need {
+	if need := diskpolicy.BackupFloor + uint64(bytes); err == nil && free < need {
 		const format = "not enough disk space for backups: %d MiB are free on the disk of %s, and at least %d are needed; free space there"
 		return fullError{fmt.Errorf(format, free>>20, f.Dir, need>>20)}
 	}

@@ -11,10 +11,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 )
 
-// backupMargin is how many bytes of a disk a volume's backup leaves to the backup of the cluster's state, and to
-// pruning, which writes before it deletes.
-const backupMargin = 512 << 20
-
 // backend implements restic.Backend on a directory of a destination.
 type backend struct {
 	tree   storage.Tree

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
@@ -54,7 +55,7 @@ func (s Set) Path(handle string) string { return s.dir() + "/" + handle }
 // Open opens a volume's repository, creates it if needed, and returns its password. known is the password in the
 // cluster's state, or "". It repairs a lost or damaged password file.
 func (s Set) Open(ctx context.Context, handle, known string) (*restic.Repository, string, error) {
-	files := backend{s.Tree, s.Path(handle) + "/", backupMargin, s.Admit}
+	files := backend{s.Tree, s.Path(handle) + "/", diskpolicy.VolumeBackupMargin, s.Admit}
 	password, err := s.password(ctx, handle)
 	repair := err != nil && known != "" && !errors.Is(err, storage.ErrStalled)
 	switch {

@@ -48,6 +48,7 @@ The command exits with status 1 if a check fails. Warnings do not affect the sta
 		RunE: func(c *cobra.Command, _ []string) error {
 			config.Containerd = cmp.Or(config.Containerd, containerdOf(config.DataDir))
 			config.Firewall, _ = firewallConfig(config.DataDir) // PreRunE warns of an invalid configuration file.
+			config.Eviction = evictionSettings(config.DataDir, serviceConfig)
 			findings := examine(c.Context(), config)
 			if err := output.Print(c.OutOrStdout(), findings, func(out io.Writer) error { return printFindings(out, findings) }); err != nil {
 				return err

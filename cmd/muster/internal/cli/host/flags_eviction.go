@@ -1,9 +1,12 @@
 package host
 
 import (
+	"path/filepath"
+
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/agent/pressure"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 )
 
 // addEvictionFlags adds kubelet's flags for node-pressure eviction.
@@ -16,4 +19,19 @@ func addEvictionFlags(c *cobra.Command, s *pressure.Settings) {
 	f.IntVar(&s.MaxPodGracePeriod, "eviction-max-pod-grace-period", 0, "maximum termination grace period in `SECONDS` for pods evicted by --eviction-soft; a negative value uses each pod's own grace period")
 	f.StringToStringVar(&s.MinimumReclaim, "eviction-minimum-reclaim", nil, "`AMOUNTS` to reclaim beyond the threshold during an eviction, such as nodefs.available=1Gi")
 	f.DurationVar(&s.TransitionPeriod, "eviction-pressure-transition-period", pressure.DefaultTransitionPeriod, "how long a node keeps a pressure condition, and accepts no new pods, after the pressure ends")
+}
+
+// evictionSettings returns the thresholds in the service's configuration file. It returns the defaults for another
+// data directory than the service's, and for a file that is unreadable or invalid.
+func evictionSettings(dataDir, configFile string) pressure.Settings {
+	if dir, err := filepath.Abs(dataDir); err != nil || dir != datadir.Default {
+		return pressure.Settings{}
+	}
+	var settings pressure.Settings
+	service := &cobra.Command{}
+	addEvictionFlags(service, &settings)
+	if err := inherit(service, configFile, "eviction-hard", "eviction-soft", "eviction-soft-grace-period"); err != nil {
+		return pressure.Settings{}
+	}
+	return settings
 }

@@ -134,8 +134,8 @@ func (f *dumpFlags) certificates() ([]certificates.Certificate, error) {
 func (f *dumpFlags) examine(ctx context.Context) []doctor.Finding {
 	machine, _ := firewallConfig(f.dataDir) // With an invalid configuration file, the checks assume the defaults.
 	return doctor.Examine(ctx, doctor.This(doctor.Config{
-		Firewall: machine,
-		DataDir:  f.dataDir, Kubeconfig: f.access.Kubeconfig, Context: f.access.Context, Containerd: containerdOf(f.dataDir),
+		Firewall: machine, Eviction: evictionSettings(f.dataDir, serviceConfig),
+		DataDir: f.dataDir, Kubeconfig: f.access.Kubeconfig, Context: f.access.Context, Containerd: containerdOf(f.dataDir),
 	}))
 }
 

@@ -144,7 +144,7 @@ func TestExamine(t *testing.T) {
 		"addresses of pods at a network plugin's device": {func(m *doctor.Machine) {
 			m.Addresses = reads(doctor.Addresses{Formed: true, Plugins: true, Machine: []clusternetwork.Network{reached("10.244.7.0/24"), reached("10.100.1.0/24")}})
 		}, "addresses", failed, "The Service CIDR", "muster start --service-cidr"},
-		"a full disk":       {func(m *doctor.Machine) { m.Pressure = reads(node.Pressure{Disk: true}) }, "resources", failed, "disk", "Free"},
+		"a full disk":       {func(m *doctor.Machine) { m.Pressure = reads(node.Pressure{Disk: true, DiskThreshold: "5%"}) }, "resources", failed, "5%", "Free"},
 		"a package waits":   {func(m *doctor.Machine) { m.PendingVersion = reads("/new/muster") }, "version", warning, "not in use", "ln -sfn /new/muster"},
 		"a slow disk":       {func(m *doctor.Machine) { m.Sync = reads(50 * time.Millisecond) }, "disk speed", warning, "50ms", "SSD"},
 		"a very slow disk":  {func(m *doctor.Machine) { m.Sync = reads(time.Second) }, "disk speed", failed, "1s", "SSD"},

@@ -66,7 +66,8 @@ func nearestExisting(dir string) string {
 func evaluatePressure(p node.Pressure) Finding {
 	switch {
 	case p.Disk:
-		return Finding{Status: Failed, Detail: "Less than 10% of the data directory's disk is free: new pods are not scheduled here.", Remedy: "Free some space, or use a larger disk."}
+		detail := "Less than " + p.DiskThreshold + " of the data directory's disk is free: new pods are not scheduled here."
+		return Finding{Status: Failed, Detail: detail, Remedy: "Free some space, or use a larger disk."}
 	case p.Memory:
 		return Finding{Status: Failed, Detail: "Memory is almost exhausted: new pods are not scheduled here.", Remedy: "Stop some processes, or add memory."}
 	case p.PIDs:

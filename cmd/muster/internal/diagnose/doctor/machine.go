@@ -29,6 +29,8 @@ type Config struct {
 	Networking clusternetwork.Choice
 	// Firewall describes the traffic that the machine needs.
 	Firewall firewall.Config
+	// Eviction has the thresholds of the node.
+	Eviction pressure.Settings
 	// Context in the kubeconfig; empty for the current context.
 	Context string
 }
@@ -39,7 +41,7 @@ func This(c Config) Machine {
 	here, err := member(c.DataDir)
 	m := Machine{
 		Sockets: readSockets(c.Firewall.Node.VXLANPort), Firewalls: readFirewall(c.Firewall), Sync: readSync(dir), Clock: readClock,
-		Pressure: func(context.Context) (node.Pressure, error) { return pressure.Check(dir) },
+		Pressure: func(context.Context) (node.Pressure, error) { return c.Eviction.Check(dir) },
 	}
 	if here.node || !here.server { // or it may become a node
 		m.Kernel, m.Cgroups, m.Containerd = readKernel(c.Snapshotter), readCgroups, readContainerd(c.Containerd, c.Snapshotter)

@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 
@@ -71,6 +72,8 @@ type Config struct {
 	Audit *audit.Log
 	// Disk returns the free and total bytes of the file system; nil measures that of Dir's parent.
 	Disk func() (free, total int64, err error)
+	// Eviction is the threshold of the node on this machine.
+	Eviction diskpolicy.Threshold
 	// Now is the wall clock for expiry; nil is the system clock.
 	Now    func() time.Time
 	Logger *slog.Logger

@@ -20,13 +20,6 @@ const (
 	maxFileSize = 4 << 20
 )
 
-// The journal shrinks to podsMinimum before agents evict pods, by default at 15 % of free space, and to
-// raftMinimum well before Raft rejects writes, at 96 MiB.
-const (
-	podsReservePercent, podsMinimum = 16, 16 << 20
-	raftReserve, raftMinimum        = 512 << 20, 1 << 20
-)
-
 // Settings are the retention limits. The zero value disables the journal.
 type Settings struct {
 	// Days is how long records are kept.
@@ -68,7 +61,7 @@ func (j *Journal) limit(size int64) int64 {
 	if err != nil {
 		return j.config.size()
 	}
-	return min(j.config.size(), max(podsMinimum, size+free-total/100*podsReservePercent), max(raftMinimum, size+free-raftReserve))
+	return min(j.config.size(), j.config.Eviction.ChangeHistoryLimit(size, free, total))
 }
 
 func diskOf(dir string) (free, total int64, err error) {

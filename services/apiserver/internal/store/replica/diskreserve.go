@@ -13,15 +13,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 	"github.com/musterhq/muster/internal/process/tick"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
 const (
-	// reserveBytes is the free space kept on the log's disk. Below it, writes are rejected and everything
-	// else continues. It covers the next log segment, which is the largest single allocation, elections, and
-	// what other programs write between two checks.
-	reserveBytes = 96 << 20
+	// reserveBytes is the free space on the log's disk below which writes are rejected. Everything else continues.
+	reserveBytes = diskpolicy.RaftFloor
 	// checkInterval is how often free space is checked, and whether encryption at rest has begun.
 	checkInterval = 500 * time.Millisecond
 	// A sole member checks less often, up to maxCheckInterval, while its free space would last that long at

@@ -1,0 +1,76 @@
+// Package diskpolicy decides which writer gives way first as a disk fills up. A floor is the free space, in bytes,
+// that a writer leaves to those after it.
+//
+// Pods come before optional data: volume backups, the log archive, the change history, buffered request bodies, a
+// server's metrics history and copies of volumes all stop at or above the eviction threshold. The Raft log comes
+// before everything: the fixed floors protect it on a disk whose eviction threshold is small or disabled.
+package diskpolicy
+
+// Kubelet's default eviction thresholds, in percent of the filesystem that must stay free.
+const (
+	DefaultNodePercent  = 10 // nodefs.available
+	DefaultImagePercent = 15 // imagefs.available
+)
+
+// Image garbage collection starts and stops at these percentages of used space. As in Kubernetes, they do not depend
+// on the eviction thresholds.
+const (
+	ImageGCHighPercent = 85
+	ImageGCLowPercent  = 80
+)
+
+// The fixed floors, in the order in which a filling disk reaches them.
+const (
+	// changeHistoryFloor is where the change history shrinks to almost nothing.
+	changeHistoryFloor = 512 << 20
+	// MetricsFloor is where a metrics history deletes its files, and writes no more.
+	MetricsFloor = 256 << 20
+	// BackupFloor is where backups to a directory fail.
+	BackupFloor = 256 << 20
+	// RaftFloor is where the cluster rejects writes and image pushes. It covers the next log segment, which is the
+	// largest single allocation, elections, and what other programs write between two checks.
+	RaftFloor = 96 << 20
+)
+
+// Margins above the eviction threshold.
+const (
+	// VolumeBackupMargin adds to BackupFloor. It is left to the backup of the cluster's state, and to pruning, which
+	// writes before it deletes.
+	VolumeBackupMargin = 512 << 20
+	// LogArchiveMargin is where the log archive stops growing.
+	LogArchiveMargin = 256 << 20
+	// marginPercent is for the change history and for buffered request bodies.
+	marginPercent = 1
+)
+
+// Threshold returns the free space below which a node evicts pods, for a filesystem with a capacity in bytes that may
+// hold both the node's data and its images. nil stands for the default thresholds.
+type Threshold func(capacity int64) int64
+
+// Floor returns the threshold in bytes. A server's metrics history shrinks there, because no agent can delete it.
+func (t Threshold) Floor(capacity int64) int64 {
+	if t == nil {
+		return capacity / 100 * max(DefaultNodePercent, DefaultImagePercent)
+	}
+	return t(capacity)
+}
+
+// ChangeHistoryLimit returns the size that the change history may have, given its current size and the free space.
+// It keeps 16 MiB when it gives way to pods, and 1 MiB when it gives way to the Raft log.
+func (t Threshold) ChangeHistoryLimit(size, free, capacity int64) int64 {
+	usable := size + free
+	floor := t.Floor(capacity) + capacity/100*marginPercent
+	besidePods := max(usable-floor, 16<<20)
+	besideRaft := max(usable-changeHistoryFloor, 1<<20)
+	return min(besidePods, besideRaft)
+}
+
+// RequestBufferFloor returns where an ingress proxy stops buffering request bodies. The proxy is an unprivileged pod
+// that cannot read its node's configuration, so it assumes the default threshold.
+func RequestBufferFloor(capacity int64) int64 {
+	return capacity / 100 * (DefaultNodePercent + marginPercent)
+}
+
+// VolumeCopyFloor returns what a copy of a volume leaves free even without an eviction threshold, so that pods can
+// write while the copy is being deleted for them. Package agent/volume/space adds the space granted to volumes.
+func VolumeCopyFloor(capacity int64) int64 { return min(capacity/20, 1<<30) }
