@@ -17,7 +17,7 @@ KUBECTL     = $(foreach m,component-base/version client-go/pkg/version,-X k8s.io
 TOOL       := GOWORK=off go tool -modfile=scripts/tools.mod
 INPLACE    := $(foreach p,muster/store muster/api muster/cluster/v1/replica.proto muster/history/v1/journal.proto,--path proto/$p)
 GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/endpoints/openapi ./services/apiserver/internal/endpoints/descriptors ./cmd/muster/internal/{apply/gatewayapi,apply/snapshotapi,docgen} \
-	./services/apiserver/internal/endpoints/jsonrpc/typegen && scripts/dashboard run build
+	./services/apiserver/internal/features/dashboard/jsonrpc/typegen && scripts/dashboard run build
 GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/endpoints/openapi/markers.txt; echo services/apiserver/internal/endpoints/descriptors/kubernetes.binpb.gz; ls cmd/muster/internal/apply/{gatewayapi/standard,snapshotapi/crds}.yaml.gz; ls docs/reference/{annotations,commands,configuration}.md; \
 	find dashboard/src/api/messages.ts services/apiserver/internal/features/dashboard/dist -type f; } | sort
 # The slowest packages come first, so that they do not run alone at the end.

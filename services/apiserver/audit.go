@@ -14,8 +14,8 @@ import (
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
-	"github.com/musterhq/muster/services/apiserver/internal/cluster/controlplane"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
 )
 
 // auditMethods records the dashboard's calls that do not record themselves. It omits their requests and

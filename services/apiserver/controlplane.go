@@ -2,7 +2,7 @@ package apiserver
 
 import (
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/cluster/controlplane"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
 )
 
 // registerControlPlane registers ControlPlaneService.

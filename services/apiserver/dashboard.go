@@ -18,9 +18,9 @@ import (
 	"github.com/musterhq/muster/internal/model/ports"
 	"github.com/musterhq/muster/internal/transport/serve"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/jsonrpc"
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/streams"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/streams"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 

@@ -31,7 +31,7 @@ import (
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 	"github.com/musterhq/muster/services/apiserver"
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/jsonrpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
 )
 
 // browserServer is a server with a dashboard, and the tokens of an administrator and of a user without roles.

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/jsonrpc"
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/streams"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/streams"
 )
 
 var errClosing = errors.New("the server is stopping")

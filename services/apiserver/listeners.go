@@ -32,8 +32,8 @@ import (
 	"github.com/musterhq/muster/sdk/exchange"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/descriptors"
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/jsonrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/store/encryptionservice"
 )
 

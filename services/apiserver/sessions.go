@@ -2,7 +2,7 @@ package apiserver
 
 import (
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/auth/login"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/login"
 )
 
 // registerSessions registers SessionService.

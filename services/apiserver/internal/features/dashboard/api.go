@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/jsonrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/streams"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/streams"
 )
 
 func serveAPI(w http.ResponseWriter, r *http.Request, api http.Handler) {

@@ -14,7 +14,7 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
-	"github.com/musterhq/muster/services/apiserver/internal/cluster/controlplane"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"

@@ -17,8 +17,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/jsonrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/streams"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/streams"
 )
 
 // server serves watches whose resource names their behaviour.

@@ -2,7 +2,7 @@
 // type-checked against the protos.
 package main
 
-//go:generate go run . ../../../../../../dashboard/src/api/messages.ts
+//go:generate go run . ../../../../../../../dashboard/src/api/messages.ts
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/jsonrpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
 )
 
 // generator maps each TypeScript namespace to its declarations, by name.

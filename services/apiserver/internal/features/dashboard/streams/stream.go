@@ -12,9 +12,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/jsonrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
 )
 
 // failurePrefix begins the line with which a streaming RPC fails.
