@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"io/fs"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,31 +14,69 @@ import (
 
 const module = "github.com/musterhq/muster/"
 
-// rule forbids packages below `in` to import those below any of `not`, but for
-// those below any of `but`. Paths without a dot in their first element are ours
-// or the standard library's.
+// rule forbids the files below `in` to import the packages below any of `deny`, except those below any of `allow`.
+// Files whose path in the repository matches `exempt` may import anything.
 type rule struct {
-	in       string
-	not, but []string
-	why      string
+	in          string
+	deny, allow []string
+	exempt      *regexp.Regexp
+	why         string
+}
+
+// ours returns the import paths of directories in the repository.
+func ours(dirs ...string) (paths []string) {
+	for _, dir := range dirs {
+		paths = append(paths, module+dir)
+	}
+	return paths
+}
+
+func serviceRule(dir string) rule {
+	return rule{in: dir, deny: ours("services"), allow: ours(dir), why: "services communicate through the API, and do not import each other"}
 }
 
 var rules = []rule{
-	{"proto", []string{module}, []string{module + "proto"}, "contracts depend on nothing of ours"},
-	{"sdk", []string{module}, []string{module + "sdk", module + "proto", module + "internal/transport/rtt", module + "internal/process/tick", module + "internal/process/wait", module + "internal/process/fair"}, "users of the SDK get only the contracts with it"},
-	{"agent", []string{module + "services", module + "cmd"}, nil, "the agent knows the services by their contracts"},
-	{"services", []string{module + "agent", module + "cmd"}, nil, "the services know the agent by its contract"},
-	{"services/apiserver", []string{module + "services"}, []string{module + "services/apiserver"}, "services do not know each other"},
-	{"services/scheduler", []string{module + "services"}, []string{module + "services/scheduler"}, "services do not know each other"},
-	{"services/controllermanager", []string{module + "services"}, []string{module + "services/controllermanager"}, "services do not know each other"},
-	{"services/ingress", []string{module + "services"}, []string{module + "services/ingress"}, "services do not know each other"},
-	{"services/ingress/proxy", []string{module + "sdk", module + "proto", "k8s.io/client-go"}, nil, "what faces the internet is told what to serve, and has no client"},
-	{"services/relay", []string{module + "services", module + "sdk", module + "proto"}, []string{module + "services/relay"}, "the relay faces the internet, and has no client"},
-	{"internal", []string{module + "services", module + "agent", module + "cmd", module + "sdk"}, nil, "what is shared knows nobody who shares it"},
-	{"services/apiserver/internal/store/state", []string{"github.com/hashicorp/raft", "google.golang.org/grpc", "log", "os", "net"}, nil, "the state machine is pure"},
-	{"services/apiserver/internal/objects", []string{"k8s.io/api"}, nil, "what changes objects knows no kind of them"},
-	{"services/scheduler/core", []string{module + "sdk", module + "proto", "google.golang.org/grpc", "sync", "log", "os", "net"}, nil, "placement is decided without a client"},
-	{"agent/runtime", []string{module + "agent/pod", module + "sdk"}, nil, "a runtime does not know what runs on it"},
+	{in: "proto", deny: ours(""), allow: ours("proto"), why: "the gRPC contracts depend on no other part of Muster"},
+	{
+		in: "sdk", deny: ours(""),
+		allow: ours("sdk", "proto", "internal/transport/rtt", "internal/process/tick", "internal/process/fair", "internal/process/wait"),
+		why:   "the SDK must not add Muster's components to its users' dependencies",
+	},
+	{in: "internal", deny: ours("services", "agent", "cmd", "sdk"), why: "shared packages do not import their consumers"},
+	{in: "agent", deny: ours("services", "cmd"), why: "the agent calls the services only through their gRPC contracts"},
+	{in: "agent/runtime", deny: ours("agent/pod", "sdk"), why: "the container runtime depends on neither the pod workers nor the API"},
+	{in: "services", deny: ours("agent", "cmd"), why: "the services call the agent only through its gRPC contract"},
+	serviceRule("services/apiserver"),
+	serviceRule("services/scheduler"),
+	serviceRule("services/controllermanager"),
+	serviceRule("services/ingress"),
+	{
+		in: "services/apiserver", deny: ours("services/apiserver/internal/features"),
+		exempt: regexp.MustCompile(`^services/apiserver/(internal/features/|features\w*\.go$)`),
+		why:    "the Kubernetes API server does not depend on the features that are built on it: wire them in features*.go",
+	},
+	{
+		in: "services/controllermanager", deny: ours("services/controllermanager/features"),
+		exempt: regexp.MustCompile(`^services/controllermanager/(features/|\w+\.go$)`),
+		why:    "Kubernetes' controllers do not depend on Muster's additional controllers: wire them in the top package",
+	},
+	{
+		in: "services/apiserver/internal/store/state", deny: []string{"github.com/hashicorp/raft", "google.golang.org/grpc", "log", "os", "net"},
+		why: "the state machine is deterministic, and does no I/O",
+	},
+	{in: "services/apiserver/internal/objects", deny: []string{"k8s.io/api"}, why: "the API semantics are independent of any kind"},
+	{
+		in: "services/scheduler/core", deny: append(ours("sdk", "proto"), "google.golang.org/grpc", "sync", "log", "os", "net"),
+		why: "scheduling decisions are pure: no API client, locking or I/O",
+	},
+	{
+		in: "services/ingress/proxy", deny: append(ours("sdk", "proto"), "k8s.io/client-go"),
+		why: "the ingress proxy is exposed to the internet, so it has no API client",
+	},
+	{
+		in: "services/relay", deny: ours("services", "sdk", "proto"), allow: ours("services/relay"),
+		why: "the relay is exposed to the internet, so it has no API client",
+	},
 }
 
 func TestImports(t *testing.T) {
@@ -73,18 +112,19 @@ func check(t *testing.T, root, path string, seen map[string]int) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	rel = filepath.ToSlash(rel)
 	file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range rules {
-		if !below(filepath.ToSlash(filepath.Dir(rel)), r.in) {
+		if !below(rel, r.in) || r.exempt != nil && r.exempt.MatchString(rel) {
 			continue
 		}
 		seen[r.in]++
 		for _, spec := range file.Imports {
 			imported, _ := strconv.Unquote(spec.Path.Value)
-			if matches(imported, r.not) && !matches(imported, r.but) {
+			if matches(imported, r.deny) && !matches(imported, r.allow) {
 				t.Errorf("%s imports %s: %s", rel, imported, r.why)
 			}
 		}
@@ -100,7 +140,7 @@ func matches(path string, prefixes []string) bool {
 	return false
 }
 
-// below says whether path is dir or within it.
+// below reports whether path is dir or within it.
 func below(path, dir string) bool {
 	dir = strings.TrimSuffix(dir, "/")
 	return path == dir || strings.HasPrefix(path, dir+"/")

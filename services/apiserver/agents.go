@@ -2,17 +2,45 @@ package apiserver
 
 import (
 	"context"
+	"crypto/x509"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/transport/tunnel"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
-	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
+
+// wireAgents creates the hub for tunnels, and the client for all agents.
+func (s *Server) wireAgents() {
+	s.tunnels = tunnel.NewHub(func(ctx context.Context, certificate *x509.Certificate) error {
+		if err := s.waitCaughtUp(ctx); err != nil {
+			return err
+		}
+		return s.checkEnrollment(certificate)
+	})
+	peers := s.config.KeyPair.PeerTLS(pki.IsServer)
+	s.dialer = &tunnel.Dialer{TLS: peers, Direct: s.config.Dial, Shortcut: s.tunnels.Dial, Servers: s.otherServers}
+	s.agents = agentclient.New(s.config.KeyPair, s.dialer.Dial)
+}
+
+// otherServers returns the gRPC addresses of the other servers, which may have a tunnel that this one lacks.
+func (s *Server) otherServers(context.Context) (addresses []string) {
+	// Without WithState, the call reads only the local state and cannot fail.
+	listed, _ := s.cluster.ListMembers(context.Background(), &clusterv1.ListMembersRequest{})
+	for _, m := range listed.GetMembers() {
+		if m.GetId() != s.config.Name && m.GetApiAddress() != "" {
+			addresses = append(addresses, m.GetApiAddress())
+		}
+	}
+	return addresses
+}
 
 // nodeAgents calls agents by the names of their nodes.
 type nodeAgents struct {
@@ -21,38 +49,18 @@ type nodeAgents struct {
 }
 
 // InspectService implements cluster.Agents.
-func (a nodeAgents) InspectService(ctx context.Context, node string, request *agentv1.InspectServiceRequest) (*agentv1.InspectServiceResponse, error) {
-	address, err := a.address(ctx, node)
-	if err != nil {
-		return nil, err
-	}
-	return a.client.InspectService(ctx, node, address, request)
-}
-
-// Usage implements resourcemetrics.Agents. It skips a node that is known to be unreachable.
-func (a nodeAgents) Usage(ctx context.Context, node string) (*agentv1.UsageResponse, error) {
+func (a nodeAgents) InspectService(
+	ctx context.Context, node string, request *agentv1.InspectServiceRequest,
+) (*agentv1.InspectServiceResponse, error) {
 	found, err := a.node(ctx, node)
 	if err != nil {
 		return nil, err
-	}
-	for _, c := range found.Status.Conditions {
-		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown {
-			return nil, status.Errorf(codes.Unavailable, "node %s: %s", node, c.Message)
-		}
 	}
 	address, err := addressOf(found)
 	if err != nil {
 		return nil, err
 	}
-	return a.client.Usage(ctx, node, address)
-}
-
-func (a nodeAgents) address(ctx context.Context, node string) (string, error) {
-	found, err := a.node(ctx, node)
-	if err != nil {
-		return "", err
-	}
-	return addressOf(found)
+	return a.client.InspectService(ctx, node, address, request)
 }
 
 func addressOf(node *corev1.Node) (string, error) {
@@ -77,17 +85,4 @@ func (a nodeAgents) node(ctx context.Context, node string) (*corev1.Node, error)
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 	return obj.(*corev1.Node), nil
-}
-
-// metricsHandlers returns the handlers of the resource metrics API. s.meter is set later, because it depends on the
-// object service.
-func (s *Server) metricsHandlers() map[string]objects.Measurer {
-	return map[string]objects.Measurer{
-		"nodes.metrics.k8s.io": func(ctx context.Context, t objects.Target, labels, fields string) ([]registry.Object, error) {
-			return s.meter.Nodes(ctx, t, labels, fields)
-		},
-		"pods.metrics.k8s.io": func(ctx context.Context, t objects.Target, labels, fields string) ([]registry.Object, error) {
-			return s.meter.Pods(ctx, t, labels, fields)
-		},
-	}
 }

@@ -6,9 +6,6 @@ import (
 	"net"
 	"net/http"
 	"strings"
-
-	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
-	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/streams"
 )
 
 var errClosing = errors.New("the server is stopping")
@@ -32,7 +29,7 @@ func enableDraining(server *http.Server) {
 
 // isLongRunning reports whether a request is a watch or a stream, or follows logs.
 func isLongRunning(r *http.Request) bool {
-	if r.URL.Path == streams.Path || jsonrpc.IsStream(r.URL.Path) {
+	if isRPCStream(r.URL.Path) {
 		return true
 	}
 	if r.URL.RawQuery == "" {

@@ -29,12 +29,7 @@ func (s *Server) wireRotation() {
 		Held: func() Keys {
 			return Keys{Authority: s.config.Authority, Gossip: s.config.GossipKeyring.Keys(), Signing: s.signingKeys()}
 		},
-		Servers: func() (names []string) {
-			for _, m := range s.replica.Members() {
-				names = append(names, m.ID)
-			}
-			return names
-		},
+		Servers:      s.memberNames,
 		StaleSecrets: func(view state.View) []string { return legacysecret.Stale(view, s.accounts) },
 		Upgrading:    cluster.UnfinishedUpgrade,
 	})

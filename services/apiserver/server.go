@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -28,13 +29,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/defaults"
-	"github.com/musterhq/muster/services/apiserver/internal/features/autobackup"
-	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
-	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry"
-	"github.com/musterhq/muster/services/apiserver/internal/features/journal"
-	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory"
-	"github.com/musterhq/muster/services/apiserver/internal/features/resourcemetrics"
-	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
 	"github.com/musterhq/muster/services/apiserver/internal/store/expiry"
@@ -48,17 +42,12 @@ type Server struct {
 	cluster   *cluster.Service
 	objects   *objects.Service
 	backends  *podproxy.Finder
-	meter     *resourcemetrics.Meter
 	bootstrap *bootstrap.Controller
 	roles     *defaultroles.Controller
 	types     *typecheck.Controller
 	flows     *defaults.Controller
 	sweeper   *expiry.Sweeper
-	images    *imageregistry.Registry
 	signer    *csrsigner.Signer
-	backups   *autobackup.Service
-	restores  *restore.Service
-	journal   *journal.Journal
 	// aggregator tracks the aggregated API servers.
 	aggregator *aggregation.Aggregator
 	tokens     *auth.Tokens
@@ -66,7 +55,6 @@ type Server struct {
 	rest       *http.Server
 	api        http.Handler // of the REST and dashboard listeners
 	grpc       rpcServer
-	dashboard  dashboardState
 	readers    *serve.Readers
 	// handover receives the gRPC clients that connect to the REST port.
 	handover *serve.Handover
@@ -81,8 +69,6 @@ type Server struct {
 	dialer  *tunnel.Dialer
 	agents  *agentclient.Client
 
-	metricsHistory *metricshistory.History // nil if disabled
-
 	// catchingUp is closed when caughtUp is set, or when the server stops before that.
 	catchingUp chan struct{}
 	caughtUp   atomic.Bool
@@ -93,7 +79,7 @@ type Server struct {
 	rotation   *rotation.Service      // nil if keys cannot be persisted
 	audit      *audit.Log             // nil without a policy
 
-	customMetrics *custommetrics.Service // nil if disabled
+	features features
 }
 
 // New opens the data directory and the listeners. The caller must then call Run. New rejects a data directory
@@ -109,7 +95,6 @@ func New(config Config) (*Server, error) {
 	s := &Server{
 		config: config, logger: config.Logger.With("component", "apiserver"),
 		gate: fairness.New(fairness.DefaultLimits()), readers: serve.NewReaders(writeStallTimeout),
-		dashboard: dashboardState{opened: make(chan struct{})},
 	}
 	if err := s.openReplica(); err != nil {
 		config.closeListeners()
@@ -140,7 +125,6 @@ func (s *Server) Run(ctx context.Context) error {
 	group.Go(func() error {
 		return serve.GRPC(open, s.logger, s.readers.Listen(s.config.GRPCListener), s.grpc.Server)
 	})
-	group.Go(func() error { return s.serveDashboard(open) })
 	group.Go(func() error {
 		// serve.GRPC above stops the server on both listeners.
 		if err := s.grpc.Serve(s.readers.Listen(s.handover)); open.Err() == nil {
@@ -148,32 +132,9 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	group.Go(func() error { return s.cluster.Run(open) })
-	group.Go(func() error { return s.rotate(open) })
-	group.Go(func() error { return s.disconnectOldCA(open) })
-	group.Go(func() error { return s.catchUp(open) })
-	group.Go(func() error { return s.disconnectRevoked(open) })
-	group.Go(func() error { return s.updateEnrollments(open) })
-	group.Go(func() error { return s.bootstrap.Run(open) })
-	group.Go(func() error { return s.roles.Run(open) })
-	group.Go(func() error { return s.types.Run(open) })
-	group.Go(func() error { return s.flows.Run(open) })
-	group.Go(func() error { return s.fillSecrets(open) })
-	group.Go(func() error { return s.followIssuers(open) })
-	group.Go(func() error { return s.sweeper.Run(open) })
-	group.Go(func() error { return s.images.Run(open) })
-	group.Go(func() error { return s.images.CatchUp(open) })
-	group.Go(func() error { return s.backups.Run(open) })
-	group.Go(func() error { return s.restores.Run(open) })
-	group.Go(func() error { return expiry.CompactHistory(open, s.replica.Store()) })
-	group.Go(func() error { return s.metricsHistory.Run(open) })
-	group.Go(func() error { return s.signer.Run(open) })
-	group.Go(func() error { return s.aggregator.Run(open) })
-	group.Go(func() error { return s.meter.Run(open) })
-	if s.customMetrics != nil {
-		group.Go(func() error { return s.customMetrics.Run(open) })
+	for _, run := range slices.Concat(s.coreLoops(), s.featureLoops()) {
+		group.Go(func() error { return run(open) })
 	}
-	group.Go(func() error { return s.reportHealth(open) })
 	group.Go(func() error {
 		select {
 		case <-open.Done():
@@ -189,6 +150,19 @@ func (s *Server) Run(ctx context.Context) error {
 	return errors.Join(err, <-ended, s.audit.Close())
 }
 
+// loop is background work that runs until its context ends. An error stops the server.
+type loop func(context.Context) error
+
+func (s *Server) coreLoops() []loop {
+	compact := func(ctx context.Context) error { return expiry.CompactHistory(ctx, s.replica.Store()) }
+	return []loop{
+		s.cluster.Run, s.catchUp, s.reportHealth,
+		s.rotate, s.disconnectOldCA, s.disconnectRevoked, s.updateEnrollments, s.fillSecrets, s.followIssuers,
+		s.bootstrap.Run, s.roles.Run, s.types.Run, s.flows.Run, s.signer.Run, s.aggregator.Run,
+		s.sweeper.Run, compact,
+	}
+}
+
 // WaitReady returns once this member serves reads and writes, and the default objects exist.
 func (s *Server) WaitReady(ctx context.Context) error {
 	if err := s.replica.WaitReady(ctx); errors.Is(err, replica.ErrStopped) {
@@ -197,7 +171,7 @@ func (s *Server) WaitReady(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	for _, done := range []<-chan struct{}{s.cluster.Settled(), s.bootstrap.Done(), s.dashboard.opened} {
+	for _, done := range []<-chan struct{}{s.cluster.Settled(), s.bootstrap.Done(), s.features.dashboard.opened} {
 		select {
 		case <-done:
 		case <-ctx.Done():

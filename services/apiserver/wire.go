@@ -2,38 +2,26 @@ package apiserver
 
 import (
 	"cmp"
-	"context"
-	"crypto/tls"
 	"net"
-	"net/http"
 	"net/netip"
 	"path/filepath"
-	"strings"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
-	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
-	"github.com/musterhq/muster/internal/transport/serve"
 	"github.com/musterhq/muster/internal/version"
-	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/admission/typecheck"
 	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
-	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/csrsigner"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/defaultroles"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster/bootstrap"
 	"github.com/musterhq/muster/services/apiserver/internal/conversion"
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/defaults"
-	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry"
-	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/promapi"
-	"github.com/musterhq/muster/services/apiserver/internal/features/resourcemetrics"
-	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/fieldmanager"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/catalog"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/customresource"
 	"github.com/musterhq/muster/services/apiserver/internal/store/expiry"
@@ -59,15 +47,40 @@ func (s *Server) openReplica() (err error) {
 	return err
 }
 
-// wire creates the components on top of the replica.
-func (s *Server) wire() (err error) {
+// wire creates the Kubernetes API on top of the replica, then the features, and then the servers for both.
+func (s *Server) wire() error {
+	kinds := catalog.New(s.config.registryOptions())
+	if err := s.wireCore(kinds); err != nil {
+		return err
+	}
+	if err := s.wireFeatures(kinds); err != nil {
+		return err
+	}
+	if err := s.wireREST(); err != nil {
+		return err
+	}
+	return s.wireGRPC()
+}
+
+func (s *Server) wireCore(kinds *registry.Table) error {
 	s.gate.Follow(s.replica.Store())
 	s.wireAgents()
-	kinds := catalog.New(s.config.registryOptions())
 	if err := s.wireAccess(); err != nil {
 		return err
 	}
-	answers, err := s.virtualHandlers()
+	if err := s.wireObjects(kinds); err != nil {
+		return err
+	}
+	s.backends = podproxy.New(s.objects, s.agents)
+	if err := s.wireCluster(); err != nil {
+		return err
+	}
+	s.wireRotation()
+	return s.wireControllers()
+}
+
+func (s *Server) wireObjects(kinds *registry.Table) error {
+	virtual, err := s.virtualHandlers()
 	if err != nil {
 		return err
 	}
@@ -80,46 +93,17 @@ func (s *Server) wire() (err error) {
 	if err != nil {
 		return err
 	}
-	s.objects, err = objects.New(objects.Config{
+	config := objects.Config{
 		Kinds: kinds, Define: customresource.Decoder(converters.Converter), Replica: s.replica, Authorizer: s.authorizer,
-		VirtualHandlers: answers, Measures: s.metricsHandlers(), Fields: fields,
+		VirtualHandlers: virtual, Fields: fields, Now: s.config.Now, Logger: s.logger,
 		Admission: admission.Options{
-			TokenVolume: s.accounts != nil, DefaultTolerations: s.config.DefaultTolerations, Hooks: append(hooks, restore.Guard{}),
+			TokenVolume: s.accounts != nil, DefaultTolerations: s.config.DefaultTolerations, Hooks: hooks,
 			DashboardPort: admission.DashboardPort(s.config.DashboardPort),
 		},
-		Now: s.config.Now, Logger: s.logger,
-	})
-	if err != nil {
-		return err
 	}
-	s.meter = resourcemetrics.New(s.objects, nodeAgents{s.objects, s.agents})
-	s.customMetrics = s.newCustomMetrics()
-	s.backends = podproxy.New(s.objects, s.agents)
-	if err := s.wireBackups(); err != nil {
-		return err
-	}
-	if err := s.wireCluster(); err != nil {
-		return err
-	}
-	s.wireMetricsHistory()
-	if err := s.wireControllers(); err != nil {
-		return err
-	}
-	s.aggregator, err = aggregation.New(aggregation.Config{
-		Objects: s.objects, Store: s.replica.Store(), Finder: s.backends,
-		Authority: s.config.Authority, Name: s.config.Name, Leading: s.replica.IsLeader, OnUnavailable: s.unavailabilityCounter(), Logger: s.config.Logger,
-	})
-	if err != nil {
-		return err
-	}
-	s.wireRotation()
-	if s.journal, err = s.newJournal(s.config.History, kinds); err != nil {
-		return err
-	}
-	if err := s.wireREST(); err != nil {
-		return err
-	}
-	return s.wireGRPC()
+	s.features.extendObjects(&config)
+	s.objects, err = objects.New(config)
+	return err
 }
 
 // wireControllers creates the server's background controllers.
@@ -157,6 +141,13 @@ func (s *Server) wireControllers() (err error) {
 	s.signer, err = csrsigner.New(csrsigner.Config{
 		Name: s.config.Name, Authority: s.config.Authority, Objects: s.objects, Replica: s.replica, Logger: s.config.Logger,
 	})
+	if err != nil {
+		return err
+	}
+	s.aggregator, err = aggregation.New(aggregation.Config{
+		Objects: s.objects, Store: s.replica.Store(), Finder: s.backends, Authority: s.config.Authority,
+		Name: s.config.Name, Leading: s.replica.IsLeader, OnUnavailable: s.unavailabilityCounter(), Logger: s.config.Logger,
+	})
 	return err
 }
 
@@ -190,40 +181,43 @@ func (s *Server) wireCluster() (err error) {
 	return err
 }
 
-func (s *Server) wireREST() (err error) {
-	direct := &http.Transport{TLSClientConfig: s.config.KeyPair.PeerTLS(pki.IsServer), ForceAttemptHTTP2: true}
-	if dial := s.config.Dial; dial != nil {
-		direct.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
-	}
-	s.images, err = imageregistry.New(imageregistry.Config{
-		Dir: filepath.Join(s.config.DataDir, "images"), Replica: s.replica, Peers: s.cluster.RESTAddresses,
-		Client: &http.Client{Transport: direct}, Logger: s.config.Logger,
-		Allowed: func(user access.User, r *http.Request) bool {
-			allowed, _ := s.authorizer.Decide(auth.Request{User: user, Verb: strings.ToLower(r.Method), Path: r.URL.Path})
-			return allowed
-		},
-	})
+func (s *Server) gossipAddress() string {
+	_, port, err := net.SplitHostPort(s.config.GossipListen)
 	if err != nil {
-		return err
+		return ""
 	}
-	documents := s.documents()
-	counted, metrics := s.instrument()
-	documents["/metrics"] = metrics
-	handler, err := rest.New(rest.Config{
-		Objects: s.objects, Authenticator: imageregistry.WithLogin(s.authn), Agents: s.agents, Gate: s.gate,
-		Anonymous: s.authn.Anonymous, While: s.tokens.While, CustomMetrics: s.customMetrics,
-		Version: version.Version, Commit: version.Commit, Date: version.Date,
-		Prometheus: promapi.New(s.metricsHistory.For),
-		Extra:      map[string]http.Handler{"/v2/": s.images}, Documents: documents, Audit: s.audit, Aggregation: s.aggregator, Requests: counted, Logger: s.config.Logger,
-	})
-	if err != nil {
-		return err
+	return net.JoinHostPort(s.config.AdvertiseAddress, port)
+}
+
+func (s *Server) members() []cluster.RaftMember {
+	var out []cluster.RaftMember
+	for _, m := range s.replica.Members() {
+		out = append(out, cluster.RaftMember{ID: m.ID, Address: m.Address, Leader: m.Leader, Voter: m.Voter})
 	}
-	s.api = s.withRPC(handler)
-	s.rest = newHTTPServer(s.api, s.logger)
-	s.rest.TLSConfig = s.config.KeyPair.ServerTLS(tls.RequestClientCert, "h2", "http/1.1") // The authenticator verifies the certificate.
-	s.handover = serve.HandOver(s.rest, sdk.ALPN, s.config.RESTListener.Addr())
-	s.rest.ConnState = s.callers.ConnState
-	enableDraining(s.rest)
-	return nil
+	return out
+}
+
+func (s *Server) memberNames() (names []string) {
+	for _, m := range s.replica.Members() {
+		names = append(names, m.ID)
+	}
+	return names
+}
+
+// addresses returns the REST addresses of the live Raft members, skipping any that are not IP addresses.
+func (s *Server) addresses() []netip.AddrPort {
+	members := map[netip.Addr]bool{}
+	for _, m := range s.replica.Members() {
+		if a, err := netip.ParseAddrPort(m.Address); err == nil {
+			members[a.Addr()] = true
+		}
+	}
+	var out []netip.AddrPort
+	for _, text := range s.cluster.LiveRESTAddresses() {
+		// A loopback address would route every node to itself.
+		if a, err := netip.ParseAddrPort(text); err == nil && members[a.Addr()] && !a.Addr().IsLoopback() {
+			out = append(out, a)
+		}
+	}
+	return out
 }

@@ -15,11 +15,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
-
-	"github.com/musterhq/muster/internal/transport/tunnel"
-	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/transport/tunnel"
+	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
 // keepaliveTime is the shortest that gRPC allows a client.
@@ -65,10 +65,10 @@ func (s sessionsOf) Put(key string, state *tls.ClientSessionState) {
 	s.all.Put(s.certificate+key, state)
 }
 
-// connect opens a connection to the agent at the address, which must present the node's certificate. Each
+// Connect opens a connection to the agent at the address, which must present the node's certificate. Each
 // log, command and forwarded port has a dedicated connection, so that a slow reader cannot block the others.
 // gRPC connects on the first call.
-func (c *Client) connect(node, address string, extra ...grpc.DialOption) (*grpc.ClientConn, error) {
+func (c *Client) Connect(node, address string, extra ...grpc.DialOption) (*grpc.ClientConn, error) {
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(credentials.NewTLS(c.tls(node))),
 		// Keepalives end calls to a machine that has failed.
@@ -81,6 +81,15 @@ func (c *Client) connect(node, address string, extra ...grpc.DialOption) (*grpc.
 		return nil, fmt.Errorf("call agent of node %s: %w", node, err)
 	}
 	return conn, nil
+}
+
+// ConnectNode is Connect with the address in a Node.
+func (c *Client) ConnectNode(node *corev1.Node) (*grpc.ClientConn, error) {
+	address, err := Address(node)
+	if err != nil {
+		return nil, err
+	}
+	return c.Connect(node.Name, address)
 }
 
 // connectTimeout bounds an HTTP connection attempt, so that a client that queries many nodes does not wait
@@ -103,7 +112,7 @@ func (c *Client) Transport(node string) *http.Transport {
 
 // Usage returns the resource usage of the node and its pods.
 func (c *Client) Usage(ctx context.Context, node, address string) (*agentv1.UsageResponse, error) {
-	conn, err := c.connect(node, address)
+	conn, err := c.Connect(node, address)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +122,7 @@ func (c *Client) Usage(ctx context.Context, node, address string) (*agentv1.Usag
 
 // InspectService returns how the node routes connections to a Service.
 func (c *Client) InspectService(ctx context.Context, node, address string, request *agentv1.InspectServiceRequest) (*agentv1.InspectServiceResponse, error) {
-	conn, err := c.connect(node, address)
+	conn, err := c.Connect(node, address)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +132,7 @@ func (c *Client) InspectService(ctx context.Context, node, address string, reque
 
 // Logs streams a container's log until it ends, send fails or ctx ends.
 func (c *Client) Logs(ctx context.Context, node, address string, request *agentv1.LogsRequest, send func([]byte) error) error {
-	conn, err := c.connect(node, address)
+	conn, err := c.Connect(node, address)
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func (e UnreachableError) GRPCStatus() *status.Status { return status.Convert(e.
 
 // Dial connects to a port of a pod through its node's agent. ctx bounds only the connection attempt.
 func (c *Client) Dial(ctx context.Context, node, address string, start *agentv1.DialStart) (net.Conn, error) {
-	conn, err := c.connect(node, address)
+	conn, err := c.Connect(node, address)
 	if err != nil {
 		return nil, err
 	}

@@ -10,9 +10,8 @@ import (
 	"google.golang.org/grpc"
 	"k8s.io/cri-streaming/pkg/streaming/remotecommand"
 
-	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
-
 	"github.com/musterhq/muster/internal/transport/stream"
+	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
 // command is an exec or attach session whose container was found running.
@@ -24,7 +23,7 @@ type command struct {
 
 // Exec prepares a command in a container. Cancelling ctx ends the command.
 func (c *Client) Exec(ctx context.Context, node, address string, start *agentv1.ExecStart) (stream.Command, error) {
-	conn, err := c.connect(node, address)
+	conn, err := c.Connect(node, address)
 	if err != nil {
 		return nil, err
 	}

@@ -75,7 +75,7 @@ func openWithMetrics(t *testing.T) *door {
 			t.Fatal(err)
 		}
 		service := custommetrics.New(c.Objects, scrapers{})
-		c.CustomMetrics = service
+		c.Extension = service
 		var running sync.WaitGroup
 		running.Go(func() { _ = service.Run(t.Context()) })
 		t.Cleanup(running.Wait)
@@ -180,7 +180,7 @@ func TestCustomMetricsDiscovery(t *testing.T) {
 		if _, err := cached.ServerPreferredResources(); err != nil {
 			t.Errorf("legacy %t: %v", legacy, err)
 		}
-		for _, gv := range custommetrics.Versions() {
+		for _, gv := range new(custommetrics.Service).Versions() {
 			if list, err := cached.ServerResourcesForGroupVersion(gv.String()); err != nil || len(list.APIResources) == 0 {
 				t.Errorf("legacy %t: %s has %v, %v", legacy, gv, list, err)
 			}

@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -52,8 +51,8 @@ func (h *Handler) groupVersions() []schema.GroupVersion {
 		gv := k.GVK.GroupVersion()
 		defined[gv] = k.DefinedBy != ""
 	}
-	for _, gv := range custommetrics.Versions() {
-		if h.servesMetrics(gv) {
+	for _, gv := range h.extensionVersions {
+		if h.isExtension(gv) {
 			defined[gv] = false
 		}
 	}
@@ -98,8 +97,8 @@ func (h *Handler) resourceList(w http.ResponseWriter, r *http.Request, gv schema
 			list.APIResources = append(list.APIResources, resourcesOf(k)...)
 		}
 	}
-	if h.servesMetrics(gv) {
-		list.APIResources = custommetrics.Resources(gv.Group)
+	if h.isExtension(gv) {
+		list.APIResources = h.extension.Resources(gv.Group)
 	}
 	if len(list.APIResources) == 0 {
 		return notFound()

@@ -8,7 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
-	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -57,8 +56,8 @@ func (h *Handler) discoverVersion(gv schema.GroupVersion) apidiscoveryv2.APIVers
 		return api.Discover()
 	}
 	out := apidiscoveryv2.APIVersionDiscovery{Version: gv.Version, Freshness: apidiscoveryv2.DiscoveryFreshnessCurrent}
-	if h.servesMetrics(gv) {
-		out.Resources = aggregation.Discovered(custommetrics.Resources(gv.Group))
+	if h.isExtension(gv) {
+		out.Resources = aggregation.Discovered(h.extension.Resources(gv.Group))
 		return out
 	}
 	for _, k := range h.objects.Kinds().Kinds() {

@@ -27,7 +27,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/openapi"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/requestmetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
-	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -64,17 +63,16 @@ type Config struct {
 	// Extra holds handlers for other path prefixes, such as "/v2/". They find the user in the request's
 	// context and do their own authorization.
 	Extra map[string]http.Handler
-	// Prometheus serves the paths below /prometheus/, after API Priority and Fairness. It does its own
-	// authorization, and may be nil.
-	Prometheus http.Handler
+	// Limited is like Extra, but its requests are subject to API Priority and Fairness, and are not long-running.
+	Limited map[string]http.Handler
 	// Audit records requests; nil records none.
 	Audit *audit.Log
 	// Documents are served at their paths to authorized callers.
 	Documents map[string]http.Handler
 	// Aggregation provides the aggregated APIs; nil means none.
 	Aggregation *aggregation.Aggregator
-	// CustomMetrics serves the custom and external metrics APIs; nil disables them.
-	CustomMetrics *custommetrics.Service
+	// Extension serves additional API groups; nil means none.
+	Extension Extension
 	// Requests records request metrics; nil records none.
 	Requests *requestmetrics.Requests
 	Logger   *slog.Logger
@@ -93,7 +91,7 @@ type Handler struct {
 	extra    map[string]http.Handler
 	logger   *slog.Logger
 
-	prometheus  http.Handler
+	limited     map[string]http.Handler
 	documents   map[string]http.Handler
 	auditLog    *audit.Log
 	aggregation *aggregation.Aggregator
@@ -101,7 +99,8 @@ type Handler struct {
 	anonymous   func(path string) bool
 	while       func(context.Context, access.User) (context.Context, func())
 
-	customMetrics *custommetrics.Service
+	extension         Extension
+	extensionVersions []schema.GroupVersion
 }
 
 // New returns a Handler.
@@ -120,9 +119,13 @@ func New(cfg Config) (*Handler, error) {
 	}
 	info := newVersionInfo(cfg)
 	h := &Handler{
-		objects: cfg.Objects, authn: cfg.Authenticator, agents: cfg.Agents, backends: podproxy.New(cfg.Objects, cfg.Agents), gate: cfg.Gate, stall: cmp.Or(cfg.StallLimit, stallLimit), info: info,
-		extra: cfg.Extra, prometheus: cfg.Prometheus, documents: cfg.Documents, auditLog: cfg.Audit, aggregation: cfg.Aggregation, requests: cfg.Requests, logger: cfg.Logger.With("component", "rest"),
-		anonymous: cfg.Anonymous, while: cfg.While, customMetrics: cfg.CustomMetrics,
+		objects: cfg.Objects, authn: cfg.Authenticator, anonymous: cfg.Anonymous, while: cfg.While, gate: cfg.Gate,
+		agents: cfg.Agents, backends: podproxy.New(cfg.Objects, cfg.Agents), stall: cmp.Or(cfg.StallLimit, stallLimit), info: info,
+		extra: cfg.Extra, limited: cfg.Limited, documents: cfg.Documents, aggregation: cfg.Aggregation, extension: cfg.Extension,
+		auditLog: cfg.Audit, requests: cfg.Requests, logger: cfg.Logger.With("component", "rest"),
+	}
+	if h.extension != nil {
+		h.extensionVersions = h.extension.Versions()
 	}
 	kinds := cfg.Objects.Kinds()
 	h.schemas.Store(&schemas{kinds, nil, openapi.NewCache(kinds.Kinds(), info.GitVersion)})
@@ -215,10 +218,12 @@ func (h *Handler) serveCaller(w *responseWriter, r *http.Request) error {
 		w.rejected = apierrors.IsTooManyRequests(err)
 		return err
 	}
-	if h.prometheus != nil && strings.HasPrefix(r.URL.Path, "/prometheus/") {
-		r.Body = watchedBody{r.Body, w, r.Context()}
-		h.prometheus.ServeHTTP(w, r)
-		return nil
+	for prefix, limited := range h.limited {
+		if strings.HasPrefix(r.URL.Path, prefix) {
+			r.Body = watchedBody{r.Body, w, r.Context()}
+			limited.ServeHTTP(w, r)
+			return nil
+		}
 	}
 	if err := h.authorizePath(r); err != nil {
 		return err
@@ -250,8 +255,8 @@ func (h *Handler) serveObjects(w *responseWriter, r *http.Request) error {
 	if route.resource == "" {
 		return h.resourceList(w, r, route.gv)
 	}
-	if h.servesMetrics(route.gv) {
-		return h.getMetric(w, r, route)
+	if h.isExtension(route.gv) {
+		return h.serveExtension(w, r, route)
 	}
 	if route.watch {
 		var err error
@@ -281,7 +286,7 @@ func (h *Handler) serveObjects(w *responseWriter, r *http.Request) error {
 		if err := h.authorizeAbsent(r, route); err != nil {
 			return err
 		}
-		return apierrors.NewGenericServerResponse(http.StatusMethodNotAllowed, strings.ToLower(r.Method), schema.GroupResource{}, "", "", 0, false)
+		return methodNotAllowed(r)
 	}
 	w.labels = labelsOf(r, target)
 	watching := target.Name == "" && isWatch(r)
@@ -326,6 +331,11 @@ func parameter(r *http.Request, name string) string {
 		return ""
 	}
 	return r.URL.Query().Get(name)
+}
+
+func methodNotAllowed(r *http.Request) error {
+	verb := strings.ToLower(r.Method)
+	return apierrors.NewGenericServerResponse(http.StatusMethodNotAllowed, verb, schema.GroupResource{}, "", "", 0, false)
 }
 
 func notFound() *apierrors.StatusError {

@@ -3,10 +3,12 @@ package custommetrics
 import (
 	"context"
 	"math"
-	"net/url"
+	"net/http"
+	"strconv"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -15,18 +17,19 @@ import (
 	externalv1beta1 "k8s.io/metrics/pkg/apis/external_metrics/v1beta1"
 
 	"github.com/musterhq/muster/internal/model/custommetric"
+	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
-// Versions returns the group versions that a Service serves.
-func Versions() []schema.GroupVersion {
+// Versions implements rest.Extension.
+func (*Service) Versions() []schema.GroupVersion {
 	return []schema.GroupVersion{customv1beta2.SchemeGroupVersion, customv1beta1.SchemeGroupVersion, externalv1beta1.SchemeGroupVersion}
 }
 
-// Resources returns the discovery entries of a group. The names of pods' metrics are not listed, because every
+// Resources implements rest.Extension. The names of pods' metrics are not listed, because every
 // user can read discovery. The list is never empty, which clients would report as an error.
-func Resources(group string) []metav1.APIResource {
+func (*Service) Resources(group string) []metav1.APIResource {
 	get := metav1.Verbs{"get"}
 	if group == custommetric.ExternalGroup {
 		return []metav1.APIResource{{Name: "externalmetrics", Namespaced: true, Kind: "ExternalMetricValueList", Verbs: get}}
@@ -38,18 +41,25 @@ func Resources(group string) []metav1.APIResource {
 	return out
 }
 
-// Request is an authorized GET request: namespaces/NAMESPACE/RESOURCE/NAME/SUBRESOURCE.
-type Request struct {
-	Version                                schema.GroupVersion
-	Namespace, Resource, Name, Subresource string
-	Parameters                             url.Values
-	// Partial is true if the client understands incomplete results.
-	Partial bool
+// SetHeaders implements rest.Extension.
+func (*Service) SetHeaders(response http.Header) { response.Set(custommetric.BuiltInHeader, "true") }
+
+// Get implements rest.Extension. Only a client that understands incomplete results gets them.
+func (s *Service) Get(ctx context.Context, r rest.ExtensionRequest, response http.Header) (any, error) {
+	partial := r.Header.Get(custommetric.PartialHeader) != ""
+	body, missing, err := s.get(ctx, r, partial)
+	if err != nil || missing == "" {
+		return body, err
+	}
+	if !partial { // The client would take the sum for the whole.
+		return nil, apierrors.NewServiceUnavailable(missing)
+	}
+	response.Set(custommetric.PartialHeader, strconv.QuoteToASCII(missing))
+	return body, nil
 }
 
-// Get returns the body of the response, or an API error. If missing is not empty, it says which pods did not
-// contribute to a sum.
-func (s *Service) Get(ctx context.Context, r Request) (body any, missing string, err error) {
+// get returns the body of the response. If missing is not empty, it says which pods did not contribute to a sum.
+func (s *Service) get(ctx context.Context, r rest.ExtensionRequest, partial bool) (body any, missing string, err error) {
 	q := query{namespace: r.Namespace, series: r.Parameters.Get("metricLabelSelector")}
 	described := corev1.ObjectReference{APIVersion: "v1", Kind: "Namespace", Name: r.Namespace}
 	var object registry.Object
@@ -72,7 +82,7 @@ func (s *Service) Get(ctx context.Context, r Request) (body any, missing string,
 			pod := corev1.ObjectReference{APIVersion: "v1", Kind: "Pod", Namespace: q.namespace, Name: one.pod.Name}
 			items = append(items, customValue(q, pod, found.readings[i:i+1]))
 		}
-		if !r.Partial {
+		if !partial {
 			found.missing = "" // Any client sees which pods have no item.
 		}
 		return customList(r.Version, items), found.missing, err

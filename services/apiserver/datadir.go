@@ -49,3 +49,8 @@ func (s *Server) RaftAddresses() []string {
 	}
 	return addresses
 }
+
+// CheckDiskSpace returns an error with a remedy if the data directory's disk is too full for writes.
+func CheckDiskSpace(dataDir string) error {
+	return replica.CheckDiskSpace(filepath.Join(dataDir, "raft"))
+}

@@ -2,20 +2,28 @@ package apiserver
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/timeseries"
+	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
-	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
+	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
+	"github.com/musterhq/muster/services/apiserver/internal/objects"
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
 // A server records series for the whole cluster, so it allows more active series than a node.
@@ -45,21 +53,14 @@ func (s *Server) wireMetricsHistory() {
 		s.logger.Error("opening the server's metrics history failed; it stays disabled until the server restarts", "path", dir, "error", err)
 		return
 	}
-	s.metricsHistory = metricshistory.New(metricshistory.Config{
+	s.features.metricsHistory = metricshistory.New(metricshistory.Config{
 		Name: s.config.Name, Store: store, Replica: s.replica, Components: s.config.Gatherers.All, Logger: s.config.Logger,
-		Servers: s.seriesServers, ConnectNode: s.agents.SeriesConnection,
+		Servers: s.seriesServers, ConnectNode: s.agents.ConnectNode,
 		Allowed: func(r auth.Request) bool {
 			allowed, _ := s.authorizer.Decide(r)
 			return allowed
 		},
 	})
-}
-
-// registerSeries serves this server's series to the other servers.
-func (s *Server) registerSeries() {
-	if s.metricsHistory != nil {
-		seriesv1.RegisterSeriesServiceServer(s.grpc, timeseries.NewService(s.metricsHistory.Own()))
-	}
 }
 
 // seriesServers returns the servers that hold series, ordered by name.
@@ -79,4 +80,54 @@ func (s *Server) seriesServers() []fanout.Member {
 		out = append(out, member)
 	}
 	return out
+}
+
+// measurers returns the handlers of the resource metrics API. The meter is created later, because it depends on the
+// object service.
+func (f *features) measurers() map[string]objects.Measurer {
+	return map[string]objects.Measurer{
+		"nodes.metrics.k8s.io": func(ctx context.Context, t objects.Target, labels, fields string) ([]registry.Object, error) {
+			return f.meter.Nodes(ctx, t, labels, fields)
+		},
+		"pods.metrics.k8s.io": func(ctx context.Context, t objects.Target, labels, fields string) ([]registry.Object, error) {
+			return f.meter.Pods(ctx, t, labels, fields)
+		},
+	}
+}
+
+// Usage implements resourcemetrics.Agents. It skips a node that is known to be unreachable.
+func (a nodeAgents) Usage(ctx context.Context, node string) (*agentv1.UsageResponse, error) {
+	found, err := a.node(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	if message, unreachable := agentclient.Unreachable(found); unreachable {
+		return nil, status.Errorf(codes.Unavailable, "node %s: %s", node, message)
+	}
+	address, err := addressOf(found)
+	if err != nil {
+		return nil, err
+	}
+	return a.client.Usage(ctx, node, address)
+}
+
+// ReachableAddress implements custommetrics.Agents.
+func (a nodeAgents) ReachableAddress(ctx context.Context, node string) (string, error) {
+	found, err := a.node(ctx, node)
+	if err != nil {
+		return "", err
+	}
+	if _, unreachable := agentclient.Unreachable(found); unreachable {
+		return "", fmt.Errorf("node %s is not responding", node)
+	}
+	return addressOf(found)
+}
+
+// PodScrape implements custommetrics.Agents.
+func (a nodeAgents) PodScrape(node, address string) (podscrapev1.PodScrapeServiceClient, io.Closer, error) {
+	conn, err := a.client.Connect(node, address)
+	if err != nil {
+		return nil, nil, err
+	}
+	return podscrapev1.NewPodScrapeServiceClient(conn), conn, nil
 }

@@ -26,7 +26,8 @@ func (s *Server) auditMethods(ctx context.Context, request any, info *grpc.Unary
 	case *viewv1.GetControlPlaneRequest:
 		as = auth.Request{Verb: "get", Resource: controlplane.Resource}
 	case *viewv1.ExplainPodRequest:
-		as = auth.Request{Verb: "get", Resource: corev1.Resource("pods"), Namespace: fmt.Sprintf("%.253s", r.GetNamespace()), Name: fmt.Sprintf("%.253s", r.GetName())}
+		namespace, name := fmt.Sprintf("%.253s", r.GetNamespace()), fmt.Sprintf("%.253s", r.GetName())
+		as = auth.Request{Verb: "get", Resource: corev1.Resource("pods"), Namespace: namespace, Name: name}
 	case *backupv1.GetStatusRequest:
 		as = auth.Request{Verb: "get", Path: info.FullMethod}
 	case *backupv1.RequestBackupRequest, *clusterv1.CreateTokenRequest, *clusterv1.TransferLeadershipRequest,

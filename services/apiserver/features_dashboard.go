@@ -9,6 +9,7 @@ import (
 	"iter"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc"
@@ -16,11 +17,22 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/musterhq/muster/internal/model/ports"
+	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/transport/serve"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	editv1 "github.com/musterhq/muster/proto/muster/edit/v1"
+	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/login"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/streams"
+	"github.com/musterhq/muster/services/apiserver/internal/features/edit"
+	"github.com/musterhq/muster/services/apiserver/internal/features/undo"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -35,6 +47,17 @@ func (r rpcServer) RegisterService(desc *grpc.ServiceDesc, service any) {
 	r.Server.RegisterService(desc, service)
 	r.json.RegisterService(desc, service)
 }
+
+// newRPCServer serves some methods of a gRPC server as JSON too, behind the same guard and interceptors.
+func (s *Server) newRPCServer(
+	server *grpc.Server, guard *access.Guard, unary []grpc.UnaryServerInterceptor, stream []grpc.StreamServerInterceptor,
+) rpcServer {
+	admit := []grpc.StreamServerInterceptor{panics.Stream(s.logger), guard.Stream()}
+	return rpcServer{server, jsonrpc.New(jsonrpc.Config{Verify: s.config.KeyPair.Verify, Admit: admit, Unary: unary, Stream: stream})}
+}
+
+// isRPCStream reports whether a path is a streaming JSON method or the multiplexed streams.
+func isRPCStream(path string) bool { return path == streams.Path || jsonrpc.IsStream(path) }
 
 // withRPC adds the JSON methods and the multiplexed streams to the REST API. The methods bypass the REST
 // handler, because they are authenticated and audited as gRPC calls.
@@ -115,9 +138,9 @@ func (s *Server) listenDashboard(ctx context.Context) net.Listener {
 func (s *Server) serveDashboard(ctx context.Context) error {
 	lis := s.listenDashboard(ctx)
 	if lis != nil {
-		s.dashboard.address = s.config.advertised(lis)
+		s.features.dashboard.address = s.config.advertised(lis)
 	}
-	close(s.dashboard.opened)
+	close(s.features.dashboard.opened)
 	if lis == nil {
 		return nil
 	}
@@ -136,11 +159,41 @@ func (s *Server) dashboardURLs() (urls []string) {
 		urls = append(urls, "https://"+host)
 	}
 	select {
-	case <-s.dashboard.opened:
-		if s.dashboard.address != "" {
-			urls = append(urls, "https://"+s.dashboard.address)
+	case <-s.features.dashboard.opened:
+		if s.features.dashboard.address != "" {
+			urls = append(urls, "https://"+s.features.dashboard.address)
 		}
 	default:
 	}
 	return urls
+}
+
+// registerDashboard registers the services that were built for the dashboard.
+func (s *Server) registerDashboard() {
+	editv1.RegisterEditServiceServer(s.grpc, edit.New(s.objects, s.rpc, undo.New(s.features.journal, s.objects)))
+	sessionv1.RegisterSessionServiceServer(s.grpc, login.New(login.Config{
+		Authenticator: s.authn, Tokens: s.tokens, Issuers: s.issuers, URLs: s.dashboardURLs, Started: s.features.dashboard.opened,
+		Logger: s.config.Logger,
+	}))
+	viewv1.RegisterControlPlaneServiceServer(s.grpc, s.controlPlane())
+	viewv1.RegisterViewServiceServer(s.grpc, view.New(view.Config{
+		Objects: s.objects, Store: s.replica.Store(), Authorizer: s.authorizer, Audit: s.audit, ControlPlane: s.controlPlaneProblems,
+	}))
+}
+
+func (s *Server) controlPlane() *controlplane.Service {
+	return &controlplane.Service{
+		Name: s.config.Name, KeyPair: s.config.KeyPair, Store: s.replica.Store(), Authorizer: s.authorizer,
+		Cluster: s.cluster, Backups: s.features.backups, Dial: s.config.Dial,
+	}
+}
+
+// controlPlaneProblems returns the state of the control plane. It describes each volume only while backups fail,
+// because that decodes all PersistentVolumes.
+func (s *Server) controlPlaneProblems(ctx context.Context) (*viewv1.GetControlPlaneResponse, error) {
+	status, err := s.controlPlane().Status(ctx)
+	if slices.ContainsFunc(status.GetBackups().GetPlaces(), func(p *backupv1.Place) bool { return p.GetProblem() != "" }) {
+		status.Backups, err = s.features.backups.GetStatus(ctx, &backupv1.GetStatusRequest{Volumes: true})
+	}
+	return status, err
 }

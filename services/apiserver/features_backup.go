@@ -1,0 +1,124 @@
+package apiserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"google.golang.org/grpc"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/restic"
+	"github.com/musterhq/muster/internal/restic/remote"
+	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
+	"github.com/musterhq/muster/services/apiserver/internal/features/autobackup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
+	"github.com/musterhq/muster/services/apiserver/internal/objects"
+)
+
+// BackupConfig configures the schedule and destination of automatic backups.
+type BackupConfig = autobackup.Settings
+
+func (s *Server) wireBackups() (err error) {
+	s.features.backups, err = autobackup.New(autobackup.Config{
+		Settings: s.config.Backups, Name: s.config.Name, ClusterID: s.config.ClusterID, DataDir: s.config.DataDir, Replica: s.replica,
+		KeyFiles: s.config.KeyFiles,
+		Members:  s.memberNames,
+		Data: autobackup.Volumes{
+			Backup:      volumeAgents{s.agents}.backUp,
+			Pinned:      restore.Pinned,
+			ImagesDir:   filepath.Join(s.config.DataDir, "images"),
+			FetchImages: func(ctx context.Context) error { return s.features.images.FetchMissing(ctx) },
+		},
+		Warn: s.recordBackupEvent, Logger: s.config.Logger,
+	})
+	if err != nil {
+		return err
+	}
+	return s.config.Metrics.Register(s.features.backups)
+}
+
+// recordBackupEvent records a warning event about this server. Like node events, it is in the default
+// namespace.
+func (s *Server) recordBackupEvent(ctx context.Context, reason, message string) error {
+	now := metav1.Now()
+	event := &corev1.Event{
+		ObjectMeta:     metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, GenerateName: "backup-"},
+		InvolvedObject: corev1.ObjectReference{Kind: "Server", Name: s.config.Name},
+		Type:           corev1.EventTypeWarning, Reason: reason, Message: message,
+		Source: corev1.EventSource{Component: "backup", Host: s.config.Name}, FirstTimestamp: now, LastTimestamp: now, Count: 1,
+	}
+	kind, ok := s.objects.Kinds().Of(event)
+	if !ok {
+		return errors.New("events are not served")
+	}
+	id := pki.ServerIdentity(s.config.Name)
+	ctx = access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups})
+	_, err := s.objects.Create(ctx, objects.Target{Kind: kind, Namespace: event.Namespace}, event, false)
+	return err
+}
+
+// ClusterRestore restores a cluster's volumes and images along with its state.
+type ClusterRestore = restore.Cluster
+
+func (s *Server) wireRestores() {
+	s.features.restores = restore.New(restore.Config{
+		Name: s.config.Name, DataDir: s.config.DataDir, Replica: s.replica, Objects: s.objects,
+		Nodes:       volumeAgents{s.agents},
+		Destination: s.features.backups.Destination(), Keys: autobackup.RecoveryKeys,
+		Inherits: func(server string) bool {
+			return s.replica.IsLeader() && !slices.Contains(s.memberNames(), server)
+		},
+		Failed: s.features.backups.RestoreFailed,
+		Audit:  s.beginAudit,
+		Logger: s.config.Logger.With("component", "restore"),
+	})
+}
+
+// volumeAgents calls the agents that back up and restore volumes. It implements restore.Nodes.
+type volumeAgents struct{ agents *agentclient.Client }
+
+func (n volumeAgents) HasData(ctx context.Context, node *corev1.Node, handle string) (bool, error) {
+	conn, err := n.connect(node)
+	if err != nil {
+		return false, err
+	}
+	defer conn.Close()
+	return remote.HasData(ctx, conn, handle)
+}
+
+func (n volumeAgents) Restore(
+	ctx context.Context, node *corev1.Node, volume remote.Volume, size int64, progress func(restic.Progress),
+) error {
+	conn, err := n.connect(node)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return remote.Restore(ctx, conn, volume, size, progress)
+}
+
+func (n volumeAgents) connect(node *corev1.Node) (*grpc.ClientConn, error) {
+	if !slices.Contains(node.Status.DeclaredFeatures, nodefeatures.VolumeData) {
+		return nil, fmt.Errorf("the agent cannot restore volumes: upgrade node %s", node.Name)
+	}
+	return n.agents.ConnectNode(node)
+}
+
+// backUp backs up a group of a node's volumes, and returns a result for each.
+func (n volumeAgents) backUp(
+	ctx context.Context, node *corev1.Node, volumes []remote.Volume, progress func(handle string, p restic.Progress),
+) []remote.Result {
+	conn, err := n.agents.ConnectNode(node)
+	if err != nil {
+		return slices.Repeat([]remote.Result{{Err: err}}, len(volumes))
+	}
+	defer func() { _ = conn.Close() }()
+	return remote.Backup(ctx, conn, volumes, progress)
+}
