@@ -24,13 +24,9 @@ import (
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
-func (r *Runtime) consoleDir(podUID, id string) string {
-	return filepath.Join(r.recordsDir(podUID), id+stdin.DirSuffix)
-}
-
 // prepareConsole creates the container's attach directory, and returns the shim's options.
 func (r *Runtime) prepareConsole(s sandboxRecord, id string, c runtime.ContainerConfig) (*options.Options, error) {
-	dir, opts := r.consoleDir(s.PodUID, id), shimOptions(s.OCI)
+	dir, opts := r.state.consoleDir(s.PodUID, id), shimOptions(s.OCI)
 	if err := safedir.Remove(dir); err != nil {
 		return nil, err
 	}
@@ -54,7 +50,7 @@ func (r *Runtime) prepareConsole(s sandboxRecord, id string, c runtime.Container
 
 // taskIO makes the shim start the log writer and read a terminal's input.
 func (r *Runtime) taskIO(podUID, id string, c runtime.ContainerConfig) cio.Creator {
-	dir := r.consoleDir(podUID, id)
+	dir := r.state.consoleDir(podUID, id)
 	arg := writer.Config{Path: c.LogPath, Console: dir, Losses: r.cfg.LogLosses}.Arg()
 	uri := url.URL{Scheme: "binary", Path: r.cfg.LogWriter[0], RawQuery: url.Values{r.cfg.LogWriter[1]: {arg}}.Encode()}
 	config := cio.Config{Terminal: c.TTY, Stdout: uri.String(), Stderr: uri.String()}
@@ -100,7 +96,7 @@ func (r *Runtime) attach(ctx context.Context, podUID, containerID string, s runt
 	if err != nil {
 		return err
 	}
-	conn, err := console.Dial(r.consoleDir(podUID, containerID))
+	conn, err := console.Dial(r.state.consoleDir(podUID, containerID))
 	if errors.Is(err, os.ErrNotExist) {
 		return errors.New("the container was started by a version of Muster without attach support; restart the container")
 	}

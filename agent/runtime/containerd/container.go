@@ -30,7 +30,7 @@ const startErrorCode = 128
 func (r *Runtime) CreateAndStart(ctx context.Context, podUID string, c runtime.ContainerConfig) (runtime.Container, error) {
 	defer r.lockToStart(podUID)()
 	ctx = r.context(ctx)
-	sandbox, err := r.readRecord(podUID)
+	sandbox, err := r.state.readRecord(podUID)
 	if err != nil {
 		return runtime.Container{}, err
 	}
@@ -56,7 +56,7 @@ func (r *Runtime) CreateAndStart(ctx context.Context, podUID string, c runtime.C
 	}
 	c.Mounts = mounts
 	var ctr client.Container
-	leasedCtx, endLease, err := r.lease(ctx)
+	leasedCtx, endLease, err := r.leaser.lease(ctx)
 	if err == nil {
 		ctr, err = r.create(leasedCtx, sandbox, id, c)
 	}
@@ -72,11 +72,11 @@ func (r *Runtime) CreateAndStart(ctx context.Context, podUID string, c runtime.C
 }
 
 func (r *Runtime) create(ctx context.Context, s sandboxRecord, id string, c runtime.ContainerConfig) (client.Container, error) {
-	img, err := r.exactImage(ctx, c.Image)
+	img, err := r.imageStore.exactImage(ctx, c.Image)
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := r.parse(ctx, img)
+	parsed, err := r.imageStore.parse(ctx, img)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func (r *Runtime) create(ctx context.Context, s sandboxRecord, id string, c runt
 		client.WithNewSpec(specOpts...),
 		withIdentity,
 	}
-	if err := os.MkdirAll(r.recordsDir(s.PodUID), 0o700); err != nil {
+	if err := os.MkdirAll(r.state.recordsDir(s.PodUID), 0o700); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Dir(c.LogPath), 0o755); err != nil {
@@ -122,7 +122,7 @@ func (r *Runtime) start(ctx context.Context, s sandboxRecord, ctr client.Contain
 		// Taken before the start: a short process may have ended right after it.
 		rec.StartedAt = time.Now()
 		if err = task.Start(ctx); err == nil {
-			if err := r.writeExit(podUID, ctr.ID(), rec); err != nil {
+			if err := r.state.writeExit(podUID, ctr.ID(), rec); err != nil {
 				return runtime.Container{}, err
 			}
 			return r.inspect(ctx, podUID, ctr)
@@ -135,7 +135,7 @@ func (r *Runtime) start(ctx context.Context, s sandboxRecord, ctr client.Contain
 		return runtime.Container{}, fmt.Errorf("start container %s: %w", c.Name, err)
 	}
 	rec.FinishedAt, rec.ExitCode, rec.Err = time.Now(), startErrorCode, startMessage(err)
-	if err := r.writeExit(podUID, ctr.ID(), rec); err != nil {
+	if err := r.state.writeExit(podUID, ctr.ID(), rec); err != nil {
 		return runtime.Container{}, err
 	}
 	return r.inspect(ctx, podUID, ctr)
@@ -258,10 +258,10 @@ func (r *Runtime) remove(ctx context.Context, podUID string, ctr client.Containe
 		return fmt.Errorf("delete container %s: %w", ctr.ID(), err)
 	}
 	r.owners.forget(ctr.ID())
-	if err := safedir.Remove(r.consoleDir(podUID, ctr.ID())); err != nil {
+	if err := safedir.Remove(r.state.consoleDir(podUID, ctr.ID())); err != nil {
 		return err
 	}
-	if err := os.Remove(r.exitPath(podUID, ctr.ID())); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(r.state.exitPath(podUID, ctr.ID())); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil

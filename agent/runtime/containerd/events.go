@@ -41,7 +41,7 @@ func (r *Runtime) Events(ctx context.Context, yield func(runtime.Event)) error {
 					subscribed = true
 					mark.Stop()
 					yield(runtime.Event{})
-					r.removeLeftovers(ctx) // The agent or containerd has just started.
+					r.leaser.removeLeftovers(ctx) // The agent or containerd has just started.
 				}
 				continue
 			}

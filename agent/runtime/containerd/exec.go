@@ -24,23 +24,29 @@ import (
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
+// executor runs commands in containers.
+type executor struct {
+	connection
+	run string // distinguishes this process's commands from those of earlier agents
+}
+
 // Exec implements runtime.Containers.
-func (r *Runtime) Exec(ctx context.Context, _, containerID string, command []string, limit time.Duration) ([]byte, int, error) {
+func (x *executor) Exec(ctx context.Context, _, containerID string, command []string, limit time.Duration) ([]byte, int, error) {
 	out := &head{left: runtime.MaxOutput}
-	code, err := r.command(ctx, containerID, command, runtime.Streams{Stdout: out, Stderr: out}, limit)
+	code, err := x.command(ctx, containerID, command, runtime.Streams{Stdout: out, Stderr: out}, limit)
 	return out.bytes(), code, err
 }
 
 // Stream implements runtime.Sessions.
-func (r *Runtime) Stream(ctx context.Context, _, containerID string, command []string, s runtime.Streams) (int, error) {
-	return r.command(ctx, containerID, command, s, 0)
+func (x *executor) Stream(ctx context.Context, _, containerID string, command []string, s runtime.Streams) (int, error) {
+	return x.command(ctx, containerID, command, s, 0)
 }
 
 // command runs a command with a time limit; 0 for none. The command's directory holds its pipes, and lets the
 // next agent find and kill it after a crash.
-func (r *Runtime) command(ctx context.Context, containerID string, args []string, s runtime.Streams, limit time.Duration) (code int, err error) {
-	ctx = r.context(ctx)
-	task, process, err := r.taskOf(ctx, containerID)
+func (x *executor) command(ctx context.Context, containerID string, args []string, s runtime.Streams, limit time.Duration) (code int, err error) {
+	ctx = x.context(ctx)
+	task, process, err := x.taskOf(ctx, containerID)
 	if err != nil {
 		return 0, execError(containerID, err)
 	}
@@ -52,7 +58,7 @@ func (r *Runtime) command(ctx context.Context, containerID string, args []string
 		}
 	}
 	id := "exec-" + rand.Text()
-	dir := filepath.Join(r.commandsDir(), r.run, containerID+"_"+id)
+	dir := filepath.Join(x.commandsDir(), x.run, containerID+"_"+id)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return 0, err
 	}
@@ -78,8 +84,8 @@ func (r *Runtime) command(ctx context.Context, containerID string, args []string
 }
 
 // taskOf returns a container's task and a copy of its process spec.
-func (r *Runtime) taskOf(ctx context.Context, containerID string) (client.Task, *specs.Process, error) {
-	ctr, err := r.client.LoadContainer(ctx, containerID)
+func (x *executor) taskOf(ctx context.Context, containerID string) (client.Task, *specs.Process, error) {
+	ctr, err := x.client.LoadContainer(ctx, containerID)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -103,12 +109,12 @@ func execError(id string, err error) error {
 }
 
 // commandsDir holds a directory for each agent process that may have running commands.
-func (r *Runtime) commandsDir() string { return filepath.Join(r.cfg.StateDir, "commands") }
+func (x *executor) commandsDir() string { return filepath.Join(x.cfg.StateDir, "commands") }
 
 // KillStaleCommands implements runtime.Sessions.
-func (r *Runtime) KillStaleCommands(ctx context.Context) error {
-	ctx = r.context(ctx)
-	entries, err := os.ReadDir(r.commandsDir())
+func (x *executor) KillStaleCommands(ctx context.Context) error {
+	ctx = x.context(ctx)
+	entries, err := os.ReadDir(x.commandsDir())
 	if os.IsNotExist(err) {
 		return nil
 	}
@@ -116,10 +122,10 @@ func (r *Runtime) KillStaleCommands(ctx context.Context) error {
 		return err
 	}
 	for _, e := range entries {
-		if e.Name() == r.run {
+		if e.Name() == x.run {
 			continue
 		}
-		if err := r.endRun(ctx, filepath.Join(r.commandsDir(), e.Name())); err != nil {
+		if err := x.endRun(ctx, filepath.Join(x.commandsDir(), e.Name())); err != nil {
 			return err
 		}
 	}
@@ -127,22 +133,22 @@ func (r *Runtime) KillStaleCommands(ctx context.Context) error {
 }
 
 // endRun kills the commands of one agent process.
-func (r *Runtime) endRun(ctx context.Context, dir string) error {
+func (x *executor) endRun(ctx context.Context, dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
 		container, id, _ := strings.Cut(e.Name(), "_")
-		if err := r.endCommand(ctx, container, id); err != nil {
+		if err := x.endCommand(ctx, container, id); err != nil {
 			return fmt.Errorf("kill command %s: %w", e.Name(), err)
 		}
 	}
 	return safedir.Remove(dir)
 }
 
-func (r *Runtime) endCommand(ctx context.Context, container, id string) error {
-	task, _, err := r.taskOf(ctx, container)
+func (x *executor) endCommand(ctx context.Context, container, id string) error {
+	task, _, err := x.taskOf(ctx, container)
 	if err != nil {
 		return ignoreNotFound(err)
 	}
@@ -150,7 +156,7 @@ func (r *Runtime) endCommand(ctx context.Context, container, id string) error {
 	if err != nil {
 		return ignoreNotFound(err)
 	}
-	known, err := r.client.TaskService().Get(ctx, &tasks.GetRequest{ContainerID: container, ExecID: id})
+	known, err := x.client.TaskService().Get(ctx, &tasks.GetRequest{ContainerID: container, ExecID: id})
 	if err != nil {
 		return ignoreNotFound(errgrpc.ToNative(err))
 	}

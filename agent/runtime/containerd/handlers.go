@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/containerd/containerd/api/types/runc/options"
@@ -24,37 +25,46 @@ import (
 // featuresTimeout bounds the `features` command of an OCI runtime.
 const featuresTimeout = 10 * time.Second
 
+// handlerFinder finds the RuntimeClass handlers in containerd's configuration.
+type handlerFinder struct {
+	connection
+	// features caches what each binary of an OCI runtime supports.
+	features sync.Map
+	// ignoredConfig is the last logged reason for not using containerd's default runtime.
+	ignoredConfig atomic.Value
+}
+
 // Handlers implements runtime.Runtime.
-func (r *Runtime) Handlers(ctx context.Context) []runtime.Handler {
-	set := handler.Read(r.configPath(ctx))
+func (f *handlerFinder) Handlers(ctx context.Context) []runtime.Handler {
+	set := handler.Read(f.configPath(ctx))
 	var out []runtime.Handler
 	for _, name := range append([]string{""}, set.Names()...) {
 		if h, _, err := set.Get(name); err == nil {
-			out = append(out, runtime.Handler{Name: name, RecursiveReadOnly: r.recursiveReadOnly(h)})
+			out = append(out, runtime.Handler{Name: name, RecursiveReadOnly: f.recursiveReadOnly(h)})
 		}
 	}
 	return out
 }
 
 // CheckDefaultHandler returns an error if pods without a RuntimeClass cannot start.
-func (r *Runtime) CheckDefaultHandler(ctx context.Context) error {
-	_, _, err := handler.Read(r.configPath(ctx)).Get("")
+func (f *handlerFinder) CheckDefaultHandler(ctx context.Context) error {
+	_, _, err := handler.Read(f.configPath(ctx)).Get("")
 	return err
 }
 
-// findHandler reads containerd's configuration for each new sandbox, so a new handler needs no restart.
-func (r *Runtime) findHandler(ctx context.Context, name string) (handler.Handler, error) {
-	path := r.configPath(ctx)
+// find reads containerd's configuration for each new sandbox, so a new handler needs no restart.
+func (f *handlerFinder) find(ctx context.Context, name string) (handler.Handler, error) {
+	path := f.configPath(ctx)
 	h, ignored, err := handler.Read(path).Get(name)
-	if ignored != nil && r.ignoredConfig.Swap(ignored.Error()) != ignored.Error() {
-		r.cfg.Logger.Warn("containerd's default runtime cannot be used; starting pods with runc", "path", path, "error", ignored)
+	if ignored != nil && f.ignoredConfig.Swap(ignored.Error()) != ignored.Error() {
+		f.cfg.Logger.Warn("containerd's default runtime cannot be used; starting pods with runc", "path", path, "error", ignored)
 	}
 	return h, err
 }
 
 // configPath returns the configuration file of the running containerd.
-func (r *Runtime) configPath(ctx context.Context) string {
-	pid, _ := listenerPID(ctx, strings.TrimPrefix(r.cfg.Address, "unix://")) // Process 0 has no command line.
+func (c connection) configPath(ctx context.Context) string {
+	pid, _ := listenerPID(ctx, strings.TrimPrefix(c.cfg.Address, "unix://")) // Process 0 has no command line.
 	proc := filepath.Join("/proc", strconv.Itoa(pid))
 	command, _ := os.ReadFile(filepath.Join(proc, "cmdline"))
 	path := configFlag(strings.Split(string(command), "\x00"))
@@ -94,13 +104,14 @@ type binary struct {
 
 // recursiveReadOnly reports whether both a handler and the kernel support recursive read-only mounts. An
 // older runtime would ignore the option.
-func (r *Runtime) recursiveReadOnly(h handler.Handler) bool {
+func (f *handlerFinder) recursiveReadOnly(h handler.Handler) bool {
 	path, _ := exec.LookPath(h.Command()) // Stat rejects the empty path.
 	info, err := os.Stat(path)
 	if err != nil {
 		return false
 	}
-	supported, _ := r.features.LoadOrStore(binary{path, info.ModTime().UnixNano()}, sync.OnceValue(func() bool { return probeRecursiveReadOnly(path) }))
+	probe := sync.OnceValue(func() bool { return probeRecursiveReadOnly(path) })
+	supported, _ := f.features.LoadOrStore(binary{path, info.ModTime().UnixNano()}, probe)
 	return supported.(func() bool)()
 }
 

@@ -14,26 +14,39 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/containerd/platforms"
 	"github.com/distribution/reference"
+	"k8s.io/utils/lru"
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/containerd/registry"
 )
 
+// imageStore implements runtime.Images.
+type imageStore struct {
+	connection
+	leaser *leaser
+	// layers lets one pull at a time download or unpack a layer. The others then find it present.
+	layers locks
+	// rateLimits has the registries' responses with status 429.
+	rateLimits registry.RateLimits
+	// parsed caches a *parsedImage by its imageVersion.
+	parsed *lru.Cache
+}
+
 // Image implements runtime.Images.
-func (r *Runtime) Image(ctx context.Context, ref string) (runtime.Image, error) {
+func (s *imageStore) Image(ctx context.Context, ref string) (runtime.Image, error) {
 	name, err := normalise(ref)
 	if err != nil {
 		return runtime.Image{}, err
 	}
-	ctx = r.context(ctx)
-	img, err := r.client.GetImage(ctx, name)
+	ctx = s.context(ctx)
+	img, err := s.client.GetImage(ctx, name)
 	if errdefs.IsNotFound(err) {
 		return runtime.Image{}, fmt.Errorf("image %s: %w", name, runtime.ErrNotFound)
 	}
 	if err != nil {
 		return runtime.Image{}, fmt.Errorf("look up image %s: %w", name, err)
 	}
-	return r.describe(ctx, img)
+	return s.describe(ctx, img)
 }
 
 // normalise gives a reference its full name, as Kubernetes does.
@@ -45,8 +58,8 @@ func normalise(ref string) (string, error) {
 	return named.String(), nil
 }
 
-func (r *Runtime) describe(ctx context.Context, img client.Image) (runtime.Image, error) {
-	parsed, err := r.parse(ctx, img)
+func (s *imageStore) describe(ctx context.Context, img client.Image) (runtime.Image, error) {
+	parsed, err := s.parse(ctx, img)
 	if errdefs.IsNotFound(err) {
 		// An image without its content counts as absent.
 		return runtime.Image{}, fmt.Errorf("image %s: %w", img.Name(), runtime.ErrNotFound)
@@ -54,12 +67,12 @@ func (r *Runtime) describe(ctx context.Context, img client.Image) (runtime.Image
 	if err != nil {
 		return runtime.Image{}, err
 	}
-	unpacked, err := parsed.image.IsUnpacked(ctx, r.cfg.Snapshotter)
+	unpacked, err := parsed.image.IsUnpacked(ctx, s.cfg.Snapshotter)
 	if err != nil && !errdefs.IsNotFound(err) {
 		return runtime.Image{}, fmt.Errorf("inspect image %s: %w", img.Name(), err)
 	}
 	if !unpacked {
-		err := r.unpack(ctx, img)
+		err := s.unpack(ctx, img)
 		if errdefs.IsNotFound(err) {
 			// A pull skips the layers that its snapshotter already has, so another snapshotter may lack them.
 			return runtime.Image{}, fmt.Errorf("a layer of image %s: %w", img.Name(), runtime.ErrNotFound)
@@ -101,36 +114,36 @@ func readImage(ctx context.Context, img client.Image) (*parsedImage, error) {
 }
 
 // unpack unpacks an imported image. Images with the same base layer take turns.
-func (r *Runtime) unpack(ctx context.Context, img client.Image) error {
+func (s *imageStore) unpack(ctx context.Context, img client.Image) error {
 	layers, err := img.RootFS(ctx)
 	if err != nil {
 		return err
 	}
 	if len(layers) > 0 {
-		if err := r.layers.Lock(ctx, layers[0].String()); err != nil {
+		if err := s.layers.Lock(ctx, layers[0].String()); err != nil {
 			return err
 		}
-		defer r.layers.Unlock(layers[0].String())
+		defer s.layers.Unlock(layers[0].String())
 	}
-	return r.leased(ctx, func(ctx context.Context) error { return img.Unpack(ctx, r.cfg.Snapshotter) })
+	return s.leaser.leased(ctx, func(ctx context.Context) error { return img.Unpack(ctx, s.cfg.Snapshotter) })
 }
 
 // exactImage finds the image that the caller has checked, even if its tag has moved since. An image
 // that was imported, or pulled by an earlier version, has only its tag.
-func (r *Runtime) exactImage(ctx context.Context, want runtime.Image) (client.Image, error) {
-	img, err := r.client.GetImage(ctx, want.Ref)
+func (s *imageStore) exactImage(ctx context.Context, want runtime.Image) (client.Image, error) {
+	img, err := s.client.GetImage(ctx, want.Ref)
 	if errdefs.IsNotFound(err) || err == nil && img.Target().Digest.String() != want.Digest() {
-		return r.client.GetImage(ctx, want.RepoDigest)
+		return s.client.GetImage(ctx, want.RepoDigest)
 	}
 	return img, err
 }
 
 // AddDigestName implements runtime.Images.
-func (r *Runtime) AddDigestName(ctx context.Context, pulled runtime.Image) error {
-	ctx = r.context(ctx)
-	img, err := r.exactImage(ctx, pulled)
+func (s *imageStore) AddDigestName(ctx context.Context, pulled runtime.Image) error {
+	ctx = s.context(ctx)
+	img, err := s.exactImage(ctx, pulled)
 	if err == nil {
-		_, err = r.client.ImageService().Create(ctx, images.Image{Name: pulled.RepoDigest, Target: img.Target()})
+		_, err = s.client.ImageService().Create(ctx, images.Image{Name: pulled.RepoDigest, Target: img.Target()})
 	}
 	if err != nil && !errdefs.IsAlreadyExists(err) {
 		return fmt.Errorf("store image %s as %s: %w", pulled.Ref, pulled.RepoDigest, err)
@@ -139,25 +152,25 @@ func (r *Runtime) AddDigestName(ctx context.Context, pulled runtime.Image) error
 }
 
 // LoadedDigest implements runtime.Images.
-func (r *Runtime) LoadedDigest(ctx context.Context, ref string) string {
+func (s *imageStore) LoadedDigest(ctx context.Context, ref string) string {
 	named, _ := reference.ParseDockerRef(ref)
 	tag, ok := named.(reference.NamedTagged)
 	if !ok {
 		return ""
 	}
-	return registry.LoadedDigest(ctx, r.mirrors(), tag)
+	return registry.LoadedDigest(ctx, s.mirrors(), tag)
 }
 
 // Pull implements runtime.Images.
-func (r *Runtime) Pull(ctx context.Context, ref string, auth *runtime.RegistryAuth) (runtime.Image, error) {
-	path := r.configPath(ctx)
+func (s *imageStore) Pull(ctx context.Context, ref string, auth *runtime.RegistryAuth) (runtime.Image, error) {
+	path := s.configPath(ctx)
 	settings, unreadable := registry.ReadSettings(path)
 	if unreadable != nil {
-		r.cfg.Logger.Warn("containerd's registry settings cannot be read; pulling without them", "path", path, "error", unreadable)
+		s.cfg.Logger.Warn("containerd's registry settings cannot be read; pulling without them", "path", path, "error", unreadable)
 	}
-	img, err := r.pull(ctx, ref, auth, registry.Config{
-		Mirrors: r.mirrors(), Offline: r.cfg.Offline, CertsDir: r.cfg.RegistryConfig, Settings: settings,
-		MirrorCredentials: r.cfg.MirrorCredentials, Limits: &r.rateLimits, Logger: r.cfg.Logger,
+	img, err := s.pull(ctx, ref, auth, registry.Config{
+		Mirrors: s.mirrors(), Offline: s.cfg.Offline, CertsDir: s.cfg.RegistryConfig, Settings: settings,
+		MirrorCredentials: s.cfg.MirrorCredentials, Limits: &s.rateLimits, Logger: s.cfg.Logger,
 	})
 	if err != nil && unreadable != nil {
 		err = fmt.Errorf("%w; containerd's registry settings were ignored: %w", err, unreadable)
@@ -166,54 +179,54 @@ func (r *Runtime) Pull(ctx context.Context, ref string, auth *runtime.RegistryAu
 }
 
 // PullLoaded implements runtime.Images.
-func (r *Runtime) PullLoaded(ctx context.Context, ref string) (runtime.Image, error) {
-	own := slices.DeleteFunc(slices.Clone(r.mirrors()), func(m Mirror) bool { return !m.Own() })
+func (s *imageStore) PullLoaded(ctx context.Context, ref string) (runtime.Image, error) {
+	own := slices.DeleteFunc(slices.Clone(s.mirrors()), func(m Mirror) bool { return !m.Own() })
 	if len(own) == 0 {
 		return runtime.Image{}, fmt.Errorf("image %s: %w", ref, runtime.ErrNotFound)
 	}
-	return r.pull(ctx, ref, nil, registry.Config{Mirrors: own, Offline: true})
+	return s.pull(ctx, ref, nil, registry.Config{Mirrors: own, Offline: true})
 }
 
-func (r *Runtime) mirrors() []Mirror {
-	if r.cfg.Mirrors == nil {
+func (s *imageStore) mirrors() []Mirror {
+	if s.cfg.Mirrors == nil {
 		return nil
 	}
-	return r.cfg.Mirrors()
+	return s.cfg.Mirrors()
 }
 
-func (r *Runtime) pull(ctx context.Context, ref string, auth *runtime.RegistryAuth, from registry.Config) (runtime.Image, error) {
+func (s *imageStore) pull(ctx context.Context, ref string, auth *runtime.RegistryAuth, from registry.Config) (runtime.Image, error) {
 	name, err := normalise(ref)
 	if err != nil {
 		return runtime.Image{}, err
 	}
-	ctx = r.context(ctx)
+	ctx = s.context(ctx)
 	var img client.Image
-	err = r.leased(ctx, func(ctx context.Context) (err error) {
-		img, err = r.client.Pull(ctx, name,
+	err = s.leaser.leased(ctx, func(ctx context.Context) (err error) {
+		img, err = s.client.Pull(ctx, name,
 			client.WithResolver(registry.NewResolver(ctx, from, auth)),
 			client.WithPullUnpack,
-			client.WithUnpackOpts([]client.UnpackOpt{client.WithUnpackDuplicationSuppressor(&r.layers)}),
-			client.WithPullSnapshotter(r.cfg.Snapshotter),
+			client.WithUnpackOpts([]client.UnpackOpt{client.WithUnpackDuplicationSuppressor(&s.layers)}),
+			client.WithPullSnapshotter(s.cfg.Snapshotter),
 		)
 		return err
 	})
 	if err != nil {
-		return runtime.Image{}, fmt.Errorf("failed to pull and unpack image %q: %w", name, registry.Explain(err, name, r.cfg.RegistryConfig))
+		return runtime.Image{}, fmt.Errorf("failed to pull and unpack image %q: %w", name, registry.Explain(err, name, s.cfg.RegistryConfig))
 	}
-	return r.describe(ctx, img)
+	return s.describe(ctx, img)
 }
 
 // ImportImages implements runtime.Images.
-func (r *Runtime) ImportImages(ctx context.Context, archive io.Reader) ([]runtime.Image, error) {
-	ctx = r.context(ctx)
+func (s *imageStore) ImportImages(ctx context.Context, archive io.Reader) ([]runtime.Image, error) {
+	ctx = s.context(ctx)
 	plain, err := compression.DecompressStream(archive)
 	if err != nil {
 		return nil, fmt.Errorf("import images: %w", err)
 	}
 	defer plain.Close()
 	var imported []images.Image
-	err = r.leased(ctx, func(ctx context.Context) (err error) {
-		imported, err = r.client.Import(ctx, plain, client.WithImageRefTranslator(func(ref string) string {
+	err = s.leaser.leased(ctx, func(ctx context.Context) (err error) {
+		imported, err = s.client.Import(ctx, plain, client.WithImageRefTranslator(func(ref string) string {
 			if name, err := normalise(ref); err == nil {
 				return name
 			}
@@ -226,7 +239,7 @@ func (r *Runtime) ImportImages(ctx context.Context, archive io.Reader) ([]runtim
 	}
 	var out []runtime.Image
 	for _, i := range imported {
-		if img, unusable := r.describe(ctx, client.NewImage(r.client, i)); unusable != nil {
+		if img, unusable := s.describe(ctx, client.NewImage(s.client, i)); unusable != nil {
 			err = errors.Join(err, unusable)
 		} else {
 			out = append(out, img)

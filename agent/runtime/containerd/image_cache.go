@@ -29,14 +29,14 @@ type imageVersion struct {
 
 // parse reads an image, or finds it in the cache. The caller has just looked up img in containerd, so the cache
 // never hides that a tag was moved or removed.
-func (r *Runtime) parse(ctx context.Context, img client.Image) (*parsedImage, error) {
+func (s *imageStore) parse(ctx context.Context, img client.Image) (*parsedImage, error) {
 	key := imageVersion{img.Name(), img.Target().Digest.String(), img.Metadata().UpdatedAt.UnixNano()}
-	if parsed, ok := r.images.Get(key); ok {
+	if parsed, ok := s.parsed.Get(key); ok {
 		return parsed.(*parsedImage), nil
 	}
 	parsed, err := readImage(ctx, img)
 	if err == nil {
-		r.images.Add(key, parsed)
+		s.parsed.Add(key, parsed)
 	}
 	return parsed, err
 }

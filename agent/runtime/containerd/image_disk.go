@@ -7,6 +7,7 @@ import (
 
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/core/images"
+	"github.com/containerd/containerd/v2/core/leases"
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 
@@ -14,9 +15,9 @@ import (
 )
 
 // Images implements runtime.Images. It reads only manifests, and unpacks nothing.
-func (r *Runtime) Images(ctx context.Context) ([]runtime.Image, error) {
-	ctx = r.context(ctx)
-	list, err := r.client.ImageService().List(ctx)
+func (s *imageStore) Images(ctx context.Context) ([]runtime.Image, error) {
+	ctx = s.context(ctx)
+	list, err := s.client.ImageService().List(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list images: %w", err)
 	}
@@ -26,7 +27,7 @@ func (r *Runtime) Images(ctx context.Context) ([]runtime.Image, error) {
 		if named, err := reference.ParseNormalizedNamed(i.Name); err == nil {
 			repository = named.Name()
 		}
-		size, _ := client.NewImage(r.client, i).Size(ctx) // An incomplete image is listed too, so that it can be removed.
+		size, _ := client.NewImage(s.client, i).Size(ctx) // An incomplete image is listed too, so that it can be removed.
 		out = append(out, runtime.Image{Ref: i.Name, RepoDigest: repository + "@" + i.Target.Digest.String(), Size: size})
 	}
 	return out, nil
@@ -34,8 +35,8 @@ func (r *Runtime) Images(ctx context.Context) ([]runtime.Image, error) {
 
 // RemoveImage implements runtime.Images. It returns when containerd has removed
 // the content that nothing refers to any more.
-func (r *Runtime) RemoveImage(ctx context.Context, ref string) error {
-	err := r.client.ImageService().Delete(r.context(ctx), ref, images.SynchronousDelete())
+func (s *imageStore) RemoveImage(ctx context.Context, ref string) error {
+	err := s.client.ImageService().Delete(s.context(ctx), ref, images.SynchronousDelete())
 	if err != nil && !errdefs.IsNotFound(err) {
 		return fmt.Errorf("remove image %s: %w", ref, err)
 	}
@@ -44,11 +45,11 @@ func (r *Runtime) RemoveImage(ctx context.Context, ref string) error {
 
 // ImageDisk implements runtime.Images. It measures the snapshotter's filesystem, where images take the most
 // space, or the content store's if the snapshotter does not report a directory.
-func (r *Runtime) ImageDisk(ctx context.Context) (runtime.Disk, error) {
-	for _, filter := range []string{"type==io.containerd.snapshotter.v1,id==" + strconv.Quote(r.cfg.Snapshotter), "type==io.containerd.content.v1"} {
-		plugins, err := r.client.IntrospectionService().Plugins(r.context(ctx), filter)
+func (s *imageStore) ImageDisk(ctx context.Context) (runtime.Disk, error) {
+	for _, filter := range []string{"type==io.containerd.snapshotter.v1,id==" + strconv.Quote(s.cfg.Snapshotter), "type==io.containerd.content.v1"} {
+		plugins, err := s.client.IntrospectionService().Plugins(s.context(ctx), filter)
 		if err != nil {
-			return runtime.Disk{}, fmt.Errorf("query containerd for snapshotter %s: %w", r.cfg.Snapshotter, err)
+			return runtime.Disk{}, fmt.Errorf("query containerd for snapshotter %s: %w", s.cfg.Snapshotter, err)
 		}
 		for _, p := range plugins.Plugins {
 			if root := p.Exports["root"]; root != "" {
@@ -56,5 +57,52 @@ func (r *Runtime) ImageDisk(ctx context.Context) (runtime.Disk, error) {
 			}
 		}
 	}
-	return runtime.Disk{}, fmt.Errorf("containerd does not report the root directory of snapshotter %s", r.cfg.Snapshotter)
+	return runtime.Disk{}, fmt.Errorf("containerd does not report the root directory of snapshotter %s", s.cfg.Snapshotter)
+}
+
+// ImageDetails lists the names of the complete images, with all their fields. It unpacks nothing.
+func (s *imageStore) ImageDetails(ctx context.Context) ([]runtime.Image, error) {
+	ctx = s.context(ctx)
+	list, err := s.client.ImageService().List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list images: %w", err)
+	}
+	var out []runtime.Image
+	for _, i := range list {
+		if parsed, err := readImage(ctx, client.NewImage(s.client, i)); err == nil {
+			out = append(out, parsed.details)
+		}
+	}
+	return out, ctx.Err()
+}
+
+// purge removes all images, and what only pulls and removed containers referred to.
+func (s *imageStore) purge(ctx context.Context) error {
+	list, err := s.client.ImageService().List(ctx)
+	if err != nil {
+		return fmt.Errorf("list images: %w", err)
+	}
+	for _, image := range list {
+		if err := s.client.ImageService().Delete(ctx, image.Name); err != nil && !errdefs.IsNotFound(err) {
+			return fmt.Errorf("remove image %s: %w", image.Name, err)
+		}
+	}
+	if err := s.removeViews(ctx); err != nil {
+		return err
+	}
+	held, err := s.client.LeasesService().List(ctx)
+	if err != nil {
+		return fmt.Errorf("list leases: %w", err)
+	}
+	// containerd collects garbage synchronously only on the deletion of an image or a lease.
+	last, err := s.client.LeasesService().Create(ctx, leases.WithRandomID())
+	if err != nil {
+		return fmt.Errorf("garbage-collect image content: %w", err)
+	}
+	for _, lease := range append(held, last) {
+		if err := s.client.LeasesService().Delete(ctx, lease, leases.SynchronousDelete); err != nil && !errdefs.IsNotFound(err) {
+			return fmt.Errorf("garbage-collect image content: %w", err)
+		}
+	}
+	return nil
 }

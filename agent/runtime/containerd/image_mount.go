@@ -33,7 +33,7 @@ func viewOf(target string) string {
 }
 
 // MountImage implements runtime.Images.
-func (r *Runtime) MountImage(ctx context.Context, ref, target string) error {
+func (s *imageStore) MountImage(ctx context.Context, ref, target string) error {
 	if mounted, err := mountinfo.Mounted(target); mounted || err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -41,8 +41,8 @@ func (r *Runtime) MountImage(ctx context.Context, ref, target string) error {
 	if err != nil {
 		return err
 	}
-	ctx = r.context(ctx)
-	img, err := r.client.GetImage(ctx, name)
+	ctx = s.context(ctx)
+	img, err := s.client.GetImage(ctx, name)
 	if err != nil {
 		return fmt.Errorf("look up image %s: %w", name, err)
 	}
@@ -50,7 +50,7 @@ func (r *Runtime) MountImage(ctx context.Context, ref, target string) error {
 	if err != nil {
 		return fmt.Errorf("inspect image %s: %w", name, err)
 	}
-	snapshotter, key := r.client.SnapshotService(r.cfg.Snapshotter), viewOf(target)
+	snapshotter, key := s.client.SnapshotService(s.cfg.Snapshotter), viewOf(target)
 	mounts, err := snapshotter.View(ctx, key, identity.ChainID(layers).String(),
 		snapshots.WithLabels(map[string]string{rootLabel: time.Now().UTC().Format(time.RFC3339)}))
 	if errdefs.IsAlreadyExists(err) { // The host or the agent was restarted.
@@ -73,22 +73,22 @@ func (r *Runtime) MountImage(ctx context.Context, ref, target string) error {
 }
 
 // UnmountImage implements runtime.Images.
-func (r *Runtime) UnmountImage(ctx context.Context, target string) error {
+func (s *imageStore) UnmountImage(ctx context.Context, target string) error {
 	if err := safedir.Remove(target); err != nil {
 		return err
 	}
-	return r.removeViews(r.context(ctx), fmt.Sprintf("name==%q", viewOf(target)))
+	return s.removeViews(s.context(ctx), fmt.Sprintf("name==%q", viewOf(target)))
 }
 
 // removeViews removes the views of MountImage that match the filters, whether they are mounted or not. It
 // searches all snapshotters, because the node may have used another one before.
-func (r *Runtime) removeViews(ctx context.Context, filters ...string) error {
-	names, _, err := r.snapshotters(ctx)
+func (s *imageStore) removeViews(ctx context.Context, filters ...string) error {
+	names, _, err := s.snapshotters(ctx)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		snapshotter := r.client.SnapshotService(name)
+		snapshotter := s.client.SnapshotService(name)
 		var views []string
 		err := snapshotter.Walk(ctx, func(_ context.Context, info snapshots.Info) error {
 			if strings.HasPrefix(info.Name, viewPrefix) {

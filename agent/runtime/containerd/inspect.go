@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	eventsapi "github.com/containerd/containerd/api/events"
-	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/errdefs"
 	"github.com/containerd/typeurl/v2"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
@@ -20,7 +19,7 @@ import (
 // Find returns the UIDs of the pods that have a sandbox or a container whose ID begins with prefix.
 func (r *Runtime) Find(prefix string) []string {
 	uids := r.owners.find(prefix)
-	for _, uid := range r.recorded() {
+	for _, uid := range r.state.recorded() {
 		if strings.HasPrefix(sandboxID(uid), prefix) {
 			uids = append(uids, uid)
 		}
@@ -44,22 +43,6 @@ func (r *Runtime) Spec(ctx context.Context, containerID string) (*specs.Spec, er
 		return nil, fmt.Errorf("read the spec of container %s: %w", containerID, err)
 	}
 	return &spec, nil
-}
-
-// ImageDetails lists the names of the complete images, with all their fields. It unpacks nothing.
-func (r *Runtime) ImageDetails(ctx context.Context) ([]runtime.Image, error) {
-	ctx = r.context(ctx)
-	list, err := r.client.ImageService().List(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list images: %w", err)
-	}
-	var out []runtime.Image
-	for _, i := range list {
-		if parsed, err := readImage(ctx, client.NewImage(r.client, i)); err == nil {
-			out = append(out, parsed.details)
-		}
-	}
-	return out, ctx.Err()
 }
 
 // Watch reports each container's creation, start, exit and removal, until ctx ends or containerd stops.

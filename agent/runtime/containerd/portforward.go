@@ -16,14 +16,14 @@ func (r *Runtime) Dial(ctx context.Context, podUID string, port uint16) (net.Con
 	if err := checkUID(podUID); err != nil {
 		return nil, err
 	}
-	rec, err := r.readRecord(podUID)
+	rec, err := r.state.readRecord(podUID)
 	if err != nil {
 		return nil, err
 	}
 	if rec.HostNetwork {
 		return dialLocalhost(ctx, "", port)
 	}
-	path := r.nsPath(podUID, "net")
+	path := r.state.nsPath(podUID, "net")
 	conn, err := dialIn(ctx, path, port)
 	if err != nil {
 		return nil, fmt.Errorf("failed to execute portforward in network namespace %q: %w", path, err)

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/containerd/containerd/v2/core/containers"
-	"github.com/containerd/containerd/v2/core/leases"
 	"github.com/containerd/errdefs"
 	"golang.org/x/sync/errgroup"
 
@@ -43,14 +41,14 @@ func (r *Runtime) Purge(ctx context.Context, dataDir string, grace time.Duration
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if err := errors.Join(safedir.Remove(r.podsDir()), safedir.Remove(r.tempMountsDir())); err != nil {
+	if err := errors.Join(safedir.Remove(r.state.podsDir()), safedir.Remove(r.leaser.tempMountsDir())); err != nil {
 		return err
 	}
 	if len(others) > 0 {
 		return fmt.Errorf("containerd namespace %s has containers that this node did not create: %s: remove them with `ctr --address %s --namespace %s`, and try again",
 			r.cfg.Namespace, strings.Join(ids(others), ", "), r.cfg.Address, r.cfg.Namespace)
 	}
-	if err := r.purgeImages(ctx); err != nil {
+	if err := r.imageStore.purge(ctx); err != nil {
 		return err
 	}
 	err = r.client.NamespaceService().Delete(ctx, r.cfg.Namespace)
@@ -70,7 +68,7 @@ func (r *Runtime) HasPods(ctx context.Context, dataDir string) bool {
 // partition separates this node's pods from containers that others created.
 func (r *Runtime) partition(stored []containers.Container, dataDir string) (uids []string, others []containers.Container) {
 	own := map[string]bool{}
-	for _, uid := range r.recorded() {
+	for _, uid := range r.state.recorded() {
 		own[uid] = true
 	}
 	for _, c := range stored {
@@ -95,16 +93,6 @@ func ids(list []containers.Container) []string {
 		out = append(out, c.ID)
 	}
 	return out
-}
-
-// recorded lists the pods that have a directory.
-func (r *Runtime) recorded() []string {
-	entries, _ := os.ReadDir(r.podsDir())
-	uids := make([]string, 0, len(entries))
-	for _, e := range entries {
-		uids = append(uids, e.Name())
-	}
-	return uids
 }
 
 // purgePod gives up on a process that survives SIGKILL, such as one that is blocked on a disk or an
@@ -140,37 +128,6 @@ func (r *Runtime) removePod(ctx context.Context, uid string, grace time.Duration
 	return r.RemoveSandbox(ctx, uid)
 }
 
-// purgeImages removes all images, and what only pulls and removed containers referred to.
-func (r *Runtime) purgeImages(ctx context.Context) error {
-	list, err := r.client.ImageService().List(ctx)
-	if err != nil {
-		return fmt.Errorf("list images: %w", err)
-	}
-	for _, image := range list {
-		if err := r.client.ImageService().Delete(ctx, image.Name); err != nil && !errdefs.IsNotFound(err) {
-			return fmt.Errorf("remove image %s: %w", image.Name, err)
-		}
-	}
-	if err := r.removeViews(ctx); err != nil {
-		return err
-	}
-	held, err := r.client.LeasesService().List(ctx)
-	if err != nil {
-		return fmt.Errorf("list leases: %w", err)
-	}
-	// containerd collects garbage synchronously only on the deletion of an image or a lease.
-	last, err := r.client.LeasesService().Create(ctx, leases.WithRandomID())
-	if err != nil {
-		return fmt.Errorf("garbage-collect image content: %w", err)
-	}
-	for _, lease := range append(held, last) {
-		if err := r.client.LeasesService().Delete(ctx, lease, leases.SynchronousDelete); err != nil && !errdefs.IsNotFound(err) {
-			return fmt.Errorf("garbage-collect image content: %w", err)
-		}
-	}
-	return nil
-}
-
 // End stops all containers gracefully for a node shutdown. Exits are not recorded, so the pods restart after
 // boot as they would after a power loss.
 func (r *Runtime) End(ctx context.Context, grace time.Duration) error {
@@ -196,8 +153,8 @@ func (r *Runtime) endAll(ctx context.Context, label string, grace time.Duration)
 // removes the rest once it is back.
 func (r *Runtime) Abandon() error {
 	var errs []error
-	for _, uid := range r.recorded() {
-		rec, err := r.readRecord(uid)
+	for _, uid := range r.state.recorded() {
+		rec, err := r.state.readRecord(uid)
 		if errors.Is(err, runtime.ErrNotFound) {
 			continue
 		}
@@ -209,7 +166,7 @@ func (r *Runtime) Abandon() error {
 			errs = append(errs, cgroup.Kill(group), cgroup.Remove(group))
 		}
 		for _, kind := range namespaceKinds {
-			errs = append(errs, unpin(r.nsPath(uid, kind)))
+			errs = append(errs, unpin(r.state.nsPath(uid, kind)))
 		}
 	}
 	return errors.Join(errs...)
@@ -219,11 +176,11 @@ func (r *Runtime) Abandon() error {
 type PodName struct{ Namespace, Name string }
 
 // Recorded lists the pods of the Runtime with this StateDir, without contacting containerd.
-func Recorded(stateDir string) []PodName {
-	r := &Runtime{cfg: Config{StateDir: stateDir}}
+func Recorded(dir string) []PodName {
+	state := stateDir(dir)
 	var out []PodName
-	for _, uid := range r.recorded() {
-		if rec, err := r.readRecord(uid); err == nil {
+	for _, uid := range state.recorded() {
+		if rec, err := state.readRecord(uid); err == nil {
 			out = append(out, PodName{rec.Namespace, rec.Name})
 		}
 	}

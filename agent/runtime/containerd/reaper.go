@@ -50,12 +50,12 @@ func (r *Runtime) startReaper(ctx context.Context, s sandboxRecord) (*reaper, er
 	if err := r.removeReaper(ctx, s.PodUID); err != nil {
 		return nil, err
 	}
-	root := filepath.Join(r.podDir(s.PodUID), "reaper")
+	root := filepath.Join(r.state.podDir(s.PodUID), "reaper")
 	if err := os.MkdirAll(root, 0o755); err != nil {
 		return nil, err
 	}
 	var ctr client.Container
-	err := r.leased(ctx, func(ctx context.Context) (err error) {
+	err := r.leaser.leased(ctx, func(ctx context.Context) (err error) {
 		ctr, err = r.client.NewContainer(ctx, sandboxID(s.PodUID),
 			client.WithRuntime(runcRuntime, shimOptions(s.OCI)),
 			client.WithContainerLabels(criLabels(s, "sandbox")),

@@ -26,7 +26,7 @@ func (r *Runtime) Resize(ctx context.Context, podUID, containerID string, res ru
 	if err != nil {
 		return resizeError(containerID, err)
 	}
-	sandbox, err := r.readRecord(podUID)
+	sandbox, err := r.state.readRecord(podUID)
 	if err != nil {
 		return resizeError(containerID, err)
 	}
@@ -63,7 +63,7 @@ func resizeError(id string, err error) error {
 // ResizeSandbox implements runtime.Sandboxes.
 func (r *Runtime) ResizeSandbox(_ context.Context, podUID string, res runtime.Resources) error {
 	defer r.locks.lock(podUID)()
-	rec, err := r.readRecord(podUID)
+	rec, err := r.state.readRecord(podUID)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (r *Runtime) ResizeSandbox(_ context.Context, podUID string, res runtime.Re
 	}
 	r.reweigh(rec.CgroupPath)
 	rec.Resources = res
-	return r.writeRecord(rec)
+	return r.state.writeRecord(rec)
 }
 
 func updateCgroup(name string, r runtime.Resources) error {

@@ -51,7 +51,7 @@ func (r *Runtime) reset(ctx context.Context, s sandboxRecord, ctr client.Contain
 	if err != nil && !errdefs.IsNotFound(err) {
 		return err
 	}
-	if err := os.Remove(r.exitPath(s.PodUID, ctr.ID())); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(r.state.exitPath(s.PodUID, ctr.ID())); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	if _, err := r.prepareConsole(s, ctr.ID(), c); err != nil {

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/defaults"
@@ -64,30 +63,29 @@ type Config struct {
 // Mirror is a registry that is tried for every image.
 type Mirror = registry.Mirror
 
-// Runtime implements runtime.Runtime.
-type Runtime struct {
-	cfg    Config
-	run    string // distinguishes this Runtime from those of earlier agents
+// connection is the client of containerd that Runtime's components share.
+type connection struct {
+	cfg    *Config
 	client *client.Client
+}
+
+// Runtime implements runtime.Runtime. Its own methods manage sandboxes and containers.
+type Runtime struct {
+	connection
+	imageStore
+	executor
+	handlerFinder
+
+	leaser *leaser
+	state  stateDir
 	owners owners
 	// locks serialises work on one pod: its worker and a listing of all pods may both find that
 	// one of its containers has exited.
 	locks locks
 	// starts has the time at which a container's start took the lock, by pod UID.
-	starts sync.Map
-	// layers lets one pull at a time download or unpack a layer. The others then find it present.
-	layers    locks
-	leftovers leftovers
-	users     sync.Mutex // held while a pod's ID range is allocated
-	weights   sync.Mutex // held while the weights of QoS cgroups are updated
-	// rateLimits has the registries' responses with status 429.
-	rateLimits registry.RateLimits
-	// images caches a *parsedImage by its imageVersion.
-	images *lru.Cache
-	// features caches what each binary of an OCI runtime supports.
-	features sync.Map
-	// ignoredConfig is the last logged reason for not using containerd's default runtime.
-	ignoredConfig atomic.Value
+	starts  sync.Map
+	users   sync.Mutex // held while a pod's ID range is allocated
+	weights sync.Mutex // held while the weights of QoS cgroups are updated
 }
 
 var _ runtime.Runtime = (*Runtime)(nil)
@@ -122,7 +120,14 @@ func New(cfg Config) (*Runtime, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect containerd %s: %w", cfg.Address, err)
 	}
-	return &Runtime{cfg: cfg, run: rand.Text(), client: c, owners: newOwners(), locks: newLocks(), layers: newLocks(), images: lru.New(maxParsedImages)}, nil
+	conn := connection{cfg: &cfg, client: c}
+	leaser := &leaser{connection: conn}
+	return &Runtime{
+		connection: conn, leaser: leaser, state: stateDir(cfg.StateDir), owners: newOwners(), locks: newLocks(),
+		imageStore:    imageStore{connection: conn, leaser: leaser, layers: newLocks(), parsed: lru.New(maxParsedImages)},
+		executor:      executor{connection: conn, run: rand.Text()},
+		handlerFinder: handlerFinder{connection: conn},
+	}, nil
 }
 
 // Close closes the connection. Containers keep running.
@@ -140,6 +145,6 @@ func (r *Runtime) Version(ctx context.Context) (string, error) {
 	return "containerd://" + v.Version, nil
 }
 
-func (r *Runtime) context(ctx context.Context) context.Context {
-	return namespaces.WithNamespace(ctx, r.cfg.Namespace)
+func (c connection) context(ctx context.Context) context.Context {
+	return namespaces.WithNamespace(ctx, c.cfg.Namespace)
 }

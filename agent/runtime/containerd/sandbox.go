@@ -2,10 +2,8 @@ package containerd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -41,20 +39,13 @@ type sandboxRecord struct {
 	OCI     handler.Handler `json:"oci,omitzero"`
 }
 
-func (r *Runtime) podsDir() string              { return filepath.Join(r.cfg.StateDir, "pods") }
-func (r *Runtime) podDir(uid string) string     { return filepath.Join(r.podsDir(), uid) }
-func (r *Runtime) recordPath(uid string) string { return filepath.Join(r.podDir(uid), "sandbox.json") }
-func (r *Runtime) nsPath(uid, kind string) string {
-	return filepath.Join(r.podDir(uid), "ns", kind)
-}
-
 // EnsureSandbox implements runtime.Sandboxes.
 func (r *Runtime) EnsureSandbox(ctx context.Context, s runtime.SandboxConfig) (runtime.Sandbox, error) {
 	if err := checkUID(s.PodUID); err != nil {
 		return runtime.Sandbox{}, err
 	}
 	defer r.locks.lock(s.PodUID)()
-	old, err := r.readRecord(s.PodUID)
+	old, err := r.state.readRecord(s.PodUID)
 	if err == nil && r.sandboxReady(old) {
 		return r.sandbox(old), nil
 	}
@@ -70,7 +61,7 @@ func (r *Runtime) EnsureSandbox(ctx context.Context, s runtime.SandboxConfig) (r
 	if old.CgroupPath != "" && cgroupExists(old.CgroupPath) {
 		rec.CgroupPath = old.CgroupPath // An older version chose another parent, and the cgroup must not be orphaned.
 	}
-	if rec.OCI, err = r.findHandler(ctx, s.Handler); err != nil {
+	if rec.OCI, err = r.handlerFinder.find(ctx, s.Handler); err != nil {
 		return runtime.Sandbox{}, err
 	}
 	if s.UserNamespace {
@@ -87,29 +78,29 @@ func (r *Runtime) EnsureSandbox(ctx context.Context, s runtime.SandboxConfig) (r
 		}
 	}
 	rec.Complete = true
-	if err := r.writeRecord(rec); err != nil {
+	if err := r.state.writeRecord(rec); err != nil {
 		return runtime.Sandbox{}, err
 	}
 	return r.sandbox(rec), nil
 }
 
 func (r *Runtime) makeSandbox(rec sandboxRecord, s runtime.SandboxConfig) error {
-	if err := os.MkdirAll(filepath.Join(r.podDir(rec.PodUID), "ns"), 0o711); err != nil {
+	if err := os.MkdirAll(filepath.Join(r.state.podDir(rec.PodUID), "ns"), 0o711); err != nil {
 		return err
 	}
-	if err := r.writeRecord(rec); err != nil {
+	if err := r.state.writeRecord(rec); err != nil {
 		return err
 	}
 	if err := makeCgroup(rec.CgroupPath, s); err != nil {
 		return fmt.Errorf("create cgroup %s: %w", rec.CgroupPath, err)
 	}
 	for _, kind := range namespaceKinds {
-		if err := unpin(r.nsPath(rec.PodUID, kind)); err != nil {
+		if err := unpin(r.state.nsPath(rec.PodUID, kind)); err != nil {
 			return err
 		}
 	}
 	return pinNamespaces(pins{
-		paths: func(kind string) string { return r.nsPath(rec.PodUID, kind) },
+		paths: func(kind string) string { return r.state.nsPath(rec.PodUID, kind) },
 		kinds: rec.kinds(), hostname: s.Hostname, domainname: s.Domainname, sysctls: s.Sysctls, firstUser: rec.FirstUser,
 	})
 }
@@ -134,7 +125,7 @@ func (r *Runtime) sandboxReady(s sandboxRecord) bool {
 		return false
 	}
 	for _, kind := range s.kinds() {
-		if !pinned(r.nsPath(s.PodUID, kind)) {
+		if !pinned(r.state.nsPath(s.PodUID, kind)) {
 			return false
 		}
 	}
@@ -147,7 +138,7 @@ func (r *Runtime) sandbox(s sandboxRecord) runtime.Sandbox {
 		CreatedAt: s.CreatedAt, Annotations: s.Annotations, Resources: s.Resources, Ready: r.sandboxReady(s),
 	}
 	if !s.HostNetwork {
-		out.NetNS = r.nsPath(s.PodUID, "net")
+		out.NetNS = r.state.nsPath(s.PodUID, "net")
 	}
 	return out
 }
@@ -166,9 +157,9 @@ func (r *Runtime) RemoveSandbox(ctx context.Context, podUID string) error {
 	if err := r.removeReaper(ctx, podUID); err != nil {
 		return fmt.Errorf("remove sandbox %s: %w", podUID, err)
 	}
-	rec, err := r.readRecord(podUID)
+	rec, err := r.state.readRecord(podUID)
 	if errors.Is(err, runtime.ErrNotFound) {
-		return safedir.Remove(r.podDir(podUID))
+		return safedir.Remove(r.state.podDir(podUID))
 	}
 	if err != nil {
 		return err
@@ -178,52 +169,16 @@ func (r *Runtime) RemoveSandbox(ctx context.Context, podUID string) error {
 	}
 	r.reweigh(rec.CgroupPath)
 	for _, kind := range namespaceKinds {
-		if err := unpin(r.nsPath(podUID, kind)); err != nil {
+		if err := unpin(r.state.nsPath(podUID, kind)); err != nil {
 			return err
 		}
 	}
 	for _, sub := range []string{"ns", "containers"} {
-		if err := safedir.Remove(filepath.Join(r.podDir(podUID), sub)); err != nil {
+		if err := safedir.Remove(filepath.Join(r.state.podDir(podUID), sub)); err != nil {
 			return err
 		}
 	}
-	return safedir.Remove(r.podDir(podUID))
-}
-
-func (r *Runtime) readRecord(podUID string) (sandboxRecord, error) {
-	var rec sandboxRecord
-	b, err := os.ReadFile(r.recordPath(podUID))
-	if errors.Is(err, fs.ErrNotExist) || isEmpty(b, err) {
-		return rec, fmt.Errorf("sandbox %s: %w", podUID, runtime.ErrNotFound)
-	}
-	if err != nil {
-		return rec, err
-	}
-	if err := json.Unmarshal(b, &rec); err != nil {
-		return rec, fmt.Errorf("read %s: %w", r.recordPath(podUID), err)
-	}
-	return rec, nil
-}
-
-// isEmpty detects a file that was replaced just before a power loss. What it described did not survive the
-// reboot either.
-func isEmpty(content []byte, err error) bool { return err == nil && len(content) == 0 }
-
-func (r *Runtime) writeRecord(rec sandboxRecord) error {
-	return writeJSON(r.recordPath(rec.PodUID), rec)
-}
-
-// writeJSON replaces a file atomically.
-func writeJSON(name string, v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	tmp := name + ".new"
-	if err := os.WriteFile(tmp, b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(tmp, name)
+	return safedir.Remove(r.state.podDir(podUID))
 }
 
 // checkUID prevents path traversal through a UID.

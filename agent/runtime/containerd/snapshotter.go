@@ -14,8 +14,8 @@ import (
 const checkTimeout = 10 * time.Second
 
 // snapshotters returns the names of the snapshotters that containerd has loaded, and why each other one failed.
-func (r *Runtime) snapshotters(ctx context.Context) (usable []string, failed map[string]string, err error) {
-	list, err := r.client.IntrospectionService().Plugins(ctx, "type=="+plugins.SnapshotPlugin.String())
+func (s *imageStore) snapshotters(ctx context.Context) (usable []string, failed map[string]string, err error) {
+	list, err := s.client.IntrospectionService().Plugins(ctx, "type=="+plugins.SnapshotPlugin.String())
 	if err != nil {
 		return nil, nil, fmt.Errorf("list containerd's snapshotters: %w", err)
 	}
@@ -33,17 +33,17 @@ func (r *Runtime) snapshotters(ctx context.Context) (usable []string, failed map
 
 // CheckSnapshotter returns an error if containerd cannot use the configured snapshotter. It returns nil while
 // containerd is not responding, which Version reports.
-func (r *Runtime) CheckSnapshotter(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(r.context(ctx), checkTimeout)
+func (s *imageStore) CheckSnapshotter(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(s.context(ctx), checkTimeout)
 	defer cancel()
-	usable, failed, err := r.snapshotters(ctx)
-	if err != nil || slices.Contains(usable, r.cfg.Snapshotter) {
+	usable, failed, err := s.snapshotters(ctx)
+	if err != nil || slices.Contains(usable, s.cfg.Snapshotter) {
 		return nil
 	}
-	reason, ok := failed[r.cfg.Snapshotter]
+	reason, ok := failed[s.cfg.Snapshotter]
 	if !ok {
 		reason = "containerd has no such plugin"
 	}
 	return fmt.Errorf("snapshotter %q is unavailable (%s): set --snapshotter to one of [%s], or configure the snapshotter in containerd",
-		r.cfg.Snapshotter, reason, strings.Join(usable, ", "))
+		s.cfg.Snapshotter, reason, strings.Join(usable, ", "))
 }

@@ -30,7 +30,7 @@ func (r *Runtime) specOpts(ctx context.Context, s sandboxRecord, id string, c ru
 		withProcess(c, image),
 		oci.WithCgroup(path.Join(s.CgroupPath, id)),
 		r.withNamespaces(s, c),
-		withMounts(c.Mounts, func() bool { return r.recursiveReadOnly(s.OCI) }, flags),
+		withMounts(c.Mounts, func() bool { return r.handlerFinder.recursiveReadOnly(s.OCI) }, flags),
 		oci.WithAnnotations(c.Annotations),
 		oci.WithAnnotations(criAnnotations(s, id, c)),
 	}
@@ -120,7 +120,7 @@ func (r *Runtime) sandboxNamespaces(s sandboxRecord) []specs.LinuxNamespace {
 	}
 	list := []specs.LinuxNamespace{{Type: specs.MountNamespace}}
 	for _, kind := range s.kinds() {
-		list = append(list, specs.LinuxNamespace{Type: own[kind], Path: r.nsPath(s.PodUID, kind)})
+		list = append(list, specs.LinuxNamespace{Type: own[kind], Path: r.state.nsPath(s.PodUID, kind)})
 	}
 	return list
 }

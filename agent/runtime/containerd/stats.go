@@ -20,7 +20,7 @@ import (
 func (r *Runtime) Usage(_ context.Context, podUID string) (pod runtime.Usage, containers map[string]runtime.Usage, err error) {
 	unlock, _ := r.lockToRead(podUID)
 	defer unlock()
-	rec, err := r.readRecord(podUID)
+	rec, err := r.state.readRecord(podUID)
 	if err != nil {
 		return pod, nil, err
 	}
@@ -45,11 +45,11 @@ func (r *Runtime) Usage(_ context.Context, podUID string) (pod runtime.Usage, co
 
 // Traffic implements runtime.Sandboxes.
 func (r *Runtime) Traffic(_ context.Context, podUID string) ([]runtime.Traffic, error) {
-	rec, err := r.readRecord(podUID)
+	rec, err := r.state.readRecord(podUID)
 	if err != nil || rec.HostNetwork {
 		return nil, err
 	}
-	ns, err := netns.GetFromPath(r.nsPath(podUID, "net"))
+	ns, err := netns.GetFromPath(r.state.nsPath(podUID, "net"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("measure the network of pod %s: %w", podUID, runtime.ErrNotFound)
 	}

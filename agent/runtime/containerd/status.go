@@ -2,7 +2,6 @@ package containerd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -34,36 +33,6 @@ type exitRecord struct {
 	Err        string    `json:"error,omitempty"`
 }
 
-func (r *Runtime) recordsDir(podUID string) string {
-	return filepath.Join(r.podDir(podUID), "containers")
-}
-
-func (r *Runtime) exitPath(podUID, id string) string {
-	return filepath.Join(r.recordsDir(podUID), id+".json")
-}
-
-func (r *Runtime) writeExit(podUID, id string, rec exitRecord) error {
-	// The directory is missing if the state directory was moved away while the container ran.
-	if err := os.MkdirAll(r.recordsDir(podUID), 0o700); err != nil {
-		return err
-	}
-	return writeJSON(r.exitPath(podUID, id), rec)
-}
-
-func (r *Runtime) readExit(podUID, id string) (rec exitRecord, found bool, err error) {
-	b, err := os.ReadFile(r.exitPath(podUID, id))
-	if errors.Is(err, os.ErrNotExist) || isEmpty(b, err) {
-		return rec, false, nil
-	}
-	if err != nil {
-		return rec, false, err
-	}
-	if err := json.Unmarshal(b, &rec); err != nil {
-		return rec, false, fmt.Errorf("read %s: %w", r.exitPath(podUID, id), err)
-	}
-	return rec, true, nil
-}
-
 // Pods implements runtime.Sandboxes.
 func (r *Runtime) Pods(ctx context.Context) ([]runtime.Pod, error) {
 	uids, err := r.podUIDs(ctx)
@@ -89,7 +58,7 @@ func (r *Runtime) Pods(ctx context.Context) ([]runtime.Pod, error) {
 
 // podUIDs returns the UIDs of all sandboxes, and of containers whose sandbox is gone.
 func (r *Runtime) podUIDs(ctx context.Context) ([]string, error) {
-	entries, err := os.ReadDir(r.podsDir())
+	entries, err := os.ReadDir(r.state.podsDir())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
@@ -125,13 +94,13 @@ func (r *Runtime) Pod(ctx context.Context, podUID string) (runtime.Pod, error) {
 		return runtime.Pod{}, fmt.Errorf("list containers of pod %s: %w", podUID, err)
 	}
 	pod := runtime.Pod{Sandbox: runtime.Sandbox{PodUID: podUID}}
-	rec, err := r.readRecord(podUID)
+	rec, err := r.state.readRecord(podUID)
 	switch {
 	case err == nil:
 		pod.Sandbox = r.sandbox(rec)
 	case !errors.Is(err, runtime.ErrNotFound):
 		return runtime.Pod{}, err
-	case len(ctrs) == 0 && !r.podDirExists(podUID):
+	case len(ctrs) == 0 && !r.state.podDirExists(podUID):
 		return runtime.Pod{}, fmt.Errorf("pod %s: %w", podUID, runtime.ErrNotFound)
 	}
 	for _, ctr := range ctrs {
@@ -153,11 +122,6 @@ func (r *Runtime) Pod(ctx context.Context, podUID string) (runtime.Pod, error) {
 		return pod.Containers[i].CreatedAt.Before(pod.Containers[j].CreatedAt)
 	})
 	return pod, nil
-}
-
-func (r *Runtime) podDirExists(podUID string) bool {
-	_, err := os.Stat(r.podDir(podUID))
-	return err == nil
 }
 
 // inspect returns a container's state. If the container has exited, inspect records the exit and deletes the
@@ -184,7 +148,7 @@ func (r *Runtime) containerState(ctx context.Context, podUID string, ctr client.
 	if resumed, err := time.Parse(time.RFC3339Nano, info.Labels[labelResumed]); err == nil {
 		out.CreatedAt = resumed
 	}
-	rec, found, err := r.readExit(podUID, ctr.ID())
+	rec, found, err := r.state.readExit(podUID, ctr.ID())
 	if err != nil {
 		return runtime.Container{}, err
 	}
@@ -217,7 +181,7 @@ func (r *Runtime) probe(ctx context.Context, podUID string, ctr client.Container
 			return rec, nil
 		}
 		rec.FinishedAt, rec.ExitCode, rec.Lost = time.Now(), lostExitCode, true
-		return rec, r.writeExit(podUID, ctr.ID(), rec)
+		return rec, r.state.writeExit(podUID, ctr.ID(), rec)
 	}
 	if err != nil {
 		return rec, err
@@ -247,7 +211,7 @@ func (r *Runtime) reap(ctx context.Context, podUID string, ctr client.Container,
 		defer r.reweigh(filepath.Dir(spec.Linux.CgroupsPath))
 	}
 	// Write the record first, because deleting the task discards the exit status.
-	if err := r.writeExit(podUID, ctr.ID(), rec); err != nil {
+	if err := r.state.writeExit(podUID, ctr.ID(), rec); err != nil {
 		return rec, err
 	}
 	return rec, deleteTask(ctx, task)

@@ -24,10 +24,10 @@ const idsPerPod = 1 << 16
 func (r *Runtime) reserveUsers(rec *sandboxRecord) error {
 	r.users.Lock()
 	defer r.users.Unlock()
-	if err := os.MkdirAll(r.podDir(rec.PodUID), 0o711); err != nil {
+	if err := os.MkdirAll(r.state.podDir(rec.PodUID), 0o711); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(r.podsDir())
+	entries, err := os.ReadDir(r.state.podsDir())
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (r *Runtime) reserveUsers(rec *sandboxRecord) error {
 		if e.Name() == rec.PodUID {
 			continue
 		}
-		other, err := r.readRecord(e.Name())
+		other, err := r.state.readRecord(e.Name())
 		if err != nil && !errors.Is(err, runtime.ErrNotFound) {
 			return err
 		}
@@ -49,7 +49,7 @@ func (r *Runtime) reserveUsers(rec *sandboxRecord) error {
 	if rec.FirstUser, err = firstUser(taken, others); err != nil {
 		return err
 	}
-	return r.writeRecord(*rec)
+	return r.state.writeRecord(*rec)
 }
 
 // userMappings returns the pod's ID mappings, or nil without a user namespace.
@@ -127,7 +127,7 @@ func (r *Runtime) mapMounts(s sandboxRecord, id string, mounts []runtime.Mount) 
 	if s.FirstUser == 0 {
 		return mounts, func() error { return nil }, nil
 	}
-	dir := filepath.Join(r.podDir(s.PodUID), "mapped", id)
+	dir := filepath.Join(r.state.podDir(s.PodUID), "mapped", id)
 	release = func() error { return safedir.Remove(dir) }
 	if err := release(); err != nil { // Remove the leftovers of an interrupted call.
 		return nil, nil, err
@@ -135,7 +135,7 @@ func (r *Runtime) mapMounts(s sandboxRecord, id string, mounts []runtime.Mount) 
 	if err := mountMemory(mounts); err != nil {
 		return nil, nil, err
 	}
-	if mapped, err = mapAll(mounts, dir, r.nsPath(s.PodUID, "user"), int(s.FirstUser)); err != nil {
+	if mapped, err = mapAll(mounts, dir, r.state.nsPath(s.PodUID, "user"), int(s.FirstUser)); err != nil {
 		return nil, nil, errors.Join(err, release())
 	}
 	return mapped, release, nil
