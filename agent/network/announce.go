@@ -15,19 +15,17 @@ import (
 
 // announceAddresses answers ARP and NDP for the load balancer IPs that this node owns.
 func (m *Manager) announceAddresses(ctx context.Context, wire announce.Wire) error {
-	if host, ok := wire.(*announce.Networks); ok && m.kernel != nil {
-		m.applied.spawn(host.Watch(m.kernel))
+	if host, ok := wire.(*announce.Networks); ok && m.repairs.kernel != nil {
+		m.repairs.spawn(host.Watch(m.repairs.kernel))
 	}
 	var sample atomic.Pointer[corev1.Service]
 	announcer := announce.New(announce.Config{
-		Wire: wire, Ask: m.queryPeers, Problem: m.recordAnnounceEvent, Logger: m.cfg.Logger.With("component", "announce"),
+		Wire: wire, Ask: m.reachability.queryPeers, Problem: m.recordAnnounceEvent, Logger: m.cfg.Logger.With("component", "announce"),
 		Synced: func(ctx context.Context) error {
-			select {
-			case <-m.ready:
-				return m.cfg.Services.WaitSynced(ctx)
-			case <-ctx.Done():
-				return ctx.Err()
+			if err := await(ctx, m.ready); err != nil {
+				return err
 			}
+			return m.cfg.Services.WaitSynced(ctx)
 		},
 		Owned: func() []netip.Addr {
 			addresses, one := m.ownedAddresses()
@@ -68,7 +66,7 @@ func (m *Manager) ownedAddresses() (addresses []netip.Addr, sample *corev1.Servi
 // resumed, and the node must not announce addresses that have since moved.
 func (m *Manager) stillOwns(ctx context.Context, cached *corev1.Service) bool {
 	if cached == nil {
-		return m.reachesQuorum(ctx)
+		return m.reachability.reachesQuorum(ctx)
 	}
 	s, err := sdk.Get[*corev1.Service](ctx, m.cfg.Client, cached.Namespace, cached.Name)
 	return err == nil && m.owns(s)

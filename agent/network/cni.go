@@ -32,8 +32,10 @@ func (m *Manager) pluginNetwork(ctx context.Context, group *errgroup.Group) (pod
 	if err := exec.CommandContext(ctx, "modprobe", "br_netfilter").Run(); err != nil {
 		m.cfg.Logger.Debug("load br_netfilter", "error", err)
 	}
-	repairs := m.kernel.Subscribe("forwarding", func(e watch.Event) bool { return e.Kind == watch.SettingChanged && e.Link.Name == "" })
-	m.keep(repairs, m.applyPluginSettings)
+	repairs := m.repairs.kernel.Subscribe("forwarding", func(e watch.Event) bool {
+		return e.Kind == watch.SettingChanged && e.Link.Name == ""
+	})
+	m.repairs.keep(repairs, m.applyPluginSettings)
 	if err := m.applyPluginSettings(); err != nil {
 		return nil, err
 	}

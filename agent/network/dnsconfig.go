@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,6 +17,7 @@ import (
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/internal/model/corefile"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 )
@@ -24,18 +26,12 @@ import (
 // access to it.
 const dnsConfigRetry = time.Minute
 
-func watchCustomDNS(client *sdk.Client, logger *slog.Logger) *informer.Informer[*corev1.ConfigMap] {
-	return informer.New[*corev1.ConfigMap](client, informer.Options{
-		Namespace: corefile.Namespace, FieldSelector: "metadata.name=" + corefile.Name, Logger: logger,
-	})
-}
-
 // prepareDNS runs the DNS server once start is called, or from the checkpoint if that takes too
 // long. Call start when Services, EndpointSlices and Nodes are synced. Its channel is closed when
 // the server listens.
 func (m *Manager) prepareDNS(ctx context.Context, group *errgroup.Group) (start func() (<-chan struct{}, error), err error) {
 	server, err := dns.New(dns.Config{
-		Address: m.cfg.ClusterDNS, Device: podnetwork.DNSDevice, Domain: m.cfg.ClusterDomain, Watcher: m.kernel,
+		Address: m.cfg.ClusterDNS, Device: podnetwork.DNSDevice, Domain: m.cfg.ClusterDomain, Watcher: m.repairs.kernel,
 		Services: m.cfg.Services, EndpointSlices: m.cfg.EndpointSlices,
 		Known:       func() bool { return m.checkpointed || m.cfg.Services.HasSynced() && m.cfg.EndpointSlices.HasSynced() },
 		ServiceCIDR: m.cfg.ServiceCIDR, ClusterCIDR: m.cfg.ClusterCIDR,
@@ -45,7 +41,7 @@ func (m *Manager) prepareDNS(ctx context.Context, group *errgroup.Group) (start 
 		return nil, err
 	}
 	known, online := make(chan struct{}), make(chan struct{})
-	group.Go(func() error { return m.syncDNSConfig(ctx, server, func() { close(known) }) })
+	group.Go(func() error { return m.customDNS.sync(ctx, server, func() { close(known) }) })
 	group.Go(func() error {
 		if m.awaitResume(ctx, online) {
 			m.cfg.Logger.Info("serving DNS before the node is set up", "checkpoint", m.checkpointed)
@@ -58,10 +54,8 @@ func (m *Manager) prepareDNS(ctx context.Context, group *errgroup.Group) (start 
 		return server.Run(ctx)
 	})
 	return func() (<-chan struct{}, error) {
-		select {
-		case <-known: // Otherwise custom names could get NXDOMAIN.
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := await(ctx, known); err != nil { // Otherwise custom names could get NXDOMAIN.
+			return nil, err
 		}
 		close(online)
 		group.Go(func() error { m.saveCheckpoints(ctx); return nil })
@@ -82,12 +76,7 @@ func (m *Manager) syncDNSPeers(ctx context.Context, server *dns.Server) {
 			signal(changed)
 		}
 	})()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		}
+	for await(ctx, changed) == nil {
 		var peers []netip.Addr
 		for _, p := range ReadyPeers(m.cfg.Nodes.List(), m.cfg.NodeName, dns.MaxPeers) {
 			peers = append(peers, p.Gateway())
@@ -96,49 +85,57 @@ func (m *Manager) syncDNSPeers(ctx context.Context, server *dns.Server) {
 	}
 }
 
-// syncDNSConfig applies the coredns-custom ConfigMap to the DNS server, and ignores an invalid one. It calls
+// customDNS watches the coredns-custom ConfigMap.
+type customDNS struct {
+	informer *informer.Informer[*corev1.ConfigMap]
+	logger   *slog.Logger
+	err      atomic.Pointer[error] // the result of parsing the ConfigMap
+}
+
+func newCustomDNS(client *sdk.Client, logger *slog.Logger) *customDNS {
+	options := informer.Options{Namespace: corefile.Namespace, FieldSelector: "metadata.name=" + corefile.Name, Logger: logger}
+	return &customDNS{informer: informer.New[*corev1.ConfigMap](client, options), logger: logger}
+}
+
+// sync applies the coredns-custom ConfigMap to the DNS server, and ignores an invalid one. It calls
 // known after the first response from a server.
-func (m *Manager) syncDNSConfig(ctx context.Context, server *dns.Server, known func()) error {
-	custom := m.customDNS
-	defer custom.OnChange(func(_, new *corev1.ConfigMap) {
+func (c *customDNS) sync(ctx context.Context, server *dns.Server, known func()) error {
+	defer c.informer.OnChange(func(_, new *corev1.ConfigMap) {
 		config, err := corefile.Config{}, error(nil)
 		if new != nil {
 			config, err = corefile.Read(new.Data)
 		}
 		if err != nil {
 			err = fmt.Errorf("ConfigMap %s/%s is ignored: %w", corefile.Namespace, corefile.Name, err)
-			m.cfg.Logger.Warn("invalid custom DNS configuration; keeping the previous configuration", "error", err)
+			c.logger.Warn("invalid custom DNS configuration; keeping the previous configuration", "error", err)
 		} else {
 			server.Configure(config)
 		}
-		m.dnsConfigErr.Store(&err)
+		c.err.Store(&err)
 	})()
 	known = sync.OnceFunc(known)
 	synced := make(chan struct{})
 	go func() {
 		defer close(synced)
-		if custom.WaitSynced(ctx) == nil {
+		if c.informer.WaitSynced(ctx) == nil {
 			known()
 		}
 	}()
 	defer func() { <-synced }()
 	for ctx.Err() == nil {
-		err := custom.Run(ctx)
+		err := c.informer.Run(ctx)
 		known()
 		if ctx.Err() == nil {
-			m.cfg.Logger.Info("custom DNS configuration is not available from this server; upgrade the server if it runs an older version", "error", err)
+			c.logger.Info("custom DNS configuration is not available from this server; upgrade the server if it runs an older version", "error", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(dnsConfigRetry):
-		}
+		wait.Sleep(ctx, dnsConfigRetry)
 	}
 	return nil
 }
 
 // DNSConfigError returns why the coredns-custom ConfigMap is invalid, or nil.
-func (m *Manager) DNSConfigError() error {
-	if err := m.dnsConfigErr.Load(); err != nil {
+func (c *customDNS) DNSConfigError() error {
+	if err := c.err.Load(); err != nil {
 		return *err
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
-// TestDNSConfigReload changes it while the node answers.
+// The DNS server applies each valid change of the ConfigMap, and ignores an invalid one.
 func TestDNSConfigReload(t *testing.T) {
 	client := sdktest.New(t).Client(t)
 	at := netip.MustParseAddrPort("127.77.1.1:15353")
@@ -31,11 +31,11 @@ func TestDNSConfigReload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &Manager{cfg: Config{Logger: slog.New(slog.DiscardHandler), Client: client}, customDNS: watchCustomDNS(client, nil)}
+	config := newCustomDNS(client, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	known, ended := make(chan struct{}), make(chan error, 2)
 	go func() { ended <- server.Run(ctx) }()
-	go func() { ended <- m.syncDNSConfig(ctx, server, func() { close(known) }) }()
+	go func() { ended <- config.sync(ctx, server, func() { close(known) }) }()
 	defer func() {
 		cancel()
 		for range 2 {
@@ -63,7 +63,7 @@ func TestDNSConfigReload(t *testing.T) {
 			t.Fatal(err)
 		}
 		awaitName(t, at.String(), step.want, func() bool {
-			wrong := m.dnsConfigErr.Load()
+			wrong := config.err.Load()
 			return wrong != nil && (*wrong != nil) == (step.hosts == broken)
 		})
 	}

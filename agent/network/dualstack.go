@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
@@ -20,21 +22,30 @@ import (
 
 // isDualStack reports whether this node's pods have addresses of both IP families.
 func (m *Manager) isDualStack() bool {
-	return m.cfg.Plan.SecondPart(m.podCIDR).IsValid() && m.whySingleStack() == ""
+	return m.cfg.Plan.SecondPart(m.podCIDR).IsValid() && m.nodeAddresses.whySingleStack() == ""
+}
+
+// nodeAddresses detects the node's IPs, and whether the node can be dual-stack.
+type nodeAddresses struct {
+	cfg *Config
+	// detected are the node IPs that were detected last, in a dual-stack cluster.
+	detected          atomic.Pointer[[]netip.Addr]
+	singleStackReason string
+	singleStackOnce   sync.Once
 }
 
 // whySingleStack returns why this node must stay single-stack in a dual-stack cluster, or "". The result is
 // cached.
-func (m *Manager) whySingleStack() string {
-	m.singleStackOnce.Do(func() {
-		path, err := podnetwork.FindPath(m.cfg.NodeIP)
+func (a *nodeAddresses) whySingleStack() string {
+	a.singleStackOnce.Do(func() {
+		path, err := podnetwork.FindPath(a.cfg.NodeIP)
 		if err != nil {
 			path.Room = podnetwork.LeastMTU // Network setup reports the error.
 		}
-		second, err := m.secondaryIP()
-		m.singleStackReason = dualStackObstacle(m.cfg.Overlay, m.cfg.Plan.IsIPv6() || podnetwork.HasIPv6(), err == nil && second.IsValid(), path)
+		second, err := a.secondaryIP()
+		a.singleStackReason = dualStackObstacle(a.cfg.Overlay, a.cfg.Plan.IsIPv6() || podnetwork.HasIPv6(), err == nil && second.IsValid(), path)
 	})
-	return m.singleStackReason
+	return a.singleStackReason
 }
 
 // dualStackObstacle returns why pods cannot be dual-stack, or "". The cluster may have been single-stack when
@@ -54,18 +65,18 @@ func dualStackObstacle(overlay string, kernel, address bool, path podnetwork.Pat
 }
 
 // warnIfSingleStack logs a warning and records a Node event if the node cannot be dual-stack.
-func (m *Manager) warnIfSingleStack() {
-	why := m.whySingleStack()
-	if why == "" || m.cfg.Plan.Second == (clusternetwork.Ranges{}) {
+func (a *nodeAddresses) warnIfSingleStack() {
+	why := a.whySingleStack()
+	if why == "" || a.cfg.Plan.Second == (clusternetwork.Ranges{}) {
 		return
 	}
 	has, lacks := "IPv4", "NoIPv6"
-	if m.cfg.Plan.IsIPv6() {
+	if a.cfg.Plan.IsIPv6() {
 		has, lacks = "IPv6", "NoIPv4"
 	}
-	m.cfg.Logger.Warn("pods on this node are single-stack in a dual-stack cluster", "family", has, "reason", why)
-	if n, ok := m.cfg.Nodes.Get("", m.cfg.NodeName); ok {
-		m.cfg.Recorder.Event(n, corev1.EventTypeWarning, lacks, "Pods on this node have only %s addresses in a dual-stack cluster: %s", has, why)
+	a.cfg.Logger.Warn("pods on this node are single-stack in a dual-stack cluster", "family", has, "reason", why)
+	if n, ok := a.cfg.Nodes.Get("", a.cfg.NodeName); ok {
+		a.cfg.Recorder.Event(n, corev1.EventTypeWarning, lacks, "Pods on this node have only %s addresses in a dual-stack cluster: %s", has, why)
 	}
 }
 
@@ -80,19 +91,19 @@ func (m *Manager) secondaryCIDRs() podnetwork.Ranges {
 
 // DetectNodeIPs finds the node's addresses, one for each IP family. The secondary address can change: an IPv6
 // address appears some time after boot, and providers renumber networks.
-func (m *Manager) DetectNodeIPs() []netip.Addr {
-	if m.cfg.SecondIP.IsValid() {
-		return m.configuredIPs()
+func (a *nodeAddresses) DetectNodeIPs() []netip.Addr {
+	if a.cfg.SecondIP.IsValid() {
+		return a.configuredIPs()
 	}
-	out := []netip.Addr{m.cfg.NodeIP}
-	if m.cfg.Plan.Second == (clusternetwork.Ranges{}) || m.whySingleStack() != "" {
+	out := []netip.Addr{a.cfg.NodeIP}
+	if a.cfg.Plan.Second == (clusternetwork.Ranges{}) || a.whySingleStack() != "" {
 		return out
 	}
-	before := m.addresses.Load()
-	second, err := m.secondaryIP()
+	before := a.detected.Load()
+	second, err := a.secondaryIP()
 	switch {
 	case err != nil:
-		m.cfg.Logger.Warn("detecting the node's secondary IP failed", "error", err)
+		a.cfg.Logger.Warn("detecting the node's secondary IP failed", "error", err)
 		if before != nil {
 			return *before
 		}
@@ -100,28 +111,28 @@ func (m *Manager) DetectNodeIPs() []netip.Addr {
 		out = append(out, second)
 	}
 	if before == nil || !slices.Equal(*before, out) {
-		m.addresses.Store(&out)
-		m.cfg.NodeIPsChanged()
+		a.detected.Store(&out)
+		a.cfg.NodeIPsChanged()
 	}
 	return out
 }
 
-func (m *Manager) secondaryIP() (netip.Addr, error) {
-	if m.cfg.SecondIP.IsValid() {
-		return m.cfg.SecondIP, nil
+func (a *nodeAddresses) secondaryIP() (netip.Addr, error) {
+	if a.cfg.SecondIP.IsValid() {
+		return a.cfg.SecondIP, nil
 	}
-	return podnetwork.SecondNodeIP(m.cfg.NodeIP)
+	return podnetwork.SecondNodeIP(a.cfg.NodeIP)
 }
 
 // configuredIPs returns the addresses in the configuration.
-func (m *Manager) configuredIPs() []netip.Addr { return valid(m.cfg.NodeIP, m.cfg.SecondIP) }
+func (a *nodeAddresses) configuredIPs() []netip.Addr { return valid(a.cfg.NodeIP, a.cfg.SecondIP) }
 
 // NodeIPs returns the addresses that were detected last.
-func (m *Manager) NodeIPs() []netip.Addr {
-	if known := m.addresses.Load(); known != nil {
+func (a *nodeAddresses) NodeIPs() []netip.Addr {
+	if known := a.detected.Load(); known != nil {
 		return *known
 	}
-	return m.configuredIPs()
+	return a.configuredIPs()
 }
 
 // secondaryOptions adapts the primary family's proxy options to the secondary IP family.
@@ -138,7 +149,7 @@ func (m *Manager) secondaryOptions(options proxy.Options) proxy.Options {
 // secondaryProxy creates the service proxy of the secondary IP family. It always uses nftables.
 func (m *Manager) secondaryProxy(ctx context.Context, group *errgroup.Group) (*proxy.Runner, error) {
 	ipv6 := !m.cfg.Plan.IsIPv6()
-	applier, err := m.applier(secondaryServices)
+	applier, err := m.repairs.applier(secondaryServices)
 	if err != nil {
 		return nil, err
 	}

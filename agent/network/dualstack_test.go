@@ -10,24 +10,26 @@ import (
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
-func config() Config { return Config{NodeName: "n1", NodeIP: netip.MustParseAddr("192.0.2.1")} }
+func config() *Config { return &Config{NodeName: "n1", NodeIP: netip.MustParseAddr("192.0.2.1")} }
 
-// A cluster may get its second family when it has nodes that cannot carry it. They go on with
-// the first.
+// A node that cannot use the secondary IP family stays single-stack when its cluster becomes dual-stack.
 func TestSingleStackNodeInDualStackCluster(t *testing.T) {
 	plan := clusternetwork.Default()
 	plan.Second = clusternetwork.Ranges{
 		PodCIDR: netip.MustParsePrefix("fd00:10:244::/56"), NodeMaskSize: 64, ServiceCIDR: netip.MustParsePrefix("fd00:10:96::/112"),
 	}
-	m := &Manager{cfg: config(), podCIDR: netip.MustParsePrefix("10.244.1.0/24")}
-	m.cfg.Plan = plan
-	if got, want := m.secondaryCIDRs() != (podnetwork.Ranges{}), podnetwork.HasIPv6(); got != want {
-		t.Errorf("ranges of IPv6 %v, want %v", got, want)
+	secondaryCIDRs := func(cfg *Config) podnetwork.Ranges {
+		cfg.Plan = plan
+		m := &Manager{cfg: cfg, nodeAddresses: nodeAddresses{cfg: cfg}, podCIDR: netip.MustParsePrefix("10.244.1.0/24")}
+		return m.secondaryCIDRs()
 	}
-	m = &Manager{cfg: config(), podCIDR: m.podCIDR}
-	m.cfg.Plan, m.cfg.Overlay = plan, podnetwork.OverlayRoutes
-	m.cfg.NodeIP = netip.MustParseAddr("127.0.0.1") // Others reach no address of that device.
-	if got := m.secondaryCIDRs(); got != (podnetwork.Ranges{}) {
+	if got, want := secondaryCIDRs(config()) != (podnetwork.Ranges{}), podnetwork.HasIPv6(); got != want {
+		t.Errorf("has IPv6 CIDRs: %v, want %v", got, want)
+	}
+	routed := config()
+	routed.Overlay = podnetwork.OverlayRoutes
+	routed.NodeIP = netip.MustParseAddr("127.0.0.1") // The loopback interface has no routable IPv6 address.
+	if got := secondaryCIDRs(routed); got != (podnetwork.Ranges{}) {
 		t.Errorf("plain routes without an address have %+v", got)
 	}
 }
@@ -47,18 +49,18 @@ func TestDualStackObstacle(t *testing.T) {
 	}
 }
 
-// IPVS leads IPv4 only. Who asks for it by name is told.
+// The IPVS mode supports only IPv4, so selecting it explicitly is an error.
 func TestProxyModeForIPv6(t *testing.T) {
-	m := &Manager{cfg: config()}
+	cfg := config()
 	var err error
-	if m.cfg.Plan, err = (clusternetwork.Choice{PodCIDR: "fd00:10:244::/56"}).Plan(); err != nil {
+	if cfg.Plan, err = (clusternetwork.Choice{PodCIDR: "fd00:10:244::/56"}).Plan(); err != nil {
 		t.Fatal(err)
 	}
-	if mode, err := m.detectProxyMode(); mode != proxy.ModeNFTables || err != nil {
+	if mode, err := cfg.detectProxyMode(); mode != proxy.ModeNFTables || err != nil {
 		t.Errorf("%s, %v", mode, err)
 	}
-	m.cfg.ProxyMode = proxy.ModeIPVS
-	if mode, err := m.detectProxyMode(); err == nil || !strings.Contains(err.Error(), "use auto or nftables") {
+	cfg.ProxyMode = proxy.ModeIPVS
+	if mode, err := cfg.detectProxyMode(); err == nil || !strings.Contains(err.Error(), "use auto or nftables") {
 		t.Errorf("asked for ipvs: %s, %v", mode, err)
 	}
 }

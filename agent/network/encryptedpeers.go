@@ -45,7 +45,7 @@ func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Netw
 	if here.taken, err = podnetwork.Taken(); err != nil {
 		return err
 	}
-	e, verdicts := m.encryption, map[keyClaim]verdict{}
+	e, verdicts := m.overlay.encryption, map[keyClaim]verdict{}
 	peers, links := here.selectPeers(nodes, func(c keyClaim) (wgtypes.Key, bool) {
 		v, known := e.verdicts[c]
 		if !known {
@@ -67,7 +67,7 @@ func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Netw
 	e.verdicts, e.blocked = verdicts, blocked
 	err = net.SyncPeers(ctx, peers)
 	e.paths.SetNodes(links)
-	m.applied.network.links.Store(&links)
+	m.repairs.network.links.Store(&links)
 	return err
 }
 

@@ -22,12 +22,12 @@ import (
 // is written to the network's directory, whose absence identifies a new node.
 func (m *Manager) keepForwarding(ctx context.Context, group *errgroup.Group) {
 	_, err := os.Stat(networkDir(m.cfg.DataDir))
-	isNew := errors.Is(err, fs.ErrNotExist) && !HasPlugins(m.cfg.DataDir)
+	f := forwarder{cfg: m.cfg, isNew: errors.Is(err, fs.ErrNotExist) && !HasPlugins(m.cfg.DataDir)}
 	isRouted := m.cfg.Overlay == podnetwork.OverlayRoutes || m.cfg.Overlay == podnetwork.OverlayWireGuard
-	changes := m.kernel.Subscribe(forward.NodeChain, func(e watch.Event) bool {
+	changes := m.repairs.kernel.Subscribe(forward.NodeChain, func(e watch.Event) bool {
 		return watch.Tables("filter")(e) || isRouted && e.Kind == watch.RouteDeleted
 	})
-	sync := func() error { return m.syncForwarding(ctx, isNew) }
+	sync := func() error { return f.sync(ctx) }
 	_ = sync() // The loop starts with another attempt, which is logged and retried.
 	group.Go(func() error {
 		forward.Notify(ctx, m.cfg.DataDir, changes.Trigger)
@@ -35,7 +35,7 @@ func (m *Manager) keepForwarding(ctx context.Context, group *errgroup.Group) {
 	})
 	group.Go(func() error {
 		defer m.cfg.Nodes.OnChange(func(old, now *corev1.Node) {
-			if isRouted && !slices.Equal(m.routedAddresses(old), m.routedAddresses(now)) {
+			if isRouted && !slices.Equal(f.routedAddresses(old), f.routedAddresses(now)) {
 				changes.Trigger()
 			}
 		})()
@@ -45,55 +45,61 @@ func (m *Manager) keepForwarding(ctx context.Context, group *errgroup.Group) {
 	})
 }
 
-func (m *Manager) syncForwarding(ctx context.Context, isNew bool) error {
-	scope, scopeErr := m.forwardingScope(ctx, isNew)
-	peers, err := m.routedPeers()
+// forwarder writes the forwarding rules for pod traffic.
+type forwarder struct {
+	cfg   *Config
+	isNew bool // the node has never had a pod network
+}
+
+func (f forwarder) sync(ctx context.Context) error {
+	scope, scopeErr := f.scope(ctx)
+	peers, err := f.routedPeers()
 	if err != nil {
 		return err
 	}
 	changed, err := forward.Sync(ctx, forward.NodeChain, func(t ruleset.Table) []forward.Rule {
-		for _, cidr := range m.cfg.Plan.PodCIDRs() {
-			if t.Filters(cidr.Addr()) && scope != forward.None && !m.cfg.Options.NoForwardRules {
-				return forward.Traffic{PodCIDR: cidr, Peers: peers, Plugins: m.cfg.CNIDir != "", External: scope == forward.All}.Rules()
+		for _, cidr := range f.cfg.Plan.PodCIDRs() {
+			if t.Filters(cidr.Addr()) && scope != forward.None && !f.cfg.Options.NoForwardRules {
+				return forward.Traffic{PodCIDR: cidr, Peers: peers, Plugins: f.cfg.CNIDir != "", External: scope == forward.All}.Rules()
 			}
 		}
 		return nil
 	})
 	for _, table := range changed {
-		m.cfg.Logger.Info("updated the forwarding rules for pods", "table", table, "chain", forward.NodeChain)
+		f.cfg.Logger.Info("updated the forwarding rules for pods", "table", table, "chain", forward.NodeChain)
 	}
 	return errors.Join(scopeErr, err)
 }
 
-// forwardingScope decides the scope once, at the first start of a version that adds the rules. Deciding again would
+// scope decides the scope once, at the first start of a version that adds the rules. Deciding again would
 // cut off the pods when the administrator adds an unrelated rule.
-func (m *Manager) forwardingScope(ctx context.Context, isNew bool) (forward.Scope, error) {
-	scope, err := forward.LoadScope(m.cfg.DataDir)
+func (f forwarder) scope(ctx context.Context) (forward.Scope, error) {
+	scope, err := forward.LoadScope(f.cfg.DataDir)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return scope, err
 	}
-	if scope = forward.All; !isNew {
+	if scope = forward.All; !f.isNew {
 		tables, err := ruleset.Read(ctx)
 		if err != nil {
 			return forward.None, err
 		}
-		scope = forward.Inherit(tables, m.cfg.Plan.PodCIDRs())
+		scope = forward.Inherit(tables, f.cfg.Plan.PodCIDRs())
 	}
 	if scope != forward.All {
-		m.cfg.Logger.Warn("the FORWARD chain's DROP policy may be your firewall's, so its closed ports stay closed; run `muster firewall`",
+		f.cfg.Logger.Warn("the FORWARD chain's DROP policy may be your firewall's, so its closed ports stay closed; run `muster firewall`",
 			"chain", "FORWARD")
 	}
-	return scope, durable.ReplaceFile(forward.ScopeFile(m.cfg.DataDir), []byte(scope+"\n"), 0o600)
+	return scope, durable.ReplaceFile(forward.ScopeFile(f.cfg.DataDir), []byte(scope+"\n"), 0o600)
 }
 
 // routedPeers returns the nodes that send to this node's pods without a tunnel. The kernel knows them while no server responds.
-func (m *Manager) routedPeers() (peers []netip.Prefix, err error) {
-	if m.cfg.Overlay != podnetwork.OverlayRoutes && m.cfg.Overlay != podnetwork.OverlayWireGuard {
+func (f forwarder) routedPeers() (peers []netip.Prefix, err error) {
+	if f.cfg.Overlay != podnetwork.OverlayRoutes && f.cfg.Overlay != podnetwork.OverlayWireGuard {
 		return nil, nil
 	}
 	addresses, err := podnetwork.RoutedPeers()
-	for _, n := range m.cfg.Nodes.List() {
-		addresses = append(addresses, m.routedAddresses(n)...)
+	for _, n := range f.cfg.Nodes.List() {
+		addresses = append(addresses, f.routedAddresses(n)...)
 	}
 	slices.SortFunc(addresses, netip.Addr.Compare)
 	for _, a := range slices.Compact(addresses) {
@@ -103,8 +109,8 @@ func (m *Manager) routedPeers() (peers []netip.Prefix, err error) {
 }
 
 // routedAddresses returns the addresses of another node, if it is reached without a tunnel.
-func (m *Manager) routedAddresses(n *corev1.Node) []netip.Addr {
-	if n == nil || n.Name == m.cfg.NodeName || m.cfg.Overlay != podnetwork.OverlayRoutes && overlayOf(n).overlay != podnetwork.OverlayRoutes {
+func (f forwarder) routedAddresses(n *corev1.Node) []netip.Addr {
+	if n == nil || n.Name == f.cfg.NodeName || f.cfg.Overlay != podnetwork.OverlayRoutes && overlayOf(n).overlay != podnetwork.OverlayRoutes {
 		return nil
 	}
 	return slices.DeleteFunc([]netip.Addr{peerOf(n).NodeIP, secondaryIPOf(n)}, func(a netip.Addr) bool { return !a.IsGlobalUnicast() })

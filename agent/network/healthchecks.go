@@ -68,7 +68,7 @@ func (m *Manager) resumeHealthChecks(ctx context.Context, group *errgroup.Group)
 				m.serveHealthChecks(ctx, &servers, family.Table == nft.IPv6.Table, healthy)()
 			}
 		}
-		if mode, err := m.detectProxyMode(); err == nil && forwards {
+		if mode, err := m.cfg.detectProxyMode(); err == nil && forwards {
 			node := &healthcheck.Node{
 				HealthAddress: healthcheck.HealthAddress, ModeAddress: healthcheck.ModeAddress, Mode: mode,
 				Healthy: healthy, Self: func() *corev1.Node { return new(corev1.Node) }, Logger: m.cfg.Logger.With("component", "health checks"),

@@ -16,7 +16,7 @@ import (
 // forwardHostPorts forwards host ports to pods. It uses nftables in every proxy mode, because IPVS does not
 // forward from loopback.
 func (m *Manager) forwardHostPorts(ctx context.Context, group *errgroup.Group) error {
-	applier, err := m.applier(primaryHostPorts)
+	applier, err := m.repairs.applier(primaryHostPorts)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func withLoopback(addresses []netip.Addr, services netip.Prefix) []netip.Addr {
 // secondaryHostPorts forwards host ports for the secondary IP family. Conflicts are reported for the primary
 // family only.
 func (m *Manager) secondaryHostPorts() (*proxy.Runner, error) {
-	applier, err := m.applier(secondaryHostPorts)
+	applier, err := m.repairs.applier(secondaryHostPorts)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/network/dns"
 	"github.com/musterhq/muster/agent/network/proxy"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
@@ -41,8 +40,8 @@ func (m *Manager) InspectService(ctx context.Context, req *agentv1.InspectServic
 	response := &agentv1.InspectServiceResponse{DnsName: svc.Name + "." + svc.Namespace + ".svc." + m.cfg.ClusterDomain + "."}
 	var probes sync.WaitGroup
 	defer probes.Wait()
-	if m.isProbed() {
-		probes.Go(func() { response.Peers = m.probeNow(ctx) })
+	if m.cfg.isProbed() {
+		probes.Go(func() { response.Peers = m.monitor.probeNow(ctx) })
 	}
 	answers, err := dns.Ask(ctx, m.cfg.ClusterDNS, response.GetDnsName(), svc.Spec.Type == corev1.ServiceTypeExternalName)
 	if response.DnsAnswers = answers; err != nil {
@@ -60,25 +59,6 @@ func (m *Manager) InspectService(ctx context.Context, req *agentv1.InspectServic
 	m.testEndpoints(ctx, response.GetRoutes())
 	testClusterIPs(ctx, svc, response.GetRoutes())
 	return response, nil
-}
-
-// probeNow tests the pod network to other nodes. A fault on this node comes first, under this node's name.
-func (m *Manager) probeNow(ctx context.Context) (out []*agentv1.PeerProbe) {
-	config := ProbeConfig(m.cfg.DataDir, m.cfg.Plan, ProbePeers(m.cfg.Nodes.List(), m.cfg.NodeName, m.cfg.Plan, maxProbedPeers))
-	config.Service = netip.AddrPort{}
-	result, _ := connectivity.Run(ctx, config) // The client lists the nodes without a result as untested.
-	if i := slices.IndexFunc(result.Faults, func(f connectivity.Fault) bool { return f.IsLocal() && !f.Uncertain }); i >= 0 {
-		out = append(out, &agentv1.PeerProbe{Node: m.cfg.NodeName, Error: result.Faults[i].Message})
-	}
-	BlameVXLANPorts(result.Peers, m.cfg.Nodes.List(), m.cfg.NodeName)
-	for _, p := range result.Peers {
-		probe := &agentv1.PeerProbe{Node: p.Node}
-		if p.Failed() {
-			probe.Error = p.Err.Error()
-		}
-		out = append(out, probe)
-	}
-	return out
 }
 
 // routes reads from the kernel where connections to the Service's addresses are forwarded.

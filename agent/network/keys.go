@@ -7,12 +7,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/agent/network/wireguard/paths"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -25,6 +27,15 @@ const (
 	// minHeadStart is the shortest time that peers get to apply a new key before this node does.
 	minHeadStart = 50 * time.Millisecond
 )
+
+// overlay rotates the node's WireGuard key, and publishes the key and the VXLAN port in the Node.
+type overlay struct {
+	cfg *Config
+	// encryption is nil unless the overlay is WireGuard. It is set before Manager.started is closed.
+	encryption *encryption
+}
+
+func (o *overlay) privateKey() wgtypes.Key { return o.encryption.active.Private() }
 
 // encryption is the state of the overlay wireguard.
 type encryption struct {
@@ -62,11 +73,11 @@ func overlayOf(n *corev1.Node) overlayState {
 
 // InitialAnnotations returns the annotations with which the Node must be created, so that no other node takes it
 // for an unencrypted one. Call it after WaitStarted.
-func (m *Manager) InitialAnnotations() map[string]string {
-	if m.encryption == nil {
+func (o *overlay) InitialAnnotations() map[string]string {
+	if o.encryption == nil {
 		return nil
 	}
-	key := m.encryption.saved.Load()
+	key := o.encryption.saved.Load()
 	return map[string]string{nodelink.KeyAnnotation: key.Public().String(), wireguard.ProofAnnotation: key.Proof()}
 }
 
@@ -82,32 +93,32 @@ func needsRotation(key wireguard.Key, own overlayState, nodes []*corev1.Node, no
 	return age >= keyLifetime && !slices.ContainsFunc(nodes, func(n *corev1.Node) bool { return nodelink.Of(n).Key != "" && !node.IsReady(n) })
 }
 
-// publishOverlay rotates the node's key when that is due, and keeps the Node's annotations current. It writes
+// publish rotates the node's key when that is due, and keeps the Node's annotations current. It writes
 // nothing in a cluster that has never used WireGuard.
-func (m *Manager) publishOverlay(ctx context.Context) error {
-	self, ok := m.cfg.Nodes.Get("", m.cfg.NodeName)
+func (o *overlay) publish(ctx context.Context) error {
+	self, ok := o.cfg.Nodes.Get("", o.cfg.NodeName)
 	if !ok {
 		return nil // The agent registers the Node again.
 	}
-	e, have, nodes := m.encryption, overlayOf(self), m.cfg.Nodes.List()
+	e, have, nodes := o.encryption, overlayOf(self), o.cfg.Nodes.List()
 	want := overlayState{Link: have.Link}
 	want.Key = ""
 	var key wireguard.Key
 	if e != nil {
 		if key = *e.saved.Load(); needsRotation(key, have, nodes, time.Now()) {
 			var err error
-			if key, err = wireguard.NewKey(networkDir(m.cfg.DataDir), m.cfg.NodeName); err != nil {
+			if key, err = wireguard.NewKey(networkDir(o.cfg.DataDir), o.cfg.NodeName); err != nil {
 				return err
 			}
 			e.saved.Store(&key)
-			m.cfg.Recorder.Event(self, corev1.EventTypeNormal, "WireGuardKeyRotated", "The node's WireGuard public key is now %s", key.Public())
+			o.cfg.Recorder.Event(self, corev1.EventTypeNormal, "WireGuardKeyRotated", "The node's WireGuard public key is now %s", key.Public())
 		}
 		want.Key, want.proof = key.Public().String(), key.Proof()
 	} else if slices.ContainsFunc(nodes, func(n *corev1.Node) bool { return n != self && n.Annotations[nodelink.KeyAnnotation] != "" }) {
-		want.overlay = m.cfg.Overlay
+		want.overlay = o.cfg.Overlay
 	}
 	if want != have {
-		if err := m.patchOverlay(ctx, want); err != nil {
+		if err := o.patch(ctx, want); err != nil {
 			return err
 		}
 	}
@@ -117,26 +128,30 @@ func (m *Manager) publishOverlay(ctx context.Context) error {
 	return nil
 }
 
-func (m *Manager) patchOverlay(ctx context.Context, want overlayState) error {
+func (o *overlay) patch(ctx context.Context, want overlayState) error {
 	annotations := map[string]any{wireguard.RotateAnnotation: nil}
 	for name, value := range map[string]string{nodelink.KeyAnnotation: want.Key, wireguard.ProofAnnotation: want.proof, wireguard.OverlayAnnotation: want.overlay} {
 		if annotations[name] = value; value == "" {
 			annotations[name] = nil
 		}
 	}
-	call, cancel := context.WithTimeout(ctx, publishTimeout)
-	defer cancel()
 	begun := time.Now()
-	if _, err := sdk.MergePatch[*corev1.Node](call, m.cfg.Client, "", m.cfg.NodeName, "", map[string]any{"metadata": map[string]any{"annotations": annotations}}); err != nil {
+	if err := o.annotate(ctx, annotations); err != nil {
 		return fmt.Errorf("publish the node's overlay: %w", err)
 	}
 	if want.Key == "" {
 		return nil
 	}
 	// The peers learn of the key now too, and two handshakes that cross both fail. So this node acts a round trip later.
-	select {
-	case <-ctx.Done():
-	case <-time.After(min(max(time.Since(begun), minHeadStart), time.Second)):
-	}
+	wait.Sleep(ctx, min(max(time.Since(begun), minHeadStart), time.Second))
 	return nil
+}
+
+// annotate changes the Node's annotations. A nil value deletes one.
+func (o *overlay) annotate(ctx context.Context, annotations map[string]any) error {
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	patch := map[string]any{"metadata": map[string]any{"annotations": annotations}}
+	_, err := sdk.MergePatch[*corev1.Node](ctx, o.cfg.Client, "", o.cfg.NodeName, "", patch)
+	return err
 }

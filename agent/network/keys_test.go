@@ -36,19 +36,19 @@ func TestPublishOverlay(t *testing.T) {
 		})
 		return stored
 	}
-	register := func(name string) *Manager {
+	register := func(name string) *overlay {
 		if _, err := sdk.Create(t.Context(), client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
 			t.Fatal(err)
 		}
-		return &Manager{cfg: Config{NodeName: name, DataDir: t.TempDir(), Overlay: podnetwork.OverlayRoutes, Client: client, Nodes: nodes, Logger: logger,
+		return &overlay{cfg: &Config{NodeName: name, DataDir: t.TempDir(), Overlay: podnetwork.OverlayRoutes, Client: client, Nodes: nodes, Logger: logger,
 			Recorder: events.New(events.Config{Client: client, Logger: logger})}}
 	}
-	publish := func(m *Manager) *corev1.Node {
-		current(m.cfg.NodeName)
-		if err := m.publishOverlay(t.Context()); err != nil {
+	publish := func(o *overlay) *corev1.Node {
+		current(o.cfg.NodeName)
+		if err := o.publish(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		return current(m.cfg.NodeName)
+		return current(o.cfg.NodeName)
 	}
 	a, b := register("a"), register("b")
 	if before := current("b"); publish(b).ResourceVersion != before.ResourceVersion {
@@ -71,7 +71,7 @@ func TestPublishOverlay(t *testing.T) {
 	current("a")
 	unreachable, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := a.publishOverlay(unreachable); err == nil || a.encryption.active.Public().String() != first.Key {
+	if err := a.publish(unreachable); err == nil || a.encryption.active.Public().String() != first.Key {
 		t.Errorf("a key that was not published is in use (%v)", err)
 	}
 	second := overlayOf(publish(a))
@@ -81,9 +81,9 @@ func TestPublishOverlay(t *testing.T) {
 	}
 
 	a.encryption = nil
-	for _, m := range []*Manager{a, b} {
-		if left := publish(m).Annotations; len(left) > 0 {
-			t.Errorf("node %s keeps %v after the switch back", m.cfg.NodeName, left)
+	for _, o := range []*overlay{a, b} {
+		if left := publish(o).Annotations; len(left) > 0 {
+			t.Errorf("node %s keeps %v after the switch back", o.cfg.NodeName, left)
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,7 +19,6 @@ import (
 	"github.com/musterhq/muster/agent/network/cni"
 	"github.com/musterhq/muster/agent/network/dns"
 	"github.com/musterhq/muster/agent/network/proxy"
-	"github.com/musterhq/muster/agent/network/watch"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -61,17 +59,17 @@ type Config struct {
 	Recorder       *events.Recorder
 }
 
-// Manager runs a node's networking.
+// Manager starts a node's networking components in order, and connects them to the informers.
 type Manager struct {
-	cfg       Config
-	customDNS *informer.Informer[*corev1.ConfigMap]
-	programs  proxy.Programs
-	// kernel reports changes by other programs. It is set before started is closed, and may be nil.
-	kernel *watch.Watcher
-	// applied holds what the agent keeps in the kernel.
-	applied applied
-	// encryption is nil unless the overlay is WireGuard. It is set before started is closed.
-	encryption *encryption
+	nodeAddresses
+	overlay
+	monitor
+	reachability
+	*customDNS
+
+	cfg      *Config
+	repairs  repairer
+	programs proxy.Programs
 	// checkpointed is true if the informers were preloaded from a checkpoint.
 	checkpointed bool
 
@@ -85,28 +83,17 @@ type Manager struct {
 	secondaryRules proxy.Applier // Service rules of the secondary IP family; nil unless dual-stack
 	plugins        *cni.Network  // nil with the built-in pod network
 
-	// idleAtStart and the first health are set before ready is closed. See monitor.
-	idleAtStart   bool
-	health        atomic.Pointer[Health]
-	healthChanged chan struct{}
-
-	// addresses are the node IPs that were detected last, in a dual-stack cluster.
-	addresses atomic.Pointer[[]netip.Addr]
-	// singleStackReason is why the node cannot be dual-stack, if it cannot.
-	singleStackReason string
-	singleStackOnce   sync.Once
 	// extraServiceCIDRs are the Service CIDRs that were added to the cluster's initial ones.
 	extraServiceCIDRs atomic.Pointer[[]netip.Prefix]
-	// dnsConfigErr is the result of parsing the coredns-custom ConfigMap.
-	dnsConfigErr atomic.Pointer[error]
 }
 
 // New returns a Manager, and preloads the informers from the checkpoint.
 func New(cfg Config) *Manager {
 	m := &Manager{
-		cfg: cfg, customDNS: watchCustomDNS(cfg.Client, cfg.Logger),
+		cfg: &cfg, repairs: repairer{cfg: &cfg}, nodeAddresses: nodeAddresses{cfg: &cfg}, overlay: overlay{cfg: &cfg},
+		monitor:      monitor{cfg: &cfg, healthChanged: make(chan struct{}, 1)},
+		reachability: reachability{cfg: &cfg}, customDNS: newCustomDNS(cfg.Client, cfg.Logger),
 		started: make(chan struct{}), registered: make(chan struct{}), ready: make(chan struct{}),
-		healthChanged: make(chan struct{}, 1),
 	}
 	dns.AddIndexes(cfg.Services, cfg.EndpointSlices)
 	if cfg.Connect == nil {
@@ -134,15 +121,15 @@ func (m *Manager) start(ctx context.Context, group *errgroup.Group) error {
 	if m.podCIDR, err = m.awaitPodCIDR(ctx); err != nil {
 		return err
 	}
-	m.warnIfSingleStack()
+	m.nodeAddresses.warnIfSingleStack()
 	if m.network, err = connect(); err != nil {
 		return err
 	}
-	if err := m.prepareMonitor(ctx); err != nil {
+	if err := m.monitor.prepare(ctx); err != nil {
 		return err
 	}
-	if m.isProbed() {
-		group.Go(func() error { return m.monitor(ctx) })
+	if m.cfg.isProbed() {
+		group.Go(func() error { return m.monitor.run(ctx, m.repairs.kernel) })
 	}
 	close(m.ready)
 	return nil
@@ -155,7 +142,7 @@ func (m *Manager) WaitStarted(ctx context.Context) error { return await(ctx, m.s
 // is registered. If the setup fails, the group gets the error and cancels ctx. upgraded is true if the node was
 // Ready under another version.
 func (m *Manager) Setup(ctx context.Context, upgraded bool) (pod.Network, error) {
-	m.idleAtStart = !upgraded
+	m.monitor.idleAtStart = !upgraded
 	close(m.registered)
 	if err := await(ctx, m.ready); err != nil {
 		return nil, err

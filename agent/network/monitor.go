@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -18,6 +19,8 @@ import (
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/nodefault"
+	"github.com/musterhq/muster/internal/process/wait"
+	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
 const (
@@ -58,26 +61,34 @@ func ProbePeers(nodes []*corev1.Node, self string, plan clusternetwork.Plan, lim
 }
 
 // isProbed reports whether the node has the built-in pod network. CNI plugins attach only real pods.
-func (m *Manager) isProbed() bool { return m.cfg.Connect == nil && m.cfg.CNIDir == "" }
+func (c *Config) isProbed() bool { return c.Connect == nil && c.CNIDir == "" }
+
+// monitor tests the pod network. idleAtStart and the first health are set before the network is ready.
+type monitor struct {
+	cfg           *Config
+	idleAtStart   bool
+	health        atomic.Pointer[Health]
+	healthChanged chan struct{}
+}
 
 // Health returns what the probes have shown. The network must be ready.
-func (m *Manager) Health() Health { return *m.health.Load() }
+func (m *monitor) Health() Health { return *m.health.Load() }
 
 // HealthChanged receives a value after the result of Health has changed.
-func (m *Manager) HealthChanged() <-chan struct{} { return m.healthChanged }
+func (m *monitor) HealthChanged() <-chan struct{} { return m.healthChanged }
 
 // IdleAtStart reports whether no pod had started on this node when the agent did. It is false after an
 // upgrade, which must not make a node NotReady. The network must be ready.
-func (m *Manager) IdleAtStart() bool { return m.idleAtStart }
+func (m *monitor) IdleAtStart() bool { return m.idleAtStart }
 
-// prepareMonitor sets the initial health. Call it before any pod can start.
-func (m *Manager) prepareMonitor(ctx context.Context) error {
+// prepare sets the initial health. Call it before any pod can start.
+func (m *monitor) prepare(ctx context.Context) error {
 	if err := m.cfg.Pods.WaitSynced(ctx); err != nil {
 		return err
 	}
 	m.idleAtStart = m.idleAtStart && !slices.ContainsFunc(m.cfg.Pods.List(), hasStarted)
 	health := Health{Known: true}
-	if m.isProbed() {
+	if m.cfg.isProbed() {
 		health = newEvidence(m.idleAtStart).Health
 	}
 	m.health.Store(&health)
@@ -85,15 +96,15 @@ func (m *Manager) prepareMonitor(ctx context.Context) error {
 }
 
 // healthyPeers returns the nodes to test. A node that blocks its own pods says so itself.
-func (m *Manager) healthyPeers() []podnetwork.Peer {
+func (m *monitor) healthyPeers() []podnetwork.Peer {
 	return ProbePeers(slices.DeleteFunc(slices.Clone(m.cfg.Nodes.List()), blocksPods), m.cfg.NodeName, m.cfg.Plan, monitoredPeers)
 }
 
 func blocksPods(n *corev1.Node) bool { return nodefault.Of(n, nodefault.PodNetworkProblem).IsLocal() }
 
-// monitor probes the pod network until ctx ends: at the start, after another program has changed the kernel's
+// run probes the pod network until ctx ends: at the start, after another program has changed the kernel's
 // rules, when the tested peers change, and rarely otherwise.
-func (m *Manager) monitor(ctx context.Context) error {
+func (m *monitor) run(ctx context.Context, kernel *watch.Watcher) error {
 	nodesChanged := make(chan struct{}, 1)
 	defer m.cfg.Nodes.OnChange(func(old, new *corev1.Node) {
 		if old == nil || new == nil || node.IsReady(old) != node.IsReady(new) || peerOf(old) != peerOf(new) || blocksPods(old) != blocksPods(new) {
@@ -101,7 +112,7 @@ func (m *Manager) monitor(ctx context.Context) error {
 		}
 	})()
 	kernelChanged := make(chan struct{}, 1)
-	subscription := m.kernel.Subscribe("pod network test", mayBlockPods)
+	subscription := kernel.Subscribe("pod network test", mayBlockPods)
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { subscription.Run(ctx, func() error { signal(kernelChanged); return nil }) })
@@ -110,7 +121,7 @@ func (m *Manager) monitor(ctx context.Context) error {
 	config.Service = netip.AddrPort{}
 	found := m.probe(ctx, newEvidence(m.idleAtStart), config)
 	changes := rate.NewLimiter(rate.Every(changeInterval), changeBurst)
-	for sleep(ctx, probeGap) {
+	for wait.Sleep(ctx, probeGap) {
 		select {
 		case <-kernelChanged: // This probe covers it.
 		default:
@@ -138,6 +149,25 @@ func (m *Manager) monitor(ctx context.Context) error {
 	return nil
 }
 
+// probeNow tests the pod network to other nodes. A fault on this node comes first, under this node's name.
+func (m *monitor) probeNow(ctx context.Context) (out []*agentv1.PeerProbe) {
+	config := ProbeConfig(m.cfg.DataDir, m.cfg.Plan, ProbePeers(m.cfg.Nodes.List(), m.cfg.NodeName, m.cfg.Plan, maxProbedPeers))
+	config.Service = netip.AddrPort{}
+	result, _ := connectivity.Run(ctx, config) // The client lists the nodes without a result as untested.
+	if i := slices.IndexFunc(result.Faults, func(f connectivity.Fault) bool { return f.IsLocal() && !f.Uncertain }); i >= 0 {
+		out = append(out, &agentv1.PeerProbe{Node: m.cfg.NodeName, Error: result.Faults[i].Message})
+	}
+	BlameVXLANPorts(result.Peers, m.cfg.Nodes.List(), m.cfg.NodeName)
+	for _, p := range result.Peers {
+		probe := &agentv1.PeerProbe{Node: p.Node}
+		if p.Failed() {
+			probe.Error = p.Err.Error()
+		}
+		out = append(out, probe)
+	}
+	return out
+}
+
 // mayBlockPods selects the changes that the agent does not repair. The test pods cause none of them.
 func mayBlockPods(e watch.Event) bool {
 	switch e.Kind {
@@ -161,7 +191,7 @@ func (e evidence) pause() time.Duration {
 }
 
 // probe tests the network once, and publishes the health.
-func (m *Manager) probe(ctx context.Context, before evidence, config connectivity.Config) evidence {
+func (m *monitor) probe(ctx context.Context, before evidence, config connectivity.Config) evidence {
 	result, err := connectivity.Run(ctx, config)
 	if ctx.Err() != nil {
 		return before
@@ -181,14 +211,4 @@ func (m *Manager) probe(ctx context.Context, before evidence, config connectivit
 	m.health.Store(&after.Health)
 	signal(m.healthChanged)
 	return after
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

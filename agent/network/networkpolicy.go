@@ -12,7 +12,7 @@ import (
 
 // enforcePolicies starts the NetworkPolicy enforcer for this node's pods.
 func (m *Manager) enforcePolicies(ctx context.Context, group *errgroup.Group, net podNetwork) (*enforcer.Enforcer, error) {
-	applier, err := m.policyApplier()
+	applier, err := m.repairs.policyApplier()
 	if err != nil {
 		return nil, err
 	}

@@ -38,8 +38,8 @@ func (m *Manager) loadCheckpoint() {
 	}
 	m.cfg.Services.Preload(saved.Services)
 	m.cfg.EndpointSlices.Preload(saved.EndpointSlices)
-	m.customDNS.Preload(saved.ConfigMaps)
-	m.loadApplied(saved.Applied)
+	m.customDNS.informer.Preload(saved.ConfigMaps)
+	m.repairs.load(saved.Applied)
 	m.checkpointed = true
 }
 
@@ -47,7 +47,7 @@ func (m *Manager) loadCheckpoint() {
 // the network, once the node has its pod CIDR.
 func (m *Manager) resume(ctx context.Context, group *errgroup.Group) (connect func() (pod.Network, error), err error) {
 	if m.cfg.Connect == nil {
-		m.watchKernel(ctx, group)
+		m.repairs.watchKernel(ctx, group)
 		m.keepForwarding(ctx, group)
 	}
 	if m.cfg.Announce != nil {
@@ -57,11 +57,11 @@ func (m *Manager) resume(ctx context.Context, group *errgroup.Group) (connect fu
 		return func() (pod.Network, error) { return m.cfg.Connect(ctx, m.podCIDR) }, nil
 	}
 	if m.cfg.Overlay == podnetwork.OverlayWireGuard && m.cfg.CNIDir == "" {
-		if m.encryption, err = loadEncryption(networkDir(m.cfg.DataDir), m.cfg.NodeName); err != nil {
+		if m.overlay.encryption, err = loadEncryption(networkDir(m.cfg.DataDir), m.cfg.NodeName); err != nil {
 			return nil, err
 		}
 	}
-	m.resumeRepairs()
+	m.repairs.resume(m.overlay.privateKey)
 	startDNS, err := m.prepareDNS(ctx, group)
 	if err != nil {
 		return nil, err
@@ -88,14 +88,14 @@ func (m *Manager) awaitResume(ctx context.Context, online <-chan struct{}) (offl
 
 // saveCheckpoints saves the caches, which must be synced, until ctx ends.
 func (m *Manager) saveCheckpoints(ctx context.Context) {
-	changed := m.applied.changed
+	changed := m.repairs.changed
 	defer m.cfg.Services.OnChange(func(_, _ *corev1.Service) { signal(changed) })()
 	defer m.cfg.EndpointSlices.OnChange(func(_, _ *discoveryv1.EndpointSlice) { signal(changed) })()
-	defer m.customDNS.OnChange(func(_, _ *corev1.ConfigMap) { signal(changed) })()
+	defer m.customDNS.informer.OnChange(func(_, _ *corev1.ConfigMap) { signal(changed) })()
 	checkpoint.Keep(ctx, checkpointPath(m.cfg.DataDir), func() checkpoint.Objects {
 		return checkpoint.Objects{
-			Services: m.cfg.Services.List(), EndpointSlices: m.cfg.EndpointSlices.List(), ConfigMaps: m.customDNS.List(),
-			Applied: m.encodeApplied(),
+			Services: m.cfg.Services.List(), EndpointSlices: m.cfg.EndpointSlices.List(), ConfigMaps: m.customDNS.informer.List(),
+			Applied: m.repairs.encode(),
 		}
 	}, changed, m.cfg.Logger)
 }

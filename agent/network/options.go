@@ -13,7 +13,6 @@ import (
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/ports"
-	"github.com/musterhq/muster/sdk"
 )
 
 // Options adapt a node's networking to its host. The zero value is the default.
@@ -76,21 +75,21 @@ func BlameVXLANPorts(peers []connectivity.Peer, nodes []*corev1.Node, self strin
 }
 
 // checkVXLANPorts keeps the node's port in its Node, and reports the nodes with another port, until ctx ends.
-func (m *Manager) checkVXLANPorts(ctx context.Context) error {
-	if err := m.cfg.Nodes.WaitSynced(ctx); err != nil {
+func (o *overlay) checkVXLANPorts(ctx context.Context) error {
+	if err := o.cfg.Nodes.WaitSynced(ctx); err != nil {
 		return nil
 	}
 	changed := make(chan struct{}, 1)
-	defer m.cfg.Nodes.OnChange(func(old, now *corev1.Node) {
+	defer o.cfg.Nodes.OnChange(func(old, now *corev1.Node) {
 		if now != nil && (old == nil || vxlanPortOf(old) != vxlanPortOf(now)) {
 			signal(changed)
 		}
 	})()
 	for reported := ""; ; {
 		var retry <-chan time.Time
-		if self, ok := m.cfg.Nodes.Get("", m.cfg.NodeName); ok && vxlanPortOf(self) == m.vxlanPort() {
-			reported = m.reportVXLANPorts(self, reported)
-		} else if ok && m.publishVXLANPort(ctx) != nil {
+		if self, ok := o.cfg.Nodes.Get("", o.cfg.NodeName); ok && vxlanPortOf(self) == o.vxlanPort() {
+			reported = o.reportVXLANPorts(self, reported)
+		} else if ok && o.publishVXLANPort(ctx) != nil {
 			retry = time.After(publishTimeout)
 		}
 		select {
@@ -103,35 +102,31 @@ func (m *Manager) checkVXLANPorts(ctx context.Context) error {
 }
 
 // vxlanPort returns the default for a node with direct routes, which has no port to disagree on.
-func (m *Manager) vxlanPort() string {
-	if m.cfg.Options.VXLANPort == 0 || m.cfg.Overlay == podnetwork.OverlayRoutes {
+func (o *overlay) vxlanPort() string {
+	if o.cfg.Options.VXLANPort == 0 || o.cfg.Overlay == podnetwork.OverlayRoutes {
 		return strconv.Itoa(podnetwork.VXLANPort)
 	}
-	return strconv.Itoa(m.cfg.Options.VXLANPort)
+	return strconv.Itoa(o.cfg.Options.VXLANPort)
 }
 
-func (m *Manager) publishVXLANPort(ctx context.Context) error {
-	annotations := map[string]any{VXLANPortAnnotation: m.vxlanPort()}
-	if m.vxlanPort() == strconv.Itoa(podnetwork.VXLANPort) {
+func (o *overlay) publishVXLANPort(ctx context.Context) error {
+	annotations := map[string]any{VXLANPortAnnotation: o.vxlanPort()}
+	if o.vxlanPort() == strconv.Itoa(podnetwork.VXLANPort) {
 		annotations[VXLANPortAnnotation] = nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
-	defer cancel()
-	patch := map[string]any{"metadata": map[string]any{"annotations": annotations}}
-	_, err := sdk.MergePatch[*corev1.Node](ctx, m.cfg.Client, "", m.cfg.NodeName, "", patch)
-	return err
+	return o.annotate(ctx, annotations)
 }
 
 // reportVXLANPorts reports the first mismatch by name, unless that is the one that was reported last. It returns the mismatch.
-func (m *Manager) reportVXLANPorts(self *corev1.Node, reported string) (first string) {
-	for _, peer := range m.cfg.Nodes.List() {
+func (o *overlay) reportVXLANPorts(self *corev1.Node, reported string) (first string) {
+	for _, peer := range o.cfg.Nodes.List() {
 		if err := vxlanPortMismatch(self, peer); err != nil && (first == "" || err.Error() < first) {
 			first = err.Error()
 		}
 	}
 	if first != "" && first != reported {
-		m.cfg.Logger.Warn("nodes use different VXLAN ports, so their pods cannot reach each other", "error", first)
-		m.cfg.Recorder.Event(self, corev1.EventTypeWarning, "VXLANPortMismatch", "Pods cannot reach each other: %s", first)
+		o.cfg.Logger.Warn("nodes use different VXLAN ports, so their pods cannot reach each other", "error", first)
+		o.cfg.Recorder.Event(self, corev1.EventTypeWarning, "VXLANPortMismatch", "Pods cannot reach each other: %s", first)
 	}
 	return first
 }

@@ -55,8 +55,8 @@ func (m *Manager) syncPeers(ctx context.Context, net *podnetwork.Network, repair
 			continue
 		}
 		err := m.updatePeers(ctx, net)
-		m.applied.network.current.Store(net)
-		signal(m.applied.changed)
+		m.repairs.network.current.Store(net)
+		signal(m.repairs.changed)
 		if err != nil && ctx.Err() == nil {
 			m.cfg.Logger.Warn("syncing routes to other nodes failed", "error", err)
 			time.AfterFunc(peerRetry, notify)
@@ -65,9 +65,9 @@ func (m *Manager) syncPeers(ctx context.Context, net *podnetwork.Network, repair
 }
 
 func (m *Manager) updatePeers(ctx context.Context, net *podnetwork.Network) error {
-	publishErr := m.publishOverlay(ctx)
+	publishErr := m.overlay.publish(ctx)
 	nodes := m.cfg.Nodes.List()
-	if m.encryption != nil {
+	if m.overlay.encryption != nil {
 		return errors.Join(publishErr, m.updateEncryptedPeers(ctx, net, nodes))
 	}
 	return errors.Join(publishErr, net.SyncPeers(ctx, plainPeers(nodes, m.cfg.NodeName, m.podCIDR, m.cfg.Plan)))

@@ -51,7 +51,7 @@ func TestPeerOf(t *testing.T) {
 func TestUnclaimedPodCIDR(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
-		m := &Manager{cfg: Config{NodeName: "n1", Logger: slog.New(slog.DiscardHandler), Nodes: informer.New[*corev1.Node](client, informer.Options{})}}
+		m := &Manager{cfg: &Config{NodeName: "n1", Logger: slog.New(slog.DiscardHandler), Nodes: informer.New[*corev1.Node](client, informer.Options{})}}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- m.cfg.Nodes.Run(ctx) }()

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/wireguard/paths"
 	"github.com/musterhq/muster/agent/pod"
@@ -31,10 +32,10 @@ func (m *Manager) newPodNetwork(ctx context.Context, group *errgroup.Group) (pod
 	if err := removePlugins(ctx, m.cfg.DataDir); err != nil {
 		m.cfg.Logger.Warn("CNI cleanup failed; delete the pods that CNI plugins had attached", "error", err)
 	}
-	if stop := m.applied.network.stopResumed; stop != nil {
+	if stop := m.repairs.network.stopResumed; stop != nil {
 		stop()
 	}
-	net, err := podnetwork.New(m.networkConfig(m.podCIDR, m.secondaryCIDRs()))
+	net, err := podnetwork.New(m.cfg.podNetwork(m.podCIDR, m.secondaryCIDRs(), m.repairs.ledger, m.overlay.privateKey))
 	if err != nil {
 		return nil, err
 	}
@@ -42,37 +43,45 @@ func (m *Manager) newPodNetwork(ctx context.Context, group *errgroup.Group) (pod
 		return nil, errors.Join(fmt.Errorf("set up network: %w", err), net.Close())
 	}
 	if net.WireGuard() != nil {
-		m.encryption.paths = m.newPaths(net, m.cfg.Metrics)
+		m.overlay.encryption.paths = m.cfg.newPaths(net, m.cfg.Metrics)
 	}
-	repairs := m.kernel.Subscribe("pod network", net.Affected)
+	repairs := m.repairs.kernel.Subscribe("pod network", net.Affected)
 	repairs.Trigger() // for changes during Setup
 	group.Go(func() error {
 		loops, ctx := errgroup.WithContext(ctx)
-		if m.encryption != nil {
-			loops.Go(func() error { return m.encryption.paths.Run(ctx) })
+		if m.overlay.encryption != nil {
+			loops.Go(func() error { return m.overlay.encryption.paths.Run(ctx) })
 		}
 		loops.Go(func() error { return m.syncPeers(ctx, net, repairs.Trigger) })
 		loops.Go(func() error { repairs.Run(ctx, func() error { return m.repairNetwork(ctx, net) }); return nil })
 		return errors.Join(loops.Wait(), net.Close())
 	})
-	group.Go(func() error { return m.checkVXLANPorts(ctx) })
+	group.Go(func() error { return m.overlay.checkVXLANPorts(ctx) })
 	return builtinNetwork{net}, nil
 }
 
-func (m *Manager) networkConfig(podCIDR netip.Prefix, second podnetwork.Ranges) podnetwork.Config {
+func (c *Config) podNetwork(podCIDR netip.Prefix, second podnetwork.Ranges, ledger *nft.Ledger, key func() wgtypes.Key) podnetwork.Config {
 	return podnetwork.Config{
-		PodCIDR: podCIDR, ClusterCIDR: m.cfg.ClusterCIDR, ServiceCIDR: m.cfg.ServiceCIDR, Second: second, NodeIP: m.cfg.NodeIP,
-		Overlay: m.cfg.Overlay, StateDir: networkDir(m.cfg.DataDir), Sysctls: sysctls(m.cfg.DataDir), Logger: m.cfg.Logger,
-		Port: m.cfg.Options.VXLANPort, MTU: m.cfg.Options.PodMTU,
-		Ledger: m.applied.ledger, PrivateKey: func() wgtypes.Key { return m.encryption.active.Private() },
+		PodCIDR: podCIDR, ClusterCIDR: c.ClusterCIDR, ServiceCIDR: c.ServiceCIDR, Second: second, NodeIP: c.NodeIP,
+		Overlay: c.Overlay, StateDir: networkDir(c.DataDir), Sysctls: sysctls(c.DataDir), Logger: c.Logger,
+		Port: c.Options.VXLANPort, MTU: c.Options.PodMTU, Ledger: ledger, PrivateKey: key,
 	}
 }
 
-func (m *Manager) newPaths(net *podnetwork.Network, metrics prometheus.Registerer) *paths.Manager {
+func (c *Config) newPaths(net *podnetwork.Network, metrics prometheus.Registerer) *paths.Manager {
 	device := net.WireGuard()
 	return paths.New(paths.Config{
-		NodeName: m.cfg.NodeName, Device: device, Lock: &device.Peers, Servers: m.cfg.CurrentServers, Metrics: metrics, Logger: m.cfg.Logger,
+		NodeName: c.NodeName, Device: device, Lock: &device.Peers, Servers: c.CurrentServers, Metrics: metrics, Logger: c.Logger,
 	})
+}
+
+// repairNetwork repairs the pod network of this process.
+func (m *Manager) repairNetwork(ctx context.Context, net *podnetwork.Network) error {
+	err := net.Repair(ctx)
+	if m.overlay.encryption != nil {
+		m.overlay.encryption.paths.Wake()
+	}
+	return err
 }
 
 // builtinNetwork is Muster's own pod network.

@@ -34,29 +34,29 @@ const (
 
 // reachesQuorum reports whether a quorum of the servers responds. Any read shows that, because reads are
 // linearizable.
-func (m *Manager) reachesQuorum(ctx context.Context) bool {
-	_, err := sdk.Get[*corev1.Node](ctx, m.cfg.Client, "", m.cfg.NodeName)
+func (r reachability) reachesQuorum(ctx context.Context) bool {
+	_, err := sdk.Get[*corev1.Node](ctx, r.cfg.Client, "", r.cfg.NodeName)
 	return err == nil || apierrors.IsNotFound(err)
 }
 
 // ReachMajority implements AgentService.
-func (m *Manager) ReachMajority(ctx context.Context, _ *agentv1.ReachMajorityRequest) (*agentv1.ReachMajorityResponse, error) {
+func (r reachability) ReachMajority(ctx context.Context, _ *agentv1.ReachMajorityRequest) (*agentv1.ReachMajorityResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, rtt.Share(ctx, quorumTimeout))
 	defer cancel()
-	return &agentv1.ReachMajorityResponse{Reached: m.reachesQuorum(ctx)}, nil
+	return &agentv1.ReachMajorityResponse{Reached: r.reachesQuorum(ctx)}, nil
 }
 
 // queryPeers queries other nodes, ready ones first, whether they reach a quorum.
-func (m *Manager) queryPeers(ctx context.Context) (o announce.Opinion) {
-	others := slices.DeleteFunc(m.cfg.Nodes.List(), func(n *corev1.Node) bool {
-		return n.Name == m.cfg.NodeName || nodelink.AgentAddress(n) == "" || !version.IsMuster(n.Status.NodeInfo.KubeletVersion)
+func (r reachability) queryPeers(ctx context.Context) (o announce.Opinion) {
+	others := slices.DeleteFunc(r.cfg.Nodes.List(), func(n *corev1.Node) bool {
+		return n.Name == r.cfg.NodeName || nodelink.AgentAddress(n) == "" || !version.IsMuster(n.Status.NodeInfo.KubeletVersion)
 	})
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	slices.SortStableFunc(others, func(x, y *corev1.Node) int { return cmp.Compare(rank(node.IsReady(y)), rank(node.IsReady(x))) })
 	others = others[:min(len(others), maxQuorumPeers)]
 	answers := make(chan *agentv1.ReachMajorityResponse)
 	for _, n := range others {
-		go func() { answers <- m.queryPeer(ctx, n) }()
+		go func() { answers <- r.queryPeer(ctx, n) }()
 	}
 	for range others {
 		if answer := <-answers; answer != nil {
@@ -77,10 +77,11 @@ func rank(is bool) int {
 
 // queryPeer returns nil if the node does not respond, or its version lacks the call. A node whose agent is
 // stopped counts as having no quorum: it is reachable, but cannot take over.
-func (m *Manager) queryPeer(ctx context.Context, n *corev1.Node) *agentv1.ReachMajorityResponse {
+func (r reachability) queryPeer(ctx context.Context, n *corev1.Node) *agentv1.ReachMajorityResponse {
 	var stopped atomic.Bool
-	conn, err := join.Connect(nodelink.AgentAddress(n), m.cfg.KeyPair.PeerTLS(pki.IsNode(n.Name), "h2"), func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := m.dial(ctx, address)
+	peerTLS := r.cfg.KeyPair.PeerTLS(pki.IsNode(n.Name), "h2")
+	conn, err := join.Connect(nodelink.AgentAddress(n), peerTLS, func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := r.dial(ctx, address)
 		stopped.Store(errors.Is(err, syscall.ECONNREFUSED))
 		return conn, err
 	})

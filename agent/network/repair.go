@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/network/policy"
@@ -20,8 +21,11 @@ import (
 // carries that state over a restart. It may be behind after a crash, so it is applied only if the kernel's
 // state is damaged.
 
-// applied holds what the agent keeps in the kernel.
-type applied struct {
+// repairer applies the agent's rules and routes to the kernel, and applies them again when they are damaged.
+type repairer struct {
+	cfg *Config
+	// kernel reports changes by other programs. It is set before Manager.started is closed, and may be nil.
+	kernel *watch.Watcher
 	ledger *nft.Ledger
 	// spawn runs a function until the agent stops.
 	spawn func(func(context.Context))
@@ -33,7 +37,7 @@ type applied struct {
 	network  keptNetwork
 }
 
-// savedState is the checkpoint's part of applied. Nil means unknown.
+// savedState is the checkpoint's part of a repairer. Nil means unknown.
 type savedState struct {
 	// Origin identifies the boot and the configuration for which the rest is valid.
 	Origin   string
@@ -72,63 +76,64 @@ func (k *keeper[T]) repair() error {
 }
 
 // watchKernel starts the Watcher. A kernel that cannot be watched lacks nftables, which the setup reports.
-func (m *Manager) watchKernel(ctx context.Context, group *errgroup.Group) {
+func (r *repairer) watchKernel(ctx context.Context, group *errgroup.Group) {
 	var err error
-	if m.kernel, err = watch.Open(m.cfg.Logger.With("component", "network")); err == nil {
-		group.Go(func() error { return m.kernel.Run(ctx) })
+	r.kernel, err = watch.Open(r.cfg.Logger.With("component", "network"))
+	if err == nil {
+		group.Go(func() error { return r.kernel.Run(ctx) })
 	} else {
-		m.cfg.Logger.Warn("watching the kernel failed; changes by other programs will not be repaired", "error", err)
+		r.cfg.Logger.Warn("watching the kernel failed; changes by other programs will not be repaired", "error", err)
 	}
-	m.applied.ledger, m.applied.changed = &nft.Ledger{Watcher: m.kernel}, make(chan struct{}, 1)
-	m.applied.spawn = func(run func(context.Context)) { group.Go(func() error { run(ctx); return nil }) }
+	r.ledger, r.changed = &nft.Ledger{Watcher: r.kernel}, make(chan struct{}, 1)
+	r.spawn = func(run func(context.Context)) { group.Go(func() error { run(ctx); return nil }) }
 }
 
 // keep runs the repairs of a subscription until the agent stops.
-func (m *Manager) keep(s *watch.Subscription, repair func() error) {
-	m.applied.spawn(func(ctx context.Context) { s.Run(ctx, repair) })
+func (r *repairer) keep(s *watch.Subscription, repair func() error) {
+	r.spawn(func(ctx context.Context) { s.Run(ctx, repair) })
 }
 
-func (m *Manager) origin() string {
+func (r *repairer) origin() string {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // Without it, a reboot looks like a flush.
-	c := &m.cfg
+	c := r.cfg
 	return fmt.Sprintln(string(boot), c.NodeName, c.NodeIP, c.Overlay, c.ProxyMode, c.CNIDir, c.ClusterCIDR, c.ServiceCIDR, c.ClusterDNS)
 }
 
-// encodeApplied returns the state for the checkpoint.
-func (m *Manager) encodeApplied() []byte {
-	s := savedState{Origin: m.origin(), Policies: m.applied.policies.last.Load(), Network: m.applied.network.saved()}
+// encode returns the state for the checkpoint.
+func (r *repairer) encode() []byte {
+	s := savedState{Origin: r.origin(), Policies: r.policies.last.Load(), Network: r.network.saved()}
 	for i := range s.Rules {
-		s.Rules[i] = m.applied.rules[i].last.Load()
+		s.Rules[i] = r.rules[i].last.Load()
 	}
 	encoded, _ := json.Marshal(s) // It has only plain data.
 	return encoded
 }
 
-// loadApplied adopts the state of the previous process, if it is still valid.
-func (m *Manager) loadApplied(encoded []byte) {
+// load adopts the state of the previous process, if it is still valid.
+func (r *repairer) load(encoded []byte) {
 	var s savedState
-	if json.Unmarshal(encoded, &s) != nil || s.Origin != m.origin() {
+	if json.Unmarshal(encoded, &s) != nil || s.Origin != r.origin() {
 		return
 	}
-	m.applied.policies.last.Store(s.Policies)
-	m.applied.network.previous = s.Network
+	r.policies.last.Store(s.Policies)
+	r.network.previous = s.Network
 	for i, rules := range s.Rules {
-		m.applied.rules[i].last.Store(rules)
+		r.rules[i].last.Store(rules)
 	}
 }
 
-// resumeRepairs starts to repair what the previous process applied. The setup meets the same errors, and
+// resume starts to repair what the previous process applied. The setup meets the same errors, and
 // reports them.
-func (m *Manager) resumeRepairs() {
-	if m.applied.policies.last.Load() != nil {
-		_, _ = m.policyApplier()
+func (r *repairer) resume(key func() wgtypes.Key) {
+	if r.policies.last.Load() != nil {
+		_, _ = r.policyApplier()
 	}
 	for set := range ruleSets {
-		if m.applied.rules[set].last.Load() != nil {
-			_, _ = m.applier(set)
+		if r.rules[set].last.Load() != nil {
+			_, _ = r.applier(set)
 		}
 	}
-	if m.applied.network.previous != nil {
-		_ = m.resumeNetwork()
+	if r.network.previous != nil {
+		_ = r.resumeNetwork(key)
 	}
 }

@@ -20,24 +20,24 @@ import (
 )
 
 // startRepairs starts the part of an agent that needs no server.
-func startRepairs(t *testing.T, node *nettest.Namespace, checkpoint []byte) (m *Manager, stop func()) {
-	m = &Manager{cfg: Config{ProxyMode: proxy.ModeNFTables, Logger: slog.New(slog.DiscardHandler)}}
+func startRepairs(t *testing.T, node *nettest.Namespace, checkpoint []byte) (r *repairer, stop func()) {
+	r = &repairer{cfg: &Config{ProxyMode: proxy.ModeNFTables, Logger: slog.New(slog.DiscardHandler)}}
 	ctx, cancel := context.WithCancel(t.Context())
 	var group errgroup.Group
 	node.Do(t, func() error {
-		m.loadApplied(checkpoint)
-		m.watchKernel(ctx, &group)
-		m.applied.spawn = func(run func(context.Context)) {
+		r.load(checkpoint)
+		r.watchKernel(ctx, &group)
+		r.spawn = func(run func(context.Context)) {
 			group.Go(func() error { return node.Try(func() error { run(ctx); return nil }) })
 		}
-		m.resumeRepairs()
+		r.resume(nil)
 		return nil
 	})
-	return m, func() { cancel(); _ = group.Wait() }
+	return r, func() { cancel(); _ = group.Wait() }
 }
 
-func applyAllRules(ctx context.Context, m *Manager) error {
-	policies, err := m.policyApplier()
+func applyAllRules(ctx context.Context, r *repairer) error {
+	policies, err := r.policyApplier()
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func applyAllRules(ctx context.Context, m *Manager) error {
 			Endpoints: []netip.AddrPort{netip.AddrPortFrom(pod, 8080)}}
 		sticky := web
 		sticky.Name, sticky.Port, sticky.NodePort, sticky.Affinity, sticky.Inside = "www", 81, 30081, 1<<40, set < primaryHostPorts
-		applier, err := m.applier(set)
+		applier, err := r.applier(set)
 		if err != nil {
 			return err
 		}
@@ -65,9 +65,9 @@ func applyAllRules(ctx context.Context, m *Manager) error {
 
 func TestRulesAreRepairedWithoutServers(t *testing.T) {
 	node := nettest.New(t, "node")
-	m, stop := startRepairs(t, node, nil)
+	r, stop := startRepairs(t, node, nil)
 	defer func() { stop() }()
-	node.Do(t, func() error { return applyAllRules(t.Context(), m) })
+	node.Do(t, func() error { return applyAllRules(t.Context(), r) })
 	node.Ruleset(t)
 	list := func() string { return node.Shell(t, "nft list ruleset | sort") }
 	want := list()
@@ -89,10 +89,10 @@ func TestRulesAreRepairedWithoutServers(t *testing.T) {
 			awaitRepair(damage)
 		}
 		stop()
-		m, stop = startRepairs(t, node, m.encodeApplied())
+		r, stop = startRepairs(t, node, r.encode())
 	}
 	stop()
 	node.Shell(t, "nft flush ruleset")
-	_, stop = startRepairs(t, node, m.encodeApplied())
+	_, stop = startRepairs(t, node, r.encode())
 	awaitRepair("a flush while the agent was stopped")
 }

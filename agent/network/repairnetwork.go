@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/wireguard/paths"
 	"github.com/musterhq/muster/internal/model/nodelink"
@@ -40,20 +42,20 @@ func (k *keptNetwork) saved() *savedNetwork {
 }
 
 // resumeNetwork repairs the previous process's pod network until stopResumed is called.
-func (m *Manager) resumeNetwork() error {
-	k := &m.applied.network
-	net, err := podnetwork.New(m.networkConfig(k.previous.PodCIDR, k.previous.Second))
+func (r *repairer) resumeNetwork(key func() wgtypes.Key) error {
+	k := &r.network
+	net, err := podnetwork.New(r.cfg.podNetwork(k.previous.PodCIDR, k.previous.Second, r.ledger, key))
 	if err != nil {
 		return err
 	}
-	repairs := m.kernel.Subscribe("pod network", net.Affected)
+	repairs := r.kernel.Subscribe("pod network", net.Affected)
 	if net.Resume(k.previous.State) {
 		repairs.Trigger()
 	}
 	stopped, stop := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	k.stopResumed = func() { stop(); <-done }
-	m.applied.spawn(func(ctx context.Context) {
+	r.spawn(func(ctx context.Context) {
 		defer close(done)
 		defer context.AfterFunc(ctx, stop)()
 		var endpoints *paths.Manager
@@ -61,7 +63,7 @@ func (m *Manager) resumeNetwork() error {
 		repairs.Run(stopped, func() error {
 			err := net.Repair(stopped)
 			if endpoints == nil && net.WireGuard() != nil { // A new interface has no endpoints.
-				endpoints = m.newPaths(net, nil)
+				endpoints = r.cfg.newPaths(net, nil)
 				group.Go(func() { _ = endpoints.Run(stopped) }) // It fails only to register metrics.
 			}
 			if endpoints != nil {
@@ -73,13 +75,4 @@ func (m *Manager) resumeNetwork() error {
 		_ = net.Close() // It only closes sockets.
 	})
 	return nil
-}
-
-// repairNetwork repairs the pod network of this process.
-func (m *Manager) repairNetwork(ctx context.Context, net *podnetwork.Network) error {
-	err := net.Repair(ctx)
-	if m.encryption != nil {
-		m.encryption.paths.Wake()
-	}
-	return err
 }

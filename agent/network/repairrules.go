@@ -33,20 +33,20 @@ func (k *keptPolicies) Refused() ([]policies.Refusal, error) {
 }
 
 // policyApplier returns the applier of NetworkPolicies. The first call starts its repairs.
-func (m *Manager) policyApplier() (k *keptPolicies, err error) {
-	if k = &m.applied.policies; k.applier != nil {
+func (r *repairer) policyApplier() (k *keptPolicies, err error) {
+	if k = &r.policies; k.applier != nil {
 		return k, nil
 	}
-	if k.applier, err = policies.New(m.applied.ledger, m.cfg.Logger); err != nil {
+	if k.applier, err = policies.New(r.ledger, r.cfg.Logger); err != nil {
 		return nil, err
 	}
-	k.apply, k.changed = k.applier.Sync, m.applied.changed
-	repairs := m.kernel.Subscribe("NetworkPolicies", watch.Tables(policies.Table))
+	k.apply, k.changed = k.applier.Sync, r.changed
+	repairs := r.kernel.Subscribe("NetworkPolicies", watch.Tables(policies.Table))
 	repairs.Urgent = true // Without their rules, pods are not isolated.
 	if saved := k.last.Load(); saved != nil && policies.Missing(*saved) {
 		repairs.Trigger()
 	}
-	m.keep(repairs, k.repair)
+	r.keep(repairs, k.repair)
 	return k, nil
 }
 
@@ -77,51 +77,51 @@ func (k *keptRules) Sync(ctx context.Context, rules proxy.Rules) error {
 }
 
 // applier returns the applier of a rule set. The first call starts its repairs.
-func (m *Manager) applier(set ruleSet) (proxy.Applier, error) {
-	k := &m.applied.rules[set]
+func (r *repairer) applier(set ruleSet) (proxy.Applier, error) {
+	k := &r.rules[set]
 	if k.Applier != nil {
 		return k, nil
 	}
-	applier, err := m.newApplier(set)
+	applier, err := r.newApplier(set)
 	if err != nil {
 		return nil, err
 	}
-	k.Applier, k.changed = applier, m.applied.changed
+	k.Applier, k.changed = applier, r.changed
 	k.apply = func(rules proxy.Rules) error { return applier.Sync(context.Background(), rules) }
 	name, table, inTables := "Services", proxy.Table, watch.Tables(proxy.Table, proxy.InClusterTable)
 	if set >= primaryHostPorts {
 		name, table, inTables = "host ports", proxy.HostPortsTable, watch.Tables(proxy.HostPortsTable)
 	}
 	servers, isIPVS := applier.(*ipvs.Applier)
-	repairs := m.kernel.Subscribe(name, func(e watch.Event) bool { return inTables(e) || isIPVS && servers.Affected(e) })
+	repairs := r.kernel.Subscribe(name, func(e watch.Event) bool { return inTables(e) || isIPVS && servers.Affected(e) })
 	if isIPVS {
-		m.applied.spawn(func(ctx context.Context) { servers.Poll(ctx, repairs.Trigger) })
+		r.spawn(func(ctx context.Context) { servers.Poll(ctx, repairs.Trigger) })
 	}
 	if saved := k.last.Load(); saved != nil && len(saved.Services) > 0 {
 		if !nft.FamilyOf(saved.ServiceCIDR.Addr()).HasRules(table) || isIPVS && servers.Empty() {
 			repairs.Trigger()
 		}
 	}
-	m.keep(repairs, k.repair)
+	r.keep(repairs, k.repair)
 	return k, nil
 }
 
 // newApplier uses nftables for all but the Services of the primary IP family, which have the proxy mode.
-func (m *Manager) newApplier(set ruleSet) (proxy.Applier, error) {
+func (r *repairer) newApplier(set ruleSet) (proxy.Applier, error) {
 	isSecondary := set == secondaryServices || set == secondaryHostPorts
-	cfg := nftables.Config{IPv6: m.cfg.Plan.IsIPv6() != isSecondary, Ledger: m.applied.ledger, Logger: m.cfg.Logger}
+	cfg := nftables.Config{IPv6: r.cfg.Plan.IsIPv6() != isSecondary, Ledger: r.ledger, Logger: r.cfg.Logger}
 	switch set {
 	case primaryHostPorts, secondaryHostPorts:
 		return nftables.NewHostPorts(cfg)
 	case secondaryServices:
 		return nftables.New(cfg)
 	}
-	mode, err := m.detectProxyMode()
+	mode, err := r.cfg.detectProxyMode()
 	switch {
 	case err != nil:
 		return nil, err
 	case mode == proxy.ModeIPVS:
-		return ipvs.New(ipvs.Config{Sysctls: sysctls(m.cfg.DataDir), Ledger: m.applied.ledger, Logger: m.cfg.Logger})
+		return ipvs.New(ipvs.Config{Sysctls: sysctls(r.cfg.DataDir), Ledger: r.ledger, Logger: r.cfg.Logger})
 	}
 	return nftables.New(cfg)
 }

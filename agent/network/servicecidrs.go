@@ -24,24 +24,14 @@ func (m *Manager) syncServiceCIDRs(ctx context.Context, net podNetwork, changed 
 	}
 	cidrs := informer.New[*networkingv1.ServiceCIDR](m.cfg.Client, informer.Options{Logger: m.cfg.Logger})
 	notify := make(chan struct{}, 1)
-	defer cidrs.OnChange(func(_, _ *networkingv1.ServiceCIDR) {
-		select {
-		case notify <- struct{}{}:
-		default:
-		}
-	})()
+	defer cidrs.OnChange(func(_, _ *networkingv1.ServiceCIDR) { signal(notify) })()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return cidrs.Run(ctx) })
 	group.Go(func() error {
 		if cidrs.WaitSynced(ctx) != nil {
 			return nil
 		}
-		for {
-			select {
-			case <-ctx.Done():
-				return nil
-			case <-notify:
-			}
+		for await(ctx, notify) == nil {
 			ranges := m.usableServiceCIDRs(cidrs.List())
 			m.extraServiceCIDRs.Store(&ranges)
 			if own, ok := net.(builtinNetwork); ok { // With CNI plugins, the host's routes must suffice, as for all Services.
@@ -49,9 +39,10 @@ func (m *Manager) syncServiceCIDRs(ctx context.Context, net podNetwork, changed 
 					m.cfg.Logger.Warn("routing additional Service CIDRs failed", "error", err) // The next repair tries again.
 				}
 			}
-			signal(m.applied.changed)
+			signal(m.repairs.changed)
 			changed()
 		}
+		return nil
 	})
 	return group.Wait()
 }
@@ -64,12 +55,7 @@ func (m *Manager) awaitAdditionalCIDR(ctx context.Context) bool {
 			once.Do(func() { close(found) })
 		}
 	})()
-	select {
-	case <-found:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return await(ctx, found) == nil
 }
 
 func (m *Manager) isOutsideInitialCIDRs(clusterIP string) bool {

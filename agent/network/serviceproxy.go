@@ -18,7 +18,7 @@ import (
 )
 
 func (m *Manager) proxy(ctx context.Context, group *errgroup.Group) (*proxy.Runner, error) {
-	applier, err := m.applier(primaryServices)
+	applier, err := m.repairs.applier(primaryServices)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (m *Manager) proxy(ctx context.Context, group *errgroup.Group) (*proxy.Runn
 
 // runProxy runs a runner, and notifies it when the node's addresses change.
 func (m *Manager) runProxy(ctx context.Context, runner *proxy.Runner) error {
-	addresses := m.kernel.Subscribe("node addresses", func(e watch.Event) bool {
+	addresses := m.repairs.kernel.Subscribe("node addresses", func(e watch.Event) bool {
 		return (e.Kind == watch.AddressAdded || e.Kind == watch.AddressDeleted) && !e.On(podnetwork.ServicesDevice) && !e.Address.IsLinkLocalUnicast()
 	})
 	var group errgroup.Group
@@ -120,11 +120,11 @@ func (m *Manager) proxyOptions(addresses []netip.Addr) proxy.Options {
 }
 
 // detectProxyMode always chooses nftables if the primary IP family is IPv6.
-func (m *Manager) detectProxyMode() (string, error) {
-	if !m.cfg.Plan.IsIPv6() {
-		return proxy.Detect(m.cfg.ProxyMode)
+func (c *Config) detectProxyMode() (string, error) {
+	if !c.Plan.IsIPv6() {
+		return proxy.Detect(c.ProxyMode)
 	}
-	if m.cfg.ProxyMode == proxy.ModeIPVS {
+	if c.ProxyMode == proxy.ModeIPVS {
 		return "", errors.New("proxy mode ipvs supports only IPv4, but the cluster's primary IP family is IPv6: use auto or nftables")
 	}
 	return proxy.ModeNFTables, nil

@@ -71,10 +71,8 @@ func (m *Manager) connect(ctx context.Context, group *errgroup.Group, startDNS f
 		return nil, err
 	}
 	for _, done := range append(ready, names) {
-		select {
-		case <-done:
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := await(ctx, done); err != nil {
+			return nil, err
 		}
 	}
 	if err := conntrack.Configure(sysctls(m.cfg.DataDir)); err != nil {

@@ -34,7 +34,7 @@ type Health struct {
 // evidence prefers any other way of reporting a fault while a pod may still work.
 type evidence struct {
 	Health
-	// idleAtStart is Manager.IdleAtStart. worked is true once a probe has passed.
+	// idleAtStart is monitor.IdleAtStart. worked is true once a probe has passed.
 	idleAtStart, worked bool
 	// streaks counts the consecutive probes that found each fault, and isolated those that found the pods cut off.
 	streaks  map[string]int
