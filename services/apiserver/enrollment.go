@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/process/tick"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 )
@@ -38,11 +39,7 @@ func (s *Server) waitCaughtUp(ctx context.Context) error {
 	if method, _ := grpc.Method(ctx); slices.Contains(healthMethods, method) {
 		return nil
 	}
-	select {
-	case <-s.catchingUp:
-	case <-ctx.Done():
-	case <-time.After(rpc.CallTimeout):
-	}
+	wait.For(ctx, s.catchingUp, rpc.CallTimeout)
 	if !s.caughtUp.Load() {
 		return apierrors.NewServiceUnavailable("the server has not reached a quorum since it started")
 	}
@@ -63,10 +60,7 @@ func (s *Server) disconnectRevoked(ctx context.Context) error {
 		if n := s.callers.Dismiss(func(c *x509.Certificate) bool { return s.checkEnrollment(c) != nil }); n > 0 {
 			s.logger.Info("connections of revoked nodes closed", "server", s.config.Name, "connections", n)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(disconnectInterval):
-		}
+		wait.Sleep(ctx, disconnectInterval)
 		store.WaitChange(ctx, enrollment.NodesTable, revision)
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/distribution/reference"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // imageSize is that of every image.
@@ -72,12 +73,10 @@ func (r *Runtime) Pull(ctx context.Context, ref string, _ *runtime.RegistryAuth)
 	r.mu.Lock()
 	r.pulls++
 	name := normal(ref)
-	wait, digest := r.pullTime, r.digest(name) // The tag is resolved first.
+	delay, digest := r.pullTime, r.digest(name) // The tag is resolved first.
 	r.mu.Unlock()
-	select {
-	case <-ctx.Done():
+	if !wait.Sleep(ctx, delay) {
 		return runtime.Image{}, ctx.Err()
-	case <-time.After(wait):
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Stream implements runtime.Sessions. Besides those of Exec it knows "cat",
@@ -110,10 +111,7 @@ func sizes(ctx context.Context, s runtime.Streams) error {
 	}()
 	lines := bufio.NewScanner(s.Stdin)
 	for lines.Scan() {
-		select {
-		case <-known:
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if !wait.For(ctx, known, time.Second) {
 			return ctx.Err()
 		}
 		mu.Lock()

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -65,9 +67,7 @@ func (p *pull) limit(next http.RoundTripper) http.RoundTripper {
 			if retries == maxRetries || pause > maxPause || req.Method == http.MethodPost {
 				return nil, &rateLimited{key.host, p.Limits.hold(key, hold)}
 			}
-			select {
-			case <-time.After(pause):
-			case <-req.Context().Done():
+			if !wait.Sleep(req.Context(), pause) {
 				return nil, req.Context().Err()
 			}
 		}

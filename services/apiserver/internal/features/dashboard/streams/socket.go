@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
@@ -107,13 +108,8 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (s *socket) repeat(ctx context.Context, do func()) {
 	s.running.Go(func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(interval):
-				do()
-			}
+		for wait.Sleep(ctx, interval) {
+			do()
 		}
 	})
 }
