@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -107,12 +108,8 @@ func Dial(cfg Config) (*Client, error) {
 	if len(cfg.Servers) == 0 {
 		return nil, errors.New("dial: no servers configured")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	if cfg.CallTimeout == 0 {
-		cfg.CallTimeout = 30 * time.Second
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.CallTimeout = cmp.Or(cfg.CallTimeout, 30*time.Second)
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Client{timeout: cfg.CallTimeout, report: cfg.Answered, shared: cfg.Shared, observed: cfg.StatsHandler != nil, log: cfg.Logger.With("component", "sdk"), stop: stop}
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/rtt"
 )
 
@@ -58,10 +59,7 @@ func (l *links) dial(ctx context.Context, address string) (net.Conn, error) {
 	l.called = address
 	l.mu.Unlock()
 	if moved {
-		select {
-		case l.moved <- struct{}{}:
-		default:
-		}
+		wait.Notify(l.moved)
 	}
 	return k, nil
 }

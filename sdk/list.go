@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"iter"
 
@@ -102,9 +103,7 @@ func decodeAll[T AnyObject](packed []*anypb.Any) ([]T, error) {
 //
 //	for pod, err := range sdk.All[*corev1.Pod](ctx, c, sdk.ListOptions{Namespace: "default"}) {
 func All[T AnyObject](ctx context.Context, c *Client, opts ListOptions) iter.Seq2[T, error] {
-	if opts.Limit == 0 {
-		opts.Limit = pageSize
-	}
+	opts.Limit = cmp.Or(opts.Limit, pageSize)
 	return func(yield func(T, error) bool) {
 		for {
 			page, err := List[T](ctx, c, opts)

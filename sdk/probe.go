@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -66,12 +67,8 @@ type probe struct {
 
 func newProbe(cfg Config, l *links, log *slog.Logger) *probe {
 	p := &probe{links: l, interval: cfg.ProbeInterval, timeout: cfg.ProbeTimeout, created: time.Now(), log: log}
-	if p.interval == 0 {
-		p.interval = 250 * time.Millisecond
-	}
-	if p.timeout == 0 {
-		p.timeout = 750 * time.Millisecond
-	}
+	p.interval = cmp.Or(p.interval, 250*time.Millisecond)
+	p.timeout = cmp.Or(p.timeout, 750*time.Millisecond)
 	return p
 }
 

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,18 +45,10 @@ func NewRunner(cfg RunnerConfig) (*Runner, error) {
 	if cfg.Caches == nil {
 		return nil, errors.New("controller runner: Caches is required")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	if cfg.Workers == 0 {
-		cfg.Workers = 4
-	}
-	if cfg.BaseDelay == 0 {
-		cfg.BaseDelay = 5 * time.Millisecond
-	}
-	if cfg.MaxDelay == 0 {
-		cfg.MaxDelay = time.Minute
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Workers = cmp.Or(cfg.Workers, 4)
+	cfg.BaseDelay = cmp.Or(cfg.BaseDelay, 5*time.Millisecond)
+	cfg.MaxDelay = cmp.Or(cfg.MaxDelay, time.Minute)
 	if err := checkOutputs(cfg.Controllers); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@
 package election
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,21 +115,13 @@ func Run(ctx context.Context, cfg Config, lead func(ctx context.Context) error) 
 }
 
 func newElector(cfg Config) (*elector, error) {
-	if cfg.Namespace == "" {
-		cfg.Namespace = metav1.NamespaceSystem
-	}
-	if cfg.LeaseDuration == 0 {
-		cfg.LeaseDuration = 5 * time.Second
-	}
-	if cfg.RenewDeadline == 0 {
-		cfg.RenewDeadline = 3500 * time.Millisecond
-	}
+	cfg.Namespace = cmp.Or(cfg.Namespace, metav1.NamespaceSystem)
+	cfg.LeaseDuration = cmp.Or(cfg.LeaseDuration, 5*time.Second)
+	cfg.RenewDeadline = cmp.Or(cfg.RenewDeadline, 3500*time.Millisecond)
 	if cfg.RetryPeriod <= 0 {
 		cfg.RetryPeriod = 500 * time.Millisecond
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Leading == nil {
 		cfg.Leading = new(atomic.Bool)
 	}

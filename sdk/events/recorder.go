@@ -2,6 +2,7 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/fnv"
@@ -72,9 +73,7 @@ type written struct {
 
 // New creates a recorder. Events are written only while Run is running.
 func New(cfg Config) *Recorder {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &Recorder{cfg: cfg, log: cfg.Logger.With("component", "events"),
 		queue: make(chan *entry, queueLength), written: lru.New(cacheSize), kinds: kinds()}
 }

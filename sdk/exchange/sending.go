@@ -3,6 +3,7 @@ package exchange
 import (
 	"runtime"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 )
 
@@ -27,12 +28,7 @@ func (s *session) sendAlone(w *waiter) bool {
 	return alone
 }
 
-func (s *session) wakeSender() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *session) wakeSender() { wait.Notify(s.wake) }
 
 // send sends queued calls until the session closes.
 func (s *session) send() {

@@ -14,6 +14,7 @@
 package informer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,9 +99,7 @@ func Dynamic(client *sdk.Client, gvk schema.GroupVersionKind, opts Options) *Inf
 }
 
 func newInformer[T sdk.AnyObject](opts Options, typ string, watch func(context.Context, sdk.WatchOptions) *sdk.Watcher[T]) *Informer[T] {
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	return &Informer[T]{
 		opts: opts, typ: typ, watch: watch, trim: func(T) {},
 		log:    opts.Logger.With("component", "informer", "type", typ),

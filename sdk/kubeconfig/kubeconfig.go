@@ -2,6 +2,7 @@
 package kubeconfig
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,9 +42,7 @@ func Load(path string) (sdk.Config, error) {
 // Context is like [Load] for a named context of a parsed kubeconfig. An empty name means the current
 // context.
 func Context(raw *clientcmdapi.Config, name string) (sdk.Config, error) {
-	if name == "" {
-		name = raw.CurrentContext
-	}
+	name = cmp.Or(name, raw.CurrentContext)
 	config, err := clientcmd.NewDefaultClientConfig(*raw, &clientcmd.ConfigOverrides{CurrentContext: name}).ClientConfig()
 	if err != nil {
 		return sdk.Config{}, fmt.Errorf("read kubeconfig: %w", err)

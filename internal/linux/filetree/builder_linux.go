@@ -10,7 +10,7 @@ import (
 
 // Builder creates a tree from untrusted entries, which must arrive in the order
 // of Walk, starting with the root. Nothing else may change the tree meanwhile.
-// Except for Reopen, its methods are not safe for concurrent use.
+// Its methods are not safe for concurrent use.
 type Builder struct {
 	root  directory
 	order Order
@@ -100,26 +100,6 @@ func (b *Builder) Edit(e Entry) (*File, error) {
 	}
 	f, err := p.edit(e)
 	return f, b.fail(wrap("open", e.Path, err))
-}
-
-// Reopen opens a file that was added earlier, to write more of its content. It
-// is safe for concurrent use, but a file must not be open twice.
-func (b *Builder) Reopen(e Entry) (*File, error) {
-	if err := e.validate(); err != nil {
-		return nil, wrap("check", e.Path, err)
-	}
-	dir, name := split(e.Path)
-	parent, err := b.root.descend(dir)
-	if err != nil {
-		return nil, wrap("open", e.Path, err)
-	}
-	defer parent.close()
-	f, err := place{parent, name}.edit(e)
-	if err != nil {
-		return nil, wrap("open", e.Path, err)
-	}
-	f.blank = true
-	return f, nil
 }
 
 // Finish completes the remaining directories. The tree is durable only after Flush.

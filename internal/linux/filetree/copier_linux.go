@@ -23,9 +23,9 @@ const (
 type copier struct {
 	reserve func(int64) error
 	// buffers limits the number of segments in progress. They are allocated on first use.
-	buffers               chan []byte
-	noReflink             atomic.Bool
-	read, written, cloned atomic.Int64
+	buffers         chan []byte
+	noReflink       atomic.Bool
+	written, cloned atomic.Int64
 }
 
 func newCopier(reserve func(int64) error) *copier {
@@ -107,7 +107,6 @@ func (c *copier) compare(ctx context.Context, to *File, from *os.File, x Extent,
 		if err != nil {
 			return wrap("read", to.entry.Path, err)
 		}
-		c.read.Add(n)
 		err = runs(len(want), offset,
 			func(i, j int) bool { return !bytes.Equal(want[i:j], have[i:j]) },
 			func(i, j int) error {

@@ -59,7 +59,7 @@ func (f *File) contains(offset, length int64) bool {
 	return offset >= 0 && length >= 0 && offset <= f.entry.Size && length <= f.entry.Size-offset
 }
 
-// WriteAt writes within the entry's size. In a file from Create or Reopen,
+// WriteAt writes within the entry's size. In a file from Create,
 // write each range only once: pages of zeros are skipped and remain holes.
 func (f *File) WriteAt(p []byte, offset int64) (int, error) {
 	if !f.contains(offset, int64(len(p))) {

@@ -1,6 +1,7 @@
 package filetree
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -44,10 +45,8 @@ type Mirror struct {
 type Stats struct {
 	// Entries counts the names in the source, and Files the regular files that were compared or cloned.
 	Entries, Files int64
-	// Size is the length of all regular files, including holes.
-	Size int64
-	// Read, Written and Cloned count bytes of content.
-	Read, Written, Cloned int64
+	// Written and Cloned count bytes of content.
+	Written, Cloned int64
 }
 
 // Sync updates the copy while the source may be changing. The result is not
@@ -131,7 +130,7 @@ func (m *Mirror) sync(ctx context.Context, frozen bool) (Stats, error) {
 	w := walker{visit: func(e Entry, source place) error { return p.visit(ctx, e, source, &stats) }}
 	files.Go(func() error { return w.run(ctx, m.Source) })
 	err = files.Wait()
-	stats.Read, stats.Written, stats.Cloned = p.copier.read.Load(), p.copier.written.Load(), p.copier.cloned.Load()
+	stats.Written, stats.Cloned = p.copier.written.Load(), p.copier.cloned.Load()
 	if err == nil && frozen && w.raced {
 		err = wrap("copy", m.Source, ErrChanged)
 	}
@@ -156,7 +155,6 @@ func (p *pass) visit(ctx context.Context, e Entry, source place, stats *Stats) (
 	stats.Entries++
 	addStamp(p.stamps, e)
 	if e.HasContent() {
-		stats.Size += e.Size
 		err = p.visitFile(ctx, e, source, stats)
 	} else {
 		if !p.settled(e) {
@@ -249,10 +247,7 @@ func (p *pass) doubt() {
 // settled reports whether a change from now on would get a later ctime, and a
 // direct write that set this ctime has had time to complete.
 func (m *Mirror) settled(e Entry) bool {
-	age := m.Settle
-	if age == 0 {
-		age = time.Second
-	}
+	age := cmp.Or(m.Settle, time.Second)
 	if e.ChangeTime.Nanosecond() == 0 { // The file system may store whole seconds.
 		age += time.Second
 	}

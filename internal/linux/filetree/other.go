@@ -32,9 +32,6 @@ func (*Builder) Add(Entry) error { return errors.ErrUnsupported }
 // Create requires Linux.
 func (*Builder) Create(Entry) (*File, error) { return nil, errors.ErrUnsupported }
 
-// Reopen requires Linux.
-func (*Builder) Reopen(Entry) (*File, error) { return nil, errors.ErrUnsupported }
-
 // Finish requires Linux.
 func (*Builder) Finish() error { return errors.ErrUnsupported }
 

@@ -22,12 +22,12 @@ func rebuild(t *testing.T, source string) string {
 	treetest.Must(t, err)
 	defer b.Close()
 	treetest.Must(t, filetree.Walk(t.Context(), source, func(e filetree.Entry, open func() (*os.File, error)) error {
-		if err := b.Add(e); err != nil || !e.HasContent() {
-			return err
+		if !e.HasContent() {
+			return b.Add(e)
 		}
 		from, err := open()
 		treetest.Must(t, err)
-		to, err := b.Reopen(e)
+		to, err := b.Create(e)
 		treetest.Must(t, err)
 		_, err = io.Copy(io.NewOffsetWriter(to, 0), from)
 		return errors.Join(err, to.Close(), from.Close())

@@ -45,7 +45,6 @@ type Request struct {
 	Level uint32
 	// Previous is the identity of a node that rejoins; nil for a new machine.
 	Previous *Previous
-	Dial     Dialer
 	// Logger, if set, logs why no server has responded yet.
 	Logger *slog.Logger
 }
@@ -147,7 +146,7 @@ func isPermanent(err error) bool {
 func requestJoin(ctx context.Context, address string, r Request, message *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	conn, err := Connect(address, pki.PinnedTLS(r.Token.Pin, "h2"), r.Dial)
+	conn, err := Connect(address, pki.PinnedTLS(r.Token.Pin, "h2"), nil)
 	if err != nil {
 		return nil, err
 	}

@@ -84,14 +84,13 @@ func renew(ctx context.Context, pair *pki.KeyPair, request func() (keyPEM, csrDE
 type Servers struct {
 	Addresses func() []string
 	KeyPair   *pki.KeyPair
-	Dial      Dialer
 }
 
 // Renew implements Renewer.
 func (s Servers) Renew(ctx context.Context, request *clusterv1.RenewRequest) (*clusterv1.RenewResponse, error) {
 	var last error
 	for _, address := range s.Addresses() {
-		conn, err := Connect(address, s.KeyPair.PeerTLS(pki.IsServer, "h2"), s.Dial)
+		conn, err := Connect(address, s.KeyPair.PeerTLS(pki.IsServer, "h2"), nil)
 		if err != nil {
 			return nil, err
 		}

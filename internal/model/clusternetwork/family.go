@@ -82,3 +82,13 @@ func (f family) parse(flag, text string, defaults netip.Prefix) (netip.Prefix, e
 	}
 	return p, nil
 }
+
+// LastAddress returns the highest address of a CIDR.
+func LastAddress(cidr netip.Prefix) netip.Addr {
+	raw := cidr.Masked().Addr().AsSlice()
+	for bit := cidr.Bits(); bit < 8*len(raw); bit++ {
+		raw[bit/8] |= 0x80 >> (bit % 8)
+	}
+	last, _ := netip.AddrFromSlice(raw)
+	return last
+}

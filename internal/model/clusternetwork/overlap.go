@@ -80,7 +80,7 @@ func free(instead netip.Prefix, taken []netip.Prefix) netip.Prefix {
 	if instead.Addr().Is6() {
 		for third := range 256 {
 			p := netip.PrefixFrom(netip.AddrFrom16([16]byte{0xfd, 5: byte(third)}), instead.Bits())
-			if p == p.Masked() && !overlapsAny(p, taken) {
+			if p == p.Masked() && !slices.ContainsFunc(taken, p.Overlaps) {
 				return p
 			}
 		}
@@ -89,21 +89,12 @@ func free(instead netip.Prefix, taken []netip.Prefix) netip.Prefix {
 	for _, within := range []struct{ first, from, to byte }{{10, 128, 255}, {172, 16, 31}, {10, 0, 127}} {
 		for second := int(within.from); second <= int(within.to); second++ {
 			p := netip.PrefixFrom(netip.AddrFrom4([4]byte{within.first, byte(second), 0, 0}), 16)
-			if !overlapsAny(p, taken) {
+			if !slices.ContainsFunc(taken, p.Overlaps) {
 				return p
 			}
 		}
 	}
 	return netip.Prefix{}
-}
-
-func overlapsAny(p netip.Prefix, others []netip.Prefix) bool {
-	for _, o := range others {
-		if p.Overlaps(o) {
-			return true
-		}
-	}
-	return false
 }
 
 // String describes the overlap.

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // PoolFlag is the server flag that configures the pool.
@@ -56,7 +58,7 @@ func parseRange(text string) (addressRange, error) {
 		if prefix != prefix.Masked() {
 			return r, fmt.Errorf("%s is not aligned to a /%d; did you mean %s?", text, prefix.Bits(), prefix.Masked())
 		}
-		r.first, r.last = prefix.Addr(), lastOf(prefix)
+		r.first, r.last = prefix.Addr(), clusternetwork.LastAddress(prefix)
 	} else {
 		if !isRange {
 			to = from
@@ -75,20 +77,11 @@ func parseRange(text string) (addressRange, error) {
 		return r, fmt.Errorf("%s ends before it begins; did you mean %s-%s?", text, r.last, r.first)
 	}
 	for _, no := range reserved {
-		if r.overlaps(addressRange{first: no.Addr(), last: lastOf(no)}) {
+		if r.overlaps(addressRange{first: no.Addr(), last: clusternetwork.LastAddress(no)}) {
 			return r, fmt.Errorf("%s: %s is a reserved range; use addresses from the nodes' network", text, no)
 		}
 	}
 	return r, nil
-}
-
-func lastOf(p netip.Prefix) netip.Addr {
-	raw := p.Addr().AsSlice()
-	for bit := p.Bits(); bit < len(raw)*8; bit++ {
-		raw[bit/8] |= 0x80 >> (bit % 8)
-	}
-	last, _ := netip.AddrFromSlice(raw)
-	return last
 }
 
 func (r addressRange) overlaps(other addressRange) bool {
@@ -151,7 +144,7 @@ func (p Pool) CheckCluster(pods, services []netip.Prefix) error {
 	for what, prefixes := range map[string][]netip.Prefix{"pod": pods, "Service": services} {
 		for _, prefix := range prefixes {
 			for _, r := range p.ranges {
-				if r.overlaps(addressRange{first: prefix.Addr(), last: lastOf(prefix)}) {
+				if r.overlaps(addressRange{first: prefix.Addr(), last: clusternetwork.LastAddress(prefix)}) {
 					return fmt.Errorf("--%s %s: the range overlaps the %s CIDR %s; use unused addresses from the nodes' network", PoolFlag, r.text, what, prefix)
 				}
 			}

@@ -2,6 +2,8 @@
 package ports
 
 import (
+	"cmp"
+
 	corev1 "k8s.io/api/core/v1"
 )
 
@@ -36,8 +38,6 @@ var owners = map[corev1.Protocol]map[int32]string{
 
 // Owner returns what a node's port is reserved for, or "" if Services may use it.
 func Owner(protocol corev1.Protocol, port int32) string {
-	if protocol == "" {
-		protocol = corev1.ProtocolTCP
-	}
+	protocol = cmp.Or(protocol, corev1.ProtocolTCP)
 	return owners[protocol][port]
 }

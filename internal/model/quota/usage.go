@@ -41,9 +41,7 @@ const (
 func Usage(resource string, obj runtime.Object) corev1.ResourceList {
 	used := numbers(resource, 1)
 	if evaluate := evaluators[resource]; evaluate != nil {
-		for name, value := range evaluate(obj) {
-			used[name] = value
-		}
+		maps.Copy(used, evaluate(obj))
 	}
 	return used
 }

@@ -1,7 +1,10 @@
 package volumebinding
 
 import (
+	"slices"
+
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/component-helpers/storage/ephemeral"
 )
 
@@ -25,4 +28,17 @@ func ClaimNames(pod *corev1.Pod) []string {
 		}
 	}
 	return names
+}
+
+// MarkResized records in the status of a PVC that its volume has been expanded to size.
+func MarkResized(s *corev1.PersistentVolumeClaimStatus, size resource.Quantity) {
+	if s.Capacity == nil {
+		s.Capacity = corev1.ResourceList{}
+	}
+	s.Capacity[corev1.ResourceStorage] = size
+	s.Conditions = slices.DeleteFunc(s.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool {
+		return c.Type == corev1.PersistentVolumeClaimResizing || c.Type == corev1.PersistentVolumeClaimFileSystemResizePending ||
+			c.Type == corev1.PersistentVolumeClaimControllerResizeError || c.Type == corev1.PersistentVolumeClaimNodeResizeError
+	})
+	delete(s.AllocatedResourceStatuses, corev1.ResourceStorage)
 }

@@ -4,12 +4,14 @@ package access
 
 import (
 	"context"
+	"crypto/x509"
 	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+	authenticationv1 "k8s.io/api/authentication/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
@@ -48,6 +50,18 @@ func (u User) Presented() User {
 	return User{Name: ServiceAccountPrefix + namespace + ":" + u.Controller, Groups: append(ServiceAccountGroups(namespace), Authenticated), Extra: u.Extra}
 }
 
+// Info returns the user as Kubernetes' API represents it.
+func (u User) Info() authenticationv1.UserInfo {
+	out := authenticationv1.UserInfo{Username: u.Name, UID: u.UID, Groups: u.Groups}
+	for key, values := range u.Extra {
+		if out.Extra == nil {
+			out.Extra = map[string]authenticationv1.ExtraValue{}
+		}
+		out.Extra[key] = values
+	}
+	return out
+}
+
 // Role returns the user's single role. Groups take precedence: a name alone never makes a user a server or a
 // node.
 func (u User) Role() accessv1.Role {
@@ -80,6 +94,12 @@ func WithUser(ctx context.Context, u User) context.Context {
 	return context.WithValue(ctx, userKey{}, u)
 }
 
+// AsServer returns a context that acts as the named server, on behalf of a built-in controller if one is named.
+func AsServer(ctx context.Context, name, controller string) context.Context {
+	id := pki.ServerIdentity(name)
+	return WithUser(ctx, User{Name: id.User, Groups: id.Groups, Controller: controller})
+}
+
 // UserFrom returns the caller that WithUser stored.
 func UserFrom(ctx context.Context) (User, bool) {
 	u, ok := ctx.Value(userKey{}).(User)
@@ -89,14 +109,26 @@ func UserFrom(ctx context.Context) (User, bool) {
 // UserFromPeer returns the caller from its client certificate, which the handshake has verified. A caller
 // without a certificate is anonymous.
 func UserFromPeer(ctx context.Context) (User, error) {
+	if _, ok := peer.FromContext(ctx); !ok {
+		return User{}, status.Error(codes.Unauthenticated, "the call has no peer")
+	}
+	leaf := PeerCertificate(ctx)
+	if leaf == nil {
+		return User{Name: Anonymous}, nil
+	}
+	id := pki.IdentityOf(leaf)
+	return User{Name: id.User, Groups: id.Groups}, nil
+}
+
+// PeerCertificate returns the client certificate of a gRPC call, or nil.
+func PeerCertificate(ctx context.Context) *x509.Certificate {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return User{}, status.Error(codes.Unauthenticated, "the call has no peer")
+		return nil
 	}
 	info, ok := p.AuthInfo.(credentials.TLSInfo)
 	if !ok || len(info.State.PeerCertificates) == 0 {
-		return User{Name: Anonymous}, nil
+		return nil
 	}
-	id := pki.IdentityOf(info.State.PeerCertificates[0])
-	return User{Name: id.User, Groups: id.Groups}, nil
+	return info.State.PeerCertificates[0]
 }

@@ -144,10 +144,7 @@ func (s *session) read(connectBack func(id uint64)) {
 		case f.ID != 0:
 			connectBack(f.ID)
 		default:
-			select {
-			case s.acks <- struct{}{}:
-			default:
-			}
+			wait.Notify(s.acks)
 		}
 	}
 }

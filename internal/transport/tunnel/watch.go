@@ -20,10 +20,7 @@ type subscription struct {
 func (h *Hub) notify(node string) {
 	for s := range h.watchers {
 		s.changed[node] = struct{}{}
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		wait.Notify(s.wake)
 	}
 }
 
