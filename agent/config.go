@@ -157,9 +157,7 @@ type Config struct {
 }
 
 func (c *Config) complete() error {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Logger = c.Logger.With("node", c.NodeName)
 	if c.NodeName == "" || !c.NodeIP.IsValid() || c.KeyPair == nil || c.Runtime == nil || len(c.Servers) == 0 {
 		return errors.New("node name, node address, key pair, runtime and servers are required")

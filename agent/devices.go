@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/agent/plugin"
 	"github.com/musterhq/muster/agent/pod"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // devices has the node's device providers. It is their device.Workers, once the pod manager is set.
@@ -43,12 +44,7 @@ func (a *Agent) newDevices() (*devices, error) {
 
 func (d *devices) providers() []device.Provider { return []device.Provider{d.plugins, d.claims} }
 
-func (d *devices) signal() {
-	select {
-	case d.changed <- struct{}{}:
-	default:
-	}
-}
+func (d *devices) signal() { wait.Notify(d.changed) }
 
 // startDevices adds the devices' goroutines to the group, and their plugin types to the handlers.
 func (a *Agent) startDevices(ctx context.Context, group *errgroup.Group, d *devices, manager *pod.Manager, handlers plugin.Handlers) {

@@ -9,6 +9,7 @@ import (
 	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/internal/model/nodefault"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // faultRetry is the delay before a failed update of the Node, or a failed check of the host, is repeated.
@@ -50,10 +51,7 @@ func (a *Agent) reportFaults(ctx context.Context, registrar *node.Registrar) err
 	changed := make(chan struct{}, 1)
 	defer a.nodes.OnChange(func(_, new *corev1.Node) {
 		if new != nil && new.Name == a.cfg.NodeName {
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
+			wait.Notify(changed)
 		}
 	})()
 	var retry <-chan time.Time

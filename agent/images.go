@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/agent/image"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/egress"
 	"github.com/musterhq/muster/sdk"
 )
@@ -24,10 +25,7 @@ type imageWatcher struct {
 
 func (w imageWatcher) signal(err error) error {
 	if err == nil {
-		select {
-		case w.changed <- struct{}{}:
-		default:
-		}
+		wait.Notify(w.changed)
 	}
 	return err
 }

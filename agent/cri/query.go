@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
@@ -131,13 +132,8 @@ func only[T any](kind, id string, list func() ([]T, error)) (none T, err error) 
 	return found[0], nil
 }
 
-func selects(selector, labels map[string]string) bool {
-	for key, want := range selector {
-		if got, ok := labels[key]; !ok || got != want {
-			return false
-		}
-	}
-	return true
+func selects(selector, have map[string]string) bool {
+	return labels.ValidatedSetSelector(selector).Matches(labels.Set(have))
 }
 
 // verbose encodes details under the key that containerd uses.

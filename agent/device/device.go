@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // Provider gives devices to pods. Each pod's worker calls it, so calls for different pods are concurrent. Only
@@ -69,6 +70,4 @@ func FromClaim(pod *corev1.Pod, resource corev1.ResourceName) bool {
 }
 
 // Active reports whether the pod has not yet succeeded or failed.
-func Active(pod *corev1.Pod) bool {
-	return pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed
-}
+func Active(pod *corev1.Pod) bool { return !podstate.Terminal(pod) }

@@ -1,15 +1,12 @@
 package device_test
 
 import (
-	"context"
 	"errors"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/musterhq/muster/agent/device"
 	"github.com/musterhq/muster/internal/testing/poll"
@@ -39,27 +36,6 @@ func TestRecordsSurviveARestart(t *testing.T) {
 	if _, err := device.OpenRecords[int](dir); err == nil || !strings.Contains(err.Error(), "x.json") {
 		t.Errorf("a corrupt record gives %v", err)
 	}
-}
-
-func TestAWaiterHoldsNoKey(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var locks device.Locks
-		unlock := must(locks.Lock(t.Context(), "b"))
-		got := make(chan func(), 1)
-		go func() { got <- must(locks.Lock(t.Context(), "a", "b")) }()
-		synctest.Wait()
-		must(locks.Lock(t.Context(), "a"))()
-		if len(got) > 0 {
-			t.Fatal("b was locked twice")
-		}
-		unlock()
-		defer (<-got)()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if _, err := locks.Lock(ctx, "a"); err == nil {
-			t.Error("a was locked twice")
-		}
-	})
 }
 
 func TestListen(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -73,6 +74,5 @@ func (r *Registrar) patch(ctx context.Context, status any) error {
 
 // IsReady reports whether a Node's Ready condition is true.
 func IsReady(n *corev1.Node) bool {
-	c := ready(n)
-	return c != nil && c.Status == corev1.ConditionTrue
+	return nodestate.Ready(n)
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/version"
@@ -112,10 +113,7 @@ func (r *Registrar) Lost(podCIDR string) {
 	r.mu.Lock()
 	r.podCIDR = podCIDR
 	r.mu.Unlock()
-	select {
-	case r.lost <- struct{}{}:
-	default:
-	}
+	wait.Notify(r.lost)
 }
 
 // Register creates the Node or adopts the existing one. It retries until it succeeds or ctx ends.
@@ -184,7 +182,7 @@ func (r *Registrar) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if ready(stored) == nil {
+	if nodestate.Condition(stored, corev1.NodeReady) == nil {
 		now := metav1.Now()
 		starting := corev1.NodeCondition{
 			Type: corev1.NodeReady, Status: corev1.ConditionFalse, Reason: "Starting",
@@ -210,7 +208,7 @@ func (r *Registrar) register(ctx context.Context) error {
 // checkMachine returns an error while another host runs as this node. Hosts that were cloned with their data
 // have the same identity, and would fight over one Node.
 func (r *Registrar) checkMachine(stored *corev1.Node) error {
-	condition, info := ready(stored), stored.Status.NodeInfo
+	condition, info := nodestate.Condition(stored, corev1.NodeReady), stored.Status.NodeInfo
 	if condition == nil || condition.Status != corev1.ConditionTrue {
 		return nil
 	}
@@ -246,15 +244,6 @@ func (r *Registrar) runtimeVersion(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout/2)
 	defer cancel()
 	return r.cfg.RuntimeVersion(ctx)
-}
-
-func ready(n *corev1.Node) *corev1.NodeCondition {
-	for i := range n.Status.Conditions {
-		if n.Status.Conditions[i].Type == corev1.NodeReady {
-			return &n.Status.Conditions[i]
-		}
-	}
-	return nil
 }
 
 func (r *Registrar) labels() map[string]string {

@@ -57,12 +57,7 @@ func (s *Scraper) PodChanged(pod *corev1.Pod) {
 	}
 }
 
-func (s *Scraper) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *Scraper) signal() { wait.Notify(s.wake) }
 
 // Run records samples and forgets unused targets until ctx ends. It sleeps while there are no targets.
 func (s *Scraper) Run(ctx context.Context) error {

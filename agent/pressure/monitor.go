@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // observeTimeout bounds how long an observation waits for the container runtime.
@@ -89,10 +90,7 @@ func (m *Monitor) sample(ctx context.Context) (state node.Pressure, due []Thresh
 	defer m.mu.Unlock()
 	state, due = m.tracker.evaluate(observed, time.Now())
 	if state != m.state {
-		select {
-		case m.changed <- struct{}{}:
-		default:
-		}
+		wait.Notify(m.changed)
 	}
 	m.state = state
 	return state, due, observed, nil

@@ -42,10 +42,7 @@ func newDisks() disks {
 
 // ask triggers a measurement if one is due. It waits only for the first measurement.
 func (d *disks) ask(ctx context.Context) {
-	select {
-	case d.asked <- struct{}{}:
-	default:
-	}
+	wait.Notify(d.asked)
 	select {
 	case <-d.first:
 		return

@@ -6,15 +6,13 @@ import (
 	"os"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 )
 
 // HostPath checks or creates a hostPath according to its type, with kubelet's error messages. Without a type,
 // a missing path is created as a directory.
 func HostPath(h *corev1.HostPathVolumeSource) error {
-	kind := corev1.HostPathUnset
-	if h.Type != nil {
-		kind = *h.Type
-	}
+	kind := ptr.Deref(h.Type, corev1.HostPathUnset)
 	st, err := os.Stat(h.Path)
 	if errors.Is(err, os.ErrNotExist) {
 		switch kind {

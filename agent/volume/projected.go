@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"reflect"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
 )
 
 // file is a file to write: its path within the volume, content and mode.
@@ -144,9 +146,7 @@ func fromConfigMap(ctx context.Context, src Source, namespace, name string, item
 	for k, v := range cm.Data {
 		data[k] = []byte(v)
 	}
-	for k, v := range cm.BinaryData {
-		data[k] = v
-	}
+	maps.Copy(data, cm.BinaryData)
 	return pick(data, items, mode, optional, "configmap")
 }
 
@@ -185,10 +185,7 @@ func pick(data map[string][]byte, items []corev1.KeyToPath, mode int32, optional
 			}
 			return nil, fmt.Errorf("%s references non-existent %s key: %s", kind, map[string]string{"configmap": "config", "secret": "secret"}[kind], item.Key)
 		}
-		m := mode
-		if item.Mode != nil {
-			m = *item.Mode
-		}
+		m := ptr.Deref(item.Mode, mode)
 		files = append(files, file{path: path.Clean(item.Path), data: v, mode: m})
 	}
 	return files, nil
@@ -208,20 +205,14 @@ func fromDownwardAPI(src Source, pod *corev1.Pod, items []corev1.DownwardAPIVolu
 		if err != nil {
 			return nil, err
 		}
-		m := mode
-		if item.Mode != nil {
-			m = *item.Mode
-		}
+		m := ptr.Deref(item.Mode, mode)
 		files = append(files, file{path: path.Clean(item.Path), data: []byte(text), mode: m})
 	}
 	return files, nil
 }
 
 func mode(m *int32) int32 {
-	if m == nil {
-		return defaultMode
-	}
-	return *m
+	return ptr.Deref(m, defaultMode)
 }
 
 func optional(o *bool) bool { return o != nil && *o }

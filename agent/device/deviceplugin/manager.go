@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/musterhq/muster/agent/device"
+	"github.com/musterhq/muster/internal/process/keylock"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -64,7 +65,7 @@ type Manager struct {
 	// have not registered yet from those that an administrator added to the Node.
 	known *device.Records[struct{}]
 	// allocating has a lock for each resource, which is held from the choice of devices until it is recorded.
-	allocating device.Locks
+	allocating keylock.Locks
 	registered chan *endpoint
 
 	mu        sync.Mutex

@@ -20,6 +20,8 @@ import (
 
 	"github.com/musterhq/muster/agent/device"
 	"github.com/musterhq/muster/agent/plugin"
+	"github.com/musterhq/muster/internal/process/keylock"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -44,7 +46,7 @@ type Manager struct {
 	cfg    Config
 	claims *device.Records[Claim] // by NAMESPACE/NAME
 	// changing has a lock for each key of claims, which is held while a driver is called.
-	changing   device.Locks
+	changing   keylock.Locks
 	registered chan *instance
 	// goneChanged wakes cleanSlices.
 	goneChanged chan struct{}
@@ -161,10 +163,7 @@ func (m *Manager) update(driver string, change func()) {
 		delete(m.gone, driver)
 	} else if _, ok := m.gone[driver]; !ok {
 		m.gone[driver] = time.Now().Add(m.cfg.Grace)
-		select {
-		case m.goneChanged <- struct{}{}:
-		default:
-		}
+		wait.Notify(m.goneChanged)
 	}
 }
 

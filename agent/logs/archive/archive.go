@@ -186,9 +186,4 @@ func (a *Archive) dequeue() (f file, ok bool) {
 	return f, true
 }
 
-func (a *Archive) signal() {
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
-}
+func (a *Archive) signal() { wait.Notify(a.wake) }

@@ -105,14 +105,7 @@ func New(cfg Config) *Announcer {
 }
 
 // Notify signals that the result of Owned may have changed. It never blocks.
-func (a *Announcer) Notify() { wake(a.changed) }
-
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (a *Announcer) Notify() { wait.Notify(a.changed) }
 
 // Run announces addresses until ctx ends.
 func (a *Announcer) Run(ctx context.Context) error {
@@ -161,7 +154,7 @@ func (a *Announcer) answer(ctx context.Context) error {
 		case <-a.changed:
 			owned = a.cfg.Owned()
 			if a.owner.Store(len(owned) > 0); len(owned) > 0 {
-				wake(a.owns)
+				wait.Notify(a.owns)
 			}
 		case <-timer.C:
 		}

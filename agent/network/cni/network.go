@@ -7,14 +7,17 @@ package cni
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -68,18 +71,12 @@ type Network struct {
 
 // New loads the attachments that earlier processes recorded.
 func New(cfg Config) (*Network, error) {
-	if cfg.Dir == "" {
-		cfg.Dir = DefaultDir
-	}
-	if cfg.Namespaces == "" {
-		cfg.Namespaces = defaultNamespaces
-	}
+	cfg.Dir = cmp.Or(cfg.Dir, DefaultDir)
+	cfg.Namespaces = cmp.Or(cfg.Namespaces, defaultNamespaces)
 	if len(cfg.PluginDirs) == 0 {
 		cfg.PluginDirs = pluginDirs
 	}
-	if cfg.Timeout == 0 {
-		cfg.Timeout = timeout
-	}
+	cfg.Timeout = cmp.Or(cfg.Timeout, timeout)
 	n := &Network{cfg: cfg, plugins: libcni.NewCNIConfigWithCacheDir(cfg.PluginDirs, cfg.StateDir, &runner{timeout: cfg.Timeout})}
 	var err error
 	if n.pods, err = n.load(); err != nil {
@@ -187,10 +184,7 @@ func (n *Network) del(ctx context.Context, a *attachment, namespace string) erro
 // even if plugins fail.
 func (n *Network) DetachAll(ctx context.Context) error {
 	n.mu.Lock()
-	var all []string
-	for uid := range n.pods {
-		all = append(all, uid)
-	}
+	all := slices.Collect(maps.Keys(n.pods))
 	n.mu.Unlock()
 	var errs []error
 	for _, uid := range all {

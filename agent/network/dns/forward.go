@@ -22,7 +22,6 @@ const maxInFlight = 1000
 type forwarder struct {
 	self  netip.AddrPort
 	fixed []netip.AddrPort
-	path  string        // resolv.conf; the host's if empty
 	tcp   bool          // never use UDP
 	slots chan struct{} // semaphore for queries in flight
 
@@ -33,9 +32,9 @@ type forwarder struct {
 	unresponsive map[netip.AddrPort]time.Time // when an upstream last failed to respond
 }
 
-// newForwarder uses the fixed servers, or those in the resolv.conf at path if there are none.
-func newForwarder(self netip.AddrPort, fixed []netip.AddrPort, path string) *forwarder {
-	return &forwarder{self: self, fixed: fixed, path: path,
+// newForwarder uses the fixed servers, or those in the host's resolv.conf if there are none.
+func newForwarder(self netip.AddrPort, fixed []netip.AddrPort) *forwarder {
+	return &forwarder{self: self, fixed: fixed,
 		slots: make(chan struct{}, maxInFlight), unresponsive: map[netip.AddrPort]time.Time{}}
 }
 
@@ -82,10 +81,7 @@ func (f *forwarder) upstreams() ([]netip.AddrPort, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	path := f.path
-	if path == "" {
-		path = nameservers.Path()
-	}
+	path := nameservers.Path()
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("read upstream servers: %w", err)

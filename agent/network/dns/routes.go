@@ -27,7 +27,7 @@ type routes struct {
 // Configure applies a custom DNS configuration, and clears the cache.
 func (s *Server) Configure(config corefile.Config) {
 	self := netip.AddrPortFrom(s.cfg.Address, s.cfg.Port)
-	r := &routes{config: config, forwards: map[*corefile.Forward]*forwarder{}, rest: newForwarder(self, s.cfg.Upstreams, s.cfg.ResolvConf)}
+	r := &routes{config: config, forwards: map[*corefile.Forward]*forwarder{}, rest: newForwarder(self, s.cfg.Upstreams)}
 	for _, z := range config.Zones {
 		r.logs = r.logs || z.Log
 		for _, f := range z.Forwards {
@@ -39,7 +39,7 @@ func (s *Server) Configure(config corefile.Config) {
 			case len(servers) == 0:
 				continue
 			}
-			own := newForwarder(self, servers, s.cfg.ResolvConf)
+			own := newForwarder(self, servers)
 			if own.tcp = f.TCP; f.Concurrent > 0 {
 				own.slots = make(chan struct{}, f.Concurrent)
 			}

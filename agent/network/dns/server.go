@@ -3,6 +3,7 @@
 package dns
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,10 +57,8 @@ type Config struct {
 	// Second holds the CIDRs of the secondary family in a dual-stack cluster.
 	Second []netip.Prefix
 
-	// ResolvConf is the file that lists the upstream servers; the host's if empty. It is reread when it
-	// changes. Upstreams overrides it.
-	ResolvConf string
-	Upstreams  []netip.AddrPort
+	// Upstreams overrides the servers in the host's resolv.conf, which is reread when it changes.
+	Upstreams []netip.AddrPort
 
 	// Watcher reports changes to the interface and its table; it may be nil.
 	Watcher *watch.Watcher
@@ -85,9 +84,7 @@ type Server struct {
 
 // New checks the configuration.
 func New(cfg Config) (*Server, error) {
-	if cfg.Port == 0 {
-		cfg.Port = 53
-	}
+	cfg.Port = cmp.Or(cfg.Port, 53)
 	if cfg.Domain == "" {
 		cfg.Domain = clusternetwork.Default().Domain
 	}

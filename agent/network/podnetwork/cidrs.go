@@ -8,6 +8,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/musterhq/muster/agent/network/wireguard"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // Ranges holds the CIDRs of one address family.
@@ -92,17 +93,7 @@ func tunnelOf(podCIDR netip.Prefix) netip.Addr {
 	if first.Is4() {
 		return first
 	}
-	return lastOf(podCIDR)
-}
-
-// lastOf returns the highest address of a CIDR.
-func lastOf(cidr netip.Prefix) netip.Addr {
-	raw := cidr.Masked().Addr().AsSlice()
-	for bit := cidr.Bits(); bit < 8*len(raw); bit++ {
-		raw[bit/8] |= 0x80 >> (bit % 8)
-	}
-	last, _ := netip.AddrFromSlice(raw)
-	return last
+	return clusternetwork.LastAddress(podCIDR)
 }
 
 // hostPrefix returns the /32 or /128 of an address.

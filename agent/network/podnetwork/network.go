@@ -109,18 +109,10 @@ type Network struct {
 
 // New checks the configuration and reads the addresses in use.
 func New(cfg Config) (*Network, error) {
-	if cfg.Bridge == "" {
-		cfg.Bridge = DefaultBridge
-	}
-	if cfg.Overlay == "" {
-		cfg.Overlay = OverlayVXLAN
-	}
-	if cfg.VNI == 0 {
-		cfg.VNI = 1
-	}
-	if cfg.Port == 0 {
-		cfg.Port = VXLANPort
-	}
+	cfg.Bridge = cmp.Or(cfg.Bridge, DefaultBridge)
+	cfg.Overlay = cmp.Or(cfg.Overlay, OverlayVXLAN)
+	cfg.VNI = cmp.Or(cfg.VNI, 1)
+	cfg.Port = cmp.Or(cfg.Port, VXLANPort)
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("new network: %w", err)
 	}

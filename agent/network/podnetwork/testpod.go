@@ -119,7 +119,7 @@ func (p *TestPod) borrowAddress(n *Network) (netip.Addr, error) {
 		_, err := os.Lstat(filepath.Join(n.cfg.StateDir, "addresses", addr.String()))
 		return !errors.Is(err, fs.ErrNotExist)
 	}
-	for addr := lastOf(clusternetwork.PodPlaces(n.cfg.PodCIDR)).Prev(); n.gateway.Less(addr); addr = addr.Prev() {
+	for addr := clusternetwork.LastAddress(clusternetwork.PodPlaces(n.cfg.PodCIDR)).Prev(); n.gateway.Less(addr); addr = addr.Prev() {
 		if isAllocated(addr) {
 			continue
 		}

@@ -7,6 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // Cluster is the input of Compute: a node's view of the cluster.
@@ -110,7 +112,7 @@ func (c *Cluster) peers() []peer {
 
 // addressesOf returns a pod's IPs. Host network pods and terminated pods have none.
 func addressesOf(pod *corev1.Pod) []netip.Addr {
-	if pod.Spec.HostNetwork || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+	if pod.Spec.HostNetwork || podstate.Terminal(pod) {
 		return nil
 	}
 	out := make([]netip.Addr, 0, len(pod.Status.PodIPs))

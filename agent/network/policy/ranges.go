@@ -3,31 +3,21 @@ package policy
 import (
 	"net/netip"
 	"slices"
+
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // span is an inclusive range of addresses.
 type span struct{ first, last netip.Addr }
 
-func spanOf(p netip.Prefix) span { return span{p.Masked().Addr(), lastOf(p)} }
-
-// lastOf is the last address of a prefix.
-func lastOf(p netip.Prefix) netip.Addr {
-	b := p.Masked().Addr().AsSlice()
-	for i := range b {
-		if free := 8*(i+1) - p.Bits(); free > 0 {
-			b[i] |= byte(1<<min(free, 8) - 1)
-		}
-	}
-	last, _ := netip.AddrFromSlice(b)
-	return last
-}
+func spanOf(p netip.Prefix) span { return span{p.Masked().Addr(), clusternetwork.LastAddress(p)} }
 
 // nodeAddresses returns the node's own addresses in its pod CIDR. They may be the source of the node's
 // traffic, and of masqueraded traffic from outside the cluster.
 func nodeAddresses(p netip.Prefix) []netip.Addr {
 	first := p.Masked().Addr()
 	if first.Is6() { // The tunnel uses the last address, because the first is the subnet-router anycast address.
-		return []netip.Addr{first, first.Next(), lastOf(p)}
+		return []netip.Addr{first, first.Next(), clusternetwork.LastAddress(p)}
 	}
 	return []netip.Addr{first, first.Next()}
 }

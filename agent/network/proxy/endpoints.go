@@ -14,13 +14,8 @@ import (
 // target ports are already resolved.
 func targetPort(slice *discoveryv1.EndpointSlice, port *corev1.ServicePort) (uint16, bool) {
 	for _, p := range slice.Ports {
-		name, protocol := "", corev1.ProtocolTCP
-		if p.Name != nil {
-			name = *p.Name
-		}
-		if p.Protocol != nil {
-			protocol = *p.Protocol
-		}
+		name := ptr.Deref(p.Name, "")
+		protocol := ptr.Deref(p.Protocol, corev1.ProtocolTCP)
 		want := cmp.Or(port.Protocol, corev1.ProtocolTCP)
 		if name == port.Name && protocol == want && p.Port != nil {
 			return uint16(*p.Port), true

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/ports"
 )
 
@@ -24,7 +25,7 @@ func HostPorts(pods []*corev1.Pod, node Options) (rules Rules, without []*corev1
 	taken := map[Frontend]bool{}
 	for _, pod := range pods {
 		ip := node.podIP(pod)
-		if !ip.IsValid() || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+		if !ip.IsValid() || podstate.Terminal(pod) {
 			continue
 		}
 		for _, p := range hostPorts(pod) {

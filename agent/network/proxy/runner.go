@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -54,15 +55,9 @@ func NewRunner(cfg Config) (*Runner, error) {
 	if cfg.Applier == nil || cfg.Rules == nil || cfg.Logger == nil {
 		return nil, errors.New("new proxy runner: applier, rules and logger are required")
 	}
-	if cfg.Interval == 0 {
-		cfg.Interval = 20 * time.Millisecond
-	}
-	if cfg.Resync == 0 {
-		cfg.Resync = 30 * time.Second
-	}
-	if cfg.MaxBackoff == 0 {
-		cfg.MaxBackoff = 10 * time.Second
-	}
+	cfg.Interval = cmp.Or(cfg.Interval, 20*time.Millisecond)
+	cfg.Resync = cmp.Or(cfg.Resync, 30*time.Second)
+	cfg.MaxBackoff = cmp.Or(cfg.MaxBackoff, 10*time.Second)
 	cfg.Logger = cfg.Logger.With("component", "proxy", "mode", cfg.Applier.Mode())
 	r := &Runner{
 		cfg: cfg, changed: make(chan struct{}, 1), synced: make(chan struct{}), made: time.Now(),
@@ -80,12 +75,7 @@ func NewRunner(cfg Config) (*Runner, error) {
 }
 
 // Notify signals that the result of Rules may have changed. It never blocks, and is safe for concurrent use.
-func (r *Runner) Notify() {
-	select {
-	case r.changed <- struct{}{}:
-	default: // a Sync is due already, and it will see this change
-	}
-}
+func (r *Runner) Notify() { wait.Notify(r.changed) }
 
 // Synced is closed when the first Sync has succeeded.
 func (r *Runner) Synced() <-chan struct{} { return r.synced }

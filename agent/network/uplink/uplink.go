@@ -209,12 +209,7 @@ func reach(o tunnel.Observation) int {
 	return 2
 }
 
-func (u *Uplink) signal() {
-	select {
-	case u.changed <- struct{}{}:
-	default:
-	}
-}
+func (u *Uplink) signal() { wait.Notify(u.changed) }
 
 func (u *Uplink) readStatus(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, statusTimeout)

@@ -51,12 +51,7 @@ func (w *Watcher) Subscribe(name string, filter Filter) *Subscription {
 }
 
 // Trigger requests a repair without an event. It never blocks.
-func (s *Subscription) Trigger() {
-	select {
-	case s.due <- struct{}{}:
-	default:
-	}
-}
+func (s *Subscription) Trigger() { wait.Notify(s.due) }
 
 // Run calls repair once after any number of selected events, and after the kernel has dropped events, until
 // ctx ends. It logs and retries failures. If nothing is wrong, repair must cause no selected event.

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/network/wireguard/userspace"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -55,10 +56,7 @@ func (d *Device) connect() *helper {
 	go func() {
 		_, _ = io.Copy(io.Discard, conn)
 		close(h.ended)
-		select {
-		case d.exited <- struct{}{}:
-		default:
-		}
+		wait.Notify(d.exited)
 	}()
 	return h
 }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -115,7 +116,7 @@ func (m *Manager) expand(ctx context.Context, c *client, j *job) error {
 	m.announce(j, claim, corev1.EventTypeNormal, "FileSystemResizeSuccessful", "succeeded for volume %q %s", j.Name, m.cfg.NodeName)
 	j.volume.measure.send()
 	if kind != catchUp {
-		_, err = m.updateClaim(ctx, claim, func(s *corev1.PersistentVolumeClaimStatus) { markExpanded(s, size) })
+		_, err = m.updateClaim(ctx, claim, func(s *corev1.PersistentVolumeClaimStatus) { volumebinding.MarkResized(s, size) })
 	}
 	return err
 }
@@ -170,18 +171,6 @@ func markFailed(s *corev1.PersistentVolumeClaimStatus, cause error, infeasible b
 			Message: fmt.Sprintf("failed to expand pvc with %v", cause),
 		})
 	}
-}
-
-func markExpanded(s *corev1.PersistentVolumeClaimStatus, size resource.Quantity) {
-	if s.Capacity == nil {
-		s.Capacity = corev1.ResourceList{}
-	}
-	s.Capacity[corev1.ResourceStorage] = size
-	delete(s.AllocatedResourceStatuses, corev1.ResourceStorage)
-	s.Conditions = slices.DeleteFunc(s.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool {
-		return c.Type == corev1.PersistentVolumeClaimResizing || c.Type == corev1.PersistentVolumeClaimFileSystemResizePending ||
-			c.Type == corev1.PersistentVolumeClaimControllerResizeError || c.Type == corev1.PersistentVolumeClaimNodeResizeError
-	})
 }
 
 // updateClaim changes a PVC's status. It retries a conflict unless the expansion itself has moved on.

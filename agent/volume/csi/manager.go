@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/agent/plugin"
 	"github.com/musterhq/muster/agent/volume/kubeletdir"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 )
@@ -137,9 +138,4 @@ type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }
 
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s signal) send() { wait.Notify(s) }

@@ -92,25 +92,3 @@ func TestProbe(t *testing.T) {
 		}
 	})
 }
-
-// TestKeyedLock has callers wait for their own volume only, and give up when they are to.
-func TestKeyedLock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var g keyedLock
-		if err := errors.Join(g.lock(t.Context(), "a"), g.lock(t.Context(), "b")); err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if err := g.lock(ctx, "a"); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("two are at work on a volume: %v", err)
-		}
-		next := make(chan error, 1)
-		go func() { next <- g.lock(t.Context(), "a") }()
-		synctest.Wait()
-		g.unlock("a")
-		if err := <-next; err != nil {
-			t.Error(err)
-		}
-	})
-}

@@ -24,10 +24,11 @@ func localID(handle string) string {
 // Locked calls do while no pod can mount or release a local volume. pods is the result of Users. Calls for
 // several volumes must be nested in the order of their handles.
 func (s *Volumes) Locked(ctx context.Context, handle string, do func(pods []string) error) error {
-	if err := s.busy.lock(ctx, localID(handle)); err != nil {
+	unlock, err := s.busy.Lock(ctx, localID(handle))
+	if err != nil {
 		return err
 	}
-	defer s.busy.unlock(localID(handle))
+	defer unlock()
 	return do(s.Users(handle))
 }
 

@@ -3,6 +3,7 @@
 package persistent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/nfs"
 	"github.com/musterhq/muster/internal/linux/safedir"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/keylock"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -62,7 +64,7 @@ type Config struct {
 type Volumes struct {
 	cfg     Config
 	drivers map[string]driver.Driver
-	busy    keyedLock          // by volume ID
+	busy    keylock.Locks      // by volume ID
 	probes  singleflight.Group // by path
 	statfs  func(string, *unix.Statfs_t) error
 
@@ -72,9 +74,7 @@ type Volumes struct {
 
 // New loads the mounts that earlier processes recorded.
 func New(cfg Config) (*Volumes, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.CSI == nil {
 		cfg.CSI = &csi.Manager{}
 	}
@@ -109,10 +109,11 @@ func (s *Volumes) Mount(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) 
 		return s.cfg.CSI.Mount(pod, v.Name, *src.external)
 	}
 	d := s.drivers[src.Driver]
-	if err := s.busy.lock(ctx, src.id()); err != nil {
+	unlock, err := s.busy.Lock(ctx, src.id())
+	if err != nil {
 		return "", err
 	}
-	defer s.busy.unlock(src.id())
+	defer unlock()
 	if src.local != nil {
 		if err := s.admit(ctx, pod, src.local); err != nil {
 			return "", discarded(err, src)
@@ -198,10 +199,11 @@ func (s *Volumes) release(ctx context.Context, at mountKey) error {
 	if d == nil {
 		return fmt.Errorf("release volume %s: %w", at.volume, unknownDriver(r.Driver))
 	}
-	if err := s.busy.lock(ctx, r.id()); err != nil {
+	unlock, err := s.busy.Lock(ctx, r.id())
+	if err != nil {
 		return err
 	}
-	defer s.busy.unlock(r.id())
+	defer unlock()
 	if err := d.Unpublish(ctx, r.Volume, at.target(s.cfg.Dir)); err != nil {
 		return fmt.Errorf("release volume %s: %w", at.volume, err)
 	}

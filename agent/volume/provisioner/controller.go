@@ -134,12 +134,7 @@ func (c *Controller) changed(old, now *corev1.PersistentVolume) {
 	c.notify()
 }
 
-func (c *Controller) notify() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *Controller) notify() { wait.Notify(c.wake) }
 
 // reconcile starts a volume's pending task in a goroutine, because a deletion can take a long time.
 func (c *Controller) reconcile(ctx context.Context, pv *corev1.PersistentVolume) {

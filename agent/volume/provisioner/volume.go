@@ -112,7 +112,7 @@ func (c *Controller) resize(ctx context.Context, pv *corev1.PersistentVolume) er
 	}
 	if err == nil && claim.UID == ref.UID && claim.Status.Capacity.Storage().Cmp(size) < 0 {
 		claim = claim.DeepCopy()
-		markResized(&claim.Status, size)
+		volumebinding.MarkResized(&claim.Status, size)
 		if _, err := sdk.UpdateStatus(ctx, c.cfg.Client, claim); err != nil {
 			return err
 		}

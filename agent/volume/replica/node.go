@@ -67,9 +67,7 @@ type note struct {
 
 // New loads the records. If that fails, the Node rejects all work on volumes that have a placement.
 func New(cfg Config) *Node {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	n := &Node{
 		cfg: cfg, started: time.Now(), notes: map[string]note{}, replan: make(signal, 1), resweep: make(signal, 1),
 		reinspect: make(signal, 1), firstCopies: fair.NewSlots(2, 1), updates: fair.NewSlots(3, 1),
@@ -254,12 +252,7 @@ func totalSize(group []placed) (sum int64) {
 // signal wakes a loop. Its capacity is 1.
 type signal chan struct{}
 
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s signal) raise() { wait.Notify(s) }
 
 // wait returns when the signal is raised, after timeout unless it is 0, or with an error when ctx ends.
 func (s signal) wait(ctx context.Context, timeout time.Duration) error {

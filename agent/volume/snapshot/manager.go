@@ -125,12 +125,7 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 // Changed makes Run check whether the shadows still fit. Call it when a volume was added or expanded.
-func (m *Manager) Changed() {
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
-}
+func (m *Manager) Changed() { wait.Notify(m.wake) }
 
 // Problem returns why the latest attempt to capture a volume has failed, if an administrator can fix that.
 func (m *Manager) Problem() error {

@@ -100,12 +100,7 @@ func New(cfg Config) *Enforcer {
 }
 
 // notify never blocks.
-func (e *Enforcer) notify() {
-	select {
-	case e.changed <- struct{}{}:
-	default: // a sync is already due, and will see this change
-	}
-}
+func (e *Enforcer) notify() { wait.Notify(e.changed) }
 
 // Run enforces policies until ctx ends. The rules remain when it returns.
 func (e *Enforcer) Run(ctx context.Context) error {

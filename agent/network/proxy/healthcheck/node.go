@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -79,12 +80,7 @@ func isEligible(node *corev1.Node) bool {
 	if node == nil || node.DeletionTimestamp != nil {
 		return false
 	}
-	for _, t := range node.Spec.Taints {
-		if t.Key == removed {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == removed })
 }
 
 // respond writes the same fields as kube-proxy.

@@ -20,6 +20,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/wgwire"
 )
 
@@ -102,12 +103,7 @@ func (m *Manager) SetNodes(nodes map[string]nodelink.Link) {
 // Wake makes the Manager read the device now, because other code may have recreated it. It does not block.
 func (m *Manager) Wake() { m.notify() }
 
-func (m *Manager) notify() {
-	select {
-	case m.changed <- struct{}{}:
-	default:
-	}
-}
+func (m *Manager) notify() { wait.Notify(m.changed) }
 
 // Run maintains the paths until ctx ends, and leaves the device as it is, so that forwarding continues.
 func (m *Manager) Run(ctx context.Context) error {
