@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"time"
 
@@ -62,9 +63,7 @@ func (s *server) get(ctx context.Context, timeout time.Duration, path string, he
 	if err != nil {
 		return fetched{}, err
 	}
-	for name, values := range header {
-		request.Header[name] = values
-	}
+	maps.Copy(request.Header, header)
 	request.Header.Set("Accept", "application/json")
 	transport.SetAuthProxyHeaders(request, aggregatorUser.Name, aggregatorUser.UID, aggregatorUser.Groups, aggregatorUser.Extra)
 	response, err := s.transport.RoundTrip(request)

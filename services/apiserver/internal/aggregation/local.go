@@ -10,7 +10,6 @@ import (
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -98,6 +97,5 @@ func (a *Aggregator) syncLocal(ctx context.Context, view state.View) error {
 }
 
 func (a *Aggregator) asServer(ctx context.Context) context.Context {
-	id := pki.ServerIdentity(a.config.Name)
-	return access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups})
+	return access.AsServer(ctx, a.config.Name, "")
 }

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -122,9 +123,7 @@ func (e *Entry) decide(code int) {
 		reason = "" // The decision depended on the object, not only on the request.
 	}
 	e.event.Annotations = map[string]string{"authorization.k8s.io/decision": decision, "authorization.k8s.io/reason": reason}
-	for key, value := range e.annotations {
-		e.event.Annotations[key] = value
-	}
+	maps.Copy(e.event.Annotations, e.annotations)
 }
 
 func (e *Entry) stage(stage auditv1.Stage) {

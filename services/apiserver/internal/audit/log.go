@@ -16,10 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
 
-	authenticationv1 "k8s.io/api/authentication/v1"
-
 	"github.com/musterhq/muster/internal/process/retention"
-	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 )
 
@@ -114,14 +111,14 @@ func (l *Log) Begin(c Call) *Entry {
 	}
 	e := &Entry{log: l, config: config, event: auditv1.Event{
 		TypeMeta: metav1.TypeMeta{Kind: "Event", APIVersion: auditv1.SchemeGroupVersion.String()},
-		Level:    config.level, AuditID: types.UID(c.ID), RequestURI: c.URI, Verb: c.Verb, User: userInfo(c.User),
+		Level:    config.level, AuditID: types.UID(c.ID), RequestURI: c.URI, Verb: c.Verb, User: c.User.Info(),
 		SourceIPs: c.SourceIPs, UserAgent: truncated(c.UserAgent), RequestReceivedTimestamp: metav1.NowMicro(),
 	}}
 	if e.event.AuditID == "" {
 		e.event.AuditID = uuid.NewUUID()
 	}
 	if as.By != nil {
-		info := userInfo(as)
+		info := as.Info()
 		e.event.ImpersonatedUser = &info
 	}
 	if c.Path == "" {
@@ -144,17 +141,6 @@ func truncated(agent string) string {
 		return agent[:maxUserAgent] + "...TRUNCATED"
 	}
 	return agent
-}
-
-func userInfo(user access.User) authenticationv1.UserInfo {
-	out := authenticationv1.UserInfo{Username: user.Name, UID: user.UID, Groups: user.Groups}
-	for key, values := range user.Extra {
-		if out.Extra == nil {
-			out.Extra = map[string]authenticationv1.ExtraValue{}
-		}
-		out.Extra[key] = values
-	}
-	return out
 }
 
 // write appends an event to the log. A failure is logged and not retried, because a full disk must not stop

@@ -12,9 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/lru"
 
@@ -259,10 +257,8 @@ func (a *Authenticator) rpcCaller(ctx context.Context, md metadata.MD) (access.U
 			return a.byToken(ctx, secret)
 		}
 	}
-	if p, ok := peer.FromContext(ctx); ok {
-		if info, ok := p.AuthInfo.(credentials.TLSInfo); ok && len(info.State.PeerCertificates) > 0 {
-			return a.certificateUser(ctx, info.State.PeerCertificates[0])
-		}
+	if leaf := access.PeerCertificate(ctx); leaf != nil {
+		return a.certificateUser(ctx, leaf)
 	}
 	if user, err := access.UserFromPeer(ctx); err != nil {
 		return user, err

@@ -6,8 +6,6 @@ import (
 	"fmt"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/validation"
 
@@ -127,10 +125,8 @@ func requestedKey(csrDER []byte) (string, error) {
 
 // peerCertificate returns the certificate that the caller presented.
 func peerCertificate(ctx context.Context) (*x509.Certificate, error) {
-	if p, ok := peer.FromContext(ctx); ok {
-		if info, ok := p.AuthInfo.(credentials.TLSInfo); ok && len(info.State.PeerCertificates) > 0 {
-			return info.State.PeerCertificates[0], nil
-		}
+	if leaf := access.PeerCertificate(ctx); leaf != nil {
+		return leaf, nil
 	}
 	return nil, status.Error(codes.Unauthenticated, "this call needs a client certificate")
 }

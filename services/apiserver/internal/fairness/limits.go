@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/seats"
 )
 
@@ -87,10 +89,7 @@ type shares struct {
 
 func sharesOf(l *level) shares {
 	value := func(p *int32) int32 {
-		if p == nil {
-			return 0
-		}
-		return *p
+		return ptr.Deref(p, 0)
 	}
 	if limited := l.Spec.Limited; limited != nil {
 		return shares{value(limited.NominalConcurrencyShares), value(limited.LendablePercent), limited.BorrowingLimitPercent}

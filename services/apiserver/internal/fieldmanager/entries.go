@@ -23,9 +23,7 @@ const (
 
 // walk sets obj's managed fields. It returns false if only the library can do that.
 func (k *kind) walk(d *differ, live, obj registry.Object, manager string, now time.Time) bool {
-	if manager == "" {
-		manager = unknown
-	}
+	manager = cmp.Or(manager, unknown)
 	before, entries := k.zero, []metav1.ManagedFieldsEntry(nil)
 	if live != nil {
 		before, entries = reflect.ValueOf(live).Elem(), live.GetManagedFields()

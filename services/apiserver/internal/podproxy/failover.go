@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/process/wait"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
@@ -118,7 +118,7 @@ func (f *Finder) relays(ctx context.Context, except string) []string {
 	var names []string
 	for _, i := range rand.Perm(len(nodes)) {
 		obj, err := nodes[i].Decode()
-		if err != nil || obj.GetName() == except || !slices.ContainsFunc(obj.(*corev1.Node).Status.Conditions, isReady) {
+		if err != nil || obj.GetName() == except || !nodestate.Ready(obj.(*corev1.Node)) {
 			continue
 		}
 		if names = append(names, obj.GetName()); len(names) == maxDetours {
@@ -126,8 +126,4 @@ func (f *Finder) relays(ctx context.Context, except string) []string {
 		}
 	}
 	return names
-}
-
-func isReady(c corev1.NodeCondition) bool {
-	return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 }

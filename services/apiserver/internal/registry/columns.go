@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -59,10 +60,7 @@ func Since(t, now time.Time) string {
 
 // OrNone returns s, or "<none>" if s is empty.
 func OrNone(s string) string {
-	if s == "" {
-		return NoneCell
-	}
-	return s
+	return cmp.Or(s, NoneCell)
 }
 
 // Shorten joins the first items, up to limit, and adds how many more there are.

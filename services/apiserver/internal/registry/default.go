@@ -11,6 +11,6 @@ func OrValue[T comparable](field *T, value T) {
 // OrDefault sets an optional field that is nil.
 func OrDefault[T any](field **T, value T) {
 	if *field == nil {
-		*field = &value
+		*field = new(value) // &value would allocate for a field that is set, too.
 	}
 }

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -76,8 +77,7 @@ type Definition[T Object] struct {
 	// An update may keep the violations that the stored object has.
 	Ratcheted, RatchetedStatus func(obj T) field.ErrorList
 
-	Warnings       func(obj T) []string
-	CreateWarnings func(obj T) []string
+	Warnings func(obj T) []string
 	// NeedsController means that the objects have no effect until a controller or an agent acts on them.
 	// Status implies it.
 	NeedsController bool
@@ -125,9 +125,7 @@ func define[P Object](gv schema.GroupVersion, list runtime.Object, d Definition[
 	t := reflect.TypeFor[P]().Elem()
 	gvk := gv.WithKind(t.Name())
 	plural, singular := meta.UnsafeGuessKindToResource(gvk)
-	if d.Resource == "" {
-		d.Resource = plural.Resource
-	}
+	d.Resource = cmp.Or(d.Resource, plural.Resource)
 	d.setDefaults(gvk)
 	d.addTemplateRules()
 	d.ratchet(gv.Group)
@@ -166,7 +164,6 @@ func define[P Object](gv schema.GroupVersion, list runtime.Object, d Definition[
 		ValidateStatusUpdate: adaptCheck(d.ValidateStatusUpdate),
 		ValidateName:         d.ValidateName,
 		Warnings:             adaptResult(d.Warnings),
-		CreateWarnings:       adaptResult(d.CreateWarnings),
 		NeedsController:      d.NeedsController || d.Status,
 
 		Fields: adaptResult(d.Fields), PlainFields: d.PlainFields, Indexed: d.Indexed, IndexedLabels: d.IndexedLabels,
@@ -188,9 +185,7 @@ func (d *Definition[T]) setDefaults(gvk schema.GroupVersionKind) {
 	if d.Verbs == nil {
 		d.Verbs = AllVerbs
 	}
-	if d.Propagation == "" {
-		d.Propagation = metav1.DeletePropagationBackground
-	}
+	d.Propagation = cmp.Or(d.Propagation, metav1.DeletePropagationBackground)
 	if d.Columns == nil {
 		d.Columns = []Column{Age()}
 	}

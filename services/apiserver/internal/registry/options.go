@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 
@@ -52,8 +53,6 @@ func (o Options) WithDefaults() Options {
 	if o.NodePorts == (PortRange{}) {
 		o.NodePorts = PortRange{First: ports.NodePortFirst, Last: ports.NodePortLast}
 	}
-	if o.EventTTL == 0 {
-		o.EventTTL = time.Hour
-	}
+	o.EventTTL = cmp.Or(o.EventTTL, time.Hour)
 	return o
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -102,8 +101,7 @@ func (k *Controller) check(ctx context.Context, policy *admissionregistrationv1.
 	if !ok {
 		return fmt.Errorf("%s are not served", resource)
 	}
-	id := pki.ServerIdentity(k.config.Name)
-	ctx = access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups, Controller: "validatingadmissionpolicy-status-controller"})
+	ctx = access.AsServer(ctx, k.config.Name, "validatingadmissionpolicy-status-controller")
 	_, err = k.config.Objects.Update(ctx, objects.Target{Kind: kind, Name: policy.Name, Subresource: "status"}, policy, false)
 	return err
 }

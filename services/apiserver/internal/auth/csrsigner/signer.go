@@ -73,8 +73,7 @@ func New(config Config) (*Signer, error) {
 
 // Run signs requests while this server is the leader, until ctx ends.
 func (s *Signer) Run(ctx context.Context) error {
-	id := pki.ServerIdentity(s.config.Name)
-	asServer := access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups, Controller: "certificate-controller"})
+	asServer := access.AsServer(ctx, s.config.Name, "certificate-controller")
 	for tick.Wait(ctx, interval) {
 		if !s.config.Replica.IsLeader() {
 			s.seen = 0

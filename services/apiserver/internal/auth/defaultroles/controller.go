@@ -13,7 +13,6 @@ import (
 
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -60,12 +59,6 @@ func New(config Config) (*Controller, error) {
 
 func (c *Controller) leading() bool { return c.config.Leading == nil || c.config.Leading() }
 
-// asServer returns a context that acts as this server, on behalf of a controller if one is named.
-func (c *Controller) asServer(ctx context.Context, controller string) context.Context {
-	id := pki.ServerIdentity(c.config.Name)
-	return access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups, Controller: controller})
-}
-
 // Ensure reconciles the default roles and bindings, once per process and only on the leader.
 func (c *Controller) Ensure(ctx context.Context) error {
 	if c.ensured || !c.leading() {
@@ -86,7 +79,7 @@ func (c *Controller) Ensure(ctx context.Context) error {
 		}
 	}
 	if len(changes) > 0 {
-		if _, err := c.config.Objects.Transact(c.asServer(ctx, ""), changes, false); err != nil {
+		if _, err := c.config.Objects.Transact(access.AsServer(ctx, c.config.Name, ""), changes, false); err != nil {
 			return fmt.Errorf("store default roles: %w", err)
 		}
 	}
@@ -177,7 +170,7 @@ func (c *Controller) aggregateRoles(ctx context.Context) error {
 			}
 			changes = append(changes, objects.Change{Target: t, Update: role})
 		}
-		_, err := c.config.Objects.Transact(c.asServer(ctx, "clusterrole-aggregation-controller"), changes, false)
+		_, err := c.config.Objects.Transact(access.AsServer(ctx, c.config.Name, "clusterrole-aggregation-controller"), changes, false)
 		if err != nil && !apierrors.IsConflict(err) && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("aggregate ClusterRoles: %w", err)
 		}

@@ -68,19 +68,8 @@ func (c Config) token(ctx context.Context, _ objects.Target, obj registry.Object
 		review.Status.Error = "[invalid bearer token, " + err.Error() + "]"
 		return review, nil
 	}
-	review.Status.Authenticated, review.Status.Audiences, review.Status.User = true, audiences, userInfo(user)
+	review.Status.Authenticated, review.Status.Audiences, review.Status.User = true, audiences, user.Info()
 	return review, nil
-}
-
-func userInfo(user access.User) authenticationv1.UserInfo {
-	out := authenticationv1.UserInfo{Username: user.Name, UID: user.UID, Groups: user.Groups}
-	for key, values := range user.Extra {
-		if out.Extra == nil {
-			out.Extra = map[string]authenticationv1.ExtraValue{}
-		}
-		out.Extra[key] = values
-	}
-	return out
 }
 
 func (c Config) self(ctx context.Context, _ objects.Target, obj registry.Object) (registry.Object, error) {
@@ -90,7 +79,7 @@ func (c Config) self(ctx context.Context, _ objects.Target, obj registry.Object)
 	}
 	review := obj.(*authenticationv1.SelfSubjectReview)
 	review.CreationTimestamp = metav1.NewTime(c.Now().UTC().Truncate(time.Second))
-	review.Status.UserInfo = userInfo(user)
+	review.Status.UserInfo = user.Info()
 	return review, nil
 }
 

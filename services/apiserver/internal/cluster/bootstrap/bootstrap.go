@@ -88,8 +88,7 @@ func (c *Controller) Done() <-chan struct{} { return c.done }
 
 // Run maintains the objects until ctx ends.
 func (c *Controller) Run(ctx context.Context) error {
-	id := pki.ServerIdentity(c.config.Name)
-	asServer := access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups})
+	asServer := access.AsServer(ctx, c.config.Name, "")
 	complete := false
 	for {
 		wait := interval

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/security/access"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -167,7 +168,7 @@ func (s *Service) Finish(ctx context.Context, request *rotationv1.FinishRequest)
 			return errIdle
 		case r.Key != request.GetKey() || r.Phase != ready && !r.Finishing:
 			return status.Errorf(codes.FailedPrecondition, "`muster rotate %s` is not ready to be finished: `muster rotate` shows what it is waiting for", names[r.Key])
-		case r.Key == ca && s.outdated(certificateOf(ctx)):
+		case r.Key == ca && s.outdated(access.PeerCertificate(ctx)):
 			return status.Error(codes.FailedPrecondition, "your own certificate was issued by the old CA and would be rejected: run `muster rotate kubeconfig` first")
 		}
 		r.Finishing = true

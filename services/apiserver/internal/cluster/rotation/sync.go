@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/validation"
 
@@ -84,7 +82,7 @@ func (s *Service) Exchange(ctx context.Context, request *rotationv1.ExchangeRequ
 		return nil, status.Error(codes.FailedPrecondition, "the new CA does not sign yet: try again when `muster rotate` shows the phase renew or ready")
 	}
 	out := &rotationv1.ExchangeResponse{CaPem: s.authority().CertificatePEM()}
-	old := certificateOf(ctx)
+	old := access.PeerCertificate(ctx)
 	if !s.outdated(old) {
 		return out, nil
 	}
@@ -103,14 +101,4 @@ func (s *Service) outdated(leaf *x509.Certificate) bool {
 	}
 	issuer, err := s.authority().Bundle().IssuerOf(leaf)
 	return err == nil && pki.PinOf(issuer) != s.authority().PinFor(pki.IdentityOf(leaf))
-}
-
-// certificateOf returns the caller's verified certificate, or nil.
-func certificateOf(ctx context.Context) *x509.Certificate {
-	if p, ok := peer.FromContext(ctx); ok {
-		if info, ok := p.AuthInfo.(credentials.TLSInfo); ok && len(info.State.PeerCertificates) > 0 {
-			return info.State.PeerCertificates[0]
-		}
-	}
-	return nil
 }

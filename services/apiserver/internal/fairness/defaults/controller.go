@@ -14,7 +14,6 @@ import (
 
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -136,8 +135,7 @@ func (c *Controller) Reconcile(ctx context.Context) error {
 		}
 		changes = append(changes, p.change(kind))
 	}
-	id := pki.ServerIdentity(c.config.Name)
-	return c.store(access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups}), changes)
+	return c.store(access.AsServer(ctx, c.config.Name, ""), changes)
 }
 
 // store writes the changes in as few transactions as admission allows. A rejected change does not block the

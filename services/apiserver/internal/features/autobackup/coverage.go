@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -203,10 +204,8 @@ func (v volume) unreachable() error {
 	if v.node == nil {
 		return fmt.Errorf("node %s does not exist", v.host)
 	}
-	for _, c := range v.node.Status.Conditions {
-		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown {
-			return fmt.Errorf("node %s is unreachable", v.node.Name)
-		}
+	if nodestate.Unreachable(v.node) {
+		return fmt.Errorf("node %s is unreachable", v.node.Name)
 	}
 	return nil
 }

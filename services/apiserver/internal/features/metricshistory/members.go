@@ -1,12 +1,12 @@
 package metricshistory
 
 import (
-	"slices"
 	"strings"
 
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -37,9 +37,7 @@ func (m members) Node(name string) (fanout.Member, bool) {
 	return fanout.Member{
 		Name: name, Node: true,
 		Connect: func() (*grpc.ClientConn, error) { return m.config.ConnectNode(node) },
-		Down: slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown
-		}),
+		Down:    nodestate.Unreachable(node),
 	}, true
 }
 

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metricsv1beta1 "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -147,9 +148,7 @@ func (m *Meter) ready(ctx context.Context, names map[string]bool) map[string]boo
 			continue
 		}
 		if obj, err := s.Decode(); err == nil {
-			out[obj.GetName()] = slices.ContainsFunc(obj.(*corev1.Node).Status.Conditions, func(c corev1.NodeCondition) bool {
-				return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-			})
+			out[obj.GetName()] = nodestate.Ready(obj.(*corev1.Node))
 		}
 	}
 	return out

@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -114,7 +115,7 @@ func decideVolume(view state.View, r request, s step, original bool) step {
 		s.action = trace
 	case !source.Backup:
 		s.action = mark
-	case s.node != nil && ready(s.node):
+	case s.node != nil && nodestate.Ready(s.node):
 		s.action = fill
 	case s.node != nil:
 		s.reason = "node " + host + " is not ready: " + r.lostNodeAdvice()
@@ -169,13 +170,4 @@ func locate(view state.View, r request) (s step, original bool) {
 // nodeOf returns the node with a hostname label, or nil.
 func nodeOf(view state.View, host string) *corev1.Node {
 	return get[corev1.Node](view, "nodes", "", enrollment.HostOwner(view, host))
-}
-
-func ready(node *corev1.Node) bool {
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
@@ -65,7 +66,7 @@ func (s *Service) received(ctx context.Context, r request, node *corev1.Node, pv
 		return false, nil
 	}
 	has, err := false, error(waitError("not ready"))
-	if ready(node) {
+	if nodestate.Ready(node) {
 		has, err = s.hasData(ctx, node, pv)
 	}
 	if err != nil {

@@ -19,7 +19,6 @@ import (
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/internal/security/pki"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -33,8 +32,7 @@ type writer struct {
 }
 
 func asServer(ctx context.Context, name string) context.Context {
-	id := pki.ServerIdentity(name)
-	return objects.WithManager(access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups}), manager)
+	return objects.WithManager(access.AsServer(ctx, name, ""), manager)
 }
 
 func (w writer) apply(ctx context.Context, operations ...*storev1.Operation) error {

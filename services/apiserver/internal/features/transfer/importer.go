@@ -21,7 +21,6 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/internal/security/pki"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
@@ -205,8 +204,7 @@ func (i *importer) annotate(ctx context.Context, c *claim, host any) error {
 	if err != nil {
 		return err
 	}
-	server := pki.ServerIdentity(i.Name)
-	ctx = access.WithUser(ctx, access.User{Name: server.User, Groups: server.Groups})
+	ctx = access.AsServer(ctx, i.Name, "")
 	_, err = i.Objects.Patch(ctx, i.target(c, c.Namespace, c.Name), objects.Patch{Type: types.MergePatchType, Data: patch}, false)
 	return err
 }

@@ -71,10 +71,7 @@ func templateGeneration(obj *appsv1.DaemonSet) int64 {
 }
 
 func setTemplateGeneration(obj *appsv1.DaemonSet, n int64) {
-	if obj.Annotations == nil {
-		obj.Annotations = map[string]string{}
-	}
-	obj.Annotations[appsv1.DeprecatedTemplateGeneration] = strconv.FormatInt(n, 10)
+	metav1.SetMetaDataAnnotation(&obj.ObjectMeta, appsv1.DeprecatedTemplateGeneration, strconv.FormatInt(n, 10))
 }
 
 func updateDaemonSet(obj, old *appsv1.DaemonSet) {
@@ -102,7 +99,7 @@ func validateDaemonSet(obj *appsv1.DaemonSet) field.ErrorList {
 }
 
 func validateDaemonSetStrategy(s *appsv1.DaemonSetUpdateStrategy, path *field.Path) field.ErrorList {
-	errs := validators.Choice(path.Child("type"), s.Type, appsv1.OnDeleteDaemonSetStrategyType, appsv1.RollingUpdateDaemonSetStrategyType)
+	errs := validators.Among(path.Child("type"), s.Type, appsv1.OnDeleteDaemonSetStrategyType, appsv1.RollingUpdateDaemonSetStrategyType)
 	if s.Type != appsv1.RollingUpdateDaemonSetStrategyType {
 		return errs
 	}

@@ -66,30 +66,16 @@ func Deployment() *registry.Kind {
 
 func defaultDeployment(obj *appsv1.Deployment) {
 	podspec.Default(&obj.Spec.Template.Spec)
-	if obj.Spec.Replicas == nil {
-		obj.Spec.Replicas = ptr.To(int32(1))
-	}
+	registry.OrDefault(&obj.Spec.Replicas, int32(1))
 	s := &obj.Spec.Strategy
-	if s.Type == "" {
-		s.Type = appsv1.RollingUpdateDeploymentStrategyType
-	}
+	registry.OrValue(&s.Type, appsv1.RollingUpdateDeploymentStrategyType)
 	if s.Type == appsv1.RollingUpdateDeploymentStrategyType {
-		if s.RollingUpdate == nil {
-			s.RollingUpdate = &appsv1.RollingUpdateDeployment{}
-		}
-		if s.RollingUpdate.MaxUnavailable == nil {
-			s.RollingUpdate.MaxUnavailable = ptr.To(intstr.FromString("25%"))
-		}
-		if s.RollingUpdate.MaxSurge == nil {
-			s.RollingUpdate.MaxSurge = ptr.To(intstr.FromString("25%"))
-		}
+		registry.OrDefault(&s.RollingUpdate, appsv1.RollingUpdateDeployment{})
+		registry.OrDefault(&s.RollingUpdate.MaxUnavailable, intstr.FromString("25%"))
+		registry.OrDefault(&s.RollingUpdate.MaxSurge, intstr.FromString("25%"))
 	}
-	if obj.Spec.RevisionHistoryLimit == nil {
-		obj.Spec.RevisionHistoryLimit = ptr.To(int32(10))
-	}
-	if obj.Spec.ProgressDeadlineSeconds == nil {
-		obj.Spec.ProgressDeadlineSeconds = ptr.To(int32(600))
-	}
+	registry.OrDefault(&obj.Spec.RevisionHistoryLimit, int32(10))
+	registry.OrDefault(&obj.Spec.ProgressDeadlineSeconds, int32(600))
 }
 
 func deploymentColumns() []registry.Column {

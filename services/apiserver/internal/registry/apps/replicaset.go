@@ -52,9 +52,7 @@ func ReplicaSet() *registry.Kind {
 
 func defaultReplicaSet(obj *appsv1.ReplicaSet) {
 	podspec.Default(&obj.Spec.Template.Spec)
-	if obj.Spec.Replicas == nil {
-		obj.Spec.Replicas = ptr.To(int32(1))
-	}
+	registry.OrDefault(&obj.Spec.Replicas, int32(1))
 }
 
 func replicaSetColumns() []registry.Column {

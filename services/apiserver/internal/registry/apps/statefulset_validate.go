@@ -27,8 +27,8 @@ func validateStatefulSet(obj *appsv1.StatefulSet) field.ErrorList {
 	if p := spec.PersistentVolumeClaimRetentionPolicy; p != nil {
 		retention := path.Child("persistentVolumeClaimRetentionPolicy")
 		choices := []appsv1.PersistentVolumeClaimRetentionPolicyType{appsv1.DeletePersistentVolumeClaimRetentionPolicyType, appsv1.RetainPersistentVolumeClaimRetentionPolicyType}
-		errs = append(errs, validators.Choice(retention.Child("whenDeleted"), p.WhenDeleted, choices...)...)
-		errs = append(errs, validators.Choice(retention.Child("whenScaled"), p.WhenScaled, choices...)...)
+		errs = append(errs, validators.Among(retention.Child("whenDeleted"), p.WhenDeleted, choices...)...)
+		errs = append(errs, validators.Among(retention.Child("whenScaled"), p.WhenScaled, choices...)...)
 	}
 	errs = append(errs, validators.NonNegative(path.Child("replicas"), spec.Replicas)...)
 	errs = append(errs, validators.NonNegative(path.Child("minReadySeconds"), &spec.MinReadySeconds)...)

@@ -39,9 +39,7 @@ func HorizontalPodAutoscalerV1(stored *registry.Kind) *registry.Kind {
 	return registry.DefineVersion(autoscalingv1.SchemeGroupVersion, &autoscalingv1.HorizontalPodAutoscalerList{}, registry.VersionOf[*autoscalingv1.HorizontalPodAutoscaler, *autoscalingv2.HorizontalPodAutoscaler]{
 		Stored: stored, To: hpa.FromV1, From: hpa.ToV1,
 		Default: func(obj *autoscalingv1.HorizontalPodAutoscaler) {
-			if obj.Spec.MinReplicas == nil {
-				obj.Spec.MinReplicas = ptr.To(int32(1))
-			}
+			registry.OrDefault(&obj.Spec.MinReplicas, int32(1))
 		},
 	})
 }
@@ -49,9 +47,7 @@ func HorizontalPodAutoscalerV1(stored *registry.Kind) *registry.Kind {
 func defaultHorizontalPodAutoscaler(obj *autoscalingv2.HorizontalPodAutoscaler) {
 	hpa.DropAnnotations(obj.Annotations)
 	spec := &obj.Spec
-	if spec.MinReplicas == nil {
-		spec.MinReplicas = ptr.To(int32(1))
-	}
+	registry.OrDefault(&spec.MinReplicas, int32(1))
 	if len(spec.Metrics) == 0 {
 		spec.Metrics = []autoscalingv2.MetricSpec{hpa.CPU(hpa.DefaultCPUUtilization)}
 	}
@@ -69,9 +65,7 @@ func defaultScalingRules(rules **autoscalingv2.HPAScalingRules, window *int32, p
 		*rules = &autoscalingv2.HPAScalingRules{}
 	}
 	r := *rules
-	if r.SelectPolicy == nil {
-		r.SelectPolicy = ptr.To(autoscalingv2.MaxChangePolicySelect)
-	}
+	registry.OrDefault(&r.SelectPolicy, autoscalingv2.MaxChangePolicySelect)
 	if r.StabilizationWindowSeconds == nil {
 		r.StabilizationWindowSeconds = window
 	}

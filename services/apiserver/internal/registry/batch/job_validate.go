@@ -121,7 +121,7 @@ func validateJobSpec(spec *batchv1.JobSpec, path *field.Path) field.ErrorList {
 func validateCompletionMode(spec *batchv1.JobSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if mode := spec.CompletionMode; mode != nil {
-		errs = append(errs, validators.Choice(path.Child("completionMode"), *mode, batchv1.NonIndexedCompletion, batchv1.IndexedCompletion)...)
+		errs = append(errs, validators.Among(path.Child("completionMode"), *mode, batchv1.NonIndexedCompletion, batchv1.IndexedCompletion)...)
 	}
 	refuse := func(bad bool, name string, value *int32, msg string) {
 		if bad {
@@ -158,9 +158,9 @@ func validateReplacementPolicy(spec *batchv1.JobSpec, path *field.Path) field.Er
 	case spec.PodReplacementPolicy == nil:
 		return nil
 	case spec.PodFailurePolicy != nil:
-		return validators.Choice(path, *spec.PodReplacementPolicy, batchv1.Failed)
+		return validators.Among(path, *spec.PodReplacementPolicy, batchv1.Failed)
 	}
-	return validators.Choice(path, *spec.PodReplacementPolicy, batchv1.Failed, batchv1.TerminatingOrFailed)
+	return validators.Among(path, *spec.PodReplacementPolicy, batchv1.Failed, batchv1.TerminatingOrFailed)
 }
 
 // validateJobRestart requires OnFailure or Never. An omitted policy was defaulted to Always, and is reported

@@ -4,6 +4,7 @@ package coordination
 import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/supportedfields"
@@ -18,10 +19,7 @@ func Lease() *registry.Kind {
 
 		Columns: []registry.Column{
 			registry.ColumnOf("Holder", "string", coordinationv1.LeaseSpec{}.SwaggerDoc()["holderIdentity"], func(obj *coordinationv1.Lease) any {
-				if obj.Spec.HolderIdentity == nil {
-					return ""
-				}
-				return *obj.Spec.HolderIdentity
+				return ptr.Deref(obj.Spec.HolderIdentity, "")
 			}),
 			registry.Age(),
 		},

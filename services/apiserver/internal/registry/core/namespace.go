@@ -73,10 +73,7 @@ func defaultNamespace(obj *corev1.Namespace) {
 	if obj.Name == "" {
 		return
 	}
-	if obj.Labels == nil {
-		obj.Labels = map[string]string{}
-	}
-	obj.Labels[corev1.LabelMetadataName] = obj.Name
+	metav1.SetMetaDataLabel(&obj.ObjectMeta, corev1.LabelMetadataName, obj.Name)
 }
 
 func prepareNamespace(obj *corev1.Namespace) {

@@ -33,9 +33,7 @@ func Secret() *registry.Kind {
 }
 
 func defaultSecret(obj *corev1.Secret) {
-	if obj.Type == "" {
-		obj.Type = corev1.SecretTypeOpaque
-	}
+	registry.OrValue(&obj.Type, corev1.SecretTypeOpaque)
 	// stringData is write-only. It is merged into data, and takes precedence.
 	for key, value := range obj.StringData {
 		if obj.Data == nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apiextensions-apiserver/pkg/apihelpers"
 	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/validation"
@@ -140,21 +141,16 @@ func establish(obj *apiextensionsv1.CustomResourceDefinition) {
 
 // terminate adds the finalizer that keeps a CRD until its objects are deleted.
 func terminate(obj *apiextensionsv1.CustomResourceDefinition) {
-	if f := apiextensionsv1.CustomResourceCleanupFinalizer; !hasCondition(obj, apiextensionsv1.Terminating) && !slices.Contains(obj.Finalizers, f) {
+	f := apiextensionsv1.CustomResourceCleanupFinalizer
+	if !apihelpers.IsCRDConditionTrue(obj, apiextensionsv1.Terminating) && !slices.Contains(obj.Finalizers, f) {
 		obj.Finalizers = append(obj.Finalizers, f)
 	}
 	setCondition(obj, apiextensionsv1.Terminating, "InstanceDeletionPending", "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon")
 }
 
-func hasCondition(obj *apiextensionsv1.CustomResourceDefinition, t apiextensionsv1.CustomResourceDefinitionConditionType) bool {
-	return slices.ContainsFunc(obj.Status.Conditions, func(c apiextensionsv1.CustomResourceDefinitionCondition) bool {
-		return c.Type == t && c.Status == apiextensionsv1.ConditionTrue
-	})
-}
-
 // setCondition sets a condition to True, unless it already is.
 func setCondition(obj *apiextensionsv1.CustomResourceDefinition, t apiextensionsv1.CustomResourceDefinitionConditionType, reason, message string) {
-	if hasCondition(obj, t) {
+	if apihelpers.IsCRDConditionTrue(obj, t) {
 		return
 	}
 	of := func(c apiextensionsv1.CustomResourceDefinitionCondition) bool { return c.Type == t }

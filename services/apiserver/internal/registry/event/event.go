@@ -2,6 +2,7 @@
 package event
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -32,10 +33,7 @@ func Event(o registry.Options) *registry.Kind {
 }
 
 func eventFields(obj *corev1.Event) fields.Set {
-	source := obj.Source.Component
-	if source == "" {
-		source = obj.ReportingController
-	}
+	source := cmp.Or(obj.Source.Component, obj.ReportingController)
 	return fields.Set{
 		"involvedObject.kind":            obj.InvolvedObject.Kind,
 		"involvedObject.namespace":       obj.InvolvedObject.Namespace,
@@ -107,13 +105,8 @@ func lastSeen(obj *corev1.Event) time.Time {
 }
 
 func eventSource(obj *corev1.Event) string {
-	component, host := obj.Source.Component, obj.Source.Host
-	if component == "" {
-		component = obj.ReportingController
-	}
-	if host == "" {
-		host = obj.ReportingInstance
-	}
+	component := cmp.Or(obj.Source.Component, obj.ReportingController)
+	host := cmp.Or(obj.Source.Host, obj.ReportingInstance)
 	if host == "" {
 		return component
 	}

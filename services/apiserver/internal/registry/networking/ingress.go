@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
@@ -31,10 +32,7 @@ func Ingress() *registry.Kind {
 
 		Columns: []registry.Column{
 			registry.ColumnOf("Class", "string", "The name of the IngressClass resource that should be used for additional configuration", func(obj *networkingv1.Ingress) any {
-				if obj.Spec.IngressClassName == nil {
-					return registry.NoneCell
-				}
-				return *obj.Spec.IngressClassName
+				return ptr.Deref(obj.Spec.IngressClassName, registry.NoneCell)
 			}),
 			registry.ColumnOf("Hosts", "string", "Hosts that incoming requests are matched against before the ingress rule", func(obj *networkingv1.Ingress) any {
 				return ingressHosts(obj.Spec.Rules)

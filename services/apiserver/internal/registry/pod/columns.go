@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
@@ -105,19 +106,15 @@ func summarize(obj *corev1.Pod, now time.Time) summary {
 	}
 	if obj.DeletionTimestamp != nil && obj.Status.Reason == "NodeLost" {
 		s.reason = "Unknown"
-	} else if obj.DeletionTimestamp != nil && !terminal(obj) {
+	} else if obj.DeletionTimestamp != nil && !podstate.Terminal(obj) {
 		s.reason = "Terminating"
 	}
 	return s
 }
 
 func initialized(obj *corev1.Pod) bool {
-	for _, c := range obj.Status.Conditions {
-		if c.Type == corev1.PodInitialized {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
+	c := podstate.Condition(obj, corev1.PodInitialized)
+	return c != nil && c.Status == corev1.ConditionTrue
 }
 
 // summarizeInit describes the first unfinished init container. It counts the restarts up to that container,

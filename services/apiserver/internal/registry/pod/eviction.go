@@ -83,7 +83,7 @@ func evict(obj registry.Object, others registry.RelatedObjects, now time.Time) e
 // subjectToBudget reports whether disruption budgets apply to a pod. They do not if it is pending, terminated
 // or being deleted.
 func subjectToBudget(pod *corev1.Pod) bool {
-	return !terminal(pod) && pod.Status.Phase != corev1.PodPending && pod.DeletionTimestamp.IsZero()
+	return !podstate.Terminal(pod) && pod.Status.Phase != corev1.PodPending && pod.DeletionTimestamp.IsZero()
 }
 
 // budgetOf finds the one budget that selects the pod, or nil.

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/qos"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
@@ -96,9 +97,7 @@ func updateStatus(obj, old *corev1.Pod) {
 	obj.DeletionTimestamp = old.DeletionTimestamp
 	obj.DeletionGracePeriodSeconds = old.DeletionGracePeriodSeconds
 	obj.OwnerReferences = old.OwnerReferences
-	if obj.Status.QOSClass == "" {
-		obj.Status.QOSClass = old.Status.QOSClass
-	}
+	registry.OrValue(&obj.Status.QOSClass, old.Status.QOSClass)
 	keepObserved(&obj.Status, &old.Status)
 	keepClaimStatus(&obj.Status, &old.Status)
 	syncAddresses(&obj.Status)
@@ -106,9 +105,7 @@ func updateStatus(obj, old *corev1.Pod) {
 
 // keepObserved keeps the observedGeneration fields when an older client, which omits them, writes the status.
 func keepObserved(s, old *corev1.PodStatus) {
-	if s.ObservedGeneration == 0 {
-		s.ObservedGeneration = old.ObservedGeneration
-	}
+	registry.OrValue(&s.ObservedGeneration, old.ObservedGeneration)
 	for i := range s.Conditions {
 		c := &s.Conditions[i]
 		for _, before := range old.Conditions {
@@ -148,10 +145,6 @@ func selectable(obj *corev1.Pod) fields.Set {
 	}
 }
 
-func terminal(obj *corev1.Pod) bool {
-	return obj.Status.Phase == corev1.PodSucceeded || obj.Status.Phase == corev1.PodFailed
-}
-
 // gracePeriod returns 0 for a pod that is unscheduled or terminated.
 func gracePeriod(obj *corev1.Pod, requested *int64) int64 {
 	var grace int64
@@ -161,7 +154,7 @@ func gracePeriod(obj *corev1.Pod, requested *int64) int64 {
 	case obj.Spec.TerminationGracePeriodSeconds != nil:
 		grace = *obj.Spec.TerminationGracePeriodSeconds
 	}
-	if obj.Spec.NodeName == "" || terminal(obj) {
+	if obj.Spec.NodeName == "" || podstate.Terminal(obj) {
 		return 0
 	}
 	if grace < 0 {

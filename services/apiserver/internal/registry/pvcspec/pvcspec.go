@@ -64,7 +64,7 @@ func ValidateAccessModes(modes []corev1.PersistentVolumeAccessMode, missing stri
 	known := []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany, corev1.ReadWriteMany, corev1.ReadWriteOnce, corev1.ReadWriteOncePod}
 	alone, others := false, false
 	for _, mode := range modes {
-		errs = append(errs, validators.Choice(path, mode, known...)...)
+		errs = append(errs, validators.Among(path, mode, known...)...)
 		alone = alone || mode == corev1.ReadWriteOncePod
 		others = others || mode != corev1.ReadWriteOncePod
 	}
@@ -95,7 +95,7 @@ func ValidateVolumeMode(mode *corev1.PersistentVolumeMode, path *field.Path) fie
 	if mode == nil {
 		return nil
 	}
-	return validators.Choice(path, *mode, corev1.PersistentVolumeBlock, corev1.PersistentVolumeFilesystem)
+	return validators.Among(path, *mode, corev1.PersistentVolumeBlock, corev1.PersistentVolumeFilesystem)
 }
 
 func validateDataSources(spec *corev1.PersistentVolumeClaimSpec, path *field.Path) field.ErrorList {

@@ -7,20 +7,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
 func defaultService(obj *corev1.Service) {
 	spec := &obj.Spec
-	if spec.Type == "" {
-		spec.Type = corev1.ServiceTypeClusterIP
-	}
+	registry.OrValue(&spec.Type, corev1.ServiceTypeClusterIP)
 	defaultAffinity(spec)
 	for i := range spec.Ports {
 		p := &spec.Ports[i]
-		if p.Protocol == "" {
-			p.Protocol = corev1.ProtocolTCP
-		}
+		registry.OrValue(&p.Protocol, corev1.ProtocolTCP)
 		if p.TargetPort == intstr.FromInt32(0) || p.TargetPort == intstr.FromString("") {
 			p.TargetPort = intstr.FromInt32(p.Port)
 		}
@@ -32,9 +29,7 @@ func defaultService(obj *corev1.Service) {
 	if spec.Type == corev1.ServiceTypeExternalName {
 		return
 	}
-	if spec.InternalTrafficPolicy == nil {
-		spec.InternalTrafficPolicy = ptr.To(corev1.ServiceInternalTrafficPolicyCluster)
-	}
+	registry.OrDefault(&spec.InternalTrafficPolicy, corev1.ServiceInternalTrafficPolicyCluster)
 }
 
 func defaultAffinity(spec *corev1.ServiceSpec) {
@@ -121,9 +116,7 @@ func normalizeClusterIPs(obj, old *corev1.Service) {
 
 func keepAllocated(obj, old *corev1.Service) {
 	if wantsClusterIP(old.Spec.Type) && wantsClusterIP(obj.Spec.Type) {
-		if obj.Spec.ClusterIP == "" {
-			obj.Spec.ClusterIP = old.Spec.ClusterIP
-		}
+		registry.OrValue(&obj.Spec.ClusterIP, old.Spec.ClusterIP)
 		if len(obj.Spec.ClusterIPs) == 0 && obj.Spec.ClusterIP == old.Spec.ClusterIP {
 			obj.Spec.ClusterIPs = slices.Clone(old.Spec.ClusterIPs)
 		}

@@ -25,9 +25,7 @@ func keepHealthCheck(obj, old *corev1.Service) {
 	switch {
 	case !needsHealthCheck(old):
 	case needsHealthCheck(obj):
-		if obj.Spec.HealthCheckNodePort == 0 {
-			obj.Spec.HealthCheckNodePort = had
-		}
+		registry.OrValue(&obj.Spec.HealthCheckNodePort, had)
 	case obj.Spec.HealthCheckNodePort == had:
 		obj.Spec.HealthCheckNodePort = 0
 	}

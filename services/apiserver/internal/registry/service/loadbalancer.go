@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
@@ -25,9 +26,7 @@ func defaultLoadBalancer(obj *corev1.Service) {
 	if !isLoadBalancer(obj) {
 		return
 	}
-	if obj.Spec.AllocateLoadBalancerNodePorts == nil {
-		obj.Spec.AllocateLoadBalancerNodePorts = ptr.To(true)
-	}
+	registry.OrDefault(&obj.Spec.AllocateLoadBalancerNodePorts, true)
 	for i := range obj.Status.LoadBalancer.Ingress {
 		if in := &obj.Status.LoadBalancer.Ingress[i]; in.IP != "" && in.IPMode == nil {
 			in.IPMode = ptr.To(corev1.LoadBalancerIPModeVIP)

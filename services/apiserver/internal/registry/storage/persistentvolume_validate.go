@@ -23,7 +23,7 @@ func validatePersistentVolume(obj *corev1.PersistentVolume) field.ErrorList {
 	errs := pvcspec.ValidateAccessModes(spec.AccessModes, "", path.Child("accessModes"))
 	errs = append(errs, validateVolumeCapacity(spec.Capacity, path.Child("capacity"))...)
 	if policy := spec.PersistentVolumeReclaimPolicy; policy != "" {
-		errs = append(errs, validators.Choice(path.Child("persistentVolumeReclaimPolicy"), policy,
+		errs = append(errs, validators.Among(path.Child("persistentVolumeReclaimPolicy"), policy,
 			corev1.PersistentVolumeReclaimDelete, corev1.PersistentVolumeReclaimRecycle, corev1.PersistentVolumeReclaimRetain)...)
 	}
 	hasAffinity, affinityErrs := validateNodeAffinity(spec.NodeAffinity, path.Child("nodeAffinity"))

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/resourcelist"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
@@ -22,9 +23,7 @@ func validatePersistentVolumeClaimUpdate(obj, old *corev1.PersistentVolumeClaim)
 	var errs field.ErrorList
 	spec := field.NewPath("spec")
 	rest, before := obj.Spec.DeepCopy(), old.Spec.DeepCopy()
-	if before.VolumeName == "" {
-		before.VolumeName = rest.VolumeName
-	}
+	registry.OrValue(&before.VolumeName, rest.VolumeName)
 	annotation, was := obj.Annotations[corev1.BetaStorageClassAnnotation], old.Annotations[corev1.BetaStorageClassAnnotation]
 	switch class := ptr.Deref(rest.StorageClassName, ""); {
 	case was != "" && annotation == "" && before.StorageClassName == nil && class == was:

@@ -2,6 +2,7 @@
 package validators
 
 import (
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,10 +18,8 @@ import (
 
 // Among returns NotSupported unless value is one of values, even if value is empty.
 func Among[T ~string](path *field.Path, value T, values ...T) field.ErrorList {
-	for _, v := range values {
-		if value == v {
-			return nil
-		}
+	if slices.Contains(values, value) {
+		return nil
 	}
 	return field.ErrorList{field.NotSupported(path, value, values)}
 }
@@ -70,12 +69,7 @@ func OneOf[T ~string](path *field.Path, value T, values ...T) field.ErrorList {
 	if value == "" {
 		return field.ErrorList{field.Required(path, "")}
 	}
-	for _, v := range values {
-		if value == v {
-			return nil
-		}
-	}
-	return field.ErrorList{field.NotSupported(path, value, values)}
+	return Among(path, value, values...)
 }
 
 // Invalid converts validation messages to errors for one field.
@@ -113,14 +107,6 @@ func NoBacksteps(p string, path *field.Path) field.ErrorList {
 // NonNegative rejects a negative number. n may be nil.
 func NonNegative[N int32 | int64](path *field.Path, n *N) field.ErrorList {
 	return apivalidation.ValidateNonnegativeField(int64(ptr.Deref(n, 0)), path)
-}
-
-// Choice checks a defaulted field that must be one of values. An empty value is reported as unsupported.
-func Choice[T ~string](path *field.Path, value T, values ...T) field.ErrorList {
-	if value == "" {
-		return field.ErrorList{field.NotSupported(path, value, values)}
-	}
-	return OneOf(path, value, values...)
 }
 
 // QualifiedFinalizer rejects a finalizer without a domain, unless Kubernetes defines it.

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
@@ -22,10 +23,7 @@ func AtMost100Percent(v intstr.IntOrString, path *field.Path) field.ErrorList {
 
 // OrZero returns *v, or 0 if v is nil.
 func OrZero(v *intstr.IntOrString) intstr.IntOrString {
-	if v == nil {
-		return intstr.FromInt32(0)
-	}
-	return *v
+	return ptr.Deref(v, intstr.FromInt32(0))
 }
 
 // ValidateIntOrPercent checks a number that may be given as a percentage.

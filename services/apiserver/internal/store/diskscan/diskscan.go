@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
@@ -59,12 +60,7 @@ func formsOf(value string) [][]byte {
 }
 
 func holds(content []byte, forms [][]byte) bool {
-	for _, form := range forms {
-		if bytes.Contains(content, form) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(forms, func(form []byte) bool { return bytes.Contains(content, form) })
 }
 
 // unpacked returns the content of all zstd blocks, at any offset.

@@ -46,12 +46,7 @@ func newAutopilot(r *Replica) *autopilot {
 }
 
 // trigger starts a reconciliation now.
-func (c *autopilot) trigger() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *autopilot) trigger() { wait.Notify(c.wake) }
 
 func (c *autopilot) run(ctx context.Context) error {
 	for {

@@ -4,6 +4,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -96,15 +97,9 @@ func (t Timing) withDefaults() Timing {
 	set(&t.Commit, 50*time.Millisecond)
 	set(&t.Attempt, 2*time.Second)
 	set(&t.SnapshotInterval, 30*time.Second)
-	if t.SnapshotThreshold == 0 {
-		t.SnapshotThreshold = 8192
-	}
-	if t.TrailingLogs == 0 {
-		t.TrailingLogs = 8192
-	}
-	if t.SnapshotBytes == 0 {
-		t.SnapshotBytes = 128 << 20
-	}
+	t.SnapshotThreshold = cmp.Or(t.SnapshotThreshold, 8192)
+	t.TrailingLogs = cmp.Or(t.TrailingLogs, 8192)
+	t.SnapshotBytes = cmp.Or(t.SnapshotBytes, 128<<20)
 	return t
 }
 
@@ -147,9 +142,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Announced == nil {
 		c.Announced = func(state.View, string) uint32 { return defaultLevel }
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Logger = c.Logger.With("component", "replica", "member", c.ID)
 	c.Timing = c.Timing.withDefaults()
 	return c, nil

@@ -48,12 +48,7 @@ func newFastFailover(r *Replica) *fastFailover {
 }
 
 // trigger starts a check of the leader. It does not block.
-func (s *fastFailover) trigger() {
-	select {
-	case s.ended <- struct{}{}:
-	default:
-	}
-}
+func (s *fastFailover) trigger() { wait.Notify(s.ended) }
 
 func (s *fastFailover) run(ctx context.Context) error {
 	if s.unopposed() {

@@ -78,10 +78,7 @@ func (q *indexBatcher) index(ctx context.Context) (uint64, error) {
 	q.mu.Lock()
 	if q.next == nil {
 		q.next = &indexRequest{done: make(chan struct{})}
-		select {
-		case q.wake <- struct{}{}:
-		default:
-		}
+		wait.Notify(q.wake)
 	}
 	mine := q.next
 	q.mu.Unlock()

@@ -25,8 +25,6 @@ type Inspection struct {
 	// LastTerm and LastIndex identify the last log entry. The member with the highest term, and then the
 	// highest index, has the most recent data.
 	LastTerm, LastIndex uint64
-	// Revision at which a recovered state continues; 0 without a recovery.
-	Revision uint64
 }
 
 // recoveryRevisionGap is how many revisions a recovery skips. It exceeds the number lost, so no client sees a
@@ -97,7 +95,6 @@ func recoverAlone(config Config, s *storage, remains *Inspection, backup string)
 		return fmt.Errorf("make %s the only member: %w", config.ID, err)
 	}
 	failpoint.Hit("replica/recover/alone")
-	remains.Revision = machine.store.View().Revision() + recoveryRevisionGap
 	return nil
 }
 

@@ -6,6 +6,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"sync/atomic"
 
@@ -38,9 +39,7 @@ func New() *Store { return NewWithLimits(DefaultLimits()) }
 // NewWithLimits returns an empty store with the given limits.
 func NewWithLimits(limits Limits) *Store {
 	s := &Store{outcomes: newOutcomes(), history: newHistory(limits), packer: newPacker(), supports: limits.Level}
-	if s.supports == 0 {
-		s.supports = LevelMax
-	}
+	s.supports = cmp.Or(s.supports, LevelMax)
 	s.current.Store(empty())
 	return s
 }

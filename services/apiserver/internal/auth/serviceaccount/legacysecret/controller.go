@@ -18,7 +18,6 @@ import (
 
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/serviceaccount"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -66,8 +65,7 @@ func New(config Config) (*Controller, error) {
 
 // Run populates Secrets while this server is the leader, until ctx ends.
 func (c *Controller) Run(ctx context.Context) error {
-	id := pki.ServerIdentity(c.config.Name)
-	ctx = access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups})
+	ctx = access.AsServer(ctx, c.config.Name, "")
 	for ctx.Err() == nil {
 		if c.config.Leading() {
 			c.lead(ctx)

@@ -4,6 +4,7 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
@@ -40,10 +41,7 @@ func (r *Recorder) Trim() {
 
 // Record emits the records of an event at the given time, in Unix nanoseconds. Most events have one or none.
 func (r *Recorder) Record(e state.Event, time int64) {
-	about := e.Entry
-	if about == nil {
-		about = e.Prev
-	}
+	about := cmp.Or(e.Entry, e.Prev)
 	resource := about.Key.Resource
 	if e.Entry == nil && (resource == Events || resource == forgottenTable) || resource != forgottenTable && ignored(resource) {
 		return

@@ -1,6 +1,7 @@
 package promapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp/syntax"
@@ -122,10 +123,7 @@ func checkCost(s *parser.EvalStmt) (worst labelCost, err error) {
 				return fmt.Errorf("the query exceeds the limit of %d selectors", maxSelectors)
 			}
 		case *parser.SubqueryExpr:
-			step := n.Step
-			if step == 0 {
-				step = defaultSubqueryStep
-			}
+			step := cmp.Or(n.Step, defaultSubqueryStep)
 			if span += n.Range.Seconds(); step < time.Millisecond || span/step.Seconds() > maxSubqueryPoints {
 				return fmt.Errorf("a subquery exceeds the limit of %d points for each series; increase its step", maxSubqueryPoints)
 			}

@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode"
@@ -24,9 +25,7 @@ func shorten(text string, limit int) string {
 // quote prepares the message of another component for the end of a sentence.
 func quote(message string) string {
 	message = strings.Join(strings.Fields(shorten(message, maxQuote)), " ")
-	if message == "" {
-		message = "no reason was reported"
-	}
+	message = cmp.Or(message, "no reason was reported")
 	return strings.TrimRight(message, ".:") + "."
 }
 

@@ -178,10 +178,7 @@ func (m *Mux) Close() {
 		_ = l.Close()
 	}
 	m.mu.Lock()
-	conns := make([]net.Conn, 0, len(m.conns))
-	for conn := range m.conns {
-		conns = append(conns, conn)
-	}
+	conns := slices.Collect(maps.Keys(m.conns))
 	m.mu.Unlock()
 	for _, conn := range conns {
 		_ = conn.Close()
