@@ -111,11 +111,8 @@ type Config struct {
 	// LoadBalancerPool is the address pool for Services of type LoadBalancer. If it is empty, they get the
 	// nodes' addresses.
 	LoadBalancerPool lbpool.Pool
-	// Workers per controller; 0 is the runner's default.
-	Workers int
-	// LeaseDuration, RenewDeadline and RetryPeriod of the election; 0 for its
-	// defaults.
-	LeaseDuration, RenewDeadline, RetryPeriod time.Duration
+	// LeaseDuration and RenewDeadline of the election; 0 for its defaults.
+	LeaseDuration, RenewDeadline time.Duration
 	// Peers is passed to the election. It may be nil.
 	Peers election.Peers
 	// TrackMutations makes the caches detect modified objects, for tests.
@@ -156,9 +153,7 @@ func New(cfg Config) (*Manager, error) {
 	if err := CheckComponents(cfg.Disable); err != nil {
 		return nil, fmt.Errorf("controller manager: %w", err)
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if slices.Contains(cfg.Disable, LoadBalancer) && !cfg.LoadBalancerPool.IsEmpty() {
 		cfg.Logger.Warn("the load balancer pool is unused because the load balancer is disabled: remove one of the two settings",
 			lbpool.PoolFlag, cfg.LoadBalancerPool.String(), "disable", LoadBalancer)
@@ -172,7 +167,7 @@ func New(cfg Config) (*Manager, error) {
 	m.recorder(collectorAccount) // The collector starts later, but Run starts only the recorders that exist.
 	var err error
 	m.runner, err = controller.NewRunner(controller.RunnerConfig{
-		Controllers: m.controllers(), Caches: m.caches, Workers: cfg.Workers, SpareWorkers: spareWorkers, Logger: cfg.Logger,
+		Controllers: m.controllers(), Caches: m.caches, SpareWorkers: spareWorkers, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("controller manager: %w", err)
@@ -271,7 +266,7 @@ func (m *Manager) elect(ctx context.Context) error {
 		err := election.Run(ctx, election.Config{
 			Client: m.cfg.Client, Name: leaseName, Identity: m.cfg.Identity, Leading: &m.leading, Logger: m.cfg.Logger,
 			LeaseDuration: cmp.Or(m.cfg.LeaseDuration, leaseDuration), RenewDeadline: cmp.Or(m.cfg.RenewDeadline, renewDeadline),
-			RetryPeriod: cmp.Or(m.cfg.RetryPeriod, retryPeriod), Peers: m.cfg.Peers,
+			RetryPeriod: retryPeriod, Peers: m.cfg.Peers,
 		}, m.lead)
 		if !errors.Is(err, node.ErrIsolated) {
 			return err

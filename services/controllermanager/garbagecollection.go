@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/garbagecollector"
@@ -96,12 +97,7 @@ func (m *Manager) waitForCRDs(ctx context.Context, d time.Duration) bool {
 }
 
 // kindsChanged notifies the collector of a CRD change.
-func (m *Manager) kindsChanged() {
-	select {
-	case m.crdsChanged <- struct{}{}:
-	default:
-	}
-}
+func (m *Manager) kindsChanged() { wait.Notify(m.crdsChanged) }
 
 func typesOf(all []sdk.Kind) []string {
 	types := make([]string, len(all))
@@ -117,7 +113,7 @@ func (m *Manager) collectKinds(ctx context.Context, all []sdk.Kind) error {
 	caches := controller.NewCaches(controller.CachesConfig{Client: m.cfg.Client, Logger: m.cfg.Logger, TrackMutations: m.cfg.TrackMutations, OmitManagedFields: true})
 	runner, err := controller.NewRunner(controller.RunnerConfig{
 		Controllers: []controller.Controller{garbagecollector.New(m.client(collectorAccount), caches, m.recorder(collectorAccount), m.deletedOwners, all)},
-		Caches:      caches, Workers: m.cfg.Workers, SpareWorkers: spareWorkers, Logger: m.cfg.Logger,
+		Caches:      caches, SpareWorkers: spareWorkers, Logger: m.cfg.Logger,
 	})
 	if err != nil {
 		return fmt.Errorf("garbage collector: %w", err)

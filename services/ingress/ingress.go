@@ -30,8 +30,6 @@ type Config struct {
 	Client *sdk.Client
 	// Status serves health checks and metrics. Run closes it.
 	Status net.Listener
-	// Address is where the frontends' ports listen. The zero value is all addresses.
-	Address netip.Addr
 	// Trusted lists the proxies whose X-Forwarded-For and X-Forwarded-Proto headers are trusted.
 	Trusted []netip.Prefix
 	// ProxyProtocol lists the load balancers whose TCP connections may start with a PROXY header.
@@ -49,7 +47,7 @@ type Config struct {
 func Run(ctx context.Context, cfg Config) error {
 	registry := metrics.New()
 	p := proxy.New(proxy.Config{
-		Logger: cfg.Logger, AccessLog: cfg.AccessLog, Metrics: registry, Address: cfg.Address,
+		Logger: cfg.Logger, AccessLog: cfg.AccessLog, Metrics: registry,
 		Trusted: cfg.Trusted, ProxyProtocol: cfg.ProxyProtocol, BufferLimit: cfg.BufferLimit, Linger: cfg.Linger,
 	})
 	var ready atomic.Bool

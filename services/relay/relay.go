@@ -86,10 +86,7 @@ func (r *Relay) SetKey(node, key string) {
 	default:
 		return
 	}
-	select {
-	case r.changed <- struct{}{}:
-	default:
-	}
+	wait.Notify(r.changed)
 }
 
 func (r *Relay) currentKeys() map[string]wgwire.Key {

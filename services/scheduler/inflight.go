@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // inFlightCounter counts the batches being bound.
@@ -18,10 +20,7 @@ func (t *inFlightCounter) begin() { t.count.Add(1) }
 
 func (t *inFlightCounter) end() {
 	t.count.Add(-1)
-	select {
-	case t.ended <- struct{}{}:
-	default:
-	}
+	wait.Notify(t.ended)
 }
 
 // wait blocks until no batch is in flight or the timeout expires. Only one goroutine may call it.

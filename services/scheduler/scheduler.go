@@ -3,6 +3,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
 	schedulerv1 "github.com/musterhq/muster/proto/muster/scheduler/v1"
 	"github.com/musterhq/muster/sdk"
@@ -81,9 +83,7 @@ func New(cfg Config) (*Scheduler, error) {
 	if cfg.Client == nil || cfg.Identity == "" {
 		return nil, errors.New("scheduler: client and identity are required")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	s := &Scheduler{
 		cfg: cfg, log: cfg.Logger.With("component", "scheduler"), client: cfg.Client,
 		pods:     informer.New[*corev1.Pod](cfg.Client, informer.Options{FieldSelector: unfinished, Logger: cfg.Logger}),
@@ -155,10 +155,7 @@ func needsScheduling(pod *corev1.Pod) bool {
 // podChanged updates the cache and then the queue, so that woken pods see the freed capacity.
 func (s *Scheduler) podChanged(old, pod *corev1.Pod) {
 	if pod == nil || podstate.Terminal(pod) {
-		gone := old
-		if gone == nil {
-			gone = pod
-		}
+		gone := cmp.Or(old, pod)
 		s.queue.Delete(gone.UID)
 		if node := s.cache.RemovePod(gone.UID); node != "" {
 			s.wake(node)
@@ -241,5 +238,6 @@ func sameTopology(a, b *corev1.Node) bool {
 func sameCapacity(a, b *corev1.Node) bool {
 	return equality.Semantic.DeepEqual(a.Spec, b.Spec) &&
 		equality.Semantic.DeepEqual(a.Status.Allocatable, b.Status.Allocatable) &&
-		equality.Semantic.DeepEqual(a.Status.Capacity, b.Status.Capacity) && core.Ready(a) == core.Ready(b) && core.SameFeatures(a, b)
+		equality.Semantic.DeepEqual(a.Status.Capacity, b.Status.Capacity) && nodestate.Ready(a) == nodestate.Ready(b) &&
+		core.SameFeatures(a, b)
 }

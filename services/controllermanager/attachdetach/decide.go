@@ -14,6 +14,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/services/controllermanager/podgc"
 )
 
@@ -178,7 +179,7 @@ func usedBy(pods []*corev1.Pod, namespace string) string {
 // remedy says how to end a wait for an unreachable node, which has no timeout.
 func remedy(nodes []*corev1.Node) string {
 	for _, node := range nodes {
-		if podgc.Unreachable(node) && !podgc.OutOfService(node) {
+		if nodestate.Unreachable(node) && !podgc.OutOfService(node) {
 			return fmt.Sprintf("; node %s is unreachable: power it off, and then add the taint %s", node.Name, corev1.TaintNodeOutOfService)
 		}
 	}

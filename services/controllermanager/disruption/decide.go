@@ -3,6 +3,7 @@
 package disruption
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"time"
@@ -102,10 +103,7 @@ func expect(b *policyv1.PodDisruptionBudget, pods []*corev1.Pod, scale Scale) (e
 	if expected, unmanaged, err = scales(pods, scale); err != nil {
 		return 0, 0, nil, err
 	}
-	bound := b.Spec.MaxUnavailable
-	if bound == nil {
-		bound = b.Spec.MinAvailable
-	}
+	bound := cmp.Or(b.Spec.MaxUnavailable, b.Spec.MinAvailable)
 	n, err := intstr.GetScaledValueFromIntOrPercent(bound, int(expected), true)
 	if err != nil {
 		return 0, 0, nil, err

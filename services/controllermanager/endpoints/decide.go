@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/controllermanager/internal/backend"
@@ -45,10 +46,7 @@ func Decide(svc *corev1.Service, backends []backend.Backend, present *corev1.End
 	want.Subsets = subsets
 	delete(want.Annotations, corev1.EndpointsOverCapacity)
 	if cut {
-		if want.Annotations == nil {
-			want.Annotations = map[string]string{}
-		}
-		want.Annotations[corev1.EndpointsOverCapacity] = "truncated"
+		metav1.SetMetaDataAnnotation(&want.ObjectMeta, corev1.EndpointsOverCapacity, "truncated")
 	}
 	return want
 }

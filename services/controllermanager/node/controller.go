@@ -267,10 +267,5 @@ func (c *Controller) maxNodes() int { return 1 << (c.mask - c.cidr.Bits()) }
 
 // evicts reports whether the node has a NoExecute taint.
 func evicts(node *corev1.Node) bool {
-	for _, t := range node.Spec.Taints {
-		if t.Effect == corev1.TaintEffectNoExecute {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Effect == corev1.TaintEffectNoExecute })
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/klog/v2"
 )
 
 // maxSeconds is the largest number of seconds that fits in a time.Duration.
@@ -25,7 +26,7 @@ func EvictAt(pod *corev1.Pod, taints []corev1.Taint, now time.Time, since func(*
 		if t.Effect != corev1.TaintEffectNoExecute {
 			continue
 		}
-		i := slices.IndexFunc(pod.Spec.Tolerations, func(tol corev1.Toleration) bool { return tolerates(&tol, t) })
+		i := slices.IndexFunc(pod.Spec.Tolerations, func(tol corev1.Toleration) bool { return tol.ToleratesTaint(klog.Logger{}, t, false) })
 		if i < 0 {
 			return now, false
 		}
@@ -58,17 +59,4 @@ func arrival(pod *corev1.Pod) time.Time {
 		return time.Time{}
 	}
 	return bound.Add(time.Second) // the API's times have whole seconds
-}
-
-func tolerates(tol *corev1.Toleration, t *corev1.Taint) bool {
-	if tol.Effect != "" && tol.Effect != t.Effect || tol.Key != "" && tol.Key != t.Key {
-		return false
-	}
-	switch tol.Operator {
-	case "", corev1.TolerationOpEqual:
-		return tol.Value == t.Value
-	case corev1.TolerationOpExists:
-		return true
-	}
-	return false
 }

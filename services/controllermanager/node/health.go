@@ -4,6 +4,7 @@
 package node
 
 import (
+	"cmp"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -106,9 +107,7 @@ func (h Health) Verdict(ready bool, now time.Time) (v Verdict, decided bool, wai
 			return Verdict{corev1.ConditionTrue, "KubeletReady", "The node's agent is responding and ready to run pods."}, true, 0
 		}
 		v := Verdict{corev1.ConditionFalse, h.last.Reason, h.last.Message}
-		if v.Reason == "" {
-			v.Reason = "KubeletNotReady"
-		}
+		v.Reason = cmp.Or(v.Reason, "KubeletNotReady")
 		return v, true, 0
 	case WrongCluster:
 		if !h.known && now.Sub(h.wrongClusterSince) < wrongClusterGrace {

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/transport/tunnel"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -211,7 +212,7 @@ func (m *Monitor) write(ctx context.Context, node *corev1.Node, v Verdict, kinds
 	var conditions []corev1.NodeCondition
 	for _, kind := range kinds {
 		c := corev1.NodeCondition{Type: kind, Status: v.Status, Reason: v.Reason, Message: v.Message, LastHeartbeatTime: now, LastTransitionTime: now}
-		if old := condition(node, kind); old != nil && old.Status == v.Status {
+		if old := nodestate.Condition(node, kind); old != nil && old.Status == v.Status {
 			c.LastTransitionTime = old.LastTransitionTime
 		}
 		conditions = append(conditions, c)

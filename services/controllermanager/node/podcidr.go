@@ -8,11 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// NextCIDR returns the first unallocated pod CIDR of the given prefix length. nodes must be all nodes.
-func NextCIDR(cluster netip.Prefix, bits int, nodes []*corev1.Node) (netip.Prefix, error) {
-	return newCIDRAllocator(cluster, bits, nodes).take()
-}
-
 // cidrAllocator hands out unallocated pod CIDRs.
 type cidrAllocator struct {
 	cluster netip.Prefix

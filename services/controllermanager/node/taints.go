@@ -7,6 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/nodestate"
 )
 
 // owned reports whether this controller manages a taint.
@@ -84,16 +86,8 @@ func pressure(kind corev1.NodeConditionType) string {
 }
 
 // readyCondition returns the node's Ready condition, or nil.
-func readyCondition(n *corev1.Node) *corev1.NodeCondition { return condition(n, corev1.NodeReady) }
-
-// condition returns the node's condition of that type, or nil.
-func condition(n *corev1.Node, kind corev1.NodeConditionType) *corev1.NodeCondition {
-	for i := range n.Status.Conditions {
-		if n.Status.Conditions[i].Type == kind {
-			return &n.Status.Conditions[i]
-		}
-	}
-	return nil
+func readyCondition(n *corev1.Node) *corev1.NodeCondition {
+	return nodestate.Condition(n, corev1.NodeReady)
 }
 
 // readiness is the status of the Ready condition; False where there is none yet.

@@ -115,10 +115,7 @@ func (t *target) wake() {
 		t.timer.Reset(0)
 		return
 	}
-	select {
-	case t.poke <- struct{}{}:
-	default:
-	}
+	wait.Notify(t.poke)
 }
 
 // wait pauses a probe for d, until another probe is requested, or until ctx is canceled.

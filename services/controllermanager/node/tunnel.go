@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/tunnel"
 )
 
@@ -71,10 +72,7 @@ func (o *tunnelOutage) report(now time.Time) Report {
 // checkTunnel is the probe of a tunnelled node, whose heartbeats carry its status. Without heartbeats, other
 // nodes determine over the pod network whether the machine runs. certain is false while the result must be ignored.
 func (m *Monitor) checkTunnel(ctx context.Context, node *corev1.Node, t *target, o *tunnelOutage) (r Report, certain bool) {
-	select {
-	case m.tunnelsNeeded <- struct{}{}:
-	default:
-	}
+	wait.Notify(m.tunnelsNeeded)
 	state, now := m.tunnels.State(node.Name), time.Now()
 	if state.Phase != tunnel.Absent {
 		t.roundTrip.Store(int64(state.RoundTrip))

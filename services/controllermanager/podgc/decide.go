@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
@@ -44,14 +45,7 @@ func Abandoned(pod *corev1.Pod, node *corev1.Node) Cause {
 func OutOfService(node *corev1.Node) bool {
 	return node != nil &&
 		slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeOutOfService }) &&
-		!hasReady(node, corev1.ConditionTrue)
-}
-
-// hasReady reports whether the node's Ready condition has this status.
-func hasReady(node *corev1.Node, status corev1.ConditionStatus) bool {
-	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == status
-	})
+		!nodestate.Ready(node)
 }
 
 // Excess returns the terminated pods beyond the threshold: evicted pods first, then the oldest. A threshold

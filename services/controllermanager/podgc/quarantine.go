@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/sdk/informer"
 )
 
@@ -38,16 +39,13 @@ func NewQuarantine(nodes *informer.Informer[*corev1.Node]) *Quarantine {
 			}
 		}
 		wait := quarantine
-		if Unreachable(before) {
+		if nodestate.Unreachable(before) {
 			wait = unreachableQuarantine
 		}
 		q.ends.Store(before.Name, time.Now().Add(wait))
 	})
 	return q
 }
-
-// Unreachable reports whether a node's agent has stopped reporting.
-func Unreachable(node *corev1.Node) bool { return hasReady(node, corev1.ConditionUnknown) }
 
 // Left returns the remaining quarantine of a Node that does not exist, or 0. If the deletion was not observed,
 // as after a leader change, the quarantine starts with the first call.

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/failover"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -83,7 +84,7 @@ func (c *Controller[T]) Inputs() []controller.Input {
 // ofNode finds the sets with a pod on a node that is not Ready. It is called with the node
 // before and after each change, so it also sees a node recover.
 func (c *Controller[T]) ofNode(node *corev1.Node) (sets []controller.Request) {
-	if isReady(node) {
+	if nodestate.Ready(node) {
 		return nil
 	}
 	owner := controller.ControlledBy[*corev1.Pod](c.of.kind.GroupKind())
@@ -91,12 +92,6 @@ func (c *Controller[T]) ofNode(node *corev1.Node) (sets []controller.Request) {
 		sets = append(sets, owner(pod)...)
 	}
 	return sets
-}
-
-func isReady(node *corev1.Node) bool {
-	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-	})
 }
 
 // Outputs implements controller.Controller.
@@ -159,7 +154,7 @@ func (c *Controller[T]) plan(ctx context.Context, rs set[T], candidates, owned [
 		PendingDeletes: func(pod *corev1.Pod) bool { return pendingDeletes[pod.UID] },
 		NodeReady: func(name string) bool {
 			node, ok := c.nodes.Get("", name)
-			return ok && isReady(node)
+			return ok && nodestate.Ready(node)
 		},
 		FailoverIn: func(pod *corev1.Pod) (time.Duration, bool) {
 			node, ok := c.nodes.Get("", pod.Spec.NodeName)

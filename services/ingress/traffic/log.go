@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -64,10 +66,7 @@ func (l *Log) Add(r *Record) {
 		return
 	}
 	l.waiting = append(l.waiting, line...)
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	wait.Notify(l.wake)
 }
 
 // Run writes lines until ctx ends, and then those that are left.

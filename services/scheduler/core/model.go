@@ -13,6 +13,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/ports"
 	"github.com/musterhq/muster/services/scheduler/core/devices"
 	"github.com/musterhq/muster/services/scheduler/core/storage"
@@ -194,7 +195,7 @@ func (n *Node) Set(node *corev1.Node) (matters bool) {
 	if _, reported := list[corev1.ResourcePods]; !reported {
 		n.allocatable.Pods = defaultPods
 	}
-	n.ready, n.images = Ready(node), imageSizes(node)
+	n.ready, n.images = nodestate.Ready(node), imageSizes(node)
 	n.unschedulable, n.tainted = node.Spec.Unschedulable, len(node.Spec.Taints) > 0
 	n.hostname, n.hasHostname = node.Labels[corev1.LabelHostname]
 	n.zone, n.hasZone = node.Labels[corev1.LabelTopologyZone]
@@ -207,16 +208,6 @@ func (n *Node) Set(node *corev1.Node) (matters bool) {
 // SameFeatures reports whether two versions of a node support the same pod fields.
 func SameFeatures(a, b *corev1.Node) bool {
 	return slices.Equal(a.Status.DeclaredFeatures, b.Status.DeclaredFeatures) && a.Status.NodeInfo.KubeletVersion == b.Status.NodeInfo.KubeletVersion
-}
-
-// Ready reports whether the node's Ready condition is True.
-func Ready(node *corev1.Node) bool {
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
 }
 
 // Add adds a pod to the node.

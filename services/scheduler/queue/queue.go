@@ -366,9 +366,4 @@ func (q *Queue) remove(it *Item) {
 	}
 }
 
-func (q *Queue) signal() {
-	select {
-	case q.notify <- struct{}{}:
-	default:
-	}
-}
+func (q *Queue) signal() { wait.Notify(q.notify) }

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/version"
 )
 
@@ -58,9 +59,7 @@ func newNodeSet(o Observed) *nodeSet {
 		if ipv4 == "" && ipv6 == "" || excluded || n.DeletionTimestamp != nil || !version.IsMuster(n.Status.NodeInfo.KubeletVersion) {
 			continue
 		}
-		ready := slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-		})
+		ready := nodestate.Ready(n)
 		f.nodes = append(f.nodes, candidate{n.Name, ipv4, ipv6, ready})
 	}
 	slices.SortFunc(f.nodes, func(a, b candidate) int { return cmp.Compare(a.name, b.name) })

@@ -1,6 +1,7 @@
 package restartonchange
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -86,9 +87,7 @@ func (t *tracker) start(ctx context.Context, kind, typ string) {
 		m.ObjectMeta = metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name, UID: m.UID, ResourceVersion: m.ResourceVersion}
 	})
 	versions.OnChange(func(old, now *metav1.PartialObjectMetadata) {
-		if now == nil {
-			now = old
-		}
+		now = cmp.Or(now, old)
 		t.mu.RLock()
 		defer t.mu.RUnlock()
 		for name, s := range t.sessions[now.Namespace] {

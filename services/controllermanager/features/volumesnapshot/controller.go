@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/events"
@@ -74,10 +75,7 @@ func New(cfg Config) *Controller {
 func (c *Controller) Run(ctx context.Context) error {
 	changed := make(chan struct{}, 1)
 	defer c.crds.OnChange(func(_, _ *metav1.PartialObjectMetadata) {
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
+		wait.Notify(changed)
 	})()
 	await := func(ctx context.Context, count int) bool {
 		for c.installed() != count {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/security/access"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/sdk"
@@ -49,10 +50,7 @@ func (s *served) nodeChanges() controller.Input {
 }
 
 func canList(node *corev1.Node) bool {
-	return slices.Contains(node.Status.DeclaredFeatures, nodefeatures.VolumeData) &&
-		slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-		})
+	return slices.Contains(node.Status.DeclaredFeatures, nodefeatures.VolumeData) && nodestate.Ready(node)
 }
 
 // syncNode compares a host's contents with the snapshots on its disk. It deletes nothing.

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
@@ -100,15 +101,7 @@ func (s *Source) Zone(node string) string {
 // nodeReady reports whether the node's Ready condition is True.
 func (s *Source) nodeReady(node string) bool {
 	n, ok := s.nodes.Get("", node)
-	if !ok {
-		return false
-	}
-	for _, c := range n.Status.Conditions {
-		if c.Type == corev1.NodeReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
+	return ok && nodestate.Ready(n)
 }
 
 func (s *Source) ofPod(pod *corev1.Pod) []controller.Request {

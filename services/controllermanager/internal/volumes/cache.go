@@ -6,6 +6,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	volumehelper "k8s.io/component-helpers/storage/volume"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk/controller"
@@ -159,20 +160,11 @@ func (c Cache) Nodes() []*corev1.Node {
 	var out []*corev1.Node
 	for _, n := range c.nodes.List() {
 		owner := c.NodeOf(n.Labels[corev1.LabelHostname])
-		if owner != nil && owner.Name == n.Name && !n.Spec.Unschedulable && ready(n) {
+		if owner != nil && owner.Name == n.Name && !n.Spec.Unschedulable && nodestate.Ready(n) {
 			out = append(out, n)
 		}
 	}
 	return out
-}
-
-func ready(node *corev1.Node) bool {
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
 }
 
 // DefaultClass returns the newest of the classes that are marked as default, as Kubernetes

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/issuer"
 )
 
@@ -78,7 +79,7 @@ func (a *attempt) scope() string {
 func (a *attempt) prepare(ctx context.Context) (order issuer.Order, private []byte, err error) {
 	order = issuer.Order{Hosts: a.want.Hosts, URL: a.record.Attempt.Order}
 	if private = []byte(a.record.Attempt.Key); order.URL == "" {
-		if private, err = newKey(); err != nil {
+		if private, err = pki.NewKey(); err != nil {
 			return order, nil, err
 		}
 	}

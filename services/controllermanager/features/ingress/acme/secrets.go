@@ -3,9 +3,6 @@ package acme
 import (
 	"context"
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -22,6 +19,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/issuer"
@@ -148,15 +146,6 @@ func leafOf(chain, private []byte, hosts []string) (*x509.Certificate, error) {
 	return pair.Leaf, nil
 }
 
-func newKey() ([]byte, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
-}
-
 func parseKey(text []byte) (crypto.Signer, error) {
 	if block, _ := pem.Decode(text); block != nil {
 		key, _ := x509.ParsePKCS8PrivateKey(block.Bytes)
@@ -177,7 +166,7 @@ func account(ctx context.Context, client *sdk.Client, i *issuer.Issuer, scope st
 	s, err := sdk.Get[*corev1.Secret](ctx, client, issuer.Namespace, name)
 	if apierrors.IsNotFound(err) {
 		var key []byte
-		if key, err = newKey(); err == nil {
+		if key, err = pki.NewKey(); err == nil {
 			s, err = sdk.Create(ctx, client, newStateSecret(name, strings.TrimSpace(i.Directory+" "+scope), accountKey, key))
 		}
 	}

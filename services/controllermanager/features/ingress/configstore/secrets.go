@@ -1,6 +1,7 @@
 package configstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -64,9 +65,7 @@ func (s *Secrets) Run(ctx context.Context) error {
 func (s *Secrets) Input(affected func(namespace, name string) []controller.Request) controller.Input {
 	return controller.News("secrets", func(add func(controller.Request)) func() {
 		return s.versions.OnChange(func(old, now *metav1.PartialObjectMetadata) {
-			if now == nil {
-				now = old
-			}
+			now = cmp.Or(now, old)
 			for _, key := range affected(now.Namespace, now.Name) {
 				add(key)
 			}

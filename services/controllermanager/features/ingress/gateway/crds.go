@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -114,14 +115,9 @@ func (f *crdWatcher) run(ctx context.Context) {
 	}
 	redefined := make(chan struct{}, 1)
 	defer f.crds.OnChange(func(old, now *metav1.PartialObjectMetadata) {
-		if now == nil {
-			now = old
-		}
+		now = cmp.Or(now, old)
 		if strings.HasSuffix(now.Name, "."+gatewayv1.GroupName) {
-			select {
-			case redefined <- struct{}{}:
-			default:
-			}
+			wait.Notify(redefined)
 		}
 	})()
 	for ctx.Err() == nil {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/configstore"
 )
@@ -69,9 +70,7 @@ func proxies(nodes []*corev1.Node, now *appsv1.DaemonSet) *appsv1.DaemonSet {
 func versionsOf(nodes []*corev1.Node) string {
 	var versions []string
 	for _, n := range nodes {
-		ready := slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-		})
+		ready := nodestate.Ready(n)
 		if v := n.Status.NodeInfo.KubeletVersion; ready && version.IsMuster(v) && !slices.Contains(versions, v) {
 			versions = append(versions, v)
 		}

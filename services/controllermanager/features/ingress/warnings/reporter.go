@@ -116,12 +116,7 @@ func (t *Reporter) Reset() {
 	}
 }
 
-func (t *Reporter) wake() {
-	select {
-	case t.woken <- struct{}{}:
-	default:
-	}
-}
+func (t *Reporter) wake() { wait.Notify(t.woken) }
 
 // round emits the events that are due, and returns when the next is due, or the zero time.
 func (t *Reporter) round(now time.Time) (next time.Time) {
