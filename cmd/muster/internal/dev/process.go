@@ -2,6 +2,7 @@ package dev
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -54,10 +55,7 @@ func spawn(s spec) (Process, error) {
 	if err != nil {
 		return Process{}, fmt.Errorf("start %s: %w", s.name, err)
 	}
-	program := s.command
-	if program == "" {
-		program = binary
-	}
+	program := cmp.Or(s.command, binary)
 	args := []string{"dev", "enter", "--cgroup", cgroup}
 	if s.net != "" {
 		args = append(args, "--netns", s.net)

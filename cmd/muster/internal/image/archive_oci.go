@@ -3,6 +3,7 @@ package image
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -94,10 +95,7 @@ func (a *ociArchive) images() ([]Image, error) {
 	}
 	var out []Image
 	for _, descriptor := range index.Manifests {
-		text := descriptor.Annotations[containerdName]
-		if text == "" {
-			text = descriptor.Annotations[ociName]
-		}
+		text := cmp.Or(descriptor.Annotations[containerdName], descriptor.Annotations[ociName])
 		var image Image
 		if text != "" {
 			if image.Tag, err = parseTag(text); err != nil {

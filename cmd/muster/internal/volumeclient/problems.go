@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk"
@@ -59,7 +60,7 @@ func (l *Listing) addNodeFailures(ctx context.Context, c *sdk.Client) {
 		}
 		if node := access.HostOwner(v.Node, nodes); node == nil {
 			v.addProblem("Node " + v.Node + " was deleted, and the volume has no standby. Rejoin the machine, or restore a backup")
-		} else if !isReady(node) {
+		} else if !nodestate.Ready(node) {
 			v.addProblem("Node " + v.Node + " is not Ready, and the volume has no standby")
 		}
 	}

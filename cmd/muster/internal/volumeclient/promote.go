@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk"
@@ -117,13 +117,7 @@ func (o Operator) ready(ctx context.Context, host string) (bool, error) {
 		return false, fmt.Errorf("check node %s: %w", host, err)
 	}
 	node := access.HostOwner(host, nodes)
-	return node != nil && isReady(node), nil
-}
-
-func isReady(node *corev1.Node) bool {
-	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-	})
+	return node != nil && nodestate.Ready(node), nil
 }
 
 func (o Operator) describeLoss(ctx context.Context, pv *corev1.PersistentVolume, group []*corev1.PersistentVolume, ready bool) {

@@ -22,7 +22,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-//go:generate go run ./bundle standard.yaml.gz
+//go:generate go run ../bundle standard.yaml.gz
 
 //go:embed standard.yaml.gz
 var standard []byte

@@ -19,7 +19,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-//go:generate go run ./bundle crds.yaml.gz
+//go:generate go run ../bundle crds.yaml.gz
 
 //go:embed crds.yaml.gz
 var crds []byte

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/linux/netlist"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -129,10 +130,7 @@ func addressChanges(ctx context.Context, logger *slog.Logger) <-chan struct{} {
 	}
 	go func() {
 		for range updates {
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
+			wait.Notify(changed)
 		}
 	}()
 	return changed

@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/identity/leaseholder"
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/process/support"
 	"github.com/musterhq/muster/sdk"
@@ -132,11 +133,8 @@ func isUnhealthy(c corev1.NodeCondition) bool {
 }
 
 func priorityOf(node *corev1.Node) priority {
-	unknown := func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown
-	}
 	switch {
-	case slices.ContainsFunc(node.Status.Conditions, unknown):
+	case nodestate.Unreachable(node):
 		return unreachable
 	case slices.ContainsFunc(node.Status.Conditions, isUnhealthy):
 		return unhealthy

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -29,9 +30,7 @@ func QueryBackups(ctx context.Context, server datadir.Member, host string) (Back
 	if err != nil {
 		return Backups{}, false
 	}
-	if host == "" {
-		host = loopback
-	}
+	host = cmp.Or(host, loopback)
 	conn, err := join.Connect(provision.Address(host, provision.GRPCPort), keys.PeerTLS(pki.IsServer, "h2"), nil)
 	if err != nil {
 		return Backups{}, false

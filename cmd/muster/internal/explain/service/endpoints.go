@@ -2,12 +2,14 @@ package service
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
@@ -40,7 +42,7 @@ func (f *Facts) use(e *discoveryv1.Endpoint, inside, outside bool, p *corev1.Ser
 
 // notReady says what keeps an endpoint from being ready.
 func (f *Facts) notReady(e *discoveryv1.Endpoint) string {
-	if n := f.node(ptr.Deref(e.NodeName, "")); n != nil && !isReady(n) {
+	if n := f.node(ptr.Deref(e.NodeName, "")); n != nil && !nodestate.Ready(n) {
 		return fmt.Sprintf("node %s is down or not ready", n.Name)
 	}
 	if e.TargetRef != nil && ptr.Deref(e.Conditions.Serving, false) {
@@ -104,12 +106,7 @@ func (f *Facts) absent(pod *corev1.Pod, p *corev1.ServicePort) string {
 }
 
 func hasPort(pod *corev1.Pod, name string) bool {
-	for _, p := range declared(pod) {
-		if p.Name == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(declared(pod), func(p corev1.ContainerPort) bool { return p.Name == name })
 }
 
 func declared(pod *corev1.Pod) (out []corev1.ContainerPort) {
@@ -131,13 +128,4 @@ func portsOf(pod *corev1.Pod) string {
 		return ""
 	}
 	return "; its named ports are " + strings.Join(names, ", ")
-}
-
-func isReady(n *corev1.Node) bool {
-	for _, c := range n.Status.Conditions {
-		if c.Type == corev1.NodeReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
@@ -135,11 +136,11 @@ func (f *Facts) choose() error {
 	if f.Node != "" && f.node(f.Node) == nil {
 		return fmt.Errorf("there is no node %q: list the nodes with `kubectl get nodes`", f.Node)
 	}
-	if owner := f.node(lbpool.Owner(&f.Service.Status)); f.Node == "" && owner != nil && isReady(owner) {
+	if owner := f.node(lbpool.Owner(&f.Service.Status)); f.Node == "" && owner != nil && nodestate.Ready(owner) {
 		f.Node = owner.Name // where external clients arrive
 	}
 	for _, n := range f.Nodes {
-		if f.Node == "" && isReady(n) {
+		if f.Node == "" && nodestate.Ready(n) {
 			f.Node = n.Name
 		}
 	}

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -142,10 +143,7 @@ func (f *Facts) notApplied(*Explanation) string {
 }
 
 func protocolOf(p *corev1.ServicePort) string {
-	if p.Protocol == "" {
-		return string(corev1.ProtocolTCP)
-	}
-	return string(p.Protocol)
+	return string(cmp.Or(p.Protocol, corev1.ProtocolTCP))
 }
 
 func portOf(p *corev1.ServicePort, nodePort bool) int32 {

@@ -22,6 +22,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/membership/quorum"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -172,9 +173,7 @@ func claimsOn(ctx context.Context, client *sdk.Client, node string) ([]string, e
 }
 
 func isSchedulable(n *corev1.Node) bool {
-	return !n.Spec.Unschedulable && slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-	})
+	return !n.Spec.Unschedulable && nodestate.Ready(n)
 }
 
 func (d *Departure) cluster() clusterv1.ClusterServiceClient {

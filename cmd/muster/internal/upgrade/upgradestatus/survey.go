@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/order"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/version"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
@@ -52,11 +53,7 @@ func (b *Board) Survey(ctx context.Context, client *sdk.Client, members []*clust
 }
 
 // Ready reports whether a node is Ready.
-func Ready(node *corev1.Node) bool {
-	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-	})
-}
+func Ready(node *corev1.Node) bool { return nodestate.Ready(node) }
 
 // ByPackage returns, as an order, an upgrade that the package manager has started since the last order.
 func (b *Board) ByPackage(machines []Machine) (o order.Order, ok bool) {
