@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -56,9 +57,7 @@ func (r *run) finish(ctx context.Context) (until uint64) {
 			r.fail("no write was acknowledged within %v after all was mended", recoveryTime)
 			return 0
 		}
-		if until == 0 {
-			until = marks[namespace]
-		}
+		until = cmp.Or(until, marks[namespace])
 	}
 	for _, m := range r.cluster.Members() {
 		w.leave()

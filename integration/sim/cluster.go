@@ -19,6 +19,7 @@ import (
 
 	"github.com/musterhq/muster/integration/framework/memnet"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
 )
@@ -191,10 +192,8 @@ func (c *Cluster) WaitNodes() {
 		}
 		ready := 0
 		for _, n := range page.Items {
-			for _, condition := range n.Status.Conditions {
-				if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
-					ready++
-				}
+			if nodestate.Ready(n) {
+				ready++
 			}
 		}
 		if ready != len(c.Nodes) {

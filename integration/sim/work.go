@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -87,12 +88,7 @@ func (c *Cluster) Pods(ctx context.Context, app string) ([]*corev1.Pod, error) {
 
 // IsReady says so of a pod.
 func IsReady(p *corev1.Pod) bool {
-	for _, c := range p.Status.Conditions {
-		if c.Type == corev1.PodReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
+	return podstate.Ready(p)
 }
 
 // ReadyEndpoints returns the addresses, and the nodes they are on, that get a

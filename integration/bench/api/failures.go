@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/integration/bench/load"
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/model/nodestate"
 )
 
 const (
@@ -173,10 +174,8 @@ func (b *bed) isUnknown(ctx context.Context, client kubernetes.Interface, name s
 	if err != nil {
 		return err
 	}
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown {
-			return nil
-		}
+	if nodestate.Unreachable(node) {
+		return nil
 	}
 	return fmt.Errorf("node %s is not Unknown", name)
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/musterhq/muster/integration/bench/load"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/version"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -152,10 +153,5 @@ func WaitReady(ctx context.Context, client kubernetes.Interface, nodes int) erro
 }
 
 func usable(node *corev1.Node) bool {
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady {
-			return c.Status == corev1.ConditionTrue && len(node.Spec.Taints) == 0
-		}
-	}
-	return false
+	return nodestate.Ready(node) && len(node.Spec.Taints) == 0
 }

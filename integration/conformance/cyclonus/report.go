@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"time"
@@ -104,11 +105,7 @@ func (r *report) summarize() error {
 		return errors.New("no case was run")
 	}
 	fmt.Fprintln(r.out, "\npassed  failed  tag")
-	var tags []string
-	for tag := range r.tags {
-		tags = append(tags, tag)
-	}
-	slices.Sort(tags)
+	tags := slices.Sorted(maps.Keys(r.tags))
 	for _, tag := range tags {
 		fmt.Fprintf(r.out, "%6d  %6d  %s\n", r.tags[tag].passed, r.tags[tag].failed, tag)
 	}
