@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 	"github.com/musterhq/muster/internal/process/retention"
 )
 
@@ -24,7 +25,7 @@ const (
 	flushInterval = 5 * time.Minute
 	// spaceInterval is how often the file system's free space is checked.
 	spaceInterval = time.Minute
-	// keptBytes is how much history remains when the store shrinks for Config.ReservePercent.
+	// keptBytes is how much history remains when the store shrinks for Config.Reserve.
 	keptBytes = 16 << 20
 )
 
@@ -40,9 +41,9 @@ type Config struct {
 	// MinFreeBytes is the free space below which the store deletes its files and writes no more. The default
 	// is 256 MiB.
 	MinFreeBytes int64
-	// ReservePercent is the share of the file system that the store keeps free by shrinking to 16 MiB. It is for
+	// Reserve returns how many bytes of a file system the store keeps free by shrinking to 16 MiB. It is for
 	// stores on which nothing calls Release.
-	ReservePercent int64
+	Reserve func(capacity int64) int64
 	// Retention is how long every sample is kept, at least. The default is two days.
 	Retention time.Duration
 	// DownsampledRetention is how long downsampled history is kept. The default is thirty days.
@@ -75,7 +76,7 @@ type Store struct {
 // Open loads the history in a directory. It deletes damaged files, and ignores files of a newer format.
 func Open(config Config) (*Store, error) {
 	config.MaxBytes = cmp.Or(config.MaxBytes, 512<<20)
-	config.MinFreeBytes = cmp.Or(config.MinFreeBytes, 256<<20)
+	config.MinFreeBytes = cmp.Or(config.MinFreeBytes, diskpolicy.MetricsFloor)
 	config.Retention = cmp.Or(config.Retention, 48*time.Hour)
 	config.DownsampledRetention = cmp.Or(config.DownsampledRetention, 30*24*time.Hour)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
@@ -220,14 +221,17 @@ func (s *Store) replace(added *segment, drop func(*segment) bool) error {
 	return errors.Join(errs...)
 }
 
-// trim deletes the oldest segments until MaxBytes, MinFreeBytes and ReservePercent are met.
+// trim deletes the oldest segments until MaxBytes, MinFreeBytes and Reserve are met.
 func (s *Store) trim() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	size := totalSize(s.segments)
 	excess := size - s.config.MaxBytes
 	if free, total, err := s.disk(); err == nil && size > 0 {
-		short := min(total/100*s.config.ReservePercent-free, size-keptBytes)
+		var short int64
+		if s.config.Reserve != nil {
+			short = min(s.config.Reserve(total)-free, size-keptBytes)
+		}
 		if free < s.config.MinFreeBytes {
 			// The extra sixteenth leaves space for the next flush.
 			short = max(short, s.config.MinFreeBytes+s.config.MinFreeBytes/16-free)

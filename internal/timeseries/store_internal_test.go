@@ -214,7 +214,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 func TestShrinksToKeepAShareOfTheDiskFree(t *testing.T) {
-	s := open(t, Config{ReservePercent: 15})
+	s := open(t, Config{Reserve: func(capacity int64) int64 { return capacity / 100 * 15 }})
 	batch := s.NewBatch()
 	for i := range int64(10) {
 		must(t, commit(batch, epoch+i, 1, named("up")))

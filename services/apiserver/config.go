@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/process/support"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -134,6 +135,8 @@ type Config struct {
 	Audit AuditConfig
 	// MetricsHistoryMiB limits the disk space of the server's metrics history; 0 disables and deletes it.
 	MetricsHistoryMiB uint32
+	// Eviction is the threshold of the node on this machine, to which the server's histories give way.
+	Eviction diskpolicy.Threshold
 	// Backups configures automatic backups; the zero value disables them.
 	Backups BackupConfig
 	// History holds the retention limits of the change journal; the zero value disables it.

@@ -148,6 +148,7 @@ func (s *Server) openJournal(builtIn *registry.Table) (err error) {
 	s.features.journal, err = journal.New(journal.Config{
 		Settings: s.config.History, Name: s.config.Name, Dir: filepath.Join(s.config.DataDir, "raft", "journal"), Keys: keys,
 		Replica: s.replica, Kinds: builtIn, Authorizer: s.authorizer, Audit: s.audit, Logger: s.config.Logger,
+		Eviction: s.config.Eviction,
 	})
 	if err == nil && s.config.History.Enabled() {
 		s.replica.Attach(s.features.journal)

@@ -32,9 +32,6 @@ const (
 	maxSeriesOfNamespace = 50_000
 )
 
-// metricsReservePercent is the default free space below which an agent on the same disk evicts pods.
-const metricsReservePercent = 15
-
 // wireMetricsHistory opens the metrics history, if it is enabled. The server runs without it if that fails. A
 // disabled history is deleted, because nothing would expire it.
 func (s *Server) wireMetricsHistory() {
@@ -46,7 +43,7 @@ func (s *Server) wireMetricsHistory() {
 		return
 	}
 	store, err := timeseries.Open(timeseries.Config{
-		Dir: dir, MaxBytes: int64(s.config.MetricsHistoryMiB) << 20, ReservePercent: metricsReservePercent,
+		Dir: dir, MaxBytes: int64(s.config.MetricsHistoryMiB) << 20, Reserve: s.config.Eviction.Floor,
 		MaxSeries: maxRecordedSeries, MaxNamespaceSeries: maxSeriesOfNamespace, Logger: s.logger,
 	})
 	if err != nil {

@@ -58,7 +58,7 @@ type Config struct {
 	Audit apiserver.AuditConfig
 	// Backups configures the schedule and destinations of automatic backups.
 	Backups apiserver.BackupConfig
-	// Eviction has the thresholds of this machine's node, which backups to a directory stay above.
+	// Eviction has the thresholds of this machine's node, which histories and backups to a directory stay above.
 	Eviction pressure.Settings
 	// History holds the retention limits of the change journal.
 	History apiserver.HistoryConfig
@@ -182,6 +182,7 @@ func (s *controlPlane) load() error {
 		Gatherers:          &s.gatherers,
 		Metrics:            s.metrics,
 		MetricsHistoryMiB:  s.config.MetricsHistoryMiB,
+		Eviction:           s.config.Eviction.DiskThreshold(),
 		DashboardPort:      s.config.DashboardPort,
 		DashboardHost:      s.config.DashboardHost,
 		DashboardIssuer:    s.config.DashboardIssuer,
