@@ -27,14 +27,33 @@ func dropsByPolicy(t ruleset.Table) bool {
 // IsDockers reports whether FORWARD has the policy DROP, and nothing shows that the administrator set it. The
 // kernel does not record who did. Docker never closes INPUT, and its policy outlasts its chains.
 func IsDockers(t, saved ruleset.Table) bool {
+	return mayBeDockers(t, saved) && len(t.Closed(ruleset.Input)) == 0
+}
+
+// mayBeDockers is IsDockers without the evidence of INPUT.
+func mayBeDockers(t, saved ruleset.Table) bool {
 	switch {
-	case !dropsByPolicy(t) || t.HasUFW() || len(t.Closed(ruleset.Input)) > 0:
+	case !dropsByPolicy(t) || t.HasUFW():
 		return false
 	case dropsByPolicy(saved) && !saved.HasDocker():
 		return false
 	}
 	return t.HasDocker() || len(accepts(t)) == 0
 }
+
+// permitted returns those of the rules that a chain may have in a table, or nil if the table must not have the chain.
+// An administrator who closes INPUT on a running node closes it to outside clients, but must not cut off its pods.
+func permitted(t, saved ruleset.Table, chain string, rules []Rule) []Rule {
+	if IsDockers(t, saved) {
+		return rules
+	}
+	if t.Has(chain) && t.HasDocker() && mayBeDockers(t, saved) {
+		return slices.DeleteFunc(slices.Clone(rules), Rule.admitsClients)
+	}
+	return nil
+}
+
+func (r Rule) admitsClients() bool { return r.Match == DNAT || r.Match == Marked }
 
 // accepts returns the rules of FORWARD that accept packets, except those in other programs' chains.
 func accepts(t ruleset.Table) []ruleset.Rule {

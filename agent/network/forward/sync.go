@@ -31,11 +31,9 @@ func Sync(ctx context.Context, chain string, rules func(ruleset.Table) []Rule) (
 	}
 	var errs []error
 	for _, t := range tables {
-		want := rules(t)
-		if want != nil && IsDockers(t, Saved(t)) {
+		want := permitted(t, Saved(t), chain, rules(t))
+		if want != nil {
 			want = append(Except(t.DockerBridges()), want...)
-		} else {
-			want = nil
 		}
 		if isCurrent(t, chain, want) {
 			continue

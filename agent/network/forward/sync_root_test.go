@@ -84,10 +84,23 @@ func testPolicy(t *testing.T, family string, address func(network, host int) net
 	sync(false)
 	check("a node with direct routes reaches the pod IP", lan, podIP, true)
 
+	nft("add chain %s filter INPUT { type filter hook input priority 0; policy drop; }", family)
+	nft("add rule %s filter INPUT meta l4proto ipv6-icmp accept", family)
+	traffic.Peers = nil
+	sync(true)
+	sync(false)
+	check("closing INPUT closes the node port", lan, nodePort, false)
+	check("closing INPUT does not cut off the pods", pod, lanIP, true)
+	nft("flush chain %s filter INPUT; delete chain %[1]s filter INPUT", family)
+	sync(true)
+	check("opening INPUT opens the node port", lan, nodePort, true)
+
 	nft("add rule %s filter FORWARD iifname eth0 tcp dport 80 drop", family)
 	sync(true)
 	check("a later DROP rule applies", lan, nodePort, false)
 	check("a pod still reaches the LAN", pod, lanIP, true)
 	node.Do(t, func() error { return forward.Remove(t.Context(), forward.NodeChain) })
 	check("the rules are removed", pod, lanIP, false)
+	nft("add chain %s filter INPUT { type filter hook input priority 0; policy drop; }", family)
+	sync(false) // A table whose INPUT is already closed gets no chain.
 }
