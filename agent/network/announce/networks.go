@@ -8,7 +8,9 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,6 +22,10 @@ import (
 // previous owner may keep responding.
 const scanInterval = 10 * time.Second
 
+// lossDelay is how long an address may lack its interface before that is a Problem. A link that is down, or a
+// renewed DHCP lease, is no mistake in the pool.
+const lossDelay = time.Minute
+
 // Networks implements Wire on the machine's network interfaces.
 type Networks struct {
 	// ScanInterval is how often interfaces are rescanned while the addresses are unchanged; 10 s if zero.
@@ -30,6 +36,10 @@ type Networks struct {
 	places  map[netip.Addr]device
 	asked   []netip.Addr
 	scanned time.Time
+	// placed is when each address last had a place.
+	placed map[netip.Addr]time.Time
+	// stale is set when an interface or a subnet may have appeared since the last scan.
+	stale atomic.Bool
 	// probed is true once the addresses have been probed for conflicts.
 	probed  bool
 	standby standby
@@ -111,23 +121,15 @@ func (r *responder) end() error {
 
 // Answer implements Wire.
 func (n *Networks) Answer(addresses []netip.Addr, until time.Time) (problems []Problem, err error) {
-	changed := !slices.Equal(addresses, n.asked)
-	if changed || len(addresses) > 0 && time.Since(n.scanned) >= cmp.Or(n.ScanInterval, scanInterval) {
-		places, err := locate(addresses)
-		if err != nil {
-			return nil, err
-		}
-		if !changed && !n.probed {
-			n.probe(addresses)
-		}
-		n.probed = !changed
-		n.places, n.asked, n.scanned = places, slices.Clone(addresses), time.Now()
+	moved, err := n.scan(addresses)
+	if err != nil {
+		return nil, err
 	}
 	on := map[device][]netip.Addr{}
 	for _, address := range addresses {
 		if at, ok := n.places[address]; ok {
 			on[at] = append(on[at], address)
-		} else {
+		} else if time.Since(n.placed[address]) >= lossDelay {
 			problems = append(problems, Problem{Address: address})
 		}
 	}
@@ -143,9 +145,45 @@ func (n *Networks) Answer(addresses []netip.Addr, until time.Time) (problems []P
 		problems, errs = append(problems, conflicts...), append(errs, err)
 	}
 	if !time.Now().Before(until) {
-		on = nil
+		on, moved = nil, nil
+	}
+	for _, address := range moved { // Clients may have cached another MAC address.
+		errs = append(errs, n.Announce(address))
 	}
 	return problems, errors.Join(append(errs, n.standby.set(on))...)
+}
+
+// scan locates the addresses if that is due. It returns the known addresses that are on another device now.
+func (n *Networks) scan(addresses []netip.Addr) (moved []netip.Addr, err error) {
+	changed := !slices.Equal(addresses, n.asked)
+	periodic := len(addresses) > 0 && time.Since(n.scanned) >= cmp.Or(n.ScanInterval, scanInterval)
+	stale := n.stale.Swap(false)
+	if !changed && !periodic && !stale {
+		return nil, nil
+	}
+	places, err := locate(addresses)
+	if err != nil {
+		return nil, err
+	}
+	placed := make(map[netip.Addr]time.Time, len(addresses))
+	for _, address := range addresses {
+		last, known := n.placed[address]
+		if at, ok := places[address]; ok {
+			last = time.Now()
+			if known && at != n.places[address] {
+				moved = append(moved, address)
+			}
+		}
+		placed[address] = last
+	}
+	n.places, n.placed, n.asked = places, placed, slices.Clone(addresses)
+	if periodic && !changed && !n.probed {
+		n.probe(addresses)
+	}
+	if changed || periodic {
+		n.probed, n.scanned = !changed, time.Now()
+	}
+	return moved, nil
 }
 
 // Retain implements Wire.
@@ -171,11 +209,26 @@ func (n *Networks) Retain() error {
 // the other methods. The function may run concurrently with them.
 func (n *Networks) Watch(watcher *watch.Watcher) func(context.Context) {
 	n.standby.watcher, n.standby.version = watcher, watcher.Version(unix.NFPROTO_NETDEV, standbyTable)
-	repairs := watcher.Subscribe("load balancer addresses", func(e watch.Event) bool {
-		cameUp := e.Kind == watch.LinkChanged && e.Link.Up && e.Link.Master == 0
-		return e.Table == standbyTable || cameUp || e.Kind == watch.AddressDeleted && solicitedNodes.Contains(e.Address)
-	})
-	return func(ctx context.Context) { repairs.Run(ctx, n.standby.repair) }
+	repairs := watcher.Subscribe("load balancer addresses", needsRepair)
+	return func(ctx context.Context) { repairs.Run(ctx, n.repair) }
+}
+
+func needsRepair(e watch.Event) bool {
+	switch e.Kind {
+	case watch.LinkChanged:
+		return e.Link.Up && e.Link.Master == 0
+	case watch.AddressAdded: // Muster's own interfaces get an address for each Service.
+		return e.Address.IsGlobalUnicast() && !strings.HasPrefix(e.Link.Name, "muster")
+	case watch.AddressDeleted:
+		return solicitedNodes.Contains(e.Address)
+	}
+	return e.Table == standbyTable
+}
+
+// repair restores the kernel's rules, and makes the next Answer scan the interfaces.
+func (n *Networks) repair() error {
+	n.stale.Store(true)
+	return n.standby.repair()
 }
 
 // probe checks for other machines that have the addresses. Answer calls it once, at the first scan after a
