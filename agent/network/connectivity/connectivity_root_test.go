@@ -93,9 +93,11 @@ func TestRun(t *testing.T) {
 		"the server is down":      {vxlan, false, "input", "tcp dport 443 reject", "[ServiceUnreachable?] true", "<nil>"},
 		"remote pods are blocked": {vxlan, false, "forward", "iifname muster-vxlan ct state new drop", "[] false", "no new connections"},
 		"VXLAN is blocked":        {vxlan, true, "input", "udp dport 8472 drop", "[] false", "allow UDP 8472"},
-		"pod addresses are lost":  {routes, true, "input", "ip daddr 10.244.0.0/16 drop", "[] false", "one network segment"},
+		"pod addresses are lost":  {routes, true, "prerouting", "ip daddr 10.244.0.0/16 drop", "[] false", "one network segment"},
 		"large packets are lost":  {vxlan, true, "input", "ip length gt 1460 drop", "[] true", "have 1410: set the MTU of both nodes' interfaces to 1460"},
 		"ping is blocked":         {vxlan, true, "input", "ip protocol icmp drop", "[] true", connectivity.ErrNoPing.Error()},
+		"INPUT is closed to pods": {vxlan, true, "input", "iifname muster-vxlan drop", "[] false", connectivity.ErrNoPing.Error()},
+		"INPUT rejects IPv6":      {routes, true, "input", "ip6 saddr fd00::/56 reject", "[] true", connectivity.ErrNoPing.Error()},
 		"the peer has no DNS":     {vxlan, true, "input", "udp dport 10053 reject", "[] false", "<nil>"},
 	} {
 		t.Run(name, func(t *testing.T) {

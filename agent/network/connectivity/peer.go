@@ -122,11 +122,14 @@ func (p *probe) explainSilence(ctx context.Context, to netip.Addr, path path) er
 		size, _, _ := pinger{from: p.host, to: to, attempts: 1, interval: pingTimeout}.largest(ctx, smallPing) // An error counts as a loss.
 		fromHost <- size
 	}()
+	arrives := make(chan bool, 1)
+	go func() { arrives <- expiresAtPeer(p.client.Namespace, to.Next()) }()
 	overTCP := once(ctx, func(ctx context.Context) error {
 		return connect(ctx, p.client.Namespace, netip.AddrPortFrom(to, healthPort))
 	})
-	switch size := <-fromHost; {
-	case overTCP == nil:
+	size, arrived := <-fromHost, <-arrives
+	switch {
+	case overTCP == nil || arrived:
 		return ErrNoPing
 	case size > 0:
 		return fmt.Errorf("%w from %s to pods, although this node itself gets a response: %s", ErrNoResponse, to, firewallRemedy)
