@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"sort"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/containerd/containerd/api/services/tasks/v1"
@@ -181,7 +182,11 @@ func (r *Runtime) probe(ctx context.Context, podUID string, ctr client.Container
 			return rec, nil
 		}
 		rec.FinishedAt, rec.ExitCode, rec.Lost = time.Now(), lostExitCode, true
-		return rec, r.state.writeExit(podUID, ctr.ID(), rec)
+		err := r.state.writeExit(podUID, ctr.ID(), rec)
+		if isDiskFull(err) {
+			return rec, nil // The next call finds the container lost again.
+		}
+		return rec, err
 	}
 	if err != nil {
 		return rec, err
@@ -211,8 +216,16 @@ func (r *Runtime) reap(ctx context.Context, podUID string, ctr client.Container,
 		defer r.reweigh(filepath.Dir(spec.Linux.CgroupsPath))
 	}
 	// Write the record first, because deleting the task discards the exit status.
-	if err := r.state.writeExit(podUID, ctr.ID(), rec); err != nil {
+	err = r.state.writeExit(podUID, ctr.ID(), rec)
+	if isDiskFull(err) {
+		return rec, nil // The task keeps the exit status. An error would block the eviction that frees the disk.
+	}
+	if err != nil {
 		return rec, err
 	}
 	return rec, deleteTask(ctx, task)
+}
+
+func isDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
