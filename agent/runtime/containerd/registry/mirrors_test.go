@@ -136,6 +136,19 @@ func TestFallbacksAreLoggedOnce(t *testing.T) {
 	}
 }
 
+func TestMirrorThatServesAWebPageIsPassedOver(t *testing.T) {
+	s := &site{T: t}
+	parked := s.serve("parked", func(w http.ResponseWriter, _ *http.Request) int {
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		return http.StatusOK
+	})
+	origin := s.serve("o", below("/v2/", 404))
+	c := registry.Config{CertsDir: t.TempDir()}
+	configure(t, c.CertsDir, "origin.test", "hosts.toml", fmt.Appendf(nil, "server = %q\n[host.%q]\n", origin.URL, parked.URL))
+	err := fetch(t, c, "origin.test/app:1", nil, nil)
+	s.expect(err, "parked HEAD /v2/app", "o HEAD /v2/app", "parked GET /v2/app", "o GET /v2/app")
+}
+
 func TestContainerdSettings(t *testing.T) {
 	s := &site{T: t}
 	mirror, dir := s.serve("m", private), t.TempDir()

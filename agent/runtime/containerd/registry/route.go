@@ -5,7 +5,9 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"path"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/containerd/containerd/v2/core/remotes/docker"
@@ -56,6 +58,15 @@ type route struct {
 // errMissing is the result of a request that got 404.
 var errMissing = errors.New("not found")
 
+// errWebPage is the result of a request to a parked domain or a login portal. containerd would take the page for
+// the manifest, and try no other host.
+var errWebPage = errors.New("the host responded with a web page, so it is not a registry")
+
+func isWebPage(req *http.Request, response *http.Response) bool {
+	isHTML := strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
+	return isHTML && response.StatusCode == http.StatusOK && path.Base(path.Dir(req.URL.Path)) == "manifests"
+}
+
 // hosts returns the endpoints for containerd, with clients that report to the route.
 func (r *route) hosts() []docker.RegistryHost {
 	var hosts []docker.RegistryHost
@@ -87,6 +98,10 @@ func (r *route) roundTrip(index int, req *http.Request) (*http.Response, error) 
 		return nil, down
 	}
 	response, err := e.Client.Transport.RoundTrip(req)
+	if err == nil && isWebPage(req, response) {
+		_ = response.Body.Close()
+		response, err = nil, errWebPage
+	}
 	if errors.Is(err, context.Canceled) || err == nil && response.StatusCode == http.StatusMethodNotAllowed {
 		return response, err // After 405, containerd repeats the request with GET.
 	}
@@ -130,7 +145,8 @@ func (r *route) end(index int, response *http.Response, err error) bool {
 	case err != nil:
 		e.last = err
 		// The last endpoint is retried, and an endpoint that has served the pull may recover.
-		if index < len(r.endpoints)-1 && e.role != clusterServer && !e.served && !errors.As(err, new(*rateLimited)) {
+		responded := errors.Is(err, errWebPage) || errors.As(err, new(*rateLimited))
+		if index < len(r.endpoints)-1 && e.role != clusterServer && !e.served && !responded {
 			r.down[e.Host] = err
 		}
 	case response.StatusCode == http.StatusNotFound:
