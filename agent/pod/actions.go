@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/image"
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
 )
 
@@ -27,10 +28,10 @@ func (w *worker) act(ctx context.Context, pod *corev1.Pod, p plan) (again time.D
 		err = errors.Join(err, w.removeContainer(ctx, id))
 	}
 	for _, s := range p.stop {
-		w.event(pod, corev1.EventTypeNormal, "Killing", "%s", s.message)
+		w.Event(pod, corev1.EventTypeNormal, "Killing", "%s", s.message)
 		grace := s.grace
 		if grace == 0 {
-			grace = gracePeriod(pod)
+			grace = podspec.GracePeriod(pod)
 		}
 		err = errors.Join(err, w.stop(ctx, pod, runtime.Container{ID: s.id, Name: s.name}, grace))
 	}
@@ -60,7 +61,7 @@ func (w *worker) removeContainer(ctx context.Context, id string) error {
 		if err != nil {
 			return err
 		}
-		for _, f := range append(files, w.messagePath(c.Name, c.Attempt)) {
+		for _, f := range append(files, w.MessagePath(c.Name, c.Attempt)) {
 			if err := os.Remove(f); err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
 			}
@@ -69,7 +70,7 @@ func (w *worker) removeContainer(ctx context.Context, id string) error {
 			return err
 		}
 	}
-	if err := w.cfg.Runtime.Remove(ctx, w.uid, id); err != nil {
+	if err := w.cfg.Runtime.Remove(ctx, w.UID, id); err != nil {
 		return err
 	}
 	w.mu.Lock()
@@ -114,7 +115,7 @@ func (w *worker) start(ctx context.Context, pod *corev1.Pod, s starting) (retry 
 		return 0, err
 	}
 	w.markPostStartPending(c, s.attempt)
-	got, err := w.cfg.Runtime.CreateAndStart(ctx, w.uid, cfg)
+	got, err := w.cfg.Runtime.CreateAndStart(ctx, w.UID, cfg)
 	if ctx.Err() != nil {
 		return 0, ctx.Err()
 	}
@@ -127,15 +128,15 @@ func (w *worker) start(ctx context.Context, pod *corev1.Pod, s starting) (retry 
 	}
 	delete(w.lastEvent, c.Name)
 	delete(w.waits, c.Name)
-	w.event(pod, corev1.EventTypeNormal, "Created", "Created container: %s", c.Name)
+	w.Event(pod, corev1.EventTypeNormal, "Created", "Created container: %s", c.Name)
 	if got.Err != "" {
-		w.event(pod, corev1.EventTypeWarning, "Failed", "Error: %s", got.Err)
-		if runsAgain(&pod.Spec, c, got.ExitCode) {
+		w.Event(pod, corev1.EventTypeWarning, "Failed", "Error: %s", got.Err)
+		if podspec.RunsAgain(&pod.Spec, c, got.ExitCode) {
 			w.waits[c.Name] = waiting{"RunContainerError", got.Err}
 		}
 		return startRetry, nil
 	}
-	w.event(pod, corev1.EventTypeNormal, "Started", "Started container %s", c.Name)
+	w.Event(pod, corev1.EventTypeNormal, "Started", "Started container %s", c.Name)
 	return 0, w.postStart(ctx, pod, c, got)
 }
 
@@ -148,13 +149,13 @@ func (w *worker) image(ctx context.Context, pod *corev1.Pod, c *corev1.Container
 	if err != nil {
 		return runtime.Image{}, err
 	}
-	return w.m.puller.Ensure(ctx, w.uid, c, keyring, w.imageEvents(pod, c))
+	return w.m.puller.Ensure(ctx, w.UID, c, keyring, w.imageEvents(pod, c))
 }
 
 // setWaiting sets the container's waiting reason and records an event. The recorder aggregates repeated
 // events.
 func (w *worker) setWaiting(pod *corev1.Pod, c *corev1.Container, why waiting, event string) {
-	w.event(pod, corev1.EventTypeWarning, "Failed", "%s", event)
+	w.Event(pod, corev1.EventTypeWarning, "Failed", "%s", event)
 	w.waits[c.Name] = why
 }
 
@@ -166,7 +167,7 @@ func (w *worker) imageEvents(pod *corev1.Pod, c *corev1.Container) image.Notify 
 			}
 			w.lastEvent[c.Name] = reason + message
 		}
-		w.event(pod, eventType, reason, "%s", message)
+		w.Event(pod, eventType, reason, "%s", message)
 	}
 }
 
@@ -176,7 +177,7 @@ func (w *worker) recordBackOffs(pod *corev1.Pod, p plan) {
 		where := fmt.Sprintf("%s_%s(%s)", pod.Name, pod.Namespace, pod.UID)
 		why := waiting{"CrashLoopBackOff", fmt.Sprintf("back-off %s restarting failed container=%s pod=%s", b.delay, name, where)}
 		if w.waits[name] != why {
-			w.event(pod, corev1.EventTypeWarning, "BackOff", "Back-off restarting failed container %s in pod %s", name, where)
+			w.Event(pod, corev1.EventTypeWarning, "BackOff", "Back-off restarting failed container %s in pod %s", name, where)
 		}
 		w.waits[name] = why
 	}
@@ -206,7 +207,7 @@ func (w *worker) keyring(ctx context.Context, pod *corev1.Pod) (image.Keyring, e
 			return nil, ctx.Err()
 		}
 		if err != nil {
-			w.event(pod, corev1.EventTypeWarning, "FailedToRetrieveImagePullSecret",
+			w.Event(pod, corev1.EventTypeWarning, "FailedToRetrieveImagePullSecret",
 				"Unable to retrieve some image pull secrets (%s); attempting to pull the image may not succeed.", ref.Name)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // admitResult is kubelet's reason and message for rejecting a pod. Without a message, the pod is admitted.
@@ -16,11 +18,11 @@ func (v admitResult) admits() bool { return v.message == "" }
 // rejected reports whether the node rejects the pod, and records the event once. A pod that has started stays
 // admitted, even if the node has changed since.
 func (w *worker) rejected(ctx context.Context, pod *corev1.Pod) (rejected bool, err error) {
-	if w.failure != nil || w.found {
+	if w.failure != nil || w.state.Found {
 		return w.failure != nil && w.failure.rejected, nil
 	}
 	v := w.cfg.checkSysctls(pod)
-	if w.startTime(pod) == nil && !w.m.ledger.Recorded(w.uid) {
+	if w.startTime(pod) == nil && !w.m.ledger.Recorded(w.UID) {
 		if v, err = w.admit(ctx, pod); err != nil {
 			return false, err
 		}
@@ -28,7 +30,7 @@ func (w *worker) rejected(ctx context.Context, pod *corev1.Pod) (rejected bool, 
 	if v.admits() {
 		return false, nil
 	}
-	w.event(pod, corev1.EventTypeWarning, v.reason, "%s", v.message)
+	w.Event(pod, corev1.EventTypeWarning, v.reason, "%s", v.message)
 	w.failure = &failure{reason: v.reason, message: "Pod was rejected: " + v.message, rejected: true}
 	return true, nil
 }
@@ -82,12 +84,12 @@ func (m *Manager) ahead(self pendingPod) (admitted []*corev1.Pod, older []pendin
 	}
 	for _, pod := range m.cfg.AssignedPods() {
 		switch w := m.lookUp(string(pod.UID)); {
-		case w == nil || w == self.worker || ended(pod.Status.Phase):
+		case w == nil || w == self.worker || podstate.Terminal(pod):
 		case w.admitResult != nil:
 			if w.admitResult.admits() {
 				admitted = append(admitted, pod)
 			}
-		case pod.Status.StartTime != nil || m.ledger.Recorded(w.uid):
+		case pod.Status.StartTime != nil || m.ledger.Recorded(w.UID):
 			admitted = append(admitted, pod)
 		case pod.DeletionTimestamp == nil && byAge(pendingPod{pod, w}, self) < 0:
 			older = append(older, pendingPod{pod, w})

@@ -10,6 +10,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"k8s.io/klog/v2"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/internal/model/ports"
 )
 
@@ -49,7 +50,7 @@ func (c *Config) checkMachine(pod *corev1.Pod) admitResult {
 		return admitResult{"PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS"}
 	case !c.AppArmor && needsAppArmor(pod):
 		return admitResult{"AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host"}
-	case c.RejectReason != nil && !critical(pod):
+	case c.RejectReason != nil && !podspec.Critical(pod):
 		return admitResult{"Evicted", c.RejectReason(pod)}
 	}
 	return admitResult{}
@@ -58,8 +59,8 @@ func (c *Config) checkMachine(pod *corev1.Pod) admitResult {
 // checkFit repeats the scheduler's checks, which a pod with a nodeName has bypassed.
 func (m *Manager) checkFit(pod *corev1.Pod, admitted []*corev1.Pod, node *corev1.Node) admitResult {
 	rivals := admitted
-	if critical(pod) { // kubelet would evict the other pods. Here the node is overcommitted instead.
-		rivals = slices.DeleteFunc(slices.Clone(admitted), func(p *corev1.Pod) bool { return !critical(p) })
+	if podspec.Critical(pod) { // kubelet would evict the other pods. Here the node is overcommitted instead.
+		rivals = slices.DeleteFunc(slices.Clone(admitted), func(p *corev1.Pod) bool { return !podspec.Critical(p) })
 	}
 	if name, message := m.ledger.Shortage(pod, rivals, m.cfg.unprovided(pod, node)); name != "" {
 		return admitResult{"OutOf" + string(name), message}

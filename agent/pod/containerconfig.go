@@ -6,6 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/agent/pod/resources"
 	"github.com/musterhq/muster/agent/runtime"
 )
 
@@ -29,10 +31,10 @@ func (w *worker) containerConfig(ctx context.Context, pod *corev1.Pod, c *corev1
 		return runtime.ContainerConfig{}, err
 	}
 	cfg := runtime.ContainerConfig{
-		Name: c.Name, Attempt: attempt, Image: img, Hash: specHash(c),
+		Name: c.Name, Attempt: attempt, Image: img, Hash: podspec.Hash(c),
 		Command: command, Args: args, Resume: w.resumes(c),
 		WorkingDir: c.WorkingDir, Hostname: w.nodename(pod), Mounts: mounts,
-		Resources: containerResources(pod, c), HugePages: containerHugePages(pod, c), Requirements: requirementsOf(pod, c).encode(), OOMScoreAdj: oomScoreAdj(pod, c, w.cfg.Capacity.Memory().Value()),
+		Resources: resources.OfContainer(pod, c), HugePages: resources.HugePages(pod, c), Requirements: resources.RequirementsOf(pod, c).Encode(), OOMScoreAdj: resources.OOMScoreAdj(pod, c, w.cfg.Capacity.Memory().Value()),
 		LogPath: w.cfg.Logs.Path(w.logPod(), c.Name, attempt),
 		TTY:     c.TTY, Stdin: c.Stdin, StdinOnce: c.StdinOnce, HostPID: pod.Spec.HostPID,
 		Annotations: containerAnnotations(pod, c),
@@ -62,7 +64,7 @@ func (w *worker) target(pod *corev1.Pod, c *corev1.Container) (id string, err er
 		if e.Name != c.Name || e.TargetContainerName == "" {
 			continue
 		}
-		if l, ok := latestOf(w.state.Containers)[e.TargetContainerName]; ok && l.State == runtime.Running {
+		if l, ok := w.state.Latest()[e.TargetContainerName]; ok && l.State == runtime.Running {
 			return l.ID, nil
 		}
 		return "", fmt.Errorf("unable to find target container %v", e.TargetContainerName)

@@ -23,8 +23,8 @@ func (w *worker) prepareDevices(ctx context.Context, pod *corev1.Pod) error {
 		if err == nil {
 			continue
 		}
-		if e := w.deviceEvent(ctx, pod, err); e != nil && e.Final && !w.running() {
-			w.failure = &failure{reason: e.Reason, message: "Pod was rejected: " + e.Message, rejected: !w.found}
+		if e := w.deviceEvent(ctx, pod, err); e != nil && e.Final && !w.state.Running() {
+			w.failure = &failure{reason: e.Reason, message: "Pod was rejected: " + e.Message, rejected: !w.state.Found}
 		}
 		return err
 	}
@@ -34,7 +34,7 @@ func (w *worker) prepareDevices(ctx context.Context, pod *corev1.Pod) error {
 // releaseDevices frees the devices of a pod whose containers have exited. pod is nil for an orphan.
 func (w *worker) releaseDevices(ctx context.Context, pod *corev1.Pod) error {
 	for _, provider := range w.cfg.Devices {
-		if err := provider.Release(ctx, w.uid); err != nil {
+		if err := provider.Release(ctx, w.UID); err != nil {
 			_ = w.deviceEvent(ctx, pod, err) // err is returned below.
 			return err
 		}
@@ -48,7 +48,7 @@ func (w *worker) deviceEvent(ctx context.Context, pod *corev1.Pod, err error) *d
 	if !ok || ctx.Err() != nil {
 		return nil
 	}
-	w.event(pod, corev1.EventTypeWarning, e.Reason, "%s", e.Message)
+	w.Event(pod, corev1.EventTypeWarning, e.Reason, "%s", e.Message)
 	return e
 }
 

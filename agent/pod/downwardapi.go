@@ -10,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/musterhq/muster/agent/pod/resources"
 )
 
 var subscript = regexp.MustCompile(`^metadata\.(labels|annotations)\['(.*)'\]$`)
@@ -40,7 +42,7 @@ func (w *worker) Field(pod *corev1.Pod, ref *corev1.ObjectFieldSelector) (string
 	case "status.hostIP", "status.hostIPs":
 		return addresses(w.cfg.NodeIPs(), ref.FieldPath == "status.hostIPs"), nil
 	case "status.podIP", "status.podIPs":
-		return addresses(w.observation(pod).ips(), ref.FieldPath == "status.podIPs"), nil
+		return addresses(w.state.IPs(pod), ref.FieldPath == "status.podIPs"), nil
 	}
 	return "", fmt.Errorf("unsupported fieldPath: %v", ref.FieldPath)
 }
@@ -89,7 +91,7 @@ func (w *worker) Resource(pod *corev1.Pod, ref *corev1.ResourceFieldSelector) (s
 	}
 	q, ok := list[corev1.ResourceName(name)]
 	if !ok && kind == "limits" {
-		if q = limitOf(pod, c, corev1.ResourceName(name)); q.IsZero() {
+		if q = resources.Limit(pod, c, corev1.ResourceName(name)); q.IsZero() {
 			q = w.cfg.Allocatable[corev1.ResourceName(name)]
 		}
 	}

@@ -120,7 +120,7 @@ func (w *worker) envFrom(ctx context.Context, pod *corev1.Pod, from *corev1.EnvF
 		}
 	}
 	if len(invalid) > 0 {
-		w.event(pod, corev1.EventTypeWarning, "InvalidEnvironmentVariableNames",
+		w.Event(pod, corev1.EventTypeWarning, "InvalidEnvironmentVariableNames",
 			"Keys [%s] were skipped since they are considered invalid environment variable names.", strings.Join(invalid, ", "))
 	}
 	return nil

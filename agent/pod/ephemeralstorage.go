@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	resourcehelper "k8s.io/component-helpers/resource"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/internal/linux/safedir"
 	"github.com/musterhq/muster/internal/model/restart"
@@ -59,7 +60,7 @@ func exceeded(pod *corev1.Pod, used Disk) string {
 		// together, so it has no allowance for the layers that completed init containers leave.
 		if c := &pod.Spec.InitContainers[i]; restart.Sidecar(c) {
 			limited = append(limited, *c)
-		} else if s := find(pod.Status.InitContainerStatuses, c.Name); s != nil && s.State.Terminated != nil {
+		} else if s := podspec.Status(pod.Status.InitContainerStatuses, c.Name); s != nil && s.State.Terminated != nil {
 			total -= used.Layers[c.Name].Bytes
 		}
 	}
@@ -81,11 +82,11 @@ func exceeded(pod *corev1.Pod, used Disk) string {
 // limits by causing one.
 func (w *worker) disk(ctx context.Context, pod *corev1.Pod, all bool) (Disk, error) {
 	if !all {
-		volumes, err := volume.Usage(ctx, w.volumesDir(), pod, volume.HasDiskLimit)
+		volumes, err := volume.Usage(ctx, w.VolumesDir(), pod, volume.HasDiskLimit)
 		return Disk{Volumes: volumes}, err
 	}
-	volumes, err := volume.Usage(ctx, w.volumesDir(), pod, volume.OnNodeDisk)
-	layers, layersErr := w.cfg.Runtime.WritableLayers(ctx, w.uid)
+	volumes, err := volume.Usage(ctx, w.VolumesDir(), pod, volume.OnNodeDisk)
+	layers, layersErr := w.cfg.Runtime.WritableLayers(ctx, w.UID)
 	used := Disk{Layers: layers, Logs: map[string]safedir.Size{}, Volumes: volumes}
 	err = errors.Join(err, layersErr)
 	for name := range layers {

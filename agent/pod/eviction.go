@@ -7,7 +7,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/volume"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/process/panics"
 )
 
@@ -16,10 +18,6 @@ const (
 	measureInterval = 10 * time.Second
 	// measureShare limits measuring to a twentieth of the time.
 	measureShare = 20
-	// systemCritical is the lowest priority of pods that the node never evicts.
-	systemCritical = 2_000_000_000
-	// nodeCritical is the highest priority class.
-	nodeCritical = "system-node-critical"
 )
 
 // failure is the status reason and message of a pod that the node has failed.
@@ -73,15 +71,12 @@ func (m *Manager) evictable() []*worker {
 		w.mu.Lock()
 		pod, going := w.spec, w.eviction != nil
 		w.mu.Unlock()
-		if pod != nil && !going && !critical(pod) && !ended(pod.Status.Phase) && pod.DeletionTimestamp == nil {
+		if pod != nil && !going && !podspec.Critical(pod) && !podstate.Terminal(pod) && pod.DeletionTimestamp == nil {
 			out = append(out, w)
 		}
 	}
 	return out
 }
-
-// critical reports whether the pod has a system-critical priority.
-func critical(pod *corev1.Pod) bool { return ptr.Deref(pod.Spec.Priority, 0) >= systemCritical }
 
 func (w *worker) latest() *corev1.Pod {
 	w.mu.Lock()
@@ -97,7 +92,7 @@ func (w *worker) enforceLimits(ctx context.Context) {
 	}
 	message, err := w.exceeded(ctx, pod)
 	if err != nil && ctx.Err() == nil {
-		w.log.Warn("measuring the pod's ephemeral storage failed", "error", err)
+		w.Log.Warn("measuring the pod's ephemeral storage failed", "error", err)
 	}
 	if message != "" {
 		w.evict(Eviction{Message: message, Grace: immediateGrace})
@@ -105,7 +100,7 @@ func (w *worker) enforceLimits(ctx context.Context) {
 }
 
 func (w *worker) exceeded(ctx context.Context, pod *corev1.Pod) (message string, err error) {
-	defer panics.Recover(w.log, "measuring a pod's disk", &err)
+	defer panics.Recover(w.Log, "measuring a pod's disk", &err)
 	all, some := limitsDisk(pod), false
 	for i := range pod.Spec.Volumes {
 		some = some || volume.HasDiskLimit(&pod.Spec.Volumes[i])
@@ -141,10 +136,10 @@ func (w *worker) evicted(pod *corev1.Pod) (*corev1.Pod, bool) {
 		return pod, false
 	}
 	if w.failure == nil {
-		w.event(pod, corev1.EventTypeWarning, "Evicted", "%s", e.Message)
+		w.Event(pod, corev1.EventTypeWarning, "Evicted", "%s", e.Message)
 		w.failure = &failure{reason: "Evicted", message: e.Message, disrupts: e.Disrupts}
 	}
-	grace := min(e.Grace, gracePeriod(pod))
+	grace := min(e.Grace, podspec.GracePeriod(pod))
 	pod = pod.DeepCopy()
 	pod.Spec.TerminationGracePeriodSeconds = ptr.To(int64(grace / time.Second))
 	return pod, true

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // Used is a pod's resource usage.
@@ -39,11 +40,11 @@ func (m *Manager) Measure(ctx context.Context, pod *corev1.Pod, disk bool) (Used
 		d, err := w.disk(ctx, pod, true)
 		return Used{Disk: d}, err
 	}
-	whole, each, err := m.cfg.Runtime.Usage(ctx, w.uid)
+	whole, each, err := m.cfg.Runtime.Usage(ctx, w.UID)
 	if err != nil {
 		return Used{}, err
 	}
-	state, err := m.cfg.Runtime.Pod(ctx, w.uid)
+	state, err := m.cfg.Runtime.Pod(ctx, w.UID)
 	used := Used{Usage: whole, Containers: map[string]runtime.Usage{}}
 	for _, c := range state.Containers {
 		if one, runs := each[c.ID]; runs {
@@ -79,7 +80,7 @@ func (m *Manager) Evict(ctx context.Context, uid string, e Eviction) error {
 			return ctx.Err()
 		case <-time.After(evictionPollInterval):
 		}
-		if pod := w.latest(); pod == nil || ended(pod.Status.Phase) && w.finished.Load() || m.lookUp(uid) != w {
+		if pod := w.latest(); pod == nil || podstate.Terminal(pod) && w.finished.Load() || m.lookUp(uid) != w {
 			return nil
 		}
 	}
@@ -134,14 +135,14 @@ func (w *worker) removeDeadContainers(ctx context.Context, pod *corev1.Pod) erro
 		return nil
 	}
 	defer close(asked)
-	latest, over := latestOf(w.state.Containers), ended(pod.Status.Phase)
+	latest, over := w.state.Latest(), podstate.Terminal(pod)
 	for _, c := range w.state.Containers {
-		if c.State != runtime.Exited || missingState(w.missing, c) != nil || !over && c.Attempt == latest[c.Name].Attempt {
+		if c.State != runtime.Exited || w.state.Missing(c) != nil || !over && c.Attempt == latest[c.Name].Attempt {
 			continue
 		}
 		if err := w.removeContainer(ctx, c.ID); err != nil {
 			return err
 		}
 	}
-	return w.refresh(ctx)
+	return w.state.Refresh(ctx)
 }

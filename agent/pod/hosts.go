@@ -57,7 +57,7 @@ func (w *worker) writeNetworkFiles(pod *corev1.Pod, starting bool) error {
 		return err
 	}
 	for file, text := range map[string]string{"hosts": hosts, "resolv.conf": resolv, "hostname": w.nodename(pod) + "\n"} {
-		p := filepath.Join(w.podDir(), file)
+		p := filepath.Join(w.Dir, file)
 		renew := starting && file == "hosts"
 		if st, err := os.Stat(p); err == nil && !renew && !st.ModTime().Before(w.state.Sandbox.CreatedAt) {
 			continue
@@ -100,7 +100,7 @@ func (w *worker) hosts(pod *corev1.Pod, host, domain string) (string, error) {
 		if domain != "" {
 			names = host + "." + domain + "\t" + host
 		}
-		for _, ip := range w.podIPs {
+		for _, ip := range w.state.PodIPs {
 			fmt.Fprintf(&b, "%s\t%s\n", ip, names)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/restart"
 )
@@ -53,7 +54,7 @@ func (p *plan) decideSidecar(c *corev1.Container, latest map[string]runtime.Cont
 	case l.State == runtime.Exited:
 		p.restart(c, l, wait)
 	case !up(c, l.ID):
-	case l.Hash != specHash(c):
+	case l.Hash != podspec.Hash(c):
 		p.stop = append(p.stop, stopping{id: l.ID, name: l.Name, message: fmt.Sprintf("Init container %s definition changed", c.Name)})
 		return true
 	default:

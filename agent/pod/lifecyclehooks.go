@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/restart"
@@ -27,18 +28,18 @@ func (w *worker) markPostStartPending(c *corev1.Container, attempt int) {
 	}
 	note := w.postStartMarker(c.Name, attempt)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(note), 0o750), os.WriteFile(note, nil, 0o600)); err != nil {
-		w.log.Warn("recording a pending postStart hook failed; the hook will not be resumed if the agent restarts", "container", c.Name, "error", err)
+		w.Log.Warn("recording a pending postStart hook failed; the hook will not be resumed if the agent restarts", "container", c.Name, "error", err)
 	}
 }
 
 func (w *worker) postStartMarker(container string, attempt int) string {
-	return filepath.Join(w.podDir(), "hooks", container, strconv.Itoa(attempt))
+	return filepath.Join(w.Dir, "hooks", container, strconv.Itoa(attempt))
 }
 
 // resumePostStart runs the hooks that a previous agent did not finish.
 func (w *worker) resumePostStart(ctx context.Context, pod *corev1.Pod) error {
 	for _, r := range w.state.Containers {
-		c := containerOf(pod, r.Name)
+		c := podspec.Container(pod, r.Name)
 		if c == nil || r.State != runtime.Running || c.Lifecycle == nil || c.Lifecycle.PostStart == nil {
 			continue
 		}
@@ -63,11 +64,11 @@ func (w *worker) postStart(ctx context.Context, pod *corev1.Pod, c *corev1.Conta
 		return ctx.Err()
 	}
 	if err != nil {
-		w.log.Info("postStart hook failed", "container", c.Name, "error", err)
+		w.Log.Info("postStart hook failed", "container", c.Name, "error", err)
 		// As in Kubernetes, the event omits the error, which may contain secrets.
-		w.event(pod, corev1.EventTypeWarning, "FailedPostStartHook", "PostStartHook failed")
-		w.event(pod, corev1.EventTypeNormal, "Killing", "FailedPostStartHook")
-		if err := w.stop(ctx, pod, r, gracePeriod(pod)); err != nil {
+		w.Event(pod, corev1.EventTypeWarning, "FailedPostStartHook", "PostStartHook failed")
+		w.Event(pod, corev1.EventTypeNormal, "Killing", "FailedPostStartHook")
+		if err := w.stop(ctx, pod, r, podspec.GracePeriod(pod)); err != nil {
 			return err
 		}
 		if restart.Policy(&pod.Spec, c) == corev1.RestartPolicyAlways {
@@ -83,7 +84,7 @@ func (w *worker) postStart(ctx context.Context, pod *corev1.Pod, c *corev1.Conta
 // preStop runs a container's preStop hook until ctx ends. A finished hook is not run again if termination is
 // interrupted and resumed.
 func (w *worker) preStop(ctx context.Context, pod *corev1.Pod, r runtime.Container) {
-	c := containerOf(pod, r.Name)
+	c := podspec.Container(pod, r.Name)
 	if c == nil || c.Lifecycle == nil || c.Lifecycle.PreStop == nil {
 		return
 	}
@@ -102,8 +103,8 @@ func (w *worker) preStop(ctx context.Context, pod *corev1.Pod, r runtime.Contain
 	w.mu.Unlock()
 	// Many hooks stop their container and wait. Such a hook is killed with the container, or finds it gone.
 	if err != nil && (ctx.Err() != nil || !errors.Is(err, errKilled) && !errors.Is(err, runtime.ErrNotFound)) {
-		w.log.Info("preStop hook failed", "container", c.Name, "error", err)
-		w.event(pod, corev1.EventTypeWarning, "FailedPreStopHook", "PreStopHook failed")
+		w.Log.Info("preStop hook failed", "container", c.Name, "error", err)
+		w.Event(pod, corev1.EventTypeWarning, "FailedPreStopHook", "PreStopHook failed")
 	}
 }
 
@@ -111,10 +112,10 @@ func (w *worker) preStop(ctx context.Context, pod *corev1.Pod, r runtime.Contain
 var errKilled = errors.New("killed")
 
 func (w *worker) hook(ctx context.Context, pod *corev1.Pod, c *corev1.Container, id string, h *corev1.LifecycleHandler) (err error) {
-	defer panics.Recover(w.log, "running a lifecycle hook", &err)
+	defer panics.Recover(w.Log, "running a lifecycle hook", &err)
 	switch {
 	case h.Exec != nil:
-		output, code, err := w.cfg.Runtime.Exec(ctx, w.uid, id, h.Exec.Command, 0)
+		output, code, err := w.cfg.Runtime.Exec(ctx, w.UID, id, h.Exec.Command, 0)
 		switch {
 		case err != nil || code == 0:
 			return err
@@ -123,10 +124,10 @@ func (w *worker) hook(ctx context.Context, pod *corev1.Pod, c *corev1.Container,
 		}
 		return fmt.Errorf("command %q exited with %d: %s", h.Exec.Command, code, output)
 	case h.HTTPGet != nil:
-		err := probe.Call(quiet.When(ctx, w.maySleep), h.HTTPGet, w.observation(pod).ip().String(), c)
+		err := probe.Call(quiet.When(ctx, w.maySleep), h.HTTPGet, w.state.IP(pod).String(), c)
 		var warning *probe.Warning
 		if errors.As(err, &warning) {
-			w.event(pod, corev1.EventTypeWarning, "LifecycleHTTPFallback", "%s", warning.Text)
+			w.Event(pod, corev1.EventTypeWarning, "LifecycleHTTPFallback", "%s", warning.Text)
 			return nil
 		}
 		return err
@@ -139,19 +140,4 @@ func (w *worker) hook(ctx context.Context, pod *corev1.Pod, c *corev1.Container,
 		}
 	}
 	return errors.New("the lifecycle hook has no handler")
-}
-
-// containerOf finds a regular or init container by name.
-func containerOf(pod *corev1.Pod, name string) *corev1.Container {
-	if pod == nil {
-		return nil
-	}
-	for _, list := range [][]corev1.Container{pod.Spec.Containers, pod.Spec.InitContainers} {
-		for i := range list {
-			if list[i].Name == name {
-				return &list[i]
-			}
-		}
-	}
-	return nil
 }

@@ -282,12 +282,12 @@ func (m *Manager) spawn(w *worker) {
 	m.wg.Go(func() {
 		w.run(ctx)
 		m.mu.Lock()
-		if m.workers[w.uid] == w {
-			delete(m.workers, w.uid)
+		if m.workers[w.UID] == w {
+			delete(m.workers, w.UID)
 		}
 		m.mu.Unlock()
 		if ctx.Err() == nil { // Otherwise the pod still runs and keeps its allocation.
-			m.ledger.Remove(w.uid)
+			m.ledger.Remove(w.UID)
 		}
 	})
 }

@@ -32,7 +32,7 @@ func (w *worker) mounts(ctx context.Context, pod *corev1.Pod, c *corev1.Containe
 	taken := map[string]bool{}
 	for i := range c.VolumeMounts {
 		// Only this container's volumes are probed, because it may be the FUSE server of the others.
-		if err := w.cfg.Volumes.Probe(ctx, w.uid, c.VolumeMounts[i].Name); err != nil {
+		if err := w.cfg.Volumes.Probe(ctx, w.UID, c.VolumeMounts[i].Name); err != nil {
 			return nil, err
 		}
 		mount, err := w.volumeMount(pod, c, i, env)
@@ -46,7 +46,7 @@ func (w *worker) mounts(ctx context.Context, pod *corev1.Pod, c *corev1.Containe
 	fixed := c.SecurityContext != nil && isTrue(c.SecurityContext.ReadOnlyRootFilesystem)
 	for _, file := range []string{"hosts", "resolv.conf", "hostname"} {
 		if target := "/etc/" + file; !taken[target] {
-			out = append(out, runtime.Mount{Host: filepath.Join(w.podDir(), file), Container: target, ReadOnly: fixed && file != "hosts"})
+			out = append(out, runtime.Mount{Host: filepath.Join(w.Dir, file), Container: target, ReadOnly: fixed && file != "hosts"})
 		}
 	}
 	if !taken[sharedMemory] {
@@ -127,12 +127,12 @@ func (w *worker) memoryMount(pod *corev1.Pod) runtime.Mount {
 	if pod.Spec.HostIPC {
 		return runtime.Mount{Host: sharedMemory, Container: sharedMemory}
 	}
-	return runtime.Mount{Host: filepath.Join(w.volumesDir(), sharedDir), Container: sharedMemory, Memory: true}
+	return runtime.Mount{Host: filepath.Join(w.VolumesDir(), sharedDir), Container: sharedMemory, Memory: true}
 }
 
 // messageMount is the file for the container's termination message.
 func (w *worker) messageMount(c *corev1.Container, attempt int) (runtime.Mount, error) {
-	message := w.messagePath(c.Name, attempt)
+	message := w.MessagePath(c.Name, attempt)
 	if err := os.MkdirAll(filepath.Dir(message), 0o755); err != nil {
 		return runtime.Mount{}, err
 	}
@@ -150,14 +150,10 @@ func (w *worker) messageMount(c *corev1.Container, attempt int) (runtime.Mount, 
 	return runtime.Mount{Host: message, Container: filepath.Join("/", target)}, nil
 }
 
-func (w *worker) imageVolumesDir(container string, attempt int) string {
-	return filepath.Join(w.podDir(), "image-volumes", container, strconv.Itoa(attempt))
-}
-
 // imageMount returns a private directory for a VOLUME of the image, which the runtime fills with the image's
 // files. A container that wakes keeps its directory.
 func (w *worker) imageMount(c *corev1.Container, attempt, index int, path string) (runtime.Mount, error) {
-	dir := filepath.Join(w.imageVolumesDir(c.Name, attempt), strconv.Itoa(index))
+	dir := filepath.Join(w.ImageVolumesDir(c.Name, attempt), strconv.Itoa(index))
 	if w.keepsImageVolumes(c) {
 		return runtime.Mount{Host: dir, Container: path, FromImage: true, Kept: true}, nil
 	}
@@ -173,7 +169,7 @@ func (w *worker) imageMount(c *corev1.Container, attempt, index int, path string
 func (w *worker) removeImageVolumes(containerID string) error {
 	for _, c := range w.state.Containers {
 		if c.ID == containerID {
-			return safedir.Remove(w.imageVolumesDir(c.Name, c.Attempt))
+			return safedir.Remove(w.ImageVolumesDir(c.Name, c.Attempt))
 		}
 	}
 	return nil
@@ -238,11 +234,11 @@ func subPath(m *corev1.VolumeMount, env map[string]string) (string, error) {
 
 // bindDir is where subPaths are mounted while a container starts. It is outside the pod's directory, which
 // older agents delete without checking for mounts.
-func (w *worker) bindDir() string { return filepath.Join(w.cfg.BindDir, w.uid) }
+func (w *worker) bindDir() string { return filepath.Join(w.cfg.BindDir, w.UID) }
 
 // releaseBinds unmounts the subPaths, which the started container no longer needs.
 func (w *worker) releaseBinds() {
 	if err := safedir.Remove(w.bindDir()); err != nil {
-		w.log.Warn("unmounting subPaths failed", "error", err)
+		w.Log.Warn("unmounting subPaths failed", "error", err)
 	}
 }

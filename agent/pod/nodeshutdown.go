@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
 )
 
@@ -25,7 +26,7 @@ type ShutdownPeriod struct {
 // DefaultShutdownPeriods gives regular pods Kubernetes' default of 30 seconds, and then critical pods 10
 // seconds.
 func DefaultShutdownPeriods() []ShutdownPeriod {
-	return []ShutdownPeriod{{0, corev1.DefaultTerminationGracePeriodSeconds * time.Second}, {systemCritical, 10 * time.Second}}
+	return []ShutdownPeriod{{0, corev1.DefaultTerminationGracePeriodSeconds * time.Second}, {podspec.SystemCritical, 10 * time.Second}}
 }
 
 // UnmountTimeout is how long a graceful node shutdown waits for CSI drivers to unmount the volumes of one
@@ -70,7 +71,7 @@ func (m *Manager) halt(ctx context.Context, pods []*corev1.Pod, periods []Shutdo
 		var wg sync.WaitGroup
 		for i, p := range stage.pods {
 			w := newWorker(m, string(p.UID), p.Namespace+"/"+p.Name)
-			wg.Go(func() { errs[i] = w.halt(ctx, p, min(stage.Grace, gracePeriod(p))) })
+			wg.Go(func() { errs[i] = w.halt(ctx, p, min(stage.Grace, podspec.GracePeriod(p))) })
 		}
 		wg.Wait()
 		var stopped []string
@@ -88,11 +89,11 @@ func (m *Manager) halt(ctx context.Context, pods []*corev1.Pod, periods []Shutdo
 }
 
 func (w *worker) halt(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
-	if err := w.refresh(ctx); err != nil {
+	if err := w.state.Refresh(ctx); err != nil {
 		return err
 	}
 	if ip, err := netip.ParseAddr(pod.Status.PodIP); err == nil { // for hooks
-		w.podIPs = []netip.Addr{ip}
+		w.state.PodIPs = []netip.Addr{ip}
 	}
 	return w.stopAll(ctx, pod, grace)
 }

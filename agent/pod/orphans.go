@@ -75,7 +75,7 @@ func (m *Manager) findOrphans(ctx context.Context) (err error) {
 
 // logPod identifies the pod's logs by its sandbox, which also works for an orphan.
 func (w *worker) logPod() logs.Pod {
-	return logs.Pod{Namespace: w.state.Sandbox.Namespace, Name: w.state.Sandbox.Name, UID: w.uid}
+	return logs.Pod{Namespace: w.state.Sandbox.Namespace, Name: w.state.Sandbox.Name, UID: w.UID}
 }
 
 // logPodOf identifies the pod's logs by its metadata, which is safe outside the worker's goroutine.

@@ -1,15 +1,15 @@
 package pod
 
 import (
-	"encoding/json"
 	"fmt"
-	"hash/fnv"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/restart"
 )
@@ -62,9 +62,9 @@ type remainingBackoff func(c *corev1.Container, since time.Time) (left, delay ti
 type started func(c *corev1.Container, id string) bool
 
 // decide compares the desired pod with its containers. It is pure.
-func decide(pod *corev1.Pod, state runtime.Pod, wait remainingBackoff, up started) plan {
+func decide(pod *corev1.Pod, state runstate.State, wait remainingBackoff, up started) plan {
 	p := plan{waiting: map[string]backingOff{}, initialized: true}
-	latest := latestOf(state.Containers)
+	latest := state.Latest()
 	p.remove = superseded(state.Containers, latest)
 	if done, failed := terminal(pod, latest); done || failed {
 		p.finished, p.initialized = true, anyMain(pod, latest)
@@ -88,36 +88,27 @@ func decide(pod *corev1.Pod, state runtime.Pod, wait remainingBackoff, up starte
 
 // decideEphemeral starts each ephemeral container once, regardless of the other containers.
 func (p *plan) decideEphemeral(pod *corev1.Pod, latest map[string]runtime.Container) {
-	for _, c := range ephemeral(&pod.Spec) {
+	for _, c := range podspec.Ephemeral(&pod.Spec) {
 		if l, ok := latest[c.Name]; !ok || l.State == runtime.Created {
 			p.start = append(p.start, starting{container: c})
 		}
 	}
 }
 
-// ephemeral returns the pod's ephemeral containers as ordinary Containers.
-func ephemeral(spec *corev1.PodSpec) []*corev1.Container {
-	var out []*corev1.Container
-	for i := range spec.EphemeralContainers {
-		out = append(out, (*corev1.Container)(&spec.EphemeralContainers[i].EphemeralContainerCommon))
-	}
-	return out
-}
-
 func (p *plan) decideMain(pod *corev1.Pod, c *corev1.Container, latest map[string]runtime.Container, wait remainingBackoff) {
 	l := latest[c.Name]
 	switch {
 	case !startedInSandbox(latest, c.Name):
-		if l.State != runtime.Exited || runsAgain(&pod.Spec, c, l.ExitCode) {
+		if l.State != runtime.Exited || podspec.RunsAgain(&pod.Spec, c, l.ExitCode) {
 			p.start = append(p.start, begin(c, l))
 		}
 	case l.State == runtime.Exited:
 		// A new image does not revive a container whose status is final: the API server would reject the change.
-		s := find(pod.Status.ContainerStatuses, c.Name)
-		if runsAgain(&pod.Spec, c, l.ExitCode) || l.Hash != specHash(c) && (s == nil || s.State.Terminated == nil) {
+		s := podspec.Status(pod.Status.ContainerStatuses, c.Name)
+		if podspec.RunsAgain(&pod.Spec, c, l.ExitCode) || l.Hash != podspec.Hash(c) && (s == nil || s.State.Terminated == nil) {
 			p.restart(c, l, wait)
 		}
-	case l.Hash != specHash(c):
+	case l.Hash != podspec.Hash(c):
 		p.stop = append(p.stop, stopping{id: l.ID, name: l.Name,
 			message: fmt.Sprintf("Container %s definition changed, will be restarted", c.Name)})
 		if restart.Policy(&pod.Spec, c) != corev1.RestartPolicyAlways || len(c.RestartPolicyRules) > 0 {
@@ -167,7 +158,7 @@ func remaining(pod *corev1.Pod, since *metav1.Time, now time.Time) (time.Duratio
 func terminal(pod *corev1.Pod, latest map[string]runtime.Container) (succeeded, failed bool) {
 	for i := initsPassed(pod, latest); i < len(pod.Spec.InitContainers); i++ {
 		c := &pod.Spec.InitContainers[i]
-		if l := latest[c.Name]; l.State == runtime.Exited && l.ExitCode != 0 && !runsAgain(&pod.Spec, c, l.ExitCode) {
+		if l := latest[c.Name]; l.State == runtime.Exited && l.ExitCode != 0 && !podspec.RunsAgain(&pod.Spec, c, l.ExitCode) {
 			return false, true
 		}
 	}
@@ -175,7 +166,7 @@ func terminal(pod *corev1.Pod, latest map[string]runtime.Container) (succeeded, 
 	for i := range pod.Spec.Containers {
 		c := &pod.Spec.Containers[i]
 		l, ok := latest[c.Name]
-		if !ok || l.State != runtime.Exited || runsAgain(&pod.Spec, c, l.ExitCode) {
+		if !ok || l.State != runtime.Exited || podspec.RunsAgain(&pod.Spec, c, l.ExitCode) {
 			return false, false
 		}
 		succeeded = succeeded && l.ExitCode == 0
@@ -192,11 +183,6 @@ func anyMain(pod *corev1.Pod, latest map[string]runtime.Container) bool {
 	return false
 }
 
-// runsAgain reports whether a container is restarted after it exits with code.
-func runsAgain(spec *corev1.PodSpec, c *corev1.Container, code int) bool {
-	return restart.On(spec, c, int32(code)) != restart.None
-}
-
 // runsOnce reports whether the pod restarts no container other than its sidecars.
 func runsOnce(spec *corev1.PodSpec) bool {
 	mayRestart := func(c corev1.Container) bool {
@@ -204,27 +190,6 @@ func runsOnce(spec *corev1.PodSpec) bool {
 	}
 	return spec.RestartPolicy == corev1.RestartPolicyNever && !restart.AllPossible(spec) && !slices.ContainsFunc(spec.Containers, mayRestart) &&
 		!slices.ContainsFunc(spec.InitContainers, func(c corev1.Container) bool { return !restart.Sidecar(&c) && mayRestart(c) })
-}
-
-// latestOf returns the latest instance of each container.
-func latestOf(all []runtime.Container) map[string]runtime.Container {
-	latest := make(map[string]runtime.Container, len(all))
-	for _, c := range all {
-		if old, ok := latest[c.Name]; !ok || c.Attempt > old.Attempt {
-			latest[c.Name] = c
-		}
-	}
-	return latest
-}
-
-// previousOf returns the instance before latest, if it still exists.
-func previousOf(all []runtime.Container, latest runtime.Container) (runtime.Container, bool) {
-	for _, c := range all {
-		if c.Name == latest.Name && c.Attempt == latest.Attempt-1 {
-			return c, true
-		}
-	}
-	return runtime.Container{}, false
 }
 
 // superseded returns the exited instances that are older than the previous one.
@@ -236,16 +201,4 @@ func superseded(all []runtime.Container, latest map[string]runtime.Container) []
 		}
 	}
 	return ids
-}
-
-// specHash covers the only mutable field that requires a restart: the image. New API fields must not change
-// the hash.
-func specHash(c *corev1.Container) string {
-	b, err := json.Marshal([2]string{c.Name, c.Image})
-	if err != nil {
-		panic(err) // Strings always marshal.
-	}
-	h := fnv.New32a()
-	h.Write(b)
-	return fmt.Sprintf("%08x", h.Sum32())
 }

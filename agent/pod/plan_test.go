@@ -6,6 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
 )
 
@@ -13,7 +15,7 @@ import (
 func one(name string, attempt int, state runtime.State, code int) runtime.Container {
 	return runtime.Container{
 		ID: name + string(rune('0'+attempt)), Name: name, Attempt: attempt, State: state, ExitCode: code,
-		Hash: specHash(&corev1.Container{Name: name, Image: "img"}),
+		Hash: podspec.Hash(&corev1.Container{Name: name, Image: "img"}),
 	}
 }
 
@@ -55,7 +57,7 @@ type decision struct {
 
 func (tc decision) check(t *testing.T) {
 	t.Helper()
-	p := decide(tc.pod, runtime.Pod{Containers: tc.there}, func(*corev1.Container, time.Time) (time.Duration, time.Duration) {
+	p := decide(tc.pod, runstate.State{Containers: tc.there}, func(*corev1.Container, time.Time) (time.Duration, time.Duration) {
 		if tc.held {
 			return 7 * time.Second, 10 * time.Second
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -12,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/podsleep"
@@ -38,8 +38,8 @@ type runningProbe struct {
 func (w *worker) syncProbes(pod *corev1.Pod) {
 	alive := map[string]bool{}
 	for _, r := range w.state.Containers {
-		c := specOf(pod, r.Name)
-		if r.State != runtime.Running || w.sleep.phase == asleep || c == nil || !probe.Needed(c) || !w.observation(pod).ip().IsValid() {
+		c := podspec.LongRunningContainer(pod, r.Name)
+		if r.State != runtime.Running || w.sleep.phase == asleep || c == nil || !probe.Needed(c) || !w.state.IP(pod).IsValid() {
 			continue
 		}
 		alive[r.ID] = true
@@ -66,12 +66,12 @@ func (w *worker) startProbe(pod *corev1.Pod, c *corev1.Container, r runtime.Cont
 	}
 	ctx, cancel := context.WithCancel(quiet.When(w.base, w.maySleep))
 	p := probe.New(probe.Config{
-		Container: c, IP: w.observation(pod).ip().String(), Exec: w.exec(c, r.ID), Call: w.cfg.Call,
+		Container: c, IP: w.state.IP(pod).String(), Exec: w.exec(c, r.ID), Call: w.cfg.Call,
 		StartedAt: r.StartedAt, WasStarted: ptr.Deref(was.Started, false), WasReady: was.Ready, Hurry: hurry,
 		AwaitResume: func(ctx context.Context, since time.Time) bool {
-			return w.cfg.AwaitResume != nil && w.cfg.AwaitResume(ctx, w.uid, since)
+			return w.cfg.AwaitResume != nil && w.cfg.AwaitResume(ctx, w.UID, since)
 		},
-		Changed: w.poke, Counted: w.cfg.Probes.Of(pod.Namespace, pod.Name, w.uid, c.Name), Logger: w.log,
+		Changed: w.poke, Counted: w.cfg.Probes.Of(pod.Namespace, pod.Name, w.UID, c.Name), Logger: w.Log,
 		Failed: func(kind string, reason error) {
 			event, words := "Unhealthy", "%s probe failed: %v"
 			unknown, warning := (*probe.UnknownError)(nil), (*probe.Warning)(nil)
@@ -81,7 +81,7 @@ func (w *worker) startProbe(pod *corev1.Pod, c *corev1.Container, r runtime.Cont
 			case errors.As(reason, &warning):
 				event, words = "ProbeWarning", "%s probe warning: %v"
 			}
-			w.event(pod, corev1.EventTypeWarning, event, words, kind, reason)
+			w.Event(pod, corev1.EventTypeWarning, event, words, kind, reason)
 		},
 	})
 	w.probes.running[r.ID], w.probes.counted = &runningProbe{p, cancel}, pod
@@ -115,7 +115,7 @@ func (w *worker) exec(c *corev1.Container, id string) probe.Exec {
 		if err != nil {
 			return nil, 0, err
 		}
-		return w.cfg.Runtime.Exec(ctx, w.uid, id, words, limit)
+		return w.cfg.Runtime.Exec(ctx, w.UID, id, words, limit)
 	}
 }
 
@@ -132,7 +132,7 @@ func (w *worker) whileProbed(pod *corev1.Pod, stop func() error) error {
 	go func() {
 		var err error
 		defer func() { stopped <- err }()
-		defer panics.Recover(w.log, "stopping a pod", &err)
+		defer panics.Recover(w.Log, "stopping a pod", &err)
 		err = stop()
 	}()
 	for woken := false; ; woken = true {
@@ -160,7 +160,7 @@ func (w *worker) endProbes() {
 	w.stopProbes()
 	w.probes.wg.Wait()
 	if pod := w.probes.counted; pod != nil {
-		w.cfg.Probes.Forget(pod.Namespace, pod.Name, w.uid)
+		w.cfg.Probes.Forget(pod.Namespace, pod.Name, w.UID)
 	}
 }
 
@@ -175,11 +175,11 @@ func (w *worker) restartUnhealthy(pod *corev1.Pod, p *plan) {
 		}
 		p.stop = append(p.stop, stopping{id: r.ID, name: r.Name, grace: prober.Grace(),
 			message: probeFailureMessage(pod, r.Name, strings.ToLower(prober.FailedProbe()))})
-		c := specOf(pod, r.Name)
+		c := podspec.LongRunningContainer(pod, r.Name)
 		if c == nil || restart.Policy(&pod.Spec, c) == corev1.RestartPolicyNever {
 			continue
 		}
-		before, _ := previousOf(w.state.Containers, r)
+		before, _ := w.state.Previous(r)
 		if left, _ := w.remainingBackoff(c, before.FinishedAt); left == 0 {
 			p.start = append(p.start, starting{container: c, attempt: r.Attempt + 1, since: before.FinishedAt, replaces: true})
 		}
@@ -188,17 +188,13 @@ func (w *worker) restartUnhealthy(pod *corev1.Pod, p *plan) {
 
 // probeFailureMessage returns kubelet's event message.
 func probeFailureMessage(pod *corev1.Pod, container, probe string) string {
-	switch c := specOf(pod, container); {
-	case isInit(pod, container):
+	switch c := podspec.LongRunningContainer(pod, container); {
+	case podspec.IsInit(pod, container):
 		return fmt.Sprintf("Init container %s failed %s probe", container, probe)
 	case c != nil && restart.Policy(&pod.Spec, c) == corev1.RestartPolicyNever:
 		return fmt.Sprintf("Container %s failed %s probe", container, probe)
 	}
 	return fmt.Sprintf("Container %s failed %s probe, will be restarted", container, probe)
-}
-
-func isInit(pod *corev1.Pod, container string) bool {
-	return slices.ContainsFunc(pod.Spec.InitContainers, func(c corev1.Container) bool { return c.Name == container })
 }
 
 // probed returns the probe results. A container without probes is started and ready.
@@ -213,18 +209,4 @@ func (w *worker) probed(c *corev1.Container, id string) (started, ready bool) {
 func (w *worker) up(c *corev1.Container, id string) bool {
 	started, _ := w.probed(c, id)
 	return started
-}
-
-func specOf(pod *corev1.Pod, name string) *corev1.Container {
-	for i := range pod.Spec.Containers {
-		if pod.Spec.Containers[i].Name == name {
-			return &pod.Spec.Containers[i]
-		}
-	}
-	for i := range pod.Spec.InitContainers {
-		if c := &pod.Spec.InitContainers[i]; c.Name == name && restart.Sidecar(c) {
-			return c
-		}
-	}
-	return nil
 }

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 
+	"github.com/musterhq/muster/agent/pod/resources"
 	"github.com/musterhq/muster/agent/runtime"
 )
 
@@ -23,7 +24,7 @@ func (w *worker) resizes(pod *corev1.Pod, p plan) bool {
 // an older agent created.
 func (w *worker) sandboxResizes(pod *corev1.Pod) bool {
 	now := w.state.Sandbox.Resources
-	return w.found && w.state.Sandbox.Ready && now != (runtime.Resources{}) && now != podResources(pod)
+	return w.state.Found && w.state.Sandbox.Ready && now != (runtime.Resources{}) && now != resources.OfPod(pod)
 }
 
 // actuate applies the resizes that need no restart. An error goes into the PodResizeInProgress condition, and
@@ -38,7 +39,7 @@ func (w *worker) actuate(ctx context.Context, pod *corev1.Pod, list []resize) (a
 	}
 	if w.resizing.fail(err.Error(), pod.Generation) {
 		generation := w.resizing.progress.ObservedGeneration
-		w.event(pod, corev1.EventTypeWarning, "ResizeError", "Pod resize error: %s", summary(pod, generation, err.Error()))
+		w.Event(pod, corev1.EventTypeWarning, "ResizeError", "Pod resize error: %s", summary(pod, generation, err.Error()))
 	}
 	return resizeRetry
 }
@@ -46,7 +47,7 @@ func (w *worker) actuate(ctx context.Context, pod *corev1.Pod, list []resize) (a
 // resizeInPlace keeps the pod's limits above its containers' at every step: the pod's cgroup grows first and
 // shrinks last.
 func (w *worker) resizeInPlace(ctx context.Context, pod *corev1.Pod, list []resize) error {
-	now, then := w.state.Sandbox.Resources, podResources(pod)
+	now, then := w.state.Sandbox.Resources, resources.OfPod(pod)
 	if now == (runtime.Resources{}) {
 		now = then
 	}
@@ -55,19 +56,19 @@ func (w *worker) resizeInPlace(ctx context.Context, pod *corev1.Pod, list []resi
 	}
 	wide := maxResources(now, then)
 	if wide != w.state.Sandbox.Resources {
-		if err := w.cfg.Runtime.ResizeSandbox(ctx, w.uid, wide); err != nil {
+		if err := w.cfg.Runtime.ResizeSandbox(ctx, w.UID, wide); err != nil {
 			return err
 		}
 	}
 	for _, r := range list {
-		if err := w.cfg.Runtime.Resize(ctx, w.uid, r.id, containerResources(pod, r.container), requirementsOf(pod, r.container).encode()); err != nil {
+		if err := w.cfg.Runtime.Resize(ctx, w.UID, r.id, resources.OfContainer(pod, r.container), resources.RequirementsOf(pod, r.container).Encode()); err != nil {
 			return err
 		}
 	}
 	if then == wide {
 		return nil
 	}
-	return w.cfg.Runtime.ResizeSandbox(ctx, w.uid, then)
+	return w.cfg.Runtime.ResizeSandbox(ctx, w.UID, then)
 }
 
 // maxResources returns the larger of each limit, where zero is unlimited.
@@ -91,12 +92,12 @@ func (w *worker) checkMemoryUsage(ctx context.Context, list []resize, now, then 
 	shrinks := func(from, to int64) bool { return to > 0 && (from == 0 || to < from) }
 	any := shrinks(now, then)
 	for _, r := range list {
-		any = any || shrinks(r.from.memoryLimit, r.to.memoryLimit)
+		any = any || shrinks(r.from.MemoryLimit, r.to.MemoryLimit)
 	}
 	if !any {
 		return nil
 	}
-	whole, each, err := w.cfg.Runtime.Usage(ctx, w.uid)
+	whole, each, err := w.cfg.Runtime.Usage(ctx, w.UID)
 	if err != nil {
 		return err
 	}
@@ -105,8 +106,8 @@ func (w *worker) checkMemoryUsage(ctx context.Context, list []resize, now, then 
 		errs = append(errs, fmt.Errorf("attempting to set pod memory limit (%d) below current usage (%d)", then, whole.Memory))
 	}
 	for _, r := range list {
-		if used := each[r.id].Memory; shrinks(r.from.memoryLimit, r.to.memoryLimit) && used >= r.to.memoryLimit {
-			errs = append(errs, fmt.Errorf("attempting to set container %q memory limit (%d) below current usage (%d)", r.container.Name, r.to.memoryLimit, used))
+		if used := each[r.id].Memory; shrinks(r.from.MemoryLimit, r.to.MemoryLimit) && used >= r.to.MemoryLimit {
+			errs = append(errs, fmt.Errorf("attempting to set container %q memory limit (%d) below current usage (%d)", r.container.Name, r.to.MemoryLimit, used))
 		}
 	}
 	if len(errs) == 0 {

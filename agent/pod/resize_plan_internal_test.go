@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
 )
 
@@ -16,7 +17,7 @@ func TestUpgradeNeitherRestartsNorResizesAContainerWithPodLevelLimits(t *testing
 	old := one("a", 0, runtime.Running, 0)
 	old.Requirements = "{}" // as release 324d21b stored it
 	decision{pod: pod, there: []runtime.Container{old}, initialized: true}.check(t)
-	p := decide(pod, runtime.Pod{Containers: []runtime.Container{old}}, nil, nil)
+	p := decide(pod, runstate.State{Containers: []runtime.Container{old}}, nil, nil)
 	if p.resizes() {
 		t.Error("the plan reports a resize")
 	}

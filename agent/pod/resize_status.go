@@ -9,6 +9,8 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 
 	"github.com/musterhq/muster/agent/pod/allocation"
+	"github.com/musterhq/muster/agent/pod/resources"
+	"github.com/musterhq/muster/agent/pod/runstate"
 )
 
 // resizing has a pod's PodResizePending and PodResizeInProgress conditions. Both are set if a second resize
@@ -51,7 +53,7 @@ func (r *resizing) fail(message string, generation int64) bool {
 }
 
 func resizeCondition(t corev1.PodConditionType, before *corev1.PodCondition, reason, message string, generation int64) *corev1.PodCondition {
-	now := stamp(time.Now())
+	now := runstate.Stamp(time.Now())
 	c := &corev1.PodCondition{
 		Type: t, Status: corev1.ConditionTrue, Reason: reason, Message: message, ObservedGeneration: generation,
 		LastProbeTime: now, LastTransitionTime: now,
@@ -81,7 +83,7 @@ func (r resizing) resources(pod *corev1.Pod, s *corev1.PodStatus) {
 	if r.progress != nil && s.Resources != nil {
 		return
 	}
-	limits, cgroup := resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{}), podResources(pod)
+	limits, cgroup := resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{}), resources.OfPod(pod)
 	if cgroup.CPUQuotaUS == 0 {
 		delete(limits, corev1.ResourceCPU)
 	}
@@ -111,11 +113,11 @@ func (w *worker) allocate(pod *corev1.Pod) (*corev1.Pod, error) {
 	case allocation.Granted:
 		w.resizing.pending = nil
 		w.resizing.progress = resizeCondition(corev1.PodResizeInProgress, nil, "", "", pod.Generation)
-		w.event(pod, corev1.EventTypeNormal, "ResizeStarted", "Pod resize started: %s", summary(pod, pod.Generation, ""))
+		w.Event(pod, corev1.EventTypeNormal, "ResizeStarted", "Pod resize started: %s", summary(pod, pod.Generation, ""))
 	default:
 		held := pendingReasons[v.State]
 		if w.resizing.hold(held.reason, v.Message, pod.Generation) {
-			w.event(pod, corev1.EventTypeWarning, held.event, "Pod resize %s: %s", held.reason, summary(pod, pod.Generation, v.Message))
+			w.Event(pod, corev1.EventTypeWarning, held.event, "Pod resize %s: %s", held.reason, summary(pod, pod.Generation, v.Message))
 		}
 	}
 	return w.m.ledger.Allocated(pod)
@@ -139,7 +141,7 @@ func (w *worker) reportResized(pod *corev1.Pod, next plan) {
 		return
 	}
 	w.resizing.progress = nil
-	w.event(pod, corev1.EventTypeNormal, "ResizeCompleted", "Pod resize completed: %s", summary(pod, done.ObservedGeneration, ""))
+	w.Event(pod, corev1.EventTypeNormal, "ResizeCompleted", "Pod resize completed: %s", summary(pod, done.ObservedGeneration, ""))
 }
 
 // resizeSummary is the JSON in resize events, in kubelet's format.

@@ -2,18 +2,13 @@ package pod
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/restart"
 	"github.com/musterhq/muster/internal/process/panics"
@@ -29,63 +24,13 @@ const (
 // backoff.
 const restartAllInterval = time.Second
 
-// pendingRestarts maps each container that must start again to its next attempt. It is on disk before any
-// container is stopped, so that no agent mistakes those exits for the pod's end or for another trigger.
-type pendingRestarts map[string]int
-
-func (w *worker) restartsPath() string { return filepath.Join(w.podDir(), "restarts.json") }
-
-func (w *worker) saveRestarts(pending pendingRestarts) error {
-	name := w.restartsPath()
-	if len(pending) == 0 {
-		return os.Remove(name)
-	}
-	b, err := json.Marshal(pending)
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(name+".new", b, 0o600); err != nil {
-		return fmt.Errorf("record restart of all containers: %w", err)
-	}
-	return os.Rename(name+".new", name)
-}
-
-// addPendingRestarts adds a placeholder instance to the runtime's state for each pending restart. It looks
-// like a container that was created but never started, so decide starts the pod from its first init container.
-func (w *worker) addPendingRestarts() error {
-	b, err := os.ReadFile(w.restartsPath())
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	var pending pendingRestarts
-	_ = json.Unmarshal(b, &pending) // A power loss can truncate the file. It is then removed below.
-	recorded, latest := len(pending), latestOf(w.state.Containers)
-	maps.DeleteFunc(pending, func(name string, attempt int) bool { return latest[name].Attempt >= attempt })
-	for name, attempt := range pending {
-		w.state.Containers = append(w.state.Containers, runtime.Container{Name: name, Attempt: attempt, State: runtime.Created})
-	}
-	if len(pending) == 0 || len(pending) < recorded {
-		// If this fails, as on a full disk, the same entries are dropped again next time.
-		_ = w.saveRestarts(pending)
-	}
-	return nil
-}
-
-// awaitsRestart reports whether an instance is the placeholder of a pending restart.
-func awaitsRestart(c runtime.Container) bool {
-	return c.ID == "" && c.State == runtime.Created && c.Attempt > 0
-}
-
 // restartTrigger returns a container whose exit matches a RestartAllContainers rule, and the restarts that
 // follow from it.
-func restartTrigger(pod *corev1.Pod, latest map[string]runtime.Container) (trigger *runtime.Container, pending pendingRestarts) {
-	pending = pendingRestarts{}
+func restartTrigger(pod *corev1.Pod, latest map[string]runtime.Container) (trigger *runtime.Container, pending map[string]int) {
+	pending = map[string]int{}
 	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
 		switch l, ok := latest[c.Name]; {
-		case awaitsRestart(l):
+		case runstate.AwaitsRestart(l):
 			pending[c.Name] = l.Attempt
 		case ok && l.State != runtime.Created:
 			pending[c.Name] = l.Attempt + 1
@@ -103,14 +48,14 @@ func (w *worker) restartAll(ctx context.Context, pod *corev1.Pod, p *plan) (wait
 	if !restart.AllPossible(&pod.Spec) {
 		return 0, nil
 	}
-	if trigger, pending := restartTrigger(pod, latestOf(w.state.Containers)); trigger != nil {
+	if trigger, pending := restartTrigger(pod, w.state.Latest()); trigger != nil {
 		if age := time.Since(trigger.CreatedAt); age >= 0 && age < restartAllInterval {
 			return restartAllInterval - age, nil
 		}
-		if err := w.saveRestarts(pending); err != nil {
+		if err := w.state.SaveRestarts(pending); err != nil {
 			return 0, err
 		}
-		if err := w.refresh(ctx); err != nil {
+		if err := w.state.Refresh(ctx); err != nil {
 			return 0, err
 		}
 		clear(w.waits)
@@ -119,7 +64,7 @@ func (w *worker) restartAll(ctx context.Context, pod *corev1.Pod, p *plan) (wait
 	if err := w.stopReplaced(ctx, pod); err != nil {
 		return 0, err
 	}
-	*p = decide(pod, w.state, w.remainingBackoff, w.up)
+	*p = decide(pod, w.state.State, w.remainingBackoff, w.up)
 	return 0, nil
 }
 
@@ -127,22 +72,22 @@ func (w *worker) restartAll(ctx context.Context, pod *corev1.Pod, p *plan) (wait
 // neither their preStop hooks nor the pod's grace period.
 func (w *worker) stopReplaced(ctx context.Context, pod *corev1.Pod) error {
 	var group errgroup.Group
-	latest, stopped := latestOf(w.state.Containers), false
+	latest, stopped := w.state.Latest(), false
 	for _, c := range w.state.Containers {
-		if c.State != runtime.Running || !awaitsRestart(latest[c.Name]) {
+		if c.State != runtime.Running || !runstate.AwaitsRestart(latest[c.Name]) {
 			continue
 		}
 		stopped = true
 		w.recordKilling(pod, c)
 		group.Go(func() (err error) {
-			defer panics.Recover(w.log, "stopping a container", &err)
+			defer panics.Recover(w.Log, "stopping a container", &err)
 			return w.signal(ctx, c.ID, time.Now())
 		})
 	}
 	if err := group.Wait(); err != nil || !stopped {
 		return err
 	}
-	return w.refresh(ctx)
+	return w.state.Refresh(ctx)
 }
 
 // awaitingRestart returns the status of a container whose latest instance is a placeholder.
@@ -152,7 +97,7 @@ func (o observation) awaitingRestart(c *corev1.Container, l runtime.Container) c
 	if _, failed := o.waits[c.Name]; !failed {
 		s.State.Waiting = &corev1.ContainerStateWaiting{Reason: restartingAll, Message: restartingAllMessage}
 	}
-	switch prev, ok := previousOf(o.state.Containers, l); {
+	switch prev, ok := o.state.Previous(l); {
 	case ok && prev.State == runtime.Running:
 		s.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
 			Reason: restartingAll, Message: restartingAllMessage, ExitCode: 137, ContainerID: o.runtimeName + "://" + prev.ID,
@@ -172,7 +117,7 @@ func (o observation) restartCondition(s *corev1.PodStatus) {
 		reason = "PodCompleted"
 	case s.Phase == corev1.PodFailed:
 		reason = "PodFailed"
-	case restarting(o.pod, latestOf(o.state.Containers)):
+	case restarting(o.pod, o.state.Latest()):
 		status, reason, message = corev1.ConditionTrue, "RestartAllContainersStarted", "container exited with restart policy rule"
 	}
 	o.set(s, corev1.AllContainersRestarting, status, reason, message)
@@ -181,7 +126,7 @@ func (o observation) restartCondition(s *corev1.PodStatus) {
 func restarting(pod *corev1.Pod, latest map[string]runtime.Container) bool {
 	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
 		if l, ok := latest[c.Name]; ok {
-			return awaitsRestart(l)
+			return runstate.AwaitsRestart(l)
 		}
 	}
 	return false

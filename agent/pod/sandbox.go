@@ -3,7 +3,6 @@ package pod
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,12 +10,13 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/host/hugepages"
+	"github.com/musterhq/muster/agent/pod/resources"
 	"github.com/musterhq/muster/agent/runtime"
 )
 
 // prepare sets up what a pod's containers need: the sandbox, the network and the volumes.
 func (w *worker) prepare(ctx context.Context, pod *corev1.Pod, p plan) error {
-	if !w.found || !w.state.Sandbox.Ready {
+	if !w.state.Found || !w.state.Sandbox.Ready {
 		cfg := w.sandboxConfig(pod)
 		var err error
 		if cfg.Handler, err = w.handler(ctx, pod); err != nil {
@@ -26,16 +26,16 @@ func (w *worker) prepare(ctx context.Context, pod *corev1.Pod, p plan) error {
 		if err != nil {
 			return w.sandboxFailed(ctx, pod, err)
 		}
-		w.state.Sandbox, w.found, w.attached = sandbox, true, ""
+		w.state.Sandbox, w.state.Found, w.attached = sandbox, true, ""
 	}
 	if ns := w.state.Sandbox.NetNS; !pod.Spec.HostNetwork && w.attached != ns {
 		_, ofDevice := sysctls(pod)
-		ips, err := w.cfg.Network.Attach(ctx, w.uid, ns, ofDevice)
+		ips, err := w.cfg.Network.Attach(ctx, w.UID, ns, ofDevice)
 		if err != nil {
-			return w.sandboxFailed(ctx, pod, fmt.Errorf("setup network for sandbox %q: %w", w.uid, err))
+			return w.sandboxFailed(ctx, pod, fmt.Errorf("setup network for sandbox %q: %w", w.UID, err))
 		}
-		w.podIPs, w.attached = ips, ns
-		if !w.running() {
+		w.state.PodIPs, w.attached = ips, ns
+		if !w.state.Running() {
 			// Publish the IP before the pod connects, because other nodes need it for NetworkPolicies. The
 			// state of a running pod is still incomplete here.
 			w.publish(pod)
@@ -46,7 +46,7 @@ func (w *worker) prepare(ctx context.Context, pod *corev1.Pod, p plan) error {
 	}
 	if len(p.start) == 0 && !w.exposed && w.volumes == nil { // The pod was running before this agent started.
 		if err := w.prepareFiles(ctx, pod, false); err != nil && ctx.Err() == nil {
-			w.log.Warn("volume setup failed for a running pod", "error", err)
+			w.Log.Warn("volume setup failed for a running pod", "error", err)
 			w.expose(pod, nil)
 		}
 		return ctx.Err()
@@ -65,12 +65,8 @@ func (w *worker) sandboxFailed(ctx context.Context, pod *corev1.Pod, err error) 
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	w.event(pod, corev1.EventTypeWarning, "FailedCreatePodSandBox", "Failed to create pod sandbox: %v", err)
+	w.Event(pod, corev1.EventTypeWarning, "FailedCreatePodSandBox", "Failed to create pod sandbox: %v", err)
 	return err
-}
-
-func (w *worker) running() bool {
-	return slices.ContainsFunc(w.state.Containers, func(c runtime.Container) bool { return c.State == runtime.Running })
 }
 
 // handler returns the handler of the pod's RuntimeClass, or "" for the default.
@@ -88,11 +84,11 @@ func (w *worker) handler(ctx context.Context, pod *corev1.Pod) (string, error) {
 
 func (w *worker) sandboxConfig(pod *corev1.Pod) runtime.SandboxConfig {
 	cfg := runtime.SandboxConfig{
-		PodUID: w.uid, Namespace: pod.Namespace, Name: pod.Name,
+		PodUID: w.UID, Namespace: pod.Namespace, Name: pod.Name,
 		Hostname: w.nodename(pod), HostNetwork: pod.Spec.HostNetwork, HostIPC: pod.Spec.HostIPC,
 		UserNamespace: !ptr.Deref(pod.Spec.HostUsers, true),
 		SharePID:      isTrue(pod.Spec.ShareProcessNamespace),
-		CgroupParent:  qosCgroup(w.cfg.CgroupParent, pod), Resources: podResources(pod),
+		CgroupParent:  resources.ParentCgroup(w.cfg.CgroupParent, pod), Resources: resources.OfPod(pod),
 		HugePages: hugepages.Of(resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{})),
 	}
 	cfg.Sysctls, _ = sysctls(pod)

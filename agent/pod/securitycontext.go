@@ -27,7 +27,7 @@ func (w *worker) applySecurityContext(pod *corev1.Pod, c *corev1.Container, img 
 	if psc.FSGroup != nil {
 		user.ExtraGroups = append(user.ExtraGroups, *psc.FSGroup)
 	}
-	for _, group := range w.cfg.Volumes.Groups(w.uid) {
+	for _, group := range w.cfg.Volumes.Groups(w.UID) {
 		if !slices.Contains(user.ExtraGroups, group) {
 			user.ExtraGroups = append(user.ExtraGroups, group)
 		}

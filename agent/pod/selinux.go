@@ -6,7 +6,7 @@ import corev1 "k8s.io/api/core/v1"
 // SELinux, seLinuxOptions have no effect in Kubernetes either.
 func (w *worker) warnOfSELinuxLabel(pod *corev1.Pod, c *corev1.Container) {
 	if w.cfg.SELinux && requestsLabel(pod, c) {
-		w.event(pod, corev1.EventTypeWarning, "SELinuxOptionsIgnored",
+		w.Event(pod, corev1.EventTypeWarning, "SELinuxOptionsIgnored",
 			"Container %s runs without the SELinux label in its seLinuxOptions, because Muster does not label containers", c.Name)
 	}
 }

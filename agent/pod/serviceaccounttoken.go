@@ -54,7 +54,7 @@ func (w *worker) Token(ctx context.Context, pod *corev1.Pod, p *corev1.ServiceAc
 	fresh, err := w.requestToken(ctx, pod, kind, now)
 	if err != nil {
 		if ok && now.Before(known.expire) {
-			w.log.Warn("service account token renewal failed", "serviceAccount", pod.Spec.ServiceAccountName, "error", err, "expires", known.expire)
+			w.Log.Warn("service account token renewal failed", "serviceAccount", pod.Spec.ServiceAccountName, "error", err, "expires", known.expire)
 			return known.text, nil
 		}
 		return "", fmt.Errorf("failed to fetch token: %w", err)

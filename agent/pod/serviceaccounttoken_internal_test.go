@@ -13,6 +13,8 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/agent/pod/runstate"
 )
 
 // issuer hands out numbered tokens, unless it is away.
@@ -38,7 +40,7 @@ func (i *issuer) RequestToken(_ context.Context, namespace, account string, r *a
 func TestTokensAreRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := &issuer{}
-		w := &worker{m: &Manager{}, cfg: &Config{API: api}, references: newReferences(api), log: slog.New(slog.DiscardHandler)}
+		w := &worker{m: &Manager{}, cfg: &Config{API: api}, references: newReferences(api), Scope: runstate.Scope{Log: slog.New(slog.DiscardHandler)}}
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p", UID: "7"}, Spec: corev1.PodSpec{ServiceAccountName: "robot"}}
 		seconds := int64(1000)
 		callAPI := func(audience string) string {
@@ -82,7 +84,7 @@ func TestTokensFollowTheSigningKey(t *testing.T) {
 	}
 	api, m := &issuer{header: by("old")}, &Manager{}
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p"}}
-	w := &worker{m: m, spec: pod, cfg: &Config{API: api}, references: newReferences(api), log: slog.New(slog.DiscardHandler)}
+	w := &worker{m: m, spec: pod, cfg: &Config{API: api}, references: newReferences(api), Scope: runstate.Scope{Log: slog.New(slog.DiscardHandler)}}
 	m.workers = map[string]*worker{"p": w}
 	write := func() {
 		t.Helper()

@@ -11,8 +11,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // Trap holds the TCP connections to a sleeping pod; see package agent/sleep. Only the pod's worker calls it.
@@ -83,7 +85,7 @@ func (w *worker) syncSleep(ctx context.Context, pod *corev1.Pod) (again time.Dur
 	if s.trap == nil && s.record.Containers == nil && !podsleep.Enabled(pod.Annotations) {
 		return 0, nil
 	}
-	if ctx.Err() != nil || w.failure != nil || ended(pod.Status.Phase) || !w.state.Sandbox.Ready {
+	if ctx.Err() != nil || w.failure != nil || podstate.Terminal(pod) || !w.state.Sandbox.Ready {
 		return 0, nil
 	}
 	if pod, err = w.m.ledger.Allocated(pod); err != nil {
@@ -101,7 +103,7 @@ func (w *worker) syncSleep(ctx context.Context, pod *corev1.Pod) (again time.Dur
 		}
 		if err := s.trap.Adopt(); err != nil && s.phase == asleep {
 			s.called.Store(true) // Nothing else would wake the pod.
-			w.log.Warn("watching for connections to a sleeping pod failed; waking the pod", "error", err)
+			w.Log.Warn("watching for connections to a sleeping pod failed; waking the pod", "error", err)
 		}
 		s.armed = true
 		w.cacheEnvironment(ctx, pod)
@@ -166,14 +168,14 @@ func (w *worker) steady(pod *corev1.Pod) bool {
 	p := w.decide(pod)
 	return w.containersReady(pod) && len(p.start)+len(p.stop) == 0 && !w.resizes(pod, p) && !mountsChangedConfig(pod) &&
 		!slices.ContainsFunc(w.state.Containers, func(c runtime.Container) bool {
-			return c.State == runtime.Running && specOf(pod, c.Name) == nil // an ephemeral container
+			return c.State == runtime.Running && podspec.LongRunningContainer(pod, c.Name) == nil // an ephemeral container
 		})
 }
 
 // containersReady reports whether all regular containers and sidecars run and are ready.
 func (w *worker) containersReady(pod *corev1.Pod) bool {
-	latest := latestOf(w.state.Containers)
-	for _, c := range longRunning(pod) {
+	latest := w.state.Latest()
+	for _, c := range podspec.LongRunning(pod) {
 		l := latest[c.Name]
 		if _, ready := w.probed(c, l.ID); l.State != runtime.Running || !ready {
 			return false
@@ -192,19 +194,19 @@ func (w *worker) fallAsleep(ctx context.Context, pod *corev1.Pod, idle time.Dura
 	s.armed = true
 	ok, err := s.trap.Arm()
 	if ok && err == nil {
-		err = w.saveSleep(recordOf(pod, latestOf(w.state.Containers)))
+		err = w.saveSleep(recordOf(pod, w.state.Latest()))
 	}
 	if !ok || err != nil {
 		w.markAwake()
 		s.steadySince = time.Now()
 		if err = errors.Join(err, w.releaseTrap()); err != nil {
-			w.event(pod, corev1.EventTypeWarning, "FailedSleep", "The pod stays awake: %v", err)
+			w.Event(pod, corev1.EventTypeWarning, "FailedSleep", "The pod stays awake: %v", err)
 			return fmt.Errorf("put the pod to sleep: %w", err)
 		}
 		return nil
 	}
 	s.phase = asleep
-	w.event(pod, corev1.EventTypeNormal, "Sleeping", "Stopping the containers after %s without connections", idle)
+	w.Event(pod, corev1.EventTypeNormal, "Sleeping", "Stopping the containers after %s without connections", idle)
 	w.stopProbes()
 	w.publish(pod)
 	return w.stopForSleep(ctx, pod)
@@ -212,10 +214,10 @@ func (w *worker) fallAsleep(ctx context.Context, pod *corev1.Pod, idle time.Dura
 
 // stopForSleep stops what still runs. A connection that arrives meanwhile is held, and wakes the pod afterwards.
 func (w *worker) stopForSleep(ctx context.Context, pod *corev1.Pod) error {
-	if w.running() {
-		err := w.stopAll(ctx, pod, gracePeriod(pod))
+	if w.state.Running() {
+		err := w.stopAll(ctx, pod, podspec.GracePeriod(pod))
 		w.killBegan = time.Time{}
-		if err = errors.Join(err, w.refresh(ctx)); err != nil {
+		if err = errors.Join(err, w.state.Refresh(ctx)); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 // connections that it holds or has just released.
 func (w *worker) owesClients(pod *corev1.Pod) bool {
 	s, now := &w.sleep, time.Now()
-	if s.phase == awake && s.trap == nil || w.failure != nil || ended(pod.Status.Phase) {
+	if s.phase == awake && s.trap == nil || w.failure != nil || podstate.Terminal(pod) {
 		return false
 	}
 	if s.deletedAt.IsZero() {
@@ -44,9 +46,9 @@ func (w *worker) owesClients(pod *corev1.Pod) bool {
 // An awake pod would serve them during the sleep of its preStop hook.
 func lateClients(pod *corev1.Pod) time.Duration {
 	wait := time.Second
-	for _, c := range longRunning(pod) {
+	for _, c := range podspec.LongRunning(pod) {
 		if l := c.Lifecycle; l != nil && l.PreStop != nil && l.PreStop.Sleep != nil {
-			wait = max(wait, min(time.Duration(l.PreStop.Sleep.Seconds)*time.Second, gracePeriod(pod)))
+			wait = max(wait, min(time.Duration(l.PreStop.Sleep.Seconds)*time.Second, podspec.GracePeriod(pod)))
 		}
 	}
 	return wait
@@ -55,7 +57,7 @@ func lateClients(pod *corev1.Pod) time.Duration {
 // clientDeadline returns when a deleted pod terminates even if it has clients. The grace period begins only then, unless
 // the deletion has shortened it. The containers may have to stop before they can wake.
 func (w *worker) clientDeadline(pod *corev1.Pod) time.Time {
-	deadline := w.sleep.deletedAt.Add(gracePeriod(pod))
+	deadline := w.sleep.deletedAt.Add(podspec.GracePeriod(pod))
 	if hurried(pod) {
 		return deadline
 	}
@@ -65,7 +67,7 @@ func (w *worker) clientDeadline(pod *corev1.Pod) time.Time {
 // hurried reports whether the pod was deleted with less than its own grace period.
 func hurried(pod *corev1.Pod) bool {
 	own := ptr.Deref(pod.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)
-	return gracePeriod(pod) < time.Duration(own)*time.Second
+	return podspec.GracePeriod(pod) < time.Duration(own)*time.Second
 }
 
 // serveClients syncs a deleted pod like any other, so that it wakes.

@@ -11,8 +11,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
-	"github.com/musterhq/muster/internal/model/restart"
 )
 
 // sleepRecord is on disk before any container is stopped for sleep, so that no agent mistakes those exits for
@@ -33,26 +34,13 @@ type sleeper struct {
 
 func recordOf(pod *corev1.Pod, latest map[string]runtime.Container) sleepRecord {
 	r := sleepRecord{Containers: map[string]sleeper{}}
-	for _, c := range longRunning(pod) {
+	for _, c := range podspec.LongRunning(pod) {
 		r.Containers[c.Name] = sleeper{Attempt: latest[c.Name].Attempt, CreatedAt: latest[c.Name].CreatedAt}
 	}
 	return r
 }
 
-// longRunning returns the sidecars and then the regular containers.
-func longRunning(pod *corev1.Pod) (out []*corev1.Container) {
-	for i := range pod.Spec.InitContainers {
-		if c := &pod.Spec.InitContainers[i]; restart.Sidecar(c) {
-			out = append(out, c)
-		}
-	}
-	for i := range pod.Spec.Containers {
-		out = append(out, &pod.Spec.Containers[i])
-	}
-	return out
-}
-
-func (w *worker) sleepPath() string { return filepath.Join(w.podDir(), "sleep.json") }
+func (w *worker) sleepPath() string { return filepath.Join(w.Dir, "sleep.json") }
 
 // saveSleep stores a record, or removes it if it is empty. It need not survive a power loss, which ends the sleep.
 func (w *worker) saveSleep(r sleepRecord) error {
@@ -107,7 +95,7 @@ func (w *worker) sleepers() map[string]sleeper {
 	if w.sleep.record.Containers == nil {
 		return nil
 	}
-	out, latest := map[string]sleeper{}, latestOf(w.state.Containers)
+	out, latest := map[string]sleeper{}, w.state.Latest()
 	for name, s := range w.sleep.record.Containers {
 		l := latest[name] // An absent container looks like one that was only created.
 		if l.Attempt < s.Attempt || l.Attempt == s.Attempt && (l.State == runtime.Created || l.CreatedAt.Equal(s.CreatedAt)) {
@@ -120,14 +108,14 @@ func (w *worker) sleepers() map[string]sleeper {
 // decide returns the plan for the pod's current state.
 func (w *worker) decide(pod *corev1.Pod) plan {
 	if w.sleep.record.Containers == nil {
-		return decide(pod, w.state, w.remainingBackoff, w.up)
+		return decide(pod, w.state.State, w.remainingBackoff, w.up)
 	}
-	return decideWithSleepers(pod, w.state, w.sleepers(), w.sleep.phase, w.remainingBackoff, w.up)
+	return decideWithSleepers(pod, w.state.State, w.sleepers(), w.sleep.phase, w.remainingBackoff, w.up)
 }
 
 // decideWithSleepers is decide for a pod that sleeps or wakes. A sleeper looks like a container that was never
 // started, so it starts without a backoff and with the same attempt. It is pure.
-func decideWithSleepers(pod *corev1.Pod, state runtime.Pod, sleepers map[string]sleeper, phase sleepPhase, wait remainingBackoff, up started) plan {
+func decideWithSleepers(pod *corev1.Pod, state runstate.State, sleepers map[string]sleeper, phase sleepPhase, wait remainingBackoff, up started) plan {
 	state.Containers = slices.DeleteFunc(slices.Clone(state.Containers), func(c runtime.Container) bool {
 		s, sleeps := sleepers[c.Name]
 		return sleeps && c.Attempt == s.Attempt
@@ -137,10 +125,10 @@ func decideWithSleepers(pod *corev1.Pod, state runtime.Pod, sleepers map[string]
 	}
 	// Sleepers start in order, each after the sidecars before it. decide would not wait for a sidecar that
 	// precedes a completed init container.
-	latest, mayStart := latestOf(state.Containers), map[string]bool{}
-	for _, c := range longRunning(pod) {
+	latest, mayStart := state.Latest(), map[string]bool{}
+	for _, c := range podspec.LongRunning(pod) {
 		mayStart[c.Name] = phase != asleep
-		if l := latest[c.Name]; isInit(pod, c.Name) && (l.State != runtime.Running || !up(c, l.ID)) {
+		if l := latest[c.Name]; podspec.IsInit(pod, c.Name) && (l.State != runtime.Running || !up(c, l.ID)) {
 			break
 		}
 	}
@@ -150,7 +138,7 @@ func decideWithSleepers(pod *corev1.Pod, state runtime.Pod, sleepers map[string]
 		if _, sleeps := sleepers[s.container.Name]; sleeps {
 			return !mayStart[s.container.Name]
 		}
-		return phase != awake && containerOf(pod, s.container.Name) == nil // An ephemeral container may need its target.
+		return phase != awake && podspec.Container(pod, s.container.Name) == nil // An ephemeral container may need its target.
 	})
 	return p
 }

@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
 )
 
@@ -14,7 +15,7 @@ func (w *worker) imageBeforeSleep(ctx context.Context, c *corev1.Container) (run
 	if _, sleeps := w.sleepers()[c.Name]; !sleeps {
 		return runtime.Image{}, false
 	}
-	if l := latestOf(w.state.Containers)[c.Name]; l.Hash == specHash(c) {
+	if l := w.state.Latest()[c.Name]; l.Hash == podspec.Hash(c) {
 		for _, ref := range []string{l.ImageRef, l.ImageID} { // The tag may have moved.
 			if img, err := w.cfg.Images.Image(ctx, ref); err == nil && img.RepoDigest == l.ImageID {
 				img.Ref = l.ImageRef
@@ -34,7 +35,7 @@ func (w *worker) resumes(c *corev1.Container) bool {
 // keepsImageVolumes reports whether a container was stopped for sleep, and still has the same image.
 func (w *worker) keepsImageVolumes(c *corev1.Container) bool {
 	l, ok := w.sleeper(c)
-	return ok && l.Hash == specHash(c)
+	return ok && l.Hash == podspec.Hash(c)
 }
 
 // sleeper returns the container's instance that was stopped for sleep.
@@ -43,8 +44,8 @@ func (w *worker) sleeper(c *corev1.Container) (runtime.Container, bool) {
 	if !sleeps {
 		return runtime.Container{}, false
 	}
-	l, ok := latestOf(w.state.Containers)[c.Name]
-	return l, ok && l.Attempt == s.Attempt && missingState(w.missing, l) == nil
+	l, ok := w.state.Latest()[c.Name]
+	return l, ok && l.Attempt == s.Attempt && w.state.Missing(l) == nil
 }
 
 // prepareSleeper lets the instance that was stopped for sleep, if any, resume or be replaced. Its successor has the
@@ -60,7 +61,7 @@ func (w *worker) prepareSleeper(ctx context.Context, c *corev1.Container) error 
 	if w.resumes(c) {
 		return nil
 	}
-	return w.cfg.Runtime.Remove(ctx, w.uid, l.ID)
+	return w.cfg.Runtime.Remove(ctx, w.UID, l.ID)
 }
 
 // environmentToStart is environment, but reads nothing for a container that resumes, unless a mount needs a variable.
@@ -74,7 +75,7 @@ func (w *worker) environmentToStart(ctx context.Context, pod *corev1.Pod, c *cor
 
 // cacheEnvironment reads the ConfigMaps and Secrets that the containers need to wake during an API outage.
 func (w *worker) cacheEnvironment(ctx context.Context, pod *corev1.Pod) {
-	for _, c := range longRunning(pod) {
+	for _, c := range podspec.LongRunning(pod) {
 		_, _ = w.environmentToStart(ctx, pod, c) // The container's start reports errors.
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/internal/model/podsleep"
@@ -24,7 +25,7 @@ const (
 
 // wakeCause returns why a sleeping pod must wake, or "".
 func (w *worker) wakeCause(pod *corev1.Pod) string {
-	latest := latestOf(w.state.Containers)
+	latest := w.state.Latest()
 	switch idle, _ := w.idleTime(pod); {
 	case w.sleep.called.Load():
 		return "a connection"
@@ -34,9 +35,9 @@ func (w *worker) wakeCause(pod *corev1.Pod) string {
 		return "a change of " + podsleep.Annotation
 	case mountsChangedConfig(pod):
 		return "a restart after a configuration change"
-	case slices.ContainsFunc(longRunning(pod), func(c *corev1.Container) bool { return latest[c.Name].Hash != specHash(c) }):
+	case slices.ContainsFunc(podspec.LongRunning(pod), func(c *corev1.Container) bool { return latest[c.Name].Hash != podspec.Hash(c) }):
 		return "a new image"
-	case slices.ContainsFunc(ephemeral(&pod.Spec), func(c *corev1.Container) bool { return latest[c.Name].State == runtime.Created }):
+	case slices.ContainsFunc(podspec.Ephemeral(&pod.Spec), func(c *corev1.Container) bool { return latest[c.Name].State == runtime.Created }):
 		return "an ephemeral container"
 	}
 	return ""
@@ -53,13 +54,13 @@ func mountsChangedConfig(pod *corev1.Pod) bool {
 // beginWake lets this sync start the containers of a sleeping pod, if there is a cause and they have stopped.
 func (w *worker) beginWake(pod *corev1.Pod) {
 	s := &w.sleep
-	if s.phase != asleep || w.running() {
+	if s.phase != asleep || w.state.Running() {
 		return
 	}
 	if cause := w.wakeCause(pod); cause != "" {
 		s.phase, s.wakeBegan, w.references.preferCache = waking, time.Now(), true
-		w.event(pod, corev1.EventTypeNormal, "Waking", "Starting the containers for %s", cause)
-		for _, c := range longRunning(pod) { // The containers were ready, so clients need not wait for an earlier backoff.
+		w.Event(pod, corev1.EventTypeNormal, "Waking", "Starting the containers for %s", cause)
+		for _, c := range podspec.LongRunning(pod) { // The containers were ready, so clients need not wait for an earlier backoff.
 			w.m.crash.Forget(w.crashKey(c))
 		}
 	}
@@ -71,7 +72,7 @@ func (w *worker) finishWake(ctx context.Context, pod *corev1.Pod) (again time.Du
 	s := &w.sleep
 	listening := w.containersReady(pod) && w.awaitListening(ctx)
 	if listening {
-		err = w.refresh(ctx) // A container may have exited meanwhile.
+		err = w.state.Refresh(ctx) // A container may have exited meanwhile.
 	}
 	if err = errors.Join(err, w.retryWake(pod)); err != nil {
 		return 0, err
@@ -90,7 +91,7 @@ func (w *worker) finishWake(ctx context.Context, pod *corev1.Pod) (again time.Du
 	err = w.releaseTrap() // watchIdleness retries after an error.
 	s.phase, s.steadySince, w.references.preferCache = awake, time.Time{}, false
 	if problem != "" {
-		w.event(pod, corev1.EventTypeWarning, "FailedWake", "The pod failed to wake: %s", problem)
+		w.Event(pod, corev1.EventTypeWarning, "FailedWake", "The pod failed to wake: %s", problem)
 	} else if s.called.Load() {
 		s.releasedAt = time.Now()
 	}
@@ -106,7 +107,7 @@ func (w *worker) retryWake(pod *corev1.Pod) error {
 	if w.sleep.phase != waking {
 		return nil
 	}
-	latest, sleepers := latestOf(w.state.Containers), w.sleepers()
+	latest, sleepers := w.state.Latest(), w.sleepers()
 	for name, s := range w.sleep.record.Containers {
 		l := latest[name]
 		if _, sleeps := sleepers[name]; sleeps || s.Fresh || l.State != runtime.Exited || l.Attempt != s.Attempt {
@@ -117,7 +118,7 @@ func (w *worker) retryWake(pod *corev1.Pod) error {
 		if err := w.saveSleep(sleepRecord{Containers: next}); err != nil {
 			return err
 		}
-		w.event(pod, corev1.EventTypeWarning, "FailedResume",
+		w.Event(pod, corev1.EventTypeWarning, "FailedResume",
 			"Container %s exited with code %d during the wake, and starts again without the files that it wrote outside volumes", name, l.ExitCode)
 		delete(w.waits, name)
 		w.poke()
@@ -128,8 +129,8 @@ func (w *worker) retryWake(pod *corev1.Pod) error {
 // wakeProblem describes a container that has failed since the wake began, or returns "". After retryWake, clients still
 // wait for one immediate restart, which also resets the image's VOLUMEs.
 func (w *worker) wakeProblem(pod *corev1.Pod) string {
-	latest, sleepers := latestOf(w.state.Containers), w.sleepers()
-	for _, c := range longRunning(pod) {
+	latest, sleepers := w.state.Latest(), w.sleepers()
+	for _, c := range podspec.LongRunning(pod) {
 		l := latest[c.Name]
 		restarts := l.Attempt - w.sleep.record.Containers[c.Name].Attempt
 		if why, ok := w.waits[c.Name]; ok && (why.Reason != "RunContainerError" || restarts > 0) {
@@ -150,7 +151,7 @@ func (w *worker) awaitListening(ctx context.Context) bool {
 	for end := time.Now().Add(listenSlice); ctx.Err() == nil && time.Now().Before(end); time.Sleep(listenPoll) {
 		listening, err := w.sleep.trap.Listening()
 		if err != nil {
-			w.log.Warn("checking the ports of a waking pod failed; releasing its connections", "error", err)
+			w.Log.Warn("checking the ports of a waking pod failed; releasing its connections", "error", err)
 		}
 		if listening || err != nil {
 			return true

@@ -4,6 +4,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // Snapshot is what the node last knew about a pod. The objects are shared and never change, so two equal
@@ -31,10 +32,10 @@ func (m *Manager) Snapshots() []Snapshot {
 		w.status.mu.Lock()
 		status := w.status.latest
 		w.status.mu.Unlock()
-		if status == nil || ended(pod.Status.Phase) {
+		if status == nil || podstate.Terminal(pod) {
 			status = &pod.Status
 		}
-		out = append(out, Snapshot{Pod: pod, Status: status, State: w.observed.Load()})
+		out = append(out, Snapshot{Pod: pod, Status: status, State: w.state.Snapshot()})
 	}
 	return out
 }

@@ -1,7 +1,6 @@
 package pod
 
 import (
-	"net/netip"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -9,7 +8,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/device"
+	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/agent/pod/resources"
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
 )
 
@@ -20,13 +23,8 @@ type waiting struct {
 
 // observation is the input from which a pod's status is computed.
 type observation struct {
-	pod    *corev1.Pod
-	state  runtime.Pod
-	found  bool // whether the runtime knows the pod
-	podIPs []netip.Addr
-	nodeIP []netip.Addr
-	// missing are the containers in state that the runtime has no record of.
-	missing []missingContainer
+	pod   *corev1.Pod
+	state *runstate.State
 	// waits are the reasons of containers that could not be started.
 	waits       map[string]waiting
 	initialized bool
@@ -61,24 +59,24 @@ func (o observation) status() corev1.PodStatus {
 		s.StartTime = &t
 	}
 	s.ObservedGeneration = o.pod.Generation
-	s.QOSClass = qosClass(o.pod)
+	s.QOSClass = resources.QoSClass(o.pod)
 	s.HostIP, s.HostIPs = "", nil
-	for _, a := range o.nodeIP {
+	for _, a := range o.state.NodeIPs() {
 		s.HostIPs = append(s.HostIPs, corev1.HostIP{IP: a.String()})
 	}
 	if len(s.HostIPs) > 0 {
 		s.HostIP = s.HostIPs[0].IP
 	}
-	if ips := o.ips(); len(ips) > 0 {
+	if ips := o.state.IPs(o.pod); len(ips) > 0 {
 		s.PodIP, s.PodIPs = ips[0].String(), nil
 		for _, ip := range ips {
 			s.PodIPs = append(s.PodIPs, corev1.PodIP{IP: ip.String()})
 		}
 	}
-	latest := latestOf(o.state.Containers)
+	latest := o.state.Latest()
 	s.InitContainerStatuses = o.containers(o.pod.Spec.InitContainers, s.InitContainerStatuses, latest, true)
 	s.ContainerStatuses = o.containers(o.pod.Spec.Containers, s.ContainerStatuses, latest, false)
-	s.EphemeralContainerStatuses = o.ephemeral(s.EphemeralContainerStatuses, latest)
+	s.EphemeralContainerStatuses = o.ephemeralStatuses(s.EphemeralContainerStatuses, latest)
 	s.Phase = phase(&o.pod.Spec, s)
 	if o.sleep.recorded != nil {
 		s.Phase = corev1.PodRunning
@@ -86,7 +84,7 @@ func (o observation) status() corev1.PodStatus {
 	if o.stopped {
 		s.Phase = outcome(s)
 	}
-	if ended(o.pod.Status.Phase) { // A terminal phase is final.
+	if podstate.Terminal(o.pod) { // A terminal phase is final.
 		s.Phase = o.pod.Status.Phase
 	}
 	if o.failure != nil {
@@ -101,47 +99,28 @@ func (o observation) status() corev1.PodStatus {
 	return s
 }
 
-// ip returns the pod's primary IP, or the zero address.
-func (o observation) ip() netip.Addr {
-	if ips := o.ips(); len(ips) > 0 {
-		return ips[0]
-	}
-	return netip.Addr{}
-}
-
-// ips returns the pod's IPs, one for each IP family.
-func (o observation) ips() []netip.Addr {
-	switch {
-	case !o.pod.Spec.HostNetwork:
-		return o.podIPs
-	case o.found:
-		return o.nodeIP
-	}
-	return nil
-}
-
 func (o observation) containers(specs []corev1.Container, old []corev1.ContainerStatus, latest map[string]runtime.Container, init bool) []corev1.ContainerStatus {
 	var out []corev1.ContainerStatus
 	for i := range specs {
 		c := &specs[i]
-		if s, ok := o.sleepingContainer(c, find(old, c.Name)); ok {
+		if s, ok := o.sleepingContainer(c, podspec.Status(old, c.Name)); ok {
 			out = append(out, s)
 			continue
 		}
 		l, ok := latest[c.Name]
 		if !ok {
-			if was := find(old, c.Name); was != nil && was.State.Terminated != nil && (!o.found || ended(o.pod.Status.Phase)) {
+			if was := podspec.Status(old, c.Name); was != nil && was.State.Terminated != nil && (!o.state.Found || podstate.Terminal(o.pod)) {
 				out = append(out, *was) // The container has exited and was removed.
 				continue
 			}
-			out = append(out, o.absent(c, find(old, c.Name)))
+			out = append(out, o.absent(c, podspec.Status(old, c.Name)))
 			continue
 		}
 		now := o.present(c, l, init)
-		if was := find(old, c.Name); was != nil && was.RestartCount == now.RestartCount && now.LastTerminationState.Terminated == nil {
+		if was := podspec.Status(old, c.Name); was != nil && was.RestartCount == now.RestartCount && now.LastTerminationState.Terminated == nil {
 			now.LastTerminationState = was.LastTerminationState // The previous instance was removed.
 		}
-		if was := find(old, c.Name); init && was != nil && o.staysTerminated(c, was) && now.State.Terminated == nil {
+		if was := podspec.Status(old, c.Name); init && was != nil && o.staysTerminated(c, was) && now.State.Terminated == nil {
 			now = *was
 		}
 		out = append(out, now)
@@ -153,13 +132,13 @@ func (o observation) containers(specs []corev1.Container, old []corev1.Container
 // again after a reboot, only pods with restartPolicy Always can report that.
 func (o observation) staysTerminated(c *corev1.Container, was *corev1.ContainerStatus) bool {
 	t := was.State.Terminated
-	return t != nil && t.ExitCode == 0 && !runsAgain(&o.pod.Spec, c, 0) && !restart.AllPossible(&o.pod.Spec)
+	return t != nil && t.ExitCode == 0 && !podspec.RunsAgain(&o.pod.Spec, c, 0) && !restart.AllPossible(&o.pod.Spec)
 }
 
-// ephemeral returns the statuses of ephemeral containers, which are never ready and have no started field.
-func (o observation) ephemeral(old []corev1.ContainerStatus, latest map[string]runtime.Container) []corev1.ContainerStatus {
+// ephemeralStatuses returns the statuses of ephemeral containers, which are never ready and have no started field.
+func (o observation) ephemeralStatuses(old []corev1.ContainerStatus, latest map[string]runtime.Container) []corev1.ContainerStatus {
 	var specs []corev1.Container
-	for _, c := range ephemeral(&o.pod.Spec) {
+	for _, c := range podspec.Ephemeral(&o.pod.Spec) {
 		specs = append(specs, *c)
 	}
 	out := o.containers(specs, old, latest, true)
@@ -170,15 +149,6 @@ func (o observation) ephemeral(old []corev1.ContainerStatus, latest map[string]r
 		}
 	}
 	return out
-}
-
-func find(all []corev1.ContainerStatus, name string) *corev1.ContainerStatus {
-	for i := range all {
-		if all[i].Name == name {
-			return &all[i]
-		}
-	}
-	return nil
 }
 
 // absent returns the status of a container that has not been created.
@@ -211,27 +181,27 @@ func (o observation) restartsInNewSandbox(c *corev1.Container, l runtime.Contain
 		return false
 	}
 	if init {
-		return !o.initialized && isInit(o.pod, c.Name) && (l.ExitCode == 0 || runsAgain(&o.pod.Spec, c, l.ExitCode))
+		return !o.initialized && podspec.IsInit(o.pod, c.Name) && (l.ExitCode == 0 || podspec.RunsAgain(&o.pod.Spec, c, l.ExitCode))
 	}
-	return runsAgain(&o.pod.Spec, c, l.ExitCode)
+	return podspec.RunsAgain(&o.pod.Spec, c, l.ExitCode)
 }
 
 func (o observation) present(c *corev1.Container, l runtime.Container, init bool) corev1.ContainerStatus {
-	if awaitsRestart(l) {
+	if runstate.AwaitsRestart(l) {
 		return o.awaitingRestart(c, l)
 	}
 	started := l.State == runtime.Running
 	s := corev1.ContainerStatus{
 		Name: c.Name, Image: l.ImageRef, ImageID: l.ImageID, ContainerID: o.runtimeName + "://" + l.ID,
 		RestartCount: int32(l.Attempt), Started: &started,
-		AllocatedResources: c.Resources.Requests, Resources: actualResources(c, l), User: userOf(l.Identity),
+		AllocatedResources: c.Resources.Requests, Resources: resources.Actual(c, l), User: userOf(l.Identity),
 	}
-	if prev, ok := previousOf(o.state.Containers, l); ok {
+	if prev, ok := o.state.Previous(l); ok {
 		s.LastTerminationState.Terminated = o.terminated(c, prev)
 	}
 	switch l.State {
 	case runtime.Running:
-		s.State.Running = &corev1.ContainerStateRunning{StartedAt: stamp(l.StartedAt)}
+		s.State.Running = &corev1.ContainerStateRunning{StartedAt: runstate.Stamp(l.StartedAt)}
 		if !init || restart.Sidecar(c) {
 			started, s.Ready = o.probed(c, l.ID)
 		}
@@ -261,14 +231,12 @@ func userOf(who *runtime.Identity) *corev1.ContainerUser {
 	return &corev1.ContainerUser{Linux: &corev1.LinuxContainerUser{UID: who.UID, GID: who.GID, SupplementalGroups: who.Groups}}
 }
 
-func stamp(t time.Time) metav1.Time { return metav1.NewTime(t.Truncate(time.Second)) }
-
 func (o observation) terminated(c *corev1.Container, r runtime.Container) *corev1.ContainerStateTerminated {
-	if t := missingState(o.missing, r); t != nil {
+	if t := o.state.Missing(r); t != nil {
 		return t
 	}
 	t := &corev1.ContainerStateTerminated{
-		ExitCode: int32(r.ExitCode), StartedAt: stamp(r.StartedAt), FinishedAt: stamp(r.FinishedAt),
+		ExitCode: int32(r.ExitCode), StartedAt: runstate.Stamp(r.StartedAt), FinishedAt: runstate.Stamp(r.FinishedAt),
 		ContainerID: o.runtimeName + "://" + r.ID,
 	}
 	switch {

@@ -7,6 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/restart"
 )
@@ -20,7 +22,7 @@ func (o observation) conditions(s *corev1.PodStatus) {
 		return corev1.ConditionFalse
 	}
 	done := s.Phase == corev1.PodSucceeded
-	sandbox := o.found && o.state.Sandbox.Ready && o.ip().IsValid() && !ended(s.Phase)
+	sandbox := o.state.Found && o.state.Sandbox.Ready && o.state.IP(o.pod).IsValid() && !ended(s.Phase)
 	o.set(s, corev1.PodReadyToStartContainers, ready(sandbox), "", "")
 	initialized := o.initialized || done
 	if restart.AllPossible(&o.pod.Spec) {
@@ -78,7 +80,7 @@ func incomplete(pod *corev1.Pod, statuses []corev1.ContainerStatus) []string {
 	var out []string
 	for i := range pod.Spec.InitContainers {
 		c := &pod.Spec.InitContainers[i]
-		if s := find(statuses, c.Name); s == nil || !s.Ready {
+		if s := podspec.Status(statuses, c.Name); s == nil || !s.Ready {
 			out = append(out, c.Name)
 		}
 	}
@@ -89,12 +91,12 @@ func unreadyNames(pod *corev1.Pod, s *corev1.PodStatus) []string {
 	var out []string
 	for i := range pod.Spec.InitContainers {
 		c := &pod.Spec.InitContainers[i]
-		if st := find(s.InitContainerStatuses, c.Name); restart.Sidecar(c) && (st == nil || !st.Ready) {
+		if st := podspec.Status(s.InitContainerStatuses, c.Name); restart.Sidecar(c) && (st == nil || !st.Ready) {
 			out = append(out, c.Name)
 		}
 	}
 	for i := range pod.Spec.Containers {
-		if st := find(s.ContainerStatuses, pod.Spec.Containers[i].Name); st == nil || !st.Ready {
+		if st := podspec.Status(s.ContainerStatuses, pod.Spec.Containers[i].Name); st == nil || !st.Ready {
 			out = append(out, pod.Spec.Containers[i].Name)
 		}
 	}
@@ -140,7 +142,7 @@ func (o observation) set(s *corev1.PodStatus, t corev1.PodConditionType, status 
 		c = &s.Conditions[len(s.Conditions)-1]
 	}
 	if c.Status != status || c.LastTransitionTime.IsZero() {
-		c.LastTransitionTime = stamp(o.now)
+		c.LastTransitionTime = runstate.Stamp(o.now)
 	}
 	c.Status, c.Reason, c.Message, c.ObservedGeneration = status, reason, message, o.pod.Generation
 }

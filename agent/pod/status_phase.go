@@ -3,6 +3,7 @@ package pod
 import (
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/internal/model/restart"
 )
 
@@ -16,7 +17,7 @@ func phase(spec *corev1.PodSpec, s corev1.PodStatus) corev1.PodPhase {
 	for i := range spec.InitContainers {
 		// A sidecar that runs keeps the pod running; how it ends does not matter.
 		if c := &spec.InitContainers[i]; restart.Sidecar(c) {
-			if st := find(s.InitContainerStatuses, c.Name); st != nil && st.State.Running != nil {
+			if st := podspec.Status(s.InitContainerStatuses, c.Name); st != nil && st.State.Running != nil {
 				running++
 			}
 		}
@@ -24,7 +25,7 @@ func phase(spec *corev1.PodSpec, s corev1.PodStatus) corev1.PodPhase {
 	for i := range s.ContainerStatuses { // They are in the order of the spec.
 		c := &s.ContainerStatuses[i]
 		switch t := c.State.Terminated; {
-		case t != nil && !runsAgain(spec, &spec.Containers[i], int(t.ExitCode)):
+		case t != nil && !podspec.RunsAgain(spec, &spec.Containers[i], int(t.ExitCode)):
 			stopped++
 			if t.ExitCode == 0 {
 				succeeded++
@@ -63,7 +64,7 @@ func outcome(s corev1.PodStatus) corev1.PodPhase {
 func initCounts(spec *corev1.PodSpec, statuses []corev1.ContainerStatus) (pending, failed int) {
 	for i := range spec.InitContainers {
 		c := &spec.InitContainers[i]
-		s := find(statuses, c.Name)
+		s := podspec.Status(statuses, c.Name)
 		switch {
 		case restart.Sidecar(c):
 			if s == nil || (s.State.Running == nil && s.State.Terminated == nil && s.LastTerminationState.Terminated == nil) {
@@ -72,7 +73,7 @@ func initCounts(spec *corev1.PodSpec, statuses []corev1.ContainerStatus) (pendin
 		case s == nil || s.State.Terminated == nil:
 			pending++
 		case s.State.Terminated.ExitCode == 0:
-		case runsAgain(spec, c, int(s.State.Terminated.ExitCode)):
+		case podspec.RunsAgain(spec, c, int(s.State.Terminated.ExitCode)):
 			pending++
 		default:
 			failed++

@@ -5,13 +5,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 func (w *worker) observation(pod *corev1.Pod) observation {
 	return observation{
-		pod: pod, state: w.state, found: w.found, missing: w.missing, podIPs: w.podIPs, nodeIP: w.cfg.NodeIPs(),
+		pod: pod, state: &w.state.State,
 		waits: w.waits, initialized: w.initialized, runtimeName: w.cfg.RuntimeName, devices: w.cfg.Devices,
 		probed: w.probed, stopped: w.stopped, failure: w.failure, resizing: w.resizing,
 		message: func(c *corev1.Container, r runtime.Container) string { return w.terminationMessage(pod, c, r) },
@@ -36,10 +37,10 @@ func (w *worker) publish(pod *corev1.Pod) {
 	if o.pod.Status.Phase == corev1.PodPending && status.Phase == corev1.PodRunning {
 		w.cfg.Metrics.start(time.Since(w.since))
 	}
-	w.m.ledger.Report(w.uid, &status)
+	w.m.ledger.Report(w.UID, &status)
 	if podstate.MarkedLost(pod) && (!written || w.cfg.NodeReady == nil || w.cfg.NodeReady()) {
 		if ready := condition(&status, corev1.PodReady); ready != nil && ready.Status != corev1.ConditionTrue {
-			ready.LastTransitionTime = stamp(o.now) // The node's absence does not count against a rollout's ready timeout.
+			ready.LastTransitionTime = runstate.Stamp(o.now) // The node's absence does not count against a rollout's ready timeout.
 		}
 		w.status.rewrite(pod, status)
 		return

@@ -8,7 +8,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
 )
 
@@ -17,7 +19,7 @@ func (w *worker) syncPod(ctx context.Context, pod *corev1.Pod) (again time.Durat
 	if err := w.removeDeadContainers(ctx, pod); err != nil {
 		return 0, err
 	}
-	if ended(pod.Status.Phase) {
+	if podstate.Terminal(pod) {
 		return 0, w.finish(ctx, pod)
 	}
 	if rejected, err := w.rejected(ctx, pod); err != nil {
@@ -43,14 +45,14 @@ func (w *worker) syncPod(ctx context.Context, pod *corev1.Pod) (again time.Durat
 	if wait, err := w.restartAll(ctx, pod, &p); wait > 0 || err != nil {
 		return wait, err
 	}
-	if w.found && !w.state.Sandbox.Ready && len(w.state.Containers) > 0 {
+	if w.state.Found && !w.state.Sandbox.Ready && len(w.state.Containers) > 0 {
 		if err := w.killSandbox(ctx, pod); err != nil {
 			return 0, err
 		}
 		p = w.decide(pod)
 	}
 	w.recordBackOffs(pod, p)
-	if !w.found {
+	if !w.state.Found {
 		w.publish(pod) // Report Pending. The state of an adopted pod is still incomplete here.
 	}
 	if len(p.start) > 0 {
@@ -84,12 +86,12 @@ func (w *worker) syncPod(ctx context.Context, pod *corev1.Pod) (again time.Durat
 
 // killSandbox stops what still runs in a sandbox that must be recreated, as after a reboot.
 func (w *worker) killSandbox(ctx context.Context, pod *corev1.Pod) error {
-	w.event(pod, corev1.EventTypeNormal, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.")
-	if err := w.stopAll(ctx, pod, gracePeriod(pod)); err != nil {
+	w.Event(pod, corev1.EventTypeNormal, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.")
+	if err := w.stopAll(ctx, pod, podspec.GracePeriod(pod)); err != nil {
 		return err
 	}
 	w.killBegan = time.Time{}
-	return w.refresh(ctx)
+	return w.state.Refresh(ctx)
 }
 
 // pastDeadline reports whether the pod has exceeded its activeDeadlineSeconds, and records
@@ -100,7 +102,7 @@ func (w *worker) pastDeadline(pod *corev1.Pod) bool {
 		return false
 	}
 	if w.failure == nil {
-		w.event(pod, corev1.EventTypeNormal, deadlineExceeded, deadlineMessage)
+		w.Event(pod, corev1.EventTypeNormal, deadlineExceeded, deadlineMessage)
 		w.failure = &failure{reason: deadlineExceeded, message: deadlineMessage}
 	}
 	return true
@@ -112,7 +114,7 @@ func (w *worker) wouldRunTwice(pod *corev1.Pod) bool {
 	if !runsOnce(&pod.Spec) {
 		return false
 	}
-	latest := latestOf(w.state.Containers)
+	latest := w.state.Latest()
 	for i := range pod.Spec.InitContainers {
 		c := &pod.Spec.InitContainers[i]
 		if l := latest[c.Name]; !restart.Sidecar(c) && l.Former && l.State == runtime.Exited {
@@ -126,7 +128,7 @@ func (w *worker) wouldRunTwice(pod *corev1.Pod) bool {
 
 // reportResult publishes the result of a plan, and returns the delay before the next sync.
 func (w *worker) reportResult(ctx context.Context, pod *corev1.Pod, done plan) (again time.Duration, err error) {
-	if err := w.refresh(ctx); err != nil {
+	if err := w.state.Refresh(ctx); err != nil {
 		return 0, err
 	}
 	w.syncProbes(pod)
@@ -182,5 +184,5 @@ func (w *worker) remainingBackoff(c *corev1.Container, since time.Time) (left, d
 // crashKey includes the image, so that a new image, which may be the fix, is not delayed by the old one's
 // backoff.
 func (w *worker) crashKey(c *corev1.Container) string {
-	return w.uid + "_" + c.Name + "_" + specHash(c)
+	return w.UID + "_" + c.Name + "_" + podspec.Hash(c)
 }

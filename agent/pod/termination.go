@@ -11,27 +11,17 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
 	"github.com/musterhq/muster/internal/process/panics"
 )
 
 // minGracePeriod is the minimum time between SIGTERM and SIGKILL, as in kubelet.
 const minGracePeriod = 2 * time.Second
-
-// gracePeriod returns how long a pod's containers may take to terminate.
-func gracePeriod(pod *corev1.Pod) time.Duration {
-	seconds := int64(corev1.DefaultTerminationGracePeriodSeconds)
-	if pod.Spec.TerminationGracePeriodSeconds != nil {
-		seconds = *pod.Spec.TerminationGracePeriodSeconds
-	}
-	if pod.DeletionGracePeriodSeconds != nil {
-		seconds = *pod.DeletionGracePeriodSeconds
-	}
-	return time.Duration(seconds) * time.Second
-}
 
 // stopAll stops the containers in Kubernetes' order within the pod's grace period: first the regular
 // containers, then the sidecars one at a time in reverse order. Ephemeral containers, such as a shell that
@@ -62,12 +52,12 @@ func (w *worker) stopAll(ctx context.Context, pod *corev1.Pod, grace time.Durati
 		for _, c := range step {
 			group.Go(func() (err error) {
 				defer func() { ended <- struct{}{} }()
-				defer panics.Recover(w.log, "stopping a container", &err)
+				defer panics.Recover(w.Log, "stopping a container", &err)
 				<-hooks[c.ID]
 				return w.signal(ctx, c.ID, deadline)
 			})
 		}
-		if pod != nil && containerOf(pod, step[0].Name) == nil {
+		if pod != nil && podspec.Container(pod, step[0].Name) == nil {
 			continue // Do not wait for ephemeral containers.
 		}
 		for range step {
@@ -91,7 +81,7 @@ func (w *worker) stop(ctx context.Context, pod *corev1.Pod, c runtime.Container,
 
 // signal sends the container its stop signal, and kills it after the deadline.
 func (w *worker) signal(ctx context.Context, id string, deadline time.Time) error {
-	return w.cfg.Runtime.Stop(ctx, w.uid, id, max(time.Until(deadline), minGracePeriod))
+	return w.cfg.Runtime.Stop(ctx, w.UID, id, max(time.Until(deadline), minGracePeriod))
 }
 
 // terminationOrder groups the running containers in the order in which they are stopped. If pod is nil, as
@@ -99,7 +89,7 @@ func (w *worker) signal(ctx context.Context, id string, deadline time.Time) erro
 func terminationOrder(pod *corev1.Pod, all []runtime.Container) [][]runtime.Container {
 	position := map[string]int{} // of sidecars, from 1; -1 is ephemeral, 0 any other container
 	if pod != nil {
-		for _, c := range ephemeral(&pod.Spec) {
+		for _, c := range podspec.Ephemeral(&pod.Spec) {
 			position[c.Name] = -1
 		}
 		for i := range pod.Spec.InitContainers {
@@ -134,7 +124,7 @@ func (w *worker) recordKilling(pod *corev1.Pod, c runtime.Container) {
 		return
 	}
 	w.lastEvent[c.Name] = key
-	w.event(pod, corev1.EventTypeNormal, "Killing", "Stopping container %s", c.Name)
+	w.Event(pod, corev1.EventTypeNormal, "Killing", "Stopping container %s", c.Name)
 }
 
 // flushTimeout bounds how long termination waits for the final status update.
@@ -148,17 +138,17 @@ func (w *worker) terminate(ctx context.Context, pod *corev1.Pod, gone bool) (don
 		w.stopProbes()
 		err = w.stopAll(ctx, pod, minGracePeriod)
 	} else if pod, err = w.m.ledger.Allocated(pod); err == nil {
-		err = w.whileProbed(pod, func() error { return w.stopAll(ctx, pod, gracePeriod(pod)) })
+		err = w.whileProbed(pod, func() error { return w.stopAll(ctx, pod, podspec.GracePeriod(pod)) })
 	}
 	if err != nil {
 		return false, err
 	}
 	w.stopProbes()
 	if !gone {
-		if err := w.refresh(ctx); err != nil {
+		if err := w.state.Refresh(ctx); err != nil {
 			return false, err
 		}
-		w.initialized, w.stopped = decide(pod, w.state, w.remainingBackoff, w.up).initialized, true
+		w.initialized, w.stopped = decide(pod, w.state.State, w.remainingBackoff, w.up).initialized, true
 		releaseErr := w.releaseDevices(ctx, pod)
 		if w.publish(w.current(pod)); releaseErr != nil {
 			return false, releaseErr
@@ -180,19 +170,19 @@ func (w *worker) terminate(ctx context.Context, pod *corev1.Pod, gone bool) (don
 
 // cleanUp can be repeated after a crash in any of its steps.
 func (w *worker) cleanUp(ctx context.Context) error {
-	if err := w.cfg.Network.Detach(ctx, w.uid, w.state.Sandbox.NetNS); err != nil {
+	if err := w.cfg.Network.Detach(ctx, w.UID, w.state.Sandbox.NetNS); err != nil {
 		return fmt.Errorf("detach network: %w", err)
 	}
-	if err := w.cfg.Runtime.RemoveSandbox(ctx, w.uid); err != nil {
+	if err := w.cfg.Runtime.RemoveSandbox(ctx, w.UID); err != nil {
 		return err
 	}
 	if err := w.removeVolumes(ctx); err != nil {
 		return err
 	}
-	if err := safedir.Remove(w.podDir()); err != nil {
+	if err := safedir.Remove(w.Dir); err != nil {
 		return err
 	}
-	if err := w.cfg.Logs.Remove(w.uid); err != nil {
+	if err := w.cfg.Logs.Remove(w.UID); err != nil {
 		return fmt.Errorf("remove logs: %w", err)
 	}
 	w.forget()
@@ -203,11 +193,11 @@ func (w *worker) cleanUp(ctx context.Context) error {
 func (w *worker) removeVolumes(ctx context.Context) error {
 	// CSI drivers must unpublish their volumes before kubelet's directory is removed. A broken driver must not keep
 	// the pod's other volumes, or an eviction would free no disk space.
-	released := w.cfg.Volumes.Release(ctx, w.uid)
+	released := w.cfg.Volumes.Release(ctx, w.UID)
 	if released == nil {
-		released = w.cfg.KubeletPods.Remove(w.uid)
+		released = w.cfg.KubeletPods.Remove(w.UID)
 	}
-	if err := volume.Remove(w.volumesDir()); err != nil {
+	if err := volume.Remove(w.VolumesDir()); err != nil {
 		return errors.Join(released, fmt.Errorf("remove volumes: %w", err))
 	}
 	return released
@@ -234,17 +224,17 @@ func (w *worker) finish(ctx context.Context, pod *corev1.Pod) error {
 	clear(w.waits)
 	w.endSleep()
 	w.stopProbes()
-	if !ended(pod.Status.Phase) && w.failure == nil {
+	if !podstate.Terminal(pod) && w.failure == nil {
 		w.publish(pod) // Report the containers' results before the sidecars have stopped.
 	}
-	if err := w.stopAll(ctx, pod, gracePeriod(pod)); err != nil {
+	if err := w.stopAll(ctx, pod, podspec.GracePeriod(pod)); err != nil {
 		return err
 	}
-	if err := w.refresh(ctx); err != nil {
+	if err := w.state.Refresh(ctx); err != nil {
 		return err
 	}
 	releaseErr := w.releaseDevices(ctx, pod)
-	if !ended(pod.Status.Phase) {
+	if !podstate.Terminal(pod) {
 		w.publish(pod)
 	}
 	if releaseErr != nil {
@@ -252,8 +242,8 @@ func (w *worker) finish(ctx context.Context, pod *corev1.Pod) error {
 	}
 	// Free the volumes' disk space, as kubelet does.
 	err := w.removeVolumes(ctx)
-	if !pod.Spec.HostNetwork && w.found {
-		err = errors.Join(err, w.cfg.Network.Detach(ctx, w.uid, w.state.Sandbox.NetNS))
+	if !pod.Spec.HostNetwork && w.state.Found {
+		err = errors.Join(err, w.cfg.Network.Detach(ctx, w.UID, w.state.Sandbox.NetNS))
 	}
 	if err == nil {
 		w.finished.Store(true)

@@ -5,8 +5,6 @@ import (
 	"context"
 	"io"
 	"os"
-	"path/filepath"
-	"strconv"
 	"unicode/utf8"
 
 	corev1 "k8s.io/api/core/v1"
@@ -28,15 +26,11 @@ const (
 // keeps an error that quotes a command or a registry response from making the status too large.
 const minWaitingMessage = 1024
 
-func (w *worker) messagePath(container string, attempt int) string {
-	return filepath.Join(w.podDir(), "messages", container, strconv.Itoa(attempt))
-}
-
 // terminationMessage returns the end of the container's termination message file or, with
 // FallbackToLogsOnError, the end of its log. The container controls the size of both, so the reads are
 // bounded.
 func (w *worker) terminationMessage(pod *corev1.Pod, c *corev1.Container, r runtime.Container) string {
-	text, err := readEnd(w.messagePath(c.Name, r.Attempt), maxMessage)
+	text, err := readEnd(w.MessagePath(c.Name, r.Attempt), maxMessage)
 	if err == nil && len(text) > 0 {
 		return valid(text)
 	}

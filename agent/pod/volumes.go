@@ -10,12 +10,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/resources"
 	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/agent/volume/driver"
 )
 
 func (w *worker) prepareFiles(ctx context.Context, pod *corev1.Pod, starting bool) error {
-	if err := os.MkdirAll(w.podDir(), 0o750); err != nil {
+	if err := os.MkdirAll(w.Dir, 0o750); err != nil {
 		return err
 	}
 	if err := w.writeNetworkFiles(pod, starting); err != nil {
@@ -24,17 +25,17 @@ func (w *worker) prepareFiles(ctx context.Context, pod *corev1.Pod, starting boo
 	if w.volumes == nil {
 		w.exposeEmptyDirs(ctx, pod)
 	}
-	paths, err := volume.Make(ctx, w.volumesDir(), pod, w.volumeSource())
+	paths, err := volume.Make(ctx, w.VolumesDir(), pod, w.volumeSource())
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		w.event(pod, corev1.EventTypeWarning, "FailedMount", "%v", err)
-		if errors.Is(err, driver.ErrDiscarded) && !w.running() {
+		w.Event(pod, corev1.EventTypeWarning, "FailedMount", "%v", err)
+		if errors.Is(err, driver.ErrDiscarded) && !w.state.Running() {
 			// The pod can never start, and the PVC cannot be deleted while the pod waits for it.
 			w.evict(Eviction{Message: "The data of a volume is gone from this node, and its PVC is being deleted.", Disrupts: true})
 		}
-		if errors.Is(err, driver.ErrAttachLimit) && !w.running() {
+		if errors.Is(err, driver.ErrAttachLimit) && !w.state.Running() {
 			// The pod's controller replaces it, and the scheduler then knows the node's lower limit.
 			w.failure = &failure{reason: "VolumeAttachmentLimitExceeded", message: "Pod was rejected: " + err.Error(), rejected: true}
 			w.poke()
@@ -78,7 +79,7 @@ func (w *worker) exposeEmptyDirs(ctx context.Context, pod *corev1.Pod) {
 	part := *pod
 	part.Spec.Volumes = slices.DeleteFunc(slices.Clone(pod.Spec.Volumes), func(v corev1.Volume) bool { return v.EmptyDir == nil })
 	// The caller sets up these volumes again, and reports the errors.
-	if paths, _ := volume.Make(ctx, w.volumesDir(), &part, w.volumeSource()); len(paths) > 0 {
+	if paths, _ := volume.Make(ctx, w.VolumesDir(), &part, w.volumeSource()); len(paths) > 0 {
 		w.exposePaths(pod, paths)
 	}
 }
@@ -87,7 +88,7 @@ func (w *worker) exposePaths(pod *corev1.Pod, paths map[string]string) {
 	mounts := map[string]string{}
 	for i := range pod.Spec.Volumes {
 		v := &pod.Spec.Volumes[i]
-		at := w.cfg.Volumes.KubeletPath(w.uid, v.Name)
+		at := w.cfg.Volumes.KubeletPath(w.UID, v.Name)
 		if v.EmptyDir != nil {
 			at = filepath.Join("kubernetes.io~empty-dir", v.Name)
 		}
@@ -95,8 +96,8 @@ func (w *worker) exposePaths(pod *corev1.Pod, paths map[string]string) {
 			mounts[at] = paths[v.Name]
 		}
 	}
-	if err := w.cfg.KubeletPods.Expose(w.uid, mounts); err != nil {
-		w.event(pod, corev1.EventTypeWarning, "FailedExposeVolumes", "Backup tools will not find this pod's volumes: %v", err)
+	if err := w.cfg.KubeletPods.Expose(w.UID, mounts); err != nil {
+		w.Event(pod, corev1.EventTypeWarning, "FailedExposeVolumes", "Backup tools will not find this pod's volumes: %v", err)
 	}
 }
 
@@ -141,14 +142,14 @@ func (w *worker) pullVolume(ctx context.Context, pod *corev1.Pod, v *corev1.Volu
 		return err
 	}
 	c := &corev1.Container{Name: "volume " + v.Name, Image: v.Image.Reference, ImagePullPolicy: v.Image.PullPolicy}
-	_, err = w.m.puller.Ensure(ctx, w.uid, c, keyring, w.imageEvents(pod, c))
+	_, err = w.m.puller.Ensure(ctx, w.UID, c, keyring, w.imageEvents(pod, c))
 	return err
 }
 
 // Memory implements volume.Source.
 func (s source) Memory(pod *corev1.Pod) int64 {
 	node := s.cfg.Allocatable.Memory().Value()
-	if limit := podResources(pod).MemoryBytes; limit > 0 && (limit < node || node == 0) {
+	if limit := resources.OfPod(pod).MemoryBytes; limit > 0 && (limit < node || node == 0) {
 		return limit
 	}
 	return node

@@ -3,11 +3,8 @@ package pod
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
-	"net/netip"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/pod/podcertificate"
-	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/process/panics"
@@ -25,8 +23,7 @@ import (
 type worker struct {
 	m   *Manager
 	cfg *Config
-	uid string
-	log *slog.Logger
+	runstate.Scope
 	// since is when the node first saw the pod.
 	since time.Time
 	// arrival numbers the workers in the order of their creation.
@@ -39,8 +36,6 @@ type worker struct {
 	finished atomic.Bool
 	// signers has the IDs of the keys that signed the tokens in the pod's volumes.
 	signers atomic.Pointer[[]string]
-	// observed is the runtime's last response, for Snapshots.
-	observed atomic.Pointer[runtime.Pod]
 
 	mu          sync.Mutex // guards what follows
 	spec        *corev1.Pod
@@ -56,12 +51,9 @@ type worker struct {
 	base         context.Context // run's
 	probes       probes
 	status       *statusWriter
-	state        runtime.Pod
-	found        bool
-	missing      []missingContainer
-	exposed      bool         // whether the volumes are in kubelet's directory
-	podIPs       []netip.Addr // unset with hostNetwork
-	attached     string       // network namespace the addresses were attached to
+	state        *runstate.Tracker
+	exposed      bool   // whether the volumes are in kubelet's directory
+	attached     string // network namespace the addresses were attached to
 	waits        map[string]waiting
 	lastEvent    map[string]string // the last back-off event of each container
 	initialized  bool
@@ -84,14 +76,21 @@ const volumeInterval = time.Minute
 
 // newWorker takes the pod's name, NAMESPACE/NAME, for the log.
 func newWorker(m *Manager, uid, name string) *worker {
+	scope := runstate.Scope{UID: uid, Dir: filepath.Join(m.cfg.Dir, uid), Log: m.cfg.Logger.With("pod", name, "uid", uid)}
+	scope.Event = func(pod *corev1.Pod, eventType, reason, format string, args ...any) {
+		if pod != nil {
+			m.cfg.Events.Event(pod, eventType, reason, format, args...)
+		}
+	}
 	w := &worker{
-		m: m, cfg: &m.cfg, uid: uid, log: m.cfg.Logger.With("pod", name, "uid", uid), since: time.Now(),
+		state: &runstate.Tracker{Scope: scope, Runtime: m.cfg.Runtime, State: runstate.State{NodeIPs: m.cfg.NodeIPs}},
+		m:     m, cfg: &m.cfg, Scope: scope, since: time.Now(),
 		wake: make(chan struct{}, 1), waits: map[string]waiting{}, lastEvent: map[string]string{}, preStopped: map[string]bool{},
 		probes:     probes{running: map[string]*runningProbe{}},
 		references: newReferences(m.cfg.API),
 	}
-	w.status = newStatusWriter(w.cfg.API, w.log)
-	w.certificates = podcertificate.New(certificateAPI{w}, w.event, w.log)
+	w.status = newStatusWriter(w.cfg.API, w.Log)
+	w.certificates = podcertificate.New(certificateAPI{w}, w.Event, w.Log)
 	return w
 }
 
@@ -131,7 +130,7 @@ func shortensTermination(old, new *corev1.Pod) bool {
 	if new.DeletionTimestamp == nil {
 		return false
 	}
-	return old.DeletionTimestamp == nil || gracePeriod(old) != gracePeriod(new)
+	return old.DeletionTimestamp == nil || podspec.GracePeriod(old) != podspec.GracePeriod(new)
 }
 
 // markGone records that the pod was deleted from the API, so that it is removed immediately.
@@ -197,7 +196,7 @@ func (w *worker) sync(ctx context.Context) (again time.Duration, done bool) {
 		return again, done
 	}
 	w.failures++
-	w.log.Warn("pod sync failed", "error", err, "failures", w.failures)
+	w.Log.Warn("pod sync failed", "error", err, "failures", w.failures)
 	retry := min(time.Duration(1<<min(w.failures-1, 5))*500*time.Millisecond, 10*time.Second)
 	if again == 0 || retry < again {
 		again = retry
@@ -207,15 +206,19 @@ func (w *worker) sync(ctx context.Context) (again time.Duration, done bool) {
 
 // pass does the work of sync. A panic is an error of this pod only, and is retried.
 func (w *worker) pass(ctx context.Context, spec *corev1.Pod, gone bool) (again time.Duration, done bool, err error) {
-	defer panics.Recover(w.log, "running a pod", &err)
-	if err := w.refresh(ctx); err != nil {
+	defer panics.Recover(w.Log, "running a pod", &err)
+	if err := w.state.Refresh(ctx); err != nil {
 		return 0, false, err
 	}
 	if err := w.recallSleep(); err != nil {
 		return 0, false, err
 	}
-	if !gone {
-		w.findMissing(spec)
+	if !gone && !podstate.Terminal(spec) {
+		reported, ok := w.status.last()
+		if !ok {
+			reported = spec.Status
+		}
+		w.state.FindMissing(&spec.Spec, &reported)
 	}
 	switch {
 	case !gone && spec.DeletionTimestamp == nil:
@@ -239,30 +242,4 @@ func (w *worker) keepRunning(ctx context.Context, spec *corev1.Pod) (again time.
 	w.cfg.Metrics.sync(operation, time.Since(begin))
 	next, sleepErr := w.syncSleep(ctx, spec)
 	return soonest(again, next), errors.Join(err, sleepErr)
-}
-
-// refresh reads the pod's state from the runtime.
-func (w *worker) refresh(ctx context.Context) error {
-	state, err := w.cfg.Runtime.Pod(ctx, w.uid)
-	switch {
-	case errors.Is(err, runtime.ErrNotFound):
-		w.state, w.found = runtime.Pod{}, false
-	case err != nil:
-		return err
-	default:
-		w.state, w.found = state, true
-	}
-	w.observed.Store(&runtime.Pod{Sandbox: w.state.Sandbox, Containers: slices.Clone(w.state.Containers)})
-	w.addMissing()
-	return w.addPendingRestarts()
-}
-
-func (w *worker) podDir() string { return filepath.Join(w.cfg.Dir, w.uid) }
-
-func (w *worker) volumesDir() string { return filepath.Join(w.podDir(), "volumes") }
-
-func (w *worker) event(pod *corev1.Pod, eventType, reason, format string, args ...any) {
-	if pod != nil {
-		w.cfg.Events.Event(pod, eventType, reason, format, args...)
-	}
 }

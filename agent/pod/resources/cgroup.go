@@ -1,4 +1,5 @@
-package pod
+// Package resources converts the resources of pods and containers to cgroup settings and OOM scores, as kubelet does.
+package resources
 
 import (
 	"maps"
@@ -9,6 +10,7 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 
 	"github.com/musterhq/muster/agent/host/hugepages"
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/qos"
 	"github.com/musterhq/muster/internal/model/restart"
@@ -22,18 +24,18 @@ const (
 	minQuotaUS    = 1_000
 )
 
-// qosClass returns the QoS class that the pod was given at creation.
-func qosClass(pod *corev1.Pod) corev1.PodQOSClass {
+// QoSClass returns the QoS class that the pod was given at creation.
+func QoSClass(pod *corev1.Pod) corev1.PodQOSClass {
 	if pod.Status.QOSClass != "" {
 		return pod.Status.QOSClass
 	}
 	return qos.Class(&pod.Spec)
 }
 
-// qosCgroup returns the parent of the pod's cgroup in kubelet's layout, where node add-ons look for it.
-func qosCgroup(parent string, pod *corev1.Pod) string {
+// ParentCgroup returns the parent of the pod's cgroup in kubelet's layout, where node add-ons look for it.
+func ParentCgroup(parent string, pod *corev1.Pod) string {
 	level := ""
-	switch qosClass(pod) {
+	switch QoSClass(pod) {
 	case corev1.PodQOSBurstable:
 		level = runtime.Burstable
 	case corev1.PodQOSBestEffort:
@@ -51,16 +53,17 @@ func quota(milli int64) int64 {
 	return max(minQuotaUS, milli*quotaPeriodUS/1000)
 }
 
-// limitOf returns a container's limit, or the pod-level limit if the container has none.
-func limitOf(pod *corev1.Pod, c *corev1.Container, name corev1.ResourceName) resource.Quantity {
+// Limit returns a container's limit, or the pod-level limit if the container has none.
+func Limit(pod *corev1.Pod, c *corev1.Container, name corev1.ResourceName) resource.Quantity {
 	if limit := c.Resources.Limits[name]; !limit.IsZero() || pod.Spec.Resources == nil {
 		return limit
 	}
 	return pod.Spec.Resources.Limits[name]
 }
 
-func containerResources(pod *corev1.Pod, c *corev1.Container) runtime.Resources {
-	cpu, memory := limitOf(pod, c, corev1.ResourceCPU), limitOf(pod, c, corev1.ResourceMemory)
+// OfContainer returns the resources of a container's cgroup.
+func OfContainer(pod *corev1.Pod, c *corev1.Container) runtime.Resources {
+	cpu, memory := Limit(pod, c, corev1.ResourceCPU), Limit(pod, c, corev1.ResourceMemory)
 	request, asked := c.Resources.Requests[corev1.ResourceCPU]
 	if !asked {
 		request = cpu
@@ -68,8 +71,8 @@ func containerResources(pod *corev1.Pod, c *corev1.Container) runtime.Resources 
 	return runtime.Resources{CPUShares: shares(request.MilliValue()), CPUQuotaUS: quota(cpu.MilliValue()), MemoryBytes: memory.Value()}
 }
 
-// containerHugePages returns a container's huge page limits, which default to the pod-level limits.
-func containerHugePages(pod *corev1.Pod, c *corev1.Container) hugepages.Amounts {
+// HugePages returns a container's huge page limits, which default to the pod-level limits.
+func HugePages(pod *corev1.Pod, c *corev1.Container) hugepages.Amounts {
 	out := hugepages.Amounts{}
 	if pod.Spec.Resources != nil {
 		out = hugepages.Of(pod.Spec.Resources.Limits)
@@ -78,9 +81,9 @@ func containerHugePages(pod *corev1.Pod, c *corev1.Container) hugepages.Amounts 
 	return out
 }
 
-// podResources returns the resources of the pod's cgroup. It has a limit if the pod has a pod-level limit, or
+// OfPod returns the resources of the pod's cgroup. It has a limit if the pod has a pod-level limit, or
 // every container has a limit.
-func podResources(pod *corev1.Pod) runtime.Resources {
+func OfPod(pod *corev1.Pod) runtime.Resources {
 	cpuLimited, memoryLimited := true, true
 	requests := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
 	limits := resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{})
@@ -104,13 +107,13 @@ func podResources(pod *corev1.Pod) runtime.Resources {
 	return r
 }
 
-// oomScoreAdj follows kubelet: containers with larger memory requests are killed later, a sidecar not before
+// OOMScoreAdj follows kubelet: containers with larger memory requests are killed later, a sidecar not before
 // the regular containers, and node-critical pods last.
-func oomScoreAdj(pod *corev1.Pod, c *corev1.Container, capacity int64) int {
-	if critical(pod) && pod.Spec.PriorityClassName == nodeCritical {
+func OOMScoreAdj(pod *corev1.Pod, c *corev1.Container, capacity int64) int {
+	if podspec.Critical(pod) && pod.Spec.PriorityClassName == "system-node-critical" {
 		return -997
 	}
-	switch qosClass(pod) {
+	switch QoSClass(pod) {
 	case corev1.PodQOSGuaranteed:
 		return -997
 	case corev1.PodQOSBestEffort:
@@ -143,5 +146,6 @@ func shareOfMemory(pod *corev1.Pod) int64 {
 		return 0
 	}
 	together := resourcehelper.AggregateContainerRequests(pod, resourcehelper.PodResourcesOptions{})
-	return (pod.Spec.Resources.Requests.Memory().Value() - together.Memory().Value()) / int64(len(pod.Spec.Containers)+len(pod.Spec.InitContainers))
+	excess := pod.Spec.Resources.Requests.Memory().Value() - together.Memory().Value()
+	return excess / int64(len(pod.Spec.Containers)+len(pod.Spec.InitContainers))
 }

@@ -1,4 +1,4 @@
-package pod
+package resources
 
 import (
 	"testing"
@@ -35,10 +35,10 @@ func TestPodResources(t *testing.T) {
 		if err := yaml.UnmarshalStrict([]byte(tc.spec), &pod.Spec); err != nil {
 			t.Fatal(err)
 		}
-		if got := podResources(pod); got != tc.pod {
+		if got := OfPod(pod); got != tc.pod {
 			t.Errorf("%s: the pod has %+v, want %+v", name, got, tc.pod)
 		}
-		if got := containerResources(pod, &pod.Spec.Containers[0]); got != tc.first {
+		if got := OfContainer(pod, &pod.Spec.Containers[0]); got != tc.first {
 			t.Errorf("%s: its first container has %+v, want %+v", name, got, tc.first)
 		}
 	}
@@ -64,8 +64,24 @@ func TestOOMScore(t *testing.T) {
 			t.Fatal(err)
 		}
 		first := &append(pod.Spec.InitContainers, pod.Spec.Containers...)[0]
-		if got := oomScoreAdj(pod, first, 10*gib); got != tc.want {
+		if got := OOMScoreAdj(pod, first, 10*gib); got != tc.want {
 			t.Errorf("%s: %d, want %d", name, got, tc.want)
+		}
+	}
+}
+
+func TestQoSCgroup(t *testing.T) {
+	for _, test := range []struct {
+		parent string
+		class  corev1.PodQOSClass
+		want   string
+	}{
+		{"/muster", corev1.PodQOSGuaranteed, "/muster/kubepods"},
+		{"muster/", corev1.PodQOSBurstable, "/muster/kubepods/burstable"},
+		{"/kubepods", corev1.PodQOSBestEffort, "/kubepods/besteffort"},
+	} {
+		if got := ParentCgroup(test.parent, &corev1.Pod{Status: corev1.PodStatus{QOSClass: test.class}}); got != test.want {
+			t.Errorf("%+v: got %s", test, got)
 		}
 	}
 }

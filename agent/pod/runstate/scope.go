@@ -1,0 +1,32 @@
+package runstate
+
+import (
+	"log/slog"
+	"path/filepath"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// Scope is what all parts of a pod's worker know about the pod. It never changes.
+type Scope struct {
+	UID string
+	// Dir is the pod's directory.
+	Dir string
+	Log *slog.Logger
+	// Event records an event on the pod. It ignores a nil pod, such as an orphan.
+	Event func(pod *corev1.Pod, eventType, reason, format string, args ...any)
+}
+
+// VolumesDir returns the directory of the pod's ephemeral volumes.
+func (s Scope) VolumesDir() string { return filepath.Join(s.Dir, "volumes") }
+
+// MessagePath returns the termination message file of a container instance.
+func (s Scope) MessagePath(container string, attempt int) string {
+	return filepath.Join(s.Dir, "messages", container, strconv.Itoa(attempt))
+}
+
+// ImageVolumesDir returns the directory of the image's VOLUMEs for a container instance.
+func (s Scope) ImageVolumesDir(container string, attempt int) string {
+	return filepath.Join(s.Dir, "image-volumes", container, strconv.Itoa(attempt))
+}
