@@ -11,8 +11,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/image"
+	"github.com/musterhq/muster/agent/pod/containerconfig"
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/internal/model/restart"
 )
 
 // configRetry is the retry interval for a missing ConfigMap or Secret.
@@ -33,7 +36,7 @@ func (w *worker) act(ctx context.Context, pod *corev1.Pod, p plan) (again time.D
 		if grace == 0 {
 			grace = podspec.GracePeriod(pod)
 		}
-		err = errors.Join(err, w.stop(ctx, pod, runtime.Container{ID: s.id, Name: s.name}, grace))
+		err = errors.Join(err, w.lifecycle.Stop(ctx, pod, runtime.Container{ID: s.id, Name: s.name}, grace))
 	}
 	again = w.actuate(ctx, pod, p.resize)
 	for _, s := range p.start {
@@ -73,10 +76,13 @@ func (w *worker) removeContainer(ctx context.Context, id string) error {
 	if err := w.cfg.Runtime.Remove(ctx, w.UID, id); err != nil {
 		return err
 	}
-	w.mu.Lock()
-	delete(w.preStopped, id)
-	w.mu.Unlock()
-	return w.removeImageVolumes(id)
+	w.lifecycle.Forget(id)
+	for _, c := range w.state.Containers {
+		if c.ID == id {
+			return safedir.Remove(w.ImageVolumesDir(c.Name, c.Attempt))
+		}
+	}
+	return nil
 }
 
 // start starts one container. A problem with the container goes into its status, and retry is the delay
@@ -95,8 +101,11 @@ func (w *worker) start(ctx context.Context, pod *corev1.Pod, s starting) (retry 
 	if err != nil {
 		return 0, err
 	}
-	defer w.releaseBinds()
-	cfg, err := w.containerConfig(ctx, pod, c, s.attempt, img)
+	defer w.configs.ReleaseBinds()
+	cfg, err := w.configs.Container(ctx, pod, containerconfig.Instance{
+		Container: c, Attempt: s.attempt, Image: img, LogPath: w.cfg.Logs.Path(w.logPod(), c.Name, s.attempt),
+		Resumes: w.resumes(c), KeepsImageVolumes: w.keepsImageVolumes(c),
+	})
 	if ctx.Err() != nil {
 		return 0, ctx.Err()
 	}
@@ -114,7 +123,7 @@ func (w *worker) start(ctx context.Context, pod *corev1.Pod, s starting) (retry 
 	if err := w.prepareSleeper(ctx, c); err != nil {
 		return 0, err
 	}
-	w.markPostStartPending(c, s.attempt)
+	w.lifecycle.MarkPostStartPending(c, s.attempt)
 	got, err := w.cfg.Runtime.CreateAndStart(ctx, w.UID, cfg)
 	if ctx.Err() != nil {
 		return 0, ctx.Err()
@@ -127,6 +136,7 @@ func (w *worker) start(ctx context.Context, pod *corev1.Pod, s starting) (retry 
 		w.cfg.Logger.Warn("linking the container's log failed; log collectors will not find it", "namespace", pod.Namespace, "pod", pod.Name, "container", c.Name, "error", err)
 	}
 	delete(w.lastEvent, c.Name)
+	w.lifecycle.Created(c.Name)
 	delete(w.waits, c.Name)
 	w.Event(pod, corev1.EventTypeNormal, "Created", "Created container: %s", c.Name)
 	if got.Err != "" {
@@ -145,11 +155,7 @@ func (w *worker) image(ctx context.Context, pod *corev1.Pod, c *corev1.Container
 	if img, ok := w.imageBeforeSleep(ctx, c); ok {
 		return img, nil
 	}
-	keyring, err := w.keyring(ctx, pod)
-	if err != nil {
-		return runtime.Image{}, err
-	}
-	return w.m.puller.Ensure(ctx, w.UID, c, keyring, w.imageEvents(pod, c))
+	return w.pull(ctx, pod, c)
 }
 
 // setWaiting sets the container's waiting reason and records an event. The recorder aggregates repeated
@@ -199,7 +205,7 @@ func (w *worker) keyring(ctx context.Context, pod *corev1.Pod) (image.Keyring, e
 		if ref.Name == "" { // Charts render this from an empty value.
 			continue
 		}
-		secret, err := w.references.Secret(ctx, pod.Namespace, ref.Name)
+		secret, err := w.objects.Secret(ctx, pod.Namespace, ref.Name)
 		if err == nil {
 			err = keyring.Add(secret)
 		}
@@ -212,4 +218,36 @@ func (w *worker) keyring(ctx context.Context, pod *corev1.Pod) (image.Keyring, e
 		}
 	}
 	return keyring, nil
+}
+
+// resumePostStart runs the hooks that a previous agent did not finish.
+func (w *worker) resumePostStart(ctx context.Context, pod *corev1.Pod) error {
+	for _, instance := range w.state.Containers {
+		c := podspec.Container(pod, instance.Name)
+		if !w.lifecycle.PostStartPending(c, instance) {
+			continue
+		}
+		if err := w.postStart(ctx, pod, c, instance); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// postStart runs a container's postStart hook, and puts its error into the container's status.
+func (w *worker) postStart(ctx context.Context, pod *corev1.Pod, c *corev1.Container, instance runtime.Container) error {
+	hookErr, err := w.lifecycle.PostStart(ctx, pod, c, instance)
+	if hookErr != nil && restart.Policy(&pod.Spec, c) == corev1.RestartPolicyAlways {
+		w.waits[c.Name] = waiting{"PostStartHookError", cut(hookErr.Error(), maxMessage)}
+	}
+	return err
+}
+
+// pull pulls the image of a container or an image volume, if necessary.
+func (w *worker) pull(ctx context.Context, pod *corev1.Pod, c *corev1.Container) (runtime.Image, error) {
+	keyring, err := w.keyring(ctx, pod)
+	if err != nil {
+		return runtime.Image{}, err
+	}
+	return w.m.puller.Ensure(ctx, w.UID, c, keyring, w.imageEvents(pod, c))
 }

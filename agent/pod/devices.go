@@ -4,15 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/device"
-	"github.com/musterhq/muster/agent/runtime"
 )
 
 // prepareDevices gets the pod's devices before a container starts. It is not part of admission, because a hung
@@ -50,63 +47,6 @@ func (w *worker) deviceEvent(ctx context.Context, pod *corev1.Pod, err error) *d
 	}
 	w.Event(pod, corev1.EventTypeWarning, e.Reason, "%s", e.Message)
 	return e
-}
-
-// addDevices adds a container's devices to its configuration.
-func (w *worker) addDevices(ctx context.Context, pod *corev1.Pod, c *corev1.Container, env *variables, cfg *runtime.ContainerConfig) error {
-	for _, provider := range w.cfg.Devices {
-		all, err := provider.Edits(ctx, pod, c)
-		if err != nil {
-			return err
-		}
-		for _, edits := range all {
-			if err := applyEdits(edits, env, cfg); err != nil {
-				return err
-			}
-		}
-	}
-	cfg.Env = env.list()
-	return nil
-}
-
-// applyEdits never replaces a value, so the pod's spec takes precedence over a plugin, as in kubelet.
-func applyEdits(edits device.Edits, env *variables, cfg *runtime.ContainerConfig) error {
-	for _, name := range slices.Sorted(maps.Keys(edits.Env)) {
-		if _, ok := env.lookup(name); ok {
-			continue
-		}
-		if err := env.put(name, edits.Env[name]); err != nil {
-			return err
-		}
-	}
-	for key, value := range edits.Annotations {
-		if _, ok := cfg.Annotations[key]; !ok {
-			cfg.Annotations[key] = value
-		}
-	}
-	cfg.Mounts = appendNew(cfg.Mounts, edits.Mounts, func(m runtime.Mount) string { return m.Container })
-	cfg.Devices = appendNew(cfg.Devices, edits.Devices, func(d runtime.Device) string { return d.Path })
-	cfg.CDIDevices = appendNew(cfg.CDIDevices, edits.CDIDevices, func(name string) string { return name })
-	return nil
-}
-
-// appendNew appends the items whose keys are not in the list yet.
-func appendNew[T any](list, items []T, key func(T) string) []T {
-	for _, item := range items {
-		if !slices.ContainsFunc(list, func(other T) bool { return key(other) == key(item) }) {
-			list = append(list, item)
-		}
-	}
-	return list
-}
-
-// unprovided returns the Node's allocatable resources without those that the pod gets from a device provider.
-func (c *Config) unprovided(pod *corev1.Pod, node *corev1.Node) corev1.ResourceList {
-	out := maps.Clone(node.Status.Allocatable)
-	for _, provider := range c.Devices {
-		maps.DeleteFunc(out, func(name corev1.ResourceName, _ resource.Quantity) bool { return provider.Provides(pod, name) })
-	}
-	return out
 }
 
 // reportDevices adds the health of devices to a status. It also delays a terminal phase until the devices are

@@ -82,12 +82,12 @@ func exceeded(pod *corev1.Pod, used Disk) string {
 // limits by causing one.
 func (w *worker) disk(ctx context.Context, pod *corev1.Pod, all bool) (Disk, error) {
 	if !all {
-		volumes, err := volume.Usage(ctx, w.VolumesDir(), pod, volume.HasDiskLimit)
-		return Disk{Volumes: volumes}, err
+		sizes, err := volume.Usage(ctx, w.VolumesDir(), pod, volume.HasDiskLimit)
+		return Disk{Volumes: sizes}, err
 	}
-	volumes, err := volume.Usage(ctx, w.VolumesDir(), pod, volume.OnNodeDisk)
+	sizes, err := volume.Usage(ctx, w.VolumesDir(), pod, volume.OnNodeDisk)
 	layers, layersErr := w.cfg.Runtime.WritableLayers(ctx, w.UID)
-	used := Disk{Layers: layers, Logs: map[string]safedir.Size{}, Volumes: volumes}
+	used := Disk{Layers: layers, Logs: map[string]safedir.Size{}, Volumes: sizes}
 	err = errors.Join(err, layersErr)
 	for name := range layers {
 		size, logErr := safedir.Usage(w.cfg.Logs.Container(logPodOf(pod), name))

@@ -5,23 +5,28 @@ package pod
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	authenticationv1 "k8s.io/api/authentication/v1"
-	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
 	nodev1 "k8s.io/api/node/v1"
 
 	"github.com/musterhq/muster/agent/device"
 	"github.com/musterhq/muster/agent/image"
 	"github.com/musterhq/muster/agent/logs"
+	"github.com/musterhq/muster/agent/pod/admission"
 	"github.com/musterhq/muster/agent/pod/allocation"
-	"github.com/musterhq/muster/agent/pod/podcertificate"
+	"github.com/musterhq/muster/agent/pod/apicache"
+	"github.com/musterhq/muster/agent/pod/containerconfig"
+	"github.com/musterhq/muster/agent/pod/env"
+	"github.com/musterhq/muster/agent/pod/volumes"
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/kubeletdir"
@@ -44,14 +49,8 @@ type API interface {
 	UpdateStatus(ctx context.Context, pod *corev1.Pod) (resourceVersion string, err error)
 	// Delete deletes a terminated pod, with its UID as a precondition.
 	Delete(ctx context.Context, pod *corev1.Pod) error
-	ConfigMap(ctx context.Context, namespace, name string) (*corev1.ConfigMap, error)
-	Secret(ctx context.Context, namespace, name string) (*corev1.Secret, error)
-	// TrustBundles lists ClusterTrustBundles. An empty list is not an error.
-	TrustBundles(ctx context.Context, which sdk.ListOptions) (*certificatesv1.ClusterTrustBundleList, error)
 	RuntimeClass(ctx context.Context, name string) (*nodev1.RuntimeClass, error)
-	// RequestToken requests a service account token.
-	RequestToken(ctx context.Context, namespace, account string, request *authenticationv1.TokenRequest) (*authenticationv1.TokenRequest, error)
-	podcertificate.API
+	apicache.API
 }
 
 // Runtime is the part of a container runtime that runs pods.
@@ -62,29 +61,15 @@ type Runtime interface {
 
 // Volumes mounts the volumes that outlive pods.
 type Volumes interface {
-	// Mount mounts a volume on the host for the pod's containers. It is idempotent.
-	Mount(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) (path string, err error)
-	// Probe returns an error if a mounted volume would block the start of a container.
-	Probe(ctx context.Context, podUID, volume string) error
-	// Groups returns the supplemental groups that a pod's mounted volumes grant.
-	Groups(podUID string) []int64
-	// Release unmounts all volumes of a pod whose containers have exited.
-	Release(ctx context.Context, podUID string) error
+	volumes.Mounter
+	containerconfig.Volumes
 	// Halt unmounts the CSI volumes of stopped pods before a node shutdown.
 	Halt(ctx context.Context, podUIDs []string)
 	// Abandon records that a pod was deleted from the API but may still run. Until Release, other pods cannot
 	// mount the volumes that it writes to.
 	Abandon(podUID string)
-	// KubeletPath returns where kubelet would mount a mounted volume, below the pod's volumes
-	// directory, or an empty string.
-	KubeletPath(podUID, volume string) string
 	// Pods returns the UIDs of the pods that have volumes, including those from before an agent restart.
 	Pods() []string
-}
-
-// Services lists the cluster's services, for environment variables.
-type Services interface {
-	List() []*corev1.Service
 }
 
 // Events records what happens to pods.
@@ -148,7 +133,7 @@ type Config struct {
 	Network  Network
 	Volumes  Volumes
 	API      API
-	Services Services
+	Services env.Services
 	Events   Events
 	// Devices provide the devices of extended resources and ResourceClaims.
 	Devices []device.Provider
@@ -166,12 +151,11 @@ type Config struct {
 
 // Manager runs the workers. Set, Remove and Synced may be called before Run.
 type Manager struct {
-	cfg    Config
-	ledger *allocation.Ledger
-	crash  *image.Backoff
-	synced chan struct{}
-	// admitting holds a value while a worker evaluates new pods.
-	admitting chan struct{}
+	cfg       Config
+	ledger    *allocation.Ledger
+	crash     *image.Backoff
+	synced    chan struct{}
+	admission *admission.Queue
 	// signer is the ID of the key that must have signed all tokens; nil accepts any.
 	signer atomic.Pointer[string]
 	once   sync.Once
@@ -181,7 +165,6 @@ type Manager struct {
 	ctx     context.Context // Run's; nil before it
 	puller  *image.Puller
 	workers map[string]*worker
-	arrived uint64 // see worker.arrival
 	wg      sync.WaitGroup
 }
 
@@ -198,10 +181,14 @@ func New(cfg Config) *Manager {
 	}
 	m := &Manager{
 		cfg: cfg, crash: image.NewBackoff(10*time.Second, 5*time.Minute),
-		synced: make(chan struct{}), admitting: make(chan struct{}, 1), workers: make(map[string]*worker),
+		synced: make(chan struct{}), workers: make(map[string]*worker),
 	}
 	m.ledger = allocation.New(allocation.Config{
 		Dir: cfg.Dir, Allocatable: cfg.Allocatable, Granted: m.wake, Logger: cfg.Logger,
+	})
+	m.admission = admission.New(admission.Config{
+		Ledger: m.ledger, Synced: m.synced, AssignedPods: cfg.AssignedPods, Node: cfg.Node, RejectReason: cfg.RejectReason,
+		Devices: cfg.Devices, UnsafeSysctls: cfg.UnsafeSysctls, AppArmor: cfg.AppArmor,
 	})
 	return m
 }
@@ -269,8 +256,8 @@ func (m *Manager) worker(uid, name string) *worker {
 		return nil
 	}
 	w := newWorker(m, uid, name)
-	m.arrived++
-	m.workers[uid], w.arrival = w, m.arrived
+	m.workers[uid] = w
+	m.admission.Add(uid)
 	if m.ctx != nil {
 		m.spawn(w)
 	}
@@ -284,6 +271,7 @@ func (m *Manager) spawn(w *worker) {
 		m.mu.Lock()
 		if m.workers[w.UID] == w {
 			delete(m.workers, w.UID)
+			m.admission.Remove(w.UID)
 		}
 		m.mu.Unlock()
 		if ctx.Err() == nil { // Otherwise the pod still runs and keeps its allocation.
@@ -361,4 +349,27 @@ func (m *Manager) wakeAll() {
 	for _, w := range m.workers {
 		w.poke()
 	}
+}
+
+// RetryVolumes syncs a pod whose volume has been mounted or unmounted in the background.
+func (m *Manager) RetryVolumes(podUID string) { m.wake(podUID) }
+
+// RenewTokens replaces the pods' tokens with tokens signed by keyID. Its error names a pod that still has an
+// old token. Terminating pods keep their tokens.
+func (m *Manager) RenewTokens(keyID string) error {
+	m.signer.Store(&keyID)
+	m.mu.Lock()
+	workers := slices.Collect(maps.Values(m.workers))
+	m.mu.Unlock()
+	var stale []string
+	for _, w := range workers {
+		if pod := w.latest(); pod != nil && pod.DeletionTimestamp == nil && !w.finished.Load() && w.objects.TokensOutdated() {
+			stale = append(stale, pod.Namespace+"/"+pod.Name)
+			w.poke()
+		}
+	}
+	if len(stale) > 0 {
+		return fmt.Errorf("pod %s has a token signed by the old key", slices.Min(stale))
+	}
+	return nil
 }

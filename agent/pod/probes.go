@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/agent/pod/env"
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
@@ -111,7 +112,7 @@ func (w *worker) exec(c *corev1.Container, id string) probe.Exec {
 		return "", false
 	}
 	return func(ctx context.Context, command []string, limit time.Duration) ([]byte, int, error) {
-		words, err := expandAll(command, lookup)
+		words, err := env.ExpandAll(command, lookup)
 		if err != nil {
 			return nil, 0, err
 		}

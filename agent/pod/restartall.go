@@ -5,13 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/restart"
-	"github.com/musterhq/muster/internal/process/panics"
 )
 
 // Kubelet's reason and message for a container that waits because of a RestartAllContainers rule.
@@ -68,28 +66,6 @@ func (w *worker) restartAll(ctx context.Context, pod *corev1.Pod, p *plan) (wait
 	return 0, nil
 }
 
-// stopReplaced stops the containers that still run although their restart is pending. As in kubelet, they get
-// neither their preStop hooks nor the pod's grace period.
-func (w *worker) stopReplaced(ctx context.Context, pod *corev1.Pod) error {
-	var group errgroup.Group
-	latest, stopped := w.state.Latest(), false
-	for _, c := range w.state.Containers {
-		if c.State != runtime.Running || !runstate.AwaitsRestart(latest[c.Name]) {
-			continue
-		}
-		stopped = true
-		w.recordKilling(pod, c)
-		group.Go(func() (err error) {
-			defer panics.Recover(w.Log, "stopping a container", &err)
-			return w.signal(ctx, c.ID, time.Now())
-		})
-	}
-	if err := group.Wait(); err != nil || !stopped {
-		return err
-	}
-	return w.state.Refresh(ctx)
-}
-
 // awaitingRestart returns the status of a container whose latest instance is a placeholder.
 func (o observation) awaitingRestart(c *corev1.Container, l runtime.Container) corev1.ContainerStatus {
 	s := o.absent(c, nil)
@@ -130,4 +106,16 @@ func restarting(pod *corev1.Pod, latest map[string]runtime.Container) bool {
 		}
 	}
 	return false
+}
+
+// stopReplaced stops the containers that still run although their restart is pending.
+func (w *worker) stopReplaced(ctx context.Context, pod *corev1.Pod) error {
+	latest := w.state.Latest()
+	replaced := slices.DeleteFunc(slices.Clone(w.state.Containers), func(c runtime.Container) bool {
+		return c.State != runtime.Running || !runstate.AwaitsRestart(latest[c.Name])
+	})
+	if err := w.lifecycle.Kill(ctx, pod, replaced); err != nil || len(replaced) == 0 {
+		return err
+	}
+	return w.state.Refresh(ctx)
 }

@@ -2,22 +2,21 @@ package pod
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"time"
+	"os"
 
 	corev1 "k8s.io/api/core/v1"
-	resourcehelper "k8s.io/component-helpers/resource"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/agent/host/hugepages"
-	"github.com/musterhq/muster/agent/pod/resources"
-	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/pod/containerconfig"
+	"github.com/musterhq/muster/agent/volume/driver"
 )
 
 // prepare sets up what a pod's containers need: the sandbox, the network and the volumes.
 func (w *worker) prepare(ctx context.Context, pod *corev1.Pod, p plan) error {
 	if !w.state.Found || !w.state.Sandbox.Ready {
-		cfg := w.sandboxConfig(pod)
+		cfg := w.configs.Sandbox(pod)
 		var err error
 		if cfg.Handler, err = w.handler(ctx, pod); err != nil {
 			return w.sandboxFailed(ctx, pod, err)
@@ -29,7 +28,7 @@ func (w *worker) prepare(ctx context.Context, pod *corev1.Pod, p plan) error {
 		w.state.Sandbox, w.state.Found, w.attached = sandbox, true, ""
 	}
 	if ns := w.state.Sandbox.NetNS; !pod.Spec.HostNetwork && w.attached != ns {
-		_, ofDevice := sysctls(pod)
+		_, ofDevice := containerconfig.Sysctls(pod)
 		ips, err := w.cfg.Network.Attach(ctx, w.UID, ns, ofDevice)
 		if err != nil {
 			return w.sandboxFailed(ctx, pod, fmt.Errorf("setup network for sandbox %q: %w", w.UID, err))
@@ -41,23 +40,39 @@ func (w *worker) prepare(ctx context.Context, pod *corev1.Pod, p plan) error {
 			w.publish(pod)
 		}
 	}
-	if w.sleep.phase == waking && w.volumes != nil { // The volumes are current, and refreshing them needs the API.
-		return nil
-	}
-	if len(p.start) == 0 && !w.exposed && w.volumes == nil { // The pod was running before this agent started.
+	switch starting := len(p.start) > 0; {
+	case w.sleep.phase == waking && w.volumes.Ready(): // The volumes are current, and refreshing them needs the API.
+	case !starting && !w.volumes.Exposed(): // The pod was running before this agent started.
 		if err := w.prepareFiles(ctx, pod, false); err != nil && ctx.Err() == nil {
 			w.Log.Warn("volume setup failed for a running pod", "error", err)
-			w.expose(pod, nil)
+			w.volumes.Expose(pod, nil)
 		}
 		return ctx.Err()
+	case starting || w.volumes.Stale(pod):
+		return w.prepareFiles(ctx, pod, starting)
 	}
-	if len(p.start) == 0 && w.volumesDue(pod) == 0 {
-		return nil
+	return nil
+}
+
+// prepareFiles writes the files in /etc, and sets up the volumes.
+func (w *worker) prepareFiles(ctx context.Context, pod *corev1.Pod, starting bool) error {
+	if err := os.MkdirAll(w.Dir, 0o750); err != nil {
+		return err
 	}
-	if len(p.start) == 0 && time.Since(w.volumesAt) < volumeInterval && !w.tokensOutdated() {
-		return nil
+	if err := w.configs.Node.Write(w.Dir, pod, &w.state.State, starting); err != nil {
+		return err
 	}
-	return w.prepareFiles(ctx, pod, len(p.start) > 0)
+	return w.volumes.SetUp(ctx, pod, func(err error) {
+		if errors.Is(err, driver.ErrDiscarded) && !w.state.Running() {
+			// The pod can never start, and the PVC cannot be deleted while the pod waits for it.
+			w.evict(Eviction{Message: "The data of a volume is gone from this node, and its PVC is being deleted.", Disrupts: true})
+		}
+		if errors.Is(err, driver.ErrAttachLimit) && !w.state.Running() {
+			// The pod's controller replaces it, and the scheduler then knows the node's lower limit.
+			w.failure = &failure{reason: "VolumeAttachmentLimitExceeded", message: "Pod was rejected: " + err.Error(), rejected: true}
+			w.poke()
+		}
+	})
 }
 
 // sandboxFailed records the FailedCreatePodSandBox event, unless the sync was interrupted, as by a deletion.
@@ -80,17 +95,4 @@ func (w *worker) handler(ctx context.Context, pod *corev1.Pod) (string, error) {
 		return "", fmt.Errorf("get RuntimeClass %q: %w", name, err)
 	}
 	return class.Handler, nil
-}
-
-func (w *worker) sandboxConfig(pod *corev1.Pod) runtime.SandboxConfig {
-	cfg := runtime.SandboxConfig{
-		PodUID: w.UID, Namespace: pod.Namespace, Name: pod.Name,
-		Hostname: w.nodename(pod), HostNetwork: pod.Spec.HostNetwork, HostIPC: pod.Spec.HostIPC,
-		UserNamespace: !ptr.Deref(pod.Spec.HostUsers, true),
-		SharePID:      isTrue(pod.Spec.ShareProcessNamespace),
-		CgroupParent:  resources.ParentCgroup(w.cfg.CgroupParent, pod), Resources: resources.OfPod(pod),
-		HugePages: hugepages.Of(resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{})),
-	}
-	cfg.Sysctls, _ = sysctls(pod)
-	return cfg
 }

@@ -106,7 +106,9 @@ func (w *worker) syncSleep(ctx context.Context, pod *corev1.Pod) (again time.Dur
 			w.Log.Warn("watching for connections to a sleeping pod failed; waking the pod", "error", err)
 		}
 		s.armed = true
-		w.cacheEnvironment(ctx, pod)
+		for _, c := range podspec.LongRunning(pod) { // Cache what the containers need to wake during an API outage.
+			_, _ = w.configs.Environment(ctx, pod, c, w.resumes(c)) // The container's start reports errors.
+		}
 	}
 	if s.phase == asleep {
 		return 0, w.stopForSleep(ctx, pod)
@@ -216,7 +218,7 @@ func (w *worker) fallAsleep(ctx context.Context, pod *corev1.Pod, idle time.Dura
 func (w *worker) stopForSleep(ctx context.Context, pod *corev1.Pod) error {
 	if w.state.Running() {
 		err := w.stopAll(ctx, pod, podspec.GracePeriod(pod))
-		w.killBegan = time.Time{}
+		w.lifecycle.GraceBegan = time.Time{}
 		if err = errors.Join(err, w.state.Refresh(ctx)); err != nil {
 			return err
 		}
@@ -253,6 +255,7 @@ func (w *worker) endSleep() {
 	// Neither error matters, because the network namespace and the record's containers are never used again.
 	_, _ = w.releaseTrap(), w.saveSleep(sleepRecord{})
 	w.closeTrap()
-	s.phase, s.record, w.references.preferCache = awake, sleepRecord{}, false
+	s.phase, s.record = awake, sleepRecord{}
+	w.objects.PreferCache(false)
 	w.markAwake()
 }

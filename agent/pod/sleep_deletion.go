@@ -76,7 +76,7 @@ func (w *worker) serveClients(ctx context.Context, pod *corev1.Pod) (again time.
 	defer cancel()
 	again, err = w.keepRunning(ctx, pod)
 	if hurried(pod) {
-		w.killBegan = w.sleep.deletedAt
+		w.lifecycle.GraceBegan = w.sleep.deletedAt
 	}
 	if ctx.Err() != nil {
 		err = nil // The next sync terminates the pod.

@@ -2,7 +2,6 @@ package pod
 
 import (
 	"context"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -55,27 +54,9 @@ func (w *worker) prepareSleeper(ctx context.Context, c *corev1.Container) error 
 	if !ok {
 		return nil
 	}
-	w.mu.Lock()
-	delete(w.preStopped, l.ID)
-	w.mu.Unlock()
+	w.lifecycle.Forget(l.ID)
 	if w.resumes(c) {
 		return nil
 	}
 	return w.cfg.Runtime.Remove(ctx, w.UID, l.ID)
-}
-
-// environmentToStart is environment, but reads nothing for a container that resumes, unless a mount needs a variable.
-func (w *worker) environmentToStart(ctx context.Context, pod *corev1.Pod, c *corev1.Container) (*variables, error) {
-	expands := slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.SubPathExpr != "" })
-	if w.resumes(c) && !expands {
-		return &variables{values: map[string]string{}}, nil
-	}
-	return w.environment(ctx, pod, c)
-}
-
-// cacheEnvironment reads the ConfigMaps and Secrets that the containers need to wake during an API outage.
-func (w *worker) cacheEnvironment(ctx context.Context, pod *corev1.Pod) {
-	for _, c := range podspec.LongRunning(pod) {
-		_, _ = w.environmentToStart(ctx, pod, c) // The container's start reports errors.
-	}
 }

@@ -58,7 +58,8 @@ func (w *worker) beginWake(pod *corev1.Pod) {
 		return
 	}
 	if cause := w.wakeCause(pod); cause != "" {
-		s.phase, s.wakeBegan, w.references.preferCache = waking, time.Now(), true
+		s.phase, s.wakeBegan = waking, time.Now()
+		w.objects.PreferCache(true)
 		w.Event(pod, corev1.EventTypeNormal, "Waking", "Starting the containers for %s", cause)
 		for _, c := range podspec.LongRunning(pod) { // The containers were ready, so clients need not wait for an earlier backoff.
 			w.m.crash.Forget(w.crashKey(c))
@@ -89,7 +90,8 @@ func (w *worker) finishWake(ctx context.Context, pod *corev1.Pod) (again time.Du
 		return left, nil
 	}
 	err = w.releaseTrap() // watchIdleness retries after an error.
-	s.phase, s.steadySince, w.references.preferCache = awake, time.Time{}, false
+	s.phase, s.steadySince = awake, time.Time{}
+	w.objects.PreferCache(false)
 	if problem != "" {
 		w.Event(pod, corev1.EventTypeWarning, "FailedWake", "The pod failed to wake: %s", problem)
 	} else if s.called.Load() {

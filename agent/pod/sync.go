@@ -90,7 +90,7 @@ func (w *worker) killSandbox(ctx context.Context, pod *corev1.Pod) error {
 	if err := w.stopAll(ctx, pod, podspec.GracePeriod(pod)); err != nil {
 		return err
 	}
-	w.killBegan = time.Time{}
+	w.lifecycle.GraceBegan = time.Time{}
 	return w.state.Refresh(ctx)
 }
 
@@ -146,7 +146,7 @@ func (w *worker) reportResult(ctx context.Context, pod *corev1.Pod, done plan) (
 	if limited {
 		left = max(left, time.Millisecond)
 	}
-	return soonest(next.again, w.volumesDue(pod), left), nil
+	return soonest(next.again, w.volumes.Due(pod), left), nil
 }
 
 // startTime returns when the node accepted the pod. The last written status may be newer than the cached pod.
@@ -185,4 +185,18 @@ func (w *worker) remainingBackoff(c *corev1.Container, since time.Time) (left, d
 // backoff.
 func (w *worker) crashKey(c *corev1.Container) string {
 	return w.UID + "_" + c.Name + "_" + podspec.Hash(c)
+}
+
+// rejected reports whether the node rejects the pod, and records the event once.
+func (w *worker) rejected(ctx context.Context, pod *corev1.Pod) (rejected bool, err error) {
+	if w.failure != nil || w.state.Found {
+		return w.failure != nil && w.failure.rejected, nil
+	}
+	v, err := w.m.admission.Admit(ctx, pod, w.startTime(pod) != nil)
+	if err != nil || v.Message == "" {
+		return false, err
+	}
+	w.Event(pod, corev1.EventTypeWarning, v.Reason, "%s", v.Message)
+	w.failure = &failure{reason: v.Reason, message: "Pod was rejected: " + v.Message, rejected: true}
+	return true, nil
 }

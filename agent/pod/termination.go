@@ -5,84 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod/lifecycle"
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
-	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/internal/linux/safedir"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
-	"github.com/musterhq/muster/internal/process/panics"
 )
-
-// minGracePeriod is the minimum time between SIGTERM and SIGKILL, as in kubelet.
-const minGracePeriod = 2 * time.Second
-
-// stopAll stops the containers in Kubernetes' order within the pod's grace period: first the regular
-// containers, then the sidecars one at a time in reverse order. Ephemeral containers, such as a shell that
-// ignores SIGTERM, delay no sidecar. All preStop hooks start immediately. After the grace period, the order
-// no longer applies.
-func (w *worker) stopAll(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
-	if w.killBegan.IsZero() {
-		w.killBegan = time.Now()
-	}
-	deadline := w.killBegan.Add(grace)
-	group, ctx := errgroup.WithContext(ctx)
-	graceCtx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	order := terminationOrder(pod, w.state.Containers)
-	hooks := map[string]chan struct{}{} // closed when a container's hook has finished
-	for _, c := range slices.Concat(order...) {
-		w.recordKilling(pod, c)
-		over := make(chan struct{})
-		hooks[c.ID] = over
-		group.Go(func() error {
-			defer close(over)
-			w.preStop(graceCtx, pod, c)
-			return nil
-		})
-	}
-	for _, step := range order {
-		ended := make(chan struct{}, len(step))
-		for _, c := range step {
-			group.Go(func() (err error) {
-				defer func() { ended <- struct{}{} }()
-				defer panics.Recover(w.Log, "stopping a container", &err)
-				<-hooks[c.ID]
-				return w.signal(ctx, c.ID, deadline)
-			})
-		}
-		if pod != nil && podspec.Container(pod, step[0].Name) == nil {
-			continue // Do not wait for ephemeral containers.
-		}
-		for range step {
-			select {
-			case <-ended:
-			case <-graceCtx.Done():
-			}
-		}
-	}
-	return group.Wait()
-}
-
-// stop stops one container of a pod that keeps running.
-func (w *worker) stop(ctx context.Context, pod *corev1.Pod, c runtime.Container, grace time.Duration) error {
-	deadline := time.Now().Add(grace)
-	graceCtx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	w.preStop(graceCtx, pod, c)
-	return w.signal(ctx, c.ID, deadline)
-}
-
-// signal sends the container its stop signal, and kills it after the deadline.
-func (w *worker) signal(ctx context.Context, id string, deadline time.Time) error {
-	return w.cfg.Runtime.Stop(ctx, w.UID, id, max(time.Until(deadline), minGracePeriod))
-}
 
 // terminationOrder groups the running containers in the order in which they are stopped. If pod is nil, as
 // for an orphan, all are stopped together.
@@ -118,15 +51,6 @@ func terminationOrder(pod *corev1.Pod, all []runtime.Container) [][]runtime.Cont
 	return out
 }
 
-func (w *worker) recordKilling(pod *corev1.Pod, c runtime.Container) {
-	key := "Killing" + strconv.Itoa(c.Attempt)
-	if w.lastEvent[c.Name] == key || w.sleep.phase == asleep {
-		return
-	}
-	w.lastEvent[c.Name] = key
-	w.Event(pod, corev1.EventTypeNormal, "Killing", "Stopping container %s", c.Name)
-}
-
 // flushTimeout bounds how long termination waits for the final status update.
 const flushTimeout = 5 * time.Second
 
@@ -136,7 +60,7 @@ func (w *worker) terminate(ctx context.Context, pod *corev1.Pod, gone bool) (don
 	w.endSleep()
 	if gone { // The pod was force-deleted.
 		w.stopProbes()
-		err = w.stopAll(ctx, pod, minGracePeriod)
+		err = w.stopAll(ctx, pod, lifecycle.MinGracePeriod)
 	} else if pod, err = w.m.ledger.Allocated(pod); err == nil {
 		err = w.whileProbed(pod, func() error { return w.stopAll(ctx, pod, podspec.GracePeriod(pod)) })
 	}
@@ -176,7 +100,7 @@ func (w *worker) cleanUp(ctx context.Context) error {
 	if err := w.cfg.Runtime.RemoveSandbox(ctx, w.UID); err != nil {
 		return err
 	}
-	if err := w.removeVolumes(ctx); err != nil {
+	if err := w.volumes.Remove(ctx); err != nil {
 		return err
 	}
 	if err := safedir.Remove(w.Dir); err != nil {
@@ -187,20 +111,6 @@ func (w *worker) cleanUp(ctx context.Context) error {
 	}
 	w.forget()
 	return nil
-}
-
-// removeVolumes deletes the pod's ephemeral volumes and releases its persistent ones.
-func (w *worker) removeVolumes(ctx context.Context) error {
-	// CSI drivers must unpublish their volumes before kubelet's directory is removed. A broken driver must not keep
-	// the pod's other volumes, or an eviction would free no disk space.
-	released := w.cfg.Volumes.Release(ctx, w.UID)
-	if released == nil {
-		released = w.cfg.KubeletPods.Remove(w.UID)
-	}
-	if err := volume.Remove(w.VolumesDir()); err != nil {
-		return errors.Join(released, fmt.Errorf("remove volumes: %w", err))
-	}
-	return released
 }
 
 func (w *worker) forget() {
@@ -241,7 +151,7 @@ func (w *worker) finish(ctx context.Context, pod *corev1.Pod) error {
 		return releaseErr
 	}
 	// Free the volumes' disk space, as kubelet does.
-	err := w.removeVolumes(ctx)
+	err := w.volumes.Remove(ctx)
 	if !pod.Spec.HostNetwork && w.state.Found {
 		err = errors.Join(err, w.cfg.Network.Detach(ctx, w.UID, w.state.Sandbox.NetNS))
 	}
@@ -249,4 +159,13 @@ func (w *worker) finish(ctx context.Context, pod *corev1.Pod) error {
 		w.finished.Store(true)
 	}
 	return err
+}
+
+// stopAll stops the running containers in Kubernetes' order. A pod that falls asleep gets no Killing events.
+func (w *worker) stopAll(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
+	order := terminationOrder(pod, w.state.Containers)
+	if w.sleep.phase != asleep {
+		w.lifecycle.Announce(pod, slices.Concat(order...))
+	}
+	return w.lifecycle.StopAll(ctx, pod, order, grace)
 }

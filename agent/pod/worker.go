@@ -11,9 +11,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent/pod/podcertificate"
+	"github.com/musterhq/muster/agent/pod/apicache"
+	"github.com/musterhq/muster/agent/pod/containerconfig"
+	"github.com/musterhq/muster/agent/pod/env"
+	"github.com/musterhq/muster/agent/pod/etcfiles"
+	"github.com/musterhq/muster/agent/pod/lifecycle"
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/pod/runstate"
+	"github.com/musterhq/muster/agent/pod/volumes"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/process/panics"
@@ -26,16 +31,10 @@ type worker struct {
 	runstate.Scope
 	// since is when the node first saw the pod.
 	since time.Time
-	// arrival numbers the workers in the order of their creation.
-	arrival uint64
-	// admitResult is nil until the pod is evaluated. Manager.admitting guards it.
-	admitResult *admitResult
 
 	wake chan struct{}
 	// finished is true once a terminated pod has released everything except its containers.
 	finished atomic.Bool
-	// signers has the IDs of the keys that signed the tokens in the pod's volumes.
-	signers atomic.Pointer[[]string]
 
 	mu          sync.Mutex // guards what follows
 	spec        *corev1.Pod
@@ -43,36 +42,28 @@ type worker struct {
 	interrupt   context.CancelFunc // cancels the current sync; nil between syncs
 	eviction    *Eviction          // nil when the pod is not to be evicted
 	cleanupDone chan struct{}      // closed when dead containers are removed; nil unless requested
-	// preStopped has the IDs of containers whose preStop hook has ended.
-	preStopped map[string]bool
-	holds      holds
+	holds       holds
 
 	// What follows belongs to run.
-	base         context.Context // run's
-	probes       probes
-	status       *statusWriter
-	state        *runstate.Tracker
-	exposed      bool   // whether the volumes are in kubelet's directory
-	attached     string // network namespace the addresses were attached to
-	waits        map[string]waiting
-	lastEvent    map[string]string // the last back-off event of each container
-	initialized  bool
-	killBegan    time.Time
-	stopped      bool
-	failure      *failure // why the node failed the pod
-	volumes      map[string]string
-	volumesAt    time.Time
-	tokens       map[tokenKind]token
-	certificates *podcertificate.Manager
-	references   *references
-	resizing     resizing
-	sleep        sleepState
-	failures     int
-	created      bool // whether a sync has succeeded
+	base        context.Context // run's
+	probes      probes
+	status      *statusWriter
+	state       *runstate.Tracker
+	attached    string // network namespace the addresses were attached to
+	waits       map[string]waiting
+	lastEvent   map[string]string // the last back-off event of each container
+	initialized bool
+	stopped     bool
+	failure     *failure // why the node failed the pod
+	volumes     *volumes.Set
+	configs     *containerconfig.Builder
+	lifecycle   *lifecycle.Runner
+	objects     *apicache.Cache
+	resizing    resizing
+	sleep       sleepState
+	failures    int
+	created     bool // whether a sync has succeeded
 }
-
-// volumeInterval is how often projected files are renewed, as kubelet does.
-const volumeInterval = time.Minute
 
 // newWorker takes the pod's name, NAMESPACE/NAME, for the log.
 func newWorker(m *Manager, uid, name string) *worker {
@@ -85,12 +76,23 @@ func newWorker(m *Manager, uid, name string) *worker {
 	w := &worker{
 		state: &runstate.Tracker{Scope: scope, Runtime: m.cfg.Runtime, State: runstate.State{NodeIPs: m.cfg.NodeIPs}},
 		m:     m, cfg: &m.cfg, Scope: scope, since: time.Now(),
-		wake: make(chan struct{}, 1), waits: map[string]waiting{}, lastEvent: map[string]string{}, preStopped: map[string]bool{},
-		probes:     probes{running: map[string]*runningProbe{}},
-		references: newReferences(m.cfg.API),
+		wake: make(chan struct{}, 1), waits: map[string]waiting{}, lastEvent: map[string]string{},
+		probes:  probes{running: map[string]*runningProbe{}},
+		objects: apicache.New(scope, m.cfg.API, &m.signer),
 	}
 	w.status = newStatusWriter(w.cfg.API, w.Log)
-	w.certificates = podcertificate.New(certificateAPI{w}, w.Event, w.Log)
+	cfg, state := w.cfg, &w.state.State
+	downward := env.Downward{State: state, Allocatable: cfg.Allocatable}
+	w.volumes = &volumes.Set{
+		Scope: scope, Mounter: cfg.Volumes, KubeletPods: cfg.KubeletPods, Cache: w.objects, Downward: downward, Pull: w.pull, Synced: m.synced,
+	}
+	w.configs = &containerconfig.Builder{
+		Scope: scope, State: state, Volumes: cfg.Volumes, Devices: cfg.Devices,
+		Env:      env.Sources{Scope: scope, Downward: downward, Objects: w.objects, Services: cfg.Services, VolumePath: w.volumes.Path},
+		Node:     etcfiles.Node{Name: cfg.NodeName, ClusterDomain: cfg.ClusterDomain, ClusterDNS: cfg.ClusterDNS},
+		Capacity: cfg.Capacity, CgroupParent: cfg.CgroupParent, BindDir: cfg.BindDir, SeccompDir: cfg.SeccompDir, SELinux: cfg.SELinux,
+	}
+	w.lifecycle = &lifecycle.Runner{Scope: scope, State: state, Runtime: cfg.Runtime, MaySleep: w.maySleep}
 	return w
 }
 

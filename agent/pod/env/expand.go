@@ -1,4 +1,4 @@
-package pod
+package env
 
 import (
 	"fmt"
@@ -9,10 +9,10 @@ import (
 // variables that refer to each other could expand to any size.
 const maxArgBytes = 6 << 20
 
-// expand replaces $(NAME) with its value and $$ with $, and leaves unknown references unchanged, as
+// Expand replaces $(NAME) with its value and $$ with $, and leaves unknown references unchanged, as
 // Kubernetes does in commands, arguments and variables. It stops beyond maxArgBytes, and the caller rejects
 // such a result.
-func expand(s string, lookup func(string) (string, bool)) string {
+func Expand(s string, lookup func(string) (string, bool)) string {
 	var out strings.Builder
 	for i := 0; i < len(s) && out.Len() <= maxArgBytes; i++ {
 		if s[i] != '$' || i+1 == len(s) {
@@ -43,13 +43,14 @@ func expand(s string, lookup func(string) (string, bool)) string {
 	return out.String()
 }
 
-// expandAll expands a command or its arguments.
-func expandAll(list []string, lookup func(string) (string, bool)) ([]string, error) {
+// ExpandAll expands a command or its arguments.
+func ExpandAll(list []string, lookup func(string) (string, bool)) ([]string, error) {
 	var out []string
 	size := 0
 	for _, s := range list {
-		s = expand(s, lookup)
-		if size += len(s) + 1; size > maxArgBytes {
+		s = Expand(s, lookup)
+		size += len(s) + 1
+		if size > maxArgBytes {
 			return nil, fmt.Errorf("the command and its arguments exceed the Linux limit of %d MiB", maxArgBytes>>20)
 		}
 		out = append(out, s)

@@ -1,17 +1,17 @@
-package pod
+package apicache
 
 import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 )
 
 // A token is renewed after 80% of its lifetime, and at least once a day.
@@ -41,32 +41,27 @@ func (t token) fresh(now time.Time) bool {
 }
 
 // Token implements volume.Source. A token that cannot be renewed is used until it expires.
-func (w *worker) Token(ctx context.Context, pod *corev1.Pod, p *corev1.ServiceAccountTokenProjection) (string, error) {
-	kind := tokenKind{audience: p.Audience}
-	if p.ExpirationSeconds != nil {
-		kind.seconds = *p.ExpirationSeconds
-	}
-	known, ok := w.tokens[kind]
+func (c *Cache) Token(ctx context.Context, pod *corev1.Pod, p *corev1.ServiceAccountTokenProjection) (string, error) {
+	kind := tokenKind{audience: p.Audience, seconds: ptr.Deref(p.ExpirationSeconds, 0)}
+	known, ok := c.tokens[kind]
 	now := time.Now().Round(0)
-	if ok && known.fresh(now) && !w.m.outdated(signerOf(known.text)) {
+	if ok && known.fresh(now) && !c.outdated(signerOf(known.text)) {
 		return known.text, nil
 	}
-	fresh, err := w.requestToken(ctx, pod, kind, now)
+	fresh, err := c.requestToken(ctx, pod, kind, now)
 	if err != nil {
 		if ok && now.Before(known.expire) {
-			w.Log.Warn("service account token renewal failed", "serviceAccount", pod.Spec.ServiceAccountName, "error", err, "expires", known.expire)
+			c.log.Warn("service account token renewal failed",
+				"serviceAccount", pod.Spec.ServiceAccountName, "error", err, "expires", known.expire)
 			return known.text, nil
 		}
 		return "", fmt.Errorf("failed to fetch token: %w", err)
 	}
-	if w.tokens == nil {
-		w.tokens = map[tokenKind]token{}
-	}
-	w.tokens[kind] = fresh
+	c.tokens[kind] = fresh
 	return fresh.text, nil
 }
 
-func (w *worker) requestToken(ctx context.Context, pod *corev1.Pod, kind tokenKind, now time.Time) (token, error) {
+func (c *Cache) requestToken(ctx context.Context, pod *corev1.Pod, kind tokenKind, now time.Time) (token, error) {
 	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{
 		BoundObjectRef: &authenticationv1.BoundObjectReference{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID},
 	}}
@@ -76,8 +71,8 @@ func (w *worker) requestToken(ctx context.Context, pod *corev1.Pod, kind tokenKi
 	if kind.seconds != 0 {
 		request.Spec.ExpirationSeconds = &kind.seconds
 	}
-	response, err := callAPI(ctx, w.references, false, func(ctx context.Context) (*authenticationv1.TokenRequest, error) {
-		return w.cfg.API.RequestToken(ctx, pod.Namespace, pod.Spec.ServiceAccountName, request)
+	response, err := callAPI(ctx, c, false, func(ctx context.Context) (*authenticationv1.TokenRequest, error) {
+		return c.api.RequestToken(ctx, pod.Namespace, pod.Spec.ServiceAccountName, request)
 	})
 	if err != nil {
 		return token{}, err
@@ -116,42 +111,13 @@ func signerOf(token string) string {
 }
 
 // outdated reports whether any of the keys differs from the required signing key.
-func (m *Manager) outdated(signers ...string) bool {
-	want := m.signer.Load()
+func (c *Cache) outdated(signers ...string) bool {
+	want := c.signer.Load()
 	return want != nil && slices.ContainsFunc(signers, func(signer string) bool { return signer != *want })
 }
 
-// recordSigners is called after the pod's tokens were written to its volumes.
-func (w *worker) recordSigners() {
-	var signers []string
-	for _, t := range w.tokens {
-		signers = append(signers, signerOf(t.text))
-	}
-	w.signers.Store(&signers)
-}
-
-// tokensOutdated reports whether the pod's volumes hold a token that must be replaced.
-func (w *worker) tokensOutdated() bool {
-	signers := w.signers.Load()
-	return signers != nil && w.m.outdated(*signers...)
-}
-
-// RenewTokens replaces the pods' tokens with tokens signed by keyID. Its error names a pod that still has an
-// old token. Terminating pods keep their tokens.
-func (m *Manager) RenewTokens(keyID string) error {
-	m.signer.Store(&keyID)
-	m.mu.Lock()
-	workers := slices.Collect(maps.Values(m.workers))
-	m.mu.Unlock()
-	var stale []string
-	for _, w := range workers {
-		if pod := w.latest(); pod != nil && pod.DeletionTimestamp == nil && !w.finished.Load() && w.tokensOutdated() {
-			stale = append(stale, pod.Namespace+"/"+pod.Name)
-			w.poke()
-		}
-	}
-	if len(stale) > 0 {
-		return fmt.Errorf("pod %s has a token signed by the old key", slices.Min(stale))
-	}
-	return nil
+// TokensOutdated reports whether the pod's volumes hold a token that must be replaced.
+func (c *Cache) TokensOutdated() bool {
+	signers := c.signers.Load()
+	return signers != nil && c.outdated(*signers...)
 }

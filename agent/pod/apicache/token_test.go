@@ -1,4 +1,4 @@
-package pod
+package apicache
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,7 +24,6 @@ type issuer struct {
 	issued int
 	asked  authenticationv1.TokenRequestSpec
 	away   bool
-	header string // that its tokens begin with
 }
 
 func (i *issuer) RequestToken(_ context.Context, namespace, account string, r *authenticationv1.TokenRequest) (*authenticationv1.TokenRequest, error) {
@@ -32,7 +32,7 @@ func (i *issuer) RequestToken(_ context.Context, namespace, account string, r *a
 	}
 	i.issued++
 	i.asked = r.Spec
-	r.Status.Token = i.header + fmt.Sprintf("%s/%s#%d", namespace, account, i.issued)
+	r.Status.Token = fmt.Sprintf("%s/%s#%d", namespace, account, i.issued)
 	r.Status.ExpirationTimestamp = metav1.NewTime(time.Now().Add(time.Duration(*r.Spec.ExpirationSeconds) * time.Second))
 	return r, nil
 }
@@ -40,12 +40,12 @@ func (i *issuer) RequestToken(_ context.Context, namespace, account string, r *a
 func TestTokensAreRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := &issuer{}
-		w := &worker{m: &Manager{}, cfg: &Config{API: api}, references: newReferences(api), Scope: runstate.Scope{Log: slog.New(slog.DiscardHandler)}}
+		c := New(runstate.Scope{Log: slog.New(slog.DiscardHandler)}, api, &atomic.Pointer[string]{})
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p", UID: "7"}, Spec: corev1.PodSpec{ServiceAccountName: "robot"}}
 		seconds := int64(1000)
 		callAPI := func(audience string) string {
 			t.Helper()
-			token, err := w.Token(t.Context(), pod, &corev1.ServiceAccountTokenProjection{Audience: audience, ExpirationSeconds: &seconds})
+			token, err := c.Token(t.Context(), pod, &corev1.ServiceAccountTokenProjection{Audience: audience, ExpirationSeconds: &seconds})
 			if err != nil {
 				return "refused"
 			}
@@ -78,33 +78,13 @@ func TestTokensAreRenewed(t *testing.T) {
 	})
 }
 
-func TestTokensFollowTheSigningKey(t *testing.T) {
-	by := func(key string) string {
-		return base64.RawURLEncoding.EncodeToString([]byte(`{"kid":"`+key+`"}`)) + "."
-	}
-	api, m := &issuer{header: by("old")}, &Manager{}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p"}}
-	w := &worker{m: m, spec: pod, cfg: &Config{API: api}, references: newReferences(api), Scope: runstate.Scope{Log: slog.New(slog.DiscardHandler)}}
-	m.workers = map[string]*worker{"p": w}
-	write := func() {
-		t.Helper()
-		if _, err := w.Token(t.Context(), pod, &corev1.ServiceAccountTokenProjection{ExpirationSeconds: new(int64(3600))}); err != nil {
-			t.Fatal(err)
+func TestTokenFromTheFutureIsRenewed(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	for ahead, want := range map[time.Duration]bool{0: true, 30 * time.Second: true, 72 * time.Hour: false} {
+		claims := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"nbf":%d}`, now.Add(ahead).Unix()))
+		issued := token{notBefore: notBeforeOf("e30." + claims + ".signature"), renew: now.Add(maxTokenAge)}
+		if issued.fresh(now) != want {
+			t.Errorf("issued %v ahead: fresh is not %t", ahead, want)
 		}
-		w.recordSigners()
-	}
-	write()
-	api.header, api.away = by("new"), true
-	for _, when := range []string{"at first", "while no server answers"} {
-		if m.RenewTokens("new") == nil {
-			t.Errorf("%s, the pod is said to have a new token", when)
-		}
-		write()
-	}
-	api.away = false
-	write()
-	write()
-	if err := m.RenewTokens("new"); err != nil || api.issued != 2 {
-		t.Errorf("%d tokens were issued, want 2: %v", api.issued, err)
 	}
 }

@@ -1,4 +1,4 @@
-package pod
+package env
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 )
 
 // Containers write the files that fileKeyRef names, so both their size and the work for one start are bounded.
@@ -18,10 +19,9 @@ const (
 	maxEnvFileReads = 64 << 20
 )
 
-// fileValue resolves a fileKeyRef. As in kubelet, an empty value counts as missing, and a missing file is an
-// error even if the variable is optional.
-func (w *worker) fileValue(ref *corev1.FileKeySelector, vars *variables) (value string, present bool, err error) {
-	dir := w.volumes[ref.VolumeName]
+// fileValue resolves a fileKeyRef in the volume at dir. As in kubelet, an empty value counts as missing, and a missing
+// file is an error even if the variable is optional.
+func fileValue(dir string, ref *corev1.FileKeySelector, vars *Variables) (value string, present bool, err error) {
 	if dir == "" {
 		return "", false, fmt.Errorf("cannot find the volume %q referenced by FileKeyRef", ref.VolumeName)
 	}
@@ -36,7 +36,7 @@ func (w *worker) fileValue(ref *corev1.FileKeySelector, vars *variables) (value 
 	if err != nil {
 		return "", false, fmt.Errorf("couldn't parse env file %q in volume %q: %w", ref.Path, ref.VolumeName, err)
 	}
-	if value == "" && !isTrue(ref.Optional) {
+	if value == "" && !ptr.Deref(ref.Optional, false) {
 		return "", false, fmt.Errorf("environment variable key %q not found in file %q of volume %q", ref.Key, ref.Path, ref.VolumeName)
 	}
 	return value, value != "", nil

@@ -1,6 +1,7 @@
-package pod
+package containerconfig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/agent/pod/env"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/internal/linux/safedir"
@@ -27,15 +29,16 @@ const (
 
 // mounts returns a container's mounts: volumes, the files in /etc, the termination message file, shared
 // memory, and the image's VOLUMEs. The pod's own volumeMounts override the others.
-func (w *worker) mounts(ctx context.Context, pod *corev1.Pod, c *corev1.Container, attempt int, img runtime.Image, env map[string]string) ([]runtime.Mount, error) {
+func (b *Builder) mounts(ctx context.Context, pod *corev1.Pod, in Instance, vars *env.Variables) ([]runtime.Mount, error) {
+	c := in.Container
 	var out []runtime.Mount
 	taken := map[string]bool{}
 	for i := range c.VolumeMounts {
 		// Only this container's volumes are probed, because it may be the FUSE server of the others.
-		if err := w.cfg.Volumes.Probe(ctx, w.UID, c.VolumeMounts[i].Name); err != nil {
+		if err := b.Volumes.Probe(ctx, b.UID, c.VolumeMounts[i].Name); err != nil {
 			return nil, err
 		}
-		mount, err := w.volumeMount(pod, c, i, env)
+		mount, err := b.volumeMount(pod, c, i, vars)
 		if err != nil {
 			return nil, err
 		}
@@ -43,27 +46,27 @@ func (w *worker) mounts(ctx context.Context, pod *corev1.Pod, c *corev1.Containe
 		out = append(out, mount)
 	}
 	// As in containerd's CRI plugin, a read-only root filesystem includes these files, except /etc/hosts.
-	fixed := c.SecurityContext != nil && isTrue(c.SecurityContext.ReadOnlyRootFilesystem)
+	fixed := c.SecurityContext != nil && ptr.Deref(c.SecurityContext.ReadOnlyRootFilesystem, false)
 	for _, file := range []string{"hosts", "resolv.conf", "hostname"} {
 		if target := "/etc/" + file; !taken[target] {
-			out = append(out, runtime.Mount{Host: filepath.Join(w.Dir, file), Container: target, ReadOnly: fixed && file != "hosts"})
+			out = append(out, runtime.Mount{Host: filepath.Join(b.Dir, file), Container: target, ReadOnly: fixed && file != "hosts"})
 		}
 	}
 	if !taken[sharedMemory] {
-		out = append(out, w.memoryMount(pod))
+		out = append(out, b.memoryMount(pod))
 	}
-	message, err := w.messageMount(c, attempt)
+	message, err := b.messageMount(c, in.Attempt)
 	if err != nil {
 		return nil, err
 	}
 	out = append(out, message)
 	taken[message.Container] = true
-	for i, path := range img.Volumes {
+	for i, path := range in.Image.Volumes {
 		path = filepath.Join("/", path)
 		if taken[path] {
 			continue
 		}
-		mount, err := w.imageMount(c, attempt, i, path)
+		mount, err := b.imageMount(in, i, path)
 		if err != nil {
 			return nil, err
 		}
@@ -123,16 +126,16 @@ func isHostPath(pod *corev1.Pod, c *corev1.Container, target string) bool {
 }
 
 // memoryMount returns /dev/shm, which containers share along with their IPC namespace.
-func (w *worker) memoryMount(pod *corev1.Pod) runtime.Mount {
+func (b *Builder) memoryMount(pod *corev1.Pod) runtime.Mount {
 	if pod.Spec.HostIPC {
 		return runtime.Mount{Host: sharedMemory, Container: sharedMemory}
 	}
-	return runtime.Mount{Host: filepath.Join(w.VolumesDir(), sharedDir), Container: sharedMemory, Memory: true}
+	return runtime.Mount{Host: filepath.Join(b.VolumesDir(), sharedDir), Container: sharedMemory, Memory: true}
 }
 
 // messageMount is the file for the container's termination message.
-func (w *worker) messageMount(c *corev1.Container, attempt int) (runtime.Mount, error) {
-	message := w.MessagePath(c.Name, attempt)
+func (b *Builder) messageMount(c *corev1.Container, attempt int) (runtime.Mount, error) {
+	message := b.MessagePath(c.Name, attempt)
 	if err := os.MkdirAll(filepath.Dir(message), 0o755); err != nil {
 		return runtime.Mount{}, err
 	}
@@ -143,18 +146,15 @@ func (w *worker) messageMount(c *corev1.Container, attempt int) (runtime.Mount, 
 	if err := errors.Join(f.Chmod(0o666), f.Close()); err != nil {
 		return runtime.Mount{}, err
 	}
-	target := c.TerminationMessagePath
-	if target == "" {
-		target = corev1.TerminationMessagePathDefault
-	}
+	target := cmp.Or(c.TerminationMessagePath, corev1.TerminationMessagePathDefault)
 	return runtime.Mount{Host: message, Container: filepath.Join("/", target)}, nil
 }
 
 // imageMount returns a private directory for a VOLUME of the image, which the runtime fills with the image's
 // files. A container that wakes keeps its directory.
-func (w *worker) imageMount(c *corev1.Container, attempt, index int, path string) (runtime.Mount, error) {
-	dir := filepath.Join(w.ImageVolumesDir(c.Name, attempt), strconv.Itoa(index))
-	if w.keepsImageVolumes(c) {
+func (b *Builder) imageMount(in Instance, index int, path string) (runtime.Mount, error) {
+	dir := filepath.Join(b.ImageVolumesDir(in.Container.Name, in.Attempt), strconv.Itoa(index))
+	if in.KeepsImageVolumes {
 		return runtime.Mount{Host: dir, Container: path, FromImage: true, Kept: true}, nil
 	}
 	if err := safedir.Remove(dir); err != nil { // An interrupted start may have left half of it.
@@ -166,28 +166,19 @@ func (w *worker) imageMount(c *corev1.Container, attempt, index int, path string
 	return runtime.Mount{Host: dir, Container: path, FromImage: true}, nil
 }
 
-func (w *worker) removeImageVolumes(containerID string) error {
-	for _, c := range w.state.Containers {
-		if c.ID == containerID {
-			return safedir.Remove(w.ImageVolumesDir(c.Name, c.Attempt))
-		}
-	}
-	return nil
-}
-
-func (w *worker) volumeMount(pod *corev1.Pod, c *corev1.Container, index int, env map[string]string) (runtime.Mount, error) {
+func (b *Builder) volumeMount(pod *corev1.Pod, c *corev1.Container, index int, vars *env.Variables) (runtime.Mount, error) {
 	m := &c.VolumeMounts[index]
-	host, ok := w.volumes[m.Name]
+	host, ok := b.Env.VolumePath(m.Name)
 	if !ok {
 		return runtime.Mount{}, fmt.Errorf("cannot find volume %q to mount", m.Name)
 	}
-	sub, err := subPath(m, env)
+	sub, err := subPath(m, vars)
 	if err != nil {
 		return runtime.Mount{}, err
 	}
 	out := runtime.Mount{Host: host, Container: filepath.Join("/", m.MountPath), ReadOnly: m.ReadOnly || volume.IsReadOnly(pod, m.Name)}
 	if sub != "" {
-		target := filepath.Join(w.bindDir(), strconv.Itoa(index))
+		target := filepath.Join(b.bindDir(), strconv.Itoa(index))
 		if err := volume.BindSubPath(host, sub, target); err != nil {
 			return runtime.Mount{}, fmt.Errorf("failed to prepare subPath for volumeMount %q: %w", m.Name, err)
 		}
@@ -199,25 +190,23 @@ func (w *worker) volumeMount(pod *corev1.Pod, c *corev1.Container, index int, en
 	case corev1.RecursiveReadOnlyIfPossible:
 		out.RecursiveReadOnly = runtime.ReadOnlyIfPossible
 	}
-	if m.MountPropagation != nil {
-		switch *m.MountPropagation {
-		case corev1.MountPropagationHostToContainer:
-			out.Propagation = "rslave"
-		case corev1.MountPropagationBidirectional:
-			out.Propagation = "rshared"
-		}
+	switch ptr.Deref(m.MountPropagation, "") {
+	case corev1.MountPropagationHostToContainer:
+		out.Propagation = "rslave"
+	case corev1.MountPropagationBidirectional:
+		out.Propagation = "rshared"
 	}
 	return out, nil
 }
 
 // subPath returns the expanded subPath, or "" for the whole volume.
-func subPath(m *corev1.VolumeMount, env map[string]string) (string, error) {
+func subPath(m *corev1.VolumeMount, vars *env.Variables) (string, error) {
 	if m.SubPathExpr == "" {
 		return m.SubPath, nil
 	}
 	unknown := ""
-	sub := expand(m.SubPathExpr, func(name string) (string, bool) {
-		v, ok := env[name]
+	sub := env.Expand(m.SubPathExpr, func(name string) (string, bool) {
+		v, ok := vars.Lookup(name)
 		if !ok {
 			unknown = name
 		}
@@ -234,11 +223,11 @@ func subPath(m *corev1.VolumeMount, env map[string]string) (string, error) {
 
 // bindDir is where subPaths are mounted while a container starts. It is outside the pod's directory, which
 // older agents delete without checking for mounts.
-func (w *worker) bindDir() string { return filepath.Join(w.cfg.BindDir, w.UID) }
+func (b *Builder) bindDir() string { return filepath.Join(b.BindDir, b.UID) }
 
-// releaseBinds unmounts the subPaths, which the started container no longer needs.
-func (w *worker) releaseBinds() {
-	if err := safedir.Remove(w.bindDir()); err != nil {
-		w.Log.Warn("unmounting subPaths failed", "error", err)
+// ReleaseBinds unmounts the subPaths, which the started container no longer needs.
+func (b *Builder) ReleaseBinds() {
+	if err := safedir.Remove(b.bindDir()); err != nil {
+		b.Log.Warn("unmounting subPaths failed", "error", err)
 	}
 }

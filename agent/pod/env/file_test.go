@@ -1,4 +1,4 @@
-package pod
+package env
 
 import (
 	"errors"
@@ -48,21 +48,20 @@ func TestEnvFilesAreBoundedAndStayInTheirVolume(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	w := &worker{volumes: map[string]string{"v": dir}}
 	for path, want := range map[string]string{
 		"env": "", "inside": "", "up": "no such file", "absolute": "no such file", "fifo": "not a regular file",
 		"large": "larger than 1 MiB", "other": `key "A" not found`,
 	} {
-		value, _, err := w.fileValue(&corev1.FileKeySelector{VolumeName: "v", Path: path, Key: "A"}, &variables{})
+		value, _, err := fileValue(dir, &corev1.FileKeySelector{VolumeName: "v", Path: path, Key: "A"}, &Variables{})
 		if want == "" && value != "1" || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %q, %v, want %q", path, value, err, want)
 		}
 	}
 	optional := &corev1.FileKeySelector{VolumeName: "v", Path: "other", Key: "A", Optional: new(true)}
-	if _, present, err := w.fileValue(optional, &variables{}); present || err != nil {
+	if _, present, err := fileValue(dir, optional, &Variables{}); present || err != nil {
 		t.Errorf("an optional key: %v, %v", present, err)
 	}
-	if _, _, err := w.fileValue(optional, &variables{read: maxEnvFileReads + 1}); err == nil {
+	if _, _, err := fileValue(dir, optional, &Variables{read: maxEnvFileReads + 1}); err == nil {
 		t.Error("the total of all reads has no limit")
 	}
 }

@@ -1,65 +1,71 @@
-package pod
+// Package etcfiles writes a pod's /etc/hosts, /etc/resolv.conf and /etc/hostname.
+package etcfiles
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/agent/pod/runstate"
 )
+
+// Node has the settings of the node that go into the files.
+type Node struct {
+	Name, ClusterDomain string
+	ClusterDNS          []netip.Addr
+}
 
 const maxHostname = 63
 
 // hostname returns the pod's hostname, and its domain if it has a subdomain.
-func (w *worker) hostname(pod *corev1.Pod) (host, domain string) {
+func (n Node) hostname(pod *corev1.Pod) (host, domain string) {
 	if pod.Spec.HostNetwork {
-		return w.cfg.NodeName, ""
+		return n.Name, ""
 	}
-	host = pod.Name
-	if pod.Spec.Hostname != "" {
-		host = pod.Spec.Hostname
-	}
-	if pod.Spec.HostnameOverride != nil {
-		host = *pod.Spec.HostnameOverride
-	}
+	host = ptr.Deref(pod.Spec.HostnameOverride, cmp.Or(pod.Spec.Hostname, pod.Name))
 	if len(host) > maxHostname {
 		host = strings.TrimRight(host[:maxHostname], "-.")
 	}
 	if pod.Spec.Subdomain != "" && pod.Spec.HostnameOverride == nil {
-		domain = pod.Spec.Subdomain + "." + pod.Namespace + ".svc." + w.cfg.ClusterDomain
+		domain = pod.Spec.Subdomain + "." + pod.Namespace + ".svc." + n.ClusterDomain
 	}
 	return host, domain
 }
 
-// nodename returns the hostname that the kernel reports in the pod.
-func (w *worker) nodename(pod *corev1.Pod) string {
-	host, domain := w.hostname(pod)
-	if isTrue(pod.Spec.SetHostnameAsFQDN) && domain != "" {
+// Hostname returns the hostname that the kernel reports in the pod.
+func (n Node) Hostname(pod *corev1.Pod) string {
+	host, domain := n.hostname(pod)
+	if ptr.Deref(pod.Spec.SetHostnameAsFQDN, false) && domain != "" {
 		return host + "." + domain
 	}
 	return host
 }
 
-// writeNetworkFiles writes the pod's /etc/hosts, /etc/resolv.conf and /etc/hostname. They are written in
+// Write writes the files into dir. starting is true before a container starts. The files are written in
 // place, because running containers have them mounted. Containers may change them, as VPN clients do. As in
 // Kubernetes, changes to /etc/hosts last until a container of the pod starts, and changes to the other files
 // last as long as the sandbox.
-func (w *worker) writeNetworkFiles(pod *corev1.Pod, starting bool) error {
-	host, domain := w.hostname(pod)
-	hosts, err := w.hosts(pod, host, domain)
+func (n Node) Write(dir string, pod *corev1.Pod, state *runstate.State, starting bool) error {
+	host, domain := n.hostname(pod)
+	hosts, err := hostsFile(pod, state.PodIPs, host, domain)
 	if err != nil {
 		return err
 	}
-	resolv, err := w.resolvConf(pod)
+	resolv, err := n.resolvConf(pod)
 	if err != nil {
 		return err
 	}
-	for file, text := range map[string]string{"hosts": hosts, "resolv.conf": resolv, "hostname": w.nodename(pod) + "\n"} {
-		p := filepath.Join(w.Dir, file)
+	for file, text := range map[string]string{"hosts": hosts, "resolv.conf": resolv, "hostname": n.Hostname(pod) + "\n"} {
+		p := filepath.Join(dir, file)
 		renew := starting && file == "hosts"
-		if st, err := os.Stat(p); err == nil && !renew && !st.ModTime().Before(w.state.Sandbox.CreatedAt) {
+		if st, err := os.Stat(p); err == nil && !renew && !st.ModTime().Before(state.Sandbox.CreatedAt) {
 			continue
 		}
 		if same, err := fileEquals(p, text); err == nil && same {
@@ -84,7 +90,7 @@ func fileEquals(name, text string) (bool, error) {
 	return string(b) == text, err
 }
 
-func (w *worker) hosts(pod *corev1.Pod, host, domain string) (string, error) {
+func hostsFile(pod *corev1.Pod, ips []netip.Addr, host, domain string) (string, error) {
 	var b strings.Builder
 	if pod.Spec.HostNetwork {
 		own, err := os.ReadFile("/etc/hosts")
@@ -100,7 +106,7 @@ func (w *worker) hosts(pod *corev1.Pod, host, domain string) (string, error) {
 		if domain != "" {
 			names = host + "." + domain + "\t" + host
 		}
-		for _, ip := range w.state.PodIPs {
+		for _, ip := range ips {
 			fmt.Fprintf(&b, "%s\t%s\n", ip, names)
 		}
 	}

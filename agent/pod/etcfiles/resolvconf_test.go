@@ -1,4 +1,4 @@
-package pod
+package etcfiles
 
 import (
 	"net/netip"
@@ -11,7 +11,7 @@ import (
 )
 
 func TestResolvConf(t *testing.T) {
-	w := &worker{cfg: &Config{ClusterDomain: "cluster.local", ClusterDNS: []netip.Addr{netip.MustParseAddr("10.96.0.10")}}}
+	n := Node{ClusterDomain: "cluster.local", ClusterDNS: []netip.Addr{netip.MustParseAddr("10.96.0.10")}}
 	config := &corev1.PodDNSConfig{
 		Nameservers: []string{"192.0.2.1", "192.0.2.1"}, Searches: []string{"a.example", "b.example"},
 		Options: []corev1.PodDNSConfigOption{{Name: "ndots", Value: ptr.To("2")}, {Name: "edns0"}, {Name: "rotate", Value: ptr.To("")}},
@@ -30,7 +30,7 @@ func TestResolvConf(t *testing.T) {
 		{corev1.PodSpec{DNSPolicy: corev1.DNSClusterFirstWithHostNet, HostNetwork: true}, first, last},
 	} {
 		test.spec.DNSConfig = config
-		got, err := w.resolvConf(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop"}, Spec: test.spec})
+		got, err := n.resolvConf(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop"}, Spec: test.spec})
 		if err != nil || !strings.HasPrefix(got, test.first) || !strings.HasSuffix(got, test.last) {
 			t.Errorf("%s: %q, %v; want %q … %q", test.spec.DNSPolicy, got, err, test.first, test.last)
 		}
@@ -39,14 +39,14 @@ func TestResolvConf(t *testing.T) {
 
 // A machine may have a name server of its own, such as dnsmasq. Pods reach it by the node's.
 func TestNameServersOfTheLoopback(t *testing.T) {
-	w := &worker{cfg: &Config{ClusterDNS: []netip.Addr{netip.MustParseAddr("10.96.0.10")}}}
+	n := Node{ClusterDNS: []netip.Addr{netip.MustParseAddr("10.96.0.10")}}
 	for text, want := range map[string]string{
 		"nameserver 127.0.0.1\nsearch a.example\n":                   "search a.example\nnameserver 10.96.0.10\n",
 		"nameserver 127.0.0.1\nnameserver ::1\nnameserver 192.0.2.1": "nameserver 10.96.0.10\nnameserver 192.0.2.1\n",
 		"nameserver 192.0.2.1\nnameserver fe80::1%eth0":              "nameserver 192.0.2.1\nnameserver fe80::1%eth0\n",
 	} {
 		c := parseResolver(text)
-		if c.servers = w.reachable(c.servers); c.String() != want {
+		if c.servers = n.reachable(c.servers); c.String() != want {
 			t.Errorf("%q: %q, want %q", text, c, want)
 		}
 	}

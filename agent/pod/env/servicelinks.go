@@ -1,9 +1,11 @@
-package pod
+package env
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"net"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -25,13 +27,8 @@ func serviceEnv(all []*corev1.Service, namespace string, links bool) []corev1.En
 			chosen[s.Name] = s
 		}
 	}
-	keys := make([]string, 0, len(chosen))
-	for k := range chosen {
-		keys = append(keys, k)
-	}
-	sort.Strings(keys)
 	var out []corev1.EnvVar
-	for _, k := range keys {
+	for _, k := range slices.Sorted(maps.Keys(chosen)) {
 		out = append(out, linkVars(chosen[k])...)
 	}
 	return out
@@ -55,10 +52,7 @@ func linkVars(s *corev1.Service) []corev1.EnvVar {
 		}
 	}
 	for i, p := range s.Spec.Ports {
-		protocol := string(p.Protocol)
-		if protocol == "" {
-			protocol = "TCP"
-		}
+		protocol := cmp.Or(string(p.Protocol), "TCP")
 		url := strings.ToLower(protocol) + "://" + net.JoinHostPort(ip, port(p))
 		if i == 0 {
 			out = append(out, corev1.EnvVar{Name: prefix + "_PORT", Value: url})

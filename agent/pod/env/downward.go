@@ -1,23 +1,32 @@
-package pod
+package env
 
 import (
 	"fmt"
 	"net/netip"
 	"regexp"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/pod/resources"
+	"github.com/musterhq/muster/agent/pod/runstate"
 )
+
+// Downward resolves the downward API of a pod, for variables and volumes.
+type Downward struct {
+	State *runstate.State
+	// Allocatable is what the node has for pods.
+	Allocatable corev1.ResourceList
+}
 
 var subscript = regexp.MustCompile(`^metadata\.(labels|annotations)\['(.*)'\]$`)
 
 // Field implements volume.Source.
-func (w *worker) Field(pod *corev1.Pod, ref *corev1.ObjectFieldSelector) (string, error) {
+func (d Downward) Field(pod *corev1.Pod, ref *corev1.ObjectFieldSelector) (string, error) {
 	if m := subscript.FindStringSubmatch(ref.FieldPath); m != nil {
 		if m[1] == "labels" {
 			return pod.Labels[m[2]], nil
@@ -40,9 +49,9 @@ func (w *worker) Field(pod *corev1.Pod, ref *corev1.ObjectFieldSelector) (string
 	case "spec.serviceAccountName":
 		return pod.Spec.ServiceAccountName, nil
 	case "status.hostIP", "status.hostIPs":
-		return addresses(w.cfg.NodeIPs(), ref.FieldPath == "status.hostIPs"), nil
+		return addresses(d.State.NodeIPs(), ref.FieldPath == "status.hostIPs"), nil
 	case "status.podIP", "status.podIPs":
-		return addresses(w.state.IPs(pod), ref.FieldPath == "status.podIPs"), nil
+		return addresses(d.State.IPs(pod), ref.FieldPath == "status.podIPs"), nil
 	}
 	return "", fmt.Errorf("unsupported fieldPath: %v", ref.FieldPath)
 }
@@ -62,23 +71,13 @@ func formatMap(m map[string]string) string {
 	for k, v := range m {
 		lines = append(lines, k+"="+strconv.Quote(v))
 	}
-	sort.Strings(lines)
+	slices.Sort(lines)
 	return strings.Join(lines, "\n")
 }
 
 // Resource implements volume.Source. An unset limit defaults to the node's allocatable amount.
-func (w *worker) Resource(pod *corev1.Pod, ref *corev1.ResourceFieldSelector) (string, error) {
-	var c *corev1.Container
-	for i := range pod.Spec.Containers {
-		if pod.Spec.Containers[i].Name == ref.ContainerName {
-			c = &pod.Spec.Containers[i]
-		}
-	}
-	for i := range pod.Spec.InitContainers {
-		if pod.Spec.InitContainers[i].Name == ref.ContainerName {
-			c = &pod.Spec.InitContainers[i]
-		}
-	}
+func (d Downward) Resource(pod *corev1.Pod, ref *corev1.ResourceFieldSelector) (string, error) {
+	c := podspec.Container(pod, ref.ContainerName)
 	if c == nil {
 		return "", fmt.Errorf("container %s not found", ref.ContainerName)
 	}
@@ -91,8 +90,9 @@ func (w *worker) Resource(pod *corev1.Pod, ref *corev1.ResourceFieldSelector) (s
 	}
 	q, ok := list[corev1.ResourceName(name)]
 	if !ok && kind == "limits" {
-		if q = resources.Limit(pod, c, corev1.ResourceName(name)); q.IsZero() {
-			q = w.cfg.Allocatable[corev1.ResourceName(name)]
+		q = resources.Limit(pod, c, corev1.ResourceName(name))
+		if q.IsZero() {
+			q = d.Allocatable[corev1.ResourceName(name)]
 		}
 	}
 	divisor := ref.Divisor

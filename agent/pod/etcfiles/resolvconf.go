@@ -1,8 +1,9 @@
-package pod
+package etcfiles
 
 import (
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -16,9 +17,8 @@ const (
 	maxNameservers = 3
 )
 
-// resolvConf returns the pod's resolv.conf, according to its dnsPolicy and dnsConfig. writeNetworkFiles
-// writes it.
-func (w *worker) resolvConf(pod *corev1.Pod) (string, error) {
+// resolvConf returns the pod's resolv.conf, according to its dnsPolicy and dnsConfig.
+func (n Node) resolvConf(pod *corev1.Pod) (string, error) {
 	var c resolver
 	policy := pod.Spec.DNSPolicy
 	cluster := policy == corev1.DNSClusterFirstWithHostNet || (policy == corev1.DNSClusterFirst || policy == "") && !pod.Spec.HostNetwork
@@ -29,13 +29,13 @@ func (w *worker) resolvConf(pod *corev1.Pod) (string, error) {
 		}
 		c = parseResolver(string(own))
 		if !pod.Spec.HostNetwork {
-			c.servers = w.reachable(c.servers)
+			c.servers = n.reachable(c.servers)
 		}
 	}
-	if cluster && len(w.cfg.ClusterDNS) > 0 {
-		d := w.cfg.ClusterDomain
+	if cluster && len(n.ClusterDNS) > 0 {
+		d := n.ClusterDomain
 		c.servers = nil
-		for _, a := range w.cfg.ClusterDNS {
+		for _, a := range n.ClusterDNS {
 			c.servers = append(c.servers, a.String())
 		}
 		c.searches = unique(append([]string{pod.Namespace + ".svc." + d, "svc." + d, d}, c.searches...))
@@ -47,14 +47,14 @@ func (w *worker) resolvConf(pod *corev1.Pod) (string, error) {
 
 // reachable replaces name servers on the host's loopback, which a pod cannot reach, with the cluster DNS,
 // which forwards to them.
-func (w *worker) reachable(servers []string) []string {
-	if len(w.cfg.ClusterDNS) == 0 {
+func (n Node) reachable(servers []string) []string {
+	if len(n.ClusterDNS) == 0 {
 		return servers
 	}
 	var out []string
 	for _, server := range servers {
 		if a, err := netip.ParseAddr(server); err == nil && a.IsLoopback() {
-			server = w.cfg.ClusterDNS[0].String()
+			server = n.ClusterDNS[0].String()
 		}
 		out = append(out, server)
 	}
@@ -98,12 +98,10 @@ func (c *resolver) extend(d *corev1.PodDNSConfig) {
 		if o.Value != nil && *o.Value != "" {
 			text += ":" + *o.Value
 		}
-		kept := c.options[:0:0]
-		for _, old := range c.options {
-			if name, _, _ := strings.Cut(old, ":"); name != o.Name {
-				kept = append(kept, old)
-			}
-		}
+		kept := slices.DeleteFunc(c.options, func(old string) bool {
+			name, _, _ := strings.Cut(old, ":")
+			return name == o.Name
+		})
 		c.options = append(kept, text)
 	}
 }
@@ -123,11 +121,9 @@ func (c resolver) String() string {
 }
 
 func unique(list []string) []string {
-	seen := map[string]bool{}
 	var out []string
 	for _, s := range list {
-		if !seen[s] {
-			seen[s] = true
+		if !slices.Contains(out, s) {
 			out = append(out, s)
 		}
 	}
