@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/services/controllermanager/internal/script"
+	"github.com/musterhq/muster/internal/testing/script"
 )
 
 // TestScripts plays the scripts of testdata. A "_" in a schedule is a space.

@@ -13,7 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/musterhq/muster/services/controllermanager/internal/script"
+	"github.com/musterhq/muster/internal/testing/script"
 )
 
 func TestScripts(t *testing.T) {

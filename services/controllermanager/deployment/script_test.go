@@ -10,8 +10,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/musterhq/muster/internal/testing/script"
 	"github.com/musterhq/muster/services/controllermanager/deployment"
-	"github.com/musterhq/muster/services/controllermanager/internal/script"
 )
 
 func TestScripts(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/services/controllermanager/internal/script"
+	"github.com/musterhq/muster/internal/testing/script"
 )
 
 // TestScripts plays testdata: "job SPEC" and "set SPEC" make and change the job; "start",

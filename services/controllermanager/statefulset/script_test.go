@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/services/controllermanager/internal/script"
+	"github.com/musterhq/muster/internal/testing/script"
 )
 
 func TestScripts(t *testing.T) {
