@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/agent/pod/status"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -33,7 +34,7 @@ func (a clusterAPI) UpdateStatus(ctx context.Context, pod *corev1.Pod) (resource
 			return "", apierrors.NewNotFound(corev1.Resource("pods"), pod.Name)
 		}
 		again := now.DeepCopy() // with its current labels and annotations
-		again.Status = mergeForeign(*pod.Status.DeepCopy(), now.Status)
+		again.Status = status.MergeForeign(*pod.Status.DeepCopy(), now.Status)
 		stored, err = sdk.UpdateStatus(ctx, a.client, again)
 	}
 	if err != nil {
@@ -76,12 +77,14 @@ func (a clusterAPI) RuntimeClass(ctx context.Context, name string) (*nodev1.Runt
 	return sdk.Get[*nodev1.RuntimeClass](ctx, a.client, "", name)
 }
 
-func (a clusterAPI) RequestToken(ctx context.Context, namespace, account string, request *authenticationv1.TokenRequest) (*authenticationv1.TokenRequest, error) {
+func (a clusterAPI) RequestToken(ctx context.Context, namespace, account string,
+	request *authenticationv1.TokenRequest) (*authenticationv1.TokenRequest, error) {
 	return sdk.RequestToken(ctx, a.client, namespace, account, request)
 }
 
 // RequestCertificate implements podcertificate.API. The pod owns the request.
-func (a clusterAPI) RequestCertificate(ctx context.Context, pod *corev1.Pod, p *corev1.PodCertificateProjection, proof []byte) (*certificatesv1.PodCertificateRequest, error) {
+func (a clusterAPI) RequestCertificate(ctx context.Context, pod *corev1.Pod, p *corev1.PodCertificateProjection,
+	proof []byte) (*certificatesv1.PodCertificateRequest, error) {
 	account, err := sdk.Get[*corev1.ServiceAccount](ctx, a.client, pod.Namespace, pod.Spec.ServiceAccountName)
 	if err != nil {
 		return nil, err

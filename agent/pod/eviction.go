@@ -5,61 +5,34 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/agent/pod/plan"
 	"github.com/musterhq/muster/agent/pod/podspec"
-	"github.com/musterhq/muster/agent/volume"
+	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/podstate"
-	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 )
-
-const (
-	// measureInterval is how often the ephemeral storage of pods with a limit is measured, as in kubelet.
-	measureInterval = 10 * time.Second
-	// measureShare limits measuring to a twentieth of the time.
-	measureShare = 20
-)
-
-// failure is the status reason and message of a pod that the node has failed.
-type failure struct {
-	reason, message string
-	// rejected is true if the pod was never admitted.
-	rejected bool
-	// disrupts is true if the pod gets the DisruptionTarget condition.
-	disrupts bool
-}
 
 // Eviction describes why and how the node evicts a pod.
-type Eviction struct {
-	Message string
-	// Grace caps the pod's grace period.
-	Grace time.Duration
-	// Disrupts is true for node pressure, as opposed to a pod that exceeds its limits. Controllers then do
-	// not count the eviction as the pod's failure.
-	Disrupts bool
+type Eviction = plan.Eviction
+
+// Used is a pod's resource usage.
+type Used struct {
+	runtime.Usage
+	// Containers has the running containers, by name.
+	Containers map[string]runtime.Usage
+	Disk       Disk
 }
 
-// immediateGrace is the grace period of hard evictions, as in kubelet.
-const immediateGrace = time.Second
-
-// watchLimits evicts pods that exceed their ephemeral storage limits. It has a dedicated goroutine, because
-// measuring can be slow.
-func (m *Manager) watchLimits(ctx context.Context) error {
-	for wait := measureInterval; ; {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(wait):
+// Evictable returns the pods that may be evicted: those that are pending or running, and not critical.
+func (m *Manager) Evictable() []*corev1.Pod {
+	var out []*corev1.Pod
+	for _, w := range m.evictable() {
+		if pod := w.latest(); pod != nil {
+			out = append(out, pod)
 		}
-		begin := time.Now()
-		for _, w := range m.evictable() {
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			w.enforceLimits(ctx)
-		}
-		wait = max(measureInterval, measureShare*time.Since(begin))
 	}
+	return out
 }
 
 // evictable returns the workers of pods that may be evicted and are not terminating yet.
@@ -78,38 +51,54 @@ func (m *Manager) evictable() []*worker {
 	return out
 }
 
-func (w *worker) latest() *corev1.Pod {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.spec
+// Measure returns a pod's disk usage, which can be slow, if disk is set, and its other usage otherwise. It is
+// safe for concurrent use.
+func (m *Manager) Measure(ctx context.Context, pod *corev1.Pod, disk bool) (Used, error) {
+	w := m.lookUp(string(pod.UID))
+	if w == nil {
+		return Used{}, runtime.ErrNotFound
+	}
+	if disk {
+		d, err := m.cfg.disk(ctx, w.Scope, pod, true)
+		return Used{Disk: d}, err
+	}
+	whole, each, err := m.cfg.Runtime.Usage(ctx, w.UID)
+	if err != nil {
+		return Used{}, err
+	}
+	state, err := m.cfg.Runtime.Pod(ctx, w.UID)
+	used := Used{Usage: whole, Containers: map[string]runtime.Usage{}}
+	for _, c := range state.Containers {
+		if one, runs := each[c.ID]; runs {
+			used.Containers[c.Name] = one
+		}
+	}
+	return used, err
 }
 
-// enforceLimits evicts the pod if it exceeds a storage limit. It runs concurrently with the worker.
-func (w *worker) enforceLimits(ctx context.Context) {
-	pod := w.latest()
-	if pod == nil {
-		return
-	}
-	message, err := w.exceeded(ctx, pod)
-	if err != nil && ctx.Err() == nil {
-		w.Log.Warn("measuring the pod's ephemeral storage failed", "error", err)
-	}
-	if message != "" {
-		w.evict(Eviction{Message: message, Grace: immediateGrace})
-	}
-}
+// How long Evict waits, and how often it polls.
+const (
+	evictionTimeout      = 30 * time.Second
+	evictionPollInterval = time.Second
+)
 
-func (w *worker) exceeded(ctx context.Context, pod *corev1.Pod) (message string, err error) {
-	defer panics.Recover(w.Log, "measuring a pod's disk", &err)
-	all, some := limitsDisk(pod), false
-	for i := range pod.Spec.Volumes {
-		some = some || volume.HasDiskLimit(&pod.Spec.Volumes[i])
+// Evict evicts a pod. It returns when the pod's final status is stored and its volumes are removed, or 30
+// seconds after its grace period. Returning earlier would make the node appear to need another eviction.
+func (m *Manager) Evict(ctx context.Context, uid string, e Eviction) error {
+	w := m.lookUp(uid)
+	if w == nil {
+		return nil
 	}
-	if !all && !some {
-		return "", nil
+	w.evict(e)
+	for deadline := time.Now().Add(e.Grace + evictionTimeout); time.Now().Before(deadline); {
+		if !wait.Sleep(ctx, evictionPollInterval) {
+			return ctx.Err()
+		}
+		if pod := w.latest(); pod == nil || podstate.Terminal(pod) && w.finished.Load() || m.lookUp(uid) != w {
+			return nil
+		}
 	}
-	used, err := w.disk(ctx, pod, all)
-	return exceeded(pod, used), err
+	return nil
 }
 
 // evict makes the worker evict its pod. The first reason wins.
@@ -126,21 +115,35 @@ func (w *worker) evict(e Eviction) {
 	w.poke()
 }
 
-// evicted reports whether the pod is being evicted, and records the event once. It returns the pod with the
-// eviction's grace period.
-func (w *worker) evicted(pod *corev1.Pod) (*corev1.Pod, bool) {
+// RemoveDeadContainers removes the dead containers of all pods. It waits for at most 30 seconds, because a
+// worker may be busy.
+func (m *Manager) RemoveDeadContainers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, evictionTimeout)
+	defer cancel()
+	var all []chan struct{}
+	m.mu.Lock()
+	for _, w := range m.workers {
+		if done := w.requestCleanup(); done != nil {
+			all = append(all, done)
+		}
+	}
+	m.mu.Unlock()
+	for _, done := range all {
+		wait.For(ctx, done, wait.Forever)
+	}
+}
+
+// requestCleanup returns a channel that is closed when the worker has removed its dead containers, or nil if
+// the pod is terminating.
+func (w *worker) requestCleanup() chan struct{} {
 	w.mu.Lock()
-	e := w.eviction
-	w.mu.Unlock()
-	if e == nil {
-		return pod, false
+	defer w.mu.Unlock()
+	if w.gone || w.spec == nil || w.spec.DeletionTimestamp != nil {
+		return nil
 	}
-	if w.failure == nil {
-		w.Event(pod, corev1.EventTypeWarning, "Evicted", "%s", e.Message)
-		w.failure = &failure{reason: "Evicted", message: e.Message, disrupts: e.Disrupts}
+	if w.cleanupDone == nil {
+		w.cleanupDone = make(chan struct{})
 	}
-	grace := min(e.Grace, podspec.GracePeriod(pod))
-	pod = pod.DeepCopy()
-	pod.Spec.TerminationGracePeriodSeconds = ptr.To(int64(grace / time.Second))
-	return pod, true
+	w.poke()
+	return w.cleanupDone
 }

@@ -8,32 +8,24 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
-	"github.com/musterhq/muster/agent/logs"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // resync periodically removes orphaned pods and wakes all workers, once all pods are known.
 func (m *Manager) resync(ctx context.Context) error {
-	select {
-	case <-m.synced:
-	case <-ctx.Done():
+	if !wait.For(ctx, m.synced, wait.Forever) {
 		return ctx.Err()
 	}
-	for wait := time.Duration(0); ; {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(wait):
-		}
-		wait = resyncInterval
+	for delay := time.Duration(0); wait.Sleep(ctx, delay); {
+		delay = resyncInterval
 		if err := m.findOrphans(ctx); err != nil {
 			m.cfg.Logger.Warn("checking for orphaned pods failed", "error", err)
-			wait = 2 * time.Second
+			delay = 2 * time.Second
 		}
 		m.wakeAll()
 	}
+	return ctx.Err()
 }
 
 func (m *Manager) findOrphans(ctx context.Context) (err error) {
@@ -71,14 +63,4 @@ func (m *Manager) findOrphans(ctx context.Context) (err error) {
 		}
 	}
 	return nil
-}
-
-// logPod identifies the pod's logs by its sandbox, which also works for an orphan.
-func (w *worker) logPod() logs.Pod {
-	return logs.Pod{Namespace: w.state.Sandbox.Namespace, Name: w.state.Sandbox.Name, UID: w.UID}
-}
-
-// logPodOf identifies the pod's logs by its metadata, which is safe outside the worker's goroutine.
-func logPodOf(pod *corev1.Pod) logs.Pod {
-	return logs.Pod{Namespace: pod.Namespace, Name: pod.Name, UID: string(pod.UID)}
 }

@@ -1,10 +1,9 @@
 package pod
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -12,19 +11,24 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pod/env"
+	"github.com/musterhq/muster/agent/pod/plan"
 	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/podsleep"
-	"github.com/musterhq/muster/internal/model/restart"
-	"github.com/musterhq/muster/internal/process/panics"
-	"github.com/musterhq/muster/internal/transport/quiet"
 )
 
-// probes has the probers of a pod's running containers, by container ID. The worker's goroutine owns it; each
-// prober has its own goroutine.
+// probes has the probers of a pod's running containers. The worker's goroutine owns it; each prober has its own goroutine.
 type probes struct {
-	running map[string]*runningProbe
+	runstate.Scope
+	cfg *Config
+	// base is the context of all probers, set when the worker starts.
+	base context.Context
+	// changed is called after a result has changed.
+	changed func()
+
+	running map[string]*runningProbe // by container ID
 	wg      sync.WaitGroup
 	// counted is the pod for which probe metrics exist, or nil.
 	counted *corev1.Pod
@@ -35,74 +39,58 @@ type runningProbe struct {
 	stop context.CancelFunc
 }
 
-// syncProbes starts probers of containers that run and stops the others.
-func (w *worker) syncProbes(pod *corev1.Pod) {
+// sync starts the probers of containers that run, and stops the others.
+func (p *probes) sync(o *plan.Observed) {
 	alive := map[string]bool{}
-	for _, r := range w.state.Containers {
-		c := podspec.LongRunningContainer(pod, r.Name)
-		if r.State != runtime.Running || w.sleep.phase == asleep || c == nil || !probe.Needed(c) || !w.state.IP(pod).IsValid() {
+	for _, r := range o.Containers {
+		c := podspec.LongRunningContainer(o.Pod, r.Name)
+		if r.State != runtime.Running || o.Sleep.Phase == plan.Asleep || c == nil || !probe.Needed(c) || !o.IP(o.Pod).IsValid() {
 			continue
 		}
 		alive[r.ID] = true
-		if _, ok := w.probes.running[r.ID]; !ok {
-			w.startProbe(pod, c, r)
+		if _, ok := p.running[r.ID]; !ok {
+			p.start(o, c, r)
 		}
 	}
-	for id, p := range w.probes.running {
-		if !alive[id] {
-			p.stop()
-			delete(w.probes.running, id)
-		}
-	}
+	p.stopExcept(alive)
 }
 
-func (w *worker) startProbe(pod *corev1.Pod, c *corev1.Container, r runtime.Container) {
-	was := reportedStatus(&pod.Status, w.cfg.RuntimeName+"://"+r.ID)
-	var hurry time.Duration
-	if _, slept := w.sleep.record.Containers[c.Name]; slept { // The status is that of an earlier instance with this ID.
-		was = corev1.ContainerStatus{}
-	}
-	if w.sleep.phase == waking {
-		hurry = podsleep.WakeTimeout
-	}
-	ctx, cancel := context.WithCancel(quiet.When(w.base, w.maySleep))
-	p := probe.New(probe.Config{
-		Container: c, IP: w.state.IP(pod).String(), Exec: w.exec(c, r.ID), Call: w.cfg.Call,
-		StartedAt: r.StartedAt, WasStarted: ptr.Deref(was.Started, false), WasReady: was.Ready, Hurry: hurry,
+func (p *probes) start(o *plan.Observed, c *corev1.Container, r runtime.Container) {
+	pod := o.Pod
+	cfg := probe.Config{
+		Container: c, IP: o.IP(pod).String(), Exec: p.exec(c, r.ID), Call: p.cfg.Call, StartedAt: r.StartedAt,
 		AwaitResume: func(ctx context.Context, since time.Time) bool {
-			return w.cfg.AwaitResume != nil && w.cfg.AwaitResume(ctx, w.UID, since)
+			return p.cfg.AwaitResume != nil && p.cfg.AwaitResume(ctx, p.UID, since)
 		},
-		Changed: w.poke, Counted: w.cfg.Probes.Of(pod.Namespace, pod.Name, w.UID, c.Name), Logger: w.Log,
-		Failed: func(kind string, reason error) {
-			event, words := "Unhealthy", "%s probe failed: %v"
-			unknown, warning := (*probe.UnknownError)(nil), (*probe.Warning)(nil)
-			switch {
-			case errors.As(reason, &unknown):
-				words = "%s probe errored and resulted in unknown state: %v"
-			case errors.As(reason, &warning):
-				event, words = "ProbeWarning", "%s probe warning: %v"
-			}
-			w.Event(pod, corev1.EventTypeWarning, event, words, kind, reason)
-		},
-	})
-	w.probes.running[r.ID], w.probes.counted = &runningProbe{p, cancel}, pod
-	w.probes.wg.Go(func() { p.Run(ctx) })
+		Changed: p.changed, Counted: p.cfg.Probes.Of(pod.Namespace, pod.Name, p.UID, c.Name), Logger: p.Log,
+		Failed: func(kind string, reason error) { p.recordFailure(pod, kind, reason) },
+	}
+	_, slept := o.Sleep.Record[c.Name] // Then the status is that of an earlier instance with this ID.
+	was := cmp.Or(podspec.Status(pod.Status.ContainerStatuses, c.Name), podspec.Status(pod.Status.InitContainerStatuses, c.Name))
+	if !slept && was != nil && was.ContainerID == p.cfg.RuntimeName+"://"+r.ID {
+		cfg.WasStarted, cfg.WasReady = ptr.Deref(was.Started, false), was.Ready
+	}
+	if o.Sleep.Phase == plan.Waking {
+		cfg.Hurry = podsleep.WakeTimeout
+	}
+	ctx, cancel := context.WithCancel(p.base)
+	prober := probe.New(cfg)
+	p.running[r.ID], p.counted = &runningProbe{prober, cancel}, pod
+	p.wg.Go(func() { prober.Run(ctx) })
 }
 
-// reportedStatus returns the status of a regular or init container, or the zero value.
-func reportedStatus(s *corev1.PodStatus, containerID string) corev1.ContainerStatus {
-	for _, list := range [][]corev1.ContainerStatus{s.ContainerStatuses, s.InitContainerStatuses} {
-		for i := range list {
-			if list[i].ContainerID == containerID {
-				return list[i]
-			}
-		}
+func (p *probes) recordFailure(pod *corev1.Pod, kind string, reason error) {
+	event, format := "Unhealthy", "%s probe failed: %v"
+	if _, unknown := errors.AsType[*probe.UnknownError](reason); unknown {
+		format = "%s probe errored and resulted in unknown state: %v"
+	} else if _, warning := errors.AsType[*probe.Warning](reason); warning {
+		event, format = "ProbeWarning", "%s probe warning: %v"
 	}
-	return corev1.ContainerStatus{}
+	p.Event(pod, corev1.EventTypeWarning, event, format, kind, reason)
 }
 
 // exec runs a probe's commands. As in kubelet, only variables with literal values are expanded.
-func (w *worker) exec(c *corev1.Container, id string) probe.Exec {
+func (p *probes) exec(c *corev1.Container, id string) probe.Exec {
 	lookup := func(name string) (string, bool) {
 		for _, e := range c.Env {
 			if e.Name == name && e.ValueFrom == nil {
@@ -116,98 +104,42 @@ func (w *worker) exec(c *corev1.Container, id string) probe.Exec {
 		if err != nil {
 			return nil, 0, err
 		}
-		return w.cfg.Runtime.Exec(ctx, w.UID, id, words, limit)
+		return p.cfg.Runtime.Exec(ctx, p.UID, id, words, limit)
 	}
 }
 
-// whileProbed runs stop, and meanwhile reports the results of readiness probes, as kubelet does. A
-// terminating pod receives traffic while it is ready and no other pod is.
-func (w *worker) whileProbed(pod *corev1.Pod, stop func() error) error {
-	if len(w.probes.running) == 0 {
-		return stop()
+func (p *probes) results() map[string]plan.Probe {
+	out := make(map[string]plan.Probe, len(p.running))
+	for id, prober := range p.running {
+		out[id] = plan.Probe{Started: prober.Started(), Ready: prober.Ready(), Failed: prober.FailedProbe(), Grace: prober.Grace()}
 	}
-	for _, p := range w.probes.running {
-		p.Ending()
+	return out
+}
+
+// ending stops all but the readiness probes, and reports whether any container is probed.
+func (p *probes) ending() bool {
+	for _, prober := range p.running {
+		prober.Ending()
 	}
-	stopped := make(chan error, 1)
-	go func() {
-		var err error
-		defer func() { stopped <- err }()
-		defer panics.Recover(w.Log, "stopping a pod", &err)
-		err = stop()
-	}()
-	for woken := false; ; woken = true {
-		select {
-		case err := <-stopped:
-			if woken { // The wakeup may have been meant for the next sync.
-				w.poke()
-			}
-			return err
-		case <-w.wake:
-			w.publish(w.current(pod))
+	return len(p.running) > 0
+}
+
+func (p *probes) stop() { p.stopExcept(nil) }
+
+func (p *probes) stopExcept(ids map[string]bool) {
+	for id, prober := range p.running {
+		if !ids[id] {
+			prober.stop()
+			delete(p.running, id)
 		}
 	}
 }
 
-func (w *worker) stopProbes() {
-	for id, p := range w.probes.running {
-		p.stop()
-		delete(w.probes.running, id)
+// close stops the probes permanently, and deletes their metrics.
+func (p *probes) close() {
+	p.stop()
+	p.wg.Wait()
+	if pod := p.counted; pod != nil {
+		p.cfg.Probes.Forget(pod.Namespace, pod.Name, p.UID)
 	}
-}
-
-// endProbes stops the probes permanently, and deletes their metrics.
-func (w *worker) endProbes() {
-	w.stopProbes()
-	w.probes.wg.Wait()
-	if pod := w.probes.counted; pod != nil {
-		w.cfg.Probes.Forget(pod.Namespace, pod.Name, w.UID)
-	}
-}
-
-// restartUnhealthy restarts the containers that failed their liveness or startup probe. As in kubelet, the
-// backoff counts from the exit of the previous instance, so a container that rarely hangs restarts
-// immediately.
-func (w *worker) restartUnhealthy(pod *corev1.Pod, p *plan) {
-	for _, r := range w.state.Containers {
-		prober, ok := w.probes.running[r.ID]
-		if !ok || r.State != runtime.Running || prober.FailedProbe() == "" {
-			continue
-		}
-		p.stop = append(p.stop, stopping{id: r.ID, name: r.Name, grace: prober.Grace(),
-			message: probeFailureMessage(pod, r.Name, strings.ToLower(prober.FailedProbe()))})
-		c := podspec.LongRunningContainer(pod, r.Name)
-		if c == nil || restart.Policy(&pod.Spec, c) == corev1.RestartPolicyNever {
-			continue
-		}
-		before, _ := w.state.Previous(r)
-		if left, _ := w.remainingBackoff(c, before.FinishedAt); left == 0 {
-			p.start = append(p.start, starting{container: c, attempt: r.Attempt + 1, since: before.FinishedAt, replaces: true})
-		}
-	}
-}
-
-// probeFailureMessage returns kubelet's event message.
-func probeFailureMessage(pod *corev1.Pod, container, probe string) string {
-	switch c := podspec.LongRunningContainer(pod, container); {
-	case podspec.IsInit(pod, container):
-		return fmt.Sprintf("Init container %s failed %s probe", container, probe)
-	case c != nil && restart.Policy(&pod.Spec, c) == corev1.RestartPolicyNever:
-		return fmt.Sprintf("Container %s failed %s probe", container, probe)
-	}
-	return fmt.Sprintf("Container %s failed %s probe, will be restarted", container, probe)
-}
-
-// probed returns the probe results. A container without probes is started and ready.
-func (w *worker) probed(c *corev1.Container, id string) (started, ready bool) {
-	if p, ok := w.probes.running[id]; ok {
-		return p.Started(), p.Ready()
-	}
-	return c.StartupProbe == nil, c.StartupProbe == nil && c.ReadinessProbe == nil
-}
-
-// up reports whether a running container has passed its startup probe, if it has one.
-func (w *worker) up(c *corev1.Container, id string) bool {
-	started, _ := w.probed(c, id)
-	return started
 }

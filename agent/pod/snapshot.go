@@ -29,13 +29,11 @@ func (m *Manager) Snapshots() []Snapshot {
 		if pod == nil || gone {
 			continue
 		}
-		w.status.mu.Lock()
-		status := w.status.latest
-		w.status.mu.Unlock()
-		if status == nil || podstate.Terminal(pod) {
-			status = &pod.Status
+		reported := w.reported(pod)
+		if podstate.Terminal(pod) {
+			reported = &pod.Status
 		}
-		out = append(out, Snapshot{Pod: pod, Status: status, State: w.state.Snapshot()})
+		out = append(out, Snapshot{Pod: pod, Status: reported, State: w.state.Snapshot()})
 	}
 	return out
 }

@@ -1,170 +1,198 @@
 package pod
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/agent/pod/admission"
+	"github.com/musterhq/muster/agent/pod/plan"
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/podstate"
-	"github.com/musterhq/muster/internal/model/restart"
+	"github.com/musterhq/muster/internal/process/panics"
 )
 
-// syncPod reconciles a pod that is not being deleted, using its allocated resources.
-func (w *worker) syncPod(ctx context.Context, pod *corev1.Pod) (again time.Duration, err error) {
-	if err := w.removeDeadContainers(ctx, pod); err != nil {
-		return 0, err
+// observe collects the input of the plan. pod is nil for an orphan.
+func (w *worker) observe(pod *corev1.Pod) *plan.Observed {
+	o := &plan.Observed{
+		Pod: pod, State: w.state.State, Now: time.Now(), Failure: w.failure, Sleep: w.sleeper.Observe(),
+		Waits: w.containers.waits, Probes: w.probes.results(), Backoff: w.containers.remainingBackoff,
 	}
-	if podstate.Terminal(pod) {
-		return 0, w.finish(ctx, pod)
+	if pod != nil {
+		o.StartTime = w.reported(pod).StartTime
 	}
-	if rejected, err := w.rejected(ctx, pod); err != nil {
-		return 0, err
-	} else if rejected {
-		return 0, w.finish(ctx, pod)
-	}
-	if pod, err = w.allocate(pod); err != nil {
-		return 0, err
-	}
-	w.beginWake(pod)
-	if err := w.retryWake(pod); err != nil {
-		return 0, err
-	}
-	p := w.decide(pod)
-	w.initialized = p.initialized
-	if p.finished {
-		return 0, w.finish(ctx, pod)
-	}
-	if pod, evicted := w.evicted(pod); evicted || w.pastDeadline(pod) || w.wouldRunTwice(pod) || w.failure != nil {
-		return 0, w.finish(ctx, pod)
-	}
-	if wait, err := w.restartAll(ctx, pod, &p); wait > 0 || err != nil {
-		return wait, err
-	}
-	if w.state.Found && !w.state.Sandbox.Ready && len(w.state.Containers) > 0 {
-		if err := w.killSandbox(ctx, pod); err != nil {
-			return 0, err
-		}
-		p = w.decide(pod)
-	}
-	w.recordBackOffs(pod, p)
-	if !w.state.Found {
-		w.publish(pod) // Report Pending. The state of an adopted pod is still incomplete here.
-	}
-	if len(p.start) > 0 {
-		if err = w.prepareDevices(ctx, pod); w.failure != nil {
-			return 0, w.finish(ctx, pod)
-		}
-	}
-	if err == nil {
-		err = w.prepare(ctx, pod, p)
-	}
-	if err != nil {
-		w.publish(pod)
-		return 0, err
-	}
-	if err := w.resumePostStart(ctx, pod); err != nil {
-		return 0, err
-	}
-	w.syncProbes(pod)
-	w.reportResizing(pod, p)
-	w.restartUnhealthy(pod, &p)
-	again, err = w.act(ctx, pod, p)
-	if ctx.Err() != nil {
-		return 0, ctx.Err()
-	}
-	next, reviewErr := w.reportResult(ctx, pod, p)
-	if reviewErr != nil {
-		return again, errors.Join(err, reviewErr)
-	}
-	return soonest(again, p.again, next), err
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	o.Eviction, o.CleanupRequested = w.eviction, w.cleanupDone != nil
+	return o
 }
 
-// killSandbox stops what still runs in a sandbox that must be recreated, as after a reboot.
-func (w *worker) killSandbox(ctx context.Context, pod *corev1.Pod) error {
-	w.Event(pod, corev1.EventTypeNormal, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.")
-	if err := w.stopAll(ctx, pod, podspec.GracePeriod(pod)); err != nil {
+// reported returns the last written status, which may be newer than the cached pod's.
+func (w *worker) reported(pod *corev1.Pod) *corev1.PodStatus {
+	return cmp.Or(w.status.Last(), &pod.Status)
+}
+
+func (w *worker) publish(pod *corev1.Pod) { w.status.Publish(w.observe(pod)) }
+
+// decide returns the next step, and records what the plan says about the pod.
+func (w *worker) decide(o *plan.Observed) plan.Plan {
+	p := plan.Decide(o)
+	if p.Actions != nil && o.Done < plan.Finish { // The effect of later steps is reported after Run.
+		w.status.Initialized = p.Actions.Initialized
+	}
+	if e := p.Event; e != nil {
+		w.Event(o.Pod, e.Type, e.Reason, "%s", e.Message)
+	}
+	w.failure = cmp.Or(p.Failure, w.failure)
+	if p.Eviction != nil {
+		w.evict(*p.Eviction)
+	}
+	return p
+}
+
+// pass does the work of sync. A panic is an error of this pod only, and is retried.
+func (w *worker) pass(ctx context.Context, pod *corev1.Pod, gone bool) (again time.Duration, done bool, err error) {
+	defer panics.Recover(w.Log, "running a pod", &err)
+	if err := w.state.Refresh(ctx); err != nil {
+		return 0, false, err
+	}
+	if err := w.sleeper.Recall(&w.state.State); err != nil {
+		return 0, false, err
+	}
+	if !w.state.Sandbox.Ready {
+		w.sleeper.End()
+	}
+	if !gone && !podstate.Terminal(pod) {
+		w.state.FindMissing(&pod.Spec, w.reported(pod))
+	}
+	if !gone && pod.DeletionTimestamp != nil {
+		w.sleeper.ObserveDeletion()
+	}
+	o := w.observe(pod)
+	o.Gone = gone
+	p := w.decide(o)
+	switch {
+	case gone:
+		err = w.remove(ctx, pod)
+	case p.Step == plan.Terminate:
+		err = w.terminate(ctx, pod, p.Grace)
+	case p.Step == plan.ServeClients:
+		again, err = w.serveClients(ctx, pod, p)
+	default:
+		again, err = w.keepRunning(ctx, pod, p)
+	}
+	return again, p.Step == plan.Terminate && err == nil, err
+}
+
+// serveClients syncs a deleted pod like any other, so that it wakes.
+func (w *worker) serveClients(ctx context.Context, pod *corev1.Pod, p plan.Plan) (again time.Duration, err error) {
+	ctx, cancel := context.WithDeadline(ctx, p.Deadline)
+	defer cancel()
+	again, err = w.keepRunning(ctx, pod, p)
+	w.lifecycle.GraceBegan = cmp.Or(p.GraceBegan, w.lifecycle.GraceBegan)
+	if ctx.Err() != nil {
+		err = nil // The next sync terminates the pod.
+	}
+	return soonest(again, plan.ClientPoll), err
+}
+
+// keepRunning syncs the pod's containers, and then its sleep.
+func (w *worker) keepRunning(ctx context.Context, pod *corev1.Pod, first plan.Plan) (again time.Duration, err error) {
+	begin, operation := time.Now(), operationSync
+	if !w.created {
+		operation = operationCreate
+	}
+	again, err = w.takeSteps(ctx, pod, first)
+	w.created = w.created || err == nil
+	w.cfg.Metrics.sync(operation, time.Since(begin))
+	next, sleepErr := w.syncSleep(ctx, pod)
+	return soonest(again, next), errors.Join(err, sleepErr)
+}
+
+// takeSteps executes p and the plans that follow, until a step ends the sync.
+func (w *worker) takeSteps(ctx context.Context, pod *corev1.Pod, p plan.Plan) (again time.Duration, err error) {
+	for {
+		var result admission.Result
+		switch p.Step {
+		case plan.RemoveDead:
+			err = w.removeDead(ctx, p.Instances)
+		case plan.Admit:
+			result, err = w.m.admission.Admit(ctx, pod, w.reported(pod).StartTime != nil)
+		case plan.Allocate:
+			pod, err = w.resizer.Allocate(pod)
+		case plan.Wake:
+			w.sleeper.BeginWake()
+			for _, c := range podspec.LongRunning(pod) { // The containers were ready, so clients need not wait for an earlier backoff.
+				w.containers.resetBackoff(c)
+			}
+		case plan.RetryWake:
+			err = w.retryWake(pod, p.Instances)
+		case plan.Finish:
+			return 0, w.finish(ctx, pod, p.Grace)
+		case plan.Wait:
+			return p.Delay, nil
+		case plan.RestartAll:
+			err = w.restartAll(ctx, pod, p.Restarts)
+		case plan.StopReplaced:
+			err = w.stopReplaced(ctx, pod, p.Instances)
+		case plan.KillSandbox:
+			err = w.killSandbox(ctx, pod, p.Grace)
+		case plan.Run:
+			return w.runContainers(ctx, pod, p.Actions)
+		}
+		if err != nil {
+			return 0, err
+		}
+		o := w.observe(pod)
+		o.Done, o.Rejection = p.Step, plan.Rejection(result)
+		p = w.decide(o)
+	}
+}
+
+// removeDead serves the request of RemoveDeadContainers.
+func (w *worker) removeDead(ctx context.Context, dead []runtime.Container) error {
+	w.mu.Lock()
+	done := w.cleanupDone
+	w.cleanupDone = nil
+	w.mu.Unlock()
+	defer close(done)
+	for _, c := range dead {
+		if err := w.containers.remove(ctx, c); err != nil {
+			return err
+		}
+	}
+	return w.state.Refresh(ctx)
+}
+
+func (w *worker) restartAll(ctx context.Context, pod *corev1.Pod, restarts map[string]int) error {
+	if err := w.state.SaveRestarts(restarts); err != nil {
+		return err
+	}
+	if err := w.state.Refresh(ctx); err != nil {
+		return err
+	}
+	clear(w.containers.waits)
+	w.publish(pod)
+	return nil
+}
+
+func (w *worker) stopReplaced(ctx context.Context, pod *corev1.Pod, replaced []runtime.Container) error {
+	if err := w.lifecycle.Kill(ctx, pod, replaced); err != nil {
+		return err
+	}
+	return w.state.Refresh(ctx)
+}
+
+func (w *worker) killSandbox(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
+	if err := w.stopAll(ctx, pod, grace); err != nil {
 		return err
 	}
 	w.lifecycle.GraceBegan = time.Time{}
 	return w.state.Refresh(ctx)
-}
-
-// pastDeadline reports whether the pod has exceeded its activeDeadlineSeconds, and records
-// the event once.
-func (w *worker) pastDeadline(pod *corev1.Pod) bool {
-	left, limited := remaining(pod, w.startTime(pod), time.Now())
-	if !limited || left > 0 {
-		return false
-	}
-	if w.failure == nil {
-		w.Event(pod, corev1.EventTypeNormal, deadlineExceeded, deadlineMessage)
-		w.failure = &failure{reason: deadlineExceeded, message: deadlineMessage}
-	}
-	return true
-}
-
-// wouldRunTwice fails a pod with restartPolicy Never whose init containers ran in a sandbox that
-// is gone. A new sandbox would need them to run again, so kubelet does not create one either.
-func (w *worker) wouldRunTwice(pod *corev1.Pod) bool {
-	if !runsOnce(&pod.Spec) {
-		return false
-	}
-	latest := w.state.Latest()
-	for i := range pod.Spec.InitContainers {
-		c := &pod.Spec.InitContainers[i]
-		if l := latest[c.Name]; !restart.Sidecar(c) && l.Former && l.State == runtime.Exited {
-			w.failure = &failure{reason: "Terminated", disrupts: true,
-				message: "The pod's sandbox was lost after an init container had run, and the restartPolicy is Never."}
-			return true
-		}
-	}
-	return false
-}
-
-// reportResult publishes the result of a plan, and returns the delay before the next sync.
-func (w *worker) reportResult(ctx context.Context, pod *corev1.Pod, done plan) (again time.Duration, err error) {
-	if err := w.state.Refresh(ctx); err != nil {
-		return 0, err
-	}
-	w.syncProbes(pod)
-	next := w.decide(pod)
-	w.initialized = next.initialized
-	w.reportResized(pod, next)
-	w.publish(pod)
-	if len(done.start) > 0 || len(done.stop) > 0 {
-		// A started container may have exited already, or unblocked the next one.
-		if next.finished || len(next.stop) > 0 || (len(next.start) > 0 && !w.allWaiting(next)) {
-			w.poke()
-		}
-	}
-	left, limited := remaining(pod, w.startTime(pod), time.Now())
-	if limited {
-		left = max(left, time.Millisecond)
-	}
-	return soonest(next.again, w.volumes.Due(pod), left), nil
-}
-
-// startTime returns when the node accepted the pod. The last written status may be newer than the cached pod.
-func (w *worker) startTime(pod *corev1.Pod) *metav1.Time {
-	if last, ok := w.status.last(); ok && last.StartTime != nil {
-		return last.StartTime
-	}
-	return pod.Status.StartTime
-}
-
-// allWaiting reports whether every container that the plan starts has just failed to start.
-func (w *worker) allWaiting(p plan) bool {
-	for _, s := range p.start {
-		if _, ok := w.waits[s.container.Name]; !ok {
-			return false
-		}
-	}
-	return true
 }
 
 func soonest(all ...time.Duration) time.Duration {
@@ -175,28 +203,4 @@ func soonest(all ...time.Duration) time.Duration {
 		}
 	}
 	return out
-}
-
-func (w *worker) remainingBackoff(c *corev1.Container, since time.Time) (left, delay time.Duration) {
-	return w.m.crash.Remaining(w.crashKey(c), since, time.Now())
-}
-
-// crashKey includes the image, so that a new image, which may be the fix, is not delayed by the old one's
-// backoff.
-func (w *worker) crashKey(c *corev1.Container) string {
-	return w.UID + "_" + c.Name + "_" + podspec.Hash(c)
-}
-
-// rejected reports whether the node rejects the pod, and records the event once.
-func (w *worker) rejected(ctx context.Context, pod *corev1.Pod) (rejected bool, err error) {
-	if w.failure != nil || w.state.Found {
-		return w.failure != nil && w.failure.rejected, nil
-	}
-	v, err := w.m.admission.Admit(ctx, pod, w.startTime(pod) != nil)
-	if err != nil || v.Message == "" {
-		return false, err
-	}
-	w.Event(pod, corev1.EventTypeWarning, v.Reason, "%s", v.Message)
-	w.failure = &failure{reason: v.Reason, message: "Pod was rejected: " + v.Message, rejected: true}
-	return true, nil
 }

@@ -9,87 +9,106 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/device"
 	"github.com/musterhq/muster/agent/pod/lifecycle"
-	"github.com/musterhq/muster/agent/pod/podspec"
-	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/pod/plan"
 	"github.com/musterhq/muster/internal/linux/safedir"
 	"github.com/musterhq/muster/internal/model/podstate"
-	"github.com/musterhq/muster/internal/model/restart"
+	"github.com/musterhq/muster/internal/process/panics"
 )
-
-// terminationOrder groups the running containers in the order in which they are stopped. If pod is nil, as
-// for an orphan, all are stopped together.
-func terminationOrder(pod *corev1.Pod, all []runtime.Container) [][]runtime.Container {
-	position := map[string]int{} // of sidecars, from 1; -1 is ephemeral, 0 any other container
-	if pod != nil {
-		for _, c := range podspec.Ephemeral(&pod.Spec) {
-			position[c.Name] = -1
-		}
-		for i := range pod.Spec.InitContainers {
-			if c := &pod.Spec.InitContainers[i]; restart.Sidecar(c) {
-				position[c.Name] = len(pod.Spec.InitContainers) - i
-			}
-		}
-	}
-	var order []int
-	steps := map[int][]runtime.Container{}
-	for _, c := range all {
-		if c.State != runtime.Running {
-			continue
-		}
-		at := position[c.Name]
-		if len(steps[at]) == 0 {
-			order = append(order, at)
-		}
-		steps[at] = append(steps[at], c)
-	}
-	slices.Sort(order)
-	var out [][]runtime.Container
-	for _, at := range order {
-		out = append(out, steps[at])
-	}
-	return out
-}
 
 // flushTimeout bounds how long termination waits for the final status update.
 const flushTimeout = 5 * time.Second
 
-// terminate stops a pod, removes it from the node, and finally deletes it from the API.
-func (w *worker) terminate(ctx context.Context, pod *corev1.Pod, gone bool) (done bool, err error) {
-	clear(w.waits)
-	w.endSleep()
-	if gone { // The pod was force-deleted.
-		w.stopProbes()
-		err = w.stopAll(ctx, pod, lifecycle.MinGracePeriod)
-	} else if pod, err = w.m.ledger.Allocated(pod); err == nil {
-		err = w.whileProbed(pod, func() error { return w.stopAll(ctx, pod, podspec.GracePeriod(pod)) })
-	}
+// terminate stops a deleted pod, removes it from the node, and finally deletes it from the API.
+func (w *worker) terminate(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
+	clear(w.containers.waits)
+	w.sleeper.End()
+	pod, err := w.m.ledger.Allocated(pod)
 	if err != nil {
-		return false, err
+		return err
 	}
-	w.stopProbes()
-	if !gone {
-		if err := w.state.Refresh(ctx); err != nil {
-			return false, err
-		}
-		w.initialized, w.stopped = decide(pod, w.state.State, w.remainingBackoff, w.up).initialized, true
-		releaseErr := w.releaseDevices(ctx, pod)
-		if w.publish(w.current(pod)); releaseErr != nil {
-			return false, releaseErr
-		}
-		flushCtx, cancel := context.WithTimeout(ctx, flushTimeout)
-		err := w.status.flush(flushCtx)
-		cancel()
-		if err != nil && ctx.Err() != nil {
-			return false, ctx.Err()
+	if err := w.stopWhileProbed(ctx, pod, grace); err != nil {
+		return err
+	}
+	w.probes.stop()
+	if err := w.state.Refresh(ctx); err != nil {
+		return err
+	}
+	w.status.Initialized, w.status.Stopped = w.observe(pod).Actions().Initialized, true
+	releaseErr := w.releaseDevices(ctx, pod)
+	w.publish(w.current(pod))
+	if releaseErr != nil {
+		return releaseErr
+	}
+	if !w.status.Flush(ctx, flushTimeout) {
+		return ctx.Err()
+	}
+	if err := w.cleanUp(ctx); err != nil {
+		return err
+	}
+	return w.cfg.API.Delete(ctx, pod)
+}
+
+// remove stops a pod that is no longer in the API, and removes it from the node. pod is nil for an orphan.
+func (w *worker) remove(ctx context.Context, pod *corev1.Pod) error {
+	clear(w.containers.waits)
+	w.sleeper.End()
+	w.probes.stop()
+	if err := w.stopAll(ctx, pod, lifecycle.MinGracePeriod); err != nil {
+		return err
+	}
+	// A broken CSI driver must not hold the devices, nor a broken DRA driver the volumes.
+	return errors.Join(w.releaseDevices(ctx, pod), w.cleanUp(ctx))
+}
+
+// stopAll stops the running containers in Kubernetes' order. A pod that falls asleep gets no Killing events.
+func (w *worker) stopAll(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
+	order := plan.TerminationOrder(pod, w.state.Containers)
+	if w.sleeper.Phase() != plan.Asleep {
+		w.lifecycle.Announce(pod, slices.Concat(order...))
+	}
+	return w.lifecycle.StopAll(ctx, pod, order, grace)
+}
+
+// stopWhileProbed is stopAll, and meanwhile reports the results of readiness probes, as kubelet does. A
+// terminating pod receives traffic while it is ready and no other pod is.
+func (w *worker) stopWhileProbed(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
+	probed := w.probes.ending()
+	if !probed {
+		return w.stopAll(ctx, pod, grace)
+	}
+	stopped := make(chan error, 1)
+	go func() {
+		var err error
+		defer func() { stopped <- err }()
+		defer panics.Recover(w.Log, "stopping a pod", &err)
+		err = w.stopAll(ctx, pod, grace)
+	}()
+	for woken := false; ; woken = true {
+		select {
+		case err := <-stopped:
+			if woken { // The wakeup may have been meant for the next sync.
+				w.poke()
+			}
+			return err
+		case <-w.wake:
+			w.publish(w.current(pod))
 		}
 	}
-	if gone { // A broken CSI driver must not hold the devices, nor a broken DRA driver the volumes.
-		err = errors.Join(w.releaseDevices(ctx, pod), w.cleanUp(ctx))
-	} else if err = w.cleanUp(ctx); err == nil {
-		err = w.cfg.API.Delete(ctx, pod)
-	}
-	return err == nil, err
+}
+
+// current returns pod with the latest metadata and status. Termination is slow, and its status updates must
+// not revert what others have written meanwhile.
+func (w *worker) current(pod *corev1.Pod) *corev1.Pod {
+	now := *w.latest()
+	now.Spec = pod.Spec
+	return &now
+}
+
+// releaseDevices frees the devices of a pod whose containers have exited.
+func (w *worker) releaseDevices(ctx context.Context, pod *corev1.Pod) error {
+	return w.eachProvider(ctx, pod, func(p device.Provider) error { return p.Release(ctx, w.UID) })
 }
 
 // cleanUp can be repeated after a crash in any of its steps.
@@ -109,35 +128,24 @@ func (w *worker) cleanUp(ctx context.Context) error {
 	if err := w.cfg.Logs.Remove(w.UID); err != nil {
 		return fmt.Errorf("remove logs: %w", err)
 	}
-	w.forget()
+	if pod := w.latest(); pod != nil {
+		for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+			w.containers.resetBackoff(&c)
+		}
+	}
 	return nil
-}
-
-func (w *worker) forget() {
-	w.mu.Lock()
-	spec := w.spec
-	w.mu.Unlock()
-	if spec == nil {
-		return
-	}
-	for i := range spec.Spec.InitContainers {
-		w.m.crash.Forget(w.crashKey(&spec.Spec.InitContainers[i]))
-	}
-	for i := range spec.Spec.Containers {
-		w.m.crash.Forget(w.crashKey(&spec.Spec.Containers[i]))
-	}
 }
 
 // finish cleans up a pod that has succeeded or failed. Its containers are kept for their logs until the pod
 // is deleted.
-func (w *worker) finish(ctx context.Context, pod *corev1.Pod) error {
-	clear(w.waits)
-	w.endSleep()
-	w.stopProbes()
+func (w *worker) finish(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
+	clear(w.containers.waits)
+	w.sleeper.End()
+	w.probes.stop()
 	if !podstate.Terminal(pod) && w.failure == nil {
 		w.publish(pod) // Report the containers' results before the sidecars have stopped.
 	}
-	if err := w.stopAll(ctx, pod, podspec.GracePeriod(pod)); err != nil {
+	if err := w.stopAll(ctx, pod, grace); err != nil {
 		return err
 	}
 	if err := w.state.Refresh(ctx); err != nil {
@@ -159,13 +167,4 @@ func (w *worker) finish(ctx context.Context, pod *corev1.Pod) error {
 		w.finished.Store(true)
 	}
 	return err
-}
-
-// stopAll stops the running containers in Kubernetes' order. A pod that falls asleep gets no Killing events.
-func (w *worker) stopAll(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
-	order := terminationOrder(pod, w.state.Containers)
-	if w.sleep.phase != asleep {
-		w.lifecycle.Announce(pod, slices.Concat(order...))
-	}
-	return w.lifecycle.StopAll(ctx, pod, order, grace)
 }

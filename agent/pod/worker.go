@@ -2,35 +2,40 @@ package pod
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pod/apicache"
 	"github.com/musterhq/muster/agent/pod/containerconfig"
 	"github.com/musterhq/muster/agent/pod/env"
 	"github.com/musterhq/muster/agent/pod/etcfiles"
 	"github.com/musterhq/muster/agent/pod/lifecycle"
+	"github.com/musterhq/muster/agent/pod/plan"
 	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/agent/pod/resize"
 	"github.com/musterhq/muster/agent/pod/runstate"
+	"github.com/musterhq/muster/agent/pod/sleeper"
+	"github.com/musterhq/muster/agent/pod/status"
 	"github.com/musterhq/muster/agent/pod/volumes"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
-	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/transport/quiet"
 )
 
 // worker manages one pod on this node, from the first Set until cleanup is complete.
 type worker struct {
+	runstate.Scope
 	m   *Manager
 	cfg *Config
-	runstate.Scope
-	// since is when the node first saw the pod.
-	since time.Time
 
 	wake chan struct{}
 	// finished is true once a terminated pod has released everything except its containers.
@@ -42,49 +47,43 @@ type worker struct {
 	interrupt   context.CancelFunc // cancels the current sync; nil between syncs
 	eviction    *Eviction          // nil when the pod is not to be evicted
 	cleanupDone chan struct{}      // closed when dead containers are removed; nil unless requested
-	holds       holds
 
-	// What follows belongs to run.
-	base        context.Context // run's
-	probes      probes
-	status      *statusWriter
-	state       *runstate.Tracker
-	attached    string // network namespace the addresses were attached to
-	waits       map[string]waiting
-	lastEvent   map[string]string // the last back-off event of each container
-	initialized bool
-	stopped     bool
-	failure     *failure // why the node failed the pod
-	volumes     *volumes.Set
-	configs     *containerconfig.Builder
-	lifecycle   *lifecycle.Runner
-	objects     *apicache.Cache
-	resizing    resizing
-	sleep       sleepState
-	failures    int
-	created     bool // whether a sync has succeeded
+	// What follows belongs to run, except for the methods that say otherwise.
+	state      *runstate.Tracker
+	objects    *apicache.Cache
+	volumes    *volumes.Set
+	configs    *containerconfig.Builder
+	containers *containers
+	lifecycle  *lifecycle.Runner
+	probes     *probes
+	resizer    *resize.Resizer
+	sleeper    *sleeper.Sleeper
+	status     *status.Reporter
+
+	failure  *plan.Failure // set only by decide
+	attached string        // network namespace that the IPs were attached to
+	failures int           // consecutive failed syncs
+	created  bool          // whether a sync has succeeded
 }
 
 // newWorker takes the pod's name, NAMESPACE/NAME, for the log.
 func newWorker(m *Manager, uid, name string) *worker {
-	scope := runstate.Scope{UID: uid, Dir: filepath.Join(m.cfg.Dir, uid), Log: m.cfg.Logger.With("pod", name, "uid", uid)}
+	cfg, arrived := &m.cfg, time.Now()
+	scope := runstate.Scope{UID: uid, Dir: filepath.Join(cfg.Dir, uid), Log: cfg.Logger.With("pod", name, "uid", uid)}
 	scope.Event = func(pod *corev1.Pod, eventType, reason, format string, args ...any) {
 		if pod != nil {
-			m.cfg.Events.Event(pod, eventType, reason, format, args...)
+			cfg.Events.Event(pod, eventType, reason, format, args...)
 		}
 	}
-	w := &worker{
-		state: &runstate.Tracker{Scope: scope, Runtime: m.cfg.Runtime, State: runstate.State{NodeIPs: m.cfg.NodeIPs}},
-		m:     m, cfg: &m.cfg, Scope: scope, since: time.Now(),
-		wake: make(chan struct{}, 1), waits: map[string]waiting{}, lastEvent: map[string]string{},
-		probes:  probes{running: map[string]*runningProbe{}},
-		objects: apicache.New(scope, m.cfg.API, &m.signer),
-	}
-	w.status = newStatusWriter(w.cfg.API, w.Log)
-	cfg, state := w.cfg, &w.state.State
+	w := &worker{Scope: scope, m: m, cfg: cfg, wake: make(chan struct{}, 1)}
+	w.state = &runstate.Tracker{Scope: scope, Runtime: cfg.Runtime, State: runstate.State{NodeIPs: cfg.NodeIPs}}
+	w.objects = apicache.New(scope, cfg.API, &m.signer)
+	state := &w.state.State
+	images := &images{Scope: scope, store: cfg.Images, objects: w.objects, lastEvent: map[string]string{}}
 	downward := env.Downward{State: state, Allocatable: cfg.Allocatable}
 	w.volumes = &volumes.Set{
-		Scope: scope, Mounter: cfg.Volumes, KubeletPods: cfg.KubeletPods, Cache: w.objects, Downward: downward, Pull: w.pull, Synced: m.synced,
+		Scope: scope, Mounter: cfg.Volumes, KubeletPods: cfg.KubeletPods, Cache: w.objects, Downward: downward,
+		Pull: images.pull, Synced: m.synced,
 	}
 	w.configs = &containerconfig.Builder{
 		Scope: scope, State: state, Volumes: cfg.Volumes, Devices: cfg.Devices,
@@ -93,6 +92,18 @@ func newWorker(m *Manager, uid, name string) *worker {
 		Capacity: cfg.Capacity, CgroupParent: cfg.CgroupParent, BindDir: cfg.BindDir, SeccompDir: cfg.SeccompDir, SELinux: cfg.SELinux,
 	}
 	w.lifecycle = &lifecycle.Runner{Scope: scope, State: state, Runtime: cfg.Runtime, MaySleep: w.maySleep}
+	w.containers = &containers{
+		Scope: scope, cfg: cfg, state: state, crash: m.crash, images: images, configs: w.configs, lifecycle: w.lifecycle,
+		waits: map[string]waiting{},
+	}
+	w.probes = &probes{Scope: scope, cfg: cfg, changed: w.poke, running: map[string]*runningProbe{}}
+	w.resizer = &resize.Resizer{Scope: scope, Runtime: cfg.Runtime, Ledger: m.ledger}
+	w.sleeper = &sleeper.Sleeper{Scope: scope, NewTrap: cfg.NewTrap, Poke: w.poke, PreferCache: w.objects.PreferCache}
+	w.status = &status.Reporter{
+		Scope: scope, Writer: status.NewWriter(cfg.API, scope.Log), Resizer: w.resizer, Ledger: m.ledger,
+		Devices: cfg.Devices, RuntimeName: cfg.RuntimeName, NodeReady: cfg.NodeReady,
+		OnRunning: func() { cfg.Metrics.start(time.Since(arrived)) },
+	}
 	return w
 }
 
@@ -109,8 +120,8 @@ func (w *worker) set(pod *corev1.Pod) {
 	defer w.mu.Unlock()
 	old := w.spec
 	w.spec = pod
-	if old == nil && podsleep.Sleeping(pod) { // Holds wait until the first sync has read the record.
-		w.holds.dormant = make(chan struct{})
+	if old == nil && podsleep.Sleeping(pod) {
+		w.sleeper.Holds.AssumeAsleep()
 	}
 	if old != nil && !needsSync(old, pod) && !(podstate.MarkedLost(pod) && !podstate.MarkedLost(old)) {
 		return
@@ -124,8 +135,8 @@ func (w *worker) set(pod *corev1.Pod) {
 // needsSync reports whether the new version has changes other than the status that this agent wrote.
 func needsSync(old, new *corev1.Pod) bool {
 	return old.Generation != new.Generation || shortensTermination(old, new) ||
-		(old.Generation == 0 && !sameSpec(old, new)) || !sameGates(old, new) || !sameClaims(old, new) ||
-		!maps.Equal(old.Labels, new.Labels) || !maps.Equal(old.Annotations, new.Annotations)
+		(old.Generation == 0 && !equality.Semantic.DeepEqual(old.Spec, new.Spec)) || !status.SameGates(old, new) ||
+		!sameClaims(old, new) || !maps.Equal(old.Labels, new.Labels) || !maps.Equal(old.Annotations, new.Annotations)
 }
 
 func shortensTermination(old, new *corev1.Pod) bool {
@@ -133,6 +144,19 @@ func shortensTermination(old, new *corev1.Pod) bool {
 		return false
 	}
 	return old.DeletionTimestamp == nil || podspec.GracePeriod(old) != podspec.GracePeriod(new)
+}
+
+func (w *worker) latest() *corev1.Pod {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.spec
+}
+
+// sameClaims reports whether two versions of a pod have the same generated ResourceClaims.
+func sameClaims(a, b *corev1.Pod) bool {
+	return slices.EqualFunc(a.Status.ResourceClaimStatuses, b.Status.ResourceClaimStatuses, func(x, y corev1.PodResourceClaimStatus) bool {
+		return x.Name == y.Name && ptr.Equal(x.ResourceClaimName, y.ResourceClaimName)
+	})
 }
 
 // markGone records that the pod was deleted from the API, so that it is removed immediately.
@@ -147,31 +171,20 @@ func (w *worker) markGone() {
 }
 
 func (w *worker) run(ctx context.Context) {
-	writerCtx, stop := context.WithCancel(ctx)
+	background, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	wg.Go(func() { w.status.run(writerCtx) })
+	wg.Go(func() { w.status.Run(background) })
 	defer wg.Wait()
 	defer stop()
-	w.base = writerCtx
-	defer w.endProbes()
-	defer w.markAwake()
-	defer w.closeTrap()
-	var timer <-chan time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-w.wake:
-		case <-timer:
-		}
+	w.probes.base = quiet.When(background, w.maySleep)
+	defer w.probes.close()
+	defer w.sleeper.Close()
+	for delay := wait.Forever; wait.For(ctx, w.wake, delay); {
 		again, done := w.sync(ctx)
 		if done {
 			return
 		}
-		timer = nil
-		if again > 0 {
-			timer = time.After(again)
-		}
+		delay = soonest(again, wait.Forever)
 	}
 }
 
@@ -199,49 +212,6 @@ func (w *worker) sync(ctx context.Context) (again time.Duration, done bool) {
 	}
 	w.failures++
 	w.Log.Warn("pod sync failed", "error", err, "failures", w.failures)
-	retry := min(time.Duration(1<<min(w.failures-1, 5))*500*time.Millisecond, 10*time.Second)
-	if again == 0 || retry < again {
-		again = retry
-	}
-	return again, false
-}
-
-// pass does the work of sync. A panic is an error of this pod only, and is retried.
-func (w *worker) pass(ctx context.Context, spec *corev1.Pod, gone bool) (again time.Duration, done bool, err error) {
-	defer panics.Recover(w.Log, "running a pod", &err)
-	if err := w.state.Refresh(ctx); err != nil {
-		return 0, false, err
-	}
-	if err := w.recallSleep(); err != nil {
-		return 0, false, err
-	}
-	if !gone && !podstate.Terminal(spec) {
-		reported, ok := w.status.last()
-		if !ok {
-			reported = spec.Status
-		}
-		w.state.FindMissing(&spec.Spec, &reported)
-	}
-	switch {
-	case !gone && spec.DeletionTimestamp == nil:
-		again, err = w.keepRunning(ctx, spec)
-	case !gone && w.owesClients(spec):
-		again, err = w.serveClients(ctx, spec)
-	default:
-		done, err = w.terminate(ctx, spec, gone)
-	}
-	return again, done, err
-}
-
-// keepRunning syncs the pod's containers, and then its sleep.
-func (w *worker) keepRunning(ctx context.Context, spec *corev1.Pod) (again time.Duration, err error) {
-	begin, operation := time.Now(), operationSync
-	if !w.created {
-		operation = operationCreate
-	}
-	again, err = w.syncPod(ctx, spec)
-	w.created = w.created || err == nil
-	w.cfg.Metrics.sync(operation, time.Since(begin))
-	next, sleepErr := w.syncSleep(ctx, spec)
-	return soonest(again, next), errors.Join(err, sleepErr)
+	retry := wait.Exponential(500*time.Millisecond, 10*time.Second, w.failures-1)
+	return soonest(again, retry), false
 }

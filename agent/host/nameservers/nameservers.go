@@ -1,4 +1,4 @@
-// Package nameservers finds the host's resolv.conf. A pod's resolv.conf is written in agent/pod.
+// Package nameservers finds the host's resolv.conf. A pod's resolv.conf is written in agent/pod/etcfiles.
 package nameservers
 
 import (

@@ -10,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+
+	"github.com/musterhq/muster/internal/linux/durable"
 )
 
 // grants are the resources of a pod's containers, by name, and the pod-level resources.
@@ -98,8 +100,8 @@ func (g grants) write(dir, podUID string) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o750); err != nil {
 		return err
 	}
-	if err := os.WriteFile(name+".new", b, 0o600); err != nil {
+	if err := durable.ReplaceFileNoSync(name, b, 0o600); err != nil {
 		return fmt.Errorf("record resource allocation of pod %s: %w", podUID, err)
 	}
-	return os.Rename(name+".new", name)
+	return nil
 }

@@ -37,7 +37,8 @@ type API interface {
 	Secret(ctx context.Context, namespace, name string) (*corev1.Secret, error)
 	// TrustBundles lists ClusterTrustBundles. An empty list is not an error.
 	TrustBundles(ctx context.Context, which sdk.ListOptions) (*certificatesv1.ClusterTrustBundleList, error)
-	RequestToken(ctx context.Context, namespace, account string, request *authenticationv1.TokenRequest) (*authenticationv1.TokenRequest, error)
+	RequestToken(ctx context.Context, namespace, account string,
+		request *authenticationv1.TokenRequest) (*authenticationv1.TokenRequest, error)
 	podcertificate.API
 }
 
@@ -175,7 +176,8 @@ func (c *Cache) forget(key string) {
 }
 
 // Certificate implements volume.Source.
-func (c *Cache) Certificate(ctx context.Context, pod *corev1.Pod, place string, p *corev1.PodCertificateProjection) ([]byte, []byte, error) {
+func (c *Cache) Certificate(ctx context.Context, pod *corev1.Pod, place string,
+	p *corev1.PodCertificateProjection) (key, chain []byte, err error) {
 	credential, err := c.certificates.Get(ctx, pod, place, p)
 	return credential.Key, credential.Chain, err
 }

@@ -137,7 +137,8 @@ func (s *Sources) envFrom(ctx context.Context, pod *corev1.Pod, from *corev1.Env
 }
 
 // value resolves a variable. It returns false for a missing optional source.
-func (s *Sources) value(ctx context.Context, pod *corev1.Pod, c *corev1.Container, e *corev1.EnvVar, vars *Variables) (string, bool, error) {
+func (s *Sources) value(ctx context.Context, pod *corev1.Pod, c *corev1.Container, e *corev1.EnvVar,
+	vars *Variables) (string, bool, error) {
 	switch from := e.ValueFrom; {
 	case from == nil:
 		return Expand(e.Value, vars.Lookup), true, nil

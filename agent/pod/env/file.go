@@ -26,7 +26,8 @@ func fileValue(dir string, ref *corev1.FileKeySelector, vars *Variables) (value 
 		return "", false, fmt.Errorf("cannot find the volume %q referenced by FileKeyRef", ref.VolumeName)
 	}
 	if vars.read > maxEnvFileReads {
-		return "", false, fmt.Errorf("the container's fileKeyRef variables read more than %d MiB in total; use smaller files", maxEnvFileReads>>20)
+		return "", false, fmt.Errorf("the container's fileKeyRef variables read more than %d MiB in total; use smaller files",
+			maxEnvFileReads>>20)
 	}
 	text, err := readEnvFile(dir, ref.Path)
 	vars.read += len(text)
@@ -50,7 +51,8 @@ func readEnvFile(dir, name string) (string, error) {
 	}
 	defer unix.Close(root)
 	// With O_PATH, a FIFO or a device node is not opened before its type is known.
-	fd, err := unix.Openat2(root, name, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS})
+	how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS}
+	fd, err := unix.Openat2(root, name, how)
 	if err != nil {
 		return "", err
 	}

@@ -14,6 +14,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -121,17 +123,14 @@ func (m *Manager) renew(ctx context.Context, pod *corev1.Pod, c *certificate, p 
 // await polls a request until the signer responds or issueTimeout has passed.
 func (m *Manager) await(ctx context.Context, pod *corev1.Pod, c *certificate, p *corev1.PodCertificateProjection) error {
 	began := time.Now()
-	for wait := initialPollDelay; ; wait *= 2 {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(wait):
-		}
+	for delay := initialPollDelay; wait.Sleep(ctx, delay); delay *= 2 {
 		err := m.check(ctx, pod, c, p)
-		if m.slow = time.Since(began) > issueTimeout; m.slow || !errors.Is(err, errWaiting) {
+		m.slow = time.Since(began) > issueTimeout
+		if m.slow || !errors.Is(err, errWaiting) {
 			return err
 		}
 	}
+	return ctx.Err()
 }
 
 // check processes the signer's response, if there is one.

@@ -1,4 +1,4 @@
-package pod
+package status
 
 import (
 	"bytes"
@@ -29,8 +29,8 @@ const minWaitingMessage = 1024
 // terminationMessage returns the end of the container's termination message file or, with
 // FallbackToLogsOnError, the end of its log. The container controls the size of both, so the reads are
 // bounded.
-func (w *worker) terminationMessage(pod *corev1.Pod, c *corev1.Container, r runtime.Container) string {
-	text, err := readEnd(w.MessagePath(c.Name, r.Attempt), maxMessage)
+func terminationMessage(file string, c *corev1.Container, r runtime.Container) string {
+	text, err := readEnd(file, maxMessage)
 	if err == nil && len(text) > 0 {
 		return valid(text)
 	}
@@ -100,6 +100,9 @@ func shareMessages(spec *corev1.PodSpec, s *corev1.PodStatus) {
 		}
 	}
 }
+
+// Truncate limits an error to the length of a termination message.
+func Truncate(message string) string { return cut(message, maxMessage) }
 
 // cut truncates s to at most n bytes at a character boundary.
 func cut(s string, n int) string {

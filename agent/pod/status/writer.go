@@ -1,4 +1,4 @@
-package pod
+package status
 
 import (
 	"context"
@@ -13,11 +13,19 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
-// statusWriter writes one pod's status in the background. It writes only the latest status, only if it
+// API writes statuses. A missing pod is a Kubernetes NotFound error.
+type API interface {
+	// UpdateStatus writes a pod's status, even if the pod has changed since its resourceVersion, and returns
+	// the new resourceVersion.
+	UpdateStatus(ctx context.Context, pod *corev1.Pod) (resourceVersion string, err error)
+}
+
+// Writer writes one pod's status in the background. It writes only the latest status, only if it
 // changed, and retries until it succeeds.
-type statusWriter struct {
+type Writer struct {
 	api  API
 	log  *slog.Logger
 	kick chan struct{}
@@ -29,14 +37,17 @@ type statusWriter struct {
 	idle    chan struct{}     // closed while nothing is pending or being written
 }
 
-func newStatusWriter(api API, log *slog.Logger) *statusWriter {
+// NewWriter returns a Writer, which Run starts.
+func NewWriter(api API, log *slog.Logger) *Writer {
 	idle := make(chan struct{})
 	close(idle)
-	return &statusWriter{api: api, log: log, kick: make(chan struct{}, 1), idle: idle}
+	return &Writer{api: api, log: log, kick: make(chan struct{}, 1), idle: idle}
 }
 
+func sameStatus(a, b corev1.PodStatus) bool { return equality.Semantic.DeepEqual(a, b) }
+
 // write submits a status. pod is the latest known version.
-func (s *statusWriter) write(pod *corev1.Pod, status corev1.PodStatus) {
+func (s *Writer) write(pod *corev1.Pod, status corev1.PodStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.latest != nil && sameStatus(*s.latest, status) {
@@ -51,7 +62,7 @@ func (s *statusWriter) write(pod *corev1.Pod, status corev1.PodStatus) {
 
 // rewrite submits a status that another component has overwritten. It is written again unless pod is older
 // than the last write.
-func (s *statusWriter) rewrite(pod *corev1.Pod, status corev1.PodStatus) {
+func (s *Writer) rewrite(pod *corev1.Pod, status corev1.PodStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.latest != nil && sameStatus(*s.latest, status) &&
@@ -61,8 +72,8 @@ func (s *statusWriter) rewrite(pod *corev1.Pod, status corev1.PodStatus) {
 	s.store(pod, status)
 }
 
-// store hands a status to run; the lock is held.
-func (s *statusWriter) store(pod *corev1.Pod, status corev1.PodStatus) {
+// store hands a status to Run; the lock is held.
+func (s *Writer) store(pod *corev1.Pod, status corev1.PodStatus) {
 	s.latest = &status
 	p := pod.DeepCopy()
 	p.Status = *status.DeepCopy()
@@ -78,62 +89,39 @@ func (s *statusWriter) store(pod *corev1.Pod, status corev1.PodStatus) {
 	}
 }
 
-func (s *statusWriter) last() (corev1.PodStatus, bool) {
+// Last returns the status that was submitted last, or nil. The caller must not change it.
+func (s *Writer) Last() *corev1.PodStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.latest == nil {
-		return corev1.PodStatus{}, false
-	}
-	return *s.latest.DeepCopy(), true
+	return s.latest
 }
 
-// flush waits until all is written, or ctx ends.
-func (s *statusWriter) flush(ctx context.Context) error {
+// Flush waits until all is written or the timeout expires. It returns false if ctx ends first.
+func (s *Writer) Flush(ctx context.Context, timeout time.Duration) bool {
 	s.mu.Lock()
 	idle := s.idle
 	s.mu.Unlock()
-	select {
-	case <-idle:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return wait.For(ctx, idle, timeout)
 }
 
-// The backoff of failed writes.
-const (
-	minRetry = 100 * time.Millisecond
-	maxRetry = 5 * time.Second
-)
-
-func (s *statusWriter) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.kick:
-		}
-		wait := minRetry
+// Run writes until ctx ends.
+func (s *Writer) Run(ctx context.Context) {
+	for wait.For(ctx, s.kick, wait.Forever) {
+		backoff := wait.Backoff{Initial: 100 * time.Millisecond, Max: 5 * time.Second}
 		for {
 			left, err := s.writePending(ctx)
 			if !left {
 				break
 			}
-			if err == nil {
-				continue
-			}
-			select {
-			case <-ctx.Done():
+			if err != nil && !wait.Sleep(ctx, backoff.Next()) {
 				return
-			case <-time.After(wait):
 			}
-			wait = min(2*wait, maxRetry)
 		}
 	}
 }
 
 // writePending writes the latest status, and reports whether another write is needed.
-func (s *statusWriter) writePending(ctx context.Context) (left bool, err error) {
+func (s *Writer) writePending(ctx context.Context) (left bool, err error) {
 	s.mu.Lock()
 	pod := s.pending
 	if pod != nil {
@@ -161,7 +149,7 @@ func (s *statusWriter) writePending(ctx context.Context) (left bool, err error) 
 	return false, nil
 }
 
-func (s *statusWriter) update(ctx context.Context, pod *corev1.Pod) (version string, err error) {
+func (s *Writer) update(ctx context.Context, pod *corev1.Pod) (version string, err error) {
 	defer panics.Recover(s.log, "writing a pod's status", &err)
 	return s.api.UpdateStatus(ctx, pod)
 }
@@ -176,8 +164,8 @@ func newer(a, b string) string {
 	return a
 }
 
-// mergeForeign copies the conditions and fields that other components own from the stored status.
-func mergeForeign(own, inCluster corev1.PodStatus) corev1.PodStatus {
+// MergeForeign copies the conditions and fields that other components own from the stored status.
+func MergeForeign(own, inCluster corev1.PodStatus) corev1.PodStatus {
 	own.ResourceClaimStatuses, own.ExtendedResourceClaimStatus = inCluster.ResourceClaimStatuses, inCluster.ExtendedResourceClaimStatus
 	for _, c := range inCluster.Conditions {
 		switch c.Type {
@@ -193,5 +181,3 @@ func mergeForeign(own, inCluster corev1.PodStatus) corev1.PodStatus {
 	}
 	return own
 }
-
-func sameSpec(a, b *corev1.Pod) bool { return equality.Semantic.DeepEqual(a.Spec, b.Spec) }

@@ -1,0 +1,112 @@
+package pod
+
+import (
+	"context"
+	"log/slog"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/agent/image"
+	"github.com/musterhq/muster/agent/pod/apicache"
+	"github.com/musterhq/muster/agent/pod/plan"
+	"github.com/musterhq/muster/agent/pod/runstate"
+	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/process/panics"
+)
+
+// images pulls the images of one pod.
+type images struct {
+	runstate.Scope
+	puller  *image.Puller // set when the worker starts
+	store   image.Store
+	objects *apicache.Cache
+	// lastEvent has the last failure or backoff event of each container.
+	lastEvent map[string]string
+}
+
+// get returns the image of a container. A waking container gets the image that it last ran, so that waking needs no registry.
+func (p *images) get(ctx context.Context, pod *corev1.Pod, c *corev1.Container, from plan.Resumption) (runtime.Image, error) {
+	if last := from.Last; from.SameImage {
+		for _, ref := range []string{last.ImageRef, last.ImageID} { // The tag may have moved.
+			img, err := p.store.Image(ctx, ref)
+			if err == nil && img.RepoDigest == last.ImageID {
+				img.Ref = last.ImageRef
+				return img, nil
+			}
+		}
+	}
+	return p.pull(ctx, pod, c)
+}
+
+// pull pulls the image of a container or an image volume, if necessary.
+func (p *images) pull(ctx context.Context, pod *corev1.Pod, c *corev1.Container) (runtime.Image, error) {
+	keyring, err := p.keyring(ctx, pod)
+	if err != nil {
+		return runtime.Image{}, err
+	}
+	return p.puller.Ensure(ctx, p.UID, c, keyring, p.imageEvents(pod, c))
+}
+
+func (p *images) imageEvents(pod *corev1.Pod, c *corev1.Container) image.Notify {
+	return func(eventType, reason, message string) {
+		if reason != "Pulling" && reason != "Pulled" {
+			if p.lastEvent[c.Name] == reason+message {
+				return
+			}
+			p.lastEvent[c.Name] = reason + message
+		}
+		p.Event(pod, eventType, reason, "%s", message)
+	}
+}
+
+func (p *images) keyring(ctx context.Context, pod *corev1.Pod) (image.Keyring, error) {
+	keyring := image.Keyring{}
+	for _, ref := range pod.Spec.ImagePullSecrets {
+		if ref.Name == "" { // Charts render this from an empty value.
+			continue
+		}
+		secret, err := p.objects.Secret(ctx, pod.Namespace, ref.Name)
+		if err == nil {
+			err = keyring.Add(secret)
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if err != nil {
+			p.Event(pod, corev1.EventTypeWarning, "FailedToRetrieveImagePullSecret",
+				"Unable to retrieve some image pull secrets (%s); attempting to pull the image may not succeed.", ref.Name)
+		}
+	}
+	return keyring, nil
+}
+
+// recoveringStore turns panics during pulls into errors. Pulls are shared between pods, so they run outside
+// the workers' goroutines.
+type recoveringStore struct {
+	image.Store
+	log *slog.Logger
+}
+
+// Image implements image.Store.
+func (g recoveringStore) Image(ctx context.Context, ref string) (img runtime.Image, err error) {
+	defer panics.Recover(g.log, "looking up an image", &err)
+	return g.Store.Image(ctx, ref)
+}
+
+// Pull implements image.Store.
+func (g recoveringStore) Pull(ctx context.Context, ref string, auth *runtime.RegistryAuth) (img runtime.Image, err error) {
+	defer panics.Recover(g.log, "pulling an image", &err)
+	return g.Store.Pull(ctx, ref, auth)
+}
+
+// AddDigestName implements image.Store.
+func (g recoveringStore) AddDigestName(ctx context.Context, img runtime.Image) (err error) {
+	defer panics.Recover(g.log, "pulling an image", &err)
+	return g.Store.AddDigestName(ctx, img)
+}
+
+// PullLoaded implements image.Store.
+func (g recoveringStore) PullLoaded(ctx context.Context, ref string) (img runtime.Image, err error) {
+	defer panics.Recover(g.log, "pulling an image", &err)
+	return g.Store.PullLoaded(ctx, ref)
+}
