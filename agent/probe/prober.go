@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/process/panics"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Config configures a Prober.
@@ -178,21 +179,17 @@ func (p *Prober) loop(ctx context.Context, kind string, c *corev1.Probe, verdict
 	if kind != Liveness && p.hurry(ctx, c) && verdict(true) {
 		return true
 	}
-	wait := time.Until(p.cfg.StartedAt.Add(time.Duration(c.InitialDelaySeconds) * time.Second))
+	delay := time.Until(p.cfg.StartedAt.Add(time.Duration(c.InitialDelaySeconds) * time.Second))
 	good, bad, warned := 0, 0, false
 	begin := time.Now()
 	for {
-		timer := time.NewTimer(wait)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if !wait.Sleep(ctx, delay) {
 			return false
-		case <-timer.C:
 		}
 		if kind != Readiness && p.ending.Load() {
 			return false
 		}
-		wait = seconds(c.PeriodSeconds, 10)
+		delay = seconds(c.PeriodSeconds, 10)
 		sent := time.Now()
 		err := p.aroundPause(ctx, c)
 		unknown, warning := (*UnknownError)(nil), (*Warning)(nil)
@@ -211,7 +208,7 @@ func (p *Prober) loop(ctx context.Context, kind string, c *corev1.Probe, verdict
 		case err == nil:
 			good, bad = good+1, 0
 		case time.Since(begin) < startupSlack:
-			wait = earlyRetry
+			delay = earlyRetry
 			continue
 		case errors.As(err, &unknown):
 			p.cfg.Failed(kind, err) // It counts neither as a failure nor as a success.
@@ -233,10 +230,9 @@ func (p *Prober) hurry(ctx context.Context, c *corev1.Probe) bool {
 		if err := p.once(ctx, c); err == nil || errors.As(err, &warning) {
 			return true
 		}
-		select {
-		case <-ctx.Done():
+		delay := min(max(time.Since(p.cfg.StartedAt)/10, 10*time.Millisecond), time.Second)
+		if !wait.Sleep(ctx, delay) {
 			return false
-		case <-time.After(min(max(time.Since(p.cfg.StartedAt)/10, 10*time.Millisecond), time.Second)):
 		}
 	}
 	return false
