@@ -23,7 +23,7 @@ func TestPodWithAForbiddenSysctlFails(t *testing.T) {
 		if s.Phase != corev1.PodFailed || s.Reason != "SysctlForbidden" || s.Message != "Pod was rejected: "+words || len(s.ContainerStatuses) > 0 {
 			t.Errorf("status %+v", s)
 		}
-		if n := r.cluster.said("SysctlForbidden: " + words); n != 1 {
+		if n := r.cluster.countEvents("SysctlForbidden: " + words); n != 1 {
 			t.Errorf("told %d times, want 1", n)
 		}
 		r.end()
@@ -35,9 +35,7 @@ func TestPodWithAForbiddenSysctlFails(t *testing.T) {
 	})
 }
 
-// A machine without AppArmor takes none of the pods that ask for it, so that their controller
-// makes others elsewhere.
-func TestPodThatNeedsAppArmor(t *testing.T) {
+func TestPodThatNeedsAppArmorIsRejectedWithoutIt(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		asking := func(kind corev1.AppArmorProfileType) func(*corev1.Pod) {
 			return func(p *corev1.Pod) {
@@ -56,12 +54,11 @@ func TestPodThatNeedsAppArmor(t *testing.T) {
 	})
 }
 
-// A node that is short of something takes no new pods on, and keeps those it has.
-func TestPodIsRefused(t *testing.T) {
+func TestNodePressureRejectsOnlyNewPods(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("old", "serve"))
 		words := "The node had condition: [DiskPressure]. "
-		r.setWaiting.Store(&words)
+		r.rejectReason.Store(&words)
 		r.apply(simple("new", "serve"))
 		r.apply(with(simple("critical", "serve"), func(p *corev1.Pod) { p.Spec.Priority = ptr.To(int32(2_000_001_000)) }))
 		r.after(2 * time.Minute)
@@ -79,9 +76,8 @@ func TestPodIsRefused(t *testing.T) {
 	})
 }
 
-// A pod that names its node by itself may find its port taken. Its controller makes another
-// one when that is free.
-func TestPodWhosePortIsTaken(t *testing.T) {
+// A pod with a nodeName has bypassed the scheduler's check.
+func TestPodIsRejectedIfItsHostPortIsInUse(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		port := func(ip string, protocol corev1.Protocol) func(*corev1.Pod) {
 			return func(p *corev1.Pod) {
@@ -120,7 +116,7 @@ func (r *rig) admitted(name, want string) {
 	}
 }
 
-func TestAdmission(t *testing.T) {
+func TestAdmissionRepeatsTheSchedulersChecks(t *testing.T) {
 	patched := func(text string) *corev1.Pod {
 		p := simple("new", "serve")
 		if err := yaml.UnmarshalStrict([]byte(text), p); err != nil {
@@ -190,7 +186,7 @@ func TestAdmissionOrder(t *testing.T) {
 }
 
 // The scheduler reuses the resources of a force-deleted pod while its containers still terminate.
-func TestForceDeletedPodTakesNothing(t *testing.T) {
+func TestForceDeletedPodDoesNotCountInAdmission(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(requesting("old", "cpu", "4"), func(p *corev1.Pod) { p.Spec.Containers[0].Command = []string{"ignore-term"} }))
 		if err := r.cluster.Delete(t.Context(), r.pod("old")); err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 func (c *cluster) TrustBundles(ctx context.Context, which sdk.ListOptions) (*certificatesv1.ClusterTrustBundleList, error) {
-	if err := c.answer(ctx); err != nil {
+	if err := c.respond(ctx); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
@@ -49,7 +49,7 @@ func TestPodWaitsForItsTrustBundle(t *testing.T) {
 			}}}}
 			p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "ca", MountPath: "/ca"}}
 		}))
-		if r.cluster.said(`FailedMount: MountVolume.SetUp failed for volume "ca" : clustertrustbundle "roots" not found`) == 0 {
+		if r.cluster.countEvents(`FailedMount: MountVolume.SetUp failed for volume "ca" : clustertrustbundle "roots" not found`) == 0 {
 			t.Errorf("events %q", r.cluster.events)
 		}
 		r.cluster.trust("metadata.name=roots ", one)

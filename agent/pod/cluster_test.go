@@ -34,9 +34,9 @@ type cluster struct {
 	writes    int
 	events    []string
 	down      bool
-	oops      map[string]int // calls that panic still, by method and pod
+	panics    map[string]int // remaining panics, by method and pod
 	onDelete  func(p *corev1.Pod)
-	onAttach  func(ctx context.Context) error // nil is at once
+	onAttach  func(ctx context.Context) error // nil attaches immediately
 	disks     disks
 }
 
@@ -72,22 +72,22 @@ func (c *cluster) remove(name string, grace int64) {
 	c.put(p)
 }
 
-// stumble panics as often as oops says.
-func (c *cluster) stumble(call string) {
+// maybePanic panics as often as the field panics says.
+func (c *cluster) maybePanic(call string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.oops[call]--; c.oops[call] >= 0 {
+	if c.panics[call]--; c.panics[call] >= 0 {
 		panic("oops: " + call)
 	}
-	delete(c.oops, call)
+	delete(c.panics, call)
 }
 
 func (c *cluster) UpdateStatus(_ context.Context, p *corev1.Pod) (string, error) {
-	c.stumble("UpdateStatus " + string(p.UID))
+	c.maybePanic("UpdateStatus " + string(p.UID))
 	c.mu.Lock()
 	if c.down {
 		c.mu.Unlock()
-		return "", fmt.Errorf("the cluster is away")
+		return "", fmt.Errorf("the API is unavailable")
 	}
 	stored, ok := c.pods[p.Name]
 	if !ok {
@@ -119,8 +119,8 @@ func (c *cluster) setDown(down bool) {
 	c.down = down
 }
 
-// answer waits for a cluster that is away, as the SDK does, until the call's time is over.
-func (c *cluster) answer(ctx context.Context) error {
+// respond blocks during an outage until the call times out, as the SDK does.
+func (c *cluster) respond(ctx context.Context) error {
 	c.mu.Lock()
 	down := c.down
 	c.mu.Unlock()
@@ -134,7 +134,7 @@ func (c *cluster) answer(ctx context.Context) error {
 }
 
 func (c *cluster) ConfigMap(ctx context.Context, _, name string) (*corev1.ConfigMap, error) {
-	if err := c.answer(ctx); err != nil {
+	if err := c.respond(ctx); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
@@ -146,7 +146,7 @@ func (c *cluster) ConfigMap(ctx context.Context, _, name string) (*corev1.Config
 }
 
 func (c *cluster) Secret(ctx context.Context, _, name string) (*corev1.Secret, error) {
-	if err := c.answer(ctx); err != nil {
+	if err := c.respond(ctx); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
@@ -169,7 +169,7 @@ func (c *cluster) RequestToken(context.Context, string, string, *authenticationv
 func (c *cluster) List() []*corev1.Service { return c.services }
 
 func (c *cluster) Attach(ctx context.Context, uid, _ string, _ map[string]string) ([]netip.Addr, error) {
-	c.stumble("Attach " + uid)
+	c.maybePanic("Attach " + uid)
 	if c.onAttach != nil {
 		if err := c.onAttach(ctx); err != nil {
 			return nil, err
@@ -194,7 +194,7 @@ func (c *cluster) both(first netip.Addr) []netip.Addr {
 }
 
 func (c *cluster) Detach(_ context.Context, uid, _ string) error {
-	c.stumble("Detach " + uid)
+	c.maybePanic("Detach " + uid)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.addresses, uid)
@@ -207,8 +207,8 @@ func (c *cluster) Event(_ sdk.Object, _, reason, format string, args ...any) {
 	c.events = append(c.events, reason+": "+fmt.Sprintf(format, args...))
 }
 
-// said counts the events that contain a text.
-func (c *cluster) said(text string) int {
+// countEvents counts the events that contain a text.
+func (c *cluster) countEvents(text string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := 0

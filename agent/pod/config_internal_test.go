@@ -8,7 +8,7 @@ func TestCheckUnsafeSysctls(t *testing.T) {
 	}
 	for _, bad := range []string{"", "*", "vm.max_map_count", "kernel.*", "net.core.*.x", "net core", "fs.*", "user.max_user_namespaces", "user.*"} {
 		if CheckUnsafeSysctls([]string{bad}) == nil {
-			t.Errorf("%q is taken", bad)
+			t.Errorf("%q is accepted", bad)
 		}
 	}
 }

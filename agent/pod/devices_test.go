@@ -95,7 +95,7 @@ func TestAPodWaitsForItsDevicesAndReportsTheirHealth(t *testing.T) {
 	g := &gpus{prepareErr: &device.Error{Reason: "Waiting", Message: "for the plugin"}}
 	withGPUs(t, g, func(t *testing.T, r *rig) {
 		r.apply(requesting("web", gpu, "1"))
-		if r.after(time.Minute); r.pod("web").Status.Phase != corev1.PodPending || r.cluster.said("Waiting: for the plugin") == 0 {
+		if r.after(time.Minute); r.pod("web").Status.Phase != corev1.PodPending || r.cluster.countEvents("Waiting: for the plugin") == 0 {
 			t.Errorf("status %+v, events %q", r.pod("web").Status, r.cluster.events)
 		}
 		for _, health := range []corev1.ResourceHealthStatus{corev1.ResourceHealthStatusHealthy, corev1.ResourceHealthStatusUnhealthy} {
@@ -138,7 +138,7 @@ func TestAPodTerminatesOnlyAfterItsDevicesAreReleased(t *testing.T) {
 		r.cluster.remove("web", 30)
 		r.after(time.Minute)
 		for _, name := range []string{"job", "web"} {
-			if p := r.pod(name); !device.Active(p) || r.main(name).State.Terminated == nil || r.cluster.said("Stuck: no driver") == 0 {
+			if p := r.pod(name); !device.Active(p) || r.main(name).State.Terminated == nil || r.cluster.countEvents("Stuck: no driver") == 0 {
 				t.Errorf("%s has the status %+v", name, p.Status)
 			}
 		}
@@ -155,7 +155,7 @@ func TestAHungPluginBlocksNoOtherPod(t *testing.T) {
 		r.apply(simple("web", "serve"))
 		r.admitted("web", "")
 		r.cluster.remove("stuck", 30)
-		if r.after(time.Second); r.cluster.get("stuck") != nil || r.cluster.said("Interrupted") > 0 {
+		if r.after(time.Second); r.cluster.get("stuck") != nil || r.cluster.countEvents("Interrupted") > 0 {
 			t.Errorf("stuck is %v, events %q", r.cluster.get("stuck"), r.cluster.events)
 		}
 	})
@@ -169,7 +169,7 @@ func TestAForceDeletedPodReleasesItsDevicesEvenIfItsCleanupFails(t *testing.T) {
 	g := &gpus{}
 	withGPUs(t, g, func(t *testing.T, r *rig) {
 		r.apply(requesting("web", gpu, "1"))
-		r.cluster.oops = map[string]int{"Detach uid-web": 6}
+		r.cluster.panics = map[string]int{"Detach uid-web": 6}
 		r.manager.Remove("uid-web")
 		if r.after(10 * time.Second); len(g.Pods()) > 0 {
 			t.Error("the pod still has its device")

@@ -9,7 +9,7 @@ import (
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
-func TestExceeded(t *testing.T) {
+func TestEphemeralStorageLimits(t *testing.T) {
 	const two = `{containers: [
 		{name: a, resources: {limits: {ephemeral-storage: 4Ki}}},
 		{name: b, resources: {limits: {ephemeral-storage: 2Ki}}}],
@@ -32,15 +32,15 @@ func TestExceeded(t *testing.T) {
 		want       string
 	}{
 		{"nothing", two, Disk{}, ""},
-		{"all that they may", two, Disk{Layers: sizes("ab", 1, 1), Logs: sizes("ab", 1, 0), Volumes: sizes("vw", 3, 0)}, ""},
+		{"at the limits", two, Disk{Layers: sizes("ab", 1, 1), Logs: sizes("ab", 1, 0), Volumes: sizes("vw", 3, 0)}, ""},
 		{"a volume first", two, Disk{Layers: sizes("ab", 9, 9), Volumes: sizes("v", 4)}, `Usage of EmptyDir volume "v" exceeds the limit "3Ki". `},
 		{"all together", two, Disk{Layers: sizes("ab", 1, 1), Logs: sizes("ab", 1, 1), Volumes: sizes("w", 3)},
 			"Pod ephemeral local storage usage exceeds the total limit of containers 6Ki. "},
 		{"one container", two, Disk{Layers: sizes("b", 2), Logs: sizes("b", 1)}, `Container b exceeded its local ephemeral storage limit "2Ki". `},
-		{"limit of one is the pod's", half, Disk{Layers: sizes("b", 5)}, "Pod ephemeral local storage usage exceeds the total limit of containers 4Ki. "},
+		{"one container's limit is the pod's", half, Disk{Layers: sizes("b", 5)}, "Pod ephemeral local storage usage exceeds the total limit of containers 4Ki. "},
 		{"a sidecar", inits, Disk{Layers: sizes("s", 3)}, `Container s exceeded its local ephemeral storage limit "2Ki". `},
 		{"an init container has the pod's limit", inits, Disk{Layers: sizes("i", 6)}, ""},
-		{"and no more", inits, Disk{Layers: sizes("i", 7)}, "Pod ephemeral local storage usage exceeds the total limit of containers 6Ki. "},
+		{"an init container above the pod's limit", inits, Disk{Layers: sizes("i", 7)}, "Pod ephemeral local storage usage exceeds the total limit of containers 6Ki. "},
 		{"a completed init container", inits, Disk{Layers: sizes("das", 5, 4, 2)}, ""},
 		{"no limit", `{containers: [{name: a}], volumes: [{name: v, emptyDir: {}}]}`, Disk{Layers: sizes("a", 99), Volumes: sizes("v", 99)}, ""},
 	} {

@@ -35,7 +35,7 @@ func TestPodAboveItsSizeLimitIsEvicted(t *testing.T) {
 		if s.Phase != corev1.PodFailed || s.Reason != "Evicted" || s.Message != words || s.ContainerStatuses[0].State.Terminated == nil {
 			t.Errorf("status %+v", s)
 		}
-		if n := r.cluster.said("Evicted: " + words); n != 1 {
+		if n := r.cluster.countEvents("Evicted: " + words); n != 1 {
 			t.Errorf("told %d times, want 1", n)
 		}
 		if _, err := os.Stat(filepath.Join(r.dir, "pods/uid-big/volumes")); !os.IsNotExist(err) {
@@ -76,9 +76,7 @@ func TestPodAboveItsStorageLimitIsEvicted(t *testing.T) {
 	})
 }
 
-// What containers that ended left on the disk goes when the node needs the room, and what is
-// told of them stays.
-func TestRemoveDeadContainers(t *testing.T) {
+func TestRemovingDeadContainersKeepsTheirStatuses(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("over", "exit", "0"), func(p *corev1.Pod) { p.Spec.RestartPolicy = corev1.RestartPolicyNever }))
 		r.apply(simple("again", "sleep", "50"))
@@ -100,10 +98,10 @@ func TestRemoveDeadContainers(t *testing.T) {
 	})
 }
 
-func TestEvictForTheNode(t *testing.T) {
+func TestNodePressureEvictionFailsThePod(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("web", "linger", "5"))
-		r.cluster.oops = map[string]int{"Detach uid-web": 2} // It takes a while to tidy up.
+		r.cluster.panics = map[string]int{"Detach uid-web": 2} // It takes a while to tidy up.
 		begin := time.Now()
 		if err := r.manager.Evict(t.Context(), "uid-web", pod.Eviction{Message: "no room", Grace: 10 * time.Second, Disrupts: true}); err != nil {
 			t.Fatal(err)

@@ -12,9 +12,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// A pod that runs already has an address of the second family once the cluster has that: the
-// agent starts again then. Its programs find it in their hosts file when they start again.
-func TestAddressOfASecondFamily(t *testing.T) {
+// The change restarts the agent. Containers find the new IP in /etc/hosts after their next start.
+func TestRunningPodGetsASecondIPWhenTheClusterBecomesDualStack(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("web", "serve"))
 		r.end()
@@ -32,8 +31,8 @@ func TestAddressOfASecondFamily(t *testing.T) {
 	})
 }
 
-// After a boot, the node often has its IPv6 address only when its pods run already.
-func TestNodeAddressThatComesLater(t *testing.T) {
+// After a boot, the node often gets its IPv6 address only when its pods already run.
+func TestHostIPsIncludeALateNodeIP(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("web", "serve"))
 		r.apply(with(simple("host", "serve"), func(p *corev1.Pod) { p.Spec.HostNetwork = true }))
@@ -51,8 +50,8 @@ func TestNodeAddressThatComesLater(t *testing.T) {
 	})
 }
 
-// Programs such as VPN clients enter their own name servers and hosts, and rely on them.
-func TestNetworkFilesThatAProgramChanged(t *testing.T) {
+// Programs such as VPN clients add their own name servers and hosts, and rely on them.
+func TestChangesToNetworkFilesAreKept(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.cluster.maps["settings"], r.cluster.maps["other"] = &corev1.ConfigMap{}, &corev1.ConfigMap{}
 		r.apply(with(simple("web", "serve"), projecting))

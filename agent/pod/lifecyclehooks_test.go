@@ -16,8 +16,7 @@ func running(command ...string) *corev1.LifecycleHandler {
 	return &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: command}}
 }
 
-// All preStop hooks begin at once, and take of the time that the containers have to end.
-func TestPreStopHooks(t *testing.T) {
+func TestPreStopHooksStartTogetherWithinTheGracePeriod(t *testing.T) {
 	for name, tc := range map[string]struct {
 		main, side *corev1.LifecycleHandler
 		grace      int64
@@ -46,7 +45,7 @@ func TestPreStopHooks(t *testing.T) {
 						t.Errorf("%s ended with %+v, want after %v", s.Name, s.State.Terminated, tc.want[s.Name])
 					}
 				}
-				if said := r.cluster.said("FailedPreStopHook: PreStopHook failed") > 0; said != (name != "in time") {
+				if said := r.cluster.countEvents("FailedPreStopHook: PreStopHook failed") > 0; said != (name != "in time") {
 					t.Errorf("events %q", r.cluster.events)
 				}
 			})
@@ -54,7 +53,7 @@ func TestPreStopHooks(t *testing.T) {
 	}
 }
 
-// A preStop hook that has ended is not repeated when the pod's end is hastened.
+// A finished preStop hook is not repeated when the grace period is shortened.
 func TestPreStopHookRunsOnce(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "ignore-term"), func(p *corev1.Pod) {
@@ -64,15 +63,15 @@ func TestPreStopHookRunsOnce(t *testing.T) {
 		r.after(2 * time.Second)
 		r.cluster.remove("web", 10)
 		r.after(20 * time.Second)
-		if n := r.cluster.said("FailedPreStopHook"); n != 1 || r.cluster.get("web") != nil {
+		if n := r.cluster.countEvents("FailedPreStopHook"); n != 1 || r.cluster.get("web") != nil {
 			t.Errorf("the hook ran %d times: %q", n, r.cluster.events)
 		}
 	})
 }
 
-// Many a hook has the program end, and then waits for that. It ends with the container, which
-// is no failure. Nor is a sleep for which there is less time than was meant.
-func TestPreStopHookThatEndsTheContainer(t *testing.T) {
+// Many hooks stop their container and wait, and are killed with it. A sleep that the grace period cuts short is no
+// failure either.
+func TestPreStopHookThatStopsItsContainerIsNoFailure(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		for name, hook := range map[string]*corev1.LifecycleHandler{"quits": running("sleep", "20"), "hastened": sleeping(20)} {
 			r.apply(with(simple(name, "serve"), func(p *corev1.Pod) { p.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: hook} }))
@@ -82,14 +81,13 @@ func TestPreStopHookThatEndsTheContainer(t *testing.T) {
 		r.after(2 * time.Second)
 		r.runtime.Kill("uid-quits", "main", 0)
 		r.after(10 * time.Second)
-		if r.cluster.get("quits") != nil || r.cluster.get("hastened") != nil || r.cluster.said("FailedPreStopHook") != 0 {
+		if r.cluster.get("quits") != nil || r.cluster.get("hastened") != nil || r.cluster.countEvents("FailedPreStopHook") != 0 {
 			t.Errorf("events %q", r.cluster.events)
 		}
 	})
 }
 
-// A container whose postStart hook fails is stopped, and started again with a back-off.
-func TestPostStartHooks(t *testing.T) {
+func TestFailedPostStartHookRestartsTheContainerWithBackoff(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		started := func(name string, policy corev1.RestartPolicy, hook *corev1.LifecycleHandler) {
 			r.apply(with(simple(name, "serve"), func(p *corev1.Pod) {
@@ -113,7 +111,7 @@ func TestPostStartHooks(t *testing.T) {
 		if p := r.pod("once"); p.Status.Phase != corev1.PodFailed {
 			t.Errorf("after a failed hook the pod that is not restarted: %+v", p.Status)
 		}
-		if r.cluster.said("FailedPostStartHook: PostStartHook failed") < 2 {
+		if r.cluster.countEvents("FailedPostStartHook: PostStartHook failed") < 2 {
 			t.Errorf("events %q", r.cluster.events)
 		}
 		r.after(30 * time.Second)
@@ -123,8 +121,7 @@ func TestPostStartHooks(t *testing.T) {
 	})
 }
 
-// A postStart hook that did not end before the agent did is run by the next one, and no other.
-func TestPostStartHookOutlivesTheAgent(t *testing.T) {
+func TestNextAgentRunsOnlyUnfinishedPostStartHooks(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		for name, hook := range map[string]*corev1.LifecycleHandler{"slow": running("sleep", "10"), "done": running("exit", "0")} {
 			r.apply(with(simple(name, "serve"), func(p *corev1.Pod) { p.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PostStart: hook} }))

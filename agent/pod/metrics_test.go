@@ -9,8 +9,7 @@ import (
 	"github.com/musterhq/muster/agent/pod"
 )
 
-// How long pods take is told of those that start here, and not again when the agent is restarted.
-func TestMetrics(t *testing.T) {
+func TestStartLatencyIsNotRecordedForAdoptedPods(t *testing.T) {
 	inBubble(t, []string{"busybox"}, func(t *testing.T, r *rig) {
 		for round, want := range []map[string]uint64{
 			{"create": 1, "kubelet_pod_start_duration_seconds": 1, "kubelet_pleg_relist_duration_seconds": 4, "kubelet_pleg_relist_interval_seconds": 3},

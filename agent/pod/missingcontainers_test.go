@@ -59,7 +59,7 @@ func TestFinishedInitContainerOfANeverPodDoesNotRunAgain(t *testing.T) {
 				}))
 				r.after(time.Second)
 				lose(r)
-				if n := r.cluster.said("Started: Started container migrate"); n != 1 {
+				if n := r.cluster.countEvents("Started: Started container migrate"); n != 1 {
 					t.Errorf("the init container started %d times", n)
 				}
 				if p := r.pod("once"); p.Status.Phase != corev1.PodFailed || condition(p, corev1.DisruptionTarget) == nil {

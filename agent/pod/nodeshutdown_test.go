@@ -24,8 +24,8 @@ func (u unmounts) Halt(_ context.Context, podUIDs []string) {
 	}
 }
 
-// Before a machine goes down, its pods end by priority, each within its own time and that of
-// its turn, and with their hooks. They are back with the machine.
+// Each pod runs its hooks, and gets the shorter of its own grace period and that of its priority. The pods restart
+// after the boot.
 func TestNodeShutdownStopsPodsByPriority(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		for _, p := range []struct {
@@ -92,7 +92,7 @@ func TestNodeShutdownStopsPodsByPriority(t *testing.T) {
 	})
 }
 
-// A pod that names no priority has that of 0, and the turns need not begin there.
+// A pod without a priority has priority 0, which may be below that of every period.
 func TestEachPodHasAShutdownPeriod(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("none", "serve"))

@@ -55,13 +55,13 @@ func TestContainerRestartsWithoutItsConfigMap(t *testing.T) {
 		if got := r.file("pods/uid-web/volumes/other/size"); got != "2" {
 			t.Errorf("the volume whose ConfigMap changed holds %q", got)
 		}
-		if r.cluster.said(`FailedMount: MountVolume.SetUp failed for volume "settings"`) == 0 {
+		if r.cluster.countEvents(`FailedMount: MountVolume.SetUp failed for volume "settings"`) == 0 {
 			t.Errorf("events %q", r.cluster.events)
 		}
 	})
 }
 
-// While the API does not answer, calls last for as long as they may.
+// While the API does not respond, each call lasts until its timeout.
 func TestContainerRestartsWithoutTheAPI(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.runtime.SetReady(true)

@@ -43,7 +43,7 @@ func TestReadinessIsRestoredAfterNodeNotReady(t *testing.T) {
 		if got := ready(); got != corev1.ConditionTrue {
 			t.Errorf("after the node came back its pod is ready: %s", got)
 		}
-		callLost() // by one who has not heard yet
+		callLost() // with a stale view of the node
 		if got := ready(); got != corev1.ConditionTrue {
 			t.Errorf("after a late word its pod is ready: %s", got)
 		}

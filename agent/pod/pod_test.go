@@ -28,11 +28,11 @@ func TestPodRuns(t *testing.T) {
 			t.Errorf("container %+v", c)
 		}
 		for _, want := range []string{`Pulling: Pulling image "busybox"`, `Pulled: Successfully pulled image "busybox" in 0s (0s including waiting). Image size: 1048576 bytes.`, "Created: ", "Started: Started container main"} {
-			if r.cluster.said(want) != 1 {
+			if r.cluster.countEvents(want) != 1 {
 				t.Errorf("events %q lack %q", r.cluster.events, want)
 			}
 		}
-		// Nothing changes, nothing is written.
+		// An unchanged pod causes no status writes.
 		before := r.cluster.written()
 		r.after(10 * time.Minute)
 		if n := r.cluster.written() - before; n != 0 {

@@ -11,8 +11,8 @@ func (r *rig) ready(name string) bool {
 	return condition(r.pod(name), corev1.PodReady).Status == corev1.ConditionTrue
 }
 
-// Load balancers' controllers open and close such gates, and rollouts wait for them.
-func TestReadinessGateCountsAtOnce(t *testing.T) {
+// Load balancer controllers set such gates, and rollouts wait for them.
+func TestReadinessGateTakesEffectImmediately(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		const gate = "example.com/registered"
 		r.apply(with(simple("gated", "serve"), func(p *corev1.Pod) {
@@ -35,7 +35,7 @@ func TestReadinessGateCountsAtOnce(t *testing.T) {
 	})
 }
 
-func TestPodThatEndsIsProbedForReadinessAlone(t *testing.T) {
+func TestTerminatingPodIsProbedOnlyForReadiness(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.runtime.SetReady(true)
 		r.apply(with(simple("ending", "ignore-term"), func(p *corev1.Pod) {
@@ -51,7 +51,7 @@ func TestPodThatEndsIsProbedForReadinessAlone(t *testing.T) {
 				t.Errorf("ready is %t, want %t", got, want)
 			}
 		}
-		if r.cluster.said("Liveness") > 0 {
+		if r.cluster.countEvents("Liveness") > 0 {
 			t.Errorf("events %q", r.cluster.events)
 		}
 		r.cluster.remove("ending", 20) // A shorter grace still counts.

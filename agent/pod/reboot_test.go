@@ -7,8 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// After a restart of the machine a pod begins from the start, as its files in memory and
-// what its init containers set up may be gone.
+// A reboot loses the pod's files in memory, and possibly what its init containers set up.
 func TestInitContainersRunAgainAfterAReboot(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		always := corev1.ContainerRestartPolicyAlways
@@ -41,7 +40,7 @@ func TestInitContainersRunAgainAfterAReboot(t *testing.T) {
 		if c := r.main("web"); c.State.Running == nil || c.RestartCount != 1 || r.pod("web").Status.Phase != corev1.PodRunning {
 			t.Errorf("main is %+v after its init containers", c)
 		}
-		if n := r.cluster.said("SandboxChanged: Pod sandbox changed, it will be killed and re-created."); n != 1 {
+		if n := r.cluster.countEvents("SandboxChanged: Pod sandbox changed, it will be killed and re-created."); n != 1 {
 			t.Errorf("told %d times of the new sandbox", n)
 		}
 		r.after(10 * time.Minute)
@@ -75,7 +74,7 @@ func TestRestartPolicyAfterAReboot(t *testing.T) {
 				if s.Phase != want {
 					t.Errorf("phase %s, want %s", s.Phase, want)
 				}
-				// A Job can tell by it that the pod did not fail by itself.
+				// A Job can use the condition to ignore the failure.
 				if c := condition(r.pod("job"), corev1.DisruptionTarget); (c != nil && c.Reason == corev1.PodReasonTerminationByKubelet) != (want == corev1.PodFailed) {
 					t.Errorf("condition %+v", c)
 				}
@@ -87,9 +86,8 @@ func TestRestartPolicyAfterAReboot(t *testing.T) {
 	}
 }
 
-// An agent that was killed between making a container and starting it left one that
-// nobody started.
-func TestContainerThatWasMadeAndNotStarted(t *testing.T) {
+// The previous agent was killed between creating the container and starting it.
+func TestCreatedContainerIsStartedByTheNextAgent(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("web", "serve"))
 		r.end()

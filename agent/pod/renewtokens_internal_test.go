@@ -13,17 +13,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// issuer hands out numbered tokens, unless it is away.
+// issuer issues numbered tokens, unless it is unavailable.
 type issuer struct {
 	API
 	issued int
 	away   bool
-	header string // that its tokens begin with
+	header string // the prefix of its tokens
 }
 
 func (i *issuer) RequestToken(_ context.Context, namespace, account string, r *authenticationv1.TokenRequest) (*authenticationv1.TokenRequest, error) {
 	if i.away {
-		return nil, errors.New("nobody is there")
+		return nil, errors.New("the API is unavailable")
 	}
 	i.issued++
 	r.Status.Token = i.header + fmt.Sprintf("%s/%s#%d", namespace, account, i.issued)
@@ -50,9 +50,9 @@ func TestTokensFollowTheSigningKey(t *testing.T) {
 	}
 	write()
 	api.header, api.away = by("new"), true
-	for _, when := range []string{"at first", "while no server answers"} {
+	for _, when := range []string{"at first", "during an API outage"} {
 		if m.RenewTokens("new") == nil {
-			t.Errorf("%s, the pod is said to have a new token", when)
+			t.Errorf("%s, RenewTokens reports success", when)
 		}
 		write()
 	}

@@ -20,7 +20,7 @@ func sized(p *corev1.Pod, cpu, memory string) *corev1.Pod {
 	return p
 }
 
-// resize has the cluster change what the pod asks for, and waits for the status.
+// resize changes the pod's resources, and waits for the status.
 func (r *rig) resize(name, cpu, memory string) {
 	r.t.Helper()
 	p := sized(r.pod(name), cpu, memory)
@@ -29,7 +29,7 @@ func (r *rig) resize(name, cpu, memory string) {
 	r.after(time.Second)
 }
 
-// has checks what the pod's first container is said to have, and what it has.
+// has checks the reported and the actual resources of the pod's first container.
 func (r *rig) has(name, cpu, memory string) {
 	r.t.Helper()
 	want := sized(simple("any"), cpu, memory).Spec.Containers[0].Resources
@@ -58,9 +58,9 @@ func (r *rig) noResize(name string) {
 	}
 }
 
-func (r *rig) heard(want string) {
+func (r *rig) expectEvent(want string) {
 	r.t.Helper()
-	if n := r.cluster.said(want); n != 1 {
+	if n := r.cluster.countEvents(want); n != 1 {
 		r.t.Errorf("%q was said %d times in %q", want, n, r.cluster.events)
 	}
 }
@@ -88,8 +88,8 @@ func TestResizeInPlace(t *testing.T) {
 		if got := r.runtime.Resizes("uid-web"); !slices.Equal(got, want) {
 			t.Errorf("resized %+v, want %+v", got, want)
 		}
-		r.heard(`ResizeStarted: Pod resize started: {"containers":[{"name":"main","resources":{"limits":{"cpu":"1","memory":"256Mi"},"requests":{"cpu":"1","memory":"256Mi"}}}],"generation":2}`)
-		r.heard(`ResizeCompleted: Pod resize completed: {"containers":[{"name":"main","resources":{"limits":{"cpu":"1","memory":"256Mi"},"requests":{"cpu":"1","memory":"256Mi"}}}],"generation":2}`)
+		r.expectEvent(`ResizeStarted: Pod resize started: {"containers":[{"name":"main","resources":{"limits":{"cpu":"1","memory":"256Mi"},"requests":{"cpu":"1","memory":"256Mi"}}}],"generation":2}`)
+		r.expectEvent(`ResizeCompleted: Pod resize completed: {"containers":[{"name":"main","resources":{"limits":{"cpu":"1","memory":"256Mi"},"requests":{"cpu":"1","memory":"256Mi"}}}],"generation":2}`)
 	})
 }
 
@@ -113,7 +113,7 @@ func TestResizeByRestart(t *testing.T) {
 			if s := r.main("web"); s.RestartCount != 1 || s.State.Running == nil {
 				t.Errorf("after a change of memory: %+v", s)
 			}
-			r.heard("Killing: Container main resize requires restart")
+			r.expectEvent("Killing: Container main resize requires restart")
 			if pod, err := r.runtime.Pod(t.Context(), "uid-web"); err != nil || pod.Sandbox.Resources.MemoryBytes != 256<<20 {
 				t.Errorf("pod %+v, %v", pod.Sandbox, err)
 			}
@@ -159,15 +159,15 @@ func TestDeferredResize(t *testing.T) {
 			t.Errorf("condition %+v", c)
 		}
 		r.has("second", "1", "1Gi")
-		r.heard(`ResizeDeferred: Pod resize Deferred: {"containers":[{"name":"main","resources":{"limits":{"cpu":"2500m","memory":"1Gi"},"requests":{"cpu":"2500m","memory":"1Gi"}}}],"generation":2,"error":"Node didn't have enough resource: cpu, requested: 2500, used: 2000, capacity: 4000"}`)
-		// A smaller pod beside it makes room, without a word to the one that waits.
+		r.expectEvent(`ResizeDeferred: Pod resize Deferred: {"containers":[{"name":"main","resources":{"limits":{"cpu":"2500m","memory":"1Gi"},"requests":{"cpu":"2500m","memory":"1Gi"}}}],"generation":2,"error":"Node didn't have enough resource: cpu, requested: 2500, used: 2000, capacity: 4000"}`)
+		// Shrinking another pod frees capacity, without an update of the waiting pod.
 		r.resize("first", "1", "1Gi")
 		r.has("second", "2500m", "1Gi")
 		r.noResize("second")
 	})
 }
 
-func TestResizeIsTriedWhenAPodGoes(t *testing.T) {
+func TestDeferredResizeIsRetriedWhenAPodIsDeleted(t *testing.T) {
 	ways := map[string]func(r *rig){
 		"deleted": func(r *rig) { r.cluster.remove("first", 1) },
 		"ended":   func(r *rig) { r.runtime.Kill("uid-first", "main", 0) },
@@ -182,7 +182,7 @@ func TestResizeIsTriedWhenAPodGoes(t *testing.T) {
 				r.resize("third", "2", "1Gi")
 				leave(r)
 				r.after(2 * time.Second)
-				r.has("third", "2", "1Gi") // More important, though it asked later.
+				r.has("third", "2", "1Gi") // It has a higher priority, although it requested later.
 				r.has("second", "1", "1Gi")
 			})
 		})
@@ -197,17 +197,17 @@ func TestInfeasibleResize(t *testing.T) {
 		if c == nil || c.Reason != "Infeasible" || c.Message != "Node didn't have enough capacity: memory, requested: 9663676416, capacity: 8589934592" {
 			t.Errorf("condition %+v", c)
 		}
-		r.heard(`ResizeInfeasible: Pod resize Infeasible: {"containers":`)
+		r.expectEvent(`ResizeInfeasible: Pod resize Infeasible: {"containers":`)
 		r.has("web", "1", "1Gi")
 		r.resize("web", "1", "1Gi")
 		r.noResize("web")
-		if n := r.cluster.said("ResizeStarted"); n != 0 {
+		if n := r.cluster.countEvents("ResizeStarted"); n != 0 {
 			t.Errorf("%d resizes were started", n)
 		}
 	})
 }
 
-func TestResizeBelowWhatIsInUse(t *testing.T) {
+func TestMemoryLimitIsNotLoweredBelowUsage(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(sized(simple("web", "serve"), "1", "1Gi"))
 		r.runtime.Use("uid-web", "main", 512<<20)
@@ -223,7 +223,7 @@ func TestResizeBelowWhatIsInUse(t *testing.T) {
 			t.Errorf("has %v and was granted %v", s.Resources, s.AllocatedResources)
 		}
 		r.after(time.Minute)
-		r.heard("ResizeError: Pod resize error: ")
+		r.expectEvent("ResizeError: Pod resize error: ")
 		r.runtime.Use("uid-web", "main", 1<<20)
 		r.after(11 * time.Second)
 		r.has("web", "1", "256Mi")
@@ -231,20 +231,20 @@ func TestResizeBelowWhatIsInUse(t *testing.T) {
 	})
 }
 
-// What was granted is on disk: an agent that starts gives nobody more than that.
-func TestResizeOverARestartOfTheAgent(t *testing.T) {
+// Allocations are on disk, so a restarted agent grants no more than the node has.
+func TestAllocationsSurviveAnAgentRestart(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(sized(simple("first", "serve"), "2", "1Gi"))
 		r.apply(sized(simple("second", "serve"), "1", "1Gi"))
 		r.resize("second", "3", "1Gi")
 		r.end()
-		// Nobody is there to hear of this one.
+		// The agent is down during this resize.
 		r.cluster.put(with(sized(r.pod("first"), "1500m", "2Gi"), func(p *corev1.Pod) { p.Generation++ }))
 		r.start()
 		r.after(time.Second)
 		r.has("first", "1500m", "2Gi")
 		r.has("second", "1", "1Gi")
-		r.heard("ResizeDeferred")
+		r.expectEvent("ResizeDeferred")
 		if c := condition(r.pod("second"), corev1.PodResizePending); c == nil || c.Reason != "Deferred" {
 			t.Errorf("condition %+v", c)
 		}

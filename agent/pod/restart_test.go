@@ -22,7 +22,7 @@ func TestCrashLoop(t *testing.T) {
 				restarts = append(restarts, time.Since(begin).Round(time.Second))
 			}
 		}
-		// At once, then 10 s, 20 s, 40 s, 80 s, 160 s and 300 s after the one before.
+		// Immediately, then 10 s, 20 s, 40 s, 80 s, 160 s and 300 s after the one before.
 		want := []time.Duration{1, 10, 30, 70, 150, 310, 610}
 		if len(restarts) != len(want) {
 			t.Fatalf("restarts at %v, want about %v seconds", restarts, want)
@@ -47,13 +47,13 @@ func TestCrashLoop(t *testing.T) {
 		if p.Status.Phase != corev1.PodRunning {
 			t.Errorf("phase %s", p.Status.Phase)
 		}
-		if r.cluster.said("BackOff: Back-off restarting failed container main in pod crash_default(uid-crash)") == 0 {
+		if r.cluster.countEvents("BackOff: Back-off restarting failed container main in pod crash_default(uid-crash)") == 0 {
 			t.Errorf("events %q", r.cluster.events)
 		}
 	})
 }
 
-func TestOutcomes(t *testing.T) {
+func TestPhaseFollowsExitCodeAndRestartPolicy(t *testing.T) {
 	tests := map[string]struct {
 		policy  corev1.RestartPolicy
 		command []string
@@ -95,7 +95,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-func TestStartErrorIsWaitedFor(t *testing.T) {
+func TestStartErrorLeavesTheContainerWaiting(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("web", "nothing"))
 		r.after(time.Second)
@@ -109,14 +109,14 @@ func TestStartErrorIsWaitedFor(t *testing.T) {
 	})
 }
 
-func TestRestartAdopts(t *testing.T) {
+func TestRestartedAgentAdoptsContainers(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("web", "serve"))
 		r.apply(simple("later", "serve"))
 		r.apply(simple("gone", "serve"))
 		before := r.main("web")
 		r.end()
-		r.runtime.Kill("uid-later", "main", 9) // While nobody looks.
+		r.runtime.Kill("uid-later", "main", 9) // The agent is down.
 		r.cluster.mu.Lock()
 		delete(r.cluster.pods, "gone")
 		writes := r.cluster.writes
@@ -151,31 +151,27 @@ func TestImageChangeRestartsContainer(t *testing.T) {
 		if c := r.main("web"); c.RestartCount != 1 || c.State.Running == nil || c.Image != "docker.io/library/other:latest" {
 			t.Errorf("container %+v", c)
 		}
-		if r.cluster.said("Killing: Container main definition changed, will be restarted") != 1 {
+		if r.cluster.countEvents("Killing: Container main definition changed, will be restarted") != 1 {
 			t.Errorf("events %q", r.cluster.events)
 		}
 	})
 }
 
-// A container that cannot be made is told of at each try, so that its event
-// counts them.
-func TestTriesAreCounted(t *testing.T) {
+func TestEachFailedCreationRecordsAnEvent(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
 			p.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "cfg"}}}}
 		}))
 		r.after(time.Minute)
-		if n := r.cluster.said(`Failed: Error: configmap "cfg" not found`); n < 12 || n > 16 {
+		if n := r.cluster.countEvents(`Failed: Error: configmap "cfg" not found`); n < 12 || n > 16 {
 			t.Errorf("told of %d times in a minute of tries 5 s apart", n)
 		}
 	})
 }
 
-// Whatever goes wrong with one pod ends neither the agent nor the other pods, and is tried
-// again with a back-off.
-func TestPanicOfOnePod(t *testing.T) {
+func TestPanicAffectsOnlyOnePodAndIsRetried(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
-		r.cluster.oops = map[string]int{"Attach uid-odd": 3, "UpdateStatus uid-odd": 2, "Detach uid-odd": 2}
+		r.cluster.panics = map[string]int{"Attach uid-odd": 3, "UpdateStatus uid-odd": 2, "Detach uid-odd": 2}
 		r.apply(simple("odd", "serve"))
 		r.apply(simple("even", "serve"))
 		r.after(time.Second)
@@ -197,7 +193,7 @@ func TestPanicOfOnePod(t *testing.T) {
 	})
 }
 
-// A program that cannot be started is tried again as soon as one that has crashed.
+// A container that fails to start has the same backoff as one that crashes.
 func TestStartErrorHasTheSameBackOff(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("web", "nothing"))
@@ -208,8 +204,7 @@ func TestStartErrorHasTheSameBackOff(t *testing.T) {
 	})
 }
 
-// What crashed does not hold up the image that mends it.
-func TestAnotherImageEndsTheBackOff(t *testing.T) {
+func TestNewImageResetsTheBackOff(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("web", "exit", "1"))
 		r.after(5 * time.Minute)
@@ -225,8 +220,7 @@ func TestAnotherImageEndsTheBackOff(t *testing.T) {
 	})
 }
 
-// A container that fails its liveness probe is started again at once, unless the one
-// before it ended too recently.
+// A container that fails its liveness probe restarts immediately, unless the previous instance exited too recently.
 func TestBackOffAfterAFailedProbe(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
@@ -243,7 +237,7 @@ func TestBackOffAfterAFailedProbe(t *testing.T) {
 				t.Errorf("started %d times, want %d", n, step.starts)
 			}
 		}
-		if n := r.cluster.said("Killing: Container main failed liveness probe, will be restarted"); n != 3 {
+		if n := r.cluster.countEvents("Killing: Container main failed liveness probe, will be restarted"); n != 3 {
 			t.Errorf("killed %d times: %q", n, r.cluster.events)
 		}
 	})

@@ -23,18 +23,18 @@ import (
 	"github.com/musterhq/muster/agent/volume/kubeletdir"
 )
 
-// rig is a node with a fake runtime and a cluster that is a map.
+// rig is a node with a fake runtime and an in-memory cluster.
 type rig struct {
-	t          *testing.T
-	runtime    *fake.Runtime
-	dir        string
-	cluster    *cluster
-	manager    *pod.Manager
-	lost       atomic.Bool                // the cluster takes the node for lost
-	setWaiting atomic.Pointer[string]     // why the node takes no new pods on
-	nodeIP6    atomic.Pointer[netip.Addr] // beside the node's IPv4 address, if there is one
-	metrics    *pod.Metrics
-	devices    []device.Provider
+	t            *testing.T
+	runtime      *fake.Runtime
+	dir          string
+	cluster      *cluster
+	manager      *pod.Manager
+	lost         atomic.Bool                // the Node is NotReady
+	rejectReason atomic.Pointer[string]     // why the node rejects new pods
+	nodeIP6      atomic.Pointer[netip.Addr] // the node's second IP, or nil
+	metrics      *pod.Metrics
+	devices      []device.Provider
 	// node is the Node in the cluster, and cachedNode an older one that the agent's cache may have.
 	node, cachedNode atomic.Pointer[corev1.Node]
 	// keepLogs, kubeletPods and allocatable take effect when the agent starts.
@@ -49,14 +49,14 @@ type rig struct {
 func newRig(t *testing.T, images ...string) *rig {
 	r := &rig{t: t, runtime: fake.New(images...), dir: t.TempDir(), cluster: &cluster{
 		pods: map[string]*corev1.Pod{}, maps: map[string]*corev1.ConfigMap{}, secrets: map[string]*corev1.Secret{},
-		addresses: map[string]netip.Addr{}, oops: map[string]int{}, disks: disks{},
+		addresses: map[string]netip.Addr{}, panics: map[string]int{}, disks: disks{},
 	}}
 	r.allocatable = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("4"), corev1.ResourceMemory: resource.MustParse("8Gi")}
 	r.start()
 	return r
 }
 
-// start runs an agent's manager, a second one after stop as after a restart.
+// start runs a new manager. After end, that is an agent restart.
 func (r *rig) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	r.manager = pod.New(r.config())
@@ -92,7 +92,7 @@ func (r *rig) config() pod.Config {
 		Allocatable: r.allocatable, Capacity: r.allocatable, Node: r.getNode,
 		NodeReady:    func() bool { return !r.lost.Load() },
 		AssignedPods: r.cluster.all,
-		RejectReason: func(*corev1.Pod) string { return ptr.Deref(r.setWaiting.Load(), "") },
+		RejectReason: func(*corev1.Pod) string { return ptr.Deref(r.rejectReason.Load(), "") },
 		RuntimeName:  "fake", Runtime: r.runtime, Images: r.runtime, Network: r.cluster, API: r.cluster, Services: r.cluster, Events: r.cluster,
 		Volumes: r.volumes(), KubeletPods: kubeletdir.Pods{Dir: r.kubeletPods}, Metrics: r.metrics, Devices: r.devices, NewTrap: r.traps.open,
 	}
@@ -136,7 +136,7 @@ func (r *rig) main(name string) corev1.ContainerStatus {
 	return p.Status.ContainerStatuses[0]
 }
 
-// containers counts those that the runtime has had of a pod.
+// containers counts the instances of a pod's last container.
 func (r *rig) containers(name string) int {
 	r.t.Helper()
 	p, err := r.runtime.Pod(r.t.Context(), "uid-"+name)
@@ -161,8 +161,7 @@ func with(p *corev1.Pod, change func(p *corev1.Pod)) *corev1.Pod {
 	return p
 }
 
-// inBubble runs a test on a node in virtual time, ends the node and lets the
-// bubble find what it left running.
+// inBubble runs a test on a node in virtual time, and then stops the node. The bubble detects leaked goroutines.
 func inBubble(t *testing.T, images []string, test func(t *testing.T, r *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

@@ -36,7 +36,7 @@ func TestImageBackOff(t *testing.T) {
 	})
 }
 
-func TestContainersThatCannotBeMade(t *testing.T) {
+func TestContainerThatCannotBeCreatedWaitsWithAReason(t *testing.T) {
 	tests := map[string]struct {
 		change func(p *corev1.Pod)
 		reason string
@@ -77,7 +77,7 @@ func TestContainersThatCannotBeMade(t *testing.T) {
 	}
 }
 
-func TestConfigMapAppears(t *testing.T) {
+func TestContainerStartsWhenItsConfigMapIsCreated(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "print", "$(A)", "$(B)", "$$(A)"), func(p *corev1.Pod) {
 			p.Spec.RestartPolicy = corev1.RestartPolicyNever
@@ -95,8 +95,7 @@ func TestConfigMapAppears(t *testing.T) {
 	})
 }
 
-// The image's user, here root, keeps its number and gets the group.
-func TestGroupWithoutUser(t *testing.T) {
+func TestRunAsGroupKeepsTheImagesUser(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
 			p.Spec.SecurityContext = &corev1.PodSecurityContext{RunAsGroup: ptr.To(int64(3000))}
@@ -107,8 +106,7 @@ func TestGroupWithoutUser(t *testing.T) {
 	})
 }
 
-// A handler that the node has not is said once in a while, and the pod waits.
-func TestRuntimeClass(t *testing.T) {
+func TestPodWaitsIfTheNodeLacksItsRuntimeHandler(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		for _, class := range []string{"runc", "vm"} {
 			r.apply(with(simple(class, "serve"), func(p *corev1.Pod) { p.Spec.RuntimeClassName = &class }))
@@ -120,13 +118,13 @@ func TestRuntimeClass(t *testing.T) {
 		if p := r.pod("vm"); p.Status.Phase != corev1.PodPending {
 			t.Errorf("with a handler that the node has not: %+v", p.Status)
 		}
-		if r.cluster.said(`FailedCreatePodSandBox: Failed to create pod sandbox: failed to get sandbox runtime: no runtime for "vm" is configured`) == 0 {
+		if r.cluster.countEvents(`FailedCreatePodSandBox: Failed to create pod sandbox: failed to get sandbox runtime: no runtime for "vm" is configured`) == 0 {
 			t.Error("nothing is said of the handler that the node has not")
 		}
 	})
 }
 
-// Other nodes let a pod in by its address, so they are told before anything of it runs.
+// Other nodes need the pod's IP for their NetworkPolicies.
 func TestPodIPIsReportedBeforeContainersStart(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.runtime.SetPullTime(time.Minute)
@@ -142,7 +140,7 @@ func TestPodIPIsReportedBeforeContainersStart(t *testing.T) {
 	})
 }
 
-func TestPodDeletedWhileItsNetworkIsMade(t *testing.T) {
+func TestDeletionInterruptsNetworkSetup(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.cluster.onAttach = func(ctx context.Context) error {
 			<-ctx.Done()
@@ -185,7 +183,7 @@ func TestInitContainers(t *testing.T) {
 	})
 }
 
-// The others of a pod whose init container failed were never made.
+// The other containers of the pod are never created.
 func TestFailedInitContainer(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
@@ -217,7 +215,7 @@ func TestExecProbeDecidesReadiness(t *testing.T) {
 				t.Errorf("ready is %v, want %v", got, ready)
 			}
 		}
-		if r.cluster.said("Unhealthy: Readiness probe failed: not ready") == 0 {
+		if r.cluster.countEvents("Unhealthy: Readiness probe failed: not ready") == 0 {
 			t.Errorf("events %q", r.cluster.events)
 		}
 		p = simple("mistaken", "serve")
@@ -225,13 +223,13 @@ func TestExecProbeDecidesReadiness(t *testing.T) {
 			ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"nosuch"}}}}
 		r.apply(p)
 		r.after(5 * time.Second)
-		if r.main("mistaken").Ready || r.cluster.said("Unhealthy: Readiness probe errored and resulted in unknown state: exec in container ") == 0 {
+		if r.main("mistaken").Ready || r.cluster.countEvents("Unhealthy: Readiness probe errored and resulted in unknown state: exec in container ") == 0 {
 			t.Errorf("events %q", r.cluster.events)
 		}
 	})
 }
 
-// Whatever the runtime takes for user 0 is root.
+// Every spelling that the runtime parses as user 0 is root.
 func TestRunAsNonRootReadsUsersAsTheRuntimeDoes(t *testing.T) {
 	for user, words := range map[string]string{
 		"0": "will run as root", "00": "will run as root", "+0": "will run as root", "-0": "will run as root",
@@ -260,8 +258,7 @@ func TestRunAsNonRootReadsUsersAsTheRuntimeDoes(t *testing.T) {
 	}
 }
 
-// Variables that repeat each other grow beyond any memory, and many ConfigMaps beyond
-// what Linux hands to a program.
+// Variables that refer to each other can exhaust memory, and many ConfigMaps can exceed Linux's limit.
 func TestEnvironmentIsBounded(t *testing.T) {
 	laughs := []corev1.EnvVar{{Name: "V0", Value: "ha"}}
 	for i := range 12 {

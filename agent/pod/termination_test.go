@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-func TestDeadline(t *testing.T) {
+func TestPodFailsAtItsActiveDeadline(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		p := simple("short", "serve")
 		seconds := int64(60)
@@ -28,7 +28,7 @@ func TestDeadline(t *testing.T) {
 		if s.ContainerStatuses[0].State.Terminated == nil {
 			t.Errorf("its container: %+v", s.ContainerStatuses[0].State)
 		}
-		if n := r.cluster.said("DeadlineExceeded: Pod was active on the node longer than the specified deadline"); n != 1 {
+		if n := r.cluster.countEvents("DeadlineExceeded: Pod was active on the node longer than the specified deadline"); n != 1 {
 			t.Errorf("said %d times: %q", n, r.cluster.events)
 		}
 	})
@@ -61,7 +61,7 @@ func TestDeletionLeavesNothing(t *testing.T) {
 			t.Error("a pod outlives its grace")
 		}
 		r.empty()
-		if r.cluster.said("Killing: Stopping container main") != 2 {
+		if r.cluster.countEvents("Killing: Stopping container main") != 2 {
 			t.Errorf("events %q", r.cluster.events)
 		}
 	})
@@ -80,8 +80,7 @@ func TestGracePeriodCanBeShortened(t *testing.T) {
 	})
 }
 
-// Sidecars end after the others, the last one first, each with time to do so.
-func TestSidecarsEndInReverse(t *testing.T) {
+func TestSidecarsTerminateLastInReverseOrder(t *testing.T) {
 	for name, tc := range map[string]struct {
 		begin func(r *rig)
 		grace int64
@@ -123,8 +122,8 @@ func TestSidecarsEndInReverse(t *testing.T) {
 	}
 }
 
-// A shell that somebody debugs a pod with ignores SIGTERM. The sidecars end in time all the same.
-func TestEphemeralContainersHoldUpNoSidecar(t *testing.T) {
+// A debugging shell ignores SIGTERM.
+func TestEphemeralContainersDelayNoSidecar(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		always := corev1.ContainerRestartPolicyAlways
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
@@ -149,8 +148,7 @@ func TestEphemeralContainersHoldUpNoSidecar(t *testing.T) {
 	})
 }
 
-// A pod's containers decide how it ended, not the sidecars that are stopped after them.
-func TestOutcomeBesideASidecar(t *testing.T) {
+func TestSidecarsDoNotDetermineThePhase(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		always := corev1.ContainerRestartPolicyAlways
 		job := func(name string) *corev1.Pod {
@@ -180,8 +178,7 @@ func TestOutcomeBesideASidecar(t *testing.T) {
 	})
 }
 
-// A directory beside those of the pods that is none of theirs costs no pod its files.
-func TestForeignDirectory(t *testing.T) {
+func TestStrayDirectoryRemovesNoPodsFiles(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
 			p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}

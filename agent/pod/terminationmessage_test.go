@@ -15,8 +15,7 @@ import (
 // huge is a file of a container that the agent must not read as a whole.
 const huge = 1 << 30
 
-// fill makes a file of a pod huge, without taking the room on the disk, and ends it
-// with a text.
+// fill turns a file of a pod into a huge sparse file that ends with a text.
 func (r *rig) fill(name, end string) {
 	r.t.Helper()
 	f, err := os.OpenFile(filepath.Join(r.dir, name), os.O_WRONLY|os.O_CREATE, 0o600)
@@ -59,7 +58,7 @@ func TestTerminationMessageIsTheEndOfTheFile(t *testing.T) {
 	})
 }
 
-// A line of the log may be as long as the container likes: it is stored in parts.
+// A log line can have any length, and is stored in parts.
 func TestTerminationMessageFromALongLogLine(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("wordy", "serve"), func(p *corev1.Pod) {

@@ -25,7 +25,7 @@ func TestEmptyDirIsExposedBeforeCSIVolumesAreMounted(t *testing.T) {
 				{Name: "sockets", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			}
 		}))
-		if r.cluster.said("FailedExposeVolumes") == 0 {
+		if r.cluster.countEvents("FailedExposeVolumes") == 0 {
 			t.Errorf("the emptyDir waits for the CSI volume: %v", r.cluster.events)
 		}
 	})

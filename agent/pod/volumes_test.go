@@ -23,7 +23,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
-// disks are the volumes of the cluster: claims, each bound to one named like it.
+// disks has the cluster's PersistentVolumes, each bound to a PVC of the same name.
 type disks map[string]*corev1.PersistentVolume
 
 func (d disks) Claim(_ context.Context, namespace, name string) (*corev1.PersistentVolumeClaim, error) {
@@ -163,9 +163,7 @@ func claiming(name, claim string) *corev1.Pod {
 	})
 }
 
-// TestClaimOutlivesPods has a second pod find what the first one left, and nothing else
-// of the pods stay.
-func TestClaimOutlivesPods(t *testing.T) {
+func TestPVCKeepsItsDataAfterThePodIsDeleted(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.cluster.disks["disk"] = disk("disk", corev1.ReadWriteOnce)
 		r.apply(claiming("a", "disk"))
@@ -190,8 +188,7 @@ func TestClaimOutlivesPods(t *testing.T) {
 	})
 }
 
-// TestDamagedRecord has a node run all its pods, also the one whose volume's record was damaged.
-func TestDamagedRecord(t *testing.T) {
+func TestPodsRunDespiteACorruptVolumeRecord(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.cluster.disks["disk"] = disk("disk", corev1.ReadWriteOnce)
 		r.apply(claiming("a", "disk"))
@@ -216,7 +213,7 @@ func TestReadWriteOncePod(t *testing.T) {
 		r.cluster.disks["disk"] = disk("disk", corev1.ReadWriteOncePod)
 		r.apply(claiming("a", "disk"))
 		r.apply(claiming("b", "disk"))
-		if r.main("b").Ready || r.cluster.said("volume uses the ReadWriteOncePod access mode and is already in use by another pod") == 0 {
+		if r.main("b").Ready || r.cluster.countEvents("volume uses the ReadWriteOncePod access mode and is already in use by another pod") == 0 {
 			t.Errorf("the second pod runs, or nobody says why not: %v", r.cluster.events)
 		}
 		r.cluster.remove("a", 0)
@@ -227,9 +224,8 @@ func TestReadWriteOncePod(t *testing.T) {
 	})
 }
 
-// TestClaimAfterForcedDeletion has a pod wait for its volume until the containers have ended of
-// one that was deleted by force, also when the agent was away at that time.
-func TestClaimAfterForcedDeletion(t *testing.T) {
+// The pod waits until the deleted pod's containers have exited, even if the agent was down during the deletion.
+func TestPodWaitsForThePVCOfAForceDeletedPod(t *testing.T) {
 	for name, away := range map[string]bool{"agent runs": false, "agent is away": true} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, busybox, func(t *testing.T, r *rig) {
@@ -265,8 +261,7 @@ func TestClaimAfterForcedDeletion(t *testing.T) {
 	}
 }
 
-// TestImageVolume has a pod find the files of an image that is pulled for it.
-func TestImageVolume(t *testing.T) {
+func TestImageVolumeIsPulledAndMounted(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		files := func(name, image string) *corev1.Pod {
 			return with(simple(name), func(p *corev1.Pod) {
@@ -280,7 +275,7 @@ func TestImageVolume(t *testing.T) {
 			t.Errorf("the pod finds %q, %v: %v", id, err, r.cluster.events)
 		}
 		r.apply(files("b", "missing"))
-		if r.main("b").Ready || r.cluster.said(`Failed to pull image "missing"`) == 0 {
+		if r.main("b").Ready || r.cluster.countEvents(`Failed to pull image "missing"`) == 0 {
 			t.Errorf("a pod runs without its image, or nobody says why not: %v", r.cluster.events)
 		}
 		r.cluster.remove("a", 0)
@@ -290,8 +285,8 @@ func TestImageVolume(t *testing.T) {
 	})
 }
 
-// TestVolumesThatCannotBeMounted has pods wait, with kubelet's words.
-func TestVolumesThatCannotBeMounted(t *testing.T) {
+// The events have kubelet's messages.
+func TestPodWaitsForVolumesThatCannotBeMounted(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		lost := disk("lost")
 		lost.Annotations = map[string]string{persistent.PathAnnotation: "/x"}
@@ -309,7 +304,7 @@ func TestVolumesThatCannotBeMounted(t *testing.T) {
 			`volume "data" : its data is gone from this node: ` + r.dir + `/volumes/lost is missing`,
 			`volume "data" : driver name example.com not found in the list of registered CSI drivers`,
 		} {
-			if r.cluster.said("FailedMount: MountVolume.SetUp failed for "+want) == 0 {
+			if r.cluster.countEvents("FailedMount: MountVolume.SetUp failed for "+want) == 0 {
 				t.Errorf("nobody says %s:\n%s", want, strings.Join(r.cluster.events, "\n"))
 			}
 		}

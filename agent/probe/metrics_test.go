@@ -9,8 +9,7 @@ import (
 	"github.com/musterhq/muster/agent/probe"
 )
 
-// The series of a pod end with it.
-func TestMetricsOfPodsThatAreGone(t *testing.T) {
+func TestMetricsAreDeletedWithTheirPod(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	m := probe.NewMetrics(registry)
 	m.Of("default", "web", "u1", "main")(probe.Readiness, probe.Successful, time.Second)

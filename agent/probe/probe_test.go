@@ -41,7 +41,7 @@ func split(t *testing.T, address string) (host string, port int) {
 	return host, port
 }
 
-// closedPort is one that nobody listens on.
+// closedPort returns a port without a listener.
 func closedPort(t *testing.T) int {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -130,7 +130,7 @@ func TestOnce(t *testing.T) {
 	}
 }
 
-// A redirect that leads elsewhere is not followed. The container is well, and somebody is told.
+// A redirect to another host is not followed. The probe succeeds with a warning.
 func TestRedirectElsewhereIsASuccess(t *testing.T) {
 	srv := httptest.NewServer(http.RedirectHandler("http://elsewhere.invalid/", http.StatusFound))
 	defer srv.Close()
@@ -152,7 +152,7 @@ func TestRedirectElsewhereIsASuccess(t *testing.T) {
 	}
 }
 
-func TestProberCondemns(t *testing.T) {
+func TestFailedProbeRequiresARestart(t *testing.T) {
 	p := func() *corev1.Probe {
 		return &corev1.Probe{FailureThreshold: 1, PeriodSeconds: 1,
 			ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt(closedPort(t))}}}
@@ -182,7 +182,7 @@ func TestProberCondemns(t *testing.T) {
 	}
 }
 
-func TestProberFindsReady(t *testing.T) {
+func TestProberReportsReadiness(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -202,8 +202,7 @@ func TestProberFindsReady(t *testing.T) {
 	}
 }
 
-// What the node could not ask counts neither as a failure nor as a success.
-func TestProbeThatIsNotCarriedOut(t *testing.T) {
+func TestProbeErrorIsNeitherFailureNorSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked int
 		exec := func(context.Context, []string, time.Duration) ([]byte, int, error) {
@@ -229,8 +228,7 @@ func TestProbeThatIsNotCarriedOut(t *testing.T) {
 	})
 }
 
-// Initial delays count from the container's start, whenever its startup probe has
-// succeeded and whichever agent asks.
+// Neither a late startup probe nor an agent restart moves the start of the delay.
 func TestInitialDelayCountsFromTheStart(t *testing.T) {
 	for name, before := range map[string]time.Duration{"a new container": 0, "one that has run for a while": 45 * time.Second} {
 		t.Run(name, func(t *testing.T) {
@@ -265,8 +263,7 @@ func TestInitialDelayCountsFromTheStart(t *testing.T) {
 	}
 }
 
-// A pod's headers replace those that kubelet sends otherwise.
-func TestHeadersOfProbes(t *testing.T) {
+func TestProbeHeadersReplaceTheDefaults(t *testing.T) {
 	var got http.Header
 	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		got = r.Header.Clone()
@@ -295,7 +292,7 @@ func TestHeadersOfProbes(t *testing.T) {
 	}
 }
 
-// The node's proxy is for registries; pods are asked directly.
+// The node's proxy is for registries. Probes connect to pods directly.
 func TestProbesUseNoProxy(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -312,15 +309,14 @@ func TestProbesUseNoProxy(t *testing.T) {
 	}))
 	defer proxy.Close()
 	t.Setenv("HTTPS_PROXY", proxy.URL)
-	// No proxy is ever asked for a loopback address, so the pod has another name for it.
+	// Loopback addresses never use a proxy, so the pod has another name for the address.
 	h := corev1.ProbeHandler{GRPC: &corev1.GRPCAction{Port: int32(port)}}
 	if err := probe.Once(t.Context(), &corev1.Probe{ProbeHandler: h, TimeoutSeconds: 5}, "0.0.0.0", &corev1.Container{}, nil); err != nil {
 		t.Error(err)
 	}
 }
 
-// A lifecycle hook succeeds with any answer, and with HTTP where the pod says HTTPS.
-func TestCall(t *testing.T) {
+func TestHookAcceptsAnyStatusAndFallsBackToHTTP(t *testing.T) {
 	var asked []string
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked = append(asked, r.URL.Path+" "+r.UserAgent()+" "+r.Header.Get("Authorization"))
@@ -335,7 +331,7 @@ func TestCall(t *testing.T) {
 			t.Errorf("%s: %v", scheme, err)
 		}
 	}
-	// What is meant for HTTPS alone is not sent without it.
+	// Credentials for HTTPS are not sent over HTTP.
 	if want := []string{"/hook kube-lifecycle/1.37 x", "/hook kube-lifecycle/1.37 "}; !reflect.DeepEqual(asked, want) {
 		t.Errorf("asked %q, want %q", asked, want)
 	}

@@ -13,16 +13,16 @@ func TestForbiddenSysctl(t *testing.T) {
 		hostNetwork, hostIPC bool
 		want                 string
 	}{
-		"safe":                  {sysctl: "net.ipv4.tcp_syncookies"},
-		"safe with slashes":     {sysctl: "net/ipv4/tcp_syncookies"},
-		"allowed by name":       {sysctl: "kernel.msgmax"},
-		"allowed by pattern":    {sysctl: "net.core.somaxconn"},
-		"not allowed":           {sysctl: "kernel.msgmnb", want: `forbidden sysctl: "kernel.msgmnb" not allowlisted`},
-		"only begins as one":    {sysctl: "kernel.msgmaximum", want: `forbidden sysctl: "kernel.msgmaximum" not allowlisted`},
-		"of the host's network": {sysctl: "net.core.somaxconn", hostNetwork: true, want: `forbidden sysctl: "net.core.somaxconn" not allowed with host Net enabled`},
-		"of the host's names":   {sysctl: "kernel.domainname", hostNetwork: true, want: `forbidden sysctl: "kernel.domainname" not allowed with host UTS enabled`},
-		"of the pod's names":    {sysctl: "kernel.domainname"},
-		"of the host's IPC":     {sysctl: "kernel.shm_next_id", hostIPC: true, want: `forbidden sysctl: "kernel.shm_next_id" not allowed with host IPC enabled`},
+		"safe":                   {sysctl: "net.ipv4.tcp_syncookies"},
+		"safe with slashes":      {sysctl: "net/ipv4/tcp_syncookies"},
+		"allowed by name":        {sysctl: "kernel.msgmax"},
+		"allowed by pattern":     {sysctl: "net.core.somaxconn"},
+		"not allowed":            {sysctl: "kernel.msgmnb", want: `forbidden sysctl: "kernel.msgmnb" not allowlisted`},
+		"allowed name as prefix": {sysctl: "kernel.msgmaximum", want: `forbidden sysctl: "kernel.msgmaximum" not allowlisted`},
+		"of the host's network":  {sysctl: "net.core.somaxconn", hostNetwork: true, want: `forbidden sysctl: "net.core.somaxconn" not allowed with host Net enabled`},
+		"of the host's names":    {sysctl: "kernel.domainname", hostNetwork: true, want: `forbidden sysctl: "kernel.domainname" not allowed with host UTS enabled`},
+		"of the pod's names":     {sysctl: "kernel.domainname"},
+		"of the host's IPC":      {sysctl: "kernel.shm_next_id", hostIPC: true, want: `forbidden sysctl: "kernel.shm_next_id" not allowed with host IPC enabled`},
 	} {
 		pod := &corev1.Pod{Spec: corev1.PodSpec{HostNetwork: tc.hostNetwork, HostIPC: tc.hostIPC,
 			SecurityContext: &corev1.PodSecurityContext{Sysctls: []corev1.Sysctl{{Name: tc.sysctl, Value: "1"}}}}}

@@ -15,7 +15,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/allocation"
 )
 
-// node has four cores and 4 GiB, and notes who was granted what it waited for.
+// node has four cores and 4 GiB, and records the pods whose deferred resize was granted.
 type node struct {
 	*allocation.Ledger
 	dir     string
@@ -70,7 +70,7 @@ func (n *node) cpu(t *testing.T, p *corev1.Pod) string {
 	return got.Spec.Containers[0].Resources.Requests.Cpu().String()
 }
 
-func TestGrantsOutliveTheAgent(t *testing.T) {
+func TestGrantsSurviveAnAgentRestart(t *testing.T) {
 	n := newNode(t, pod("a", "1", "1Gi"))
 	n.Complete()
 	n.cpu(t, pod("a", "1", "1Gi"))
@@ -98,7 +98,7 @@ func TestGrantsOutliveTheAgent(t *testing.T) {
 	}
 }
 
-func TestWhoIsFirst(t *testing.T) {
+func TestDeferredResizesAreGrantedByUrgency(t *testing.T) {
 	pods := []*corev1.Pod{pod("big", "3", "1Gi"), pod("plain", "100m", "1Gi"), pod("sure", "100m", "1Gi"), important(pod("vital", "100m", "1Gi"), 9)}
 	pods[2].Status.QOSClass = corev1.PodQOSGuaranteed
 	n := newNode(t, pods...)
@@ -113,7 +113,7 @@ func TestWhoIsFirst(t *testing.T) {
 	n.expect(t, important(pod("vital", "1", "1Gi"), 9), allocation.Granted)
 }
 
-func TestRoomIsTakenUntilItIsGivenUp(t *testing.T) {
+func TestCapacityIsFreedOnlyWhenTheResizeCompletes(t *testing.T) {
 	n := newNode(t, pod("a", "3", "1Gi"), pod("b", "1", "1Gi"))
 	n.Complete()
 	running := &corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "main",
@@ -128,7 +128,7 @@ func TestRoomIsTakenUntilItIsGivenUp(t *testing.T) {
 	}
 }
 
-func TestAnOverbookedNodeTakesLess(t *testing.T) {
+func TestOvercommittedNodeGrantsASmallerRequest(t *testing.T) {
 	n := newNode(t, pod("a", "5", "1Gi"), pod("b", "2", "1Gi"))
 	n.Complete()
 	n.expect(t, pod("a", "4500m", "1Gi"), allocation.Granted)

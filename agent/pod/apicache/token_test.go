@@ -18,7 +18,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/runstate"
 )
 
-// issuer hands out numbered tokens, unless it is away.
+// issuer issues numbered tokens, unless it is unavailable.
 type issuer struct {
 	API
 	issued int
@@ -28,7 +28,7 @@ type issuer struct {
 
 func (i *issuer) RequestToken(_ context.Context, namespace, account string, r *authenticationv1.TokenRequest) (*authenticationv1.TokenRequest, error) {
 	if i.away {
-		return nil, errors.New("nobody is there")
+		return nil, errors.New("the API is unavailable")
 	}
 	i.issued++
 	i.asked = r.Spec

@@ -32,7 +32,7 @@ func TestThePodsSpecTakesPrecedenceOverAPlugin(t *testing.T) {
 	}
 }
 
-func TestSysctlsOfTheDevice(t *testing.T) {
+func TestInterfaceSysctlsAreSeparated(t *testing.T) {
 	pod := &corev1.Pod{}
 	if own, ofInterface := Sysctls(pod); len(own)+len(ofInterface) > 0 {
 		t.Errorf("none become %v and %v", own, ofInterface)

@@ -37,8 +37,8 @@ func TestResolvConf(t *testing.T) {
 	}
 }
 
-// A machine may have a name server of its own, such as dnsmasq. Pods reach it by the node's.
-func TestNameServersOfTheLoopback(t *testing.T) {
+// A machine may run a local name server, such as dnsmasq, which pods cannot reach directly.
+func TestLoopbackNameServersAreReplacedByTheClusterDNS(t *testing.T) {
 	n := Node{ClusterDNS: []netip.Addr{netip.MustParseAddr("10.96.0.10")}}
 	for text, want := range map[string]string{
 		"nameserver 127.0.0.1\nsearch a.example\n":                   "search a.example\nnameserver 10.96.0.10\n",

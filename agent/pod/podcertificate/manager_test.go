@@ -21,7 +21,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/podcertificate"
 )
 
-// cluster has the requests, and a signer that answers as a test has it.
+// cluster has the requests, and a signer that the test controls.
 type cluster struct {
 	requests []*certificatesv1.PodCertificateRequest
 	events   []string
@@ -117,7 +117,7 @@ func TestCertificateIsRenewed(t *testing.T) {
 	})
 }
 
-func TestSignerRefuses(t *testing.T) {
+func TestDeniedOrFailedRequestIsAnError(t *testing.T) {
 	for condition, verb := range map[string]string{"Denied": "was denied", "Failed": "failed"} {
 		inBubble(t, func(t *testing.T, c *cluster, get func() string) {
 			check(t, "before an answer", get(), `PodCertificateRequest default/req-0 is waiting for signer "example.com/s": not issued yet`)
@@ -133,7 +133,7 @@ func TestSignerRefuses(t *testing.T) {
 	}
 }
 
-func TestRequestThatIsGoneIsRepeated(t *testing.T) {
+func TestDeletedRequestIsCreatedAgain(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster, get func() string) {
 		get()
 		c.requests[0] = nil
@@ -144,7 +144,7 @@ func TestRequestThatIsGoneIsRepeated(t *testing.T) {
 	})
 }
 
-// A signer that is a person answers later. All certificates of a pod are asked for until then.
+// A human signer responds late, so all certificates of the pod are requested without waiting.
 func TestPodDoesNotWaitForEachCertificate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{}
@@ -183,7 +183,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// issuing answers at once.
+// issuing issues each certificate immediately.
 type issuing struct{ *cluster }
 
 func (i issuing) CertificateRequest(ctx context.Context, pod *corev1.Pod, name string) (*certificatesv1.PodCertificateRequest, error) {

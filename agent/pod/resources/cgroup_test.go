@@ -20,7 +20,7 @@ func TestPodResources(t *testing.T) {
 			runtime.Resources{CPUShares: 1024, CPUQuotaUS: 200_000},
 			runtime.Resources{CPUShares: 512, CPUQuotaUS: 100_000, MemoryBytes: 64 * mib},
 		},
-		"with what the runtime takes": {
+		"with overhead": {
 			"{overhead: {cpu: 250m, memory: 16Mi}, containers: [{name: a, resources: {requests: {cpu: 250m}, limits: {memory: 64Mi}}}]}",
 			runtime.Resources{CPUShares: 512, MemoryBytes: 80 * mib},
 			runtime.Resources{CPUShares: 256, MemoryBytes: 64 * mib},
@@ -50,14 +50,14 @@ func TestOOMScore(t *testing.T) {
 		spec string
 		want int // of the first container, or init container
 	}{
-		"asks for nothing":        {"containers: [{name: a}]", 1000},
-		"asks for a tenth":        {"containers: [{name: a, resources: {requests: {memory: 1Gi}}}]", 900},
-		"guaranteed":              {"containers: [{name: a, resources: {requests: {cpu: 1, memory: 1Gi}, limits: {cpu: 1, memory: 1Gi}}}]", -997},
-		"shares the pod's":        {"{resources: {requests: {memory: 4Gi}}, containers: [{name: a, resources: {requests: {memory: 1Gi}}}, {name: b, resources: {requests: {memory: 1Gi}}}]}", 800},
-		"needed by the node":      {"{priorityClassName: system-node-critical, priority: 2000001000, containers: [{name: a}]}", -997},
-		"needed by the cluster":   {"{priorityClassName: system-cluster-critical, priority: 2000000000, containers: [{name: a}]}", 1000},
-		"sidecar that is modest":  {"{initContainers: [{name: s, restartPolicy: Always}], containers: [{name: a, resources: {requests: {memory: 3Gi}}}, {name: b, resources: {requests: {memory: 2Gi}}}]}", 800},
-		"init container that was": {"{initContainers: [{name: s}], containers: [{name: a, resources: {requests: {memory: 3Gi}}}]}", 999},
+		"no request":                {"containers: [{name: a}]", 1000},
+		"a tenth of the memory":     {"containers: [{name: a, resources: {requests: {memory: 1Gi}}}]", 900},
+		"guaranteed":                {"containers: [{name: a, resources: {requests: {cpu: 1, memory: 1Gi}, limits: {cpu: 1, memory: 1Gi}}}]", -997},
+		"pod-level request":         {"{resources: {requests: {memory: 4Gi}}, containers: [{name: a, resources: {requests: {memory: 1Gi}}}, {name: b, resources: {requests: {memory: 1Gi}}}]}", 800},
+		"node-critical":             {"{priorityClassName: system-node-critical, priority: 2000001000, containers: [{name: a}]}", -997},
+		"cluster-critical":          {"{priorityClassName: system-cluster-critical, priority: 2000000000, containers: [{name: a}]}", 1000},
+		"sidecar without a request": {"{initContainers: [{name: s, restartPolicy: Always}], containers: [{name: a, resources: {requests: {memory: 3Gi}}}, {name: b, resources: {requests: {memory: 2Gi}}}]}", 800},
+		"init container":            {"{initContainers: [{name: s}], containers: [{name: a, resources: {requests: {memory: 3Gi}}}]}", 999},
 	} {
 		pod := &corev1.Pod{}
 		if err := yaml.UnmarshalStrict([]byte(tc.spec), &pod.Spec); err != nil {
