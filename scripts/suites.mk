@@ -133,7 +133,7 @@ conformance-wan: build ## Run the sample, or the specs in FOCUS, on a public ser
 	@[ -n '$(SUITE)' ] || { scripts/setup mmdebstrap && scripts/conformance -build; }
 	SUITE='$(abspath $(or $(SUITE),build/conformance))' go test -tags e2e,long -run TestConformance -count 1 -v -timeout 60m ./integration/e2e/wan
 
-conformance-ipvs: build ## Run the sample and the network specs, or the specs in FOCUS, with IPVS and cgroup v2 under QEMU; SUITE=DIR reuses a build; needs root
+conformance-ipvs: build ## Run the sample and the Service specs, or the specs in FOCUS, with IPVS and cgroup v2 under QEMU; SUITE=DIR reuses a build; needs root
 	@scripts/setup mmdebstrap && scripts/vm-host amd64 && { [ -n '$(SUITE)' ] || scripts/conformance -build; }
 	@$(MAKE) --no-print-directory package ARCH=amd64 OUT=build/hosts/release >/dev/null
 	SUITE='$(abspath $(or $(SUITE),build/conformance))' $(HOSTS) -run TestConformance

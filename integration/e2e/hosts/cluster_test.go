@@ -70,7 +70,7 @@ func (c *cluster) check(t *testing.T, h host) {
 	})
 	c.cell(t, "doctor", func(t *testing.T) { c.host.Wait(t, "muster doctor") })
 	c.cell(t, "uninstall", func(t *testing.T) {
-		c.host.Must(t, "muster uninstall --yes; test ! -e /sys/class/net/muster0")
+		c.host.Must(t, h.reloading("muster uninstall --yes")+"\ntest ! -e /sys/class/net/muster0")
 		for _, f := range h.features {
 			c.await(t, f.survives)
 		}
@@ -135,10 +135,19 @@ func (c *cluster) installHost(t *testing.T, h host, script string) {
 	if firewall || h.guest != "" {
 		script += orActive
 	}
-	if firewall {
-		script += "\nmuster firewall --yes"
-	}
 	t.Log(c.host.Must(t, script))
+	if firewall {
+		t.Log(c.host.Must(t, h.reloading("muster firewall --yes")))
+	}
+}
+
+// reloading returns a script for a command that reloads the firewall. On an emulated CPU, firewalld's reload can
+// outlast the 25 seconds for which firewall-cmd waits. The error then says to run the command again.
+func (h host) reloading(command string) string {
+	if h.guest == "" {
+		return command
+	}
+	return fmt.Sprintf("%[1]s 2>error || { cat error; grep -q 'Did not receive a reply' error; sleep 60; %[1]s; }", command)
 }
 
 // joinAsNode returns options for install.sh.

@@ -21,7 +21,7 @@ type host struct {
 	facts []string
 }
 
-// role is what the host runs. An emulated host is quicker as a node.
+// role is what the host runs. An emulated CPU is too slow for a server and a node together.
 type role int
 
 const (
@@ -44,7 +44,7 @@ var hosts = []host{
 	{"firewalld", "", serverAndNode, []feature{firewalld}, []string{"Debian 12", "containerd 1.6"}},
 	{"13-docker-ufw", "amd64", node, []feature{docker, ufw}, []string{"Debian 13", "containerd 1.7", "cgroup v2", "ipvs"}},
 	{"13-firewalld-selinux", "amd64", node, []feature{firewalld, selinux}, []string{"Debian 13", "containerd 1.7", "cgroup v2", "ipvs"}},
-	{"13-arm64", "arm64", serverAndNode, []feature{wireguard, tunnel}, []string{"Debian 13", "arm64", "containerd 1.7", "cgroup v2", "ipvs"}},
+	{"13-arm64", "arm64", node, []feature{wireguard, tunnel, separateServer}, []string{"Debian 13", "arm64", "containerd 1.7", "cgroup v2", "ipvs"}},
 }
 
 // describe prints a line about a running node.
@@ -112,6 +112,15 @@ exec busybox httpd -f'`,
 		name:    "kernel WireGuard",
 		options: "--set overlay=wireguard",
 		works:   "ip -o link show type wireguard | grep muster-wg",
+	}
+	// separateServer starts a cluster that has only a server, and writes an object.
+	separateServer = feature{
+		name: "a separate server",
+		works: `unshare --net bash -ec 'ip link set lo up
+muster server --data-dir server --advertise-address 127.0.0.1 &>server.log &
+trap "kill -9 $!; tail server.log" EXIT
+until grep -q "server is ready" server.log; do sleep 2; kill -0 $!; done
+until muster-kubectl --kubeconfig server/kubeconfig create configmap "stored-$RANDOM"; do kill -0 $!; done'`,
 	}
 )
 
