@@ -101,9 +101,6 @@ func (r Removal) String() string {
 	return out
 }
 
-// Costs reports whether the removal reduces fault tolerance.
-func (r Removal) Costs() bool { return r.After.Spare() < r.Before.Spare() }
-
 func names(members []*clusterv1.Member) []string {
 	out := make([]string, 0, len(members))
 	for _, m := range members {

@@ -26,17 +26,16 @@ func TestRemove(t *testing.T) {
 	for _, test := range []struct {
 		members string // of which a is removed
 		refusal string
-		costs   bool
 		after   string
 	}{
-		{members: "A B C", costs: true, after: "the cluster has 2 voters and tolerates no failures"},
+		{members: "A B C", after: "the cluster has 2 voters and tolerates no failures"},
 		{members: "Ax B C", after: "the cluster has 2 voters and tolerates no failures"},
 		{members: "A B Cx", refusal: "remove lost servers first (`muster members remove c`)"},
 		{members: "A B", after: "the cluster has 1 voter and tolerates no failures"},
 		{members: "A B C D", after: "the cluster has 3 voters and tolerates 1 failure"},
-		{members: "A B C D E", costs: true, after: "the cluster has 4 voters and tolerates 1 failure"},
+		{members: "A B C D E", after: "the cluster has 4 voters and tolerates 1 failure"},
 		{members: "A B C Dx Ex", refusal: "d and e did not respond"},
-		{members: "A B C D Ex", costs: true, after: "the cluster has 4 voters (e unreachable) and tolerates no more failures"},
+		{members: "A B C D Ex", after: "the cluster has 4 voters (e unreachable) and tolerates no more failures"},
 		{members: "A Bx", refusal: "muster server recover"},
 		{members: "a Bx", refusal: "and no quorum"},
 		{members: "a B", after: "the cluster has 1 voter and tolerates no failures"},
@@ -51,8 +50,8 @@ func TestRemove(t *testing.T) {
 			}
 			continue
 		}
-		if err != nil || got.Costs() != test.costs || got.After.String() != test.after {
-			t.Errorf("%s: costs %v, %q, %v", test.members, got.Costs(), got.After, err)
+		if err != nil || got.After.String() != test.after {
+			t.Errorf("%s: %q, %v", test.members, got.After, err)
 		}
 	}
 }

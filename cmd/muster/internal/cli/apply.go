@@ -56,7 +56,8 @@ Changing a field that another manager owns is a conflict, which --force-conflict
 overrides. Fields written by client-side kubectl apply are taken over automatically.
 
 Manifests can be YAML or JSON, with any number of objects or lists in a file, in any
-order. Dependencies such as namespaces and CRDs are applied first.`,
+order. Dependencies such as namespaces and CRDs are applied first. Objects without a
+namespace are applied to --namespace.`,
 		Example: `  # Apply every .yaml, .yml and .json file in a directory, all or nothing
   muster apply --atomic -f shop/
 
@@ -83,7 +84,7 @@ order. Dependencies such as namespaces and CRDs are applied first.`,
 	f.access.AllowTokens = true
 	c.Flags().StringArrayVarP(&f.source.Paths, "filename", "f", nil, "`PATH` of a manifest file or directory, a URL, or - for standard input (repeatable)")
 	c.Flags().BoolVarP(&f.source.Recursive, "recursive", "R", false, "read the directories in --filename recursively")
-	cmdline.AddNamespaceFlag(c, &f.namespace, "namespace for objects that do not specify one")
+	cmdline.AddNamespaceFlag(c, &f.namespace)
 	c.Flags().BoolVar(&f.atomic, "atomic", false, "apply all objects in one transaction, or none if any is rejected")
 	c.Flags().BoolVar(&f.wait, "wait", false, "wait until all objects are ready, and report what is blocking them")
 	c.Flags().StringVar(&f.dryRun, "dry-run", "none", "none, or server to validate the objects on the server without storing them")

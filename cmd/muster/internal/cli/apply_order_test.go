@@ -32,7 +32,7 @@ import (
 const (
 	toy       = "---\n{apiVersion: example.com/v1, kind: Toy, metadata: {name: bear, namespace: play}, spec: {size: 3}}\n"
 	namespace = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: play}}\n"
-	// toys is the definition of Toy.
+	// toys is the CRD of Toy.
 	toys = `---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -48,7 +48,7 @@ spec:
     subresources: {status: {}}
     schema: {openAPIV3Schema: {type: object, properties: {spec: {type: object, properties: {size: {type: integer, maximum: 9}}}, status: {type: object, x-kubernetes-preserve-unknown-fields: true}}}}
 `
-	// webhook is asked about toys: the URL and the certificate are missing.
+	// webhook validates toys. It has placeholders for the URL and the certificate.
 	webhook = `---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
@@ -62,7 +62,7 @@ webhooks:
 `
 )
 
-// told is a stream of errors that calls a function once a text was written.
+// told is a standard error stream that calls a function once a text is written.
 type told struct {
 	bytes.Buffer
 	text string
@@ -111,9 +111,9 @@ func timesOut(t *testing.T, progress string, want []string, args ...string) {
 	}
 }
 
-// An operator's directory is applied in one go: the resource before its definition and its
-// namespace, and while the webhook that is asked about it still starts.
-func TestApplyWaitsForWhatOthersNeed(t *testing.T) {
+// One command applies an operator's directory, even if a resource precedes its CRD and its namespace, and its
+// webhook is still starting.
+func TestApplyWaitsForDependencies(t *testing.T) {
 	startServer(t)
 	var starts atomic.Bool
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -140,13 +140,13 @@ func TestApplyWaitsForWhatOthersNeed(t *testing.T) {
 	}
 	applied(t, strings.ReplaceAll(want, " created", " unchanged"), "-f", file)
 
-	// It does not wait for ever, and says what for.
+	// After the timeout, the error names the dependency.
 	starts.Store(false)
 	timesOut(t, "Waiting to apply toy.example.com/bear", []string{"timed out after applying 0 of 1 objects", "toy.example.com/bear in namespace play (", "failed calling webhook"},
 		"-f", manifests(t, "%s", strings.Replace(toy, "3", "4", 1)))
 }
 
-// client is one of the server that KUBECONFIG names.
+// client connects to the server in KUBECONFIG.
 func client(t *testing.T) *sdk.Client {
 	t.Helper()
 	config, err := kubeconfig.Load("")
@@ -161,7 +161,7 @@ func client(t *testing.T) *sdk.Client {
 	return c
 }
 
-// What is on its way out is not taken for what was applied.
+// A terminating object does not count as applied.
 func TestApplyWaitsForDeletions(t *testing.T) {
 	startServer(t)
 	const held = "{apiVersion: v1, kind: ConfigMap, metadata: {name: held, namespace: default, finalizers: [%s]}}"
@@ -183,7 +183,7 @@ func TestApplyWaitsForDeletions(t *testing.T) {
 	}
 }
 
-// All or nothing counts with what is on its way out, too: changes would go with it.
+// An atomic apply waits for terminating objects too, because changes to them would be lost.
 func TestApplyAtomicWaitsForDeletions(t *testing.T) {
 	startServer(t)
 	const held = "{apiVersion: v1, kind: ConfigMap, metadata: {name: held, namespace: default, finalizers: [%s]}}"
@@ -208,8 +208,7 @@ func TestApplyAtomicWaitsForDeletions(t *testing.T) {
 	}
 }
 
-// Who changes from kubectl apply to muster apply has no conflicts with himself, and what the
-// manifest no longer has goes.
+// Switching from kubectl apply causes no conflicts, and fields that left the manifest are removed.
 func TestApplyTakesOverFromKubectl(t *testing.T) {
 	startServer(t)
 	c := client(t)
@@ -235,7 +234,7 @@ func TestApplyTakesOverFromKubectl(t *testing.T) {
 	}
 }
 
-// The objects of another server are known to be its, whether it is there or comes with them.
+// An aggregated API is detected whether its APIService exists or is in the manifests.
 func TestApplyRejectsAggregatedAPIs(t *testing.T) {
 	startServer(t)
 	const service = "{apiVersion: apiregistration.k8s.io/v1, kind: APIService, metadata: {name: v1.toys.example}, spec: {group: toys.example, version: v1, " +
@@ -245,7 +244,7 @@ func TestApplyRejectsAggregatedAPIs(t *testing.T) {
 	refused(t, []string{"toys.example/v1 is an aggregated API (APIService v1.toys.example)"}, "-f", manifests(t, "%s", object))
 }
 
-// A kind that nobody will define is refused at once, though others wait.
+// A kind without a CRD is rejected immediately, even while other objects wait.
 func TestApplyRejectsUnknownKindsImmediately(t *testing.T) {
 	startServer(t)
 	bad := strings.Replace(toys, "maximum: 9", "maximum: many", 1)
@@ -255,8 +254,8 @@ func TestApplyRejectsUnknownKindsImmediately(t *testing.T) {
 	refused(t, []string{"1 of 2 objects were not applied", "this cluster does not serve it"}, "-f", manifests(t, "%s", toy+strings.Replace(toy, "example.com", "example.org", 1)))
 }
 
-// A definition and the first objects of its kind are applied together, or none of them.
-func TestApplyAtomicDefinesKinds(t *testing.T) {
+// A CRD and its first objects are applied in one transaction.
+func TestApplyAtomicCreatesCRDWithItsObjects(t *testing.T) {
 	startServer(t)
 	all := toy + toys + namespace
 	bad := strings.Replace(all, "size: 3", "size: 10", 1)
@@ -269,19 +268,19 @@ func TestApplyAtomicDefinesKinds(t *testing.T) {
 	applied(t, want, "--atomic", "-f", file)
 	applied(t, strings.ReplaceAll(want, " created", " unchanged"), "--atomic", "-f", file)
 
-	// The kind changes, and an object is by the new schema at once.
+	// An object is validated against the schema in the same transaction.
 	more := strings.Replace(strings.Replace(all, "size: 3", "size: 3, color: brown", 1), "size: {", "color: {type: string}, size: {", 1)
 	changed := strings.Replace(strings.ReplaceAll(want, " created", " configured"), "play configured", "play unchanged", 1)
 	refused(t, []string{"nothing was applied: toy.example.com/bear", "color"}, "--atomic", "-f", manifests(t, "%s", strings.Replace(more, "color: {type: string}, ", "", 1)))
 	applied(t, changed, "--atomic", "-f", manifests(t, "%s", more))
 }
 
-// What a dry run says of one object counts with those before it.
+// A dry run of an object takes the preceding objects into account.
 func TestApplyDryRun(t *testing.T) {
 	startServer(t)
 	file := manifests(t, "%s", toy+strings.Replace(strings.Replace(toy, "bear", "whale", 1), "3", "10", 1)+toys+namespace)
 	out := refused(t, []string{"1 of 4 objects would not be applied", "toy.example.com/whale in namespace play ("}, "--dry-run", "-f", file)
-	// What one transaction has no room for still knows the namespace.
+	// Objects beyond the first transaction's limit still find the namespace.
 	var many strings.Builder
 	for i := range sdk.MaxOperations + 5 {
 		fmt.Fprintf(&many, "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: c%d, namespace: play}}\n", i)
@@ -296,8 +295,7 @@ func TestApplyDryRun(t *testing.T) {
 	}
 }
 
-// With --wait a later wave is applied when the one before is ready, whatever the order of the
-// files, and it is said what is in the way.
+// With --wait, a wave is applied when the previous wave is ready, in any file order. Blocking objects are reported.
 func TestApplyWaitsForWaves(t *testing.T) {
 	startServer(t)
 	const later = "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: later, namespace: play, annotations: {argocd.argoproj.io/sync-wave: \"1\"}}}\n"
@@ -325,15 +323,15 @@ func TestApplyWaitsForWaves(t *testing.T) {
 	again := strings.ReplaceAll(strings.ReplaceAll(want, "toy.example.com/bear in namespace play ready\n", ""), " created", " unchanged")
 	applied(t, again, "--wait", "-f", file)
 
-	// Nobody waits for the status of a kind that has none: it was not seen to become ready.
+	// A kind without a status is not waited for, and is not reported as ready.
 	plain := strings.ReplaceAll(strings.Replace(toys, ", status: {type: object, x-kubernetes-preserve-unknown-fields: true}", "", 1), "toy", "plan")
 	plain = strings.ReplaceAll(plain, "Toy", "Plan")
 	applied(t, "customresourcedefinition.apiextensions.k8s.io/plans.example.com created\nplan.example.com/a created\n", "--wait",
 		"-f", manifests(t, "%s", plain+"---\n{apiVersion: example.com/v1, kind: Plan, metadata: {name: a, namespace: play}}\n"))
 
 	refused(t, []string{`sync-wave: "soon" is not an integer`}, "--wait", "-f", manifests(t, "%s", strings.Replace(later, `"1"`, "soon", 1)))
-	// A hook that ran before runs again, and is no longer refused since its template changed.
-	// What has its name and is none stays, and what is deleted when it has succeeded goes.
+	// A hook runs again, even if its immutable template has changed.
+	// An object with a hook's name that is not a hook is kept. A hook is deleted after success if its policy says so.
 	const hooked = `{apiVersion: batch/v1, kind: Job, metadata: {name: before, namespace: play, annotations: {helm.sh/hook: pre-install, helm.sh/hook-delete-policy: "%s"}},
  spec: {suspend: true, template: {spec: {restartPolicy: Never, containers: [{name: a, image: "a:%s"}]}}}}`
 	for _, step := range [][3]string{{"", "1", "job.batch/before created\n"}, {"", "2", "job.batch/before created\n"},
@@ -351,8 +349,8 @@ func TestApplyWaitsForWaves(t *testing.T) {
 		"-f", manifests(t, "%s", namespace+"---\n"+strings.Split(strings.Replace(fmt.Sprintf(shop, "1", ""), "namespace: shop", "namespace: play", 1), "---")[0]))
 }
 
-// A Job may be deleted as soon as it is done. It was done all the same.
-func TestApplyWaitsForJobsThatVanish(t *testing.T) {
+// A Job that is deleted as soon as it completes still counts as complete.
+func TestApplyAcceptsJobDeletedAfterCompletion(t *testing.T) {
 	startServer(t)
 	c := client(t)
 	const done = `{"status": {"startTime": "2026-01-01T00:00:00Z", "completionTime": "2026-01-01T00:00:01Z", "succeeded": 1,

@@ -17,8 +17,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver"
 )
 
-// startServer runs an apiserver of one member until the test ends, and has KUBECONFIG
-// name it.
+// startServer runs a single API server until the test ends, and points KUBECONFIG at it.
 func startServer(t *testing.T, change ...func(*apiserver.Config)) {
 	t.Helper()
 	ca, err := pki.NewCA("test")
@@ -73,7 +72,7 @@ func startServer(t *testing.T, change ...func(*apiserver.Config)) {
 	t.Setenv("KUBECONFIG", path)
 }
 
-// shop is a namespace with what is in it, the other way round.
+// shop is a namespace and its objects, in reverse dependency order.
 const shop = `apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web, namespace: shop}
@@ -94,7 +93,7 @@ kind: Namespace
 metadata: {name: shop, labels: {team: shop}}
 `
 
-// manifests writes what is to be applied, and returns the file.
+// manifests writes a manifest file, and returns its path.
 func manifests(t *testing.T, text string, args ...any) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "shop.yaml")
@@ -125,11 +124,11 @@ func refused(t *testing.T, want []string, args ...string) (stdout string) {
 
 func TestApplyAtomic(t *testing.T) {
 	startServer(t)
-	// One object that is refused, and nothing is there.
+	// If one object is rejected, none is created.
 	out := refused(t, []string{"nothing was applied: deployment.apps/web in namespace shop (", "shop.yaml:1) was rejected: ", "spec.replicas"},
 		"--atomic", "-f", manifests(t, shop, "-1", "red"))
 	if out != "" {
-		t.Errorf("it says it did: %s", out)
+		t.Errorf("the output reports changes: %s", out)
 	}
 	good := manifests(t, shop, "2", "red")
 	applied(t, "deployment.apps/web created (server dry run)\nconfigmap/settings created (server dry run)\nnamespace/shop created (server dry run)\n",
@@ -137,33 +136,33 @@ func TestApplyAtomic(t *testing.T) {
 	applied(t, "deployment.apps/web created\nconfigmap/settings created\nnamespace/shop created\n", "--atomic", "-f", good)
 	applied(t, "deployment.apps/web unchanged\nconfigmap/settings unchanged\nnamespace/shop unchanged\n", "--atomic", "-f", good)
 	applied(t, "deployment.apps/web unchanged\nconfigmap/settings configured\nnamespace/shop unchanged\n", "--atomic", "-f", manifests(t, shop, "2", "blue"))
-	// The ConfigMap could be changed, and is not: the Deployment refuses.
+	// The valid ConfigMap stays unchanged, because the Deployment is rejected.
 	refused(t, []string{"nothing was applied: deployment.apps/web"}, "--atomic", "-f", manifests(t, shop, "-1", "green"))
 	applied(t, "deployment.apps/web unchanged\nconfigmap/settings unchanged\nnamespace/shop unchanged\n", "--atomic", "-f", manifests(t, shop, "2", "blue"))
-	// Somebody else wants a field otherwise.
+	// Another field manager sets a conflicting value.
 	refused(t, []string{"conflict", "--force-conflicts"}, "--atomic", "--field-manager", "painter", "-f", manifests(t, shop, "2", "black"))
 	applied(t, "deployment.apps/web configured\nconfigmap/settings configured\nnamespace/shop configured\n",
 		"--atomic", "--field-manager", "painter", "--force-conflicts", "-f", manifests(t, shop, "2", "black"))
 }
 
-func TestApplyOneByOne(t *testing.T) {
+func TestApplySequential(t *testing.T) {
 	startServer(t)
 	out := refused(t, []string{"1 of 3 objects were not applied", "deployment.apps/web in namespace shop (", "spec.replicas"}, "-f", manifests(t, shop, "-1", "red"))
 	if out != "namespace/shop created\nconfigmap/settings created\n" {
 		t.Errorf("applied:\n%s", out)
 	}
 	applied(t, "namespace/shop unchanged\nconfigmap/settings unchanged\ndeployment.apps/web created\n", "-f", manifests(t, shop, "1", "red"))
-	// Files often begin with the same namespace. Of two that differ, the last one counts.
+	// Files often begin with the same namespace. If two differ, the last one applies.
 	applied(t, "namespace/shop unchanged\nnamespace/shop configured\n", "-f", manifests(t, "%s", strings.Repeat(
 		"---\napiVersion: v1\nkind: Namespace\nmetadata: {name: shop, labels: {team: shop}}\n", 2)+
 		"---\napiVersion: v1\nkind: Namespace\nmetadata: {name: shop, labels: {team: web}}\n"))
-	// A namespace means nothing to what is in none.
+	// The namespace of a cluster-scoped object is ignored.
 	applied(t, "ingressclass.networking.k8s.io/a created\n", "-f",
 		manifests(t, "%s", "apiVersion: networking.k8s.io/v1\nkind: IngressClass\nmetadata: {name: a, namespace: shop}\nspec: {controller: a.example/b}\n"))
 }
 
-// What can be seen without the server's help is refused before anything is sent.
-func TestApplyRefuses(t *testing.T) {
+// Errors that the client can detect are reported before any request is sent.
+func TestApplyRejectsInvalidManifests(t *testing.T) {
 	startServer(t)
 	const cm = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s}\n"
 	many := strings.Builder{}
@@ -201,8 +200,8 @@ func TestApplyRefuses(t *testing.T) {
 	}
 }
 
-// Who has a token and no certificate applies as well, by what the token's kubeconfig says.
-func TestApplyByToken(t *testing.T) {
+// A kubeconfig with a token and no certificate is sufficient.
+func TestApplyWithBearerToken(t *testing.T) {
 	startServer(t)
 	path := filepath.Join(t.TempDir(), "alice")
 	if code, _, errs := run("token", "user", "alice", "--group", "system:masters", "--output", path); code != 0 {
@@ -214,8 +213,7 @@ func TestApplyByToken(t *testing.T) {
 	}
 }
 
-// A thousand objects are applied together.
-func TestApplyAThousand(t *testing.T) {
+func TestApplyAtomicWithMaximumObjects(t *testing.T) {
 	startServer(t)
 	var text strings.Builder
 	for i := range 1000 {

@@ -19,9 +19,11 @@ import (
 )
 
 func newBackup() *cobra.Command {
-	c := newBackupStatus()
-	c.Use, c.Short = "backup", "Manage automatic backups and the recovery key"
-	c.Long = `By default, the servers back up the cluster twice a day and keep five backups. Each
+	c := withDefault(newBackupStatus, &cobra.Command{
+		Use:        "backup",
+		SuggestFor: []string{"restore", "etcd-snapshot"},
+		Short:      "Take, list and restore backups, and fetch their recovery key",
+		Long: `By default, the servers back up the cluster twice a day and keep five backups. Each
 server writes to the backups directory in its data directory, or to the directory or
 S3 bucket in its --backup-to flag. Every backup is verified by a test restore before
 an older backup is deleted.
@@ -31,11 +33,9 @@ A backup contains all objects, the CA and the cluster's other keys. If
 built-in registry.
 
 Backups are encrypted with the cluster's recovery key. Fetch the key once, and store
-it somewhere that survives the loss of all servers.
-
-Without a subcommand, this command is the same as ` + "`muster backup status`" + `.`
-	c.Example = `  # Check that backups are current and restorable
-  muster backup
+it somewhere that survives the loss of all servers.`,
+		Example: `  # Check that backups are current and restorable
+  muster backup status
 
   # Fetch the recovery key
   muster backup key recovery.key
@@ -43,9 +43,11 @@ Without a subcommand, this command is the same as ` + "`muster backup status`" +
   # Take a backup before a risky change
   muster backup now
 
-  # Restore a cluster from a backup
-  muster snapshot restore FILE`
-	c.AddCommand(newBackupStatus(), newBackupList(), newBackupNow(), newBackupKey(), newBackupRestore())
+  # Restore one namespace, or the whole cluster
+  muster backup restore --namespace shop
+  muster backup restore-cluster FILE`,
+	})
+	c.AddCommand(newBackupList(), newBackupNow(), newBackupSave(), newBackupInspect(), newBackupKey(), newBackupRestore())
 	return c
 }
 
@@ -166,7 +168,8 @@ Without an argument, the command lists the files that the servers found after th
 last backup. With a directory or an S3 bucket, it lists the backups of any cluster in
 that location, and does not need a running cluster.
 
-You can pass any listed FILE to ` + "`muster snapshot inspect`" + ` or ` + "`muster snapshot restore`" + `.`,
+You can pass any listed FILE to ` + "`muster backup inspect`" + ` or
+` + "`muster backup restore-cluster`" + `.`,
 		Example: `  muster backup list
   muster backup list s3://backups/prod --backup-s3-endpoint https://s3.example.com \
       --backup-s3-credentials-file s3.credentials`,

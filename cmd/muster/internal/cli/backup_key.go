@@ -14,45 +14,62 @@ import (
 )
 
 func newBackupKey() *cobra.Command {
-	var flags accessFlags
 	var replace bool
-	c := &cobra.Command{
+	c := keyCommand(&replace, &cobra.Command{
 		Use:   "key FILE",
-		Short: "Fetch or rotate the recovery key",
+		Short: "Fetch the recovery key",
 		Long: `Write the cluster's recovery key to FILE, or to standard output if FILE is -.
 
 Store the key away from the servers and the backups, for example in a password
 manager. Anyone who has the key and a backup can read all Secrets and the CA key.
 Without the key, you cannot restore a backup after losing the servers. After you have
-fetched the key, ` + "`muster snapshot save`" + ` also encrypts its snapshots.
+fetched the key, ` + "`muster backup save`" + ` also encrypts its backups.
 
-With --replace, the cluster generates a new key and starts using it after FILE is
-written. Existing backups are not re-encrypted, so FILE also contains the older keys.`,
-		Example: `  muster backup key recovery.key
-  muster backup key --replace recovery.key`,
-		Args: cmdline.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			return flags.backups(func(client backupv1.BackupServiceClient) error {
-				got, err := backupclient.Call(c.Context(), "fetch recovery key", client.GetKey, &backupv1.GetKeyRequest{Replace: replace})
-				if err != nil {
-					return err
-				}
-				if err := writeKeys(c.OutOrStdout(), args[0], got); err != nil {
-					return fmt.Errorf("write recovery key: %w", err)
-				}
-				if _, err := backupclient.Call(c.Context(), "confirm recovery key", client.ConfirmKey, &backupv1.ConfirmKeyRequest{KeyId: got.GetKeyId()}); err != nil {
-					return err
-				}
-				_, err = fmt.Fprintf(c.ErrOrStderr(), "Backups are encrypted with the recovery key %s. Store it somewhere that survives the loss of all servers.\n", got.GetKeyId())
-				if replace {
-					_, err = fmt.Fprintln(c.ErrOrStderr(), "The old key still decrypts existing backups. Run `muster backup now` to take a backup with the new key.")
-				}
+To change the key, use ` + "`muster rotate recovery-key`" + `.`,
+		Example: "  muster backup key recovery.key",
+	})
+	c.Flags().BoolVar(&replace, "replace", false, "the same as muster rotate recovery-key")
+	_ = c.Flags().MarkHidden("replace") // cannot fail: the flag exists
+	return c
+}
+
+func newRotateRecoveryKey() *cobra.Command {
+	replace := true
+	return keyCommand(&replace, &cobra.Command{
+		Use:   "recovery-key FILE",
+		Short: "Rotate the key that encrypts backups",
+		Long: `Generate a new recovery key, and write it to FILE, or to standard output if FILE is -.
+The cluster starts using the key after FILE is written. Existing backups are not
+re-encrypted, so FILE also contains the older keys.`,
+	})
+}
+
+// keyCommand makes c write the recovery keys, with a new one if replace is true once the flags are parsed.
+func keyCommand(replace *bool, c *cobra.Command) *cobra.Command {
+	var flags accessFlags
+	c.Args = cmdline.ExactArgs(1)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return flags.backups(func(client backupv1.BackupServiceClient) error {
+			got, err := backupclient.Call(c.Context(), "fetch recovery key", client.GetKey, &backupv1.GetKeyRequest{Replace: *replace})
+			if err != nil {
 				return err
-			})
-		},
+			}
+			if err := writeKeys(c.OutOrStdout(), args[0], got); err != nil {
+				return fmt.Errorf("write recovery key: %w", err)
+			}
+			id := got.GetKeyId()
+			_, err = backupclient.Call(c.Context(), "confirm recovery key", client.ConfirmKey, &backupv1.ConfirmKeyRequest{KeyId: id})
+			if err != nil {
+				return err
+			}
+			c.PrintErrf("Backups are encrypted with the recovery key %s. Store it somewhere that survives the loss of all servers.\n", id)
+			if *replace {
+				c.PrintErrln("The old key still decrypts existing backups. Run `muster backup now` to take a backup with the new key.")
+			}
+			return nil
+		})
 	}
 	flags.Add(c)
-	c.Flags().BoolVar(&replace, "replace", false, "generate a new recovery key for future backups")
 	return c
 }
 

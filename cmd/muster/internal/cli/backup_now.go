@@ -13,8 +13,9 @@ import (
 func newBackupNow() *cobra.Command {
 	var flags accessFlags
 	c := &cobra.Command{
-		Use:   "now",
-		Short: "Take a backup to every destination and verify it",
+		Use:        "now",
+		SuggestFor: []string{"create", "take", "run"},
+		Short:      "Take a backup to every destination and verify it",
 		Long: `Take a backup to every destination, and wait for the test restore of each. The
 command shows the progress of the volumes, and lists those that are not covered.
 It fails if the backup of a local volume fails or has to be skipped. It also repairs
@@ -23,7 +24,7 @@ repositories in which damage was found.
 The backup counts toward --backup-keep, and the schedule restarts from it. The servers
 finish the backup even if you interrupt this command.
 
-To save a file on this machine instead, use ` + "`muster snapshot save`" + `.`,
+To save a file on this machine instead, use ` + "`muster backup save`" + `.`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return flags.backups(func(client backupv1.BackupServiceClient) error {

@@ -42,14 +42,20 @@ Nothing is overwritten: objects and PVCs that exist are left unchanged. The comm
 fails if a volume does not get its data, and restores that volume's workloads stopped.
 Unfinished Jobs are restored suspended, and checked rollouts at their stable revision.
 
-To restore a whole cluster, use ` + "`muster snapshot restore`" + `.`,
+To restore a whole cluster, use ` + "`muster backup restore-cluster`" + `.`,
 		Example: `  # Preview the restore of a deleted namespace, and then restore it
   muster backup restore --namespace shop --dry-run
   muster backup restore --namespace shop
 
   # Restore a PVC alongside the present one
   muster backup restore --namespace shop --pvc data-db-0 --as data-old`,
-		Args: cmdline.NoArgs,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return cmdline.UsageError(errors.New(
+					"select a backup with --from; to restore a whole cluster, use `muster backup restore-cluster`"))
+			}
+			return nil
+		},
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c) },
 	}
 	o.access.Add(c)
@@ -70,7 +76,7 @@ To restore a whole cluster, use ` + "`muster snapshot restore`" + `.`,
 func (o *restoreOptions) complete() error {
 	switch r := o.request; {
 	case r.GetNamespace() == "":
-		return cmdline.UsageError(errors.New("--namespace is required; to restore a whole cluster, use `muster snapshot restore`"))
+		return cmdline.UsageError(errors.New("--namespace is required; to restore a whole cluster, use `muster backup restore-cluster`"))
 	case r.GetTargetClaim() != "" && r.GetClaim() == "":
 		return cmdline.UsageError(errors.New("--as requires --pvc; to restore into another namespace, use --into"))
 	case r.GetKeepExisting() && r.GetClaim() != "":
@@ -110,10 +116,7 @@ func (o *restoreOptions) run(c *cobra.Command) error {
 // printDocument prints the results for scripts, also if the restore fails.
 func (o *restoreOptions) printDocument(c *cobra.Command, next nextReport) error {
 	results := restoreResults{DryRun: o.dryRun, Results: []restoreResult{}, index: map[string]int{}}
-	steps := c.ErrOrStderr() // Standard output has only the document.
-	if cmdline.Progress(c) == io.Discard {
-		steps = io.Discard
-	}
+	steps := c.ErrOrStderr() // Standard output has only the document. --quiet discards the steps.
 	err := printRestore(io.Discard, steps, o.request, o.dryRun, func() (*volumev1.RestoreNamespaceResponse, error) {
 		r, err := next()
 		if err == nil {

@@ -22,7 +22,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 )
 
-// startBackedUp runs a server that makes backups on request, and returns its CA.
+// startBackedUp runs a server that takes backups on request, and returns its CA.
 func startBackedUp(t *testing.T, to storage.Config) (ca *pki.CA) {
 	t.Helper()
 	account, err := pki.NewKey()
@@ -85,7 +85,7 @@ func TestBackUpAndRestore(t *testing.T) {
 	}
 }
 
-// Scripts of before restore with the file alone, until somebody has the key.
+// Existing scripts restore without a key file, so a backup is unencrypted until the key is fetched.
 func TestSaveEncryptsOnceTheKeyIsFetched(t *testing.T) {
 	startBackedUp(t, storage.Config{})
 	here := t.TempDir()

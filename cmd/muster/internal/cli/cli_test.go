@@ -46,8 +46,10 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"join", "--token", "x"}, 2, "`muster start --join TOKEN`"},
 		{[]string{"get", "nodes"}, 2, "use kubectl for that"},
 		{[]string{"get", "pods", "-o", "wide"}, 2, "use kubectl for that"},
-		{[]string{"members", "list"}, 2, "`muster members` without a subcommand"},
-		{[]string{"restore", "monday.snap"}, 2, "did you mean `muster snapshot`?"},
+		{[]string{"server", "list"}, 2, "`muster member list` lists the servers"},
+		{[]string{"restore", "monday.snap"}, 2, "did you mean `muster backup`?"},
+		{[]string{"backup", "restore", "monday.snap"}, 2, "use `muster backup restore-cluster`"},
+		{[]string{"snapshot", "polish"}, 2, `unknown command "polish" for "muster snapshot"`},
 		{[]string{"agent", "--token", "x"}, 2, "did you mean `--join`?"},
 		{[]string{"start", "--node-ip", "10.0.0.1"}, 2, "did you mean `--advertise-address`?"},
 		{[]string{"agent", "--advertise-address", "10.0.0.1"}, 2, "did you mean `--node-ip`?"},
@@ -86,8 +88,8 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"kubeconfig", "-o", "x", "--server", "10.0.0.1:6443"}, 2, "must have the form https://HOST:PORT"},
 		{[]string{"health", "--data-dir", "/none/x"}, 1, "/none/x is not the data directory of a server"},
 		{[]string{"help", "nosuch"}, 2, "See `muster --help`"},
-		{[]string{"members", "remov", "s1"}, 2, "did you mean `muster members remove`?"},
-		{[]string{"members", "transfer", "a", "b"}, 2, `muster members transfer takes at most one NAME, got ["a" "b"]`},
+		{[]string{"member", "remov", "s1"}, 2, "did you mean `muster member remove`?"},
+		{[]string{"member", "transfer", "a", "b"}, 2, `muster member transfer takes at most one NAME, got ["a" "b"]`},
 		{[]string{"completion", "fishh"}, 2, "did you mean `muster completion fish`?"},
 		{[]string{"explain", "service"}, 2, "muster explain service needs NAME|ADDRESS[:PORT]"},
 		{[]string{"init", "extra"}, 2, `muster init takes no arguments, got "extra"`},
@@ -101,8 +103,8 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
-// What stands in backquotes in a flag's description is shown as the name of its value.
-func TestFlagsNameTheirValuesByAWord(t *testing.T) {
+// pflag shows the backquoted text in a flag's help as the placeholder for its value.
+func TestFlagPlaceholdersAreOneWord(t *testing.T) {
 	var check func(*cobra.Command)
 	check = func(c *cobra.Command) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
@@ -117,7 +119,7 @@ func TestFlagsNameTheirValuesByAWord(t *testing.T) {
 	check(cli.Command())
 }
 
-func TestHelpTeaches(t *testing.T) {
+func TestRootHelpShowsHowToStartAndJoin(t *testing.T) {
 	code, out, _ := run("--help")
 	if code != 0 || !strings.Contains(out, "muster dev up") || !strings.Contains(out, "muster agent --join TOKEN") {
 		t.Errorf("%d %s", code, out)
@@ -127,7 +129,7 @@ func TestHelpTeaches(t *testing.T) {
 	}
 }
 
-// A service needs a token of its role, and a directory of its own.
+// A standalone component needs a token for its role, and a dedicated data directory.
 func TestStandaloneComponents(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "server")
 	at := []string{"--data-dir", dir, "--name", "s1", "--advertise-address", "127.0.0.1"}
@@ -149,7 +151,7 @@ func TestStandaloneComponents(t *testing.T) {
 	}
 }
 
-// waiter writes a file once the program has said that it waits for one.
+// waiter writes the token file once the command logs that it is waiting.
 type waiter struct {
 	bytes.Buffer
 	file string
@@ -164,8 +166,7 @@ func (w *waiter) Write(said []byte) (int, error) {
 	return w.Buffer.Write(said)
 }
 
-// A token may come after the one who waits for it.
-func TestJoinFileIsWaitedFor(t *testing.T) {
+func TestJoinWaitsForTokenFile(t *testing.T) {
 	dir := t.TempDir()
 	w := &waiter{file: filepath.Join(dir, "token")}
 	code := cli.Main(cli.Command(), []string{"scheduler", "--data-dir", filepath.Join(dir, "data"), "--advertise-address", "127.0.0.1", "--join-file", w.file}, io.Discard, w)
@@ -193,7 +194,7 @@ func TestInit(t *testing.T) {
 	if code, _, errOut := run(args...); code != 1 || !strings.Contains(errOut, "already contains a server's identity") {
 		t.Errorf("a second time: %d %s", code, errOut)
 	}
-	// What is damaged is not to be replaced.
+	// A damaged data directory must not be overwritten.
 	if err := os.Remove(filepath.Join(dir, "membership.json")); err != nil {
 		t.Fatal(err)
 	}
@@ -203,7 +204,7 @@ func TestInit(t *testing.T) {
 		}
 	}
 	if after, _ := os.ReadFile(filepath.Join(dir, "pki", "ca.crt")); !bytes.Equal(before, after) {
-		t.Error("the CA was made anew")
+		t.Error("the CA was replaced")
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/image"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -28,16 +27,16 @@ const (
 // argumentNames completes positional arguments, by command path. Other commands complete file names if their
 // usage line contains FILE or PATH, and nothing otherwise.
 var argumentNames = map[string]cobra.CompletionFunc{
-	"muster members remove":   once(fromCluster(memberNames)),
-	"muster members transfer": once(fromCluster(memberNames)),
-	"muster members promote":  once(fromCluster(memberNames)),
-	"muster members replace":  once(fromCluster(memberNames)),
-	"muster explain pod":      once(fromCluster(objectNames[*corev1.Pod])),
-	"muster explain service":  once(fromCluster(objectNames[*corev1.Service])),
-	"muster explain ingress":  once(fromCluster(objectNames[*networkingv1.Ingress])),
-	"muster image rm":         fromCluster(imageNames),
-	"muster token revoke":     fromCluster(tokenIDs),
-	"muster node revoke":      once(fromCluster(objectNames[*corev1.Node])),
+	"muster member remove":   once(fromCluster(memberNames)),
+	"muster member transfer": once(fromCluster(memberNames)),
+	"muster member promote":  once(fromCluster(memberNames)),
+	"muster member replace":  once(fromCluster(memberNames)),
+	"muster explain pod":     once(fromCluster(objectNames[*corev1.Pod])),
+	"muster explain service": once(fromCluster(objectNames[*corev1.Service])),
+	"muster explain ingress": once(fromCluster(objectNames[*networkingv1.Ingress])),
+	"muster image remove":    fromCluster(imageNames),
+	"muster token revoke":    fromCluster(tokenIDs),
+	"muster node revoke":     once(fromCluster(objectNames[*corev1.Node])),
 }
 
 // flagNames completes flag values, by flag name. Flags that take a path are in flagFiles.
@@ -79,9 +78,6 @@ func completeNames(c *cobra.Command) {
 func flagCompletion(f *pflag.Flag) cobra.CompletionFunc {
 	if names := flagNames[f.Name]; names != nil {
 		return names
-	}
-	if f.Name == "output" && f.DefValue == cmdline.TableFormat {
-		return cobra.FixedCompletions([]string{cmdline.TableFormat, "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)
 	}
 	directive, isFile := flagFiles[f.Name]
 	if !isFile {
@@ -162,11 +158,7 @@ func objectNames[T sdk.Object](ctx context.Context, client *sdk.Client, access k
 }
 
 func imageNames(ctx context.Context, client *sdk.Client, access kubeconfig.Access) []string {
-	registry, err := image.OpenRegistry(ctx, clusterv1.NewClusterServiceClient(client.Conn()), access)
-	if err != nil {
-		return nil
-	}
-	images, _ := registry.List(ctx)
+	images, _ := listImages(ctx, access, client)
 	var out []string
 	for _, image := range images {
 		out = append(out, image.Name)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// complete is what a shell asks when somebody presses Tab.
+// complete requests completions as a shell does.
 func complete(t *testing.T, args ...string) (names, complaints string) {
 	t.Helper()
 	var out, errs bytes.Buffer
@@ -40,7 +40,7 @@ func TestCompletion(t *testing.T) {
 		"start --data-dir |":  ":16", // directories
 		"start --name |":      ":4",  // nothing
 		"start |":             ":4",
-		"members remove --kubeconfig " + dir + "/none |":              ":4", // nobody to ask
+		"members remove --kubeconfig " + dir + "/none |":              ":4", // no cluster
 		"explain pod --kubeconfig " + config + " --context nowhere |": ":4",
 	} {
 		got, _ := complete(t, strings.Split(strings.ReplaceAll(line, "|", ""), " ")...)
@@ -50,10 +50,10 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// A command that was renamed would lose its names silently.
+// A renamed command would silently lose its completions.
 func TestCompletedCommandsExist(t *testing.T) {
 	for path := range argumentNames {
-		c, _, err := newRoot().Find(strings.Fields(path)[1:])
+		c, _, err := Command().Find(strings.Fields(path)[1:])
 		if err != nil || c.CommandPath() != path {
 			t.Errorf("there is no `%s`: %v", path, err)
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/musterhq/muster/internal/security/pki"
 )
 
-// ends runs a command that is to end with the code, and to print what matches.
+// ends runs a command, and checks its exit code and that its output matches a regular expression.
 func ends(t *testing.T, code int, want string, args ...string) string {
 	t.Helper()
 	got, out, errOut := run(args...)
@@ -26,7 +26,7 @@ func ends(t *testing.T, code int, want string, args ...string) string {
 	return strings.TrimSpace(out)
 }
 
-func TestTokensAreListedAndRevoked(t *testing.T) {
+func TestTokenListAndRevoke(t *testing.T) {
 	startServer(t)
 	joining := ends(t, 0, "", "token", "create", "--role", "node", "--ttl", "1h")
 	bob := ends(t, 0, "", "token", "user", "bob", "--ttl", "2h")
@@ -51,7 +51,7 @@ func revokedFor(t *testing.T, role string) string {
 	return token
 }
 
-func TestATeamsKubeconfigHoldsNoCredentials(t *testing.T) {
+func TestTeamKubeconfigHasNoCredentials(t *testing.T) {
 	startServer(t)
 	file := filepath.Join(t.TempDir(), "team")
 	team := []string{"kubeconfig", "team", "--issuer", "https://login.invalid", "--client-id", "muster", "-o", file}
@@ -70,7 +70,7 @@ func TestATeamsKubeconfigHoldsNoCredentials(t *testing.T) {
 	}
 }
 
-func TestAKubeconfigIsRenewedByTheCluster(t *testing.T) {
+func TestCertificateRenewThroughCluster(t *testing.T) {
 	startServer(t)
 	file, empty := os.Getenv("KUBECONFIG"), t.TempDir()
 	ends(t, 0, "", "init", "--data-dir", empty+"/server", "--name", "other", "--advertise-address", "127.0.0.1") // whose CA is not to be used
@@ -80,7 +80,7 @@ func TestAKubeconfigIsRenewedByTheCluster(t *testing.T) {
 	ends(t, 0, "^ID ", "token", "list")
 }
 
-func TestCertificatesOfAServerOverTheYears(t *testing.T) {
+func TestCertificateListAndRenewAfterExpiry(t *testing.T) {
 	const day = 24 * time.Hour
 	dir := filepath.Join(t.TempDir(), "server")
 	ends(t, 0, "", "init", "--data-dir", dir, "--name", "s1", "--advertise-address", "127.0.0.1")
@@ -89,7 +89,7 @@ func TestCertificatesOfAServerOverTheYears(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// issued replaces the server's certificate and its kubeconfig by such as were made some time ago.
+	// issued replaces the server's certificate and its kubeconfig with ones that were issued some time ago.
 	issued := func(ago time.Duration) {
 		then := time.Now().Add(-ago)
 		synctest.Test(t, func(t *testing.T) {
@@ -111,7 +111,7 @@ func TestCertificatesOfAServerOverTheYears(t *testing.T) {
 		})
 	}
 	issued(300 * day)
-	ends(t, 1, "(?s)muster:server:s1 +expiring.*expires in 6. days: run `muster certificates renew`", "certificates", "--data-dir", dir)
+	ends(t, 1, "(?s)muster:server:s1 +expiring.*expires in 6. days: run `muster certificate renew`", "certificates", "--data-dir", dir)
 	issued(400 * day)
 	ends(t, 1, "(?s)kubernetes-admin +expired.*expired 3. days ago", "certificates", "--data-dir", dir)
 	ends(t, 0, `^(renewed .* expires in 36. days\n){4}$`, "certificates", "renew", "--data-dir", dir)
@@ -128,6 +128,8 @@ func TestNodeRevoke(t *testing.T) {
 		t.Fatal(err)
 	}
 	ends(t, 0, "created", "apply", "-f", manifest)
+	ends(t, 0, `n1 +NotReady +- +- `, "node", "list")
+	ends(t, 0, `"name": "n1"`, "nodes", "ls", "-o", "json")
 	ends(t, 0, "(?s)no Node n2.*Nothing was changed", "node", "revoke", "n2", "--force", "--dry-run")
 	ends(t, 1, "no record of a node", "node", "revoke", "n2")
 	ends(t, 0, "node n2 is revoked", "node", "revoke", "n2", "--force")

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
@@ -56,7 +55,7 @@ If standard output is not a terminal, it receives only the link, and no browser 
 				return err
 			}
 			explainLink(c.ErrOrStderr(), at, login.GetSessionExpires().AsTime())
-			if out, ok := c.OutOrStdout().(*os.File); ok && term.IsTerminal(int(out.Fd())) && !noBrowser && !at.unreachable {
+			if cmdline.IsTerminal(c.OutOrStdout()) && !noBrowser && !at.unreachable {
 				openBrowser(link)
 			}
 			return nil

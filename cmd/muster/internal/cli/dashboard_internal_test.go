@@ -29,7 +29,7 @@ func TestDashboardCandidates(t *testing.T) {
 	}
 }
 
-func TestThePublishedDashboardIsPreferred(t *testing.T) {
+func TestDashboardPrefersIngressAddress(t *testing.T) {
 	urls := []string{"https://muster.example.com", "https://127.0.0.1:0"}
 	if at := chooseDashboard(t.Context(), kubeconfig.Access{}, urls, false); at != (dashboardAddress{url: urls[0]}) {
 		t.Errorf("chose %+v", at)
@@ -39,7 +39,7 @@ func TestThePublishedDashboardIsPreferred(t *testing.T) {
 	}
 }
 
-func TestTheTunnelLeadsToTheServerWithTheFingerprint(t *testing.T) {
+func TestDashboardTunnelTargetsServerWithFingerprint(t *testing.T) {
 	ca, err := pki.NewCA("test")
 	if err != nil {
 		t.Fatal(err)

@@ -15,13 +15,15 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
+	"github.com/musterhq/muster/sdk"
 )
 
 func newEncryption() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "encryption",
-		Short: "Show the status of encryption at rest, and rotate its keys",
+		Short: "Check encryption at rest",
 		Long: `From feature level 2, each server encrypts its Raft log and snapshots, and therefore
 all Secrets, with its own key.
 
@@ -33,7 +35,7 @@ the server's key. The server then cannot start without the file, so keep a copy.
 The private key of the cluster's CA is not encrypted. Anyone who has it and can reach
 the running cluster has administrator access.`,
 		Example: `  muster encryption status
-  muster encryption rotate
+  muster rotate encryption-key
 
   # Create a key file, and wrap the server's key with it
   (umask 077; set -C; head -c 32 /dev/urandom | base64 >/mnt/key/muster.key)
@@ -46,13 +48,11 @@ the running cluster has administrator access.`,
   # Stop using a key file
   muster server --previous-encryption-key-file /mnt/key/new.key`,
 	}
-	c.AddCommand(newEncryptionStatus(), newEncryptionRotate())
+	c.AddCommand(newEncryptionStatus())
 	return c
 }
 
 func newEncryptionStatus() *cobra.Command {
-	var flags accessFlags
-	var output cmdline.OutputFlag
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show the encryption status of each server",
@@ -65,29 +65,11 @@ func newEncryptionStatus() *cobra.Command {
   unreachable  the server does not respond
 
 WRAPPED BY is the server's --encryption-key-file.`,
-		Args: cmdline.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return flags.encryption(func(service encryptionv1.EncryptionServiceClient) error {
-				response, err := listDisks(c.Context(), service)
-				if err != nil {
-					return err
-				}
-				return output.Print(c.OutOrStdout(), response, func(out io.Writer) error { return printDisks(out, response.GetDisks()) })
-			})
-		},
 	}
-	flags.Add(c)
-	output.Add(c)
-	return c
-}
-
-func (f *accessFlags) encryption(do func(encryptionv1.EncryptionServiceClient) error) error {
-	_, client, err := f.Connect()
-	if err != nil {
-		return err
+	fetch := func(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) (*encryptionv1.ListDisksResponse, error) {
+		return listDisks(ctx, encryptionv1.NewEncryptionServiceClient(client.Conn()))
 	}
-	defer client.Close()
-	return do(encryptionv1.NewEncryptionServiceClient(client.Conn()))
+	return showCommand(c, cmdline.AccessFlags{}, fetch, printDisks)
 }
 
 func listDisks(ctx context.Context, service encryptionv1.EncryptionServiceClient) (*encryptionv1.ListDisksResponse, error) {
@@ -102,7 +84,7 @@ func encryptionError(operation string, err error) error {
 	case codes.OK:
 		return nil
 	case codes.Unimplemented:
-		return errors.New("the server's version does not support encryption at rest: upgrade all servers first (`muster members` shows their versions)")
+		return errors.New("the server's version does not support encryption at rest: upgrade all servers first (`muster member list` shows their versions)")
 	}
 	return grpccall.Wrap(operation, err)
 }
@@ -112,11 +94,11 @@ func diskState(d *encryptionv1.Disk) string {
 }
 
 // printDisks prints each server's encryption state, followed by any recommended actions.
-func printDisks(out io.Writer, disks []*encryptionv1.Disk) error {
+func printDisks(out io.Writer, response *encryptionv1.ListDisksResponse) error {
 	var notes, off, bare []string
 	w := cmdline.NewTable(out)
 	_, _ = fmt.Fprintln(w, "SERVER\tSTATE\tKEY\tKEY CREATED\tWRAPPED BY")
-	for _, d := range disks {
+	for _, d := range response.GetDisks() {
 		made := ""
 		if d.GetKey() != "" {
 			made = d.GetKeyTime().AsTime().Format(time.RFC3339)
@@ -136,7 +118,7 @@ func printDisks(out io.Writer, disks []*encryptionv1.Disk) error {
 		}
 	}
 	if len(off) > 0 {
-		notes = append(notes, fmt.Sprintf("Data is not encrypted on %s. Encryption requires feature level 2: see `muster members raise-level --help`.", strings.Join(off, ", ")))
+		notes = append(notes, fmt.Sprintf("Data is not encrypted on %s. Encryption requires feature level 2: see `muster member raise-level --help`.", strings.Join(off, ", ")))
 	}
 	if len(bare) > 0 {
 		notes = append(notes, fmt.Sprintf("The key is stored with the data (servers: %s), so anyone who has the whole disk can read the data. To wrap the key, see `muster encryption --help`.", strings.Join(bare, ", ")))

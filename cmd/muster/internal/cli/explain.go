@@ -17,6 +17,7 @@ import (
 
 func newExplain() *cobra.Command {
 	c := &cobra.Command{Use: "explain", Short: "Diagnose a pending pod, a Service, an Ingress or a Gateway"}
+	c.Long = c.Short + "."
 	c.AddCommand(newExplainPod(), newExplainService())
 	c.AddCommand(newExplainRoutingKinds()...)
 	return c
@@ -49,7 +50,7 @@ func newExplainPod() *cobra.Command {
 	}
 	flags.Add(c)
 	output.Add(c)
-	cmdline.AddNamespaceFlag(c, &namespace, "namespace of the pod")
+	cmdline.AddNamespaceFlag(c, &namespace)
 	return c
 }
 

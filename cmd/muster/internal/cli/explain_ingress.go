@@ -66,7 +66,7 @@ request, and does not check DNS records or firewalls.`,
 	}
 	flags.Add(c)
 	output.Add(c)
-	cmdline.AddNamespaceFlag(c, &namespace, "namespace of the "+kind.name)
+	cmdline.AddNamespaceFlag(c, &namespace)
 	return c
 }
 

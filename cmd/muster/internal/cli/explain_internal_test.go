@@ -18,8 +18,8 @@ func TestExplanationWithAdvice(t *testing.T) {
 	}
 }
 
-// A pod can have a node and not run: the scheduler does not know.
-func TestExplanationOfAPodWithANode(t *testing.T) {
+// The scheduler cannot say why a scheduled pod is not running.
+func TestExplainScheduledPod(t *testing.T) {
 	var out strings.Builder
 	if err := printExplanation(&out, &schedulerv1.ExplainResponse{NodeName: "n1"}); err != nil {
 		t.Fatal(err)

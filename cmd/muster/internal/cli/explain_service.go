@@ -56,7 +56,7 @@ lists the rest.`,
 	}
 	flags.Add(c)
 	output.Add(c)
-	cmdline.AddNamespaceFlag(c, &namespace, "namespace of the Service")
+	cmdline.AddNamespaceFlag(c, &namespace)
 	c.Flags().StringVar(&node, "node", "", "`NAME` of the node to test from (default: this machine, the load balancer's node, or the first ready node)")
 	return c
 }

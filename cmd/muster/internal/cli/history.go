@@ -27,7 +27,7 @@ type historyScope struct {
 func (f *historyScope) add(c *cobra.Command) {
 	f.access.Add(c)
 	f.access.AllowTokens = true
-	cmdline.AddNamespaceFlag(c, &f.namespace, "namespace of the objects")
+	cmdline.AddNamespaceFlag(c, &f.namespace)
 }
 
 // historyTarget is what the argument of a history command selects.
@@ -202,9 +202,6 @@ again. The Raft log and backups may still contain the old content.`,
 					_, _ = fmt.Fprintf(c.ErrOrStderr(), "Warning: no changes of %s were found; check the name and the namespace\n", object)
 				}
 				_, _ = fmt.Fprintf(c.OutOrStdout(), "This permanently erases the history of %s.\n", object)
-				if confirm.DryRun {
-					return nil
-				}
 				if err := confirm.Ask(c); err != nil {
 					return err
 				}

@@ -2,12 +2,10 @@ package cli
 
 import (
 	"errors"
-	"os"
 	"runtime"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/image"
@@ -49,8 +47,8 @@ progress for a minute is skipped.`,
 				return err
 			}
 			meter := &image.Progress{Out: c.ErrOrStderr()}
-			if f, ok := meter.Out.(*os.File); ok && os.Getenv("TERM") != "dumb" {
-				meter.Width, _, _ = term.GetSize(int(f.Fd())) // 0 unless it is a terminal
+			if cmdline.CanRedraw(meter.Out) {
+				meter.Width = cmdline.TerminalWidth(meter.Out)
 			}
 			return image.Load(c.Context(), args, targets, c.OutOrStdout(), meter)
 		},

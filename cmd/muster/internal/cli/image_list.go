@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,42 +13,45 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/image"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+	"github.com/musterhq/muster/sdk"
 )
 
 func newImageList() *cobra.Command {
-	var flags accessFlags
-	var output cmdline.OutputFlag
-	c := &cobra.Command{
-		Use:        "ls",
-		Short:      "List the images in the built-in registry",
-		SuggestFor: []string{"list"},
-		Args:       cmdline.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return flags.registry(c.Context(), func(ctx context.Context, registry image.Registry) error {
-				images, err := registry.List(ctx)
-				if err != nil {
-					return err
-				}
-				return output.Print(c.OutOrStdout(), images, func(out io.Writer) error { return printImages(out, images) })
-			})
-		},
+	c := &cobra.Command{Use: "list", Short: "List the images in the built-in registry"}
+	return showCommand(c, cmdline.AccessFlags{}, listImages, printImages)
+}
+
+func listImages(ctx context.Context, access kubeconfig.Access, client *sdk.Client) ([]image.ListedImage, error) {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	registry, err := image.OpenRegistry(ctx, clusterv1.NewClusterServiceClient(client.Conn()), access)
+	if err != nil {
+		return nil, err
 	}
-	flags.Add(c)
-	output.Add(c)
-	return c
+	return registry.List(ctx)
 }
 
 func newImageRemove() *cobra.Command {
 	var flags accessFlags
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
 	c := &cobra.Command{
-		Use:        "rm IMAGE...",
-		Short:      "Remove images from the built-in registry",
-		Long:       "Remove images from the cluster's built-in registry. Running pods are not affected, and\nnodes keep the images that they have pulled until they need the disk space.",
-		Example:    "  muster image rm app:v1",
-		SuggestFor: []string{"remove", "delete"},
+		Use:   "remove IMAGE...",
+		Short: "Remove images from the built-in registry",
+		Long: `Remove images from the cluster's built-in registry. Running pods are not affected, and
+nodes keep the images that they have pulled until they need the disk space. On a
+terminal, the command asks for confirmation.`,
+		Example:    "  muster image remove app:v1",
+		SuggestFor: []string{"delete"},
 		Args:       cmdline.MinArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return flags.registry(c.Context(), func(_ context.Context, registry image.Registry) error {
+			if err := confirm.AskAbout(c, "This removes "+strings.Join(args, ", ")+" from the built-in registry."); err != nil {
+				return err
+			}
+			return flags.call(c.Context(), func(ctx context.Context, cluster clusterv1.ClusterServiceClient, a kubeconfig.Access) error {
+				registry, err := image.OpenRegistry(ctx, cluster, a)
+				if err != nil {
+					return err
+				}
 				for _, image := range args {
 					if err := registry.Remove(image); err != nil {
 						return err
@@ -59,18 +63,8 @@ func newImageRemove() *cobra.Command {
 		},
 	}
 	flags.Add(c)
+	confirm.AddYes(c)
 	return c
-}
-
-// registry runs do against the registry of the first server that has announced one.
-func (f *accessFlags) registry(ctx context.Context, do func(context.Context, image.Registry) error) error {
-	return f.call(ctx, func(ctx context.Context, cluster clusterv1.ClusterServiceClient, access kubeconfig.Access) error {
-		registry, err := image.OpenRegistry(ctx, cluster, access)
-		if err != nil {
-			return err
-		}
-		return do(ctx, registry)
-	})
 }
 
 func printImages(out io.Writer, images []image.ListedImage) error {

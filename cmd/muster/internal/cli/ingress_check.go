@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +13,7 @@ import (
 
 func newIngressCheck() *cobra.Command {
 	var cfg ingresscheck.Config
+	var output cmdline.OutputFlag
 	c := &cobra.Command{
 		Use:   "check FILE|DIRECTORY...",
 		Short: "Check Ingress manifests for unsupported annotations, without a cluster",
@@ -34,7 +36,11 @@ The command exits with status 1 if there are warnings, or if it finds no Ingress
 			if err != nil {
 				return err
 			}
-			if _, err := fmt.Fprint(c.OutOrStdout(), report); err != nil {
+			err = output.Print(c.OutOrStdout(), report, func(out io.Writer) error {
+				_, err := fmt.Fprint(out, report)
+				return err
+			})
+			if err != nil {
 				return err
 			}
 			switch {
@@ -47,5 +53,6 @@ The command exits with status 1 if there are warnings, or if it finds no Ingress
 		},
 	}
 	c.Flags().StringVarP(&cfg.Namespace, "namespace", "n", "default", "namespace for objects that do not specify one")
+	output.Add(c)
 	return c
 }

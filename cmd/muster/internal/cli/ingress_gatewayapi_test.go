@@ -56,7 +56,7 @@ func startCluster(t *testing.T, change ...func(*apiserver.Config)) *sdk.Client {
 // manage runs a controller manager until stop is called, or the test ends.
 func manage(t *testing.T, client *sdk.Client, disable ...string) (stop func()) {
 	t.Helper()
-	// One identity for all, so that none has to wait for a lease.
+	// All instances share an identity, so that none waits for the lease.
 	manager, err := controllermanager.New(controllermanager.Config{Client: client, Identity: "test", Disable: disable, LeaseDuration: 2 * time.Minute, RenewDeadline: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func installGatewayAPI(t *testing.T) string {
 	return out
 }
 
-// untilServed waits until the stored pieces, in a proxy, give a request for the shop this status.
+// untilServed waits until a proxy with the stored configuration shards responds with this status.
 func untilServed(t *testing.T, client *sdk.Client, want int) {
 	t.Helper()
 	rig := proxytest.New(t)
@@ -112,7 +112,7 @@ func untilServed(t *testing.T, client *sdk.Client, want int) {
 	})
 }
 
-// untilClassIs waits for the class's condition Accepted, which is written after a round's pieces.
+// untilClassIs waits for the class's condition Accepted, which is written after the configuration shards.
 func untilClassIs(t *testing.T, client *sdk.Client, want metav1.ConditionStatus) {
 	t.Helper()
 	poll.True(t, "the class's condition Accepted is "+string(want), func() bool {
@@ -133,7 +133,7 @@ func pieceIDs(t *testing.T, client *sdk.Client) (out []string) {
 	return out
 }
 
-func TestGatewaysBeginAndEndWithTheirDefinitions(t *testing.T) {
+func TestGatewayControllerFollowsCRDInstallAndRemoval(t *testing.T) {
 	client := startCluster(t)
 	manage(t, client)
 	site := manifests(t, gatewaySite)
@@ -144,7 +144,7 @@ func TestGatewaysBeginAndEndWithTheirDefinitions(t *testing.T) {
 	}
 	untilServed(t, client, http.StatusInternalServerError)
 
-	// What a route refers to counts when it comes.
+	// A route takes effect once its backend exists.
 	applied(t, "service/shop created\n", "-f", manifests(t, "{apiVersion: v1, kind: Service, metadata: {name: shop, namespace: default}, spec: {ports: [{name: web, port: 80}]}}"))
 	untilServed(t, client, http.StatusOK)
 	route := manifests(t, "%s", strings.Split(gatewaySite, "---\n")[1])
@@ -175,7 +175,7 @@ func untilExplained(t *testing.T, kind, name string, want ...string) {
 	})
 }
 
-func TestMistypedClassAndParentAreNamed(t *testing.T) {
+func TestExplainReportsUnknownClassAndParent(t *testing.T) {
 	client := startCluster(t)
 	manage(t, client)
 	untilExplained(t, "gateway", "door", "muster ingress gateway-api")
@@ -194,7 +194,7 @@ func TestMistypedClassAndParentAreNamed(t *testing.T) {
 	untilExplained(t, "httproute", "shop", "There is no Service default/shop", "Gateway default/door, listener web: ", "!UnknownParent")
 }
 
-func TestGatewaysOutlastTheirLeaderAndEndWhenDisabled(t *testing.T) {
+func TestGatewaysSurviveFailoverAndStopWhenDisabled(t *testing.T) {
 	client := startCluster(t)
 	stop := manage(t, client)
 	installGatewayAPI(t)
@@ -212,18 +212,18 @@ func TestGatewaysOutlastTheirLeaderAndEndWhenDisabled(t *testing.T) {
 	stop = manage(t, client)
 	untilClassIs(t, client, metav1.ConditionTrue)
 	if after := pieceIDs(t, client); !slices.Equal(before, after) {
-		t.Errorf("with a new leader, which had to make the class again, the pieces %v became %v", before, after)
+		t.Errorf("with a new leader, which re-created the class, the shards %v became %v", before, after)
 	}
 	stop()
 
 	manage(t, client, controllermanager.Ingress)
 	untilClassIs(t, client, metav1.ConditionFalse)
 	if left := pieceIDs(t, client); len(left) > 0 {
-		t.Errorf("the pieces %v are left", left)
+		t.Errorf("the shards %v are left", left)
 	}
 }
 
-func TestGatewayAPIUpgradesOnlyOlderStandardDefinitions(t *testing.T) {
+func TestGatewayAPIUpgradesOnlyOlderStandardCRDs(t *testing.T) {
 	startServer(t)
 	const definition = `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition

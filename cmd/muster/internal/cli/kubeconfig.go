@@ -140,7 +140,7 @@ func writeAdminAccess(c *cobra.Command, serverDir, address, output string) error
 	}
 	own, err := join.LoadPair(serverDir, provision.ServerPair)
 	if err != nil {
-		return fmt.Errorf("--server-dir: %w: run `muster certificates renew --data-dir %s`", err, serverDir)
+		return fmt.Errorf("--server-dir: %w: run `muster certificate renew --data-dir %s`", err, serverDir)
 	}
 	return writeAccess(c, output, address, access, own.Leaf())
 }

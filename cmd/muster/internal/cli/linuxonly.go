@@ -13,9 +13,9 @@ var linuxOnly = map[string][]string{
 		"start", "init", "server", "agent", "dev", "apiserver", "scheduler", "controller-manager",
 		"health", "doctor", "support", "firewall", "leave", "uninstall",
 	},
-	"ingress":  {"serve"},
-	"snapshot": {"restore"},
-	"upgrade":  {"prepare", "serve"},
+	"backup":  {"restore-cluster"},
+	"ingress": {"serve"},
+	"upgrade": {"prepare", "serve"},
 }
 
 // linuxOnlyPlaceholders returns hidden commands that stand in for the host commands on other operating systems.

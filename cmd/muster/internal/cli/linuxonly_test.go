@@ -11,7 +11,7 @@ import (
 )
 
 func TestLongRunningCommandsTakeAConfigFile(t *testing.T) {
-	root := newRoot()
+	root := Command()
 	for _, name := range []string{"start", "server", "apiserver", "agent", "scheduler", "controller-manager"} {
 		c, _, err := root.Find([]string{name})
 		if err != nil || c.Flags().Lookup("config") == nil {
@@ -67,8 +67,8 @@ func TestClientLinksNoDaemons(t *testing.T) {
 }
 
 func TestEveryCommandIsInAHelpGroup(t *testing.T) {
-	for _, c := range newRoot().Commands() {
-		if c.GroupID == "" && c.Name() != "version" && c.Name() != "help" {
+	for _, c := range Command().Commands() {
+		if c.GroupID == "" && !c.Hidden && c.Name() != "version" && c.Name() != "help" {
 			t.Errorf("%s is missing from helpGroups", c.Name())
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -29,7 +28,7 @@ type logsFlags struct {
 	tail         int32
 	ignoreCase   bool
 	previous     bool
-	output       string
+	output       cmdline.OutputFlag
 	format       podlogs.Format
 }
 
@@ -59,7 +58,7 @@ escaped, and color codes are removed.`,
 	}
 	f.access.AllowTokens = true
 	f.access.Add(c)
-	cmdline.AddNamespaceFlag(c, &f.query.Namespace, "namespace of the pods")
+	cmdline.AddNamespaceFlag(c, &f.query.Namespace)
 	flags := c.Flags()
 	flags.StringVarP(&f.query.LabelSelector, "selector", "l", "", "show only pods that match this label `SELECTOR`, such as app=web")
 	flags.StringVarP(&f.query.Container, "container", "c", "", "show only containers with this `NAME` (default: all containers)")
@@ -71,16 +70,13 @@ escaped, and color codes are removed.`,
 	flags.BoolVarP(&f.query.Follow, "follow", "f", false, fmt.Sprintf("keep printing new lines, also of new pods; starts with the last %d lines unless --since or --tail is set", followTail))
 	flags.BoolVar(&f.format.Timestamps, "timestamps", false, "print the local time of each line")
 	flags.BoolVar(&f.format.Prefix, "prefix", true, "print the pod and container of each line")
-	flags.StringVarP(&f.output, "output", "o", "text", "output `FORMAT`: text, or json for one object per line")
+	f.output.AddFormats(c, "text, or json for one object per line", "text", "json")
 	flags.BoolVarP(&f.previous, "previous", "p", false, "rejected with an explanation for users of kubectl")
 	_ = flags.MarkHidden("previous") // cannot fail: the flag exists
 	return c
 }
 
 func (f *logsFlags) run(c *cobra.Command, args []string) error {
-	if err := cmdline.OneOf("output", f.output, "text", "json"); err != nil {
-		return err
-	}
 	if err := f.complete(c, args); err != nil {
 		return cmdline.UsageError(err)
 	}
@@ -90,9 +86,8 @@ func (f *logsFlags) run(c *cobra.Command, args []string) error {
 	}
 	defer client.Close()
 	f.query.Namespace = cmp.Or(f.query.GetNamespace(), access.Namespace, "default")
-	out, isFile := c.OutOrStdout().(*os.File)
-	f.format.Color = isFile && term.IsTerminal(int(out.Fd())) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
-	f.format.JSON = f.output == "json"
+	f.format.Color = cmdline.CanRedraw(c.OutOrStdout()) && os.Getenv("NO_COLOR") == ""
+	f.format.JSON = f.output.Is("json")
 	return podlogs.Print(c.Context(), logsv1.NewLogServiceClient(client.Conn()), &f.query, f.format, c.OutOrStdout(), c.ErrOrStderr())
 }
 

@@ -4,141 +4,82 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
-	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgradestatus"
+	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/sdk"
 )
 
 func newNode() *cobra.Command {
-	c := &cobra.Command{Use: "node", Aliases: []string{"nodes"}, Short: "Revoke node certificates"}
-	c.AddCommand(newNodeRevoke())
+	c := &cobra.Command{Use: "node", Short: "List and revoke nodes"}
+	c.AddCommand(newNodeList(), newNodeRevoke())
 	return c
 }
 
-func newNodeRevoke() *cobra.Command {
-	var flags accessFlags
-	var force, dryRun bool
-	c := &cobra.Command{
-		Use:   "revoke NAME",
-		Short: "Revoke a node's certificate and delete its Node",
-		Long: `Revoke the certificate of a node that was stolen, compromised or decommissioned, and
-delete its Node. All servers reject the certificate from then on and close its
-connections. As after kubectl delete node, the node's pods are deleted and its
-local volumes are lost to the cluster. If those pods are all that keeps a deleted
-PVC, its PersistentVolume first gets the reclaim policy Retain.
-
-The machine keeps the Secrets that it has read, the gossip key, and any join token
-in its configuration. The command lists what to replace.
-
-On a machine that is also a server, only the node is revoked: the server keeps
-running. The command does not ask for confirmation, so check with --dry-run first.
-
-A machine can join under the name again with a token that you create after the
-revocation. The cluster must be at feature level 3.`,
-		Example: `  muster node revoke worker3 --dry-run
-  muster node revoke worker3`,
-		Args: cmdline.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			return revokeNode(c, &flags, &credentialv1.RevokeNodeRequest{Name: args[0], Force: force}, dryRun)
-		},
-	}
-	flags.Add(c)
-	c.Flags().BoolVar(&force, "force", false, "revoke the name even if the cluster has no record of such a node")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "print what the revocation would do, and change nothing")
-	return c
+// listedNode is a row of `muster node list`.
+type listedNode struct {
+	Name          string    `json:"name"`
+	Ready         bool      `json:"ready"`
+	Unschedulable bool      `json:"unschedulable"`
+	Address       string    `json:"address"`
+	Version       string    `json:"version"`
+	Created       time.Time `json:"created"`
 }
 
-func revokeNode(c *cobra.Command, flags *accessFlags, request *credentialv1.RevokeNodeRequest, dryRun bool) error {
-	access, client, err := flags.Connect()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(c.Context(), grpccall.Timeout)
+func newNodeList() *cobra.Command {
+	c := &cobra.Command{Use: "list", Short: "List the nodes with their status, address and version"}
+	return showCommand(c, cmdline.AccessFlags{AllowTokens: true}, listNodes, printNodes)
+}
+
+func listNodes(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) ([]listedNode, error) {
+	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
-	name, out := request.GetName(), c.OutOrStdout()
-	isServer := slices.Contains(memberNames(ctx, client, access), name)
-	if dryRun {
-		return previewRevocation(ctx, client, name, isServer, out)
-	}
-	if isServer {
-		_, _ = fmt.Fprint(c.ErrOrStderr(), revocationPlan(name, isServer)) // Scripts read the standard output.
-	}
-	err = access.CallUpgraded(client, func(client *sdk.Client) error {
-		_, err := credentialv1.NewCredentialServiceClient(client.Conn()).RevokeNode(ctx, request)
-		return err
-	})
+	page, err := sdk.List[*corev1.Node](ctx, client, sdk.ListOptions{})
 	if err != nil {
-		return grpccall.Wrap("revoke node", err)
+		return nil, grpccall.Wrap("list nodes", err)
 	}
-	_, _ = fmt.Fprintf(out, "node %s is revoked\n", name)
-	if err := retainHeld(ctx, client, name, out); err != nil {
-		return fmt.Errorf("the Node was not deleted, because that could destroy data; run the command again: %w", err)
+	nodes := []listedNode{}
+	for _, node := range page.Items {
+		nodes = append(nodes, summarizeNode(node))
 	}
-	// While the Node exists, servers call its agent and other nodes route to it.
-	if err := sdk.Delete[*corev1.Node](ctx, client, "", name, sdk.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("delete Node (retry with `kubectl delete node %s`): %w", name, err)
-	}
-	_, _ = fmt.Fprint(out, `
-If the machine was stolen or compromised:
-  1. Turn it off, or block it in your firewall.
-  2. Revoke the join tokens that it may have: muster token list, muster token revoke ID
-  3. Rotate the gossip key: muster rotate gossip-key
-  4. Change the Secrets of the pods that ran on it.
-`)
-	if isServer {
-		_, _ = fmt.Fprintf(out, "\nWarning: %[1]s is also a server, and has the CA's key. Run `muster members remove %[1]s` and `muster rotate ca`.\n", name)
-	}
-	return nil
+	return nodes, nil
 }
 
-// revocationPlan says what a revocation does.
-func revocationPlan(name string, isServer bool) string {
-	plan := fmt.Sprintf("Revoking %s deletes its Node and its pods, and its local volumes are lost to the cluster.\n", name)
-	if isServer {
-		plan += fmt.Sprintf(`The server on %s keeps running and voting, but the machine runs no new pods.
-To undo the revocation, run muster token create, add join: TOKEN to /etc/muster/muster.yaml there, and run systemctl restart muster.
-`, name)
+func summarizeNode(node *corev1.Node) listedNode {
+	listed := listedNode{
+		Name: node.Name, Ready: upgradestatus.Ready(node), Unschedulable: node.Spec.Unschedulable,
+		Version: node.Status.NodeInfo.KubeletVersion, Created: node.CreationTimestamp.Time,
 	}
-	return plan
-}
-
-func previewRevocation(ctx context.Context, client *sdk.Client, name string, isServer bool, out io.Writer) error {
-	if _, err := sdk.Get[*corev1.Node](ctx, client, "", name); apierrors.IsNotFound(err) {
-		_, _ = fmt.Fprintf(out, "There is no Node %s, so a revocation would only invalidate the certificates of that name.\n", name)
-	} else if err != nil {
-		return grpccall.Wrap("get node", err)
-	} else {
-		_, _ = fmt.Fprint(out, revocationPlan(name, isServer))
-	}
-	_, _ = fmt.Fprintln(out, "Nothing was changed (dry run).")
-	return nil
-}
-
-// retainHeld keeps the data that would be destroyed with the node's pods. A revocation must not wait for a rescue.
-func retainHeld(ctx context.Context, client *sdk.Client, node string, out io.Writer) error {
-	all, err := volumeclient.HeldOn(ctx, client, node)
-	if err != nil {
-		return err
-	}
-	retain := map[string]any{"spec": map[string]any{"persistentVolumeReclaimPolicy": corev1.PersistentVolumeReclaimRetain}}
-	for _, held := range all {
-		if held.Destroys() {
-			name := held.Claim.Spec.VolumeName
-			if held.Volume, err = sdk.MergePatch[*corev1.PersistentVolume](ctx, client, "", name, "", retain); err != nil {
-				return fmt.Errorf("retain PersistentVolume %s: %w", name, err)
-			}
-			_, _ = fmt.Fprintf(out, "PersistentVolume %s now has the reclaim policy Retain\n", name)
+	for _, a := range node.Status.Addresses {
+		if a.Type == corev1.NodeInternalIP && listed.Address == "" {
+			listed.Address = a.Address
 		}
-		_, _ = fmt.Fprintf(out, "%s.\n", held)
 	}
-	return nil
+	return listed
+}
+
+func printNodes(out io.Writer, nodes []listedNode) error {
+	w := cmdline.NewTable(out)
+	_, _ = fmt.Fprintln(w, "NAME\tSTATUS\tADDRESS\tVERSION\tAGE")
+	for _, n := range nodes {
+		status := "NotReady"
+		if n.Ready {
+			status = "Ready"
+		}
+		if n.Unschedulable {
+			status += ",SchedulingDisabled"
+		}
+		address, version := objectdiff.Printable(n.Address), objectdiff.Printable(n.Version)
+		age := duration.HumanDuration(max(time.Since(n.Created), 0))
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", n.Name, status, orDash(address), orDash(version), age)
+	}
+	return w.Flush()
 }

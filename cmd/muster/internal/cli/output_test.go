@@ -9,8 +9,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// What people see as a table, programs read.
-func TestOutput(t *testing.T) {
+func TestOutputAsJSONAndYAML(t *testing.T) {
 	file := filepath.Join("..", "..", "..", "..", "integration", "e2e", "released", "testdata", "1", "backup.snap")
 	type summary struct {
 		Revision  uint64 `json:"revision"`

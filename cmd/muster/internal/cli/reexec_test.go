@@ -10,7 +10,7 @@ import (
 )
 
 // This test's binary has all the packages that muster has.
-func TestCompanionsBeginEarly(t *testing.T) {
+func TestReexecRunsBeforeOtherPackagesInitialize(t *testing.T) {
 	command := exec.CommandContext(t.Context(), os.Args[0], reexec.LogWriter)
 	command.Env = append(os.Environ(), "GODEBUG=inittrace=1")
 	out, err := command.CombinedOutput()

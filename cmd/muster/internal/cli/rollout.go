@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"reflect"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/rolloutclient"
@@ -133,7 +131,7 @@ func (f *rolloutFlags) add(c *cobra.Command, timeout time.Duration, timeoutHelp 
 	f.access.AllowTokens = true
 	f.access.Add(c)
 	f.output.Add(c)
-	cmdline.AddNamespaceFlag(c, &f.namespace, "`NAMESPACE` of the workload")
+	cmdline.AddNamespaceFlag(c, &f.namespace)
 	c.Flags().DurationVar(&f.timeout, "timeout", timeout, timeoutHelp)
 }
 
@@ -143,8 +141,8 @@ func (f *rolloutFlags) run(c *cobra.Command, args []string, unfinished string, d
 	if err != nil {
 		return cmdline.UsageError(err)
 	}
-	if f.timeout < 0 {
-		return cmdline.UsageError(fmt.Errorf("--timeout %v: must not be negative", f.timeout))
+	if err := checkTimeout(f.timeout); err != nil {
+		return err
 	}
 	access, client, err := f.access.Connect()
 	if err != nil {
@@ -152,31 +150,19 @@ func (f *rolloutFlags) run(c *cobra.Command, args []string, unfinished string, d
 	}
 	defer client.Close()
 	target.Namespace = cmp.Or(f.namespace, access.Namespace, "default")
-	ctx, cancel := context.WithCancel(c.Context())
-	defer cancel()
-	if f.timeout > 0 { // Not a deadline, which would replace the timeout of each call.
-		defer time.AfterFunc(f.timeout, cancel).Stop()
-	}
-	switch err := do(ctx, rolloutclient.Client{API: client, Target: target}, f.printer(c.OutOrStdout())); {
-	case err == nil:
+	return within(c.Context(), f.timeout, unfinished, func(ctx context.Context) error {
+		if err := do(ctx, rolloutclient.Client{API: client, Target: target}, f.printer(c.OutOrStdout())); err != nil {
+			return errors.New(objectdiff.Printable(err.Error()))
+		}
 		return nil
-	case c.Context().Err() != nil:
-		return errors.New("interrupted; " + unfinished)
-	case ctx.Err() != nil:
-		return fmt.Errorf("timed out after %v; %s", f.timeout, unfinished)
-	default:
-		return errors.New(objectdiff.Printable(err.Error()))
-	}
+	})
 }
 
 // printer returns a function that prints a status if it has changed.
 func (f *rolloutFlags) printer(out io.Writer) func(rolloutclient.Status) error {
 	text := &rolloutclient.Printer{Out: out}
-	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) && os.Getenv("TERM") != "dumb" {
-		text.Width = func() int {
-			width, _, _ := term.GetSize(int(file.Fd()))
-			return cmp.Or(max(width, 0), 80)
-		}
+	if cmdline.CanRedraw(out) {
+		text.Width = func() int { return cmp.Or(cmdline.TerminalWidth(out), 80) }
 	}
 	var last *rolloutclient.Status
 	return func(s rolloutclient.Status) error {
@@ -186,7 +172,7 @@ func (f *rolloutFlags) printer(out io.Writer) func(rolloutclient.Status) error {
 		if reflect.DeepEqual(last, &s) {
 			return nil
 		}
-		if last != nil && f.output.IsYAML() {
+		if last != nil && f.output.Is("yaml") {
 			fmt.Fprintln(out, "---")
 		}
 		last = &s

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -40,6 +41,9 @@ func Main(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	root.SetErr(stderr)
 	cmdline.RejectUnknownShells(root)
 	command, err := root.ExecuteContextC(ctx)
+	if !cmdline.IsUsage(err) && ctx.Err() == nil {
+		defer printNextStep(command, stderr)
+	}
 	if err == nil {
 		return exitOK
 	}
@@ -56,9 +60,7 @@ func Main(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 }
 
 // Command returns the command tree. Cobra keeps every tree in memory until the process exits.
-func Command() *cobra.Command { return newRoot() }
-
-func newRoot() *cobra.Command {
+func Command() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "muster",
 		Short: "Run containers on a cluster of machines, with the Kubernetes API",
@@ -77,24 +79,39 @@ Start a cluster that other machines can join (Linux, as root):
 Join another machine to that cluster:
 
   muster agent --join TOKEN    # as a node
-  muster start --join TOKEN    # as a server and a node`,
+  muster start --join TOKEN    # as a server and a node
+
+Find out what is wrong in a cluster:
+
+  muster status`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       version.Version,
 	}
-	root.AddCommand(newApply(), newRollout(), newImage(), newIngress(), newExplain(), newLogs(), newHistory(), newEvents(), newUndo(), newDashboard(),
-		newKubeconfig(), newToken(), newCertificates(), newRotate(),
-		newEncryption(), newMembers(), newNode(), newBackup(), newSnapshot(), newVolume(), newUpgrade(), newTop(), newStatus(), newVersion())
+	root.AddCommand(newApply(), newRollout(), newUndo(), newImage(), newIngress())
+	root.AddCommand(newDashboard(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
+	root.AddCommand(newKubeconfig(), newToken(), newCertificate(), newRotate(), newEncryption())
+	root.AddCommand(newStatus(), newLogs(), newEvents(), newHistory(), newTop(), newExplain(), newVersion())
 	for name, commands := range hostCommands() {
-		parent, _, _ := root.Find(strings.Fields(name))
-		parent.AddCommand(commands...)
+		find(root, name).AddCommand(commands...)
 	}
+	addNextSteps(root)
 	addGroups(root)
 	cmdline.RejectUnknownCommands(root)
 	cmdline.AddVerbosityFlags(root)
 	cmdline.RejectUnknownHelpTopics(root)
 	completeNames(root)
+	addAliases(root)
 	return root
+}
+
+// withDefault returns a group that runs one of its subcommands if none is given.
+func withDefault(newDefault func() *cobra.Command, group *cobra.Command) *cobra.Command {
+	c := newDefault()
+	c.Long = fmt.Sprintf("%s\n\nThe default subcommand is %s.", cmp.Or(group.Long, group.Short+"."), c.Name())
+	c.Use, c.Short, c.Example, c.SuggestFor = group.Use, group.Short, group.Example, group.SuggestFor
+	c.AddCommand(newDefault())
+	return c
 }
 
 // helpGroups are the sections of the root command's help.
@@ -102,8 +119,8 @@ var helpGroups = []struct{ title, commands string }{
 	{"Run a cluster:", "start init server agent dev"},
 	{"Run control plane components separately:", "apiserver scheduler controller-manager"},
 	{"Deploy workloads:", "apply rollout undo image ingress"},
-	{"Manage the cluster:", "dashboard members upgrade backup snapshot volume firewall leave uninstall"},
-	{"Manage access and keys:", "kubeconfig token certificates node rotate encryption"},
+	{"Manage the cluster:", "dashboard member node upgrade backup volume firewall leave uninstall"},
+	{"Manage access and keys:", "kubeconfig token certificate rotate encryption"},
 	{"Troubleshoot:", "status logs events history top explain health doctor support"},
 }
 

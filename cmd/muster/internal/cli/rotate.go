@@ -21,12 +21,11 @@ import (
 )
 
 func newRotate() *cobra.Command {
-	var flags accessFlags
-	c := &cobra.Command{
+	c := withDefault(newRotateStatus, &cobra.Command{
 		Use:   "rotate",
-		Short: "Rotate the CA, the gossip key or the service account signing key",
-		Long: `Rotate a cluster-wide key without downtime. Without a subcommand, show the status of
-the current rotation and the machines that it is waiting for.
+		Short: "Rotate the CA or another of the cluster's keys",
+		Long: `Rotate a key without downtime. The CA, the gossip key and the signing key are rotated in
+phases, one key at a time.
 
 All machines first trust the new key alongside the old one, and then start using it.
 Each phase ends when every machine has confirmed it. The cluster drives the rotation,
@@ -37,28 +36,30 @@ signing key stays valid until you run ` + "`muster rotate finish`" + `.`,
   muster rotate kubeconfig
   muster rotate finish
 
-  # Show the status
-  muster rotate
-
   # Continue without a machine that is offline
   muster rotate skip node/n7`,
-		Args: cmdline.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return flags.rotation(func(cluster rotationv1.RotationServiceClient, _ *sdk.Client) error {
-				s, err := rotationStatus(c.Context(), cluster)
-				if err == nil {
-					rotate.Describe(c.OutOrStdout(), s)
-				}
-				return err
-			})
-		},
-	}
-	flags.Add(c)
+	})
 	for _, key := range rotate.Keys {
 		c.AddCommand(newRotateKey(key))
 	}
-	c.AddCommand(newRotateFinish(), newRotateSkip(), newRotateKubeconfig())
+	c.AddCommand(newRotateEncryptionKey(), newRotateRecoveryKey(), newRotateFinish(), newRotateSkip(), newRotateKubeconfig())
 	return c
+}
+
+func newRotateStatus() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "status",
+		Short: "Show the current rotation and the machines that it is waiting for",
+		Long: `Show the current rotation and the machines that it is waiting for. For the encryption
+and recovery keys, see ` + "`muster encryption status` and `muster backup status`.",
+	}
+	fetch := func(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) (*rotationv1.StatusResponse, error) {
+		return rotationStatus(ctx, rotationv1.NewRotationServiceClient(client.Conn()))
+	}
+	return showCommand(c, cmdline.AccessFlags{}, fetch, func(out io.Writer, s *rotationv1.StatusResponse) error {
+		rotate.Describe(out, s)
+		return nil
+	})
 }
 
 // rotation connects and runs do against RotationService.
@@ -152,7 +153,7 @@ confirmation.`,
 				if err != nil {
 					return err
 				}
-				if err := warnBeforeFinish(c.Context(), c.OutOrStdout(), client, s); err != nil || confirm.DryRun {
+				if err := warnBeforeFinish(c.Context(), c.OutOrStdout(), client, s); err != nil {
 					return err
 				}
 				if err := confirm.Ask(c); err != nil {

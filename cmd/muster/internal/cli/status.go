@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/internal/process/wait"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -33,15 +34,14 @@ func newStatus() *cobra.Command {
 	var f statusFlags
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show what is wrong in the cluster, grouped by cause",
+		Short: "Show what is wrong in the cluster, grouped by cause (start here)",
 		Long: `Show what is wrong in the cluster: the same list of problems as in the dashboard.
 
 Each problem is one root cause, with an explanation, the objects that it affects and a
 next step. Pods that are starting and rollouts in progress are not problems. The list
 has at most 100 problems, and uses only objects that you have permission to list.
 
-The command exits with status 1 if it finds a problem. For the components on this
-machine, use "muster health".`,
+The command exits with status 1 if it finds a problem.`,
 		Example: `  muster status
   muster status -n shop --watch
   muster status -o json`,
@@ -136,10 +136,8 @@ func (f *statusFlags) follow(ctx context.Context, notices io.Writer, stream func
 			fmt.Fprintln(notices, "The connection to the server was lost. Reconnecting.")
 			timeout.Reset(time.Minute)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, time.Second) {
 			return context.Cause(ctx)
-		case <-time.After(time.Second):
 		}
 	}
 }

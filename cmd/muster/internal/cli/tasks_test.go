@@ -10,7 +10,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver"
 )
 
-func TestEncryptionIsShownAndKeysAreReplaced(t *testing.T) {
+func TestRotateEncryptionKey(t *testing.T) {
 	startServer(t, func(c *apiserver.Config) { c.InMemory = false })
 	says(t, 0, "level 4", "members", "raise-level")
 	encrypted, keys := regexp.MustCompile(`s1 +encrypted +(\w+)`), map[string]bool{}
@@ -25,7 +25,7 @@ func TestEncryptionIsShownAndKeysAreReplaced(t *testing.T) {
 	}
 }
 
-func TestIngressIsExplained(t *testing.T) {
+func TestExplainIngress(t *testing.T) {
 	startServer(t)
 	says(t, 0, "site", "apply", "-f", manifests(t, `
 apiVersion: networking.k8s.io/v1
@@ -36,7 +36,7 @@ spec: {defaultBackend: {service: {name: shop, port: {number: 80}}}}
 	says(t, 1, "There is no Service default/shop", "explain", "ingress", "site")
 	says(t, 1, `Ingress "site" not found in namespace shop`, "explain", "ingress", "site", "-n", "shop")
 
-	// Who has a token, and may read nothing else, is told so.
+	// The output lists what a restricted user may not read.
 	alice := filepath.Join(t.TempDir(), "alice")
 	says(t, 0, "", "token", "user", "alice", "--output", alice)
 	says(t, 0, "alice", "apply", "-f", manifests(t, `

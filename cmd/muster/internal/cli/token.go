@@ -12,7 +12,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/membership/join"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -77,9 +76,7 @@ The node then keeps its pods, and its old certificate is revoked.`,
 			if dir != "" && len(wanted) == 0 {
 				return cmdline.UsageError(errors.New("--out-dir requires --role"))
 			}
-			return flags.call(c.Context(), func(ctx context.Context, cluster clusterv1.ClusterServiceClient, _ kubeconfig.Access) error {
-				ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
-				defer cancel()
+			return flags.cluster(c.Context(), func(ctx context.Context, cluster clusterv1.ClusterServiceClient) error {
 				creator := tokenCreator{cluster: cluster, ttl: ttl, nodes: nodes, c: c}
 				if dir != "" {
 					return creator.write(ctx, dir, roles, wanted)

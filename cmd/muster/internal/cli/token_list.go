@@ -28,9 +28,8 @@ func newTokenList() *cobra.Command {
 	var flags accessFlags
 	var output cmdline.OutputFlag
 	c := &cobra.Command{
-		Use:     "list",
-		Aliases: []string{"ls"},
-		Short:   "List valid tokens",
+		Use:   "list",
+		Short: "List valid tokens",
 		Long: `List the join tokens, user tokens and dashboard sessions that are currently valid.
 
 Token IDs are not secret. The tokens themselves cannot be shown, because the cluster
@@ -57,13 +56,14 @@ are not listed.`,
 func newTokenRevoke() *cobra.Command {
 	var flags accessFlags
 	var users []string
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
 	c := &cobra.Command{
 		Use:        "revoke [ID...]",
 		SuggestFor: []string{"delete", "rm", "remove"},
 		Short:      "Revoke tokens",
 		Long: `Revoke tokens on all servers. Specify tokens by the IDs from ` + "`muster token list`" + ` or
 with --user, or use - to read a token from standard input. If any token is not found,
-none is revoked.
+none is revoked. On a terminal, the command asks for confirmation.
 
 Open requests that use a revoked token, such as a watch or kubectl exec, end within
 about a second. Objects that were created with the token remain. Machines that joined
@@ -79,7 +79,19 @@ with a revoked token stay in the cluster, because they have their own certificat
 				return err
 			}
 			return flags.credentials(c.Context(), "revoke tokens", func(ctx context.Context, service credentialv1.CredentialServiceClient) error {
-				revoked, err := service.RevokeTokens(ctx, &credentialv1.RevokeTokensRequest{Tokens: args, Users: users})
+				request := &credentialv1.RevokeTokensRequest{Tokens: args, Users: users}
+				if !confirm.Unattended(c) {
+					list, err := service.ListTokens(ctx, &credentialv1.ListTokensRequest{})
+					if err != nil {
+						return err
+					}
+					if err := confirm.AskAbout(c, tokenRevocationPlan(request, list.GetTokens())); err != nil {
+						return err
+					}
+				}
+				ctx, cancel := context.WithTimeout(c.Context(), grpccall.Timeout) // The prompt may have outlasted the first timeout.
+				defer cancel()
+				revoked, err := service.RevokeTokens(ctx, request)
 				for _, t := range revoked.GetTokens() {
 					_, _ = fmt.Fprintf(c.OutOrStdout(), "%s token %s for %s is revoked\n", kindOfToken(t), t.GetId(), holderOf(t))
 				}
@@ -89,7 +101,24 @@ with a revoked token stay in the cluster, because they have their own certificat
 	}
 	flags.Add(c)
 	c.Flags().StringArrayVar(&users, "user", nil, "revoke all tokens of the user `NAME`")
+	confirm.AddYes(c)
 	return c
+}
+
+// tokenRevocationPlan says who holds the tokens that a request selects.
+func tokenRevocationPlan(request *credentialv1.RevokeTokensRequest, valid []*credentialv1.Token) string {
+	plan := "This revokes:"
+	for _, text := range request.GetTokens() {
+		if at := slices.IndexFunc(valid, func(t *credentialv1.Token) bool { return t.GetId() == text }); at >= 0 {
+			plan += fmt.Sprintf("\n  %s token %s for %s", kindOfToken(valid[at]), text, holderOf(valid[at]))
+		} else {
+			plan += fmt.Sprintf("\n  the token that begins with %.12q", text) // The text may be a secret.
+		}
+	}
+	for _, user := range request.GetUsers() {
+		plan += fmt.Sprintf("\n  all tokens and dashboard sessions of the user %q", user)
+	}
+	return plan
 }
 
 // readToken replaces the argument "-" with the token on standard input.

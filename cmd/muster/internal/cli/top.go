@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/top"
@@ -56,7 +55,7 @@ If the output is not a terminal, muster top prints plain tables, unless you set
 	}
 	flags.access.Add(c)
 	flags.output.Add(c)
-	cmdline.AddNamespaceFlag(c, &flags.namespace, "namespace of the objects")
+	cmdline.AddNamespaceFlag(c, &flags.namespace)
 	c.Flags().Var(&flags.since, "since", "show the history from this `TIME` on: "+cmdline.TimeFormats+" (default: one hour before --until)")
 	c.Flags().Var(&flags.until, "until", "show the history up to this `TIME`: "+cmdline.TimeFormats+" (default: now)")
 	c.Flags().BoolVarP(&flags.allNamespaces, "all-namespaces", "A", false, "list the objects of all namespaces that you can read")
@@ -86,7 +85,7 @@ func (f *topFlags) run(c *cobra.Command, args []string) error {
 		request.Namespace = cmp.Or(f.namespace, access.Namespace)
 	}
 	screen, steps := f.screen(c.OutOrStdout()), topSteps
-	if request.Named() && screen.Width > 0 && valueOf(c, "output") == cmdline.TableFormat {
+	if request.Named() && screen.Width > 0 && f.output.IsTable() {
 		steps = screen.ChartColumns()
 	}
 	report, err := top.Client{HTTP: client, Server: access.Server}.Read(c.Context(), request, steps)
@@ -138,9 +137,8 @@ func (f *topFlags) request(args []string, now time.Time) (top.Request, error) {
 
 func (f *topFlags) screen(out io.Writer) top.Screen {
 	screen := top.Screen{Width: f.width, Location: time.Local}
-	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
-		width, _, _ := term.GetSize(int(file.Fd())) // 0 on a serial console
-		screen.Width = cmp.Or(f.width, width, 80)
+	if cmdline.IsTerminal(out) {
+		screen.Width = cmp.Or(f.width, cmdline.TerminalWidth(out), 80)
 		screen.Color = os.Getenv("NO_COLOR") == "" && cmp.Or(os.Getenv("TERM"), "dumb") != "dumb"
 	}
 	return screen

@@ -69,7 +69,7 @@ func (c configMaps) expect(ref, color string) {
 	}
 }
 
-func TestUndoCoversTheCommand(t *testing.T) {
+func TestUndoRevertsAllChangesOfOneCommand(t *testing.T) {
 	admin := configMaps{t, startWithHistory(t)}
 	kubectl := func(session string) configMaps { return configMaps{t, oneRun("kubectl/v1", session)} }
 	const a, b, c, other = "default/a", "kube-public/b", "default/c", "default/other"

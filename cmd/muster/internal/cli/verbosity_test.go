@@ -7,8 +7,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli"
 )
 
-// -v was the version's before it was a flag of every command, and is that still by itself.
-func TestVersionByItself(t *testing.T) {
+// Without a command, -v is still the short form of --version.
+func TestVerboseFlagAlonePrintsVersion(t *testing.T) {
 	for _, flag := range []string{"-v", "--version"} {
 		if code, out, errOut := run(flag); code != 0 || !strings.HasPrefix(out, "muster version ") || errOut != "" {
 			t.Errorf("%s: %d %q %q", flag, code, out, errOut)
@@ -16,7 +16,7 @@ func TestVersionByItself(t *testing.T) {
 	}
 }
 
-// Every command takes both, also where there is nothing more or less to tell.
+// Commands accept both flags, even if the flags change nothing.
 func TestAllCommandsAcceptVerbosityFlags(t *testing.T) {
 	for _, flag := range []string{"-q", "-v", "--quiet", "--verbose"} {
 		if code, out, errOut := run("version", flag); code != 0 || !strings.HasPrefix(out, "muster v") || errOut != "" {
@@ -26,10 +26,10 @@ func TestAllCommandsAcceptVerbosityFlags(t *testing.T) {
 			t.Errorf("an error with %s: %d %q", flag, code, errOut)
 		}
 		if code, _, errOut := run("dev", "exec", "node1", "ls", flag); code != 2 || !strings.Contains(errOut, "write -- before the command") {
-			t.Errorf("%s of somebody else's command: %d %q", flag, code, errOut)
+			t.Errorf("%s of the executed command: %d %q", flag, code, errOut)
 		}
 	}
 	if cli.Command().PersistentFlags().Lookup("quiet") == nil {
-		t.Error("quiet is no flag of all commands")
+		t.Error("--quiet is not a persistent flag")
 	}
 }

@@ -30,6 +30,7 @@ type adoption struct{ namespace, claim, size, node, class string }
 func newVolumeAdopt() *cobra.Command {
 	var flags accessFlags
 	var a adoption
+	var output cmdline.OutputFlag
 	c := &cobra.Command{
 		Use:   "adopt [VOLUME --pvc NAME --size SIZE]",
 		Short: "List orphaned volumes, or bind one to a new PVC",
@@ -59,18 +60,22 @@ PersistentVolumeClaim (PVC). Adopt a volume before you deploy its workload.`,
 				return grpccall.Wrap("list orphaned volumes", err)
 			}
 			if len(args) == 0 {
-				return printOrphans(c.OutOrStdout(), found)
+				return output.Print(c.OutOrStdout(), found, func(out io.Writer) error { return printOrphans(out, found) })
 			}
 			a.namespace = cmp.Or(a.namespace, user.Namespace, metav1.NamespaceDefault)
 			if err := a.adopt(ctx, client, found, args[0], size); err != nil {
 				return fmt.Errorf("adopt volume %s: %w", args[0], err)
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "volume %s adopted as PVC %s/%s\n", args[0], a.namespace, a.claim)
-			return err
+			adopted := map[string]string{"volume": args[0], "namespace": a.namespace, "pvc": a.claim}
+			return output.Print(c.OutOrStdout(), adopted, func(out io.Writer) error {
+				_, err := fmt.Fprintf(out, "volume %s adopted as PVC %s/%s\n", args[0], a.namespace, a.claim)
+				return err
+			})
 		},
 	}
 	flags.Add(c)
-	cmdline.AddNamespaceFlag(c, &a.namespace, "namespace of the new PVC")
+	output.Add(c)
+	cmdline.AddNamespaceFlag(c, &a.namespace)
 	c.Flags().StringVar(&a.claim, "pvc", "", "`NAME` of the new PVC")
 	c.Flags().StringVar(&a.size, "size", "", "`SIZE` of the new PVC, such as 10Gi; at least the size of the data")
 	c.Flags().StringVar(&a.node, "node", "", "`NAME` of the node that has the volume (default: the node that reported it)")
@@ -78,8 +83,13 @@ PersistentVolumeClaim (PVC). Adopt a volume before you deploy its workload.`,
 	return c
 }
 
-// orphan is a volume that a node has reported. claim is the PVC that used it last, as NAMESPACE/NAME.
-type orphan struct{ handle, node, dir, claim string }
+// orphan is a volume that a node has reported.
+type orphan struct {
+	Handle string `json:"volume"`
+	Node   string `json:"node"`
+	Dir    string `json:"directory"`
+	Claim  string `json:"lastPVC,omitempty"` // NAMESPACE/NAME
+}
 
 // listOrphans returns the reported volumes that still have no PersistentVolume.
 func listOrphans(ctx context.Context, client *sdk.Client) ([]orphan, error) {
@@ -93,20 +103,21 @@ func listOrphans(ctx context.Context, client *sdk.Client) ([]orphan, error) {
 	}
 	return slices.DeleteFunc(parseOrphans(events.Items), func(o orphan) bool {
 		return slices.ContainsFunc(volumes.Items, func(pv *corev1.PersistentVolume) bool {
-			return volumebinding.LocalHost(pv) == access.HostLabel(o.node) && pv.Spec.CSI.VolumeHandle == o.handle
+			return volumebinding.LocalHost(pv) == access.HostLabel(o.Node) && pv.Spec.CSI.VolumeHandle == o.Handle
 		})
 	}), nil
 }
 
 // parseOrphans reads the events of the agent's provisioner.
-func parseOrphans(events []*corev1.Event) (found []orphan) {
+func parseOrphans(events []*corev1.Event) []orphan {
+	found := []orphan{}
 	for _, e := range events {
 		for _, o := range localvolume.ParseOrphans(e.Message) {
 			found = append(found, orphan{o.Handle, e.InvolvedObject.Name, o.Dir, o.Claim})
 		}
 	}
-	slices.SortFunc(found, func(a, b orphan) int { return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.handle, b.handle)) })
-	return slices.CompactFunc(found, func(a, b orphan) bool { return a.node == b.node && a.handle == b.handle })
+	slices.SortFunc(found, func(a, b orphan) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Handle, b.Handle)) })
+	return slices.CompactFunc(found, func(a, b orphan) bool { return a.Node == b.Node && a.Handle == b.Handle })
 }
 
 func printOrphans(out io.Writer, found []orphan) error {
@@ -117,14 +128,15 @@ func printOrphans(out io.Writer, found []orphan) error {
 	table := cmdline.NewTable(out)
 	_, _ = fmt.Fprintln(table, "VOLUME\tNODE\tLAST PVC")
 	for _, o := range found {
-		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\n", objectdiff.Printable(o.handle), objectdiff.Printable(o.node), objectdiff.Printable(cmp.Or(o.claim, "-")))
+		handle, node, claim := objectdiff.Printable(o.Handle), objectdiff.Printable(o.Node), objectdiff.Printable(o.Claim)
+		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\n", handle, node, orDash(claim))
 	}
 	return table.Flush()
 }
 
 // adopt creates the PersistentVolume and the PVC in one transaction.
 func (a adoption) adopt(ctx context.Context, client *sdk.Client, found []orphan, handle string, size resource.Quantity) error {
-	found = slices.DeleteFunc(found, func(o orphan) bool { return o.handle != handle || a.node != "" && o.node != a.node })
+	found = slices.DeleteFunc(found, func(o orphan) bool { return o.Handle != handle || a.node != "" && o.Node != a.node })
 	if len(found) != 1 {
 		return errors.New("exactly one node must have reported it: check the name with `muster volume adopt`, and choose among several nodes with --node")
 	}
@@ -146,10 +158,10 @@ func (a adoption) adopt(ctx context.Context, client *sdk.Client, found []orphan,
 		return fmt.Errorf("node %s has another copy, which PersistentVolume %s uses: follow %s; "+
 			"deleting that volume's PVC can delete its data and its standby", volumebinding.LocalHost(other), handle, localvolume.SecondCopyGuide)
 	}
-	pv := volumebinding.NewLocal(claim, class, access.HostLabel(found[0].node))
+	pv := volumebinding.NewLocal(claim, class, access.HostLabel(found[0].Node))
 	pv.Name, pv.Spec.CSI.VolumeHandle, pv.Spec.PersistentVolumeReclaimPolicy = handle, handle, corev1.PersistentVolumeReclaimRetain
 	// With its path recorded, a missing directory is never replaced by an empty one.
-	pv.Annotations["muster.io/path"] = found[0].dir + "/" + handle
+	pv.Annotations["muster.io/path"] = found[0].Dir + "/" + handle
 	_, err = client.Transact(ctx, sdk.CreateOp(pv), sdk.CreateOp(claim))
 	if apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("%w: choose another --pvc; deleting the existing PVC can delete its data and its standby", err)

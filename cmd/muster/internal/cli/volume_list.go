@@ -25,9 +25,8 @@ type volumeListFlags struct {
 func newVolumeList() *cobra.Command {
 	var f volumeListFlags
 	c := &cobra.Command{
-		Use:     "ls",
-		Aliases: []string{"list"},
-		Short:   "List volumes with their usage, standby and last backup",
+		Use:   "list",
+		Short: "List volumes with their usage, standby and last backup",
 		Long: `List each PersistentVolumeClaim (PVC) with its node, size and usage, its standby and
 the age of the standby's copy, and its last backup or the reason why it has none.
 A PersistentVolume without a PVC is listed as pv/NAME. Below the table are the current
@@ -36,8 +35,8 @@ problems, such as lost data, a deleted PVC that is still in use, or a failing st
 You need only permission to list PVCs. The command says which information your
 permissions exclude. Usage comes from the metrics history, and is known only while a
 pod mounts the volume.`,
-		Example: `  muster volume ls
-  muster volume ls -n shop -o json`,
+		Example: `  muster volume list
+  muster volume list -n shop -o json`,
 		Args: cmdline.NoArgs,
 		RunE: f.run,
 	}

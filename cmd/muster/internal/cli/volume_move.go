@@ -25,7 +25,7 @@ type volumeRequestFlags struct {
 func (f *volumeRequestFlags) add(c *cobra.Command, noun string) {
 	f.access.AllowTokens = true
 	f.access.Add(c)
-	cmdline.AddNamespaceFlag(c, &f.namespace, "`NAMESPACE` of the PVC")
+	cmdline.AddNamespaceFlag(c, &f.namespace)
 	c.Flags().BoolVar(&f.cancel, "cancel", false, "cancel a "+noun+" that has not finished")
 	c.Flags().BoolVar(&f.wait, "wait", true, "show the progress until the "+noun+" has finished")
 	c.Flags().DurationVar(&f.timeout, "timeout", 0, "cancel the "+noun+" if it has not finished after this time; 0 disables the limit")
@@ -33,8 +33,8 @@ func (f *volumeRequestFlags) add(c *cobra.Command, noun string) {
 
 // operate calls do with a connection, within the timeout.
 func (f *volumeRequestFlags) operate(c *cobra.Command, do func(context.Context, volumeclient.Operator) error) error {
-	if f.timeout < 0 {
-		return cmdline.UsageError(fmt.Errorf("--timeout %v: must not be negative", f.timeout))
+	if err := checkTimeout(f.timeout); err != nil {
+		return err
 	}
 	access, client, err := f.access.Connect()
 	if err != nil {

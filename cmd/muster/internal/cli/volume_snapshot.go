@@ -3,15 +3,12 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/musterhq/muster/cmd/muster/internal/apply"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/snapshotapi"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/volumesnapshot"
 	"github.com/musterhq/muster/internal/model/objectdiff"
@@ -50,7 +47,7 @@ This command needs the CRDs that muster volume snapshot-api installs.`,
 	f.access.AllowTokens = true
 	f.access.Add(c)
 	f.output.Add(c)
-	cmdline.AddNamespaceFlag(c, &f.namespace, "`NAMESPACE` of the pod or PVC")
+	cmdline.AddNamespaceFlag(c, &f.namespace)
 	c.Flags().StringVar(&f.set, "set", "", "`NAME` of the set of snapshots, which ends each snapshot's name (default: the date and time in UTC)")
 	c.Flags().StringVar(&f.class, "class", "", "`NAME` of the VolumeSnapshotClass (default: the default class)")
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the snapshots are ready or have failed")
@@ -63,8 +60,8 @@ func (f *volumeSnapshotFlags) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return cmdline.UsageError(err)
 	}
-	if f.timeout < 0 {
-		return cmdline.UsageError(fmt.Errorf("--timeout %v: must not be negative", f.timeout))
+	if err := checkTimeout(f.timeout); err != nil {
+		return err
 	}
 	access, client, err := f.access.Connect()
 	if err != nil {
@@ -87,7 +84,14 @@ func (f *volumeSnapshotFlags) run(c *cobra.Command, args []string) error {
 	state := "created"
 	if f.wait {
 		selected := fmt.Sprintf("volumesnapshots -n %s -l %s=%s", target.Namespace, volumebinding.LabelSnapshotSet, set)
-		if err := f.await(c.Context(), selected, func(ctx context.Context) error { return volumesnapshot.Wait(ctx, client, snapshots) }); err != nil {
+		pending := "the snapshots may still be taken: check them with `kubectl describe " + selected + "`"
+		err := within(c.Context(), f.timeout, pending, func(ctx context.Context) error {
+			if err := volumesnapshot.Wait(ctx, client, snapshots); err != nil {
+				return fmt.Errorf("%s\nDelete the snapshots with `kubectl delete %s`", objectdiff.Printable(err.Error()), selected)
+			}
+			return nil
+		})
+		if err != nil {
 			return err
 		}
 		state = "ready"
@@ -100,76 +104,4 @@ func (f *volumeSnapshotFlags) run(c *cobra.Command, args []string) error {
 		}
 		return nil
 	})
-}
-
-// await calls wait within the timeout. selected are the arguments with which kubectl finds the snapshots.
-func (f *volumeSnapshotFlags) await(parent context.Context, selected string, wait func(context.Context) error) error {
-	ctx, cancel := context.WithCancel(parent)
-	defer cancel()
-	if f.timeout > 0 { // Not a deadline, which would replace the timeout of each call.
-		defer time.AfterFunc(f.timeout, cancel).Stop()
-	}
-	pending := "the snapshots may still be taken: check them with `kubectl describe " + selected + "`"
-	switch err := wait(ctx); {
-	case err == nil:
-		return nil
-	case parent.Err() != nil:
-		return errors.New("interrupted; " + pending)
-	case ctx.Err() != nil:
-		return fmt.Errorf("timed out after %v; %s", f.timeout, pending)
-	default:
-		return fmt.Errorf("%s\nDelete the snapshots with `kubectl delete %s`", objectdiff.Printable(err.Error()), selected)
-	}
-}
-
-func newSnapshotAPI() *cobra.Command {
-	var access accessFlags
-	var show bool
-	c := &cobra.Command{
-		Use:   "snapshot-api",
-		Short: "Install the VolumeSnapshot CRDs",
-		Long: `Install the CRDs VolumeSnapshot, VolumeSnapshotContent and VolumeSnapshotClass from
-external-snapshotter ` + snapshotapi.Release + `, in one transaction. The CRDs are built in, so nothing is
-downloaded. Existing CRDs are left unchanged. The cluster then creates the
-VolumeSnapshotClass "local" automatically.
-
-The CRDs are by the Kubernetes Authors, under the Apache License, Version 2.0.`,
-		Example: `  muster volume snapshot-api
-
-  # Save the CRDs with your manifests instead
-  muster volume snapshot-api --print > snapshot-api.yaml`,
-		Args: cmdline.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if !show {
-				return installSnapshotAPI(c, &access)
-			}
-			text, err := snapshotapi.YAML()
-			if err == nil {
-				_, err = io.Copy(c.OutOrStdout(), text)
-			}
-			return err
-		},
-	}
-	access.AllowTokens = true
-	access.Add(c)
-	c.Flags().BoolVar(&show, "print", false, "print the CRDs instead of installing them")
-	return c
-}
-
-func installSnapshotAPI(c *cobra.Command, access *accessFlags) error {
-	_, client, err := access.Connect()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(c.Context(), 2*time.Minute)
-	defer cancel()
-	pending, skipped, err := snapshotapi.Pending(ctx, client)
-	for _, line := range skipped {
-		_, _ = fmt.Fprintln(c.OutOrStdout(), line)
-	}
-	if err != nil || len(pending) == 0 {
-		return err
-	}
-	return apply.Run(ctx, apply.Config{Client: client, Manager: "muster", Atomic: true, Wait: true, Out: c.OutOrStdout(), Err: c.ErrOrStderr()}, pending)
 }

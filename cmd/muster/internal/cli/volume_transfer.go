@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
@@ -29,7 +27,7 @@ func (f *transferFlags) add(c *cobra.Command) {
 	f.access.AllowTokens, f.access.KeepServer = true, true
 	f.access.Add(c)
 	f.output.Add(c)
-	cmdline.AddNamespaceFlag(c, &f.namespace, "`NAMESPACE` of the PVC")
+	cmdline.AddNamespaceFlag(c, &f.namespace)
 }
 
 type transferFunc func(transferv1.TransferServiceClient, *volumetransfer.Progress) (volumetransfer.Result, error)
@@ -42,7 +40,7 @@ func (f *transferFlags) run(c *cobra.Command, verb, claim string, transfer trans
 	}
 	defer client.Close()
 	f.namespace = cmp.Or(f.namespace, access.Namespace, "default")
-	progress, stop := volumetransfer.StartProgress(c.ErrOrStderr(), isTerminalStream(c.ErrOrStderr()))
+	progress, stop := volumetransfer.StartProgress(c.ErrOrStderr(), cmdline.IsTerminal(c.ErrOrStderr()))
 	result, err := transfer(transferv1.NewTransferServiceClient(client.Conn()), progress)
 	stop()
 	if err != nil {
@@ -65,13 +63,9 @@ func (f *transferFlags) print(out io.Writer, r volumetransfer.Result, done, wher
 	})
 }
 
-func isTerminalStream(stream any) bool {
-	f, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
 func newVolumeImport() *cobra.Command {
 	var f transferFlags
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
 	start := &transferv1.ImportStart{}
 	c := &cobra.Command{
 		Use:   "import PVC SOURCE",
@@ -101,8 +95,14 @@ such as device files, is omitted with a warning.`,
 				return cmdline.UsageError(fmt.Errorf("--size %s: must be a quantity such as 10Gi", start.GetSize()))
 			case start.GetStorageClass() != "" && start.GetSize() == "":
 				return cmdline.UsageError(errors.New("--storage-class applies to a new PVC, so it requires --size"))
-			case args[1] == volumetransfer.Standard && isTerminalStream(c.InOrStdin()):
+			case args[1] == volumetransfer.Standard && cmdline.IsTerminal(c.InOrStdin()):
 				return cmdline.UsageError(errors.New("standard input is a terminal: pipe an archive into the command, or name a file"))
+			}
+			if start.GetOverwrite() {
+				plan := "This deletes all data in PVC " + args[0] + inNamespace(f.namespace) + " once the import is complete."
+				if err := confirm.AskAbout(c, plan); err != nil {
+					return err
+				}
 			}
 			result, err := f.run(c, "import into", args[0],
 				func(client transferv1.TransferServiceClient, progress *volumetransfer.Progress) (volumetransfer.Result, error) {
@@ -122,8 +122,10 @@ such as device files, is omitted with a warning.`,
 		},
 	}
 	f.add(c)
+	confirm.AddYes(c)
 	flags := c.Flags()
-	flags.BoolVar(&start.Overwrite, "overwrite", false, "delete the data that the volume has, once the import is complete")
+	flags.BoolVar(&start.Overwrite, "overwrite", false,
+		"delete the data that the volume has, once the import is complete; asks on a terminal")
 	flags.StringVar(&start.Size, "size", "", "create the PVC with this `SIZE`, such as 10Gi, if it does not exist")
 	flags.StringVar(&start.StorageClass, "storage-class", "", "`NAME` of the StorageClass of a new PVC (default: the default class)")
 	flags.StringVar(&start.Node, "node", "",
@@ -155,7 +157,7 @@ You need permission to create pods in the namespace.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			out := c.OutOrStdout()
 			if args[1] == volumetransfer.Standard {
-				if isTerminalStream(out) {
+				if cmdline.IsTerminal(out) {
 					return cmdline.UsageError(errors.New("standard output is a terminal: redirect it, or name a file"))
 				}
 				out = c.ErrOrStderr()

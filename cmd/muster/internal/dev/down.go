@@ -17,8 +17,8 @@ import (
 	"github.com/musterhq/muster/internal/linux/cgroup"
 )
 
-// Down removes a cluster and all its resources, whether or not it is running.
-func Down(name, dir string, out io.Writer) error {
+// Down removes a cluster and all its resources, whether or not it is running, unless confirm returns an error.
+func Down(name, dir string, out io.Writer, confirm func(plan string) error) error {
 	if os.Geteuid() != 0 {
 		return errors.New("removing a cluster needs root: run it with sudo")
 	}
@@ -40,6 +40,9 @@ func Down(name, dir string, out io.Writer) error {
 		return fmt.Errorf("remove cluster %s: %w", name, err)
 	} else if !there {
 		_, err = fmt.Fprintf(out, "there is no cluster %s in %s\n", name, dir)
+		return err
+	}
+	if err := confirm(fmt.Sprintf("This deletes cluster %s in %s, with its objects, images and volumes.", name, dir)); err != nil {
 		return err
 	}
 	left, err := c.remove()

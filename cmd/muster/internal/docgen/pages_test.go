@@ -48,7 +48,7 @@ func pages(t *testing.T) map[string]*page.Page {
 func TestCommandsInPages(t *testing.T) {
 	for name, p := range pages(t) {
 		for _, code := range p.Code {
-			if err := checkCode(code.Text); err != nil {
+			if err := checkCode(code.Text); err != nil && !(name == "CHANGELOG.md" && errors.Is(err, errAlias)) {
 				t.Errorf("%s:%d: %v", name, code.Line, err)
 			}
 		}
@@ -127,6 +127,8 @@ func checkLine(line string) error {
 	return errors.Join(errs...)
 }
 
+var errAlias = errors.New("an alias that the help does not list")
+
 func checkWords(words []string) error {
 	c := cli.Command()
 	c.InitDefaultHelpCmd()
@@ -151,6 +153,9 @@ func checkWords(words []string) error {
 			if err != nil || below == c {
 				return fmt.Errorf("no command %s", word)
 			}
+			if below.Hidden {
+				return fmt.Errorf("%s is %w", word, errAlias)
+			}
 			c = below
 		}
 	}
@@ -169,9 +174,10 @@ func TestCheckConfig(t *testing.T) {
 
 func TestCheckCode(t *testing.T) {
 	for code, right := range map[string]bool{
-		"muster": true, "muster members remove NAME": true, "sudo muster doctor -o json": true, "first# muster start --join TOKEN": true,
-		"muster start    # muster nosuch": true, "muster image load a.tar && muster image ls": true, "--data-dir /srv": true, "apt install muster": true,
-		"muster nosuch": false, "muster members nosuch": false, "muster members --nosuch": false, "true; muster doctor -x": false, "--nosuch": false,
+		"muster": true, "muster member remove NAME": true, "sudo muster doctor -o json": true, "first# muster start --join TOKEN": true,
+		"muster start    # muster nosuch": true, "muster image load a.tar && muster image list": true, "--data-dir /srv": true, "apt install muster": true,
+		"muster nosuch": false, "muster member nosuch": false, "muster member --nosuch": false, "true; muster doctor -x": false, "--nosuch": false,
+		"muster nodes list": false,
 	} {
 		if err := checkCode(code); err == nil != right {
 			t.Errorf("%s: %v", code, err)

@@ -15,7 +15,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/cli/host"
 )
 
 const generatedNotice = "<!-- Generated from the help texts by go generate ./cmd/muster/internal/docgen. Do not edit. -->\n\n"
@@ -45,73 +44,6 @@ func writeReference(dir string) error {
 		}
 	}
 	return nil
-}
-
-func commandsPage() string {
-	root := cli.Command()
-	root.InitDefaultCompletionCmd()
-	var contents, sections strings.Builder
-	for _, group := range append(slices.Clone(root.Groups()), &cobra.Group{Title: "Other commands"}) {
-		fmt.Fprintf(&contents, "\n### %s\n\n| Command | Description |\n|---|---|\n", strings.TrimSuffix(group.Title, ":"))
-		for _, top := range root.Commands() {
-			if top.GroupID != group.ID {
-				continue
-			}
-			for _, c := range visibleCommands(top) {
-				path := c.CommandPath()
-				fmt.Fprintf(&contents, "| [`%s`](#%s) | %s |\n", path, strings.ReplaceAll(path, " ", "-"), cell(c.Short))
-				sections.WriteString(commandSection(c))
-			}
-		}
-	}
-	return generatedNotice + commandsIntro + "\nEvery command accepts these flags:\n" + flagTable(root.PersistentFlags()) +
-		"\n## Contents\n" + contents.String() + sections.String()
-}
-
-// visibleCommands returns c and its descendants, without the hidden ones.
-func visibleCommands(c *cobra.Command) []*cobra.Command {
-	if !c.IsAvailableCommand() {
-		return nil
-	}
-	out := []*cobra.Command{c}
-	for _, sub := range c.Commands() {
-		out = append(out, visibleCommands(sub)...)
-	}
-	return out
-}
-
-func commandSection(c *cobra.Command) string {
-	var b strings.Builder
-	flags, usage := c.LocalNonPersistentFlags(), c.UseLine()
-	if c.HasSubCommands() && !flags.HasAvailableFlags() {
-		usage = c.CommandPath() + " [command]"
-	}
-	fmt.Fprintf(&b, "\n## %s\n\n```text\n%s\n```\n", c.CommandPath(), usage)
-	b.WriteString(markdown(cmp.Or(c.Long, c.Short+".")))
-	if len(c.Aliases) > 0 {
-		fmt.Fprintf(&b, "\nAlias: `%s`.\n", strings.Join(c.Aliases, "`, `"))
-	}
-	if isHostCommand(c) {
-		b.WriteString("\nThis command requires Linux.\n")
-	}
-	if c.Example != "" {
-		fmt.Fprintf(&b, "\nExamples:\n\n```text\n%s\n```\n", dedent(c.Example))
-	}
-	if flags.HasAvailableFlags() {
-		b.WriteString(flagTable(flags))
-	}
-	return b.String()
-}
-
-func isHostCommand(c *cobra.Command) bool {
-	for parent, commands := range host.Commands() {
-		for _, h := range commands {
-			if strings.HasPrefix(c.CommandPath()+" ", strings.TrimSpace("muster "+parent)+" "+h.Name()+" ") {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // markdown converts a help text. An indented paragraph becomes a list if it has bullets, and a code block otherwise.
@@ -147,30 +79,8 @@ func escape(text string) string {
 // cell formats text for a table cell.
 func cell(text string) string { return strings.ReplaceAll(escape(text), "|", `\|`) }
 
-func flagTable(flags *pflag.FlagSet) string {
-	var b strings.Builder
-	b.WriteString("\n| Flag | Default | Description |\n|---|---|---|\n")
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
-		}
-		name := "--" + f.Name
-		if value, _ := pflag.UnquoteUsage(f); value != "" && f.NoOptDefVal != "" {
-			name += "[=" + value + "]"
-		} else if value != "" {
-			name += " " + value
-		}
-		if name = "`" + name + "`"; f.Shorthand != "" {
-			name += ", `-" + f.Shorthand + "`"
-		}
-		defaultValue, help := describe(f)
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", cell(name), defaultValue, help)
-	})
-	return b.String()
-}
-
-// describe returns the table cells for a flag's default and its help. A default that is computed at run time is
-// described at the end of the help, and moves to the first cell.
+// describe returns a flag's default and its help. A default that is computed at run time is described at the end of
+// the help.
 func describe(f *pflag.Flag) (defaultValue, help string) {
 	_, help = pflag.UnquoteUsage(f)
 	if before, described, ok := strings.Cut(help, " (default"); ok {
@@ -178,7 +88,7 @@ func describe(f *pflag.Flag) (defaultValue, help string) {
 	} else if f.DefValue != "" && f.DefValue != "[]" {
 		defaultValue = "`" + strings.Trim(f.DefValue, "[]") + "`"
 	}
-	return cell(defaultValue), cell(help)
+	return defaultValue, help
 }
 
 // configurationPage lists the flags of the services. If the services describe a key differently, it gets one row
@@ -188,27 +98,29 @@ func configurationPage() string {
 	units, rows := map[row][]string{}, map[string][]row{}
 	root := cli.Command()
 	for _, service := range services {
-		c, _, _ := root.Find([]string{service.command})
-		c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-			if f.Hidden || f.Name == "config" {
-				return
-			}
+		for _, f := range keysOf(root, service.command) {
 			r := row{key: f.Name, kind: yamlType(f)}
 			r.defaultValue, r.help = describe(f)
 			if units[r] == nil {
 				rows[r.key] = append(rows[r.key], r)
 			}
 			units[r] = append(units[r], "`"+service.unit+"`")
-		})
+		}
 	}
 	var b strings.Builder
 	b.WriteString(generatedNotice + configurationIntro + "\n| Key | Type | Default | Services | Description |\n|---|---|---|---|---|\n")
 	for _, key := range slices.Sorted(maps.Keys(rows)) {
 		for _, r := range rows[key] {
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", key, r.kind, r.defaultValue, strings.Join(units[r], ", "), r.help)
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", key, r.kind, cell(r.defaultValue), strings.Join(units[r], ", "), cell(r.help))
 		}
 	}
 	return b.String()
+}
+
+// keysOf returns the flags that a service's command accepts in the configuration file.
+func keysOf(root *cobra.Command, command string) []*pflag.Flag {
+	c, _, _ := root.Find([]string{command})
+	return slices.DeleteFunc(visibleFlags(c.LocalNonPersistentFlags()), func(f *pflag.Flag) bool { return f.Name == "config" })
 }
 
 // yamlType names the YAML value that the configuration file accepts for a flag.

@@ -22,7 +22,7 @@ const (
 )
 
 // ErrNoResponse means that no server responded within Timeout.
-var ErrNoResponse = fmt.Errorf("no server responded within %v: check that the cluster is running (`muster members`) and reachable from this machine", Timeout)
+var ErrNoResponse = fmt.Errorf("no server responded within %v: check that the cluster is running (`muster member list`) and reachable from this machine", Timeout)
 
 // Retry repeats a call that is safe to repeat, up to ten times, while it fails with Unavailable. That happens when
 // the leader changes, and when the client leaves a server that is starting or has failed.
@@ -56,7 +56,7 @@ func Wrap(operation string, err error) error {
 		return fmt.Errorf("%s: %w", operation, err)
 	}
 	if s.Code() == codes.Unavailable && strings.HasPrefix(s.Message(), "error reading from server: ") {
-		return fmt.Errorf("%s: the server closed the connection: check the servers with `muster members`", operation)
+		return fmt.Errorf("%s: the server closed the connection: check the servers with `muster member list`", operation)
 	}
 	return fmt.Errorf("%s: %s", operation, s.Message())
 }

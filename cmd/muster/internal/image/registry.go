@@ -102,7 +102,7 @@ func (r Registry) Remove(image string) error {
 	}
 	err = remote.Delete(tag, r.options...)
 	if isNotFound(err) {
-		return fmt.Errorf("the built-in registry has no image %s:%s (`muster image ls` lists the images)", full, named.TagStr())
+		return fmt.Errorf("the built-in registry has no image %s:%s (`muster image list` lists the images)", full, named.TagStr())
 	}
 	if err != nil {
 		return fmt.Errorf("remove %s: %w", image, err)

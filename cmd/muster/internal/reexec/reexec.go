@@ -3,7 +3,7 @@
 // helper memory and delay the container's start.
 //
 // Go initializes packages in import path order, as soon as their imports are initialized. This package must
-// therefore import little, which TestCompanionsBeginEarly checks.
+// therefore import little, which TestReexecRunsBeforeOtherPackagesInitialize checks.
 package reexec
 
 import (

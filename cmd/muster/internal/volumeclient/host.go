@@ -16,7 +16,7 @@ import (
 // errNoHost means that a name is shortened to the host of another node.
 var errNoHost = errors.New("cannot have local volumes")
 
-// hostOf returns the host of a node's volumes. It also accepts a host, as `muster volume ls` prints it. If the caller
+// hostOf returns the host of a node's volumes. It also accepts a host, as `muster volume list` prints it. If the caller
 // may not list Nodes, the name is not checked.
 func (o Operator) hostOf(ctx context.Context, node string) (string, error) {
 	nodes, err := list[*corev1.Node](ctx, o.Client, sdk.ListOptions{})

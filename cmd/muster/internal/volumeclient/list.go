@@ -23,7 +23,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// Listing is the output of `muster volume ls`.
+// Listing is the output of `muster volume list`.
 type Listing struct {
 	Volumes []*Volume `json:"volumes"`
 	// Notes say which information is missing, and why.

@@ -130,7 +130,7 @@ func (o Operator) run(ctx context.Context, start *corev1.PersistentVolume, r req
 	case err != nil && ctx.Err() == nil && !sdk.OutcomeUnknown(err):
 		return nil, fmt.Errorf("request the %s of %s: %w", r.noun, title(start), err)
 	case err == nil && o.NoWait:
-		o.say("%s: requested the %s; follow it with `muster volume ls`", title(start), r.noun)
+		o.say("%s: requested the %s; follow it with `muster volume list`", title(start), r.noun)
 		return nil, errRequested
 	case err == nil:
 		pv, err = o.follow(ctx, pv, r, changed)

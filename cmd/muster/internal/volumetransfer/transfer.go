@@ -119,7 +119,7 @@ func explain(ctx context.Context, err error) error {
 	case s.Code() == codes.Unimplemented:
 		return errors.New("the server's version cannot import or export volumes: upgrade all servers")
 	case s.Code() == codes.Unavailable && strings.HasPrefix(message, "error reading from server"), errors.Is(err, io.EOF):
-		return errors.New("the server closed the connection: check the servers with `muster members`")
+		return errors.New("the server closed the connection: check the servers with `muster member list`")
 	}
 	return errors.New(message)
 }

@@ -47,8 +47,8 @@ func (f *AccessFlags) Load() (kubeconfig.Access, error) {
 }
 
 // AddNamespaceFlag adds --namespace. As with kubectl, it defaults to the kubeconfig's namespace.
-func AddNamespaceFlag(c *cobra.Command, to *string, help string) {
-	c.Flags().StringVarP(to, "namespace", "n", "", help+" (default: the kubeconfig context's namespace, or \"default\")")
+func AddNamespaceFlag(c *cobra.Command, to *string) {
+	c.Flags().StringVarP(to, "namespace", "n", "", "`NAMESPACE` to work in (default: the kubeconfig context's namespace, or \"default\")")
 }
 
 // Connect returns a gRPC client for the kubeconfig's user. It warns about an expiring certificate or a slow
@@ -108,6 +108,6 @@ func (f *AccessFlags) ReportWaiting(access kubeconfig.Access, inUse func() strin
 // warnExpiring warns if the kubeconfig's certificate expires soon.
 func (f *AccessFlags) warnExpiring(access kubeconfig.Access) {
 	if now := time.Now(); access.KeyPair != nil && pki.NeedsExpiryWarning(access.KeyPair.Leaf(), now) {
-		_, _ = fmt.Fprintf(f.command.ErrOrStderr(), "Warning: the certificate in %s %s: run `muster certificates renew`\n", access.File, pki.DescribeExpiry(access.KeyPair.Leaf().NotAfter, now))
+		_, _ = fmt.Fprintf(f.command.ErrOrStderr(), "Warning: the certificate in %s %s: run `muster certificate renew`\n", access.File, pki.DescribeExpiry(access.KeyPair.Leaf().NotAfter, now))
 	}
 }

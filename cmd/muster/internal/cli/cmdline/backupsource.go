@@ -128,6 +128,6 @@ func (f *BackupSourceFlags) Volumes(file string) storage.Config {
 }
 
 // AboutBackupSource is part of the help of commands that read a backup.
-const AboutBackupSource = `FILE is a local path or s3://BUCKET/PREFIX/NAME. An encrypted snapshot requires the
+const AboutBackupSource = `FILE is a local path or s3://BUCKET/PREFIX/NAME. An encrypted backup requires the
 recovery key. As root on one of the cluster's servers, the key is found automatically.
 Elsewhere, use --key-file.`

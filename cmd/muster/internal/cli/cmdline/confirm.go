@@ -4,34 +4,62 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 )
 
 // ConfirmFlags are the flags of commands that ask for confirmation before an irreversible change.
-type ConfirmFlags struct{ yes, DryRun bool }
-
-// Add adds the flags to c.
-func (f *ConfirmFlags) Add(c *cobra.Command) {
-	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
-	c.Flags().BoolVar(&f.DryRun, "dry-run", false, "show what would happen without changing anything")
+type ConfirmFlags struct {
+	// TerminalOnly lets the command proceed if standard input is not a terminal. Set it if scripts already run the
+	// command without --yes.
+	TerminalOnly bool
+	DryRun       bool
+	yes          bool
 }
 
-// errDeclined means that the user did not confirm.
-var errDeclined = errors.New("nothing was changed")
+var (
+	errDeclined = errors.New("nothing was changed")
+	// errDryRun ends a command successfully at its prompt.
+	errDryRun = errors.New("dry run")
+)
 
-// Ask returns an error unless the user confirms the plan that the command has printed.
-func (f *ConfirmFlags) Ask(c *cobra.Command) error {
-	if f.yes {
-		return nil
+// AddYes adds --yes to c.
+func (f *ConfirmFlags) AddYes(c *cobra.Command) {
+	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+}
+
+// Add adds --yes and --dry-run to c, whose RunE must already be set.
+func (f *ConfirmFlags) Add(c *cobra.Command) {
+	f.AddYes(c)
+	c.Flags().BoolVar(&f.DryRun, "dry-run", false, "show what would happen without changing anything")
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		err := run(c, args)
+		if errors.Is(err, errDryRun) {
+			return nil
+		}
+		return err
 	}
-	if !OnTerminal(c) {
+}
+
+// Unattended reports whether the command proceeds without a prompt and without --yes.
+func (f *ConfirmFlags) Unattended(c *cobra.Command) bool {
+	return f.TerminalOnly && !f.yes && !IsTerminal(c.InOrStdin())
+}
+
+// Ask returns nil if the command may carry out the plan that it has printed. Otherwise, the command must return the
+// error, also in a dry run.
+func (f *ConfirmFlags) Ask(c *cobra.Command) error {
+	switch {
+	case f.DryRun:
+		return errDryRun
+	case f.yes || f.Unattended(c):
+		return nil
+	case !IsTerminal(c.InOrStdin()):
 		return fmt.Errorf("%w: confirmation requires a terminal; use --yes to skip it", errDeclined)
 	}
-	_, _ = fmt.Fprint(c.OutOrStdout(), "\nContinue? [y/N] ")
+	c.Root().PrintErr("\nContinue? [y/N] ")                 // --quiet does not silence the root.
 	answer, _ := bufio.NewReader(Stdin(c)).ReadString('\n') // EOF means no
 	switch strings.ToLower(strings.TrimSpace(answer)) {
 	case "y", "yes":
@@ -40,9 +68,13 @@ func (f *ConfirmFlags) Ask(c *cobra.Command) error {
 	return errDeclined
 }
 
-// OnTerminal reports whether standard input is a terminal. Some commands prompt only then, because scripts
-// written for the first release remove members without --yes.
-func OnTerminal(c *cobra.Command) bool {
-	in, ok := c.InOrStdin().(*os.File)
-	return ok && term.IsTerminal(int(in.Fd()))
+// AskAbout prints a plan to standard error, and then calls Ask. An unattended command prints nothing, so the output
+// that scripts read stays the same.
+func (f *ConfirmFlags) AskAbout(c *cobra.Command, plan string) error {
+	if f.yes {
+		c.PrintErrln(plan)
+	} else if !f.Unattended(c) {
+		c.Root().PrintErrln(plan)
+	}
+	return f.Ask(c)
 }

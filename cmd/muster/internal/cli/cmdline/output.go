@@ -21,10 +21,16 @@ const TableFormat = "table"
 
 // Add adds the flag to c, whose RunE must already be set.
 func (f *OutputFlag) Add(c *cobra.Command) {
-	c.Flags().StringVarP(&f.format, "output", "o", TableFormat, "output `FORMAT`: table, json or yaml")
+	f.AddFormats(c, "table, json or yaml", TableFormat, "json", "yaml")
+}
+
+// AddFormats is Add for a command that streams its own formats, of which the first is the default.
+func (f *OutputFlag) AddFormats(c *cobra.Command, help string, formats ...string) {
+	c.Flags().StringVarP(&f.format, "output", "o", formats[0], "output `FORMAT`: "+help)
+	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)) // The flag exists.
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := OneOf("output", f.format, TableFormat, "json", "yaml"); err != nil {
+		if err := OneOf("output", f.format, formats...); err != nil {
 			return err // before the command contacts the cluster
 		}
 		return run(c, args)
@@ -34,8 +40,8 @@ func (f *OutputFlag) Add(c *cobra.Command) {
 // IsTable reports whether the output is for people.
 func (f *OutputFlag) IsTable() bool { return f.format == TableFormat }
 
-// IsYAML reports whether successive documents need a separator.
-func (f *OutputFlag) IsYAML() bool { return f.format == "yaml" }
+// Is reports whether a format is selected.
+func (f *OutputFlag) Is(format string) bool { return f.format == format }
 
 // Print writes value in the selected format.
 func (f *OutputFlag) Print(out io.Writer, value any, asTable func(io.Writer) error) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Who is asked for something to type can leave by Ctrl-C.
+// Ctrl-C ends a prompt.
 func TestStdinEndsWithCommand(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	c := &cobra.Command{}

@@ -75,26 +75,30 @@ func RejectUnknownHelpTopics(root *cobra.Command) {
 	}
 }
 
-const useKubectl = "use kubectl for that; `muster kubeconfig --output ~/.kube/config` configures it for this cluster"
+const (
+	useKubectl = "use kubectl for that; `muster kubeconfig --output ~/.kube/config` configures it for this cluster"
+	removeNode = "`kubectl delete node NAME` deletes a Node, and `muster node revoke NAME` also revokes its certificate"
+	addServer  = "create a token with `muster token create`, and run `muster start --join TOKEN` on the new machine"
+)
 
 // foreignCommands has advice for commands and flags that users know from other tools.
 var foreignCommands = map[string]string{
-	"muster join":         "use `muster start --join TOKEN` to join as a server and a node, or `muster agent --join TOKEN` to join as a node only",
-	"muster stop":         "stop the process or its service (systemctl stop muster); pods keep running",
-	"muster upgrade":      "install the newer package, or replace the binary and restart it; pods keep running",
-	"muster node list":    useKubectl,
-	"muster node ls":      useKubectl,
-	"muster node delete":  "`kubectl delete node NAME` deletes a Node, and `muster node revoke NAME` also revokes its certificate",
-	"muster get":          useKubectl,
-	"muster ps":           useKubectl,
-	"muster run":          useKubectl,
-	"muster kubectl":      useKubectl,
-	"muster members list": "`muster members` without a subcommand lists the servers",
-	"muster members ls":   "`muster members` without a subcommand lists the servers",
-	"muster members add":  "create a token with `muster token create`, and run `muster start --join TOKEN` on the new machine",
-	"muster delete":       useKubectl,
-	"muster diff":         "`muster apply --dry-run -f PATH` lists the objects that would change, and kubectl diff shows the changes",
-	"muster reset":        "`muster leave` removes this machine from its cluster; if the cluster is gone, use `muster uninstall`; the machine can rejoin once its Node is deleted",
+	"muster join":          "use `muster start --join TOKEN` to join as a server and a node, or `muster agent --join TOKEN` to join as a node only",
+	"muster stop":          "stop the process or its service (systemctl stop muster); pods keep running",
+	"muster node drain":    useKubectl,
+	"muster node remove":   removeNode,
+	"muster node delete":   removeNode,
+	"muster get":           useKubectl,
+	"muster ps":            useKubectl,
+	"muster run":           useKubectl,
+	"muster kubectl":       useKubectl,
+	"muster member add":    addServer,
+	"muster members add":   addServer,
+	"muster server list":   "`muster member list` lists the servers",
+	"muster server remove": "`muster member remove NAME` removes a server",
+	"muster delete":        useKubectl,
+	"muster diff":          "`muster apply --dry-run -f PATH` lists the objects that would change, and kubectl diff shows the changes",
+	"muster reset":         "`muster leave` removes this machine from its cluster; if the cluster is gone, use `muster uninstall`; the machine can rejoin once its Node is deleted",
 
 	// Subcommands of kubectl rollout.
 	"muster rollout history": useKubectl,

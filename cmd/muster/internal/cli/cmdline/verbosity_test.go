@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/stats"
 )
 
-// With -q only the result is left, with -v there is what was asked.
+// -q prints only the result, and -v also prints the API calls.
 func TestVerbosity(t *testing.T) {
 	for flag, want := range map[string]string{"": "a note\n", "-q": "", "-v": "a note\ncalled 192.0.2.1:6442: /Service/Method, 3ms, OK\n"} {
 		root := &cobra.Command{Use: "root", RunE: func(*cobra.Command, []string) error { return nil }}

@@ -34,7 +34,7 @@ service proxy and cluster DNS. Pods keep running while the agent is stopped.
 The join token is only needed for the first start, because the node stores its
 identity in the data directory. You need a new token if all servers have changed their
 addresses, if the node's certificate has expired, or if the cluster was restored from
-a backup (` + "`muster snapshot restore`" + `).
+a backup (` + "`muster backup restore-cluster`" + `).
 
 The agent runs a local API proxy at https://127.0.0.1:6440, which forwards to a healthy
 server. To use it with kubectl, run ` + "`muster kubeconfig --output ~/.kube/config`" + `.

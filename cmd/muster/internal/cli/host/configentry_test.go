@@ -28,7 +28,7 @@ func configureServer(t *testing.T, content string) (*cobra.Command, string, erro
 	return c, log.String(), err
 }
 
-func TestConfigFileAsTyped(t *testing.T) {
+func TestConfigFileNormalizesValues(t *testing.T) {
 	t.Chdir(t.TempDir())
 	home := t.TempDir()
 	t.Setenv("HOME", home)

@@ -62,7 +62,7 @@ join-file: /from/file
 		t.Errorf("node-labels %v", labels)
 	}
 	if f.Changed("join-file") {
-		t.Error("the file's token stands beside the one of the command line")
+		t.Error("the command line did not override the file's token")
 	}
 }
 
@@ -85,8 +85,8 @@ func TestConfigFileTaints(t *testing.T) {
 	}
 }
 
-// The ranges of both address families are a list or one word, as on the command line.
-func TestConfigFileRanges(t *testing.T) {
+// Dual-stack CIDRs are a list or one comma-separated value, as on the command line.
+func TestConfigFileDualStackCIDRs(t *testing.T) {
 	want := "10.244.0.0/16,fd00:10:244::/56"
 	for _, content := range []string{"pod-cidr: " + want, "pod-cidr: [10.244.0.0/16, 'fd00:10:244::/56']", "pod-cidr:\n- 10.244.0.0/16\n- fd00:10:244::/56"} {
 		if c, err := configured(t, content); err != nil || c.Flag("pod-cidr").Value.String() != want {
@@ -98,7 +98,7 @@ func TestConfigFileRanges(t *testing.T) {
 	}
 }
 
-// Notepad marks its files, and some editors of Windows write UTF-16.
+// Notepad writes a byte order mark, and some Windows editors write UTF-16.
 func TestConfigFileSavedOnWindows(t *testing.T) {
 	text := "name: a\r\nnon-voter: true\r\njoin: old\r\njoin: new\r\n"
 	wide := "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
@@ -108,14 +108,14 @@ func TestConfigFileSavedOnWindows(t *testing.T) {
 			t.Errorf("%q: %v", content, err)
 			continue
 		}
-		// The manual has tokens appended to the file: the last one counts.
+		// The manual appends tokens to the file, so the last one applies.
 		if name, token := c.Flag("name").Value.String(), c.Flag("join").Value.String(); name != "a" || token != "new" {
 			t.Errorf("%q: name %q, join %q", content, name, token)
 		}
 	}
 }
 
-func TestConfigFileMistakes(t *testing.T) {
+func TestConfigFileErrors(t *testing.T) {
 	for content, want := range map[string]string{
 		"\nnme: x":                   "muster.yaml:2: unknown key nme for `run`; did you mean `name`?",
 		"config: x":                  "muster.yaml:1: unknown key config for `run`",

@@ -34,7 +34,7 @@ failures.`,
 
   # Start a second cluster, and list all clusters
   muster dev up --name b --servers 1
-  muster dev ls
+  muster dev list
 
   # Simulate a power failure
   muster dev kill server1
@@ -119,9 +119,8 @@ are killed without a grace period. muster dev up starts the cluster again.`,
 func newDevList() *cobra.Command {
 	var output cmdline.OutputFlag
 	c := &cobra.Command{
-		Use:     "ls",
-		Aliases: []string{"list"},
-		Short:   "List the clusters on this machine",
+		Use:   "list",
+		Short: "List the clusters on this machine",
 		Long: `List the clusters on this machine. A cluster is running, stopped, or partial if only
 some of its processes run. After a reboot, a cluster with a custom --data-dir is not
 listed until you start it again.`,
@@ -140,16 +139,18 @@ listed until you start it again.`,
 
 func newDevDown() *cobra.Command {
 	var flags devFlags
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
 	c := &cobra.Command{
 		Use:        "down",
 		Short:      "Delete a cluster and all its data, in any state",
 		SuggestFor: []string{"delete", "remove", "destroy"},
 		Args:       cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return dev.Down(flags.name, flags.dir, cmdline.Progress(c))
+			return dev.Down(flags.name, flags.dir, cmdline.Progress(c), func(plan string) error { return confirm.AskAbout(c, plan) })
 		},
 	}
 	flags.add(c)
+	confirm.AddYes(c)
 	return c
 }
 

@@ -48,8 +48,8 @@ ports   failed   Port 6443 is taken.
 	}
 }
 
-// A node that was told of another containerd is not said to lack one.
-func TestDoctorAsksTheNodesContainerd(t *testing.T) {
+// A node with a custom containerd socket is checked at that socket.
+func TestDoctorUsesNodeContainerdSocket(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "machine.json"), []byte(`{"containerd": "/srv/its.sock"}`), 0o600); err != nil {
 		t.Fatal(err)

@@ -131,9 +131,6 @@ func openFirewall(c *cobra.Command, confirm cmdline.ConfirmFlags, config firewal
 		for _, note := range plan.Notes {
 			_, _ = fmt.Fprintf(out, "\n%s\n", note)
 		}
-		if confirm.DryRun {
-			return nil
-		}
 		if err := confirm.Ask(c); err != nil {
 			return err
 		}
@@ -187,9 +184,6 @@ func closeFirewall(c *cobra.Command, confirm cmdline.ConfirmFlags, dataDir strin
 		return err
 	}
 	printSteps(out, "This removes Muster's rules, after which the firewall may block pods and the cluster's machines:", steps)
-	if confirm.DryRun {
-		return nil
-	}
 	if err := confirm.Ask(c); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -71,9 +72,6 @@ func (f *joinFlags) wait(ctx context.Context, logger *slog.Logger, dataDir strin
 		if !reported {
 			logger.Info("waiting for the join token file", "file", f.file)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(joinFilePollInterval):
-		}
+		wait.Sleep(ctx, joinFilePollInterval)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 func TestRegisterFlags(t *testing.T) {
 	for _, test := range []struct {
-		flag, value, want string // empty: the value is refused
+		flag, value, want string // empty: the value is rejected
 	}{
 		{"register-with-taints", "dedicated=build:NoSchedule,spot:NoExecute", "dedicated=build:NoSchedule,spot:NoExecute"},
 		{"register-with-taints", "dedicated=build", ""},

@@ -11,8 +11,8 @@ func Commands() map[string][]*cobra.Command {
 			newStart(), newInit(), newServer(), newAgent(), newDev(), newAPIServer(), newScheduler(), newControllerManager(),
 			newHealth(), newDoctor(), newSupport(), newFirewall(), newLeave(), newUninstall(),
 		},
-		"ingress":  {newIngressServe()},
-		"snapshot": {newSnapshotRestore()},
-		"upgrade":  {newUpgradePrepare(), newUpgradeServe()},
+		"backup":  {newBackupRestoreCluster()},
+		"ingress": {newIngressServe()},
+		"upgrade": {newUpgradePrepare(), newUpgradeServe()},
 	}
 }

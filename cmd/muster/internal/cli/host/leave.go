@@ -40,7 +40,7 @@ With --move-volumes, the node's local volumes first move to other nodes, without
 a write. On a machine without a server, this needs an administrator's kubeconfig.
 
 If the cluster no longer exists, or this is its only server, use ` + "`muster uninstall`" + `.
-To remove a failed server, run ` + "`muster members remove`" + ` on another machine.`,
+To remove a failed server, run ` + "`muster member remove`" + ` on another machine.`,
 		Example: `  # Show what would happen
   sudo muster leave --dry-run
 
@@ -80,9 +80,6 @@ To remove a failed server, run ` + "`muster members remove`" + ` on another mach
 			first := departure.First(c.OutOrStdout(), limit, force)
 			rest := machine.Plan(uninstall.Options{EndProcesses: true, Volumes: volumes, Stopped: departure.Then(c.OutOrStdout())})
 			printRemoval(c.OutOrStdout(), slices.Concat(departure.Consequences(), staying), slices.Concat(first, rest))
-			if confirm.DryRun {
-				return nil
-			}
 			if err := confirm.Ask(c); err != nil {
 				return err
 			}

@@ -26,7 +26,7 @@ the cluster, and other servers join it with a token.
 Writes need a quorum: more than half of the voting servers. Three servers tolerate one
 failure, and five tolerate two. Two voters would tolerate none, so a second server
 replicates all data and serves requests, but only becomes a voter when a third joins.
-Until then, the first server must be running (see ` + "`muster members promote --help`" + `).
+Until then, the first server must be running (see ` + "`muster member promote --help`" + `).
 With --non-voter, a server serves requests but never votes.
 
 A voter that has been unreachable for --remove-dead-after is removed once a new server
@@ -109,7 +109,7 @@ func runServer(c *cobra.Command, roles []component.Role) {
 func addServerFlags(c *cobra.Command, config *server.Config) {
 	c.Flags().BoolVar(&config.NonVoter, "non-voter", false, "with --join, join permanently as a non-voter, which serves requests but does not count toward quorum")
 	c.Flags().DurationVar(&config.RemoveDeadAfter, "remove-dead-after", 10*time.Minute, "remove a voter that has been unreachable for this long, once another server has replaced it; 0 disables removal")
-	c.Flags().DurationVar(&config.RaiseLevelAfter, "raise-level-after", 24*time.Hour, "raise the feature level after all servers have supported a higher one for this long, which ends the rollback window; with 0, only muster members raise-level raises it")
+	c.Flags().DurationVar(&config.RaiseLevelAfter, "raise-level-after", 24*time.Hour, "raise the feature level after all servers have supported a higher one for this long, which ends the rollback window; with 0, only muster member raise-level raises it")
 	addDisable(c, &config.Disable)
 	addPool(c, &config.LoadBalancerPool)
 	addTerminatedPodThreshold(c, &config.TerminatedPodThreshold)

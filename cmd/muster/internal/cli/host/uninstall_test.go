@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Whoever uninstalls to begin anew would join the old cluster again.
-func TestTokenLeft(t *testing.T) {
+// With the old token in its configuration, the machine would rejoin the old cluster.
+func TestUninstallWarnsOfLeftoverJoinToken(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "muster.yaml")
 	for content, left := range map[string]bool{"": false, "#join: TOKEN\n": false, "name: a\njoin: muster1.x\n": true, "join-file: /x\n": true} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {

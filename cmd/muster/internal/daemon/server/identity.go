@@ -204,7 +204,7 @@ func (i *Identity) ensure(ctx context.Context, logger *slog.Logger, token string
 	}
 	// A restored server is always a voter, whatever its configuration in the old cluster.
 	if err == nil && nonVoter && !m.NonVoter && len(m.RestoredFrom) == 0 {
-		err = fmt.Errorf("--non-voter: server %s is a voter; to make it a non-voter, remove it (`muster members remove %s`), move %s away and rejoin", m.Name, m.Name, i.DataDir)
+		err = fmt.Errorf("--non-voter: server %s is a voter; to make it a non-voter, remove it (`muster member remove %s`), move %s away and rejoin", m.Name, m.Name, i.DataDir)
 	}
 	return m, err
 }

@@ -88,7 +88,7 @@ func (s *controlPlane) checkLog() error {
 		}
 	}
 	return fmt.Errorf("this server's Raft log is missing from %s, and the server may have voted or acknowledged writes. If other "+
-		"servers are running, remove this server there (`muster members remove %s`), move %s away and join with a new "+
+		"servers are running, remove this server there (`muster member remove %s`), move %s away and join with a new "+
 		"token (`muster token create --role server`). Otherwise restore %s from a backup, or move %s away and create a "+
 		"new cluster",
 		dir, s.membership.Name, s.config.DataDir, dir, s.config.DataDir)

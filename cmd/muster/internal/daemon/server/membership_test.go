@@ -60,7 +60,7 @@ func TestCheckLog(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := s.checkLog(); err == nil || !strings.Contains(err.Error(), "Raft log is missing from "+raft) || !strings.Contains(err.Error(), "muster members remove s1") {
+		if err := s.checkLog(); err == nil || !strings.Contains(err.Error(), "Raft log is missing from "+raft) || !strings.Contains(err.Error(), "muster member remove s1") {
 			t.Errorf("without a log: %v", err)
 		}
 	}

@@ -101,7 +101,7 @@ func checkNoLeader(ctx context.Context, dir string, m join.Membership, remains a
 		err = pair.CheckDates() // Otherwise a cluster with a leader would look lost.
 	}
 	if err != nil {
-		return fmt.Errorf("recover: %w: run `muster certificates renew --data-dir %s`", err, dir)
+		return fmt.Errorf("recover: %w: run `muster certificate renew --data-dir %s`", err, dir)
 	}
 	for until := time.Now().Add(electionTimeout); ; {
 		answered := false

@@ -35,15 +35,16 @@ type Config struct {
 
 // Report holds the findings, in the order of the files.
 type Report struct {
-	Ingresses int
-	Subjects  []*Subject
+	Ingresses int        `json:"ingresses"`
+	Subjects  []*Subject `json:"subjects,omitempty"`
 }
 
 // Subject is an object, or a file that cannot be read.
 type Subject struct {
-	Name string
+	Name string `json:"name"`
 	// Warnings describe what will not work, and Notes what works differently.
-	Warnings, Notes []string
+	Warnings []string `json:"warnings,omitempty"`
+	Notes    []string `json:"notes,omitempty"`
 }
 
 // checker gathers a report.

@@ -84,11 +84,11 @@ func (c Certificate) String() string {
 }
 
 const (
-	renewRemedy = "run `muster certificates renew`"
+	renewRemedy = "run `muster certificate renew`"
 	// SharedRemedy is for a damaged file that all servers have in common.
 	SharedRemedy = "copy the damaged file (ca.crt, ca.key or service-account.key) from another server's pki directory; " +
-		"without another server, run `muster snapshot restore --keep-identity`"
-	clockRemedy = "correct this machine's clock; if the clock is correct, restore a backup as a new cluster with `muster snapshot restore`"
+		"without another server, run `muster backup restore-cluster --keep-identity`"
+	clockRemedy = "correct this machine's clock; if the clock is correct, restore a backup as a new cluster with `muster backup restore-cluster`"
 )
 
 // Remedy says what to do about a certificate that is not OK.

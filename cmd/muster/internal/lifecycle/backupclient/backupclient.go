@@ -30,4 +30,4 @@ func Call[Q, A any](ctx context.Context, operation string, call func(context.Con
 	return answer, grpccall.Wrap(operation, err)
 }
 
-var errNoBackups = errors.New("the server's version does not support automatic backups: upgrade all servers, and use `muster snapshot save` until then")
+var errNoBackups = errors.New("the server's version does not support automatic backups: upgrade all servers, and use `muster backup save` until then")

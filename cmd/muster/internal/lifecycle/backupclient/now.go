@@ -72,7 +72,7 @@ func (b *tracker) update(places []*backupv1.Place, now time.Time) (done bool, er
 			}
 		case p.GetServed() < b.request:
 			done = done && idle > startTimeout
-			err = errors.Join(err, fmt.Errorf("%s: server %s has not started the backup: check that it is running with `muster members`", p.GetName(), servers))
+			err = errors.Join(err, fmt.Errorf("%s: server %s has not started the backup: check that it is running with `muster member list`", p.GetName(), servers))
 			if idle > 2*grpccall.NoticeAfter {
 				b.printOnce(b.steps, "%s: waiting for server %s", p.GetName(), servers)
 			}

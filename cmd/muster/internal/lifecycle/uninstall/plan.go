@@ -112,10 +112,10 @@ func (m Machine) Consequences(o Options) []string {
 	for _, one := range m.Members {
 		switch {
 		case one.Kind == Server && alone:
-			out = append(out, fmt.Sprintf("%s is the only server of its cluster: the cluster and all its objects are lost, including the backups in its data directory.\n`muster snapshot save FILE` saves a copy.", one))
+			out = append(out, fmt.Sprintf("%s is the only server of its cluster: the cluster and all its objects are lost, including the backups in its data directory.\n`muster backup save FILE` saves a copy.", one))
 		case one.Kind == Server:
 			out = append(out, fmt.Sprintf("%s is one of %d servers, and continues to count toward quorum.\nRun `muster leave` instead to remove it first,"+
-				" or run `muster members remove %s` on another server afterwards.", one, one.Servers, one.Name))
+				" or run `muster member remove %s` on another server afterwards.", one, one.Servers, one.Name))
 		case one.Kind == Node && !alone && one.Name != "": // An earlier uninstall leaves no name.
 			out = append(out, fmt.Sprintf("If the cluster still lists %s, run `kubectl delete node %s`.\n`muster leave` does that, and drains the node first.", one, one.Name))
 		}

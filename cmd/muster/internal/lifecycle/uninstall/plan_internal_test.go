@@ -29,8 +29,8 @@ func TestConsequences(t *testing.T) {
 		want    []string
 		not     string
 	}{
-		"only server": {Machine{Members: []Member{server(1), worker}, Pods: pods}, Options{}, []string{"default/pe, 2 more", "all its objects are lost", "snapshot save"}, "other nodes"},
-		"of three":    {Machine{Members: []Member{server(3)}}, Options{}, []string{"one of 3 servers", "muster members remove s"}, "all its objects are lost"},
+		"only server": {Machine{Members: []Member{server(1), worker}, Pods: pods}, Options{}, []string{"default/pe, 2 more", "all its objects are lost", "backup save"}, "other nodes"},
+		"of three":    {Machine{Members: []Member{server(3)}}, Options{}, []string{"one of 3 servers", "muster member remove s"}, "all its objects are lost"},
 		"node":        {Machine{Members: []Member{worker}, Pods: pods}, Options{}, []string{"other nodes", "kubectl delete node n"}, "servers"},
 		"data kept":   {Machine{Members: []Member{server(1), worker}, Pods: pods}, Options{KeepData: true}, []string{"start again", "The data stays"}, "all its objects are lost"},
 	} {

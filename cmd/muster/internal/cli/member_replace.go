@@ -9,9 +9,9 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/memberclient"
 )
 
-func newMembersReplace() *cobra.Command {
+func newMemberReplace() *cobra.Command {
 	var flags accessFlags
-	var confirm cmdline.ConfirmFlags
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
 	c := &cobra.Command{
 		Use:   "replace OLD [NEW]",
 		Short: "Replace a running or failed server with a new one",
@@ -31,10 +31,10 @@ and the new server would become voters, and the cluster would end up with two vo
 
 NEW names a server that has already joined, such as a waiting second server. If you
 interrupt the command, the cluster keeps working; run the command again to finish.`,
-		Example: `  muster members replace server2
+		Example: `  muster member replace server2
 
   # Replace the only voter with the waiting second server
-  muster members replace server1 server2`,
+  muster member replace server1 server2`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) > 2 {
 				return cmdline.ExactArgs(1)(c, args)
@@ -47,12 +47,8 @@ interrupt the command, the cluster keeps working; run the command again to finis
 				return err
 			}
 			defer conn.Close()
-			r := memberclient.Replacement{Client: client, Old: args[0], Out: c.OutOrStdout(), DryRun: confirm.DryRun, Confirm: func() error {
-				if !cmdline.OnTerminal(c) {
-					return nil
-				}
-				return confirm.Ask(c)
-			}}
+			r := memberclient.Replacement{Client: client, Old: args[0], Out: c.OutOrStdout(), DryRun: confirm.DryRun}
+			r.Confirm = func() error { return confirm.Ask(c) }
 			if len(args) == 2 {
 				r.New = args[1]
 			}

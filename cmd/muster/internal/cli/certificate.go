@@ -84,13 +84,18 @@ func (h certificateSources) certificates() ([]certificates.Certificate, error) {
 	return append(all, own...), errors.Join(err, unread)
 }
 
-func newCertificates() *cobra.Command {
+func newCertificate() *cobra.Command {
+	c := withDefault(newCertificateList, &cobra.Command{Use: "certificate", Short: "List and renew certificates"})
+	c.AddCommand(newCertificateRenew())
+	return c
+}
+
+func newCertificateList() *cobra.Command {
 	var flags certificateFlags
 	var output cmdline.OutputFlag
 	c := &cobra.Command{
-		Use:     "certificates",
-		Aliases: []string{"certs"},
-		Short:   "Show certificate expiry dates, and renew certificates",
+		Use:   "list",
+		Short: "List certificates with their expiry dates",
 		Long: `Show when the certificates of this machine's server or node, and those in your
 kubeconfig, expire. With --data-dir or --kubeconfig, only the certificates there are
 shown. The command reads local files and does not need a running cluster.
@@ -102,9 +107,8 @@ of its lifetime, and the CA in its last year.
 Certificates are valid for one year. Servers and nodes renew theirs automatically when
 a third of that time is left. A server also renews the kubeconfig in its data
 directory, but you must renew copies of that file yourself.`,
-		Example: `  sudo muster certificates
-  muster certificates --kubeconfig admin.kubeconfig -o json
-  muster certificates renew`,
+		Example: `  sudo muster certificate list
+  muster certificate list --kubeconfig admin.kubeconfig -o json`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			h, err := flags.find(c)
@@ -123,7 +127,6 @@ directory, but you must renew copies of that file yourself.`,
 	}
 	flags.Add(c)
 	output.Add(c)
-	c.AddCommand(newCertificatesRenew())
 	return c
 }
 
@@ -143,7 +146,7 @@ func printCertificates(out io.Writer, all []certificates.Certificate) error {
 	return w.Flush()
 }
 
-func newCertificatesRenew() *cobra.Command {
+func newCertificateRenew() *cobra.Command {
 	var flags certificateFlags
 	c := &cobra.Command{
 		Use:   "renew",
@@ -159,8 +162,8 @@ Elsewhere it requests certificates from the cluster, which requires a valid memb
 administrator certificate.
 
 To replace the CA itself, use ` + "`muster rotate ca`" + `.`,
-		Example: `  sudo muster certificates renew
-  muster certificates renew --kubeconfig ~/.kube/config`,
+		Example: `  sudo muster certificate renew
+  muster certificate renew --kubeconfig ~/.kube/config`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			h, err := flags.find(c)

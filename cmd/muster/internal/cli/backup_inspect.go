@@ -15,32 +15,13 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup"
 )
 
-func newSnapshot() *cobra.Command {
-	c := &cobra.Command{
-		Use:        "snapshot",
-		SuggestFor: []string{"restore", "etcd-snapshot"},
-		Short:      "Save, inspect and restore snapshots of the cluster's state",
-		Long: `Save, inspect and restore snapshots. A snapshot is a single checksummed file that
-contains all objects in the cluster, including Secrets. An encrypted snapshot also
-contains the CA. Store an unencrypted snapshot where only you can read it. Snapshots
-do not contain volume data or the images in the built-in registry.
-
-The cluster's automatic backups use the same format: see ` + "`muster backup`" + `.`,
-		Example: `  muster snapshot save /backup/monday.snap
-  muster snapshot inspect /backup/monday.snap
-  muster snapshot restore /backup/monday.snap --data-dir /var/lib/muster/server`,
-	}
-	c.AddCommand(newSnapshotSave(), newSnapshotInspect())
-	return c
-}
-
-func newSnapshotInspect() *cobra.Command {
+func newBackupInspect() *cobra.Command {
 	var output cmdline.OutputFlag
 	var from cmdline.BackupSourceFlags
 	c := &cobra.Command{
 		Use:   "inspect FILE",
-		Short: "Verify a snapshot and summarize its contents",
-		Long:  "Verify the checksums of a snapshot and summarize its contents.\n\n" + cmdline.AboutBackupSource,
+		Short: "Verify a backup and summarize its contents",
+		Long:  "Verify the checksums of a backup and summarize its contents.\n\n" + cmdline.AboutBackupSource,
 		Args:  cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return from.Read(c, args[0], "", backup.KeyFiles{}, func(source backup.Source) error {
@@ -48,7 +29,7 @@ func newSnapshotInspect() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return output.Print(c.OutOrStdout(), summary, func(out io.Writer) error { return printSnapshot(out, summary) })
+				return output.Print(c.OutOrStdout(), summary, func(out io.Writer) error { return printBackupSummary(out, summary) })
 			})
 		},
 	}
@@ -57,8 +38,8 @@ func newSnapshotInspect() *cobra.Command {
 	return c
 }
 
-// printSnapshot prints a snapshot's summary. Internal tables come last.
-func printSnapshot(out io.Writer, s *backup.Summary) error {
+// printBackupSummary prints a backup's summary. Internal tables come last.
+func printBackupSummary(out io.Writer, s *backup.Summary) error {
 	w := cmdline.NewTable(out)
 	for _, line := range [][2]string{
 		{"Cluster", cmp.Or(s.Cluster, "unknown (the file is from a server's data directory)")},
@@ -95,7 +76,7 @@ func encryptionOf(s *backup.Summary) string {
 	return "with the recovery key " + s.KeyID
 }
 
-// describeLevel formats a snapshot's feature level and the versions that can restore it.
+// describeLevel formats a backup's feature level and the versions that can restore it.
 func describeLevel(s *backup.Summary) string {
 	if s.MusterVersion == "" {
 		return fmt.Sprintf("%d (any version can restore it)", s.Level)

@@ -12,16 +12,17 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/internal/process/wait"
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
 )
 
 const rotationPollInterval = 500 * time.Millisecond
 
-func newEncryptionRotate() *cobra.Command {
+func newRotateEncryptionKey() *cobra.Command {
 	var flags accessFlags
 	var timeout time.Duration
 	c := &cobra.Command{
-		Use:   "rotate",
+		Use:   "encryption-key",
 		Short: "Rotate the encryption key of every server",
 		Long: `Rotate the key that encrypts each server's Raft log and snapshots. Every server
 generates a new key, writes a snapshot with it, removes its older log entries and
@@ -35,21 +36,25 @@ This command does not change the key in --encryption-key-file. For that, see
 ` + "`muster encryption --help`" + `.`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return flags.encryption(func(service encryptionv1.EncryptionServiceClient) error {
-				ctx, cancel := context.WithTimeout(c.Context(), grpccall.Timeout)
-				defer cancel()
-				response, err := service.RotateKeys(ctx, &encryptionv1.RotateKeysRequest{}, grpc.WaitForReady(true))
-				if err != nil {
-					return encryptionError("rotate encryption keys", err)
-				}
-				_, _ = fmt.Fprintln(cmdline.Progress(c), "key rotation requested on all servers")
-				if timeout <= 0 {
-					return nil
-				}
-				waiting, stop := context.WithTimeout(c.Context(), timeout)
-				defer stop()
-				return waitForKeyRotation(waiting, cmdline.Progress(c), service, response.GetRotation())
-			})
+			_, client, err := flags.Connect()
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			service := encryptionv1.NewEncryptionServiceClient(client.Conn())
+			ctx, cancel := context.WithTimeout(c.Context(), grpccall.Timeout)
+			defer cancel()
+			response, err := service.RotateKeys(ctx, &encryptionv1.RotateKeysRequest{}, grpc.WaitForReady(true))
+			if err != nil {
+				return encryptionError("rotate encryption keys", err)
+			}
+			_, _ = fmt.Fprintln(cmdline.Progress(c), "key rotation requested on all servers")
+			if timeout <= 0 {
+				return nil
+			}
+			waiting, stop := context.WithTimeout(c.Context(), timeout)
+			defer stop()
+			return waitForKeyRotation(waiting, cmdline.Progress(c), service, response.GetRotation())
 		},
 	}
 	flags.Add(c)
@@ -77,10 +82,8 @@ func waitForKeyRotation(ctx context.Context, out io.Writer, service encryptionv1
 				return nil
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, rotationPollInterval) {
 			return fmt.Errorf("key rotation has not finished on %s: it continues in the background, and `muster encryption status` shows the progress", strings.Join(late, ", "))
-		case <-time.After(rotationPollInterval):
 		}
 	}
 }

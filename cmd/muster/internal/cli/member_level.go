@@ -15,7 +15,7 @@ import (
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
-func newMembersRaiseLevel() *cobra.Command {
+func newMemberRaiseLevel() *cobra.Command {
 	var flags accessFlags
 	c := &cobra.Command{
 		Use:   "raise-level",
@@ -29,18 +29,18 @@ cluster also raises it automatically after the servers' --raise-level-after, whi
 one day by default.
 
 After that, you cannot roll back. An older version refuses to start on the server's
-data, to join the cluster, or to restore newer snapshots. Test the new version first,
-and keep a snapshot from before (` + "`muster snapshot save`" + `) in case you need to go back.`,
+data, to join the cluster, or to restore newer backups. Test the new version first,
+and keep a backup from before (` + "`muster backup save`" + `) in case you need to go back.`,
 		Example: `  # Check the version and the supported level of each server
-  muster members
+  muster member list
 
-  muster members raise-level`,
+  muster member raise-level`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return flags.cluster(c.Context(), func(ctx context.Context, cluster clusterv1.ClusterServiceClient) error {
 				response, err := cluster.RaiseFeatureLevel(ctx, &clusterv1.RaiseFeatureLevelRequest{}, grpc.WaitForReady(true))
 				if status.Code(err) == codes.Unimplemented {
-					return errors.New("raise feature level: the server's version does not support feature levels: upgrade all servers first (`muster members` shows their versions)")
+					return errors.New("raise feature level: the server's version does not support feature levels: upgrade all servers first (`muster member list` shows their versions)")
 				}
 				if err != nil {
 					return grpccall.Wrap("raise feature level", err)

@@ -15,24 +15,27 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 )
 
-func newSnapshotSave() *cobra.Command {
+func newBackupSave() *cobra.Command {
 	var flags accessFlags
 	var s backupclient.Saver
 	var from string
 	c := &cobra.Command{
 		Use:   "save FILE",
-		Short: "Save a snapshot of a running cluster",
-		Long: `Save a snapshot of a running cluster. It includes every write that was acknowledged
-before the command started, and does not block new writes.
+		Short: "Save a backup of the cluster's objects to a file on this machine",
+		Long: `Save a backup of a running cluster to one checksummed file, in the same format as the
+automatic backups. It contains all objects, including Secrets, but no volume data or
+images. It includes every write that was acknowledged before the command started, and
+does not block new writes.
 
-If FILE is an existing snapshot, it is replaced only after the new snapshot has been
+If FILE is an existing backup, it is replaced only after the new backup has been
 verified and synced to disk. Any other existing file is never overwritten.
 
-Once the recovery key has been fetched (` + "`muster backup key`" + `), the snapshot is encrypted
+Once the recovery key has been fetched (` + "`muster backup key`" + `), the backup is encrypted
 with it, and also contains the CA and the cluster's other keys. Until then, it is
-unencrypted and contains no cluster keys. Use --encrypt or --encrypt=false to override
-this.`,
-		Args: cmdline.ExactArgs(1),
+unencrypted and contains no cluster keys, so store it where only you can read it. Use
+--encrypt or --encrypt=false to override this.`,
+		Example: "  muster backup save /backup/monday.snap",
+		Args:    cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			s.Path, s.Explicit = args[0], c.Flags().Changed("encrypt")
 			if storage.IsS3(s.Path) {
@@ -48,7 +51,7 @@ this.`,
 			if from != "" {
 				access.GRPC = []string{from}
 			}
-			summary, err := saveSnapshot(c.Context(), &flags, &s, access)
+			summary, err := saveBackup(c.Context(), &flags, &s, access)
 			if err != nil {
 				return err
 			}
@@ -61,12 +64,14 @@ this.`,
 		},
 	}
 	flags.Add(c)
-	c.Flags().StringVar(&from, "server", "", "gRPC address (`HOST:PORT`) of the server to take the snapshot from (default: any server in the kubeconfig)")
-	c.Flags().BoolVar(&s.Encrypt, "encrypt", false, "encrypt the snapshot with the recovery key; --encrypt=false disables encryption (default: true once the key has been fetched)")
+	c.Flags().StringVar(&from, "server", "",
+		"gRPC address (`HOST:PORT`) of the server to take the backup from (default: any server in the kubeconfig)")
+	c.Flags().BoolVar(&s.Encrypt, "encrypt", false,
+		"encrypt the backup with the recovery key; --encrypt=false disables encryption (default: true once the key has been fetched)")
 	return c
 }
 
-func saveSnapshot(ctx context.Context, flags *accessFlags, s *backupclient.Saver, access kubeconfig.Access) (*backup.Summary, error) {
+func saveBackup(ctx context.Context, flags *accessFlags, s *backupclient.Saver, access kubeconfig.Access) (*backup.Summary, error) {
 	client, err := flags.DialTo(access)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -12,16 +13,22 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/memberclient"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+	"github.com/musterhq/muster/sdk"
 )
 
-func newMembers() *cobra.Command {
-	var flags accessFlags
-	var output cmdline.OutputFlag
+func newMember() *cobra.Command {
+	c := withDefault(newMemberList, &cobra.Command{Use: "member", Short: "List and manage the cluster's servers"})
+	c.AddCommand(newMemberRemove(), newMemberReplace(), newMemberPromote(), newMemberTransfer(), newMemberRaiseLevel())
+	return c
+}
+
+func newMemberList() *cobra.Command {
 	c := &cobra.Command{
-		Use:   "members",
-		Short: "List and manage the cluster's servers",
+		Use:   "list",
+		Short: "List the servers with their Raft role and health",
 		Long: `List the servers with their Raft role and health. The columns include:
 
   ROLE        leader, voter, non-voter or waiting; a second server is waiting, and
@@ -32,22 +39,12 @@ func newMembers() *cobra.Command {
   STATE HASH  hash of the server's state at the same log entry on all servers; the
               hashes must match, and a server that is far behind has none
 
-For feature levels, see ` + "`muster members raise-level --help`" + `.`,
-		Args: cmdline.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return flags.cluster(c.Context(), func(ctx context.Context, cluster clusterv1.ClusterServiceClient) error {
-				response, err := memberclient.List(ctx, cluster, true)
-				if err != nil {
-					return err
-				}
-				return output.Print(c.OutOrStdout(), response, func(out io.Writer) error { return printMembers(out, response) })
-			})
-		},
+For feature levels, see ` + "`muster member raise-level --help`" + `.`,
 	}
-	flags.Add(c)
-	output.Add(c)
-	c.AddCommand(newMembersRemove(), newMembersReplace(), newMembersPromote(), newMembersTransfer(), newMembersRaiseLevel())
-	return c
+	fetch := func(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) (*clusterv1.ListMembersResponse, error) {
+		return memberclient.List(ctx, clusterv1.NewClusterServiceClient(client.Conn()), true)
+	}
+	return showCommand(c, cmdline.AccessFlags{}, fetch, printMembers)
 }
 
 // printMembers prints the servers, followed by warnings about quorum and consistency.
@@ -76,8 +73,8 @@ func printMembers(out io.Writer, response *clusterv1.ListMembersResponse) error 
 		}
 	}
 	if !stateHashesMatch(members) {
-		_, _ = fmt.Fprintf(w, "\nThe servers' state differs at log entry %d. Save a snapshot from each (`muster snapshot save --server`), keep the servers\n"+
-			"whose hashes match, and remove and rejoin the others: see `muster members remove --help`.\n", response.GetHashIndex())
+		_, _ = fmt.Fprintf(w, "\nThe servers' state differs at log entry %d. Save a backup from each (`muster backup save --server`), keep the servers\n"+
+			"whose hashes match, and remove and rejoin the others: see `muster member remove --help`.\n", response.GetHashIndex())
 	}
 	if hint := memberclient.LevelHint(response); hint != "" {
 		_, _ = fmt.Fprint(w, "\n"+hint)
@@ -144,22 +141,17 @@ func lagOf(m *clusterv1.Member) string {
 	return fmt.Sprint(m.GetLag())
 }
 
-func orDash(text string) string {
-	if text == "" {
-		return "-"
-	}
-	return text
-}
+func orDash(text string) string { return cmp.Or(text, "-") }
 
-func newMembersTransfer() *cobra.Command {
+func newMemberTransfer() *cobra.Command {
 	var flags accessFlags
 	c := &cobra.Command{
 		Use:   "transfer [NAME]",
 		Short: "Transfer leadership to a named server, or to the most up-to-date one",
-		Example: `  muster members transfer server2
+		Example: `  muster member transfer server2
 
   # Move leadership away before maintenance on the leader
-  muster members transfer`,
+  muster member transfer`,
 		Args: cmdline.MaxArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			request := &clusterv1.TransferLeadershipRequest{}

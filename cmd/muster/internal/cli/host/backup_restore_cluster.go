@@ -13,7 +13,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup"
 )
 
-const aboutSnapshotRestore = `Create the data directory of a new cluster's first server from a snapshot. The data
+const aboutRestoreCluster = `Create the data directory of a new cluster's first server from a backup. The data
 directory must be empty or not exist.
 
 ` + cmdline.AboutBackupSource + `
@@ -23,7 +23,7 @@ server of the old cluster, which therefore cannot overwrite the restored data. A
 result:
 
   * kubectl needs the new kubeconfig in the data directory. Tokens from
-    ` + "`muster token user`" + ` that are in the snapshot stay valid.
+    ` + "`muster token user`" + ` that are in the backup stay valid.
   * Additional servers must join with a new token and an empty data directory.
   * Each node needs a new token: restart its agent with --join TOKEN on its existing
     data directory. Its pods keep running with their addresses and volumes, except
@@ -50,15 +50,15 @@ first. An old server that reaches the restored server stops permanently, but ser
 that cannot reach it would keep controlling the same nodes. Do not use --keep-identity
 for a test copy, or after a security breach.`
 
-func newSnapshotRestore() *cobra.Command {
+func newBackupRestoreCluster() *cobra.Command {
 	var identity server.Identity
 	var from cmdline.BackupSourceFlags
 	var keep, newMachines bool
 	c := &cobra.Command{
-		Use:   "restore FILE",
-		Short: "Restore a snapshot as the first server of a new cluster",
-		Long:  aboutSnapshotRestore,
-		Example: `  muster snapshot restore monday.snap --data-dir /var/lib/muster/server --advertise-address 10.0.0.1
+		Use:   "restore-cluster FILE",
+		Short: "Restore a whole cluster from a backup, as a new first server",
+		Long:  aboutRestoreCluster,
+		Example: `  muster backup restore-cluster monday.snap --data-dir /var/lib/muster/server --advertise-address 10.0.0.1
   muster server --data-dir /var/lib/muster/server --advertise-address 10.0.0.1`,
 		Args: cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -79,7 +79,7 @@ func newSnapshotRestore() *cobra.Command {
 	return c
 }
 
-// restoreCluster restores a snapshot, and prints the next steps to data.Out.
+// restoreCluster restores a backup, and prints the next steps to data.Out.
 func restoreCluster(ctx context.Context, identity *server.Identity, source backup.Source, keep bool, data apiserver.ClusterRestore) error {
 	var lost []string
 	data.Lost = func(title string) { lost = append(lost, title) }

@@ -16,7 +16,7 @@ import (
 	"github.com/musterhq/muster/internal/security/pki"
 )
 
-// until ends a wait once it was explained.
+// until cancels the command once it reports that it is waiting.
 type until struct{ reported context.CancelFunc }
 
 func (u until) Write(text []byte) (int, error) {
@@ -26,8 +26,8 @@ func (u until) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// A backup that waits for a server says for which.
-func TestSnapshotSaveReportsWaiting(t *testing.T) {
+// The notice names the server that does not respond.
+func TestBackupSaveReportsWaiting(t *testing.T) {
 	t.Parallel()
 	ca, err := pki.NewCA("test")
 	if err != nil {
@@ -45,7 +45,7 @@ func TestSnapshotSaveReportsWaiting(t *testing.T) {
 	var flags accessFlags
 	flags.Add(c)
 	s := backupclient.Saver{Path: filepath.Join(t.TempDir(), "x.snap")}
-	_, err = saveSnapshot(ctx, &flags, &s, kubeconfig.Access{GRPC: []string{"127.0.0.1:1"}, KeyPair: pair})
+	_, err = saveBackup(ctx, &flags, &s, kubeconfig.Access{GRPC: []string{"127.0.0.1:1"}, KeyPair: pair})
 	if err == nil || errors.Is(err, grpccall.ErrNoResponse) {
 		t.Errorf("it was silent until it gave up: %v", err)
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/musterhq/muster/internal/membership/quorum"
 )
 
-func newMembersPromote() *cobra.Command {
+func newMemberPromote() *cobra.Command {
 	var flags accessFlags
-	var confirm cmdline.ConfirmFlags
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
 	c := &cobra.Command{
 		Use:   "promote NAME",
 		Short: "Make a second server a voter without waiting for a third",
@@ -22,7 +22,7 @@ Every write is then stored on both servers before it is acknowledged, so losing 
 machine loses no data. However, the cluster then needs both servers for quorum. If
 either is down, reads and writes fail until it returns, or until you run
 ` + "`muster server recover`" + ` on the other.`,
-		Example: `  muster members promote server2`,
+		Example: `  muster member promote server2`,
 		Args:    cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			client, conn, err := flags.members()
@@ -43,13 +43,8 @@ either is down, reads and writes fail until it returns, or until you run
 			}
 			now := quorum.Of(response.GetMembers())
 			_, _ = fmt.Fprintf(out, "Currently, %s.\nWith %s, %s.\n", now, args[0], quorum.Voters{All: now.All + 1, Silent: now.Silent})
-			if confirm.DryRun {
-				return nil
-			}
-			if cmdline.OnTerminal(c) {
-				if err := confirm.Ask(c); err != nil {
-					return err
-				}
+			if err := confirm.Ask(c); err != nil {
+				return err
 			}
 			if err := client.Promote(c.Context(), args[0]); err != nil {
 				return err

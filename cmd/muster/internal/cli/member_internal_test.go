@@ -8,7 +8,7 @@ import (
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
-func TestMembersReportsWaitingServer(t *testing.T) {
+func TestMemberListReportsWaitingServer(t *testing.T) {
 	var out bytes.Buffer
 	members := []*clusterv1.Member{{Id: "s1", Voter: true, Leader: true}, {Id: "s2", AwaitsThird: true}}
 	if err := printMembers(&out, &clusterv1.ListMembersResponse{Members: members}); err != nil {
@@ -21,8 +21,8 @@ func TestMembersReportsWaitingServer(t *testing.T) {
 	}
 }
 
-// Without a leader kubectl hangs, and this list is where one looks for why.
-func TestMembersWarnsWithoutLeader(t *testing.T) {
+// Without a leader, kubectl hangs, so this list must say why.
+func TestMemberListWarnsWithoutLeader(t *testing.T) {
 	for _, led := range []bool{true, false} {
 		var out bytes.Buffer
 		members := []*clusterv1.Member{{Id: "s1", Voter: true, Leader: led}, {Id: "s2", Voter: true}}

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+)
+
+// aliases are the names that earlier releases used. They keep working, but help and completion do not list them.
+// An alias of a group covers the group's subcommands.
+var aliases = []struct{ old, current string }{
+	{"snapshot save", "backup save"},
+	{"snapshot inspect", "backup inspect"},
+	{"snapshot restore", "backup restore-cluster"},
+	{"encryption rotate", "rotate encryption-key"},
+	{"image rm", "image remove"},
+	{"certificates", "certificate"},
+	{"certs", "certificate"},
+	{"members", "member"},
+	{"nodes", "node"},
+}
+
+// addAliases adds the aliases, and ls for every list command. Call it when the rest of the tree is complete.
+func addAliases(root *cobra.Command) {
+	for _, group := range root.Commands() {
+		if list := find(group, "list"); list != group {
+			addAlias(group, "ls", list)
+		}
+	}
+	snapshot := &cobra.Command{
+		Use:    "snapshot",
+		Hidden: true,
+		Long:   "To save or restore a cluster, see `muster backup --help`.\nFor snapshots of volumes, see `muster volume snapshot --help`.",
+	}
+	root.AddCommand(snapshot)
+	for _, alias := range aliases {
+		last := strings.LastIndex(alias.old, " ") + 1
+		addAlias(find(root, alias.old[:last]), alias.old[last:], find(root, alias.current))
+	}
+	cmdline.RejectUnknownCommands(snapshot)
+}
+
+// addAlias adds a hidden copy of target that shares its flags and subcommands. Cobra's own aliases cannot move a
+// command to another group, and appear in the help.
+func addAlias(parent *cobra.Command, name string, target *cobra.Command) {
+	target.Flags() // Create the flag set before the copy.
+	alias := *target
+	alias.Use = name + strings.TrimPrefix(target.Use, target.Name())
+	alias.Hidden = true
+	alias.GroupID = ""
+	alias.RunE = func(c *cobra.Command, args []string) error {
+		// Some flags keep the command that they were added to, and use its context and its standard error.
+		target.SetContext(c.Context())
+		target.SetErr(c.ErrOrStderr())
+		return target.RunE(target, args)
+	}
+	alias.SetHelpFunc(func(_ *cobra.Command, args []string) { target.HelpFunc()(target, args) })
+	parent.AddCommand(&alias)
+}
+
+// find returns the command at a path below c, or its closest ancestor that exists.
+func find(c *cobra.Command, path string) *cobra.Command {
+	found, _, _ := c.Find(strings.Fields(path))
+	return found
+}

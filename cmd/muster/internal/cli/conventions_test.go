@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+// listedCommands returns the commands below c that the help lists.
+func listedCommands(c *cobra.Command) (all []*cobra.Command) {
+	for _, sub := range c.Commands() {
+		if sub.IsAvailableCommand() {
+			all = append(append(all, sub), listedCommands(sub)...)
+		}
+	}
+	return all
+}
+
+func TestCommandNames(t *testing.T) {
+	for _, c := range listedCommands(Command()) {
+		name, path := c.Name(), c.CommandPath()
+		if slices.Contains([]string{"ls", "rm", "get", "show", "delete"}, name) || len(c.Aliases) > 0 && c.Parent().Name() != "explain" {
+			t.Errorf("%s: use the verbs list, status and remove, and put other names in aliases", path)
+		}
+		if c.HasSubCommands() && strings.HasSuffix(name, "s") && !strings.HasSuffix(name, "ss") {
+			t.Errorf("%s: use a singular noun", path)
+		}
+		if strings.Contains(strings.ToLower(name+c.Short), "rotate") && !strings.HasPrefix(path, "muster rotate") {
+			t.Errorf("%s: move it to muster rotate", path)
+		}
+		if name == "list" && find(c.Parent(), "ls").Short != c.Short {
+			t.Errorf("%s does not run as ls", path)
+		}
+	}
+}
+
+func TestCommandsThatListHaveJSONOutput(t *testing.T) {
+	lists := regexp.MustCompile(`^(List|Show|Search|Check|Verify) `)
+	for _, c := range listedCommands(Command()) {
+		isGroup := c.HasSubCommands() && !c.HasAvailableLocalFlags()
+		if isGroup || !lists.MatchString(c.Short) && c.Name() != "list" && c.Name() != "status" {
+			continue
+		}
+		if f := c.Flags().ShorthandLookup("o"); f == nil || !strings.Contains(f.Usage, "json") {
+			t.Errorf("%s has no -o json", c.CommandPath())
+		}
+	}
+}
+
+func TestCommandsThatDestroyHaveYes(t *testing.T) {
+	destroys := regexp.MustCompile(`(?i)\b(remove|delete|revoke|erase|drop|dropping|replace|revert)\b`)
+	for _, c := range listedCommands(Command()) {
+		if !c.HasSubCommands() && destroys.MatchString(c.Name()+" "+c.Short) && c.Flags().Lookup("yes") == nil {
+			t.Errorf("%s has no --yes: use cmdline.ConfirmFlags", c.CommandPath())
+		}
+	}
+}
+
+func TestHelpPointsToNextTroubleshootingCommand(t *testing.T) {
+	for name, next := range map[string]string{"status": "health", "health": "doctor", "doctor": "explain", "explain": "status"} {
+		if !strings.Contains(find(Command(), name).Long, "`muster "+next+"`") {
+			t.Errorf("the help of %s does not mention %s", name, next)
+		}
+	}
+}
+
+func TestAliasesBehaveLikeTheirCommands(t *testing.T) {
+	t.Setenv("KUBECONFIG", "/none")
+	output := func(line string) string {
+		var out bytes.Buffer
+		Main(Command(), strings.Fields(line), &out, &out)
+		return out.String()
+	}
+	for _, alias := range aliases {
+		if got := find(Command(), alias.current).CommandPath(); got != "muster "+alias.current {
+			t.Fatalf("there is no muster %s", alias.current)
+		}
+		if got, want := output(alias.old+" --help"), output(alias.current+" --help"); got != want {
+			t.Errorf("muster %s --help:\n%s\nwant:\n%s", alias.old, got, want)
+		}
+		old := regexp.MustCompile(`muster ` + alias.old + `\b`)
+		for _, c := range listedCommands(Command()) {
+			if old.MatchString(c.Long + c.UsageString()) {
+				t.Errorf("the help of %s mentions muster %s", c.CommandPath(), alias.old)
+			}
+		}
+	}
+	for _, line := range []string{"members", "members ls", "members remove s1", "encryption rotate -q", "image rm a", "snapshot save x"} {
+		if got := output(line + " --kubeconfig /other"); !strings.Contains(got, "/other") {
+			t.Errorf("muster %s ignores its flag: %s", line, got)
+		}
+	}
+}
