@@ -72,7 +72,7 @@ up: setup build images ## Start a local cluster (3 servers, 2 nodes), deploy the
 
 down: ## Remove the local cluster and its data
 	@[ -x bin/muster ] || $(MAKE) --no-print-directory build
-	@bin/muster dev down --name $(NAME) --data-dir $(DATA_DIR)
+	@bin/muster dev down --yes --name $(NAME) --data-dir $(DATA_DIR)
 
 test: ## The unit tests and, as root, the quick start on a real cluster
 	@scripts/test

@@ -81,7 +81,7 @@ groups:
     expr: max by (namespace, persistentvolumeclaim) (muster_volume_standby_age_seconds > muster_volume_standby_stale_after_seconds)
     for: 15m
     labels: {severity: warning}
-    annotations: {summary: 'The standby of PersistentVolumeClaim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} is stale or missing. Run muster volume ls.'}
+    annotations: {summary: 'The standby of PersistentVolumeClaim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} is stale or missing. Run muster volume list.'}
 - name: muster-ingress
   rules:
   - alert: MusterIngressErrors
@@ -112,7 +112,7 @@ groups:
     expr: max(muster_raft_members) - count(muster_raft_members) > 0
     for: 5m
     labels: {severity: warning}
-    annotations: {summary: 'Not all servers respond ({{ $value }} missing). Run muster members.'}
+    annotations: {summary: 'Not all servers respond ({{ $value }} missing). Run muster member list.'}
   - alert: MusterFrequentElections
     expr: max(muster_raft_term - min_over_time(muster_raft_term[15m])) > 3
     for: 5m

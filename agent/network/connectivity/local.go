@@ -76,7 +76,7 @@ func (p *probe) testService(ctx context.Context) Fault {
 	}
 	if once(ctx, func(ctx context.Context) error { return connect(ctx, p.host, p.Service) }) != nil {
 		return fault(nodefault.ServiceUnreachable, true,
-			"neither pods nor the node can connect to the API's Service at %s: check the servers with `muster members`, and the proxy with `muster health`", p.Service)
+			"neither pods nor the node can connect to the API's Service at %s: check the servers with `muster member list`, and the proxy with `muster health`", p.Service)
 	}
 	return fault(nodefault.ServiceUnreachable, false, "pods on this node cannot connect to the API's Service at %s, although the node can: %s", p.Service, firewallRemedy)
 }

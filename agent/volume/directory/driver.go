@@ -54,7 +54,7 @@ func (d Driver) Stage(_ context.Context, v driver.Volume, _ string) error {
 	}
 	if v.Attributes[Made] != "" {
 		return fmt.Errorf("%w: %s is missing. Mount the disk or restore the directory if you can. Otherwise "+
-			"`muster volume ls` shows whether a standby or a backup has the data", driver.ErrLost, path)
+			"`muster volume list` shows whether a standby or a backup has the data", driver.ErrLost, path)
 	}
 	// Rename into place once the directory is complete.
 	tmp := d.Path(creatingPrefix + v.Handle)

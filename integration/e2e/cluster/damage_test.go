@@ -66,7 +66,7 @@ func TestDamagedServersRefuseToStart(t *testing.T) {
 		{"only member.json", func() error { return remove(filepath.Join(dir, "raft/log*"), filepath.Join(dir, "raft/snapshots")) },
 			[]string{dir + "/raft/log.mark: data is damaged", restore}},
 		{"no log at all", func() error { return remove(filepath.Join(dir, "raft")) },
-			[]string{"this server's Raft log is missing", dir + "/raft", "muster members remove server2", restore}},
+			[]string{"this server's Raft log is missing", dir + "/raft", "muster member remove server2", restore}},
 		{"no membership", func() error { return remove(filepath.Join(dir, "membership.json")) },
 			[]string{dir + " contains a server's raft, but its membership.json is missing", restore}},
 		{"half a membership", func() error { return os.Truncate(filepath.Join(dir, "membership.json"), 20) },

@@ -25,7 +25,7 @@ import (
 var order = []string{
 	"install", "high-availability", "add-nodes", "remote-access",
 	"troubleshoot-services", "load-balancers", "dual-stack", "dns", "users-and-tokens", "certificates",
-	"check-health", "troubleshoot-pods", "autoscaling", "backup-and-restore#take-a-snapshot-manually", "node-maintenance",
+	"check-health", "troubleshoot-pods", "autoscaling", "backup-and-restore#save-a-backup-to-a-file", "node-maintenance",
 	"disaster-recovery", "backup-and-restore", "disaster-recovery#recover-from-a-full-disk", "uninstall",
 }
 
@@ -134,7 +134,7 @@ type reader struct {
 }
 
 // queries are commands that are safe to repeat until they print the expected output.
-var queries = regexp.MustCompile(`^(kubectl (get|describe|logs|auth|top|wait|exec)|muster (members$|health|doctor|explain|image ls)|curl)`)
+var queries = regexp.MustCompile(`^(kubectl (get|describe|logs|auth|top|wait|exec)|muster (member list$|health|doctor|explain|image list)|curl)`)
 
 // Exported variables persist between commands, as in the reader's shell.
 const (

@@ -78,11 +78,11 @@ func Remove(members []*clusterv1.Member, id string) (Removal, error) {
 		return r, fmt.Errorf("no server can be removed now: %s. Start the servers that are down, or see `muster server recover --help` if quorum is permanently lost", r.Before)
 	case !r.Server.GetVoter():
 	case r.After.All == 0 && len(rest) > 0:
-		return r, fmt.Errorf("server %q is the only voter: replace it with another server (`muster members replace %s`)", id, id)
+		return r, fmt.Errorf("server %q is the only voter: replace it with another server (`muster member replace %s`)", id, id)
 	case r.After.All == 0:
 		return r, fmt.Errorf("server %q is the only voter: removing it would destroy the cluster", id)
 	case r.After.Spare() < 0:
-		return r, fmt.Errorf("removing server %q would lose quorum: of the other %d voters, %s did not respond; start the servers that are down, or remove lost servers first (`muster members remove %s`)",
+		return r, fmt.Errorf("removing server %q would lose quorum: of the other %d voters, %s did not respond; start the servers that are down, or remove lost servers first (`muster member remove %s`)",
 			id, r.After.All, strings.Join(r.After.Silent, " and "), r.After.Silent[0])
 	}
 	return r, nil

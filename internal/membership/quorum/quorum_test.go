@@ -30,7 +30,7 @@ func TestRemove(t *testing.T) {
 	}{
 		{members: "A B C", after: "the cluster has 2 voters and tolerates no failures"},
 		{members: "Ax B C", after: "the cluster has 2 voters and tolerates no failures"},
-		{members: "A B Cx", refusal: "remove lost servers first (`muster members remove c`)"},
+		{members: "A B Cx", refusal: "remove lost servers first (`muster member remove c`)"},
 		{members: "A B", after: "the cluster has 1 voter and tolerates no failures"},
 		{members: "A B C D", after: "the cluster has 3 voters and tolerates 1 failure"},
 		{members: "A B C D E", after: "the cluster has 4 voters and tolerates 1 failure"},
@@ -39,7 +39,7 @@ func TestRemove(t *testing.T) {
 		{members: "A Bx", refusal: "muster server recover"},
 		{members: "a Bx", refusal: "and no quorum"},
 		{members: "a B", after: "the cluster has 1 voter and tolerates no failures"},
-		{members: "A b", refusal: "muster members replace a"},
+		{members: "A b", refusal: "muster member replace a"},
 		{members: "A", refusal: "would destroy the cluster"},
 		{members: "B", refusal: "the members are b"},
 	} {

@@ -53,7 +53,7 @@ type content struct {
 var errNotEncrypted = errors.New("the file should be encrypted but is not: it is damaged or has been replaced; to read a snapshot that was never encrypted, omit --key-file")
 
 // errNotSnapshot is added to the error for a file that may not be a snapshot at all.
-var errNotSnapshot = errors.New("the file is not a snapshot: was it written by `muster snapshot save`?")
+var errNotSnapshot = errors.New("the file is not a snapshot: was it written by `muster backup save`?")
 
 // open reads a plain or encrypted file up to the start of its state.
 func (s Source) open(from io.Reader) (c *content, err error) {

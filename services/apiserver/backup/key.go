@@ -55,7 +55,7 @@ func (k Key) parse() (*age.X25519Identity, error) {
 
 // FormatKeys returns a key file for a cluster, which `age -d -i` also accepts.
 func FormatKeys(cluster string, keys []Key) []byte {
-	text := fmt.Appendf(nil, "# Recovery keys of the Muster cluster %s, the newest first.\n# muster snapshot restore BACKUP --key-file THIS_FILE\n", cluster)
+	text := fmt.Appendf(nil, "# Recovery keys of the Muster cluster %s, the newest first.\n# muster backup restore-cluster BACKUP --key-file THIS_FILE\n", cluster)
 	for _, key := range keys {
 		text = fmt.Appendf(text, "# key %s\n%s\n", key.ID(), key)
 	}

@@ -69,7 +69,7 @@ func (a *Authenticator) CreateLoginCode(ctx context.Context) (string, time.Time,
 		return "", time.Time{}, status.Error(codes.Unavailable, err.Error())
 	}
 	if view.Level() < sessionLevel {
-		return "", time.Time{}, status.Error(codes.FailedPrecondition, "login links need feature level 3: upgrade all servers, then run `muster members raise-level`")
+		return "", time.Time{}, status.Error(codes.FailedPrecondition, "login links need feature level 3: upgrade all servers, then run `muster member raise-level`")
 	}
 	s, err := a.sessionOf(ctx, view, user)
 	if err != nil {

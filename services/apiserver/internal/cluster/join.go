@@ -99,7 +99,7 @@ func (s *Service) grant(r *clusterv1.JoinRequest) (pki.Identity, []string, error
 		for _, m := range s.config.Members() {
 			if m.ID == r.GetName() {
 				return pki.Identity{}, nil, status.Errorf(codes.AlreadyExists,
-					"server %q is already a member: start it with its own data directory, choose another --name, or, if it is lost, remove it first (`muster members remove %s`)", r.GetName(), r.GetName())
+					"server %q is already a member: start it with its own data directory, choose another --name, or, if it is lost, remove it first (`muster member remove %s`)", r.GetName(), r.GetName())
 			}
 		}
 		if err := s.config.Replica.Store().View().Admits(r.GetName(), r.GetLevel()); err != nil {

@@ -83,7 +83,7 @@ func (s *Service) syncNetworking(ctx context.Context) error {
 }
 
 // errLevel stops a server that enables dual-stack before the feature level allows it.
-var errLevel = errors.New("dual-stack requires a higher feature level: raise it with `muster members raise-level`, and start without the second CIDRs until then")
+var errLevel = errors.New("dual-stack requires a higher feature level: raise it with `muster member raise-level`, and start without the second CIDRs until then")
 
 // networking returns the stored plan. It first writes the plan if this server bootstraps the cluster or makes
 // it dual-stack.

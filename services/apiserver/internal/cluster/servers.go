@@ -137,7 +137,7 @@ func (s *Service) TransferLeadership(ctx context.Context, r *clusterv1.TransferL
 	}
 	leader, err := s.config.Replica.TransferLeadership(ctx, r.GetId())
 	if err != nil {
-		return nil, status.Errorf(codes.FailedPrecondition, "%v: `muster members` shows which servers are healthy", err)
+		return nil, status.Errorf(codes.FailedPrecondition, "%v: `muster member list` shows which servers are healthy", err)
 	}
 	s.logger.Info("leadership transferred", "leader", leader)
 	return &clusterv1.TransferLeadershipResponse{Id: leader}, nil
@@ -199,7 +199,7 @@ func (s *Service) PromoteServer(ctx context.Context, r *clusterv1.PromoteServerR
 		return &clusterv1.PromoteServerResponse{}, nil
 	}
 	if err := s.config.Replica.Promote(ctx, r.GetId()); err != nil {
-		return nil, status.Errorf(codes.FailedPrecondition, "%v: `muster members` shows which servers are healthy", err)
+		return nil, status.Errorf(codes.FailedPrecondition, "%v: `muster member list` shows which servers are healthy", err)
 	}
 	s.logger.Info("server promoted to voter", "server", r.GetId())
 	return &clusterv1.PromoteServerResponse{}, nil

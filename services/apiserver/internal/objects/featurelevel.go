@@ -13,7 +13,7 @@ import (
 )
 
 const needsFeatureLevel = "not supported until all servers run this version of Muster and the cluster's feature level is raised " +
-	"with `muster members raise-level`"
+	"with `muster member raise-level`"
 
 // position matches a list index in a field path.
 var position = regexp.MustCompile(`\[\d+\]`)

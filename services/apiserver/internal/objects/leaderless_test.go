@@ -21,7 +21,7 @@ func TestReadWithoutLeaderGivesUp(t *testing.T) {
 		defer cancel()
 		begun := time.Now()
 		_, err := s.Get(ctx, target(t, s, "ConfigMap", "a"), "")
-		const want = "Timeout: the cluster did not respond in time: read: no leader answered (the cluster may have lost quorum; run `muster members`): context deadline exceeded"
+		const want = "Timeout: the cluster did not respond in time: read: no leader answered (the cluster may have lost quorum; run `muster member list`): context deadline exceeded"
 		if took := time.Since(begun); !apierrors.IsTimeout(err) || err.Error() != want || took != 10*time.Second {
 			t.Errorf("after %s: %v", took, err)
 		}

@@ -162,7 +162,7 @@ func (c *Claims) add(pod *corev1.Pod, volume *corev1.Volume, k key) (blocked, re
 		return lost(claim)
 	}
 	if move := localvolume.PlacementOf(v).Move; move != nil && move.Stopping {
-		return fmt.Sprintf("the volume of persistentvolumeclaim %q is being moved to another node", k.Name), "wait for the move, which `muster volume ls` shows"
+		return fmt.Sprintf("the volume of persistentvolumeclaim %q is being moved to another node", k.Name), "wait for the move, which `muster volume list` shows"
 	}
 	if _, waiting := localvolume.SourceOf(v); waiting {
 		c.awaitsData = true

@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/endpoints"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/internal/model/clientinfo"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
 )
@@ -95,12 +96,8 @@ func (f *AccessFlags) DialTo(access kubeconfig.Access) (*sdk.Client, error) {
 func (f *AccessFlags) ReportWaiting(access kubeconfig.Access, inUse func() string) {
 	ctx, out := f.command.Context(), f.command.ErrOrStderr()
 	go func() {
-		select {
-		case <-ctx.Done():
-		case <-time.After(grpccall.NoticeAfter):
-			if inUse() == "" {
-				_, _ = fmt.Fprintf(out, "waiting for a response from %s\n", strings.Join(access.GRPC, " or "))
-			}
+		if wait.Sleep(ctx, grpccall.NoticeAfter) && inUse() == "" {
+			_, _ = fmt.Fprintf(out, "waiting for a response from %s\n", strings.Join(access.GRPC, " or "))
 		}
 	}()
 }

@@ -39,7 +39,7 @@ func (s *Service) revokeNode(ctx context.Context, r *credentialv1.RevokeNodeRequ
 		return err
 	}
 	if view.Level() < enrollment.Level {
-		return status.Error(codes.FailedPrecondition, "revoking a node needs feature level 3: upgrade all servers, then run `muster members raise-level`")
+		return status.Error(codes.FailedPrecondition, "revoking a node needs feature level 3: upgrade all servers, then run `muster member raise-level`")
 	}
 	record, err := enrollment.Get(view, enrollment.NodesTable, r.GetName())
 	if err != nil {

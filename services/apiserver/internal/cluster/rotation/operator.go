@@ -48,7 +48,7 @@ func (s *Service) Begin(ctx context.Context, request *rotationv1.BeginRequest) (
 	}
 	err := s.change(ctx, func(view state.View, r *record) error {
 		if view.Level() < level {
-			return status.Error(codes.FailedPrecondition, "key rotation requires feature level 2: upgrade all machines, then run `muster members raise-level`")
+			return status.Error(codes.FailedPrecondition, "key rotation requires feature level 2: upgrade all machines, then run `muster member raise-level`")
 		}
 		if r.Phase != idle {
 			return status.Errorf(codes.FailedPrecondition, "only one key can be rotated at a time, and `muster rotate %s` has not finished: `muster rotate` shows what it is waiting for", names[r.Key])
@@ -138,7 +138,7 @@ func (s *Service) skip(view state.View, r *record, skipped []string) error {
 	servers := s.config.Servers()
 	left := slices.DeleteFunc(slices.Clone(servers), func(name string) bool { return slices.Contains(r.Skipped, server+"/"+name) })
 	if 2*len(left) <= len(servers) {
-		return status.Error(codes.FailedPrecondition, "a quorum of servers must take part in a rotation: start them, or remove the lost servers (`muster members remove`)")
+		return status.Error(codes.FailedPrecondition, "a quorum of servers must take part in a rotation: start them, or remove the lost servers (`muster member remove`)")
 	}
 	return nil
 }

@@ -14,6 +14,6 @@ func warnExpiring(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if leaf, now := r.TLS.PeerCertificates[0], time.Now(); pki.NeedsExpiryWarning(leaf, now) {
-		addWarning(w, "your client certificate "+pki.DescribeExpiry(leaf.NotAfter, now)+": administrators can renew theirs with `muster certificates renew`")
+		addWarning(w, "your client certificate "+pki.DescribeExpiry(leaf.NotAfter, now)+": administrators can renew theirs with `muster certificate renew`")
 	}
 }

@@ -126,7 +126,7 @@ func (p destination) problem(every time.Duration, running bool, now time.Time) s
 	case p.last().TrialError != "":
 		return "the last backup failed its test restore: " + p.last().TrialError
 	case every != 0 && !running && now.Sub(p.due(every)) > overdueAfter:
-		return fmt.Sprintf("a backup is overdue since %s: `muster members` shows whether the servers are running and accept writes", p.due(every).UTC().Format(time.RFC3339))
+		return fmt.Sprintf("a backup is overdue since %s: `muster member list` shows whether the servers are running and accept writes", p.due(every).UTC().Format(time.RFC3339))
 	case strings.HasPrefix(p.VolumeError, verifyFailed):
 		return "the last backup is complete, but the server failed to " + p.VolumeError
 	case p.VolumeError != "":

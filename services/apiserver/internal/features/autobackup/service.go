@@ -31,7 +31,7 @@ func (s *Service) inactive(view state.View) string {
 	case s.storage == nil:
 		return "backups are disabled on this server"
 	case view.Level() < level:
-		return "encrypted backups require feature level 2: `muster members raise-level --help` says how and when it is raised"
+		return "encrypted backups require feature level 2: `muster member raise-level --help` says how and when it is raised"
 	}
 	return ""
 }

@@ -27,7 +27,7 @@ func (s *Service) volumePlaces(view state.View) (places map[string]bool, inactiv
 	case len(places) == 0:
 		return nil, inactive
 	case view.Level() < volumesLevel:
-		return nil, "volume backups require feature level 3: `muster members raise-level --help` says how and when it is raised"
+		return nil, "volume backups require feature level 3: `muster member raise-level --help` says how and when it is raised"
 	}
 	return places, ""
 }

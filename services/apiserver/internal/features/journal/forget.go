@@ -62,7 +62,7 @@ func (j *Journal) checkTombstone(c *caller, t record.Tombstone) error {
 		t.Name == "", len(t.Name) > maxName, strings.Contains(t.Name, "\x00"):
 		return status.Error(codes.InvalidArgument, "name an object by its namespace, its resource (such as deployments.apps) and its name")
 	case c.view.Level() < levelForget:
-		return status.Errorf(codes.FailedPrecondition, "erasing history needs feature level %d: upgrade all servers, and run `muster members raise-level`", levelForget)
+		return status.Errorf(codes.FailedPrecondition, "erasing history needs feature level %d: upgrade all servers, and run `muster member raise-level`", levelForget)
 	}
 	if k, ok := j.config.Kinds.ByStoreResource(t.Resource); ok && t.Resource != record.Namespaces && k.Namespaced != (t.Namespace != "") {
 		return status.Errorf(codes.InvalidArgument, "set the namespace if, and only if, %s are namespaced", t.Resource)

@@ -60,7 +60,7 @@ func (s *Service) call(ctx context.Context, method string, r *volumev1.RestoreNa
 	case r.GetNamespace() == "", r.GetTargetClaim() != "" && r.GetClaim() == "":
 		return status.Error(codes.InvalidArgument, "namespace is required, and target_claim requires claim")
 	case s.replica.Store().View().Level() < level:
-		return status.Errorf(codes.FailedPrecondition, "restoring into a running cluster requires feature level %d: upgrade all servers, and run `muster members raise-level`", level)
+		return status.Errorf(codes.FailedPrecondition, "restoring into a running cluster requires feature level %d: upgrade all servers, and run `muster member raise-level`", level)
 	}
 	n, err := s.read(ctx, r)
 	if err != nil {

@@ -55,7 +55,7 @@ func (s *Service) locate(ctx context.Context, claim *claim) (at location, err er
 	}
 	node := access.HostOwner(host, nodes)
 	if node == nil {
-		return at, rejection("the volume is on node %s, which no longer exists: `muster volume ls` shows its standby and its last backup", host)
+		return at, rejection("the volume is on node %s, which no longer exists: `muster volume list` shows its standby and its last backup", host)
 	}
 	namespace, err := read(ctx, s, &corev1.Namespace{}, "", claim.Namespace)
 	if err != nil {

@@ -110,4 +110,4 @@ func (r *Ring) find(id ID) (*Key, error) {
 }
 
 // lostKeyHint is the remedy for a lost key.
-const lostKeyHint = "remove this server (`muster members remove NAME`), move the server's directory (by default /var/lib/muster/server) away and rejoin; if it is the only server, restore a backup"
+const lostKeyHint = "remove this server (`muster member remove NAME`), move the server's directory (by default /var/lib/muster/server) away and rejoin; if it is the only server, restore a backup"

@@ -16,11 +16,11 @@ var (
 	// ErrKey means that the data is encrypted with a key that is not available.
 	ErrKey = keyring.ErrKey
 	// ErrNotEncrypted means that the feature level is too low for encryption at rest.
-	ErrNotEncrypted = errors.New("encryption at rest requires feature level 2: upgrade all servers, then run `muster members raise-level`")
+	ErrNotEncrypted = errors.New("encryption at rest requires feature level 2: upgrade all servers, then run `muster member raise-level`")
 	// ErrInUse means that another process has locked the data directory.
 	ErrInUse = datadir.ErrInUse
 	// ErrNoLeader means that the context ended before a leader responded. A proposal may still be applied.
-	ErrNoLeader = errors.New("no leader answered (the cluster may have lost quorum; run `muster members`)")
+	ErrNoLeader = errors.New("no leader answered (the cluster may have lost quorum; run `muster member list`)")
 	// ErrUnknown means that the transaction may or may not have been applied, because too many others were
 	// applied since the first attempt.
 	ErrUnknown = errors.New("outcome is unknown")

@@ -57,7 +57,7 @@ func (r *Replica) raiseLevel(ctx context.Context, level uint32) (uint32, error) 
 	case level <= present:
 		return present, nil
 	case level > supported:
-		return 0, fmt.Errorf("%w: server %s supports feature levels up to %d: upgrade it first, or remove it if it is lost (`muster members remove %s`)", errRejected, by, supported, by)
+		return 0, fmt.Errorf("%w: server %s supports feature levels up to %d: upgrade it first, or remove it if it is lost (`muster member remove %s`)", errRejected, by, supported, by)
 	}
 	if err := r.pending.raise(&storev1.Raise{Level: level, Version: r.config.Version}); err != nil {
 		return 0, err

@@ -83,7 +83,7 @@ func (e *NewerError) Error() string {
 		what = fmt.Sprintf("%s needs feature level %d, and this version of muster supports levels up to %d", e.What, e.Level, e.Supports)
 	}
 	if e.Version == "" {
-		return what + ": install the version that the other servers run (`muster members` shows it), or a newer one; the data can stay where it is"
+		return what + ": install the version that the other servers run (`muster member list` shows it), or a newer one; the data can stay where it is"
 	}
 	return fmt.Sprintf("%s: install muster %s or a newer version; the data can stay where it is", what, e.Version)
 }

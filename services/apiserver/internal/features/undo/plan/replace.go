@@ -36,7 +36,7 @@ func (p *planner) revertsInPlace(was, created *Object) bool {
 	}
 	if key.Kind == claimKind || key.Kind == volumeKind {
 		p.missing(key, "It was replaced, and an undo does not change the volume of an existing object. "+
-			"Look for the former data with `muster volume ls` and `muster backup list`.")
+			"Look for the former data with `muster volume list` and `muster backup list`.")
 		return false
 	}
 	return live.GetUID() == created.GetUID()

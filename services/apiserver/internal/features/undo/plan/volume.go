@@ -104,7 +104,7 @@ func (p *planner) available(volume *Object, claim Key) bool {
 	_, ready := p.cluster.NodeOf(pv)
 	if !ready {
 		p.missing(claim, "It is bound to the retained %s, whose node is not ready or was deleted, so its pods wait. "+
-			"Start that node, or look for a standby in `muster volume ls`.%s", KeyOf(volume), p.alternatives(p.choiceOf(claim)))
+			"Start that node, or look for a standby in `muster volume list`.%s", KeyOf(volume), p.alternatives(p.choiceOf(claim)))
 	}
 	return ready
 }

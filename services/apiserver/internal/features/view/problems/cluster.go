@@ -140,9 +140,9 @@ func (s *scan) controlPlane(c *viewv1.GetControlPlaneResponse) {
 			continue
 		}
 		if p := s.expiry("The certificate \""+cert.GetName()+"\"", cert.GetNotBefore().AsTime(), cert.GetNotAfter().AsTime(), 30*24*time.Hour); p != nil {
-			p.id, p.next, p.command = identify(p.cause, cert.GetName()), "Rotate the CA with `muster rotate ca`.", "muster certificates"
+			p.id, p.next, p.command = identify(p.cause, cert.GetName()), "Rotate the CA with `muster rotate ca`.", "muster certificate list"
 			if cert.GetRenews() {
-				p.next = "The automatic renewal has not succeeded. Check the server's log, and run `muster certificates renew` on it."
+				p.next = "The automatic renewal has not succeeded. Check the server's log, and run `muster certificate renew` on it."
 			}
 			s.report(p)
 		}
@@ -177,7 +177,7 @@ func (s *scan) servers(self string, members []*clusterv1.Member) {
 		s.report(&problem{id: "QuorumLost", cause: "QuorumLost", health: failing, since: since, title: "The servers have lost quorum",
 			explanation: fmt.Sprintf("Server %s cannot reach %s, and a quorum is %d of %s. Reads and writes fail, and this list may be out of date. Pods keep running.",
 				self, enumerate(silent), quorum, count(voters, "voting server")),
-			next: "Start the servers, or repair their network. Only if they are gone permanently, use `muster server recover`.", command: "muster members"})
+			next: "Start the servers, or repair their network. Only if they are gone permanently, use `muster server recover`.", command: "muster member list"})
 		return
 	}
 	electing := !slices.ContainsFunc(members, func(m *clusterv1.Member) bool {
@@ -200,7 +200,7 @@ func (s *scan) lastContact(m *clusterv1.Member) time.Time {
 }
 
 func (s *scan) member(m *clusterv1.Member, up, voters int) {
-	p := &problem{id: identify("Server", m.GetId()), since: s.lastContact(m), command: "muster members"}
+	p := &problem{id: identify("Server", m.GetId()), since: s.lastContact(m), command: "muster member list"}
 	switch m.GetState() {
 	case clusterv1.MemberState_MEMBER_STATE_DISK_FULL:
 		p.cause, p.health, p.since, p.title = "ServerDiskFull", failing, time.Time{}, "Server "+m.GetId()+" is out of disk space"
@@ -214,7 +214,7 @@ func (s *scan) member(m *clusterv1.Member, up, voters int) {
 			p.title = "Server " + m.GetId() + " is unreachable"
 		}
 		p.explanation = fmt.Sprintf("%d of %s are available, and writes need a quorum of %d.", up, count(voters, "voting server"), voters/2+1)
-		p.next = "Check the machine and its network. If the machine is gone permanently, use `muster members replace`."
+		p.next = "Check the machine and its network. If the machine is gone permanently, use `muster member replace`."
 		if up <= voters/2 {
 			p.health = failing
 		}

@@ -72,7 +72,7 @@ func (s *scan) dataLost(pv *corev1.PersistentVolume) {
 	p := &problem{cause: "VolumeDataLost", subject: claims.of(claim), health: failing, title: claim.Name + " has lost its data",
 		explanation: fmt.Sprintf("Node %s has lost the volume's data: %s.", volumebinding.LocalHost(pv), localvolume.DataLost(pv)),
 		next:        "Mount the disk or restore the directory if you can. No standby has a copy, so otherwise restore a backup or a snapshot.",
-		command:     shell("muster volume ls -n %s", claim.Namespace)}
+		command:     shell("muster volume list -n %s", claim.Namespace)}
 	if standby, copied := localvolume.PlacementOf(pv).Standby, localvolume.StandbyTime(claim); standby != "" && !copied.IsZero() {
 		p.explanation += fmt.Sprintf(" The standby on node %s has a copy as of %s.", standby, copied.UTC().Format(copyTime))
 		p.next = "Mount the disk or restore the directory, which loses no writes. Or promote the standby, which loses the writes after that time."
@@ -142,7 +142,7 @@ func (s *scan) blameVolumes(p *problem, place *backupv1.Place, status *backupv1.
 		})
 		if v.GetState() == backupv1.VolumeState_VOLUME_STATE_FAILED && !elsewhere && v.GetClaim() != "" && s.source.MayList(claims.resource, v.GetNamespace()) {
 			s.blame(p, ref{claims, v.GetNamespace(), v.GetClaim()})
-			p.next, p.command = "Check the destination and the nodes of the volumes, and then run `muster backup now`.", "muster volume ls"
+			p.next, p.command = "Check the destination and the nodes of the volumes, and then run `muster backup now`.", "muster volume list"
 		}
 	}
 }

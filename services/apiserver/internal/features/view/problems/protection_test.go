@@ -28,7 +28,7 @@ func TestStandbyProblems(t *testing.T) {
 		"failed disk":          {assigned, "DiskFailed", up, []string{"DEGRADED StandbyMissing …Node n2 has a failed disk."}},
 		"no node":              {`muster.io/standby: "true", muster.io/placement: '{"problem":"node n2 is cordoned"}'`, "", up, []string{"DEGRADED StandbyMissing …n2 is cordoned"}},
 		"data is lost":         {assigned + ", muster.io/data-lost: gone", "2m", up, []string{"FAILING VolumeDataLost …| muster volume promote data -n shop"}},
-		"only data is lost":    {"muster.io/data-lost: gone", "", up, []string{"FAILING VolumeDataLost …| muster volume ls -n shop"}},
+		"only data is lost":    {"muster.io/data-lost: gone", "", up, []string{"FAILING VolumeDataLost …| muster volume list -n shop"}},
 		"node is down":         {assigned, "2m", down, []string{"FAILING NodeNotReady", promote}},
 		"node is deleted":      {assigned, "2m", node("n2", `{type: Ready, status: "True"}`), []string{promote}},
 	} {
@@ -68,5 +68,5 @@ func TestFailedVolumeBackupNamesOnlyVisiblePVCs(t *testing.T) {
 	}}
 	source := parse(t)
 	source.only = "shop"
-	expect(t, (&problems.Finder{}).Find(source, status, now), "DEGRADED BackupFailing / [PersistentVolumeClaim/data] …| muster volume ls")
+	expect(t, (&problems.Finder{}).Find(source, status, now), "DEGRADED BackupFailing / [PersistentVolumeClaim/data] …| muster volume list")
 }

@@ -46,7 +46,7 @@ func (s *scan) mayAwaitData(claim *corev1.PersistentVolumeClaim) bool {
 func (s *scan) restoreProblem(claim *corev1.PersistentVolumeClaim) *problem {
 	const (
 		failed, waiting = "RestoreFailed", "RestoreWaiting"
-		guide           = `See "Troubleshoot a restore" in the manual. Check ` + "`muster volume ls`" + ` before you delete the PVC.`
+		guide           = `See "Troubleshoot a restore" in the manual. Check ` + "`muster volume list`" + ` before you delete the PVC.`
 	)
 	// Each attempt begins with the event Restoring, so that event ends a wait, but not a failure.
 	last := s.lastEvent(claims, claim, failed, waiting, "RestoreIncomplete", "Restored", "RestoreSkipped", "RestoreCancelled")

@@ -30,7 +30,7 @@ func Damaged(path string, err error) error {
 	if !errors.Is(err, ErrDamaged) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
-	return fmt.Errorf("%s: %w; if other servers have the data, remove this server (`muster members remove NAME`), move the server's directory (by default /var/lib/muster/server) away and rejoin with a token; otherwise restore the directory from a backup", path, err)
+	return fmt.Errorf("%s: %w; if other servers have the data, remove this server (`muster member remove NAME`), move the server's directory (by default /var/lib/muster/server) away and rejoin with a token; otherwise restore the directory from a backup", path, err)
 }
 
 // Unreadable reports a file as corrupt, unless a host error prevented reading it.
