@@ -56,7 +56,11 @@ func addAlias(parent *cobra.Command, name string, target *cobra.Command) {
 		target.SetErr(c.ErrOrStderr())
 		return target.RunE(target, args)
 	}
-	alias.SetHelpFunc(func(_ *cobra.Command, args []string) { target.HelpFunc()(target, args) })
+	alias.SetHelpFunc(func(_ *cobra.Command, args []string) {
+		target.InitDefaultHelpFlag()
+		target.Flag("help").Usage = "help for " + target.Name() // Cobra has named the alias.
+		target.HelpFunc()(target, args)
+	})
 	parent.AddCommand(&alias)
 }
 
