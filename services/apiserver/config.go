@@ -79,8 +79,6 @@ type Config struct {
 	// Networking holds the cluster's CIDRs and domain; the zero value is the default. Run fails if the
 	// cluster has different ones.
 	Networking clusternetwork.Plan
-	// NodePortFirst and NodePortLast bound node ports; 30000-32767 when not given.
-	NodePortFirst, NodePortLast int32
 	// ClusterID identifies the cluster. A data directory of another cluster is rejected.
 	ClusterID string
 	// Bootstrap creates a single-server cluster if there is no data yet.
@@ -176,9 +174,6 @@ func (c Config) withDefaults() (Config, error) {
 
 func (c Config) registryOptions() registry.Options {
 	o := registry.Options{ServiceCIDRs: c.Networking.ServiceCIDRs(), PodCIDRs: c.Networking.PodCIDRs(), RootCA: c.KeyPair.CAPEM}
-	if c.NodePortFirst != 0 || c.NodePortLast != 0 {
-		o.NodePorts = registry.PortRange{First: c.NodePortFirst, Last: c.NodePortLast}
-	}
 	if c.ActedOn != nil {
 		o.ActedOn = map[string]bool{ // by the server itself
 			csrsigner.Resource: true, "validatingadmissionpolicies": true, "flowschemas": true, "prioritylevelconfigurations": true, "servicecidrs": true,

@@ -15,7 +15,6 @@ import (
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
 	"github.com/musterhq/muster/services/apiserver/internal/features/autobackup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
@@ -58,8 +57,7 @@ func (s *Server) recordBackupEvent(ctx context.Context, reason, message string) 
 	if !ok {
 		return errors.New("events are not served")
 	}
-	id := pki.ServerIdentity(s.config.Name)
-	ctx = access.WithUser(ctx, access.User{Name: id.User, Groups: id.Groups})
+	ctx = access.AsServer(ctx, s.config.Name, "")
 	_, err := s.objects.Create(ctx, objects.Target{Kind: kind, Namespace: event.Namespace}, event, false)
 	return err
 }

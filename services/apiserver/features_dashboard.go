@@ -1,7 +1,6 @@
 package apiserver
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -85,7 +84,7 @@ func (c Config) checkDashboard() error {
 	switch host := c.DashboardHost; {
 	case owner != "":
 		return fmt.Errorf("--dashboard-port %d is reserved for %s: choose another port", port, owner)
-	case port >= cmp.Or(c.NodePortFirst, ports.NodePortFirst) && port <= cmp.Or(c.NodePortLast, ports.NodePortLast):
+	case port >= ports.NodePortFirst && port <= ports.NodePortLast:
 		return fmt.Errorf("--dashboard-port %d is in the NodePort range: choose another port", port)
 	case host == "":
 	case len(validation.IsDNS1123Subdomain(host)) > 0 || net.ParseIP(host) != nil:

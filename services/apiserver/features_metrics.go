@@ -11,14 +11,15 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/timeseries"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
@@ -98,8 +99,8 @@ func (a nodeAgents) Usage(ctx context.Context, node string) (*agentv1.UsageRespo
 	if err != nil {
 		return nil, err
 	}
-	if message, unreachable := agentclient.Unreachable(found); unreachable {
-		return nil, status.Errorf(codes.Unavailable, "node %s: %s", node, message)
+	if nodestate.Unreachable(found) {
+		return nil, status.Errorf(codes.Unavailable, "node %s: %s", node, nodestate.Condition(found, corev1.NodeReady).Message)
 	}
 	address, err := addressOf(found)
 	if err != nil {
@@ -114,7 +115,7 @@ func (a nodeAgents) ReachableAddress(ctx context.Context, node string) (string, 
 	if err != nil {
 		return "", err
 	}
-	if _, unreachable := agentclient.Unreachable(found); unreachable {
+	if nodestate.Unreachable(found) {
 		return "", fmt.Errorf("node %s is not responding", node)
 	}
 	return addressOf(found)

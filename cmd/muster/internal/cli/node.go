@@ -13,7 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgradestatus"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/sdk"
 )
@@ -55,7 +55,7 @@ func listNodes(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) ([]
 
 func summarizeNode(node *corev1.Node) listedNode {
 	listed := listedNode{
-		Name: node.Name, Ready: upgradestatus.Ready(node), Unschedulable: node.Spec.Unschedulable,
+		Name: node.Name, Ready: nodestate.Ready(node), Unschedulable: node.Spec.Unschedulable,
 		Version: node.Status.NodeInfo.KubeletVersion, Created: node.CreationTimestamp.Time,
 	}
 	for _, a := range node.Status.Addresses {

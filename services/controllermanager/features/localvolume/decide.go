@@ -9,7 +9,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
@@ -217,16 +219,11 @@ func (d *decision) strays() (steps []Step) {
 }
 
 func ready(node *corev1.Node) bool {
-	return node != nil && readiness(node).Status == corev1.ConditionTrue
+	return node != nil && nodestate.Ready(node)
 }
 
 func readiness(node *corev1.Node) corev1.NodeCondition {
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady {
-			return c
-		}
-	}
-	return corev1.NodeCondition{}
+	return ptr.Deref(nodestate.Condition(node, corev1.NodeReady), corev1.NodeCondition{})
 }
 
 func normal(reason, format string, args ...any) *Event {

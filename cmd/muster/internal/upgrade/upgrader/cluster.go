@@ -16,8 +16,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgradestatus"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
@@ -159,7 +159,7 @@ func (c *cluster) healthyNode(ctx context.Context, m datadir.Member) error {
 	if i := slices.IndexFunc(node.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == corev1.NodeInternalIP }); i >= 0 {
 		host = node.Status.Addresses[i].Address
 	}
-	if err := checkHealth(ctx, m, host); err != nil || upgradestatus.Ready(node) {
+	if err := checkHealth(ctx, m, host); err != nil || nodestate.Ready(node) {
 		return err
 	}
 	return fmt.Errorf("node %s is not ready", m.Name)

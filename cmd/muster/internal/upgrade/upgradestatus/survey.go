@@ -46,14 +46,11 @@ func (b *Board) Survey(ctx context.Context, client *sdk.Client, members []*clust
 		}
 		if kubelet := node.Status.NodeInfo.KubeletVersion; version.IsMuster(kubelet) && !beside[node.Name] {
 			_, runs, _ := strings.Cut(kubelet, "+muster.")
-			nodes = append(nodes, Machine{Name: node.Name, Healthy: Ready(node), Runs: runs, Report: ReportOf(node)})
+			nodes = append(nodes, Machine{Name: node.Name, Healthy: nodestate.Ready(node), Runs: runs, Report: ReportOf(node)})
 		}
 	}
 	return slices.Concat(servers, leader, nodes), nil
 }
-
-// Ready reports whether a node is Ready.
-func Ready(node *corev1.Node) bool { return nodestate.Ready(node) }
 
 // ByPackage returns, as an order, an upgrade that the package manager has started since the last order.
 func (b *Board) ByPackage(machines []Machine) (o order.Order, ok bool) {

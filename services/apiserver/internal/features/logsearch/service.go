@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/nodestate"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
@@ -83,7 +84,7 @@ func (c cluster) Nodes(ctx context.Context) ([]Node, error) {
 		}
 		node := obj.(*corev1.Node)
 		nodes[i].Name = node.Name
-		if _, unreachable := agentclient.Unreachable(node); !unreachable {
+		if !nodestate.Unreachable(node) {
 			nodes[i].Address, _ = agentclient.Address(node) // A node without an address is unreachable too.
 		}
 	}
