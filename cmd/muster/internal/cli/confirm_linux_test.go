@@ -3,6 +3,7 @@ package cli_test
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"testing"
@@ -51,5 +52,17 @@ func TestReleasedCommandsAskOnTerminal(t *testing.T) {
 		if code != test.code || declined != (code == 1) || !strings.Contains(out.String(), test.want) {
 			t.Errorf("muster %s: exit code %d, want %d and %q:\n%s", test.line, code, test.code, test.want, &out)
 		}
+	}
+}
+
+func TestReleasedCommandsDoNotAskIfStandardErrorIsRedirected(t *testing.T) {
+	startServer(t)
+	ends(t, 0, "", "token", "user", "alice")
+	stderr := succeeds(os.Create(t.TempDir() + "/stderr"))
+	t.Cleanup(func() { stderr.Close() })
+	root := cli.Command()
+	root.SetIn(terminal(t, "n"))
+	if code := cli.Main(root, strings.Fields("token revoke --user alice"), io.Discard, stderr); code != 0 {
+		t.Errorf("exit code %d, want 0:\n%s", code, succeeds(os.ReadFile(stderr.Name())))
 	}
 }

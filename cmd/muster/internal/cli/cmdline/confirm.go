@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -69,8 +70,12 @@ func (f *ConfirmFlags) Ask(c *cobra.Command) error {
 }
 
 // AskAbout prints a plan to standard error, and then calls Ask. An unattended command prints nothing, so the output
-// that scripts read stays the same.
+// that scripts read stays the same. A script that redirects standard error would hide the prompt, so it gets none.
 func (f *ConfirmFlags) AskAbout(c *cobra.Command, plan string) error {
+	stderr, isFile := c.Root().ErrOrStderr().(*os.File)
+	if f.TerminalOnly && !f.DryRun && isFile && !IsTerminal(stderr) {
+		return nil
+	}
 	if f.yes {
 		c.PrintErrln(plan)
 	} else if !f.Unattended(c) {
