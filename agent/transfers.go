@@ -25,7 +25,7 @@ func (a *Agent) retryMounts(pv *corev1.PersistentVolume) {
 	claim := pv.Spec.ClaimRef
 	for _, pod := range a.pods.List() {
 		if pod.Namespace == claim.Namespace && slices.Contains(volumebinding.ClaimNames(pod), claim.Name) {
-			a.manager.Load().RetryVolumes(string(pod.UID))
+			a.manager.Load().Resync(string(pod.UID))
 		}
 	}
 }

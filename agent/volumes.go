@@ -97,7 +97,7 @@ func (a *Agent) newVolumes(plugins plugin.Handlers) (*persistent.Volumes, error)
 	external, err := csi.New(csi.Config{
 		NodeName: a.cfg.NodeName, Dir: csiDir(a.cfg.DataDir), Pods: kubeletPods(a.cfg.DataDir, a.cfg.KubeletDir),
 		Client: a.client, Nodes: a.nodes, Events: a.recorder, Logger: a.cfg.Logger.With("component", "csi"),
-		Wake: func(podUID string) { a.manager.Load().RetryVolumes(podUID) },
+		Wake: func(podUID string) { a.manager.Load().Resync(podUID) },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("load CSI volumes: %w", err)

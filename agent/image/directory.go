@@ -21,6 +21,7 @@ import (
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -121,10 +122,8 @@ func (d *Directory) Run(ctx context.Context) error {
 		}
 		d.scan(ctx)
 		start()
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, ticker.C, wait.Forever) {
 			return ctx.Err()
-		case <-ticker.C:
 		}
 	}
 }
@@ -281,10 +280,7 @@ func (d *Directory) wait(ctx context.Context) {
 	if d == nil {
 		return
 	}
-	select {
-	case <-d.started:
-	case <-ctx.Done():
-	}
+	wait.For(ctx, d.started, wait.Forever)
 }
 
 // pinned returns the path of an archive for each manifest digest that was loaded.

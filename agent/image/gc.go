@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/diskpolicy"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // interval is the garbage collection period, as in Kubernetes.
@@ -59,10 +60,8 @@ func (c *Collector) Run(ctx context.Context) error {
 			c.logger.Warn("image garbage collection failed", "error", err)
 			c.notify(corev1.EventTypeWarning, "ImageGCFailed", err.Error())
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, ticker.C, wait.Forever) {
 			return ctx.Err()
-		case <-ticker.C:
 		}
 	}
 }

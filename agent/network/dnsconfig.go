@@ -73,7 +73,7 @@ func (m *Manager) syncDNSPeers(ctx context.Context, server *dns.Server) {
 	changed := make(chan struct{}, 1)
 	defer m.cfg.Nodes.OnChange(func(old, new *corev1.Node) {
 		if old == nil || new == nil || node.IsReady(old) != node.IsReady(new) || peerOf(old) != peerOf(new) {
-			signal(changed)
+			wait.Notify(changed)
 		}
 	})()
 	for await(ctx, changed) == nil {

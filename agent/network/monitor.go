@@ -108,14 +108,14 @@ func (m *monitor) run(ctx context.Context, kernel *watch.Watcher) error {
 	nodesChanged := make(chan struct{}, 1)
 	defer m.cfg.Nodes.OnChange(func(old, new *corev1.Node) {
 		if old == nil || new == nil || node.IsReady(old) != node.IsReady(new) || peerOf(old) != peerOf(new) || blocksPods(old) != blocksPods(new) {
-			signal(nodesChanged)
+			wait.Notify(nodesChanged)
 		}
 	})()
 	kernelChanged := make(chan struct{}, 1)
 	subscription := kernel.Subscribe("pod network test", mayBlockPods)
 	var watching sync.WaitGroup
 	defer watching.Wait()
-	watching.Go(func() { subscription.Run(ctx, func() error { signal(kernelChanged); return nil }) })
+	watching.Go(func() { subscription.Run(ctx, func() error { wait.Notify(kernelChanged); return nil }) })
 	// The first probe stays on this machine, so that a silent peer or server does not delay the node's readiness.
 	config := ProbeConfig(m.cfg.DataDir, m.cfg.Plan, nil)
 	config.Service = netip.AddrPort{}
@@ -209,6 +209,6 @@ func (m *monitor) probe(ctx context.Context, before evidence, config connectivit
 		m.cfg.Logger.Warn("the pod network test failed", "reason", after.Problem.Reason, "error", after.Problem.Message)
 	}
 	m.health.Store(&after.Health)
-	signal(m.healthChanged)
+	wait.Notify(m.healthChanged)
 	return after
 }

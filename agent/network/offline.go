@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/agent/network/checkpoint"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/pod"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Routes, Service rules, host ports and NetworkPolicies are in the kernel, and an agent leaves them
@@ -89,21 +90,13 @@ func (m *Manager) awaitResume(ctx context.Context, online <-chan struct{}) (offl
 // saveCheckpoints saves the caches, which must be synced, until ctx ends.
 func (m *Manager) saveCheckpoints(ctx context.Context) {
 	changed := m.repairs.changed
-	defer m.cfg.Services.OnChange(func(_, _ *corev1.Service) { signal(changed) })()
-	defer m.cfg.EndpointSlices.OnChange(func(_, _ *discoveryv1.EndpointSlice) { signal(changed) })()
-	defer m.customDNS.informer.OnChange(func(_, _ *corev1.ConfigMap) { signal(changed) })()
+	defer m.cfg.Services.OnChange(func(_, _ *corev1.Service) { wait.Notify(changed) })()
+	defer m.cfg.EndpointSlices.OnChange(func(_, _ *discoveryv1.EndpointSlice) { wait.Notify(changed) })()
+	defer m.customDNS.informer.OnChange(func(_, _ *corev1.ConfigMap) { wait.Notify(changed) })()
 	checkpoint.Keep(ctx, checkpointPath(m.cfg.DataDir), func() checkpoint.Objects {
 		return checkpoint.Objects{
 			Services: m.cfg.Services.List(), EndpointSlices: m.cfg.EndpointSlices.List(), ConfigMaps: m.customDNS.informer.List(),
 			Applied: m.repairs.encode(),
 		}
 	}, changed, m.cfg.Logger)
-}
-
-// signal wakes the receiver of a channel with a buffer of one. It never blocks.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/ports"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Options adapt a node's networking to its host. The zero value is the default.
@@ -82,7 +83,7 @@ func (o *overlay) checkVXLANPorts(ctx context.Context) error {
 	changed := make(chan struct{}, 1)
 	defer o.cfg.Nodes.OnChange(func(old, now *corev1.Node) {
 		if now != nil && (old == nil || vxlanPortOf(old) != vxlanPortOf(now)) {
-			signal(changed)
+			wait.Notify(changed)
 		}
 	})()
 	for reported := ""; ; {

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/version"
 )
@@ -28,7 +29,7 @@ const (
 func (m *Manager) syncPeers(ctx context.Context, net *podnetwork.Network, repair func()) error {
 	changed := make(chan struct{}, 1)
 	changed <- struct{}{}
-	notify := func() { signal(changed) }
+	notify := func() { wait.Notify(changed) }
 	if err := m.cfg.Nodes.WaitSynced(ctx); err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (m *Manager) syncPeers(ctx context.Context, net *podnetwork.Network, repair
 		}
 		err := m.updatePeers(ctx, net)
 		m.repairs.network.current.Store(net)
-		signal(m.repairs.changed)
+		wait.Notify(m.repairs.changed)
 		if err != nil && ctx.Err() == nil {
 			m.cfg.Logger.Warn("syncing routes to other nodes failed", "error", err)
 			time.AfterFunc(peerRetry, notify)

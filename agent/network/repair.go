@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/agent/network/policy"
 	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/agent/network/watch"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // A repair applies again what was applied last, so it needs neither a server nor the informers. The checkpoint
@@ -61,7 +62,7 @@ func (k *keeper[T]) set(rules T, equal func(T, T) bool, changed chan<- struct{})
 		return err
 	}
 	if before := k.last.Swap(&rules); before == nil || !equal(*before, rules) {
-		signal(changed)
+		wait.Notify(changed)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk/informer"
 )
 
@@ -24,7 +25,7 @@ func (m *Manager) syncServiceCIDRs(ctx context.Context, net podNetwork, changed 
 	}
 	cidrs := informer.New[*networkingv1.ServiceCIDR](m.cfg.Client, informer.Options{Logger: m.cfg.Logger})
 	notify := make(chan struct{}, 1)
-	defer cidrs.OnChange(func(_, _ *networkingv1.ServiceCIDR) { signal(notify) })()
+	defer cidrs.OnChange(func(_, _ *networkingv1.ServiceCIDR) { wait.Notify(notify) })()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return cidrs.Run(ctx) })
 	group.Go(func() error {
@@ -39,7 +40,7 @@ func (m *Manager) syncServiceCIDRs(ctx context.Context, net podNetwork, changed 
 					m.cfg.Logger.Warn("routing additional Service CIDRs failed", "error", err) // The next repair tries again.
 				}
 			}
-			signal(m.repairs.changed)
+			wait.Notify(m.repairs.changed)
 			changed()
 		}
 		return nil

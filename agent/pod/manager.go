@@ -59,7 +59,7 @@ func New(cfg Config) *Manager {
 		synced: make(chan struct{}), workers: make(map[string]*worker),
 	}
 	m.ledger = allocation.New(allocation.Config{
-		Dir: cfg.Dir, Allocatable: cfg.Allocatable, Granted: m.wake, Logger: cfg.Logger,
+		Dir: cfg.Dir, Allocatable: cfg.Allocatable, Granted: m.Resync, Logger: cfg.Logger,
 	})
 	m.admission = admission.New(admission.Config{
 		Ledger: m.ledger, Synced: m.synced, AssignedPods: cfg.AssignedPods, Node: cfg.Node, RejectReason: cfg.RejectReason,
@@ -80,10 +80,20 @@ func (m *Manager) Set(pod *corev1.Pod) {
 
 // ResyncStatuses compares every pod's status with the stored one, and corrects what the node controller wrote
 // while the node was NotReady.
-func (m *Manager) ResyncStatuses() { m.wakeAll() }
+func (m *Manager) ResyncStatuses() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, w := range m.workers {
+		w.poke()
+	}
+}
 
 // Resync syncs one pod, if the node has it.
-func (m *Manager) Resync(podUID string) { m.wake(podUID) }
+func (m *Manager) Resync(podUID string) {
+	if w := m.lookUp(podUID); w != nil {
+		w.poke()
+	}
+}
 
 // Remove removes a pod that is no longer in the cluster.
 func (m *Manager) Remove(podUID string) {
@@ -193,11 +203,11 @@ func (m *Manager) watchRuntime(ctx context.Context) error {
 		err := m.cfg.Runtime.Events(ctx, func(e runtime.Event) {
 			backoff.Reset()
 			if e.PodUID == "" {
-				m.wakeAll()
+				m.ResyncStatuses()
 				return
 			}
 			if !e.OOM {
-				m.wake(e.PodUID)
+				m.Resync(e.PodUID)
 			}
 		})
 		if ctx.Err() != nil {
@@ -209,25 +219,6 @@ func (m *Manager) watchRuntime(ctx context.Context) error {
 		}
 	}
 }
-
-func (m *Manager) wake(uid string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if w, ok := m.workers[uid]; ok {
-		w.poke()
-	}
-}
-
-func (m *Manager) wakeAll() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, w := range m.workers {
-		w.poke()
-	}
-}
-
-// RetryVolumes syncs a pod whose volume has been mounted or unmounted in the background.
-func (m *Manager) RetryVolumes(podUID string) { m.wake(podUID) }
 
 // RenewTokens replaces the pods' tokens with tokens signed by keyID. Its error names a pod that still has an
 // old token. Terminating pods keep their tokens.

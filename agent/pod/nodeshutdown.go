@@ -14,7 +14,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pod/podspec"
-	"github.com/musterhq/muster/agent/runtime"
 )
 
 // ShutdownPeriod is the grace period that pods of at least Priority get during a graceful node shutdown.
@@ -105,8 +104,6 @@ type halting struct{ Runtime }
 func (h halting) Stop(ctx context.Context, podUID, containerID string, grace time.Duration) error {
 	return h.Halt(ctx, podUID, containerID, grace)
 }
-
-var _ runtime.Containers = halting{}
 
 type shutdownGroup struct {
 	ShutdownPeriod

@@ -23,7 +23,7 @@ func (m *Manager) resync(ctx context.Context) error {
 			m.cfg.Logger.Warn("checking for orphaned pods failed", "error", err)
 			delay = 2 * time.Second
 		}
-		m.wakeAll()
+		m.ResyncStatuses()
 	}
 	return ctx.Err()
 }

@@ -107,12 +107,7 @@ func newWorker(m *Manager, uid, name string) *worker {
 	return w
 }
 
-func (w *worker) poke() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
-}
+func (w *worker) poke() { wait.Notify(w.wake) }
 
 // set stores the latest version of the pod. A deletion or a changed grace period interrupts the current sync.
 func (w *worker) set(pod *corev1.Pod) {

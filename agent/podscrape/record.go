@@ -67,12 +67,7 @@ func (s *Scraper) Run(ctx context.Context) error {
 		defer s.starting.Unlock()
 		s.end()
 	}()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-s.wake:
-		}
+	for wait.For(ctx, s.wake, wait.Forever) {
 		for active := true; active; {
 			slot := time.Now().Truncate(recordInterval) // Regular timestamps compress best.
 			s.mu.Lock()
@@ -90,6 +85,7 @@ func (s *Scraper) Run(ctx context.Context) error {
 			}
 		}
 	}
+	return nil
 }
 
 // record scrapes the pods that have wanted metrics, and adds the samples to the history.

@@ -68,16 +68,12 @@ type Evictor struct {
 func (e *Evictor) Run(ctx context.Context) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
+	for wait.For(ctx, tick.C, wait.Forever) {
 		if err := e.reclaim(ctx); err != nil && ctx.Err() == nil {
 			e.Logger.Warn("reclaiming node resources failed", "error", err)
 		}
 	}
+	return ctx.Err()
 }
 
 // reclaim frees some of the resource that is most urgently short.

@@ -19,8 +19,6 @@ type Mount struct {
 	FromImage bool
 	// Kept accompanies FromImage for a container that wakes. Host is then used as it is.
 	Kept bool
-	// SizeBytes bounds a tmpfs; 0 means the kernel's default.
-	SizeBytes int64
 }
 
 // RecursiveReadOnly is the mode of recursive read-only mounts.

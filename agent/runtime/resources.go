@@ -7,7 +7,6 @@ type Resources struct {
 	CPUShares   uint64 `json:"cpuShares,omitempty"`
 	CPUQuotaUS  int64  `json:"cpuQuotaUS,omitempty"` // microseconds per 100 ms period
 	MemoryBytes int64  `json:"memoryBytes,omitempty"`
-	PidsLimit   int64  `json:"pidsLimit,omitempty"`
 }
 
 // Usage is the resource usage of a cgroup.

@@ -37,7 +37,7 @@ type Sandboxes interface {
 // SandboxConfig describes a sandbox to create.
 type SandboxConfig struct {
 	PodUID, Namespace, Name string
-	Hostname, Domainname    string
+	Hostname                string
 	// HostNetwork leaves the pod in the machine's net and uts namespaces.
 	HostNetwork, HostIPC bool
 	// SharePID puts all containers into one PID namespace, with a reaper as PID 1.

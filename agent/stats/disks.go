@@ -61,10 +61,8 @@ func (d *disks) of(uid string) (pod.Disk, time.Time) {
 // Run measures the pods' ephemeral storage on demand, until ctx ends.
 func (s *Stats) Run(ctx context.Context) error {
 	for first := true; ; first = false {
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, s.disks.asked, wait.Forever) {
 			return ctx.Err()
-		case <-s.disks.asked:
 		}
 		begin := time.Now()
 		s.measureDisks(ctx)

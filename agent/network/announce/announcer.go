@@ -212,10 +212,7 @@ func (a *Announcer) announce(owned []netip.Addr, problems []Problem, since map[n
 func (a *Announcer) renew(ctx context.Context) {
 	for ctx.Err() == nil {
 		if !a.owner.Load() {
-			select {
-			case <-ctx.Done():
-			case <-a.owns:
-			}
+			wait.For(ctx, a.owns, wait.Forever)
 			continue
 		}
 		begin := time.Now()

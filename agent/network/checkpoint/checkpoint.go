@@ -93,10 +93,7 @@ func Keep(ctx context.Context, path string, current func() Objects, changed <-ch
 		}
 		wait.Sleep(ctx, pause)
 		if err == nil {
-			select {
-			case <-ctx.Done():
-			case <-changed:
-			}
+			wait.For(ctx, changed, wait.Forever)
 		}
 	}
 }

@@ -166,10 +166,7 @@ func (u *Uplink) runAs(ctx context.Context, tunnelled bool) error {
 		group.Go(func() error { client.Observe(ctx); return nil })
 	}
 	// A node behind NAT must not spread its private address through gossip.
-	select {
-	case <-first:
-	case <-ctx.Done():
-	}
+	wait.For(ctx, first, wait.Forever)
 	if !tunnelled && ctx.Err() == nil {
 		group.Go(func() error { return u.cfg.Gossip(ctx) })
 	}

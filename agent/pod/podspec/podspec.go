@@ -2,6 +2,7 @@
 package podspec
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
@@ -22,14 +23,8 @@ func Critical(pod *corev1.Pod) bool { return ptr.Deref(pod.Spec.Priority, 0) >= 
 
 // GracePeriod returns how long a pod's containers may take to terminate.
 func GracePeriod(pod *corev1.Pod) time.Duration {
-	seconds := int64(corev1.DefaultTerminationGracePeriodSeconds)
-	if pod.Spec.TerminationGracePeriodSeconds != nil {
-		seconds = *pod.Spec.TerminationGracePeriodSeconds
-	}
-	if pod.DeletionGracePeriodSeconds != nil {
-		seconds = *pod.DeletionGracePeriodSeconds
-	}
-	return time.Duration(seconds) * time.Second
+	seconds := cmp.Or(pod.DeletionGracePeriodSeconds, pod.Spec.TerminationGracePeriodSeconds)
+	return time.Duration(ptr.Deref(seconds, corev1.DefaultTerminationGracePeriodSeconds)) * time.Second
 }
 
 // Container finds a regular or init container by name.

@@ -123,7 +123,6 @@ func maxResources(a, b runtime.Resources) runtime.Resources {
 	return runtime.Resources{
 		CPUShares:  max(a.CPUShares, b.CPUShares),
 		CPUQuotaUS: limit(a.CPUQuotaUS, b.CPUQuotaUS), MemoryBytes: limit(a.MemoryBytes, b.MemoryBytes),
-		PidsLimit: limit(a.PidsLimit, b.PidsLimit),
 	}
 }
 

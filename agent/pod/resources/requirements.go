@@ -84,9 +84,7 @@ func (r Requirements) Encode() string {
 // be resized once, to the resources that it already has.
 func Stored(c runtime.Container) Requirements {
 	var r Requirements
-	if c.Requirements != "" {
-		_ = json.Unmarshal([]byte(c.Requirements), &r) // Treat invalid JSON as empty.
-	}
+	_ = json.Unmarshal([]byte(c.Requirements), &r) // Treat missing or invalid JSON as empty.
 	return r
 }
 

@@ -83,10 +83,7 @@ func (s *Writer) store(pod *corev1.Pod, status corev1.PodStatus) {
 		s.idle = make(chan struct{})
 	default:
 	}
-	select {
-	case s.kick <- struct{}{}:
-	default:
-	}
+	wait.Notify(s.kick)
 }
 
 // Last returns the status that was submitted last, or nil. The caller must not change it.

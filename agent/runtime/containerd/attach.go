@@ -22,6 +22,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/containerd/stdin"
 	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // prepareConsole creates the container's attach directory, and returns the shim's options.
@@ -138,9 +139,7 @@ func (r *Runtime) attach(ctx context.Context, podUID, containerID string, s runt
 // reapAfter closes the output of a container that has exited. The shim holds it open until the task is
 // deleted.
 func (r *Runtime) reapAfter(ctx context.Context, podUID string, exited <-chan client.ExitStatus) {
-	select {
-	case <-exited:
-	case <-ctx.Done():
+	if !wait.For(ctx, exited, wait.Forever) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout) // Finish even if the client disconnects.

@@ -62,9 +62,6 @@ func linuxResources(r runtime.Resources) *specs.LinuxResources {
 	if r.MemoryBytes > 0 {
 		out.Memory = &specs.LinuxMemory{Limit: &r.MemoryBytes}
 	}
-	if r.PidsLimit > 0 {
-		out.Pids = &specs.LinuxPids{Limit: &r.PidsLimit}
-	}
 	return out
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // executor runs commands in containers.
@@ -170,9 +171,7 @@ func (x *executor) endCommand(ctx context.Context, container, id string) error {
 	if err := p.Kill(ctx, syscall.SIGKILL); err != nil && !errdefs.IsNotFound(err) {
 		return err
 	}
-	select {
-	case <-exited:
-	case <-ctx.Done():
+	if !wait.For(ctx, exited, wait.Forever) {
 		return ctx.Err()
 	}
 	_, err = p.Delete(ctx)

@@ -15,6 +15,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // How long to wait for the output of an exited command, which a child process may hold open, and for cleanup.
@@ -120,10 +121,7 @@ func (c *running) kill(cleanup context.Context, exited <-chan client.ExitStatus)
 	if err := c.process.Kill(cleanup, syscall.SIGKILL); err != nil && !errdefs.IsNotFound(err) {
 		return fmt.Errorf("kill: %w", err)
 	}
-	select {
-	case <-exited:
-	case <-cleanup.Done():
-	}
+	wait.For(cleanup, exited, wait.Forever)
 	c.process.IO().Cancel()
 	return nil
 }

@@ -3,6 +3,8 @@ package containerd
 import (
 	"context"
 	"sync"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // locks is a set of mutexes, one for each key. It implements containerd's unpack.KeyedLocker.
@@ -24,9 +26,7 @@ func (l *locks) Lock(ctx context.Context, key string) error {
 			return nil
 		}
 		l.mu.Unlock()
-		select {
-		case <-released:
-		case <-ctx.Done():
+		if !wait.For(ctx, released, wait.Forever) {
 			return ctx.Err()
 		}
 	}

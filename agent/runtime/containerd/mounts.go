@@ -8,7 +8,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/containerd/containerd/v2/client"
@@ -99,9 +98,6 @@ func specMount(m runtime.Mount, target string, recursiveReadOnly func() bool) sp
 	}
 	if m.Host == "" {
 		mount.Type, mount.Source, mount.Options = "tmpfs", "tmpfs", []string{"nosuid", "nodev", "mode=1777"}
-		if m.SizeBytes > 0 {
-			mount.Options = append(mount.Options, "size="+strconv.FormatInt(m.SizeBytes, 10))
-		}
 	}
 	access := "rw"
 	if m.ReadOnly {

@@ -20,11 +20,11 @@ var namespaceFlags = map[string]int{
 }
 
 type pins struct {
-	paths                func(kind string) string
-	kinds                []string
-	hostname, domainname string
-	sysctls              map[string]string
-	firstUser            uint32 // 0: no user namespace
+	paths     func(kind string) string
+	kinds     []string
+	hostname  string
+	sysctls   map[string]string
+	firstUser uint32 // 0: no user namespace
 }
 
 // pinNamespaces creates namespaces and bind-mounts them to files, so that no process has to stay in them. It
@@ -62,7 +62,7 @@ func (p pins) pin() (err error) {
 		users = namespaceOf(owner, "user")
 	}
 	if own["uts"] {
-		if err := setNames(p.hostname, p.domainname); err != nil {
+		if err := setNames(p.hostname); err != nil {
 			return err
 		}
 	}
@@ -107,13 +107,11 @@ func (p pins) setSysctl(key, value string) error {
 	return nil
 }
 
-func setNames(hostname, domainname string) error {
+func setNames(hostname string) error {
 	if err := unix.Sethostname([]byte(hostname)); err != nil {
 		return fmt.Errorf("set hostname %q: %w", hostname, err)
 	}
-	if domainname == "" {
-		domainname = "(none)" // The kernel's default.
-	}
+	const domainname = "(none)" // The kernel's default.
 	if err := unix.Setdomainname([]byte(domainname)); err != nil {
 		return fmt.Errorf("set domainname %q: %w", domainname, err)
 	}

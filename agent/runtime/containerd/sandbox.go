@@ -101,7 +101,7 @@ func (r *Runtime) makeSandbox(rec sandboxRecord, s runtime.SandboxConfig) error 
 	}
 	return pinNamespaces(pins{
 		paths: func(kind string) string { return r.state.nsPath(rec.PodUID, kind) },
-		kinds: rec.kinds(), hostname: s.Hostname, domainname: s.Domainname, sysctls: s.Sysctls, firstUser: rec.FirstUser,
+		kinds: rec.kinds(), hostname: s.Hostname, sysctls: s.Sysctls, firstUser: rec.FirstUser,
 	})
 }
 

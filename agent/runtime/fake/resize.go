@@ -58,9 +58,6 @@ func merge(r *runtime.Resources, by runtime.Resources) {
 	if by.MemoryBytes > 0 {
 		r.MemoryBytes = by.MemoryBytes
 	}
-	if by.PidsLimit > 0 {
-		r.PidsLimit = by.PidsLimit
-	}
 }
 
 // Resizes returns a pod's resizes, oldest first.

@@ -95,12 +95,7 @@ func (m *Manager) Run(ctx context.Context) {
 	defer wg.Wait()
 	defer m.cfg.Nodes.OnChange(m.nodeChanged)()
 	wg.Go(func() { m.syncNodes(ctx) })
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-m.queued:
-		}
+	for wait.For(ctx, m.queued, wait.Forever) {
 		m.mu.Lock()
 		queue := m.queue
 		m.queue = nil

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 var errPreempted = errors.New("a newer operation on the volume interrupted the transfer")
@@ -35,9 +37,7 @@ func (l *locks) acquire(ctx context.Context, preempt bool, keys ...string) (_ co
 		if preempt {
 			other.cancel(errPreempted)
 		}
-		select {
-		case <-other.done:
-		case <-ctx.Done():
+		if !wait.For(ctx, other.done, wait.Forever) {
 			return nil, nil, ctx.Err()
 		}
 		l.mu.Lock()

@@ -33,9 +33,7 @@ var (
 func (e *Enforcer) Admit(ctx context.Context, uid string) error {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
-	select {
-	case <-e.synced:
-	case <-ctx.Done():
+	if !wait.For(ctx, e.synced, wait.Forever) {
 		return errNotSynced
 	}
 	if e.unsupported.Load() {

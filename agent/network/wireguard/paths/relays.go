@@ -15,6 +15,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/wgwire"
 )
 
@@ -77,14 +78,7 @@ func (m *Manager) monitorRelays(ctx context.Context) {
 func (m *Manager) monitor(ctx context.Context, r *relayMonitor, address string) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
-	tick := func() bool {
-		select {
-		case <-ctx.Done():
-			return false
-		case <-ticker.C:
-			return true
-		}
-	}
+	tick := func() bool { return wait.For(ctx, ticker.C, wait.Forever) }
 	for {
 		if conn, err := m.cfg.Dial(ctx, address); err == nil {
 			for m.probeRelay(ctx, r, conn) && tick() {
