@@ -27,7 +27,7 @@ RANDOMIZED  = $(shell go list -f '{{.ImportPath}} {{.Deps}} {{.TestImports}} {{.
 # e2e/cluster need two cores, so only the dashboard's tests run with that package, during its serial tests.
 E2E        := -p 2 -parallel 4 -count 1
 # Packages whose goroutines share state.
-CONCURRENT := ./sdk/... ./agent ./agent/{network,network/proxy,network/dns,pod,probe,logs,stream} ./internal/{membership/gossip,transport/serve} ./cmd/muster/internal/daemon/localapi \
+CONCURRENT := ./sdk/... ./agent ./agent/{network,network/proxy,network/dns,pod/...,probe,logs,stream} ./internal/{membership/gossip,transport/serve} ./cmd/muster/internal/daemon/localapi \
 	./services/{apiserver,controllermanager} ./services/{scheduler,ingress}/... ./services/apiserver/internal/{store/replica,store/state,objects,endpoints/rest,endpoints/rpc,fairness}/...
 export KUBECONFIG := $(DATA_DIR)/kubeconfig
 # Where Go and Node.js are installed when the machine has none that is new enough.
