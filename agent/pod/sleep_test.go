@@ -334,6 +334,9 @@ func TestChangesWhileAsleep(t *testing.T) {
 			if r.main("web").State.Running == nil || r.traps.state().armed {
 				t.Errorf("status %+v", r.pod("web").Status)
 			}
+			if exit := r.main("web").LastTerminationState.Terminated; exit == nil || exit.Reason != "Unknown" {
+				t.Errorf("the last exit is %+v, want that of a reboot", exit)
+			}
 			r.after(2 * time.Minute)
 			if !podsleep.Sleeping(r.pod("web")) {
 				t.Errorf("status %+v", r.pod("web").Status)

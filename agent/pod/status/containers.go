@@ -203,7 +203,7 @@ func (o *observation) terminated(c *corev1.Container, r runtime.Container) *core
 	case r.Err != "":
 		t.Reason, t.Message = "StartError", r.Err
 		return t
-	case r.Lost:
+	case r.Lost, o.lostDuringSleep(c, r):
 		t.Reason = "Unknown"
 	case r.OOMKilled:
 		t.Reason = "OOMKilled"
@@ -214,4 +214,17 @@ func (o *observation) terminated(c *corev1.Container, r runtime.Container) *core
 	}
 	t.Message = terminationMessage(o.MessagePath(c.Name, r.Attempt), c, r)
 	return t
+}
+
+// lostDuringSleep reports whether an instance may have been stopped for sleep before the pod lost its sandbox. Without the
+// sleep, it would have ended with the sandbox, so its exit is no crash unless the pod's status has reported it as one.
+func (o *observation) lostDuringSleep(c *corev1.Container, r runtime.Container) bool {
+	if !r.Former || !podsleep.Enabled(o.Pod.Annotations) || podspec.LongRunningContainer(o.Pod, c.Name) == nil {
+		return false
+	}
+	reported := func(t *corev1.ContainerStateTerminated) bool {
+		return t != nil && t.ContainerID == o.RuntimeName+"://"+r.ID && t.Reason != "Unknown"
+	}
+	was := podspec.Status(podstate.Containers(o.Pod), c.Name)
+	return was != nil && !reported(was.State.Terminated) && !reported(was.LastTerminationState.Terminated)
 }

@@ -32,6 +32,8 @@ var scripts = []string{
 	"deployment blue-green: apply unready, wait 5, checks off, wait 3, pause on, wait 3",
 	"daemonset rolling manual: apply good, wait 20, power-off 3, wait 55, repair, wait 5, power-off 3, wait 5, repair, wait 5",
 	"daemonset rolling manual: apply good, complete, wait 5, apply crash, wait 5, apply stable, wait 10, apply former, wait 5",
+	"deployment blue-green single sleep: apply good, promote-full, wait 1, apply late, wait 1, rollout-undo, wait 3",
+	"deployment canary slow-failover manual single sleep: apply good, wait 4, power-off 2, wait 5, repair, wait 8, power-off 2, wait 5, repair, wait 5",
 }
 
 func TestScripts(t *testing.T) {
