@@ -39,7 +39,7 @@ func RolesOf(sets []*appsv1.ReplicaSet) Roles {
 	roles := make(Roles, len(sets))
 	for _, rs := range sets {
 		var r Role
-		if rs != newest && rs.Name != state.Stable && rollout.StateOf(rs).Weight() == 0 {
+		if rs != newest && (rs.Name != state.Stable || state.Proven()) && rollout.StateOf(rs).Weight() == 0 {
 			r.Replaced = true
 		} else if state.Traffic != nil {
 			r.Side = rollout.SliceSide{Revision: newest.Name, New: rs == newest, Traffic: *state.Traffic}
