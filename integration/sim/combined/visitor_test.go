@@ -3,9 +3,11 @@
 package combined_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -60,14 +62,19 @@ func (v *visitor) locate(w *world) error {
 func (v *visitor) serve(w *world) {
 	troubled := w.now.count(func(p podView) bool { return p.serves }) == 0 || w.broken != "" || w.recently("blind") ||
 		w.now.count(func(p podView) bool { return !p.version.good() || p.misconfigured() }) > 0
-	if troubled || w.has("ingress") && time.Since(w.began) < 30*time.Second { // The first Ingress starts the proxy.
-		w.mark("troubled")
-	}
 	if v.urls == nil {
 		if err := v.locate(w); err != nil {
 			w.violate("start", "%v", err)
 			return
 		}
+		w.proxyStarting = w.has("ingress") // The first Ingress starts the proxy.
+	}
+	if w.proxyStarting {
+		_, err := get("unknown.test", v.urls[proxyNode])
+		w.proxyStarting = errors.As(err, new(net.Error))
+	}
+	if troubled || w.proxyStarting {
+		w.mark("troubled")
 	}
 	url := v.urls[when(w.has("ingress"), proxyNode, when(w.broken == "node2", "node3", "node2"))]
 	for range min(w.load, 1) * when(w.has("ingress"), 3, 1) {

@@ -51,6 +51,8 @@ type world struct {
 	suffered                       int
 	broken                         string
 	powerless, agentless, cordoned bool
+	// proxyStarting is set until the ingress proxy has responded, on a platform that runs the proxy.
+	proxyStarting bool
 	// disturbed has the pods that a user has deleted or a fault has hit.
 	disturbed map[types.UID]bool
 }
@@ -72,6 +74,9 @@ func (w *world) play(started func()) outcome {
 	w.create(w.companions(w.release("good"))...)
 	w.create(w.workload(w.release("good")))
 	w.await("start", time.Minute, func() bool { return w.stable != "" })
+	if w.proxyStarting {
+		w.await("start", 5*time.Minute, func() bool { return !w.proxyStarting })
+	}
 	started()
 	w.noted = time.Now()
 	for _, step := range w.steps {
