@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -118,15 +119,49 @@ func check(t *testing.T, root, path string, seen map[string]int) {
 		t.Fatal(err)
 	}
 	for _, r := range rules {
-		if !below(rel, r.in) || r.exempt != nil && r.exempt.MatchString(rel) {
+		if !r.appliesTo(rel) {
 			continue
 		}
 		seen[r.in]++
 		for _, spec := range file.Imports {
 			imported, _ := strconv.Unquote(spec.Path.Value)
-			if matches(imported, r.deny) && !matches(imported, r.allow) {
+			if r.forbids(imported) {
 				t.Errorf("%s imports %s: %s", rel, imported, r.why)
 			}
+		}
+	}
+}
+
+func (r rule) appliesTo(file string) bool {
+	return below(file, r.in) && (r.exempt == nil || !r.exempt.MatchString(file))
+}
+
+func (r rule) forbids(imported string) bool {
+	return matches(imported, r.deny) && !matches(imported, r.allow)
+}
+
+func TestRulesRejectViolations(t *testing.T) {
+	for _, test := range []struct {
+		file, imported string
+		rejected       bool
+	}{
+		{"sdk/a.go", module + "internal/linux/durable", true},
+		{"sdk/a.go", module + "internal/process/wait", false},
+		{"internal/model/a.go", module + "sdk", true},
+		{"agent/pod/a.go", module + "services/scheduler", true},
+		{"services/scheduler/a.go", module + "services/ingress/route", true},
+		{"services/scheduler/a.go", module + "services/scheduler/core", false},
+		{"services/scheduler/core/a.go", "net/http", true},
+		{"services/apiserver/server.go", module + "services/apiserver/internal/features/undo", true},
+		{"services/apiserver/features.go", module + "services/apiserver/internal/features/undo", false},
+		{"services/controllermanager/job/a.go", module + "services/controllermanager/features/ingress", true},
+		{"services/controllermanager/a.go", module + "services/controllermanager/features/ingress", false},
+		{"services/apiserver/internal/objects/a.go", "k8s.io/api/core/v1", true},
+		{"services/apiserver/internal/objects/a.go", "k8s.io/apimachinery/pkg/runtime", false},
+	} {
+		rejects := func(r rule) bool { return r.appliesTo(test.file) && r.forbids(test.imported) }
+		if got := slices.ContainsFunc(rules, rejects); got != test.rejected {
+			t.Errorf("%s imports %s: rejected is %t, want %t", test.file, test.imported, got, test.rejected)
 		}
 	}
 }
