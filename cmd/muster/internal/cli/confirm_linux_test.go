@@ -8,9 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli"
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 )
 
 // terminal returns a pseudo-terminal on which a line has been typed.
@@ -64,5 +66,19 @@ func TestReleasedCommandsDoNotAskIfStandardErrorIsRedirected(t *testing.T) {
 	root.SetIn(terminal(t, "n"))
 	if code := cli.Main(root, strings.Fields("token revoke --user alice"), io.Discard, stderr); code != 0 {
 		t.Errorf("exit code %d, want 0:\n%s", code, succeeds(os.ReadFile(stderr.Name())))
+	}
+}
+
+func TestInsistentCommandsAskOnStandardOutputIfStandardErrorIsRedirected(t *testing.T) {
+	stderr := succeeds(os.Create(t.TempDir() + "/stderr"))
+	t.Cleanup(func() { stderr.Close() })
+	var out bytes.Buffer
+	c := new(cobra.Command)
+	c.SetIn(terminal(t, "n"))
+	c.SetOut(&out)
+	c.SetErr(stderr)
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true, Insist: true}
+	if err := confirm.AskAbout(c, "plan"); err == nil || !strings.Contains(out.String(), "Continue?") {
+		t.Errorf("error %v, want a declined prompt:\n%s", err, &out)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 func newMemberPromote() *cobra.Command {
 	var flags accessFlags
-	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true, Insist: true}
 	c := &cobra.Command{
 		Use:   "promote NAME",
 		Short: "Make a second server a voter without waiting for a third",

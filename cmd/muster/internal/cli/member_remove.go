@@ -10,7 +10,7 @@ import (
 
 func newMemberRemove() *cobra.Command {
 	var flags accessFlags
-	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true, Insist: true}
 	c := &cobra.Command{
 		Use:        "remove NAME",
 		SuggestFor: []string{"delete", "rm"},

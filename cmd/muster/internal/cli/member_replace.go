@@ -11,7 +11,7 @@ import (
 
 func newMemberReplace() *cobra.Command {
 	var flags accessFlags
-	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true, Insist: true}
 	c := &cobra.Command{
 		Use:   "replace OLD [NEW]",
 		Short: "Replace a running or failed server with a new one",

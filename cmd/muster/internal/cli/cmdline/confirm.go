@@ -15,8 +15,11 @@ type ConfirmFlags struct {
 	// TerminalOnly lets the command proceed if standard input is not a terminal. Set it if scripts already run the
 	// command without --yes.
 	TerminalOnly bool
-	DryRun       bool
-	yes          bool
+	// Insist makes a TerminalOnly command prompt even if standard error is redirected. Set it if a release already
+	// prompts, so that no redirection removes that safeguard.
+	Insist bool
+	DryRun bool
+	yes    bool
 }
 
 var (
@@ -44,9 +47,16 @@ func (f *ConfirmFlags) Add(c *cobra.Command) {
 	}
 }
 
-// Unattended reports whether the command proceeds without a prompt and without --yes.
+// Unattended reports whether the command proceeds without a prompt and without --yes. A script that redirects
+// standard error would hide the prompt, so it gets none.
 func (f *ConfirmFlags) Unattended(c *cobra.Command) bool {
-	return f.TerminalOnly && !f.yes && !IsTerminal(c.InOrStdin())
+	hidden := stderrRedirected(c) && !f.Insist && !f.DryRun
+	return f.TerminalOnly && !f.yes && (hidden || !IsTerminal(c.InOrStdin()))
+}
+
+func stderrRedirected(c *cobra.Command) bool {
+	stderr, isFile := c.Root().ErrOrStderr().(*os.File)
+	return isFile && !IsTerminal(stderr)
 }
 
 // Ask returns nil if the command may carry out the plan that it has printed. Otherwise, the command must return the
@@ -60,7 +70,11 @@ func (f *ConfirmFlags) Ask(c *cobra.Command) error {
 	case !IsTerminal(c.InOrStdin()):
 		return fmt.Errorf("%w: confirmation requires a terminal; use --yes to skip it", errDeclined)
 	}
-	c.Root().PrintErr("\nContinue? [y/N] ")                 // --quiet does not silence the root.
+	prompt := c.Root().ErrOrStderr() // --quiet does not silence the root.
+	if stderrRedirected(c) {
+		prompt = c.Root().OutOrStdout()
+	}
+	_, _ = fmt.Fprint(prompt, "\nContinue? [y/N] ")
 	answer, _ := bufio.NewReader(Stdin(c)).ReadString('\n') // EOF means no
 	switch strings.ToLower(strings.TrimSpace(answer)) {
 	case "y", "yes":
@@ -70,12 +84,8 @@ func (f *ConfirmFlags) Ask(c *cobra.Command) error {
 }
 
 // AskAbout prints a plan to standard error, and then calls Ask. An unattended command prints nothing, so the output
-// that scripts read stays the same. A script that redirects standard error would hide the prompt, so it gets none.
+// that scripts read stays the same.
 func (f *ConfirmFlags) AskAbout(c *cobra.Command, plan string) error {
-	stderr, isFile := c.Root().ErrOrStderr().(*os.File)
-	if f.TerminalOnly && !f.DryRun && isFile && !IsTerminal(stderr) {
-		return nil
-	}
 	if f.yes {
 		c.PrintErrln(plan)
 	} else if !f.Unattended(c) {
