@@ -128,7 +128,7 @@ func beginRotation(ctx context.Context, cluster rotationv1.RotationServiceClient
 
 func followRotation(c *cobra.Command, cluster rotationv1.RotationServiceClient, key rotate.Key, detach bool) error {
 	if detach {
-		_, err := fmt.Fprintln(c.OutOrStdout(), "The rotation continues in the background. Run `muster rotate` to see its progress.")
+		_, err := fmt.Fprintln(c.OutOrStdout(), "The rotation continues in the background. Run `muster rotate status` to see its progress.")
 		return err
 	}
 	return rotate.Follow(c.Context(), c.OutOrStdout(), key, func(ctx context.Context) (*rotationv1.StatusResponse, error) {
@@ -179,7 +179,7 @@ func warnBeforeFinish(ctx context.Context, out io.Writer, client *sdk.Client, s 
 		return errors.New("no rotation is in progress: see `muster rotate --help` to start one")
 	}
 	if s.GetPhase() != rotationv1.Phase_PHASE_READY && !s.GetFinishing() {
-		return errors.New("the rotation is not ready to finish: `muster rotate` shows what it is waiting for")
+		return errors.New("the rotation is not ready to finish: `muster rotate status` shows what it is waiting for")
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -197,8 +197,8 @@ func newRotateSkip() *cobra.Command {
 		Use:   "skip MEMBER",
 		Short: "Continue a rotation without an offline machine",
 		Long: `Stop waiting for a member for the rest of this rotation. Use the name that
-` + "`muster rotate`" + ` shows. You can skip pending objects (kube-root-ca.crt, secrets) in the
-same way.
+` + "`muster rotate status`" + ` shows. You can skip pending objects (kube-root-ca.crt, secrets)
+in the same way.
 
 A skipped member catches up automatically when it returns. However, if it returns
 after you have finished a CA rotation, it must rejoin with a new token.`,

@@ -87,7 +87,7 @@ func (s *Service) grant(r *clusterv1.JoinRequest) (pki.Identity, []string, error
 		return pki.Identity{}, nil, err
 	}
 	if r.GetLevel() < 2 && rotation.Running(s.config.Replica.Store().View()) {
-		return pki.Identity{}, nil, status.Errorf(codes.InvalidArgument, "%s %q runs a version of muster that cannot join during a key rotation: upgrade it, or wait until `muster rotate` shows that the rotation has finished", roleName(r.GetRole()), r.GetName())
+		return pki.Identity{}, nil, status.Errorf(codes.InvalidArgument, "%s %q runs a version of muster that cannot join during a key rotation: upgrade it, or wait until `muster rotate status` shows that the rotation has finished", roleName(r.GetRole()), r.GetName())
 	}
 	if user, standalone := standaloneServices[r.GetRole()]; standalone {
 		return pki.Identity{User: user}, nil, nil

@@ -159,7 +159,7 @@ func Follow(ctx context.Context, out io.Writer, key Key, getStatus func(context.
 		s, err := getStatus(ctx)
 		switch {
 		case err != nil && time.Since(answered) > unreachableTimeout:
-			return fmt.Errorf("%w; the rotation continues in the background, and `muster rotate` shows its status", err)
+			return fmt.Errorf("%w; the rotation continues in the background, and `muster rotate status` shows its progress", err)
 		case err != nil:
 		case s.GetKey() != key.ID:
 			_, err := fmt.Fprintln(out, strings.TrimSpace(fmt.Sprintf("Rotated %s; the old one is now rejected. %s", key.Name, key.after)))
@@ -179,7 +179,7 @@ func Follow(ctx context.Context, out io.Writer, key Key, getStatus func(context.
 			}
 		}
 		if !wait.Sleep(ctx, pollInterval) {
-			return errors.New("interrupted; the rotation continues in the background, and `muster rotate` shows its status")
+			return errors.New("interrupted; the rotation continues in the background, and `muster rotate status` shows its progress")
 		}
 	}
 }

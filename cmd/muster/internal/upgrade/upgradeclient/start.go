@@ -102,7 +102,7 @@ func checkNoRotation(ctx context.Context, cluster rotationv1.RotationServiceClie
 		return grpccall.Wrap("get rotation status", err)
 	}
 	if s.GetPhase() != rotationv1.Phase_PHASE_UNSPECIFIED {
-		return fmt.Errorf("cannot start an upgrade while %s is being rotated: `muster rotate` shows the remaining steps", rotate.KeyOf(s.GetKey()).Name)
+		return fmt.Errorf("cannot start an upgrade while %s is being rotated: `muster rotate status` shows the remaining steps", rotate.KeyOf(s.GetKey()).Name)
 	}
 	return nil
 }

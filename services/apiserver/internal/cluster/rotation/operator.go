@@ -51,7 +51,7 @@ func (s *Service) Begin(ctx context.Context, request *rotationv1.BeginRequest) (
 			return status.Error(codes.FailedPrecondition, "key rotation requires feature level 2: upgrade all machines, then run `muster member raise-level`")
 		}
 		if r.Phase != idle {
-			return status.Errorf(codes.FailedPrecondition, "only one key can be rotated at a time, and `muster rotate %s` has not finished: `muster rotate` shows what it is waiting for", names[r.Key])
+			return status.Errorf(codes.FailedPrecondition, "only one key can be rotated at a time, and `muster rotate %s` has not finished: `muster rotate status` shows what it is waiting for", names[r.Key])
 		}
 		if err := s.checkUpgrade(view); err != nil {
 			return err
@@ -128,7 +128,7 @@ func (s *Service) skip(view state.View, r *record, skipped []string) error {
 	all := append(members(view, s.config.Servers()), rootCAs, tokenSecrets)
 	for _, member := range skipped {
 		if !slices.Contains(all, member) {
-			return status.Errorf(codes.NotFound, "%q is not a member: use the name that `muster rotate` shows, such as node/NAME or server/NAME", member)
+			return status.Errorf(codes.NotFound, "%q is not a member: use the name that `muster rotate status` shows, such as node/NAME or server/NAME", member)
 		}
 		if !slices.Contains(r.Skipped, member) {
 			r.Skipped = append(r.Skipped, member)
@@ -167,7 +167,7 @@ func (s *Service) Finish(ctx context.Context, request *rotationv1.FinishRequest)
 		case r.Phase == idle:
 			return errIdle
 		case r.Key != request.GetKey() || r.Phase != ready && !r.Finishing:
-			return status.Errorf(codes.FailedPrecondition, "`muster rotate %s` is not ready to be finished: `muster rotate` shows what it is waiting for", names[r.Key])
+			return status.Errorf(codes.FailedPrecondition, "`muster rotate %s` is not ready to be finished: `muster rotate status` shows what it is waiting for", names[r.Key])
 		case r.Key == ca && s.outdated(access.PeerCertificate(ctx)):
 			return status.Error(codes.FailedPrecondition, "your own certificate was issued by the old CA and would be rejected: run `muster rotate kubeconfig` first")
 		}

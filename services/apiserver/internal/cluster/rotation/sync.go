@@ -79,7 +79,7 @@ func (s *Service) Exchange(ctx context.Context, request *rotationv1.ExchangeRequ
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	if !renews(r.phaseOf(ca)) {
-		return nil, status.Error(codes.FailedPrecondition, "the new CA does not sign yet: try again when `muster rotate` shows the phase renew or ready")
+		return nil, status.Error(codes.FailedPrecondition, "the new CA does not sign yet: try again when `muster rotate status` shows the phase renew or ready")
 	}
 	out := &rotationv1.ExchangeResponse{CaPem: s.authority().CertificatePEM()}
 	old := access.PeerCertificate(ctx)
