@@ -18,12 +18,16 @@ import (
 // defaultDrainTimeout is how long pods have to terminate by default.
 const defaultDrainTimeout = 5 * time.Minute
 
+type leaveFlags struct {
+	confirm                     cmdline.ConfirmFlags
+	access                      cmdline.AccessFlags
+	dataDir                     string
+	limit                       time.Duration
+	force, volumes, moveVolumes bool
+}
+
 func newLeave() *cobra.Command {
-	var confirm cmdline.ConfirmFlags
-	var dataDir string
-	var limit time.Duration
-	var force, volumes, moveVolumes bool
-	access := cmdline.AccessFlags{AllowTokens: true}
+	f := &leaveFlags{access: cmdline.AccessFlags{AllowTokens: true}}
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Drain this machine and remove it from its cluster",
@@ -46,59 +50,60 @@ To remove a failed server, run ` + "`muster member remove`" + ` on another machi
 
   sudo muster leave`,
 		Args: cmdline.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if err := node.CheckRoot(); err != nil {
-				return errors.New("leaving a cluster requires root: try with sudo")
-			}
-			machine, err := uninstall.Find(c.Context(), dataDir, "")
-			if err != nil {
-				return err
-			}
-			if len(machine.Members) == 0 {
-				return fmt.Errorf("%s is not the data directory of a cluster member: check --data-dir, or run `muster uninstall` to remove any leftovers", machine.DataDir)
-			}
-			departure, err := leave.Prepare(c.Context(), machine)
-			if err != nil {
-				return err
-			}
-			defer departure.Close()
-			if err := departure.Check(); err != nil {
-				return err
-			}
-			staying := machine.VolumesStay(volumes)
-			if moveVolumes {
-				if len(staying) > 0 && !volumes {
-					staying = []string{"Data that does not move, such as snapshots, stays in " + machine.Node.VolumesDir() + "; add --volumes to delete it."}
-				}
-				if err := departure.MoveVolumes(c.Context(), func() (*sdk.Client, error) {
-					_, client, err := access.Connect()
-					return client, err
-				}); err != nil {
-					return err
-				}
-			}
-			first := departure.First(c.OutOrStdout(), limit, force)
-			rest := machine.Plan(uninstall.Options{EndProcesses: true, Volumes: volumes, Stopped: departure.Then(c.OutOrStdout())})
-			printRemoval(c.OutOrStdout(), slices.Concat(departure.Consequences(), staying), slices.Concat(first, rest))
-			if err := confirm.Ask(c); err != nil {
-				return err
-			}
-			for _, step := range first {
-				_, _ = fmt.Fprintln(c.OutOrStdout(), step.What)
-				if err := step.Do(c.Context()); err != nil {
-					return err
-				}
-			}
-			return runUninstall(c, machine, rest, false)
-		},
+		RunE: f.run,
 	}
-	f := c.Flags()
-	f.StringVar(&dataDir, "data-dir", uninstall.DefaultDataDir, "data directory of the server, the node or both")
-	f.DurationVar(&limit, "timeout", defaultDrainTimeout, "how long to wait for pods to terminate")
-	f.BoolVar(&force, "force", false, "delete the pods that remain after --timeout, ignoring PodDisruptionBudgets")
-	f.BoolVar(&volumes, "volumes", false, "also delete the data of persistent volumes")
-	f.BoolVar(&moveVolumes, "move-volumes", false, "first move the node's local volumes to other nodes, and stop if one cannot move; --timeout does not limit the moves")
-	access.Add(c)
-	confirm.Add(c)
+	c.Flags().StringVar(&f.dataDir, "data-dir", uninstall.DefaultDataDir, "data directory of the server, the node or both")
+	c.Flags().DurationVar(&f.limit, "timeout", defaultDrainTimeout, "how long to wait for pods to terminate")
+	c.Flags().BoolVar(&f.force, "force", false, "delete the pods that remain after --timeout, ignoring PodDisruptionBudgets")
+	c.Flags().BoolVar(&f.volumes, "volumes", false, "also delete the data of persistent volumes")
+	c.Flags().BoolVar(&f.moveVolumes, "move-volumes", false, "first move the node's local volumes to other nodes, and stop if one cannot move; --timeout does not limit the moves")
+	f.access.Add(c)
+	f.confirm.Add(c)
 	return c
+}
+
+func (f *leaveFlags) run(c *cobra.Command, _ []string) error {
+	if err := node.CheckRoot(); err != nil {
+		return errors.New("leaving a cluster requires root: try with sudo")
+	}
+	machine, err := uninstall.Find(c.Context(), f.dataDir, "")
+	if err != nil {
+		return err
+	}
+	if len(machine.Members) == 0 {
+		return fmt.Errorf("%s is not the data directory of a cluster member: check --data-dir, or run `muster uninstall` to remove any leftovers", machine.DataDir)
+	}
+	departure, err := leave.Prepare(c.Context(), machine)
+	if err != nil {
+		return err
+	}
+	defer departure.Close()
+	if err := departure.Check(); err != nil {
+		return err
+	}
+	staying := machine.VolumesStay(f.volumes)
+	if f.moveVolumes {
+		if len(staying) > 0 && !f.volumes {
+			staying = []string{"Data that does not move, such as snapshots, stays in " + machine.Node.VolumesDir() + "; add --volumes to delete it."}
+		}
+		if err := departure.MoveVolumes(c.Context(), func() (*sdk.Client, error) {
+			_, client, err := f.access.Connect()
+			return client, err
+		}); err != nil {
+			return err
+		}
+	}
+	first := departure.First(c.OutOrStdout(), f.limit, f.force)
+	rest := machine.Plan(uninstall.Options{EndProcesses: true, Volumes: f.volumes, Stopped: departure.Then(c.OutOrStdout())})
+	printRemoval(c.OutOrStdout(), slices.Concat(departure.Consequences(), staying), slices.Concat(first, rest))
+	if err := f.confirm.Ask(c); err != nil {
+		return err
+	}
+	for _, step := range first {
+		_, _ = fmt.Fprintln(c.OutOrStdout(), step.What)
+		if err := step.Do(c.Context()); err != nil {
+			return err
+		}
+	}
+	return runUninstall(c, machine, rest, false)
 }
