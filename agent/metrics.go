@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -134,8 +135,5 @@ func containerStatuses(p *corev1.Pod) (out []containerStatus) {
 
 // lastTermination returns the container's most recent terminated state, or nil.
 func lastTermination(s *containerStatus) *corev1.ContainerStateTerminated {
-	if s.State.Terminated != nil {
-		return s.State.Terminated
-	}
-	return s.LastTerminationState.Terminated
+	return cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated)
 }

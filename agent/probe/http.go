@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -97,18 +98,13 @@ func request(ctx context.Context, h *corev1.HTTPGetAction, ip string, c *corev1.
 	if err != nil {
 		return nil, err
 	}
-	host := h.Host
-	if host == "" {
-		host = ip
-	}
+	host := cmp.Or(h.Host, ip)
 	target, err := url.Parse(h.Path)
 	if err != nil {
 		target = &url.URL{Path: h.Path}
 	}
 	target.Scheme, target.Host = strings.ToLower(string(h.Scheme)), net.JoinHostPort(host, number)
-	if target.Scheme == "" {
-		target.Scheme = "http"
-	}
+	target.Scheme = cmp.Or(target.Scheme, "http")
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
 	if err != nil {
 		return nil, err

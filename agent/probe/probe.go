@@ -3,6 +3,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/transport/quiet"
@@ -90,10 +92,7 @@ func command(ctx context.Context, words []string, limit time.Duration, exec Exec
 }
 
 func seconds(n int32, otherwise int32) time.Duration {
-	if n == 0 {
-		n = otherwise
-	}
-	return time.Duration(n) * time.Second
+	return time.Duration(cmp.Or(n, otherwise)) * time.Second
 }
 
 // port resolves a number, or the name of one of the container's ports.
@@ -117,10 +116,7 @@ func connect(ctx context.Context, t *corev1.TCPSocketAction, ip string, c *corev
 	if err != nil {
 		return err
 	}
-	host := t.Host
-	if host == "" {
-		host = ip
-	}
+	host := cmp.Or(t.Host, ip)
 	conn, err := quiet.Dial(ctx, "tcp", net.JoinHostPort(host, number))
 	if err != nil {
 		return err
@@ -141,10 +137,7 @@ func health(ctx context.Context, g *corev1.GRPCAction, ip string, timeout time.D
 		return err
 	}
 	defer conn.Close()
-	service := ""
-	if g.Service != nil {
-		service = *g.Service
-	}
+	service := ptr.Deref(g.Service, "")
 	resp, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: service}, grpc.WaitForReady(true))
 	if ctx.Err() != nil {
 		return fmt.Errorf("timeout: failed to connect service %q within %v: %w", address, timeout, ctx.Err())

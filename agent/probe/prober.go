@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -171,10 +172,7 @@ func (p *Prober) set(change func()) {
 // verdict does, and false when ctx ends or the probe is needed no more.
 func (p *Prober) loop(ctx context.Context, kind string, c *corev1.Probe, verdict func(ok bool) bool) bool {
 	threshold := func(n, otherwise int32) int {
-		if n == 0 {
-			n = otherwise
-		}
-		return int(n)
+		return int(cmp.Or(n, otherwise))
 	}
 	if kind != Liveness && p.hurry(ctx, c) && verdict(true) {
 		return true

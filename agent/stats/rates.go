@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"maps"
 	"sync"
 	"time"
 )
@@ -47,9 +48,5 @@ func (r *rates) cores(name string, cpu time.Duration, now time.Time) (cores floa
 func (r *rates) forget(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for name, last := range r.seen {
-		if now.Sub(last.at) > rateLongest {
-			delete(r.seen, name)
-		}
-	}
+	maps.DeleteFunc(r.seen, func(_ string, last *seen) bool { return now.Sub(last.at) > rateLongest })
 }

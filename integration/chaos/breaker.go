@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // breaker carries a schedule out. Faults overlap; a member that is down or held
@@ -54,7 +56,7 @@ func (b *breaker) run(ctx context.Context, faults []fault) (err error) {
 		if err := b.mendUntil(ctx, &active, begin); err != nil {
 			return err
 		}
-		if wait(ctx, time.Until(start.Add(f.begin))); ctx.Err() != nil {
+		if wait.Sleep(ctx, time.Until(start.Add(f.begin))); ctx.Err() != nil {
 			return nil
 		}
 		b.number++
@@ -79,7 +81,7 @@ func (b *breaker) mendUntil(ctx context.Context, active *[]mending, end time.Tim
 	var errs []error
 	for len(*active) > 0 && (end.IsZero() || (*active)[0].at.Before(end)) {
 		first := (*active)[0]
-		wait(ctx, time.Until(first.at))
+		wait.Sleep(ctx, time.Until(first.at))
 		*active = (*active)[1:]
 		if err := first.mend(context.WithoutCancel(ctx)); err != nil {
 			errs = append(errs, fmt.Errorf("mend %s: %w", first.what, err))

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/integration/framework/linearizability"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -100,7 +101,7 @@ func (r *run) awaitWatchers(ctx context.Context, to func(*watcher) uint64) error
 	defer cancel()
 	for _, w := range r.watchers {
 		for w.position.Load() < to(w) {
-			if wait(ctx, 10*time.Millisecond); ctx.Err() != nil {
+			if wait.Sleep(ctx, 10*time.Millisecond); ctx.Err() != nil {
 				return fmt.Errorf("watcher %s, by way of %s, is at revision %d, and shall come to %d: not within %v",
 					w.watch.Name, w.client.Load().Server(), w.position.Load(), to(w), recoveryTime)
 			}

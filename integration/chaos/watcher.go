@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/integration/framework/linearizability"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -82,7 +83,7 @@ func (w *watcher) receive(ctx context.Context, events *sdk.Watcher[*corev1.Confi
 			w.position.Store(0)
 			return nil
 		case err != nil && (sdk.IsRetryable(err) || sdk.OutcomeUnknown(err)):
-			wait(ctx, 20*time.Millisecond)
+			wait.Sleep(ctx, 20*time.Millisecond)
 			return nil
 		case err != nil:
 			return err
@@ -122,14 +123,4 @@ func (w *watcher) note(r linearizability.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.watch.Records = append(w.watch.Records, r)
-}
-
-// wait waits for d or until ctx ends.
-func wait(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

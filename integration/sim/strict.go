@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
 )
@@ -47,10 +48,7 @@ func (s *Strict) run(ctx context.Context, c *Cluster, writer int, pause time.Dur
 		began := time.Now()
 		_, err := sdk.Create(context.WithoutCancel(ctx), client, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}})
 		s.note(name, err, time.Since(began))
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, pause)
 	}
 	return nil
 }

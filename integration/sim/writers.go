@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -48,10 +49,7 @@ func (w *Writers) run(ctx context.Context) error {
 	defer func() { _ = client.Close() }()
 	for ctx.Err() == nil {
 		w.write(ctx, client, fmt.Sprintf("w%d", w.next.Add(1)))
-		select {
-		case <-time.After(w.pause):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, w.pause)
 	}
 	return nil
 }
@@ -68,10 +66,7 @@ func (w *Writers) write(ctx context.Context, client *sdk.Client, name string) {
 			w.names, w.times = append(w.names, name), append(w.times, time.Now())
 			return
 		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, 10*time.Millisecond)
 	}
 }
 

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/musterhq/muster/sdk"
@@ -44,12 +45,7 @@ func (s *Scheduler) sync(ctx context.Context) {
 }
 
 func allSynced(ctx context.Context, informers ...cached) bool {
-	for _, i := range informers {
-		if i.WaitSynced(ctx) != nil {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(informers, func(i cached) bool { return i.WaitSynced(ctx) != nil })
 }
 
 // waitSynced waits for the informers that scheduling depends on.

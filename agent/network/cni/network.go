@@ -25,6 +25,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/internal/linux/nsfile"
 )
 
 const (
@@ -146,13 +147,13 @@ func (n *Network) Detach(ctx context.Context, podUID, _ string) error {
 		return nil
 	}
 	namespace := n.pin(podUID)
-	if !isPinned(namespace) {
+	if !nsfile.Pinned(namespace) {
 		namespace = ""
 	}
 	if err := n.del(ctx, a, namespace); err != nil {
 		return err
 	}
-	if err := unpin(n.pin(podUID)); err != nil {
+	if err := nsfile.Unpin(n.pin(podUID)); err != nil {
 		return err
 	}
 	return n.forget(podUID)
@@ -189,7 +190,7 @@ func (n *Network) DetachAll(ctx context.Context) error {
 	var errs []error
 	for _, uid := range all {
 		if err := n.Detach(ctx, uid, ""); err != nil {
-			errs = append(errs, fmt.Errorf("detach pod %s: %w", uid, err), unpin(n.pin(uid)))
+			errs = append(errs, fmt.Errorf("detach pod %s: %w", uid, err), nsfile.Unpin(n.pin(uid)))
 		}
 	}
 	return errors.Join(errs...)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"runtime"
 	"strings"
 
 	"github.com/vishvananda/netlink"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/network/sysctl"
+	"github.com/musterhq/muster/internal/linux/osthread"
 )
 
 const (
@@ -122,32 +122,27 @@ var podSettings6 = map[string]string{
 	"net.ipv6.conf." + podDevice + ".accept_redirects": "0",
 }
 
-// SetInside sets sysctls in a network namespace. It uses a dedicated thread, which exits with the goroutine.
+// SetInside sets sysctls in a network namespace.
 func SetInside(netnsPath string, sysctls map[string]string) error {
 	if len(sysctls) == 0 {
 		return nil
 	}
-	done := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		done <- func() error {
-			ns, err := netns.GetFromPath(netnsPath)
-			if err != nil {
-				return fmt.Errorf("open namespace %s: %w", netnsPath, err)
+	return osthread.Run(func() error {
+		ns, err := netns.GetFromPath(netnsPath)
+		if err != nil {
+			return fmt.Errorf("open namespace %s: %w", netnsPath, err)
+		}
+		defer func() { _ = ns.Close() }()
+		if err := netns.Set(ns); err != nil {
+			return fmt.Errorf("enter namespace %s: %w", netnsPath, err)
+		}
+		for name, value := range sysctls {
+			if err := (sysctl.Journal{}).Set(strings.ReplaceAll(name, ".", "/") + "=" + value); err != nil {
+				return fmt.Errorf("set sysctl %s to %q: %w", name, value, err)
 			}
-			defer func() { _ = ns.Close() }()
-			if err := netns.Set(ns); err != nil {
-				return fmt.Errorf("enter namespace %s: %w", netnsPath, err)
-			}
-			for name, value := range sysctls {
-				if err := (sysctl.Journal{}).Set(strings.ReplaceAll(name, ".", "/") + "=" + value); err != nil {
-					return fmt.Errorf("set sysctl %s to %q: %w", name, value, err)
-				}
-			}
-			return nil
-		}()
-	}()
-	return <-done
+		}
+		return nil
+	})
 }
 
 // connected reports whether the peer of the pod's interface is on the bridge.

@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -108,10 +109,7 @@ func (r *Rules) classOf(a netip.Addr) int {
 }
 
 func (a *Allowed) has(class int, protocol corev1.Protocol, port uint16) bool {
-	for _, p := range a.Ports[class] {
-		if p == everything || p.Protocol == protocol && p.First <= port && port <= p.Last {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(a.Ports[class], func(p Ports) bool {
+		return p == everything || p.Protocol == protocol && p.First <= port && port <= p.Last
+	})
 }

@@ -1,6 +1,7 @@
 package containerd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,10 +90,7 @@ func replaces(target, standard string) bool {
 func depth(target string) int { return strings.Count(strings.TrimSuffix(target, "/"), "/") }
 
 func specMount(m runtime.Mount, target string, recursiveReadOnly func() bool) specs.Mount {
-	mount := specs.Mount{Destination: target, Source: m.Host, Type: "bind", Options: []string{"rbind", "rprivate"}}
-	if m.Propagation != "" {
-		mount.Options[1] = m.Propagation
-	}
+	mount := specs.Mount{Destination: target, Source: m.Host, Type: "bind", Options: []string{"rbind", cmp.Or(m.Propagation, "rprivate")}}
 	if m.Memory {
 		mount.Options = append(mount.Options, "nosuid", "nodev", "noexec")
 	}

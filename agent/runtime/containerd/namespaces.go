@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	goruntime "runtime"
 	"strings"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/linux/nsfile"
+	"github.com/musterhq/muster/internal/linux/osthread"
 )
 
 // namespaceKinds are the files that a sandbox may have under ns/.
@@ -27,16 +29,8 @@ type pins struct {
 	firstUser uint32 // 0: no user namespace
 }
 
-// pinNamespaces creates namespaces and bind-mounts them to files, so that no process has to stay in them. It
-// uses a dedicated thread, which cannot be reused and exits with the goroutine.
-func pinNamespaces(p pins) error {
-	done := make(chan error, 1)
-	go func() {
-		goruntime.LockOSThread()
-		done <- p.pin()
-	}()
-	return <-done
-}
+// pinNamespaces creates namespaces and bind-mounts them to files, so that no process has to stay in them.
+func pinNamespaces(p pins) error { return osthread.Run(p.pin) }
 
 func (p pins) pin() (err error) {
 	var all int
@@ -81,7 +75,7 @@ func (p pins) pin() (err error) {
 		if kind == "user" {
 			source = users
 		}
-		if err := bindNamespace(source, p.paths(kind)); err != nil {
+		if err := nsfile.Pin(source, p.paths(kind)); err != nil {
 			return err
 		}
 	}
@@ -144,37 +138,4 @@ func prepareNetwork() error {
 // contain dots.
 func sysctlPath(key string) string {
 	return filepath.Join("/proc/sys", strings.NewReplacer(".", "/", "/", ".").Replace(key))
-}
-
-func bindNamespace(source, target string) error {
-	f, err := os.OpenFile(target, os.O_CREATE|os.O_RDONLY, 0o444)
-	if err != nil {
-		return err
-	}
-	if err := f.Close(); err != nil {
-		return err
-	}
-	if err := unix.Mount(source, target, "", unix.MS_BIND, ""); err != nil {
-		return fmt.Errorf("bind namespace %s to %s: %w", source, target, err)
-	}
-	return nil
-}
-
-// pinned reports whether a namespace is bound to the file. After a reboot it is a regular file.
-func pinned(name string) bool {
-	var st unix.Statfs_t
-	return unix.Statfs(name, &st) == nil && st.Type == unix.NSFS_MAGIC
-}
-
-// unpin unmounts and removes the file. It succeeds if the file does not exist.
-func unpin(name string) error {
-	for pinned(name) {
-		if err := unix.Unmount(name, unix.MNT_DETACH); err != nil {
-			return fmt.Errorf("unmount %s: %w", name, err)
-		}
-	}
-	if err := os.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
 }

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	goruntime "runtime"
 	"strconv"
 
 	"github.com/vishvananda/netns"
+
+	"github.com/musterhq/muster/internal/linux/osthread"
 )
 
 // Dial implements runtime.Sessions. The error messages are containerd's, which kubectl port-forward shows.
@@ -31,31 +32,21 @@ func (r *Runtime) Dial(ctx context.Context, podUID string, port uint16) (net.Con
 	return conn, nil
 }
 
-// dialIn connects from a thread inside the network namespace; the socket stays in that namespace. The thread
-// is discarded when its goroutine ends.
-func dialIn(ctx context.Context, path string, port uint16) (net.Conn, error) {
-	type result struct {
-		conn net.Conn
-		err  error
-	}
-	done := make(chan result, 1)
-	go func() {
-		goruntime.LockOSThread()
-		conn, err := func() (net.Conn, error) {
-			ns, err := netns.GetFromPath(path)
-			if err != nil {
-				return nil, err
-			}
-			defer func() { _ = ns.Close() }()
-			if err := netns.Set(ns); err != nil {
-				return nil, err
-			}
-			return dialLocalhost(ctx, path, port)
-		}()
-		done <- result{conn, err}
-	}()
-	r := <-done
-	return r.conn, r.err
+// dialIn connects from a thread inside the network namespace; the socket stays in that namespace.
+func dialIn(ctx context.Context, path string, port uint16) (conn net.Conn, err error) {
+	err = osthread.Run(func() error {
+		ns, err := netns.GetFromPath(path)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = ns.Close() }()
+		if err := netns.Set(ns); err != nil {
+			return err
+		}
+		conn, err = dialLocalhost(ctx, path, port)
+		return err
+	})
+	return conn, err
 }
 
 // dialLocalhost tries IPv4, then IPv6. With a single address, the dialer creates the socket on the calling

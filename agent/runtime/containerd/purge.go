@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/linux/cgroup"
+	"github.com/musterhq/muster/internal/linux/nsfile"
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
@@ -81,10 +84,7 @@ func (r *Runtime) partition(stored []containers.Container, dataDir string) (uids
 			others = append(others, c)
 		}
 	}
-	for uid := range own {
-		uids = append(uids, uid)
-	}
-	return uids, others
+	return slices.AppendSeq(uids, maps.Keys(own)), others
 }
 
 func ids(list []containers.Container) []string {
@@ -166,7 +166,7 @@ func (r *Runtime) Abandon() error {
 			errs = append(errs, cgroup.Kill(group), cgroup.Remove(group))
 		}
 		for _, kind := range namespaceKinds {
-			errs = append(errs, unpin(r.state.nsPath(uid, kind)))
+			errs = append(errs, nsfile.Unpin(r.state.nsPath(uid, kind)))
 		}
 	}
 	return errors.Join(errs...)

@@ -33,8 +33,7 @@ func (r *Runtime) Resize(ctx context.Context, podUID, containerID string, res ru
 	limits := containerResources(sandbox.CgroupPath, res)
 	if limits.Memory != nil {
 		// With cgroup v2, a limit below the current usage would cause an OOM kill.
-		check := true
-		limits.Memory.CheckBeforeUpdate = &check
+		limits.Memory.CheckBeforeUpdate = new(true)
 	}
 	if err := task.Update(ctx, client.WithResources(limits)); err != nil {
 		return resizeError(containerID, err)

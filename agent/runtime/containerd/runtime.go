@@ -4,6 +4,7 @@
 package containerd
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -92,18 +93,10 @@ var _ runtime.Runtime = (*Runtime)(nil)
 
 // New connects to containerd, which need not run yet: calls fail until it does.
 func New(cfg Config) (*Runtime, error) {
-	if cfg.Address == "" {
-		cfg.Address = defaults.DefaultAddress
-	}
-	if cfg.Namespace == "" {
-		cfg.Namespace = "muster"
-	}
-	if cfg.Snapshotter == "" {
-		cfg.Snapshotter = defaults.DefaultSnapshotter
-	}
-	if cfg.RegistryConfig == "" {
-		cfg.RegistryConfig = registry.CertsDir
-	}
+	cfg.Address = cmp.Or(cfg.Address, defaults.DefaultAddress)
+	cfg.Namespace = cmp.Or(cfg.Namespace, "muster")
+	cfg.Snapshotter = cmp.Or(cfg.Snapshotter, defaults.DefaultSnapshotter)
+	cfg.RegistryConfig = cmp.Or(cfg.RegistryConfig, registry.CertsDir)
 	if len(cfg.CDIDirs) == 0 {
 		cfg.CDIDirs = cdi.DefaultSpecDirs
 	}

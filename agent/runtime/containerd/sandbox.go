@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/containerd/handler"
 	"github.com/musterhq/muster/internal/linux/cgroup"
+	"github.com/musterhq/muster/internal/linux/nsfile"
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
@@ -95,7 +96,7 @@ func (r *Runtime) makeSandbox(rec sandboxRecord, s runtime.SandboxConfig) error 
 		return fmt.Errorf("create cgroup %s: %w", rec.CgroupPath, err)
 	}
 	for _, kind := range namespaceKinds {
-		if err := unpin(r.state.nsPath(rec.PodUID, kind)); err != nil {
+		if err := nsfile.Unpin(r.state.nsPath(rec.PodUID, kind)); err != nil {
 			return err
 		}
 	}
@@ -125,7 +126,7 @@ func (r *Runtime) sandboxReady(s sandboxRecord) bool {
 		return false
 	}
 	for _, kind := range s.kinds() {
-		if !pinned(r.state.nsPath(s.PodUID, kind)) {
+		if !nsfile.Pinned(r.state.nsPath(s.PodUID, kind)) {
 			return false
 		}
 	}
@@ -169,7 +170,7 @@ func (r *Runtime) RemoveSandbox(ctx context.Context, podUID string) error {
 	}
 	r.reweigh(rec.CgroupPath)
 	for _, kind := range namespaceKinds {
-		if err := unpin(r.state.nsPath(podUID, kind)); err != nil {
+		if err := nsfile.Unpin(r.state.nsPath(podUID, kind)); err != nil {
 			return err
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -51,9 +51,7 @@ func (r *Runtime) Pods(ctx context.Context) ([]runtime.Pod, error) {
 		}
 		pods = append(pods, pod)
 	}
-	sort.SliceStable(pods, func(i, j int) bool {
-		return pods[i].Sandbox.CreatedAt.Before(pods[j].Sandbox.CreatedAt)
-	})
+	slices.SortStableFunc(pods, func(a, b runtime.Pod) int { return a.Sandbox.CreatedAt.Compare(b.Sandbox.CreatedAt) })
 	return pods, nil
 }
 
@@ -119,9 +117,7 @@ func (r *Runtime) Pod(ctx context.Context, podUID string) (runtime.Pod, error) {
 			pod.Sandbox.Namespace, pod.Sandbox.Name = info.Labels[labelNamespace], info.Labels[labelPod]
 		}
 	}
-	sort.SliceStable(pod.Containers, func(i, j int) bool {
-		return pod.Containers[i].CreatedAt.Before(pod.Containers[j].CreatedAt)
-	})
+	slices.SortStableFunc(pod.Containers, func(a, b runtime.Container) int { return a.CreatedAt.Compare(b.CreatedAt) })
 	return pod, nil
 }
 

@@ -171,25 +171,22 @@ func (r *Runtime) SetReady(ready bool) {
 
 // Kill ends a running container as a crash would, with the given code.
 func (r *Runtime) Kill(uid, name string, code int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if p, ok := r.pods[uid]; ok {
-		for _, c := range p.containers {
-			if c.Name == name {
-				r.exit(c, code, false)
-			}
-		}
-	}
+	r.each(uid, name, func(c *container) { r.exit(c, code, false) })
 }
 
 // Unstart resets a container to Created, as if the agent had been killed before starting it.
 func (r *Runtime) Unstart(uid, name string) {
+	r.each(uid, name, func(c *container) { c.State, c.StartedAt, c.Pid = runtime.Created, time.Time{}, 0 })
+}
+
+// each calls do for every instance of a container, under the lock.
+func (r *Runtime) each(uid, name string, do func(*container)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p, ok := r.pods[uid]; ok {
 		for _, c := range p.containers {
 			if c.Name == name {
-				c.State, c.StartedAt, c.Pid = runtime.Created, time.Time{}, 0
+				do(c)
 			}
 		}
 	}

@@ -55,17 +55,7 @@ func (r *Runtime) Use(uid, name string, bytes int64) {
 
 // Work sets a container's CPU usage, in cores.
 func (r *Runtime) Work(uid, name string, cores float64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	p, ok := r.pods[uid]
-	if !ok {
-		return
-	}
-	for _, c := range p.containers {
-		if c.Name == name {
-			c.spent, c.cores, c.since = c.cpu(), cores, time.Now()
-		}
-	}
+	r.each(uid, name, func(c *container) { c.spent, c.cores, c.since = c.cpu(), cores, time.Now() })
 }
 
 // cpu returns the container's CPU time.

@@ -4,18 +4,16 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Pause waits for d, or for the end of ctx, whose cause it returns.
 func Pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
+	if !wait.Sleep(ctx, d) {
 		return context.Cause(ctx)
 	}
+	return nil
 }
 
 // Until calls check every 50 ms until it returns nil, and returns its last error after the timeout.

@@ -44,7 +44,7 @@ func pod(namespace string, i int) *corev1.Pod {
 			},
 			OwnerReferences: []metav1.OwnerReference{{
 				APIVersion: "apps/v1", Kind: "ReplicaSet", Name: app + "-" + hash, UID: uid("set", set),
-				Controller: ptr(true), BlockOwnerDeletion: ptr(true),
+				Controller: new(true), BlockOwnerDeletion: new(true),
 			}},
 		},
 		Spec:   podSpec(app, i),
@@ -53,16 +53,16 @@ func pod(namespace string, i int) *corev1.Pod {
 }
 
 func podSpec(app string, i int) corev1.PodSpec {
-	seconds := ptr(int64(300))
+	seconds := new(int64(300))
 	return corev1.PodSpec{
 		Containers: []corev1.Container{container(app)},
 		Volumes: []corev1.Volume{{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
-			LocalObjectReference: corev1.LocalObjectReference{Name: app}, DefaultMode: ptr(int32(0o644)),
+			LocalObjectReference: corev1.LocalObjectReference{Name: app}, DefaultMode: new(int32(0o644)),
 		}}}},
 		NodeName: node(i), ServiceAccountName: "default", DeprecatedServiceAccount: "default",
-		RestartPolicy: corev1.RestartPolicyAlways, TerminationGracePeriodSeconds: ptr(int64(30)), DNSPolicy: corev1.DNSClusterFirst,
-		SchedulerName: "default-scheduler", SecurityContext: &corev1.PodSecurityContext{}, EnableServiceLinks: ptr(true),
-		PreemptionPolicy: ptr(corev1.PreemptLowerPriority), Priority: ptr(int32(0)),
+		RestartPolicy: corev1.RestartPolicyAlways, TerminationGracePeriodSeconds: new(int64(30)), DNSPolicy: corev1.DNSClusterFirst,
+		SchedulerName: "default-scheduler", SecurityContext: &corev1.PodSecurityContext{}, EnableServiceLinks: new(true),
+		PreemptionPolicy: new(corev1.PreemptLowerPriority), Priority: new(int32(0)),
 		Tolerations: []corev1.Toleration{
 			{Key: "node.kubernetes.io/not-ready", Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: seconds},
 			{Key: "node.kubernetes.io/unreachable", Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: seconds},
@@ -110,9 +110,9 @@ func podStatus(app string, i int) corev1.PodStatus {
 	host := fmt.Sprintf("192.168.%d.%d", i/podsPerNode>>8&255, i/podsPerNode&255)
 	return corev1.PodStatus{
 		Phase: corev1.PodRunning, Conditions: conditions, HostIP: host, HostIPs: []corev1.HostIP{{IP: host}},
-		PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}}, StartTime: ptr(at(0)), QOSClass: corev1.PodQOSBurstable,
+		PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}}, StartTime: new(at(0)), QOSClass: corev1.PodQOSBurstable,
 		ContainerStatuses: []corev1.ContainerStatus{{
-			Name: app, Ready: true, Started: ptr(true), Image: "registry.example.com/shop/" + app + ":1.4.2",
+			Name: app, Ready: true, Started: new(true), Image: "registry.example.com/shop/" + app + ":1.4.2",
 			ImageID:     "registry.example.com/shop/" + app + "@sha256:" + random("image", i/podsPerSet),
 			ContainerID: "containerd://" + random("container", i),
 			State:       corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: at(3)}},
@@ -121,8 +121,6 @@ func podStatus(app string, i int) corev1.PodStatus {
 }
 
 func node(i int) string { return fmt.Sprintf("node-%04d", i/podsPerNode) }
-
-func ptr[T any](v T) *T { return &v }
 
 // random returns 64 digits that do not compress to less than their half.
 func random(what string, i int) string {

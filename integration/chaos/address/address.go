@@ -19,6 +19,7 @@ import (
 
 	"github.com/musterhq/muster/integration/chaos/processes"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -164,19 +165,12 @@ func (s *Site) Close() error {
 // until repeats f until it succeeds, and returns its last error otherwise.
 func until(ctx context.Context, within time.Duration, f func(context.Context) error) error {
 	const attempt = 10 * time.Second
-	for end := time.Now().Add(within); ; pause(ctx, 250*time.Millisecond) {
+	for end := time.Now().Add(within); ; wait.Sleep(ctx, 250*time.Millisecond) {
 		trying, cancel := context.WithTimeout(ctx, attempt)
 		err := f(trying)
 		cancel()
 		if err == nil || ctx.Err() != nil || time.Now().After(end) {
 			return err
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Within is how soon another node answers for the address of one that is lost, and how long two
@@ -62,7 +64,7 @@ func (s *Site) measure(ctx context.Context, f fault) (Measure, error) {
 	begun := time.Now()
 	mend, err := f.begin(s, ctx, owner)
 	if err == nil {
-		pause(ctx, f.length)
+		wait.Sleep(ctx, f.length)
 	}
 	if mend != nil {
 		err = errors.Join(err, mend(context.WithoutCancel(ctx)))

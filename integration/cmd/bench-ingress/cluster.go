@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/integration/bench/process"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/kubeconfig"
 )
@@ -57,10 +58,8 @@ func until(ctx context.Context, pause time.Duration, try func() error) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pause) {
 			return errors.Join(err, ctx.Err())
-		case <-time.After(pause):
 		}
 	}
 }

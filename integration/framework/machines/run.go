@@ -7,11 +7,12 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"runtime"
 	"strings"
+	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/musterhq/muster/internal/linux/osthread"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -32,21 +33,39 @@ func (m *Machine) Run(ctx context.Context, script string) (string, error) {
 
 // Dial opens a TCP connection from the machine to an IP address and port.
 func (m *Machine) Dial(ctx context.Context, address string) (conn net.Conn, err error) {
+	err = m.inNetwork(func() error {
+		conn, err = new(net.Dialer).DialContext(ctx, "tcp", address)
+		return err
+	})
+	return conn, err
+}
+
+// inNetwork runs f in the machine's network namespace.
+func (m *Machine) inNetwork(f func() error) error {
 	network, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", m.pid.Load()))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer network.Close()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread() // The thread is never unlocked, so it ends with the goroutine.
-		if err = unix.Setns(int(network.Fd()), unix.CLONE_NEWNET); err == nil {
-			conn, err = new(net.Dialer).DialContext(ctx, "tcp", address)
+	return osthread.Run(func() error {
+		if err := unix.Setns(int(network.Fd()), unix.CLONE_NEWNET); err != nil {
+			return err
 		}
-	}()
-	<-done
-	return conn, err
+		return f()
+	})
+}
+
+// Listen opens a TCP port of the machine, for a server that runs in the test.
+func (m *Machine) Listen(t testing.TB, address string) (listener net.Listener) {
+	t.Helper()
+	err := m.inNetwork(func() (err error) {
+		listener, err = net.Listen("tcp", address)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return listener
 }
 
 // Command returns a command that runs a program of the host, with the host's files, in the

@@ -4,6 +4,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Linux retransmits a SYN after a second, and data after a round trip plus minRTO. Each further loss doubles
@@ -59,15 +61,10 @@ func (n *Network) handshake(ctx context.Context, from, to string) error {
 		delay += rto
 	}
 	n.mu.Unlock()
-	if delay == 0 {
-		return nil
-	}
-	select {
-	case <-time.After(delay):
-		return nil
-	case <-ctx.Done():
+	if delay != 0 && !wait.Sleep(ctx, delay) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 // flight is a write that has not arrived yet.

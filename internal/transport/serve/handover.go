@@ -8,21 +8,18 @@ import (
 	"sync"
 
 	"google.golang.org/grpc/credentials"
+
+	"github.com/musterhq/muster/internal/transport/connqueue"
 )
 
 // Handover passes an HTTP server's connections that negotiate a given ALPN protocol to a gRPC server, for
 // which it is the listener. Both can then share one port, which is often all that a load balancer or tunnel
 // provides.
-type Handover struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-	port   net.Addr
-}
+type Handover struct{ *connqueue.Listener }
 
 // HandOver configures an HTTP server, which will listen on port, to hand over connections.
 func HandOver(from *http.Server, protocol string, port net.Addr) *Handover {
-	h := &Handover{conns: make(chan net.Conn), closed: make(chan struct{}), port: port}
+	h := &Handover{connqueue.New(port)}
 	from.TLSConfig.NextProtos = append([]string{protocol}, from.TLSConfig.NextProtos...)
 	// Otherwise, setting TLSNextProto would disable HTTP/2.
 	from.Protocols = new(http.Protocols)
@@ -35,31 +32,10 @@ func HandOver(from *http.Server, protocol string, port net.Addr) *Handover {
 // take blocks until the connection ends, because the HTTP server closes it on return.
 func (h *Handover) take(_ *http.Server, conn *tls.Conn, _ http.Handler) {
 	c := &handedOver{Conn: conn, ended: make(chan struct{})}
-	select {
-	case h.conns <- c:
+	if h.Put(c, nil) {
 		<-c.ended
-	case <-h.closed:
 	}
 }
-
-// Accept implements net.Listener.
-func (h *Handover) Accept() (net.Conn, error) {
-	select {
-	case conn := <-h.conns:
-		return conn, nil
-	case <-h.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-// Close implements net.Listener. The port belongs to the HTTP server, and stays open.
-func (h *Handover) Close() error {
-	h.once.Do(func() { close(h.closed) })
-	return nil
-}
-
-// Addr implements net.Listener.
-func (h *Handover) Addr() net.Addr { return h.port }
 
 // handedOver is a connection whose TLS handshake the HTTP server has completed.
 type handedOver struct {

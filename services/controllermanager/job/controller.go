@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -124,12 +125,7 @@ func (c *Controller) cachesStale(ctx context.Context, job *batchv1.Job, candidat
 	if err != nil {
 		return false, fmt.Errorf("list pods of job %s/%s: %w", job.Namespace, job.Name, err)
 	}
-	var there []*corev1.Pod
-	for _, pod := range page.Items {
-		if metav1.IsControlledBy(pod, job) {
-			there = append(there, pod)
-		}
-	}
+	there := slices.DeleteFunc(page.Items, func(pod *corev1.Pod) bool { return !metav1.IsControlledBy(pod, job) })
 	return standing(there) > seen, nil
 }
 

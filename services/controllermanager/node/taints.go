@@ -38,8 +38,7 @@ func Taints(n *corev1.Node, now time.Time) []corev1.Taint {
 			continue
 		}
 		if want.Effect == corev1.TaintEffectNoExecute {
-			at := metav1.NewTime(now)
-			want.TimeAdded = &at
+			want.TimeAdded = new(metav1.NewTime(now))
 		}
 		out = append(out, want)
 	}

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
@@ -77,10 +78,7 @@ func Decide(o Observed) Plan {
 	if o.Set.DeletionTimestamp != nil {
 		return plan
 	}
-	want := 1
-	if o.Set.Spec.Replicas != nil {
-		want = int(*o.Set.Spec.Replicas)
-	}
+	want := int(ptr.Deref(o.Set.Spec.Replicas, 1))
 	pairs := pair(o, restarting(o, activePods, want, &plan), &plan)
 	plan.Delete = append(plan.Delete, pairs.obsolete...)
 	missing := want - len(pairs.replicas) - pairs.pendingCreates

@@ -1,6 +1,7 @@
 package storageversionmigration
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -34,9 +35,7 @@ func (c *Controller) migrate(ctx context.Context, m *storagemigrationv1.StorageV
 	if err != nil {
 		return err
 	}
-	if m.Status.ResourceVersion == "" {
-		m.Status.ResourceVersion = all.ResourceVersion
-	}
+	m.Status.ResourceVersion = cmp.Or(m.Status.ResourceVersion, all.ResourceVersion)
 	meta.SetStatusCondition(&m.Status.Conditions, metav1.Condition{
 		Type: string(storagemigrationv1.MigrationRunning), Status: metav1.ConditionTrue, Reason: "MigrationRunning",
 		Message: fmt.Sprintf("The migration is running for %d objects", len(all.Items)),

@@ -76,7 +76,9 @@ func (l *tcpListener) enqueueHTTP(c *client, conn net.Conn) {
 		c.http1 = newHTTP1Conn(conn, c)
 		conn = secureHTTP1Conn{c.http1}
 	}
-	l.queue.put(conn)
+	if !l.queue.Put(conn, nil) {
+		conn.Close()
+	}
 }
 
 // ServeHTTP implements http.Handler.

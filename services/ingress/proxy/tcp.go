@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/musterhq/muster/internal/transport/connqueue"
 	"github.com/musterhq/muster/services/ingress/proxyprotocol"
 	"github.com/musterhq/muster/services/ingress/socket"
 )
@@ -25,7 +26,7 @@ type tcpListener struct {
 	frontendPort frontendPort
 	tls          *tls.Config
 	http         *http.Server
-	queue        *queue
+	queue        *connqueue.Listener // what the HTTP server accepts from
 	// ctx ends when the drain period is over.
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -43,7 +44,7 @@ func (p *Proxy) listenTCP(at frontendPort, local netip.AddrPort) (listener, erro
 	l := &tcpListener{TCPListener: tcp.(*net.TCPListener), proxy: p, frontendPort: at}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.tls = &tls.Config{GetConfigForClient: l.choose}
-	l.queue = newQueue(tcp.Addr())
+	l.queue = connqueue.New(tcp.Addr())
 	l.http = l.newServer()
 	return l, nil
 }
@@ -137,41 +138,4 @@ func (l *tcpListener) drain() {
 	_ = l.http.Shutdown(l.ctx)
 	l.queue.Close()
 	<-gone
-}
-
-// queue is the net.Listener of the HTTP server.
-type queue struct {
-	addr   net.Addr
-	conns  chan net.Conn
-	closed <-chan struct{}
-	close  func()
-}
-
-func newQueue(addr net.Addr) *queue {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &queue{addr, make(chan net.Conn), ctx.Done(), cancel}
-}
-
-func (q *queue) Addr() net.Addr { return q.addr }
-
-func (q *queue) Close() error {
-	q.close()
-	return nil
-}
-
-func (q *queue) Accept() (net.Conn, error) {
-	select {
-	case c := <-q.conns:
-		return c, nil
-	case <-q.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (q *queue) put(c net.Conn) {
-	select {
-	case q.conns <- c:
-	case <-q.closed:
-		c.Close()
-	}
 }

@@ -3,6 +3,7 @@ package route
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
@@ -129,11 +130,7 @@ func (x *Exchange) setProxyHeaders() {
 	h := x.request.Header
 	trailers, claimed := httpguts.HeaderValuesContainsToken(h["Te"], "trailers"), h["X-Forwarded-For"]
 	dropHopByHop(h)
-	for name := range h {
-		if withheld(name) {
-			delete(h, name)
-		}
-	}
+	maps.DeleteFunc(h, func(name string, _ []string) bool { return withheld(name) })
 	if trailers {
 		h["Te"] = []string{"trailers"}
 	}

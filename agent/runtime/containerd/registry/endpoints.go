@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,9 +146,7 @@ func (p *pull) mirrorAt(ctx context.Context, u *url.URL, registry string, shareC
 	}
 	host := hosts[0]
 	host.Scheme, host.Path, host.Capabilities = u.Scheme, u.Path, pullCapabilities
-	if host.Path == "" {
-		host.Path = "/v2"
-	}
+	host.Path = cmp.Or(host.Path, "/v2")
 	return host, nil
 }
 

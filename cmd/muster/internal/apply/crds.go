@@ -2,6 +2,7 @@ package apply
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -73,11 +74,7 @@ func domain(group string) string {
 
 // dropCRD forgets the kinds of a rejected CRD.
 func (e expectations) dropCRD(m manifest.Manifest) {
-	for gvk, d := range e.defined {
-		if isCRD(m) && d.by == m.Name {
-			delete(e.defined, gvk)
-		}
-	}
+	maps.DeleteFunc(e.defined, func(_ schema.GroupVersionKind, d defined) bool { return isCRD(m) && d.by == m.Name })
 }
 
 // with returns the kinds that are served once all CRDs are stored.

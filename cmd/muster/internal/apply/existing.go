@@ -76,8 +76,7 @@ func takeover(objects sdk.Metadata, existing *metav1.PartialObjectMetadata, mana
 	if err != nil || patch == nil {
 		return nil // Conflicts are then reported as usual.
 	}
-	op := objects.PatchOp(existing.Namespace, existing.Name, types.JSONPatchType, patch)
-	return &op
+	return new(objects.PatchOp(existing.Namespace, existing.Name, types.JSONPatchType, patch))
 }
 
 // waitForDeletions polls until none of a plan's objects is terminating. A dry run only reports what it would

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
 	"github.com/musterhq/muster/internal/security/pki"
 )
 
@@ -63,16 +63,10 @@ func (f *certificateFlags) find(c *cobra.Command) (h certificateSources, err err
 		_, _ = fmt.Fprintf(c.ErrOrStderr(), "Warning: %v\n", err)
 	}
 	// A node need not have a kubeconfig.
-	if err == nil && !slices.ContainsFunc(h.members, func(m datadir.Member) bool { return sameFile(m.Dir+"/kubeconfig", access.File) }) {
+	if err == nil && !slices.ContainsFunc(h.members, func(m datadir.Member) bool { return layout.Same(m.Dir+"/kubeconfig", access.File) }) {
 		h.access = &access
 	}
 	return h, nil
-}
-
-func sameFile(one, other string) bool {
-	a, errA := os.Stat(one)
-	b, errB := os.Stat(other)
-	return errA == nil && errB == nil && os.SameFile(a, b)
 }
 
 func (h certificateSources) certificates() ([]certificates.Certificate, error) {

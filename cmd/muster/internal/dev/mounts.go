@@ -6,11 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/linux/osthread"
 )
 
 // nodeDirs are private to each node. They are stored below DIR/NODE/files and survive a power-off. /run,
@@ -28,7 +29,7 @@ func (c *Cluster) createMountNamespace(m *Member, net string) (nsPaths, error) {
 	}
 	defer closeAll(points)
 	var holder Process
-	err = onOwnThread(func() error {
+	err = osthread.Run(func() error {
 		if err := join(net, unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("enter network namespace %s: %w", net, err)
 		}
@@ -49,16 +50,6 @@ func (c *Cluster) createMountNamespace(m *Member, net string) (nsPaths, error) {
 		return err
 	})
 	return nsPaths{net: net, mounts: nsPathsOf(holder.Pid).mounts}, err
-}
-
-// onOwnThread runs f on a thread that exits afterwards, so that no other goroutine inherits its namespaces.
-func onOwnThread(f func() error) error {
-	done := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		done <- f()
-	}()
-	return <-done
 }
 
 // visible lists the host paths that a node needs even if they are inside one of its private directories.

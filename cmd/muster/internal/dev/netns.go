@@ -6,37 +6,32 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/linux/osthread"
 )
 
 // inNewNamespace creates a named network namespace and runs f on a thread inside it. f receives the caller's
 // namespace.
 func inNewNamespace(name string, f func(outside netns.NsHandle) error) error {
-	done := make(chan error, 1)
-	go func() {
-		// The thread stays locked, so it exits with the goroutine and no other goroutine inherits the namespace.
-		runtime.LockOSThread()
-		done <- func() error {
-			outside, err := netns.Get()
-			if err != nil {
-				return err
-			}
-			defer outside.Close()
-			if err := shareNamespaces(); err != nil {
-				return err
-			}
-			inside, err := netns.NewNamed(name)
-			if err != nil {
-				return fmt.Errorf("create network namespace %s: %w", name, err)
-			}
-			defer inside.Close()
-			return f(outside)
-		}()
-	}()
-	return <-done
+	return osthread.Run(func() error {
+		outside, err := netns.Get()
+		if err != nil {
+			return err
+		}
+		defer outside.Close()
+		if err := shareNamespaces(); err != nil {
+			return err
+		}
+		inside, err := netns.NewNamed(name)
+		if err != nil {
+			return fmt.Errorf("create network namespace %s: %w", name, err)
+		}
+		defer inside.Close()
+		return f(outside)
+	})
 }
 
 // shareNamespaces makes netnsDir a shared mount, as iproute2 does. Otherwise the first `ip netns` on this

@@ -216,8 +216,7 @@ func (c *Cluster) detach(m *Member) error {
 	if err == nil {
 		err = netlink.LinkDel(link)
 	}
-	var missing netlink.LinkNotFoundError
-	if err != nil && !errors.As(err, &missing) {
+	if err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) {
 		return fmt.Errorf("remove veth %s: %w", c.veth(m), err)
 	}
 	return removeNamespace(c.netns(m))

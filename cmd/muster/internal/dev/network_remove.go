@@ -57,8 +57,7 @@ func removeVeths(prefix string) error {
 		if !strings.HasPrefix(link.Attrs().Name, prefix) {
 			continue
 		}
-		var missing netlink.LinkNotFoundError
-		if err := netlink.LinkDel(link); err != nil && !errors.As(err, &missing) && !errors.Is(err, unix.ENODEV) {
+		if err := netlink.LinkDel(link); err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) && !errors.Is(err, unix.ENODEV) {
 			return fmt.Errorf("remove veth %s: %w", link.Attrs().Name, err)
 		}
 	}

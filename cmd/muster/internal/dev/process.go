@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -200,12 +201,10 @@ func killAll(what string, list func() ([]int, error)) error {
 		if err != nil {
 			return err
 		}
-		alive := pids[:0]
-		for _, pid := range pids {
-			if stat, err := readStat(pid); err == nil && !ended(pid, stat) && pid != os.Getpid() {
-				alive = append(alive, pid)
-			}
-		}
+		alive := slices.DeleteFunc(pids, func(pid int) bool {
+			stat, err := readStat(pid)
+			return err != nil || ended(pid, stat) || pid == os.Getpid()
+		})
 		if len(alive) == 0 {
 			return nil
 		}

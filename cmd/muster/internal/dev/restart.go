@@ -48,8 +48,7 @@ func (c *Cluster) restart(p *progress) error {
 // restoreNetwork recreates the cluster's bridge in its original subnet.
 func (c *Cluster) restoreNetwork() error {
 	_, err := netlink.LinkByName(c.bridge())
-	var missing netlink.LinkNotFoundError
-	if err == nil || !errors.As(err, &missing) {
+	if err == nil || !errors.As(err, &netlink.LinkNotFoundError{}) {
 		return err
 	}
 	used, err := usedSubnets()

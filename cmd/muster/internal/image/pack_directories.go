@@ -2,6 +2,7 @@ package image
 
 import (
 	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -86,9 +87,7 @@ func (w layerWriter) mkdirAll(dir string, mode int64) error {
 	if old := w.base[dir]; old != nil {
 		header.Mode, header.Uid, header.Gid = old.Mode, old.Uid, old.Gid
 	}
-	if mode != 0 {
-		header.Mode = mode
-	}
+	header.Mode = cmp.Or(mode, header.Mode)
 	return w.WriteHeader(header)
 }
 

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"reflect"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -54,10 +55,7 @@ var namespaces = schema.GroupVersionResource{Version: "v1", Resource: "namespace
 
 // seen is the kind in the version that the client uses.
 func (r *Request) seen() *registry.Kind {
-	if r.RequestKind != nil {
-		return r.RequestKind
-	}
-	return r.Kind
+	return cmp.Or(r.RequestKind, r.Kind)
 }
 
 // gvkOf returns the type of a request's objects.

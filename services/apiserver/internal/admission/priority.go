@@ -2,6 +2,7 @@ package admission
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -52,9 +53,7 @@ func podPriority(r *Request, pod *corev1.Pod) error {
 
 func groupPriority(r *Request, group *schedulingv1beta1.PodGroup) error {
 	if old, ok := r.Old.(*schedulingv1beta1.PodGroup); ok && r.Operation == Update {
-		if group.Spec.Priority == nil {
-			group.Spec.Priority = old.Spec.Priority
-		}
+		group.Spec.Priority = cmp.Or(group.Spec.Priority, old.Spec.Priority)
 		return nil
 	}
 	name, priority, _, err := resolvePriority(r, group.Spec.PriorityClassName)
@@ -89,12 +88,8 @@ func resolvePriority(r *Request, name string) (class string, priority int32, pol
 
 // keepPriority restores the priority fields if an update omits them.
 func keepPriority(spec, old *corev1.PodSpec) {
-	if spec.Priority == nil {
-		spec.Priority = old.Priority
-	}
-	if spec.PreemptionPolicy == nil {
-		spec.PreemptionPolicy = old.PreemptionPolicy
-	}
+	spec.Priority = cmp.Or(spec.Priority, old.Priority)
+	spec.PreemptionPolicy = cmp.Or(spec.PreemptionPolicy, old.PreemptionPolicy)
 }
 
 // priorityClass returns the named class, or the default class if name is empty. It returns nil if there is

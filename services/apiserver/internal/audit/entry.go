@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -68,9 +69,7 @@ func (e *Entry) Request(object []byte) {
 	if e == nil || e.event.ObjectRef == nil || json.Unmarshal(object, &about) != nil {
 		return
 	}
-	if e.event.ObjectRef.Name == "" {
-		e.event.ObjectRef.Name = about.Metadata.Name
-	}
+	e.event.ObjectRef.Name = cmp.Or(e.event.ObjectRef.Name, about.Metadata.Name)
 }
 
 // Started records the ResponseStarted stage of a long-running request, such as a watch.

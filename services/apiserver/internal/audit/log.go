@@ -118,8 +118,7 @@ func (l *Log) Begin(c Call) *Entry {
 		e.event.AuditID = uuid.NewUUID()
 	}
 	if as.By != nil {
-		info := as.Info()
-		e.event.ImpersonatedUser = &info
+		e.event.ImpersonatedUser = new(as.Info())
 	}
 	if c.Path == "" {
 		e.event.ObjectRef = &auditv1.ObjectReference{

@@ -5,6 +5,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/fields"
@@ -94,12 +95,7 @@ func HasBuiltInRules(user access.User) bool {
 
 // tableAllows reports whether the built-in rules of Muster's components allow the request.
 func tableAllows(r Request, role accessv1.Role) bool {
-	for _, rule := range rules[role] {
-		if rule.covers(r) && (rule.scope == nil || rule.scope(r)) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(rules[role], func(rule rule) bool { return rule.covers(r) && (rule.scope == nil || rule.scope(r)) })
 }
 
 // forbidden returns the error with Kubernetes' wording.

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -59,9 +60,7 @@ func (a *Authorizer) authorizeDriver(r Request, driver string, verbs []string) (
 		if err == nil {
 			return nil
 		}
-		if denial == nil {
-			denial = err
-		}
+		denial = cmp.Or(denial, err)
 	}
 	return denial
 }

@@ -2,7 +2,9 @@ package auth
 
 import (
 	"encoding/base64"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -40,17 +42,10 @@ func protocols(header http.Header) []string {
 // WithoutCredentials removes credentials and impersonation headers from a request that is proxied, so that
 // the backend cannot see or reuse them.
 func WithoutCredentials(header http.Header) {
-	for name := range header {
-		if name == "Authorization" || strings.HasPrefix(name, "Impersonate-") {
-			delete(header, name)
-		}
-	}
-	var kept []string
-	for _, protocol := range protocols(header) {
-		if !strings.HasPrefix(protocol, tokenProtocol) {
-			kept = append(kept, protocol)
-		}
-	}
+	maps.DeleteFunc(header, func(name string, _ []string) bool {
+		return name == "Authorization" || strings.HasPrefix(name, "Impersonate-")
+	})
+	kept := slices.DeleteFunc(protocols(header), func(protocol string) bool { return strings.HasPrefix(protocol, tokenProtocol) })
 	delete(header, protocolHeader)
 	if len(kept) > 0 {
 		header.Set(protocolHeader, strings.Join(kept, ", "))

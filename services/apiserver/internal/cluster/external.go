@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 
 	"google.golang.org/grpc/peer"
@@ -45,10 +46,6 @@ func externalIPsFor(ctx context.Context, servers map[string]Addresses) nodelink.
 		}
 	}
 	out := externalIPs(servers)
-	for advertised, external := range out {
-		if external.Is6() != source.Is6() {
-			delete(out, advertised)
-		}
-	}
+	maps.DeleteFunc(out, func(_, external netip.Addr) bool { return external.Is6() != source.Is6() })
 	return out
 }

@@ -138,8 +138,7 @@ func (t *table) match(u *access.User, attrs Attributes) (_ *schema, inspected bo
 				continue
 			}
 			if request == nil {
-				described := attrs.Request()
-				request = &described
+				request = new(attrs.Request())
 			}
 			if r.matches(request) {
 				return s, true

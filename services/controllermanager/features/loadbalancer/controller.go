@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -231,9 +232,5 @@ func (c *Controller) forget(verdicts []Verdict) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for uid := range c.warned {
-		if !waits[uid] {
-			delete(c.warned, uid)
-		}
-	}
+	maps.DeleteFunc(c.warned, func(uid types.UID, _ time.Time) bool { return !waits[uid] })
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -33,11 +34,5 @@ func tlsNames(given []string) ([]string, error) {
 
 // missingNames returns the names that a certificate is not valid for.
 func missingNames(certificate *x509.Certificate, names ...string) []string {
-	var out []string
-	for _, name := range names {
-		if certificate.VerifyHostname(name) != nil {
-			out = append(out, name)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return certificate.VerifyHostname(name) == nil })
 }

@@ -143,12 +143,7 @@ func evaluateCgroups(c Cgroups) Finding {
 	if c.Version == 0 {
 		return Finding{Status: Failed, Detail: "No cgroups are mounted at /sys/fs/cgroup.", Remedy: "Boot the machine with systemd, or mount them: mount -t cgroup2 none /sys/fs/cgroup"}
 	}
-	var missing []string
-	for _, name := range []string{"cpu", "memory", "pids"} {
-		if !slices.Contains(c.Controllers, name) {
-			missing = append(missing, name)
-		}
-	}
+	missing := slices.DeleteFunc([]string{"cpu", "memory", "pids"}, func(name string) bool { return slices.Contains(c.Controllers, name) })
 	if len(missing) == 0 {
 		return passed(fmt.Sprintf("Version %d, with cpu, memory and pids.", c.Version))
 	}

@@ -1,6 +1,7 @@
 package leave
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -47,10 +48,7 @@ func (d *Departure) MoveVolumes(ctx context.Context, connect func() (*sdk.Client
 }
 
 func (d *Departure) moveVolumes(ctx context.Context, out io.Writer) error {
-	o := volumeclient.Operator{Client: d.asAdmin, Out: out}
-	if o.Client == nil {
-		o.Client = d.asUser
-	}
+	o := volumeclient.Operator{Client: cmp.Or(d.asAdmin, d.asUser), Out: out}
 	if err := o.MoveAll(ctx, d.node, ""); err != nil {
 		return err
 	}

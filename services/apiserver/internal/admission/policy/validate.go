@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -180,9 +181,7 @@ func (r *denial) error(a k8s.Attributes) error {
 		return err
 	}
 	status.ErrStatus.Reason, status.ErrStatus.Code = metav1.StatusReasonInvalid, http.StatusUnprocessableEntity
-	if r.reason != "" {
-		status.ErrStatus.Reason = r.reason
-	}
+	status.ErrStatus.Reason = cmp.Or(r.reason, status.ErrStatus.Reason)
 	if code, ok := codes[r.reason]; ok {
 		status.ErrStatus.Code = code
 	}

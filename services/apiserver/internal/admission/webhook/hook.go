@@ -4,6 +4,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,9 +131,7 @@ func (h *Hook) Check(ctx context.Context, r *admission.Request) error {
 				r.Annotate(fmt.Sprintf("%sround_0_index_%d", failOpenPrefix+validatingPrefix, index), w.name)
 			}
 		}
-		if denied == nil {
-			denied = err
-		}
+		denied = cmp.Or(denied, err)
 	}
 	if len(open) > 0 {
 		return open

@@ -1,6 +1,7 @@
 package rbac
 
 import (
+	"cmp"
 	"fmt"
 
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -158,9 +159,7 @@ func subjectOf(s *rbacv1.Subject, namespace string) (subject, bool) {
 	case rbacv1.GroupKind:
 		return subject{group: true, name: s.Name}, true
 	case rbacv1.ServiceAccountKind:
-		if s.Namespace != "" {
-			namespace = s.Namespace
-		}
+		namespace = cmp.Or(s.Namespace, namespace)
 		return subject{name: "system:serviceaccount:" + namespace + ":" + s.Name}, namespace != ""
 	}
 	return subject{}, false
@@ -174,9 +173,7 @@ func (g *granted) describe(namespace string) string {
 	}
 	who := g.as.Name
 	if g.as.Kind == rbacv1.ServiceAccountKind {
-		if g.as.Namespace != "" {
-			namespace = g.as.Namespace
-		}
+		namespace = cmp.Or(g.as.Namespace, namespace)
 		who += "/" + namespace
 	}
 	return fmt.Sprintf("%s %q of %s %q to %s %q", kind, name, g.ref.Kind, g.ref.Name, g.as.Kind, who)

@@ -54,12 +54,7 @@ func allowsResource(rule *rbacv1.PolicyRule, r *Request) bool {
 
 // has reports whether a list contains the value or the wildcard.
 func has(list []string, value, all string) bool {
-	for _, v := range list {
-		if v == value || v == all {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(v string) bool { return v == value || v == all })
 }
 
 // coversPath reports whether a rule's URL is the path or a prefix of it: "/api/*".

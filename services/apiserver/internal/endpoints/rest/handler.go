@@ -385,8 +385,6 @@ func (h *Handler) statusOf(r *http.Request, err error) metav1.Status {
 	}
 	status := known.Status()
 	status.TypeMeta = metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}
-	if status.Code == 0 {
-		status.Code = http.StatusInternalServerError
-	}
+	status.Code = cmp.Or(status.Code, http.StatusInternalServerError)
 	return status
 }

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 	"time"
@@ -31,10 +32,7 @@ func (h *Handler) recordMetrics(w *responseWriter, r *http.Request, begin time.T
 			l.Verb = r.Method
 		}
 	}
-	code := w.code
-	if code == 0 {
-		code = http.StatusOK
-	}
+	code := cmp.Or(w.code, http.StatusOK)
 	if w.rejected || w.timedOut {
 		h.requests.Terminated(l, code)
 	}

@@ -100,8 +100,7 @@ func boolean(q url.Values, name string) *bool {
 	if len(values) == 0 {
 		return nil
 	}
-	b := values[0] != "0" && !strings.EqualFold(values[0], "false")
-	return &b
+	return new(values[0] != "0" && !strings.EqualFold(values[0], "false"))
 }
 
 // isSet parses a boolean query parameter that defaults to false.

@@ -1,6 +1,9 @@
 package seats
 
-import "container/heap"
+import (
+	"container/heap"
+	"maps"
+)
 
 // estimate is the assumed duration of a request until the real one is known. Most requests take less, and the
 // difference is refunded.
@@ -50,11 +53,7 @@ func (q *queue) sweep() {
 	if len(q.flows) < 2*len(q.order)+64 {
 		return
 	}
-	for name, f := range q.flows {
-		if f.place < 0 && f.clock <= q.virtual {
-			delete(q.flows, name)
-		}
-	}
+	maps.DeleteFunc(q.flows, func(_ Flow, f *flow) bool { return f.place < 0 && f.clock <= q.virtual })
 }
 
 // push enqueues a request. If the queue is full, it evicts and returns the last waiter of the longest flow,

@@ -2,6 +2,7 @@ package imageregistry
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -53,9 +54,7 @@ func newManifest(content []byte, mediaType string, want digest.Digest) (manifest
 	if err := json.Unmarshal(content, &refs); err != nil || refs.SchemaVersion != 2 {
 		return manifest{}, newError(http.StatusBadRequest, "MANIFEST_INVALID", "not a manifest of schema version 2")
 	}
-	if refs.MediaType != "" {
-		mediaType = refs.MediaType
-	}
+	mediaType = cmp.Or(refs.MediaType, mediaType)
 	if t := types.MediaType(mediaType); !t.IsImage() && !t.IsIndex() {
 		return manifest{}, newError(http.StatusBadRequest, "MANIFEST_INVALID", "media type %q is neither an image manifest nor an index", mediaType)
 	}

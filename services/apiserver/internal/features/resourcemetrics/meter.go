@@ -5,6 +5,7 @@ package resourcemetrics
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -232,11 +233,7 @@ func (m *Meter) measuredOnce(names []string) []string {
 func (m *Meter) forget() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for name, n := range m.nodes {
-		if n.waiting == nil && time.Since(n.lastRequested) >= maxAge {
-			delete(m.nodes, name)
-		}
-	}
+	maps.DeleteFunc(m.nodes, func(_ string, n *node) bool { return n.waiting == nil && time.Since(n.lastRequested) >= maxAge })
 	m.cleanup = nil
 	if len(m.nodes) > 0 && m.life.Err() == nil {
 		m.cleanup = time.AfterFunc(maxAge, m.forget)

@@ -2,6 +2,7 @@
 package autoscaling
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -66,9 +67,7 @@ func defaultScalingRules(rules **autoscalingv2.HPAScalingRules, window *int32, p
 	}
 	r := *rules
 	registry.OrDefault(&r.SelectPolicy, autoscalingv2.MaxChangePolicySelect)
-	if r.StabilizationWindowSeconds == nil {
-		r.StabilizationWindowSeconds = window
-	}
+	r.StabilizationWindowSeconds = cmp.Or(r.StabilizationWindowSeconds, window)
 	if r.Policies == nil {
 		r.Policies = policies
 	}

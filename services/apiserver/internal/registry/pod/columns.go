@@ -1,6 +1,7 @@
 package pod
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -83,19 +84,14 @@ func (r *restartCount) text(now time.Time) string {
 }
 
 func summarize(obj *corev1.Pod, now time.Time) summary {
-	s := summary{total: len(obj.Spec.Containers), reason: string(obj.Status.Phase)}
-	if obj.Status.Reason != "" {
-		s.reason = obj.Status.Reason
-	}
+	s := summary{total: len(obj.Spec.Containers), reason: cmp.Or(obj.Status.Reason, string(obj.Status.Phase))}
 	for _, c := range obj.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonSchedulingGated {
 			s.reason = corev1.PodReasonSchedulingGated
 		}
 	}
 	initReason, restarts, sidecars := summarizeInit(obj, &s)
-	if initReason != "" {
-		s.reason = initReason
-	}
+	s.reason = cmp.Or(initReason, s.reason)
 	if initReason == "" || initialized(obj) {
 		restarts = sidecars
 		summarizeContainers(obj, &s, &restarts)

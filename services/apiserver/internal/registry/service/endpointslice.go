@@ -5,7 +5,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
@@ -40,12 +39,8 @@ func EndpointSlice() *registry.Kind {
 
 func defaultEndpointSlice(obj *discoveryv1.EndpointSlice) {
 	for i := range obj.Ports {
-		if obj.Ports[i].Name == nil {
-			obj.Ports[i].Name = ptr.To("")
-		}
-		if obj.Ports[i].Protocol == nil {
-			obj.Ports[i].Protocol = ptr.To(corev1.ProtocolTCP)
-		}
+		registry.OrDefault(&obj.Ports[i].Name, "")
+		registry.OrDefault(&obj.Ports[i].Protocol, corev1.ProtocolTCP)
 	}
 }
 

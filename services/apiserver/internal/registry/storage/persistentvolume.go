@@ -92,8 +92,7 @@ func defaultPersistentVolume(obj *corev1.PersistentVolume) {
 
 // setPhaseTransition reads the clock, because PrepareStatusUpdate is not passed a time.
 func setPhaseTransition(obj *corev1.PersistentVolume) {
-	now := metav1.Now().Rfc3339Copy()
-	obj.Status.LastPhaseTransitionTime = &now
+	obj.Status.LastPhaseTransitionTime = new(metav1.Now().Rfc3339Copy())
 }
 
 func persistentVolumeWarnings(obj *corev1.PersistentVolume) []string {

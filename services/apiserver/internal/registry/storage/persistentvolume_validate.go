@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -97,8 +98,8 @@ func validatePersistentVolumeUpdate(obj, old *corev1.PersistentVolume) field.Err
 	before := old.Spec.PersistentVolumeSource
 	if csi, was := obj.Spec.CSI, before.CSI; csi != nil && was != nil { // The Secrets for expansion may be added later.
 		changed := was.DeepCopy()
-		orPointerTo(&changed.ControllerExpandSecretRef, csi.ControllerExpandSecretRef)
-		orPointerTo(&changed.NodeExpandSecretRef, csi.NodeExpandSecretRef)
+		changed.ControllerExpandSecretRef = cmp.Or(changed.ControllerExpandSecretRef, csi.ControllerExpandSecretRef)
+		changed.NodeExpandSecretRef = cmp.Or(changed.NodeExpandSecretRef, csi.NodeExpandSecretRef)
 		before.CSI = changed
 	}
 	if !validators.Equal(obj.Spec.PersistentVolumeSource, before) {
@@ -113,10 +114,4 @@ func validatePersistentVolumeUpdate(obj, old *corev1.PersistentVolume) field.Err
 		errs = append(errs, apivalidation.ValidateImmutableField(obj.Spec.NodeAffinity, old.Spec.NodeAffinity, field.NewPath("nodeAffinity"))...)
 	}
 	return append(errs, validateLocalUpdate(obj, old)...)
-}
-
-func orPointerTo[T any](field **T, value *T) {
-	if *field == nil {
-		*field = value
-	}
 }

@@ -87,9 +87,7 @@ type Timing struct {
 
 func (t Timing) withDefaults() Timing {
 	set := func(field *time.Duration, to time.Duration) {
-		if *field == 0 {
-			*field = to
-		}
+		*field = cmp.Or(*field, to)
 	}
 	set(&t.Heartbeat, 250*time.Millisecond)
 	set(&t.Election, 250*time.Millisecond)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -8,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"sort"
 	"strconv"
 	"strings"
 )
@@ -72,10 +72,7 @@ func (p *pkg) add(decl ast.Decl, imports map[string]string) {
 		for _, spec := range d.Specs {
 			switch s := spec.(type) {
 			case *ast.TypeSpec:
-				doc := s.Doc
-				if doc == nil {
-					doc = d.Doc
-				}
+				doc := cmp.Or(s.Doc, d.Doc)
 				p.types[s.Name.Name] = &typeDecl{s, lines(doc)}
 			case *ast.ValueSpec:
 				if d.Tok == token.CONST {
@@ -193,13 +190,4 @@ func jsonName(f *ast.Field) (name string, omitted bool) {
 	}
 	name, options, _ := strings.Cut(reflect.StructTag(tag).Get("json"), ",")
 	return name, strings.Contains(","+options+",", ",omitempty,")
-}
-
-func names[V any](m map[string]V) []string {
-	out := make([]string, 0, len(m))
-	for name := range m {
-		out = append(out, name)
-	}
-	sort.Strings(out)
-	return out
 }

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"go/ast"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -28,7 +30,7 @@ var extensions = []string{"listMapKey", "listType", "mapType", "structType"}
 // Words are parted by tabs.
 func (p *pkg) write(out *bytes.Buffer, path string, all map[string]*pkg) error {
 	fmt.Fprintf(out, "p\t%s\n", path)
-	for _, name := range names(p.types) {
+	for _, name := range slices.Sorted(maps.Keys(p.types)) {
 		t := p.types[name]
 		if !ast.IsExported(name) {
 			continue
@@ -76,7 +78,7 @@ func (p *pkg) writeEnum(out *bytes.Buffer, name string, all map[string]*pkg) err
 		return errors.New("it has no values")
 	}
 	fmt.Fprintf(out, "e\t%s\n", name)
-	for _, value := range names(texts) {
+	for _, value := range slices.Sorted(maps.Keys(texts)) {
 		fmt.Fprintf(out, "v\t%s\t%s\n", value, texts[value])
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
 	"google.golang.org/grpc"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/record"
 )
@@ -83,10 +84,7 @@ func (*querier) Close() error { return nil }
 
 // Select implements storage.Querier.
 func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
-	asked := storage.SelectHints{Start: q.mint, End: q.maxt}
-	if hints != nil {
-		asked = *hints
-	}
+	asked := ptr.Deref(hints, storage.SelectHints{Start: q.mint, End: q.maxt})
 	members := q.route(ctx, asked.Start, asked.End, matchers)
 	parts, warnings, err := each(ctx, q, members, asked.Start, asked.End, func(ctx context.Context, m Member, from storage.Querier) (*List, error) {
 		list, err := read(ctx, m, from, asked, matchers)

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 	"github.com/prometheus/prometheus/util/annotations"
+	"k8s.io/utils/ptr"
 )
 
 // settleTime is how long after a namespace's creation its series are listed only if their samples prove that
@@ -100,10 +101,7 @@ func (q *scoped) Close() error { return q.all.Close() }
 
 // Select implements storage.Querier.
 func (q *scoped) Select(ctx context.Context, _ bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
-	asked := storage.SelectHints{Start: q.mint, End: q.maxt}
-	if hints != nil {
-		asked = *hints
-	}
+	asked := ptr.Deref(hints, storage.SelectHints{Start: q.mint, End: q.maxt})
 	oldest, youngest := int64(math.MaxInt64), int64(math.MinInt64)
 	for namespace, since := range q.scope {
 		if selector(matchers).accepts("namespace", namespace) {

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -135,9 +136,7 @@ func (p *planner) neededClaims(namespace string) map[Key]bool {
 		}
 	}
 	workloads, err := p.cluster.Workloads(namespace)
-	if p.err == nil {
-		p.err = err
-	}
+	p.err = cmp.Or(p.err, err)
 	for _, o := range workloads {
 		for _, key := range p.claimsWhenStarted(o) {
 			needed[key] = true

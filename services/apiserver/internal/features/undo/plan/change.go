@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"strings"
@@ -77,10 +78,7 @@ type Delta struct {
 }
 
 func (d Delta) object() *Object {
-	if d.Before != nil {
-		return d.Before
-	}
-	return d.After
+	return cmp.Or(d.Before, d.After)
 }
 
 // Key returns the key of the changed object.

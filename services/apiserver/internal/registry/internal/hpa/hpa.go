@@ -12,6 +12,7 @@ import (
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 )
 
@@ -180,8 +181,5 @@ func annotate[E any](obj *autoscalingv1.HorizontalPodAutoscaler, name string, li
 	if err != nil {
 		return // Unreachable: the value was decoded from JSON or protobuf.
 	}
-	if obj.Annotations == nil {
-		obj.Annotations = map[string]string{}
-	}
-	obj.Annotations[name] = string(text)
+	metav1.SetMetaDataAnnotation(&obj.ObjectMeta, name, string(text))
 }

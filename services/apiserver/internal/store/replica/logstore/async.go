@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -59,12 +60,7 @@ func (a *asyncLog) StoreLogs(logs []*raft.Log) error {
 }
 
 func allCommands(logs []*raft.Log) bool {
-	for _, log := range logs {
-		if log.Type != raft.LogCommand {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(logs, func(log *raft.Log) bool { return log.Type != raft.LogCommand })
 }
 
 // enqueue queues entries for the background writer, if asynchronous appends are allowed.

@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"fmt"
+	"maps"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -114,9 +115,5 @@ func (o *largeEntries) note(log *raft.Log) {
 func (o *largeEntries) forget(min, max uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for index := range o.entries {
-		if index >= min && index <= max {
-			delete(o.entries, index)
-		}
-	}
+	maps.DeleteFunc(o.entries, func(index uint64, _ entryHeader) bool { return index >= min && index <= max })
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/transport/connqueue"
 )
 
 // The two protocols on the Raft port. They are negotiated by ALPN or, without TLS, sent as the first line.
@@ -33,7 +34,7 @@ type Mux struct {
 	epoch      *Epoch
 	tls        *tls.Config
 	logger     *slog.Logger
-	listeners  map[string]*protocolListener
+	listeners  map[string]*connqueue.Listener
 	raftClosed func() // called when a Raft connection closes; must not block
 
 	mu    sync.Mutex
@@ -47,17 +48,13 @@ func NewMux(listener net.Listener, epoch *Epoch, config *tls.Config, logger *slo
 		logger:     logger,
 		raftClosed: raftClosed,
 		conns:      make(map[*trackedConn]struct{}),
-		listeners:  make(map[string]*protocolListener),
+		listeners:  make(map[string]*connqueue.Listener),
 	}
 	if config != nil {
 		m.tls = epoch.server(config)
 	}
 	for _, protocol := range []string{ProtocolRaft, ProtocolRPC} {
-		m.listeners[protocol] = &protocolListener{
-			addr:   listener.Addr(),
-			conns:  make(chan net.Conn),
-			closed: make(chan struct{}),
-		}
+		m.listeners[protocol] = connqueue.New(listener.Addr())
 	}
 	return m
 }
@@ -118,11 +115,7 @@ func (m *Mux) route(ctx context.Context, raw net.Conn) {
 	if base == ProtocolRaft {
 		conn.watch()
 	}
-	select {
-	case target.conns <- ready:
-	case <-target.closed:
-		_ = ready.Close()
-	case <-ctx.Done():
+	if !target.Put(ready, ctx.Done()) {
 		_ = ready.Close()
 	}
 }
@@ -131,12 +124,10 @@ func (m *Mux) route(ctx context.Context, raw net.Conn) {
 func (m *Mux) self(protocol string) (net.Conn, error) {
 	near, far := net.Pipe()
 	target, conn := m.listeners[protocol], m.track(far)
-	select {
-	case target.conns <- conn:
-		return near, nil
-	case <-target.closed:
+	if !target.Put(conn, nil) {
 		return nil, errors.Join(net.ErrClosed, conn.Close())
 	}
+	return near, nil
 }
 
 // errPortProbe marks a peer that only checks whether the port is open, as `muster doctor` does.
@@ -222,33 +213,6 @@ func (c *trackedConn) Close() error {
 	}
 	return err
 }
-
-// protocolListener is a listener for the connections of one protocol.
-type protocolListener struct {
-	addr   net.Addr
-	conns  chan net.Conn
-	once   sync.Once
-	closed chan struct{}
-}
-
-// Accept returns the next connection of the protocol.
-func (l *protocolListener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.conns:
-		return conn, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-// Close unblocks Accept. The mux keeps running.
-func (l *protocolListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-// Addr returns the address of the port.
-func (l *protocolListener) Addr() net.Addr { return l.addr }
 
 // Disconnect closes the connections of peers whose certificate is rejected, and returns their number. Members
 // reconnect and retry their open requests.

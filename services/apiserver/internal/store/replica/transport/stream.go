@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/musterhq/muster/internal/transport/connqueue"
 )
 
 // ioTimeout limits a Raft RPC, so that a partitioned peer is retried soon after it returns. For snapshots it
@@ -14,7 +16,7 @@ const ioTimeout = 4 * time.Second
 
 // streamLayer implements raft.StreamLayer on the Mux.
 type streamLayer struct {
-	*protocolListener
+	*connqueue.Listener
 	advertise address
 	dialer    Dialer
 	self      func(protocol string) (net.Conn, error) // dials advertise

@@ -64,11 +64,11 @@ func New(config Config) *Transport {
 	calling, hangUp := context.WithCancel(context.Background())
 	t := newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: streamLayer{
-			protocolListener: config.Mux.listeners[ProtocolRaft],
-			advertise:        address(config.Advertise),
-			dialer:           config.Dialer,
-			self:             config.Mux.self,
-			calling:          calling,
+			Listener:  config.Mux.listeners[ProtocolRaft],
+			advertise: address(config.Advertise),
+			dialer:    config.Dialer,
+			self:      config.Mux.self,
+			calling:   calling,
 		},
 		MaxPool:                 poolSize,
 		Timeout:                 ioTimeout,
