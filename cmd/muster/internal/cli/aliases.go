@@ -50,6 +50,7 @@ func addAlias(parent *cobra.Command, name string, target *cobra.Command) {
 	alias.Use = name + strings.TrimPrefix(target.Use, target.Name())
 	alias.Hidden = true
 	alias.GroupID = ""
+	alias.Args = func(_ *cobra.Command, args []string) error { return target.ValidateArgs(args) } // Errors name the target.
 	alias.RunE = func(c *cobra.Command, args []string) error {
 		// Some flags keep the command that they were added to, and use its context and its standard error.
 		target.SetContext(c.Context())

@@ -21,8 +21,9 @@ func newImage() *cobra.Command {
 func newImageLoad() *cobra.Command {
 	var flags accessFlags
 	c := &cobra.Command{
-		Use:   "load FILE.tar...",
-		Short: "Load OCI or Docker image archives into the built-in registry",
+		Use:        "load FILE.tar...",
+		SuggestFor: []string{"import", "push"},
+		Short:      "Load OCI or Docker image archives into the built-in registry",
 		Long: `Load the images in OCI or Docker archives into the cluster's built-in registry. Nodes
 check this registry before an image's own registry, so pods can use the images under
 their original names, even with imagePullPolicy: Never.

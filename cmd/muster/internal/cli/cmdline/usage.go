@@ -79,6 +79,8 @@ const (
 	useKubectl = "use kubectl for that; `muster kubeconfig --output ~/.kube/config` configures it for this cluster"
 	removeNode = "`kubectl delete node NAME` deletes a Node, and `muster node revoke NAME` also revokes its certificate"
 	addServer  = "create a token with `muster token create`, and run `muster start --join TOKEN` on the new machine"
+	addNode    = "create a token with `muster token create --role node`, and run `muster agent --join TOKEN` on the new machine"
+	renew      = "`muster certificate renew` renews certificates, and `muster rotate ca` replaces the CA"
 )
 
 // foreignCommands has advice for commands and flags that users know from other tools.
@@ -93,12 +95,24 @@ var foreignCommands = map[string]string{
 	"muster run":           useKubectl,
 	"muster kubectl":       useKubectl,
 	"muster member add":    addServer,
-	"muster members add":   addServer,
+	"muster node add":      addNode,
+	"muster node cordon":   useKubectl,
+	"muster describe":      useKubectl,
+	"muster exec":          useKubectl,
 	"muster server list":   "`muster member list` lists the servers",
 	"muster server remove": "`muster member remove NAME` removes a server",
 	"muster delete":        useKubectl,
 	"muster diff":          "`muster apply --dry-run -f PATH` lists the objects that would change, and kubectl diff shows the changes",
 	"muster reset":         "`muster leave` removes this machine from its cluster; if the cluster is gone, use `muster uninstall`; the machine can rejoin once its Node is deleted",
+
+	// The most similar name would do something else.
+	"muster install":       "to install Muster as a service, run the release's install.sh; `muster start` runs it in the foreground",
+	"muster restart":       "restart the service (systemctl restart muster); pods keep running",
+	"muster volume remove": "Muster has no command that deletes a volume: the reclaim policy decides what happens to the volume of a deleted PVC",
+
+	// Rotation of certificates in K3s.
+	"muster certificate rotate": renew,
+	"muster rotate certificate": renew,
 
 	// Subcommands of kubectl rollout.
 	"muster rollout history": useKubectl,
@@ -132,7 +146,25 @@ func unknownCommand(group *cobra.Command, word string) error {
 	if known := foreignCommands[group.CommandPath()+" "+word]; known != "" {
 		return UsageError(fmt.Errorf("unknown command %q: %s", group.CommandPath()+" "+word, known))
 	}
-	return UsageError(fmt.Errorf("unknown command %q for %q%s", word, group.CommandPath(), Suggestions(group, word, group.CommandPath()+" ")))
+	advice := Suggestions(group, word, group.CommandPath()+" ")
+	if advice == "" && group.HasParent() {
+		advice = subcommands(group)
+	}
+	return UsageError(fmt.Errorf("unknown command %q for %q%s", word, group.CommandPath(), advice))
+}
+
+// subcommands returns a suffix that lists a group's subcommands. If all of them have moved, the group's help says where.
+func subcommands(group *cobra.Command) string {
+	var names []string
+	for _, sub := range group.Commands() {
+		if sub.IsAvailableCommand() {
+			names = append(names, sub.Name())
+		}
+	}
+	if len(names) == 0 {
+		return "\n" + group.Long
+	}
+	return "; subcommands: " + strings.Join(names, ", ")
 }
 
 // UnknownFlag turns a flag error into a usage error, with suggestions for a mistyped flag.
