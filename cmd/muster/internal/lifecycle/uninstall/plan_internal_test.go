@@ -54,7 +54,7 @@ func TestRemoveData(t *testing.T) {
 	if err := (join.Membership{Name: "s", ClusterID: "c", GossipKey: []byte("k")}).Save(member); err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range []string{"server/raft/log/1", "server/pki/ca.key", "server/server-metrics/1", "server/monday.snap", "agent/images/mine", "notes"} {
+	for _, file := range []string{"server/raft/log/1", "server/pki/ca.key", "server/server-metrics/1", "server/last-error", "server/monday.snap", "agent/images/mine", "notes"} {
 		path := filepath.Join(dir, file)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
@@ -84,6 +84,26 @@ func TestRemoveData(t *testing.T) {
 	})
 	if got := strings.Join(left, " "); got != "agent/images/mine notes server/images server/monday.snap" {
 		t.Errorf("left: %s", got)
+	}
+}
+
+func TestDataThatWasMovedAsideIsKeptAndReported(t *testing.T) {
+	dir := t.TempDir()
+	old := filepath.Join(dir, "server.old")
+	membership := join.Membership{Name: "s", ClusterID: "c", GossipKey: []byte("k")}
+	if err := errors.Join(membership.Save(filepath.Join(dir, "server")), membership.Save(old)); err != nil {
+		t.Fatal(err)
+	}
+	machine, err := Find(t.Context(), dir, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	left, ok := errors.AsType[*LeftError](machine.removeData(Options{}))
+	if !ok || !slices.Equal(left.Paths, []string{old}) {
+		t.Errorf("reported %v, want %s", left, old)
+	}
+	if _, err := join.LoadMembership(old); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -91,7 +91,7 @@ const identityFile = "membership.json"
 
 // ownedEntry matches what members create in their directories. Anything else, such as a saved snapshot, is
 // the user's.
-var ownedEntry = regexp.MustCompile(`^((membership|machine)\.json|kubeconfig|recovery\.key)(\..*\.tmp)?$|^(pki|runtime|agent|images|server-metrics|trial-restore\.tmp|raft(\.before-recovery-.*)?)$`)
+var ownedEntry = regexp.MustCompile(`^((membership|machine)\.json|kubeconfig|last-error|recovery\.key)(\..*\.tmp)?$|^(pki|runtime|agent|images|server-metrics|trial-restore\.tmp|raft(\.before-recovery-.*)?)$`)
 
 // LeftError lists the paths that were kept because they are not Muster's to delete.
 type LeftError struct{ Paths []string }
@@ -128,10 +128,23 @@ func (m Machine) removeData(o Options) error {
 		_ = os.Remove(filepath.Join(m.Node.DataDir, "agent"))
 		_ = os.Remove(m.Node.DataDir)
 	}
+	left = append(left, m.movedAside()...)
 	if len(left) > 0 {
 		return &LeftError{Paths: left}
 	}
 	return removeIfEmpty(m.DataDir)
+}
+
+// movedAside returns the data of earlier members, such as the server.old of a restore. It has keys and Secrets.
+func (m Machine) movedAside() (dirs []string) {
+	entries, _ := os.ReadDir(m.DataDir) // The directory may have been deleted with its member.
+	for _, entry := range entries {
+		dir := filepath.Join(m.DataDir, entry.Name())
+		if member, _ := find(dir, ""); member != nil {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
 }
 
 // remove deletes what the member created, except the directory keep. The identity is deleted last, because it
