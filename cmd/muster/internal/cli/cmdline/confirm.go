@@ -48,9 +48,9 @@ func (f *ConfirmFlags) Add(c *cobra.Command) {
 }
 
 // Unattended reports whether the command proceeds without a prompt and without --yes. A script that redirects
-// standard error would hide the prompt, so it gets none.
+// standard error would hide the prompt, and a background job cannot answer it, so they get none.
 func (f *ConfirmFlags) Unattended(c *cobra.Command) bool {
-	hidden := stderrRedirected(c) && !f.Insist && !f.DryRun
+	hidden := (stderrRedirected(c) || inBackground(c.InOrStdin())) && !f.Insist && !f.DryRun
 	return f.TerminalOnly && !f.yes && (hidden || !IsTerminal(c.InOrStdin()))
 }
 

@@ -1,0 +1,3 @@
+package cmdline
+
+func inBackground(any) bool { return false }
