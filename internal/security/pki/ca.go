@@ -11,7 +11,6 @@ import (
 	"encoding/hex"
 	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -52,13 +51,8 @@ func NewCA(clusterName string) (*CA, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generate CA key: %w", err)
 	}
-	serial, err := newSerial()
-	if err != nil {
-		return nil, err
-	}
 	now := time.Now()
 	template := &x509.Certificate{
-		SerialNumber:          serial,
 		Subject:               pkix.Name{CommonName: clusterName + caSuffix, Organization: []string{"muster"}},
 		NotBefore:             now.Add(-backdate(CALife)),
 		NotAfter:              now.Add(CALife),
@@ -172,13 +166,8 @@ func (c *CA) SignRequest(csrDER []byte, id Identity, addresses []string, ttl tim
 }
 
 func (c *CA) sign(public crypto.PublicKey, id Identity, addresses []string, ttl time.Duration) ([]byte, error) {
-	serial, err := newSerial()
-	if err != nil {
-		return nil, err
-	}
 	now := time.Now()
 	template := &x509.Certificate{
-		SerialNumber:          serial,
 		Subject:               id.subject(),
 		NotBefore:             now.Add(-backdate(ttl)),
 		NotAfter:              now.Add(ttl),
@@ -227,14 +216,6 @@ func NewRequest() (keyPEM, csrDER []byte, err error) {
 		return nil, nil, fmt.Errorf("create certificate request: %w", err)
 	}
 	return keyPEM, csrDER, nil
-}
-
-func newSerial() (*big.Int, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, fmt.Errorf("generate serial number: %w", err)
-	}
-	return serial, nil
 }
 
 func encodeCertificate(der []byte) []byte {

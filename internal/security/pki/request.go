@@ -40,14 +40,9 @@ var (
 // SignApproved signs a request with the subject and SANs that it contains, which the caller must have
 // authorized. It rejects unknown usages.
 func (c *CA) SignApproved(request *x509.CertificateRequest, usages []string, ttl time.Duration) (certPEM []byte, err error) {
-	serial, err := newSerial()
-	if err != nil {
-		return nil, err
-	}
 	now := time.Now()
 	template := &x509.Certificate{
-		SerialNumber: serial,
-		RawSubject:   request.RawSubject, Subject: request.Subject,
+		RawSubject: request.RawSubject, Subject: request.Subject,
 		DNSNames: request.DNSNames, IPAddresses: request.IPAddresses,
 		EmailAddresses: request.EmailAddresses, URIs: request.URIs,
 		NotBefore: now.Add(-minBackdate), NotAfter: now.Add(ttl),
