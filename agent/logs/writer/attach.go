@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -111,10 +113,7 @@ type sink struct {
 // Write never fails, so that logging continues.
 func (s *sink) Write(b []byte) (int, error) {
 	s.mu.Lock()
-	var all []*os.File
-	for conn := range s.attached {
-		all = append(all, conn)
-	}
+	all := slices.Collect(maps.Keys(s.attached))
 	s.mu.Unlock()
 	for _, conn := range all {
 		s.message = console.Append(s.message[:0], s.kind, b)

@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -31,12 +32,8 @@ type file struct {
 }
 
 func newFile(cfg Config) *file {
-	if cfg.MaxBytes == 0 {
-		cfg.MaxBytes = defaultMaxBytes
-	}
-	if cfg.MaxFiles == 0 {
-		cfg.MaxFiles = defaultMaxFiles
-	}
+	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, defaultMaxBytes)
+	cfg.MaxFiles = cmp.Or(cfg.MaxFiles, defaultMaxFiles)
 	l := &file{cfg: cfg, lost: lost{log: cfg.Path, pipe: cfg.Losses}}
 	// Create the file now, so that readers find an empty log. If the disk is full, write retries.
 	_ = l.reopen()

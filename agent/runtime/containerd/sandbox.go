@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -125,12 +126,7 @@ func (r *Runtime) sandboxReady(s sandboxRecord) bool {
 	if !s.Complete || !cgroupExists(s.CgroupPath) || s.SharePID && !s.Reaper.alive() {
 		return false
 	}
-	for _, kind := range s.kinds() {
-		if !nsfile.Pinned(r.state.nsPath(s.PodUID, kind)) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.kinds(), func(kind string) bool { return !nsfile.Pinned(r.state.nsPath(s.PodUID, kind)) })
 }
 
 func (r *Runtime) sandbox(s sandboxRecord) runtime.Sandbox {

@@ -30,12 +30,8 @@ func inScope(q *corev1.ResourceQuota, obj runtime.Object) bool {
 	if q.Spec.ScopeSelector == nil {
 		return true
 	}
-	for _, r := range q.Spec.ScopeSelector.MatchExpressions {
-		if !matches(r, obj) {
-			return false
-		}
-	}
-	return true
+	unmatched := func(r corev1.ScopedResourceSelectorRequirement) bool { return !matches(r, obj) }
+	return !slices.ContainsFunc(q.Spec.ScopeSelector.MatchExpressions, unmatched)
 }
 
 func matches(r corev1.ScopedResourceSelectorRequirement, obj runtime.Object) bool {

@@ -167,12 +167,7 @@ func (d *decision) byRatio(ratio float64) (int32, error) {
 	if len(d.Pods) == 0 && !d.tolerance().covers(ratio) {
 		return 0, errors.New("unable to calculate ready pods: no pods returned by selector while calculating replica count")
 	}
-	ready := 0
-	for _, pod := range d.Pods {
-		if pod.Status.Phase == corev1.PodRunning && podstate.Serving(pod) {
-			ready++
-		}
-	}
+	ready := podstate.Count(d.Pods, func(pod *corev1.Pod) bool { return pod.Status.Phase == corev1.PodRunning && podstate.Serving(pod) })
 	c := replicaCalculator{decision: d, tolerance: d.tolerance()}
 	// Without a ready pod, only a value of zero scales to zero.
 	return c.change(ratio, max(ready, 1)), nil

@@ -130,13 +130,8 @@ func (c *Controller) cachesStale(ctx context.Context, job *batchv1.Job, candidat
 }
 
 // standing counts the pods that are active, or terminated but not counted yet.
-func standing(pods []*corev1.Pod) (n int) {
-	for _, pod := range pods {
-		if tracked(pod) || podstate.Active(pod) {
-			n++
-		}
-	}
-	return n
+func standing(pods []*corev1.Pod) int {
+	return podstate.Count(pods, func(pod *corev1.Pod) bool { return tracked(pod) || podstate.Active(pod) })
 }
 
 // step decides and acts.

@@ -1,6 +1,9 @@
 package cache
 
 import (
+	"maps"
+	"slices"
+
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -32,10 +35,7 @@ func (c *Cache) RemoveBudget(uid types.UID) {
 
 // remainingBudgets returns the budgets minus recent victims, which their status does not reflect yet.
 func (c *Cache) remainingBudgets() []core.Budget {
-	out := make([]core.Budget, 0, len(c.budgets))
-	for _, b := range c.budgets {
-		out = append(out, b)
-	}
+	out := slices.Collect(maps.Values(c.budgets))
 	if len(out) == 0 {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/replica"
@@ -60,12 +61,7 @@ func (c *capture) Send(ctx context.Context, i int, peer io.ReadWriter) (err erro
 func (c *capture) Release() { c.release() }
 
 func (c *capture) Unchanged(ctx context.Context) bool {
-	for _, tree := range c.trees {
-		if !c.snapshots.Unchanged(ctx, tree) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(c.trees, func(tree snapshot.Tree) bool { return !c.snapshots.Unchanged(ctx, tree) })
 }
 
 // Receive implements replica.Disk.
