@@ -53,6 +53,9 @@ systemctl enable --now muster-%[4]s`, old, join, harness.Root(), role))
 	}
 	c.run(c.servers[0], "muster kubeconfig --output $HOME/all && mv $HOME/all $HOME/admin")
 	c.await(c.servers[0], "kubectl wait --for condition=Ready node/fourth node/fifth")
+	if taints := c.run(c.servers[0], "kubectl get nodes -o jsonpath={..taints}"); strings.Contains(taints, "disk-pressure") {
+		t.Fatalf("%s starts no pods unless 10%% of the disk is free: free some space", released)
+	}
 	return c
 }
 
