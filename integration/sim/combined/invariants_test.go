@@ -86,6 +86,10 @@ func (w *world) checkAvailability(deleted podView) {
 	if !deleted.serves && w.has("canary", "blue-green") || w.unproven(deleted) {
 		return
 	}
+	stable := func(p podView) bool { return p.serves && p.version == w.stable }
+	if w.has("blue-green") && deleted.version != w.switched && w.before.count(stable) == 0 && w.now.count(stable) > 0 {
+		return // The pod was withdrawn, and served only as a fallback until a stable pod returned.
+	}
 	if w.has("deployment") && w.now.state.Phase == rollout.RolledBack && deleted.version != w.stable && (w.cordoned || w.has("quota")) {
 		return // A failed pod may make room for a stable pod.
 	}
