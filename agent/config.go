@@ -23,6 +23,7 @@ import (
 	"github.com/musterhq/muster/agent/network/announce"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/agent/pod"
+	"github.com/musterhq/muster/agent/podports"
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/membership/gossip"
@@ -134,6 +135,8 @@ type Config struct {
 	Connect func(ctx context.Context, podCIDR netip.Prefix) (pod.Network, error)
 	// Call replaces network probes in simulations.
 	Call func(ip string) error
+	// Sockets replaces the sockets of pods in simulations.
+	Sockets podports.Sockets
 	// NewTrap replaces the traps of sleeping pods in simulations.
 	NewTrap func(netns string, wake func()) pod.Trap
 	// OwnImage writes the archive of version.Image for Runtime; nil builds it from this process's binary.

@@ -47,7 +47,9 @@ func (s *service) ReachMajority(ctx context.Context, req *agentv1.ReachMajorityR
 
 // InspectService reports how this node resolves and forwards a Service.
 func (s *service) InspectService(ctx context.Context, req *agentv1.InspectServiceRequest) (*agentv1.InspectServiceResponse, error) {
-	return s.agent.network.InspectService(ctx, req)
+	response, err := s.agent.network.InspectService(ctx, req)
+	s.agent.explainRefusals(ctx, response.GetRoutes())
+	return response, err
 }
 
 // Ping reports whether the node can run pods.

@@ -12,9 +12,9 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/musterhq/muster/agent/network/nft"
-	"github.com/musterhq/muster/agent/network/policy"
 	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/agent/network/watch"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -42,7 +42,7 @@ type repairer struct {
 type savedState struct {
 	// Origin identifies the boot and the configuration for which the rest is valid.
 	Origin   string
-	Policies *policy.Rules
+	Policies *networkpolicy.Rules
 	Rules    [ruleSets]*proxy.Rules
 	Network  *savedNetwork
 }

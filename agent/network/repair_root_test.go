@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/musterhq/muster/agent/network/nettest"
-	"github.com/musterhq/muster/agent/network/policy"
 	"github.com/musterhq/muster/agent/network/proxy"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -41,7 +41,7 @@ func applyAllRules(ctx context.Context, r *repairer) error {
 	if err != nil {
 		return err
 	}
-	isolated := policy.Rules{Pods: map[netip.Addr]policy.Pod{}, DNS: netip.MustParseAddr("10.96.0.10")}
+	isolated := networkpolicy.Rules{Pods: map[netip.Addr]networkpolicy.Pod{}, DNS: netip.MustParseAddr("10.96.0.10")}
 	var errs []error
 	for set := range ruleSets {
 		pods, services := netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("10.96.0.0/12")
@@ -49,7 +49,7 @@ func applyAllRules(ctx context.Context, r *repairer) error {
 			pods, services = netip.MustParsePrefix("fd00:1::/56"), netip.MustParsePrefix("fd00:2::/112")
 		}
 		pod := pods.Addr().Next()
-		isolated.Pods[pod] = policy.Pod{Ingress: &policy.Allowed{}, Egress: &policy.Allowed{}}
+		isolated.Pods[pod] = networkpolicy.Pod{Ingress: &networkpolicy.Allowed{}, Egress: &networkpolicy.Allowed{}}
 		web := proxy.Service{Name: "web", Protocol: proxy.TCP, ClusterIP: services.Addr().Next(), Port: 80, NodePort: 30080,
 			Endpoints: []netip.AddrPort{netip.AddrPortFrom(pod, 8080)}}
 		sticky := web

@@ -5,24 +5,24 @@ import (
 	"reflect"
 
 	"github.com/musterhq/muster/agent/network/nft"
-	"github.com/musterhq/muster/agent/network/policy"
 	policies "github.com/musterhq/muster/agent/network/policy/nftables"
 	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/agent/network/proxy/ipvs"
 	"github.com/musterhq/muster/agent/network/proxy/nftables"
 	"github.com/musterhq/muster/agent/network/watch"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 )
 
 // keptPolicies implements enforcer.Applier, and repairs what it has applied.
 type keptPolicies struct {
-	keeper[policy.Rules]
+	keeper[networkpolicy.Rules]
 	applier *policies.Applier
 	changed chan<- struct{}
 }
 
 // Sync implements enforcer.Applier.
-func (k *keptPolicies) Sync(rules policy.Rules) error {
-	return k.set(rules, func(a, b policy.Rules) bool { return reflect.DeepEqual(a, b) }, k.changed)
+func (k *keptPolicies) Sync(rules networkpolicy.Rules) error {
+	return k.set(rules, func(a, b networkpolicy.Rules) bool { return reflect.DeepEqual(a, b) }, k.changed)
 }
 
 // Refused implements enforcer.Applier.

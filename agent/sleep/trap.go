@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/google/nftables"
+
+	"github.com/musterhq/muster/internal/linux/netnamespace"
 )
 
 // Trap watches one pod's network namespace. Its methods must not be called concurrently.
@@ -144,7 +146,7 @@ func (t *Trap) Armed() (armed bool, err error) {
 // Otherwise Listening waits up to otherPortsWait for the other former ports.
 func (t *Trap) Listening() (bool, error) {
 	var now, all portSet
-	err := inNamespace(t.netns, func() error {
+	err := netnamespace.Do(t.netns, func() error {
 		sockets, err := listSockets()
 		now, all = listeners(sockets), allListeners(sockets)
 		return err
@@ -224,7 +226,7 @@ func (t *Trap) Close() {
 
 // do calls f in the namespace, with a temporary connection to nftables.
 func (t *Trap) do(operation string, f func(*nftables.Conn) error) error {
-	err := inNamespace(t.netns, func() error {
+	err := netnamespace.Do(t.netns, func() error {
 		conn, err := nftables.New(nftables.AsLasting())
 		if err != nil {
 			return err

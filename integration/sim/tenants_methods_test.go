@@ -37,7 +37,7 @@ import (
 
 // closedMethods may be called by neither nodes nor users.
 const closedMethods = `
-agent.AgentService: Ping Reach Usage InspectService Logs Exec Dial
+agent.AgentService: Ping Reach Usage InspectService InspectPorts Logs Exec Dial
 api.ObjectService: ClearNamespace
 backup.BackupService: GetStatus RequestBackup GetKey ConfirmKey Save
 cluster.ClusterService: CreateToken CreateUserToken AddServer PromoteServer RemoveServer TransferLeadership RaiseFeatureLevel

@@ -8,7 +8,6 @@ import (
 	"iter"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 
 	"google.golang.org/grpc"
@@ -19,7 +18,6 @@ import (
 	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/transport/serve"
-	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	editv1 "github.com/musterhq/muster/proto/muster/edit/v1"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -30,7 +28,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/streams"
 	"github.com/musterhq/muster/services/apiserver/internal/features/edit"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -175,9 +172,7 @@ func (s *Server) registerDashboard() {
 		Logger: s.config.Logger,
 	}))
 	viewv1.RegisterControlPlaneServiceServer(s.grpc, s.controlPlane())
-	viewv1.RegisterViewServiceServer(s.grpc, view.New(view.Config{
-		Objects: s.objects, Store: s.replica.Store(), Authorizer: s.authorizer, Audit: s.audit, ControlPlane: s.controlPlaneProblems,
-	}))
+	viewv1.RegisterViewServiceServer(s.grpc, s.newViews(nil))
 }
 
 func (s *Server) controlPlane() *controlplane.Service {
@@ -185,14 +180,4 @@ func (s *Server) controlPlane() *controlplane.Service {
 		Name: s.config.Name, KeyPair: s.config.KeyPair, Store: s.replica.Store(), Authorizer: s.authorizer,
 		Cluster: s.cluster, Backups: s.features.backups, Dial: s.config.Dial,
 	}
-}
-
-// controlPlaneProblems returns the state of the control plane. It describes each volume only while backups fail,
-// because that decodes all PersistentVolumes.
-func (s *Server) controlPlaneProblems(ctx context.Context) (*viewv1.GetControlPlaneResponse, error) {
-	status, err := s.controlPlane().Status(ctx)
-	if slices.ContainsFunc(status.GetBackups().GetPlaces(), func(p *backupv1.Place) bool { return p.GetProblem() != "" }) {
-		status.Backups, err = s.features.backups.GetStatus(ctx, &backupv1.GetStatusRequest{Volumes: true})
-	}
-	return status, err
 }

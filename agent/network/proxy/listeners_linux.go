@@ -53,15 +53,32 @@ func (p *Programs) Listening(now time.Time) map[Frontend]bool {
 }
 
 func scanSockets(seen map[Frontend]time.Time, now time.Time, protocol Protocol, which sockets) {
-	request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
-	request.AddData(which)
-	answers, _ := request.Execute(unix.NETLINK_INET_DIAG, nl.SOCK_DIAG_BY_FAMILY) // On error, the result is partial or empty.
-	for _, answer := range answers {
-		at, ok := listensAt(answer)
-		if ok && (protocol == TCP || at.Port() < firstClientPort) {
+	found, _ := which.addresses() // On error, the result is partial or empty.
+	for _, at := range found {
+		if protocol == TCP || at.Port() < firstClientPort {
 			seen[Frontend{Protocol: protocol, Address: at}] = now
 		}
 	}
+}
+
+// TCPListeners returns the listening TCP sockets in the network namespace of the calling thread, in the format of
+// Listening.
+func TCPListeners() ([]netip.AddrPort, error) {
+	v4, err := sockets{unix.AF_INET, unix.IPPROTO_TCP, 1 << tcpListen}.addresses()
+	v6, _ := sockets{unix.AF_INET6, unix.IPPROTO_TCP, 1 << tcpListen}.addresses() // The kernel may lack IPv6.
+	return append(v4, v6...), err
+}
+
+func (s sockets) addresses() (found []netip.AddrPort, err error) {
+	request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
+	request.AddData(s)
+	answers, err := request.Execute(unix.NETLINK_INET_DIAG, nl.SOCK_DIAG_BY_FAMILY)
+	for _, answer := range answers {
+		if at, ok := listensAt(answer); ok {
+			found = append(found, at)
+		}
+	}
+	return found, err
 }
 
 // The states of unconnected sockets, from linux/include/net/tcp_states.h.

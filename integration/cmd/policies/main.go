@@ -14,7 +14,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/musterhq/muster/agent/network/policy"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 )
 
 func main() {
@@ -77,9 +77,9 @@ var ranges = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/24"), netip.MustPa
 // judge returns the connections that are wrong. As in a cluster, the client's node and the server's
 // both have to let one through.
 func (s *step) judge() []string {
-	var nodes []policy.Rules
+	var nodes []networkpolicy.Rules
 	for _, r := range ranges {
-		nodes = append(nodes, policy.Compute(s.on(r)))
+		nodes = append(nodes, networkpolicy.Compute(s.on(r)))
 	}
 	var out []string
 	for _, c := range s.Connections {
@@ -96,17 +96,17 @@ func (s *step) judge() []string {
 }
 
 // on is what a node knows of the cluster: its own pods, and those that its policies speak of.
-func (s *step) on(node netip.Prefix) policy.Cluster {
-	c := policy.Cluster{Policies: s.Policies, Namespaces: s.Namespaces}
+func (s *step) on(node netip.Prefix) networkpolicy.Cluster {
+	c := networkpolicy.Cluster{Policies: s.Policies, Namespaces: s.Namespaces}
 	for _, r := range ranges {
-		c.Nodes = append(c.Nodes, policy.Node{Name: r.String(), PodRanges: []netip.Prefix{r}})
+		c.Nodes = append(c.Nodes, networkpolicy.Node{Name: r.String(), PodRanges: []netip.Prefix{r}})
 	}
 	for _, pod := range s.Pods {
 		if a := addressOf(pod); node.Contains(a) {
-			c.Local = append(c.Local, policy.Local{Pod: pod, Addresses: []netip.Addr{a}})
+			c.Local = append(c.Local, networkpolicy.Local{Pod: pod, Addresses: []netip.Addr{a}})
 		}
 	}
-	scopes := policy.Scopes(c)
+	scopes := networkpolicy.Scopes(c)
 	for _, pod := range s.Pods {
 		for _, scope := range scopes {
 			selector, err := labels.Parse(scope.Selector)

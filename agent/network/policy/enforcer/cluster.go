@@ -6,12 +6,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent/network/policy"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 )
 
 // cluster collects everything except the peers.
-func (e *Enforcer) cluster(ctx context.Context) (policy.Cluster, error) {
-	c := policy.Cluster{Policies: e.policies.List(), DNS: e.cfg.DNS}
+func (e *Enforcer) cluster(ctx context.Context) (networkpolicy.Cluster, error) {
+	c := networkpolicy.Cluster{Policies: e.policies.List(), DNS: e.cfg.DNS}
 	if len(c.Policies) == 0 {
 		return c, nil
 	}
@@ -36,7 +36,7 @@ func (e *Enforcer) cluster(ctx context.Context) (policy.Cluster, error) {
 	}
 	for uid, pod := range pods {
 		if a, ok := addresses[uid]; ok {
-			c.Local = append(c.Local, policy.Local{Pod: pod, Addresses: a})
+			c.Local = append(c.Local, networkpolicy.Local{Pod: pod, Addresses: a})
 		}
 	}
 	for _, n := range e.cfg.Nodes.List() {
@@ -45,8 +45,8 @@ func (e *Enforcer) cluster(ctx context.Context) (policy.Cluster, error) {
 	return c, nil
 }
 
-func (e *Enforcer) node(n *corev1.Node) policy.Node {
-	out := policy.Node{Name: n.Name}
+func (e *Enforcer) node(n *corev1.Node) networkpolicy.Node {
+	out := networkpolicy.Node{Name: n.Name}
 	if p, err := netip.ParsePrefix(n.Spec.PodCIDR); err == nil {
 		out.PodRanges = e.cfg.PodRanges(p)
 	}

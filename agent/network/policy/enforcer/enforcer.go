@@ -15,8 +15,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
-	"github.com/musterhq/muster/agent/network/policy"
 	"github.com/musterhq/muster/agent/network/policy/nftables"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/events"
@@ -37,7 +37,7 @@ const (
 
 // Applier writes rules to the kernel. It is called from one goroutine.
 type Applier interface {
-	Sync(rules policy.Rules) error
+	Sync(rules networkpolicy.Rules) error
 	Refused() ([]nftables.Refusal, error)
 }
 
@@ -78,9 +78,9 @@ type Enforcer struct {
 	lastErr    error
 
 	// Used only by Run's goroutine.
-	known      policy.Cluster
-	rules      policy.Rules
-	reported   map[nftables.Refusal]bool
+	known      networkpolicy.Cluster
+	rules      networkpolicy.Rules
+	reported   map[nftables.Refusal]time.Time
 	reportedAt time.Time
 }
 
@@ -95,7 +95,7 @@ func New(cfg Config) *Enforcer {
 		synced:     make(chan struct{}),
 		admissions: map[string]chan struct{}{},
 	}
-	e.watches = watches{client: cfg.Client, logger: cfg.Logger, notify: e.notify, open: map[policy.Scope]*watch{}}
+	e.watches = watches{client: cfg.Client, logger: cfg.Logger, notify: e.notify, open: map[networkpolicy.Scope]*watch{}}
 	return e
 }
 
@@ -203,12 +203,12 @@ func (e *Enforcer) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e.watches.set(ctx, policy.Scopes(c), peerSyncTimeout)
+	e.watches.set(ctx, networkpolicy.Scopes(c), peerSyncTimeout)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	c.Peers = e.watches.pods()
-	rules := policy.Compute(c)
+	rules := networkpolicy.Compute(c)
 	if err := e.cfg.Applier.Sync(rules); err != nil {
 		return err
 	}

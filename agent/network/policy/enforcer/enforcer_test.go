@@ -18,9 +18,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/musterhq/muster/agent/network/policy"
 	"github.com/musterhq/muster/agent/network/policy/enforcer"
 	"github.com/musterhq/muster/agent/network/policy/nftables"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/events"
@@ -38,13 +38,13 @@ var (
 // kernel is an Applier that notes the rules.
 type kernel struct {
 	mu      sync.Mutex
-	rules   policy.Rules
+	rules   networkpolicy.Rules
 	fails   error
 	takes   time.Duration
 	refused []nftables.Refusal
 }
 
-func (k *kernel) Sync(rules policy.Rules) error {
+func (k *kernel) Sync(rules networkpolicy.Rules) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	time.Sleep(k.takes)
@@ -322,6 +322,10 @@ func TestDenialsAreReported(t *testing.T) {
 		const want = "Denied TCP from 10.244.2.2 to 10.244.1.2 (default/web), port 80: not allowed by any of the pod's ingress policies: deny"
 		if len(reported.Items) != 1 || reported.Items[0].Message != want || reported.Items[0].Count > 1 || reported.Items[0].InvolvedObject.Name != "web" {
 			t.Errorf("told %v, want once %q", reported.Items, want)
+		}
+		time.Sleep(networkpolicy.DenialInterval)
+		if reported, err = sdk.List[*corev1.Event](t.Context(), client, sdk.ListOptions{}); err != nil || reported.Items[0].Count != 2 {
+			t.Errorf("a denial that continues was not repeated: %v, %v", reported, err)
 		}
 	})
 }

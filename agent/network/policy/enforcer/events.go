@@ -1,13 +1,13 @@
 package enforcer
 
 import (
-	"net/netip"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/network/policy/nftables"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 )
 
 const (
@@ -16,8 +16,8 @@ const (
 	maxEventsPerReport = 5
 )
 
-// reportDenials records pod events for recently denied connections. Each connection is reported once for as
-// long as the kernel remembers it.
+// reportDenials records pod events for recently denied connections. Each connection is reported again after
+// networkpolicy.DenialInterval, for as long as the kernel remembers it.
 func (e *Enforcer) reportDenials() {
 	if len(e.rules.Pods) == 0 || time.Since(e.reportedAt) < reportInterval/2 {
 		return
@@ -28,16 +28,14 @@ func (e *Enforcer) reportDenials() {
 		e.cfg.Logger.Warn("reading denied connections failed; policies are enforced, but cause no events", "error", err)
 		return
 	}
-	reported, budget := make(map[nftables.Refusal]bool, len(refused)), maxEventsPerReport
+	reported, budget := make(map[nftables.Refusal]time.Time, len(refused)), maxEventsPerReport
 	for _, r := range refused {
-		if !e.reported[r] {
-			if budget == 0 {
-				continue // until the next report
-			}
-			budget--
+		at := e.reported[r]
+		if time.Since(at) >= networkpolicy.DenialInterval && budget > 0 { // The others wait for the next report.
+			budget, at = budget-1, time.Now()
 			e.record(r)
 		}
-		reported[r] = true
+		reported[r] = at
 	}
 	e.reported = reported
 }
@@ -51,15 +49,11 @@ func (e *Enforcer) record(r nftables.Refusal) {
 		if !slices.Contains(pod.Addresses, at) {
 			continue
 		}
-		e.cfg.Events.Event(pod.Pod, corev1.EventTypeWarning, "NetworkPolicy", "Denied %s from %s to %s, port %d: %s", r.Protocol, e.name(r.From), e.name(r.To.Addr()), r.To.Port(), why)
+		from, to := r.From, r.To.Addr()
+		denial := networkpolicy.Denial{Protocol: r.Protocol, Port: r.To.Port(), Why: why,
+			From: networkpolicy.End{Address: from.String(), Name: e.known.Name(from)},
+			To:   networkpolicy.End{Address: to.String(), Name: e.known.Name(to)}}
+		e.cfg.Events.Event(pod.Pod, corev1.EventTypeWarning, networkpolicy.DenialReason, "%s", denial)
 		return
 	}
-}
-
-// name formats an address with its owner, if known.
-func (e *Enforcer) name(a netip.Addr) string {
-	if name := e.known.Name(a); name != "" {
-		return a.String() + " (" + name + ")"
-	}
-	return a.String()
 }

@@ -9,7 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent/network/policy"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
@@ -38,7 +38,7 @@ type watches struct {
 	client *sdk.Client
 	logger *slog.Logger
 	notify func()
-	open   map[policy.Scope]*watch
+	open   map[networkpolicy.Scope]*watch
 	group  sync.WaitGroup
 }
 
@@ -51,7 +51,7 @@ type watch struct {
 
 // set opens watches for the scopes and waits up to timeout for them to sync. It closes obsolete watches only
 // afterwards, because until then they may be the only source of a pod.
-func (w *watches) set(ctx context.Context, scopes []policy.Scope, timeout time.Duration) {
+func (w *watches) set(ctx context.Context, scopes []networkpolicy.Scope, timeout time.Duration) {
 	for _, s := range scopes {
 		if w.open[s] == nil {
 			w.open[s] = w.start(ctx, s)
@@ -75,7 +75,7 @@ func (w *watches) set(ctx context.Context, scopes []policy.Scope, timeout time.D
 	}
 }
 
-func (w *watches) start(ctx context.Context, s policy.Scope) *watch {
+func (w *watches) start(ctx context.Context, s networkpolicy.Scope) *watch {
 	ctx, stop := context.WithCancel(ctx)
 	pods := informer.New[*corev1.Pod](w.client, informer.Options{Namespace: s.Namespace, LabelSelector: s.Selector, NetworkOnly: true, Logger: w.logger})
 	pods.OnChange(func(_, _ *corev1.Pod) { w.notify() })

@@ -13,7 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/network/nft"
-	"github.com/musterhq/muster/agent/network/policy"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 )
 
 // Table is the name of the table of each family.
@@ -49,7 +49,7 @@ func New(ledger *nft.Ledger, logger *slog.Logger) (*Applier, error) {
 }
 
 // Sync applies the rules atomically: a packet sees either the old or the new rules.
-func (a *Applier) Sync(rules policy.Rules) error {
+func (a *Applier) Sync(rules networkpolicy.Rules) error {
 	numbers := a.number(rules.Classes)
 	var errs []error
 	for _, t := range a.tables {
@@ -58,7 +58,7 @@ func (a *Applier) Sync(rules policy.Rules) error {
 	return errors.Join(errs...)
 }
 
-func (t *table) sync(rules *policy.Rules, numbers []uint32) error {
+func (t *table) sync(rules *networkpolicy.Rules, numbers []uint32) error {
 	if t.absent = !t.isolates(rules); t.absent {
 		return t.Delete()
 	}
@@ -66,12 +66,12 @@ func (t *table) sync(rules *policy.Rules, numbers []uint32) error {
 }
 
 // Missing reports whether a table that the rules need is absent or flushed.
-func Missing(rules policy.Rules) bool {
+func Missing(rules networkpolicy.Rules) bool {
 	return slices.ContainsFunc(families, func(f family) bool { return f.isolates(&rules) && !(nft.Family{Table: f.table}).HasRules(Table) })
 }
 
 // isolates reports whether the rules isolate a pod of this family.
-func (f family) isolates(rules *policy.Rules) bool {
+func (f family) isolates(rules *networkpolicy.Rules) bool {
 	for pod := range rules.Pods {
 		if pod.BitLen() == f.bits {
 			return true

@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/network/nft"
-	"github.com/musterhq/muster/agent/network/policy"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 )
 
 var protocols = map[corev1.Protocol]byte{
@@ -18,7 +18,7 @@ var protocols = map[corev1.Protocol]byte{
 func classKey(n uint32) string { return string(binary.NativeEndian.AppendUint32(nil, n)) }
 
 // elements converts the rules of one family to set elements. numbers are the class IDs.
-func (f family) elements(rules *policy.Rules, numbers []uint32) map[string]nft.Elements {
+func (f family) elements(rules *networkpolicy.Rules, numbers []uint32) map[string]nft.Elements {
 	out := map[string]nft.Elements{}
 	for _, s := range f.sets() {
 		if !s.Dynamic {
@@ -55,7 +55,7 @@ func (f family) elements(rules *policy.Rules, numbers []uint32) map[string]nft.E
 				out[setQueries][nft.AddrKey(a)+nft.ProtocolKey(protocols[protocol])] = ""
 			}
 		}
-		for direction, allowed := range map[string]*policy.Allowed{ingress: pod.Ingress, egress: pod.Egress} {
+		for direction, allowed := range map[string]*networkpolicy.Allowed{ingress: pod.Ingress, egress: pod.Egress} {
 			if allowed != nil {
 				out[direction+setPods][nft.AddrKey(a)] = ""
 				allow(out, direction, a, allowed, numbers)
@@ -66,14 +66,14 @@ func (f family) elements(rules *policy.Rules, numbers []uint32) map[string]nft.E
 }
 
 // allow adds a pod's allowed traffic in one direction.
-func allow(out map[string]nft.Elements, direction string, pod netip.Addr, allowed *policy.Allowed, numbers []uint32) {
+func allow(out map[string]nft.Elements, direction string, pod netip.Addr, allowed *networkpolicy.Allowed, numbers []uint32) {
 	for class, ports := range allowed.Ports {
 		key := nft.AddrKey(pod) + classKey(numbers[class])
 		for _, p := range ports {
 			protocol := nft.ProtocolKey(protocols[p.Protocol])
 			first, last := key+protocol+nft.PortKey(p.First), key+protocol+nft.PortKey(p.Last)
 			switch {
-			case p == policy.Ports{}:
+			case p == networkpolicy.Ports{}:
 				out[direction+setAll][key] = ""
 			case p.First == p.Last:
 				out[direction+setPorts][first] = ""

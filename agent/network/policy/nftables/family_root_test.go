@@ -17,8 +17,8 @@ import (
 
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/network/nft"
-	"github.com/musterhq/muster/agent/network/policy"
 	"github.com/musterhq/muster/agent/network/policy/nftables"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -62,9 +62,9 @@ func TestIPv6(t *testing.T) {
 	if err := connect(poll.Limit); err != nil {
 		t.Fatal(err)
 	}
-	rules := func(ports ...policy.Ports) policy.Rules {
-		return policy.Rules{Classes: []string{"a"}, Others: []policy.Range{{First: netip.MustParseAddr("fd00:1::"), Last: netip.MustParseAddr("fd00:1::ffff"), Class: 0}},
-			Pods: map[netip.Addr]policy.Pod{at.Addr(): {Name: "x/pod", Ingress: &policy.Allowed{Ports: map[int][]policy.Ports{0: ports}}}}}
+	rules := func(ports ...networkpolicy.Ports) networkpolicy.Rules {
+		return networkpolicy.Rules{Classes: []string{"a"}, Others: []networkpolicy.Range{{First: netip.MustParseAddr("fd00:1::"), Last: netip.MustParseAddr("fd00:1::ffff"), Class: 0}},
+			Pods: map[netip.Addr]networkpolicy.Pod{at.Addr(): {Name: "x/pod", Ingress: &networkpolicy.Allowed{Ports: map[int][]networkpolicy.Ports{0: ports}}}}}
 	}
 	var applier *nftables.Applier
 	node.Do(t, func() (err error) {
@@ -81,7 +81,7 @@ func TestIPv6(t *testing.T) {
 		if want := (nftables.Refusal{From: from, To: at, Protocol: corev1.ProtocolTCP}); !slices.Contains(refused, want) {
 			t.Errorf("refused were %v, want %v among them", refused, want)
 		}
-		return errors.Join(err, applier.Sync(rules(policy.Ports{Protocol: corev1.ProtocolTCP, First: 8000, Last: 9000})))
+		return errors.Join(err, applier.Sync(rules(networkpolicy.Ports{Protocol: corev1.ProtocolTCP, First: 8000, Last: 9000})))
 	})
 	if err := connect(poll.Limit); err != nil {
 		t.Errorf("an allowed connection: %v", err)

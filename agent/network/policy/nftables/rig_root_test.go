@@ -19,9 +19,9 @@ import (
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/network/podnetwork"
-	"github.com/musterhq/muster/agent/network/policy"
 	"github.com/musterhq/muster/agent/network/policy/nftables"
 	"github.com/musterhq/muster/agent/network/proxy"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -134,9 +134,9 @@ func (r *rig) restart() {
 }
 
 // rules are those of policies in the namespace x, which has all pods.
-func (r *rig) rules(policies ...string) policy.Rules {
+func (r *rig) rules(policies ...string) networkpolicy.Rules {
 	r.Helper()
-	c := policy.Cluster{DNS: dns, Nodes: []policy.Node{
+	c := networkpolicy.Cluster{DNS: dns, Nodes: []networkpolicy.Node{
 		{Addresses: []netip.Addr{nodeIP}, PodRanges: []netip.Prefix{netip.MustParsePrefix("10.244.1.0/24")}},
 		{Addresses: []netip.Addr{otherIP}, PodRanges: []netip.Prefix{netip.MustParsePrefix("10.244.2.0/24")}},
 	}}
@@ -150,7 +150,7 @@ func (r *rig) rules(policies ...string) policy.Rules {
 		if name == "remote" {
 			c.Peers = append(c.Peers, pod)
 		} else {
-			c.Local = append(c.Local, policy.Local{Pod: pod, Addresses: []netip.Addr{r.at[name].Addr()}})
+			c.Local = append(c.Local, networkpolicy.Local{Pod: pod, Addresses: []netip.Addr{r.at[name].Addr()}})
 		}
 	}
 	for i, text := range policies {
@@ -160,7 +160,7 @@ func (r *rig) rules(policies ...string) policy.Rules {
 		}
 		c.Policies = append(c.Policies, p)
 	}
-	return policy.Compute(c)
+	return networkpolicy.Compute(c)
 }
 
 func (r *rig) enforce(policies ...string) {

@@ -24,7 +24,7 @@ func newExplain() *cobra.Command {
 }
 
 func newExplainPod() *cobra.Command {
-	var flags accessFlags
+	flags := accessFlags{cmdline.AccessFlags{AllowTokens: true}}
 	var namespace string
 	var output cmdline.OutputFlag
 	c := &cobra.Command{

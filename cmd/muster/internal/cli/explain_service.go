@@ -16,7 +16,7 @@ import (
 )
 
 func newExplainService() *cobra.Command {
-	var flags accessFlags
+	flags := accessFlags{cmdline.AccessFlags{AllowTokens: true}}
 	var namespace, node string
 	var output cmdline.OutputFlag
 	c := &cobra.Command{
@@ -32,7 +32,8 @@ Connectivity is tested from one node. This is the first available of: --node, th
 machine, the node that announces the Service's load balancer address, and the first
 ready node. That node connects to the cluster IP and to the TCP ports of up to 16
 endpoints, and tests the pod network to up to 32 other nodes. The "Not tested" line
-lists the rest.`,
+lists the rest. Only an administrator can test connectivity; for other users, the
+command checks the objects that they can read.`,
 		Example: `  muster explain service whoami
   muster explain service whoami -n shop --node node2
 
@@ -49,7 +50,7 @@ lists the rest.`,
 				return err
 			}
 			if !explanation.Works {
-				return fmt.Errorf("service %s/%s does not work as seen from node %s", explanation.Namespace, explanation.Name, explanation.Node)
+				return fmt.Errorf("service %s/%s does not work%s", explanation.Namespace, explanation.Name, fromNode(" as seen", explanation))
 			}
 			return nil
 		},
@@ -90,7 +91,7 @@ func explainService(ctx context.Context, flags accessFlags, namespace, name, nod
 }
 
 func printService(out io.Writer, e service.Explanation) error {
-	_, _ = fmt.Fprintf(out, "Service %s/%s (%s), seen from node %s%s\n", e.Namespace, e.Name, e.Type, e.Node, inParentheses(e.Proxy))
+	_, _ = fmt.Fprintf(out, "Service %s/%s (%s)%s%s\n", e.Namespace, e.Name, e.Type, fromNode(", seen", e), inParentheses(e.Proxy))
 	if e.Affinity != "" {
 		_, _ = fmt.Fprintf(out, "Session affinity: %s.\n", e.Affinity)
 	}
@@ -131,6 +132,14 @@ func printService(out io.Writer, e service.Explanation) error {
 	}
 	_, _ = fmt.Fprintf(w, "\n%s\n", sentence(e.Verdict))
 	return w.Flush()
+}
+
+// fromNode names the node from which a Service was examined, if there is one.
+func fromNode(prefix string, e service.Explanation) string {
+	if e.Node == "" {
+		return ""
+	}
+	return prefix + " from node " + e.Node
 }
 
 // programmedBackends lists the backends that the node's kernel forwards an address to.

@@ -818,7 +818,9 @@ type RouteEndpoint struct {
 	// of pods.
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// tested is true if the node tried to connect.
-	Tested        bool `protobuf:"varint,3,opt,name=tested,proto3" json:"tested,omitempty"`
+	Tested bool `protobuf:"varint,3,opt,name=tested,proto3" json:"tested,omitempty"`
+	// refusal is set if the connection failed, and the pod runs on this node and refuses the port.
+	Refusal       *Refusal `protobuf:"bytes,4,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -874,6 +876,271 @@ func (x *RouteEndpoint) GetTested() bool {
 	return false
 }
 
+func (x *RouteEndpoint) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
+// InspectPortsRequest selects ports.
+type InspectPortsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ports are the ports to inspect, at most 1,000.
+	Ports         []*PodPort `protobuf:"bytes,1,rep,name=ports,proto3" json:"ports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InspectPortsRequest) Reset() {
+	*x = InspectPortsRequest{}
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InspectPortsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InspectPortsRequest) ProtoMessage() {}
+
+func (x *InspectPortsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InspectPortsRequest.ProtoReflect.Descriptor instead.
+func (*InspectPortsRequest) Descriptor() ([]byte, []int) {
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *InspectPortsRequest) GetPorts() []*PodPort {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+// PodPort is a TCP port of a pod.
+type PodPort struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// namespace is the namespace of the pod.
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// pod is the name of the pod.
+	Pod string `protobuf:"bytes,2,opt,name=pod,proto3" json:"pod,omitempty"`
+	// port is the port's number.
+	Port          uint32 `protobuf:"varint,3,opt,name=port,proto3" json:"port,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PodPort) Reset() {
+	*x = PodPort{}
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PodPort) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PodPort) ProtoMessage() {}
+
+func (x *PodPort) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PodPort.ProtoReflect.Descriptor instead.
+func (*PodPort) Descriptor() ([]byte, []int) {
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *PodPort) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *PodPort) GetPod() string {
+	if x != nil {
+		return x.Pod
+	}
+	return ""
+}
+
+func (x *PodPort) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+// InspectPortsResponse has the result for each port.
+type InspectPortsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// results has the order of the request.
+	Results       []*PortResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InspectPortsResponse) Reset() {
+	*x = InspectPortsResponse{}
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InspectPortsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InspectPortsResponse) ProtoMessage() {}
+
+func (x *InspectPortsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InspectPortsResponse.ProtoReflect.Descriptor instead.
+func (*InspectPortsResponse) Descriptor() ([]byte, []int) {
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *InspectPortsResponse) GetResults() []*PortResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+// PortResult is the state of a PodPort.
+type PortResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// inspected is false if the pod does not run on this node, sleeps or uses the host's network.
+	Inspected bool `protobuf:"varint,1,opt,name=inspected,proto3" json:"inspected,omitempty"`
+	// refusal is set if the pod refuses connections to the port.
+	Refusal       *Refusal `protobuf:"bytes,2,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PortResult) Reset() {
+	*x = PortResult{}
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PortResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PortResult) ProtoMessage() {}
+
+func (x *PortResult) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PortResult.ProtoReflect.Descriptor instead.
+func (*PortResult) Descriptor() ([]byte, []int) {
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *PortResult) GetInspected() bool {
+	if x != nil {
+		return x.Inspected
+	}
+	return false
+}
+
+func (x *PortResult) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
+// Refusal describes a pod that refuses connections to a port of its IP address.
+type Refusal struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// listeners are the addresses of up to 16 listening TCP sockets of the pod, e.g. "127.0.0.1:8080".
+	// Those with the refused port come first.
+	Listeners     []string `protobuf:"bytes,1,rep,name=listeners,proto3" json:"listeners,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Refusal) Reset() {
+	*x = Refusal{}
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Refusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Refusal) ProtoMessage() {}
+
+func (x *Refusal) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
+func (*Refusal) Descriptor() ([]byte, []int) {
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Refusal) GetListeners() []string {
+	if x != nil {
+		return x.Listeners
+	}
+	return nil
+}
+
 // UsageRequest is empty.
 type UsageRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -883,7 +1150,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[14]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +1162,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[14]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +1175,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{14}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{19}
 }
 
 // UsageResponse holds the resource usage of a node and its pods.
@@ -924,7 +1191,7 @@ type UsageResponse struct {
 
 func (x *UsageResponse) Reset() {
 	*x = UsageResponse{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[15]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1203,7 @@ func (x *UsageResponse) String() string {
 func (*UsageResponse) ProtoMessage() {}
 
 func (x *UsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[15]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1216,7 @@ func (x *UsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageResponse.ProtoReflect.Descriptor instead.
 func (*UsageResponse) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{15}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UsageResponse) GetNode() *Usage {
@@ -985,7 +1252,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[16]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -997,7 +1264,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[16]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1010,7 +1277,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{16}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Usage) GetTime() *timestamppb.Timestamp {
@@ -1070,7 +1337,7 @@ type PodUsage struct {
 
 func (x *PodUsage) Reset() {
 	*x = PodUsage{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[17]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1349,7 @@ func (x *PodUsage) String() string {
 func (*PodUsage) ProtoMessage() {}
 
 func (x *PodUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[17]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1362,7 @@ func (x *PodUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PodUsage.ProtoReflect.Descriptor instead.
 func (*PodUsage) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{17}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PodUsage) GetNamespace() string {
@@ -1168,7 +1435,7 @@ type VolumeUsage struct {
 
 func (x *VolumeUsage) Reset() {
 	*x = VolumeUsage{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[18]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1447,7 @@ func (x *VolumeUsage) String() string {
 func (*VolumeUsage) ProtoMessage() {}
 
 func (x *VolumeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[18]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1460,7 @@ func (x *VolumeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUsage.ProtoReflect.Descriptor instead.
 func (*VolumeUsage) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{18}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *VolumeUsage) GetName() string {
@@ -1272,7 +1539,7 @@ type ContainerUsage struct {
 
 func (x *ContainerUsage) Reset() {
 	*x = ContainerUsage{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[19]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1551,7 @@ func (x *ContainerUsage) String() string {
 func (*ContainerUsage) ProtoMessage() {}
 
 func (x *ContainerUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[19]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1564,7 @@ func (x *ContainerUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerUsage.ProtoReflect.Descriptor instead.
 func (*ContainerUsage) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{19}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ContainerUsage) GetName() string {
@@ -1343,7 +1610,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[20]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1355,7 +1622,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[20]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1368,7 +1635,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{20}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LogsRequest) GetNamespace() string {
@@ -1452,7 +1719,7 @@ type LogsResponse struct {
 
 func (x *LogsResponse) Reset() {
 	*x = LogsResponse{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[21]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1464,7 +1731,7 @@ func (x *LogsResponse) String() string {
 func (*LogsResponse) ProtoMessage() {}
 
 func (x *LogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[21]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1477,7 +1744,7 @@ func (x *LogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsResponse.ProtoReflect.Descriptor instead.
 func (*LogsResponse) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{21}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LogsResponse) GetData() []byte {
@@ -1505,7 +1772,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[22]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1517,7 +1784,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[22]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,7 +1797,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{22}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ExecRequest) GetPart() isExecRequest_Part {
@@ -1636,7 +1903,7 @@ type ExecStart struct {
 
 func (x *ExecStart) Reset() {
 	*x = ExecStart{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[23]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1648,7 +1915,7 @@ func (x *ExecStart) String() string {
 func (*ExecStart) ProtoMessage() {}
 
 func (x *ExecStart) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[23]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1661,7 +1928,7 @@ func (x *ExecStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecStart.ProtoReflect.Descriptor instead.
 func (*ExecStart) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{23}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ExecStart) GetNamespace() string {
@@ -1736,7 +2003,7 @@ type StdinEnd struct {
 
 func (x *StdinEnd) Reset() {
 	*x = StdinEnd{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[24]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1748,7 +2015,7 @@ func (x *StdinEnd) String() string {
 func (*StdinEnd) ProtoMessage() {}
 
 func (x *StdinEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[24]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1761,7 +2028,7 @@ func (x *StdinEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StdinEnd.ProtoReflect.Descriptor instead.
 func (*StdinEnd) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{24}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{29}
 }
 
 // TerminalSize is the size of a terminal.
@@ -1777,7 +2044,7 @@ type TerminalSize struct {
 
 func (x *TerminalSize) Reset() {
 	*x = TerminalSize{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[25]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +2056,7 @@ func (x *TerminalSize) String() string {
 func (*TerminalSize) ProtoMessage() {}
 
 func (x *TerminalSize) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[25]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +2069,7 @@ func (x *TerminalSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminalSize.ProtoReflect.Descriptor instead.
 func (*TerminalSize) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{25}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TerminalSize) GetWidth() uint32 {
@@ -1837,7 +2104,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[26]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1849,7 +2116,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[26]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1862,7 +2129,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{26}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ExecResponse) GetPart() isExecResponse_Part {
@@ -1949,7 +2216,7 @@ type ExecStarted struct {
 
 func (x *ExecStarted) Reset() {
 	*x = ExecStarted{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[27]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2228,7 @@ func (x *ExecStarted) String() string {
 func (*ExecStarted) ProtoMessage() {}
 
 func (x *ExecStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[27]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +2241,7 @@ func (x *ExecStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecStarted.ProtoReflect.Descriptor instead.
 func (*ExecStarted) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{27}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{32}
 }
 
 // DialRequest is a client message on a Dial stream.
@@ -1994,7 +2261,7 @@ type DialRequest struct {
 
 func (x *DialRequest) Reset() {
 	*x = DialRequest{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[28]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2273,7 @@ func (x *DialRequest) String() string {
 func (*DialRequest) ProtoMessage() {}
 
 func (x *DialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[28]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2286,7 @@ func (x *DialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialRequest.ProtoReflect.Descriptor instead.
 func (*DialRequest) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{28}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DialRequest) GetPart() isDialRequest_Part {
@@ -2104,7 +2371,7 @@ type DialStart struct {
 
 func (x *DialStart) Reset() {
 	*x = DialStart{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2383,7 @@ func (x *DialStart) String() string {
 func (*DialStart) ProtoMessage() {}
 
 func (x *DialStart) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2396,7 @@ func (x *DialStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialStart.ProtoReflect.Descriptor instead.
 func (*DialStart) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{29}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DialStart) GetNamespace() string {
@@ -2183,7 +2450,7 @@ type DataEnd struct {
 
 func (x *DataEnd) Reset() {
 	*x = DataEnd{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2195,7 +2462,7 @@ func (x *DataEnd) String() string {
 func (*DataEnd) ProtoMessage() {}
 
 func (x *DataEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2208,7 +2475,7 @@ func (x *DataEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataEnd.ProtoReflect.Descriptor instead.
 func (*DataEnd) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{30}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{35}
 }
 
 // DialResponse is a server message on a Dial stream.
@@ -2227,7 +2494,7 @@ type DialResponse struct {
 
 func (x *DialResponse) Reset() {
 	*x = DialResponse{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2239,7 +2506,7 @@ func (x *DialResponse) String() string {
 func (*DialResponse) ProtoMessage() {}
 
 func (x *DialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2252,7 +2519,7 @@ func (x *DialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialResponse.ProtoReflect.Descriptor instead.
 func (*DialResponse) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{31}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DialResponse) GetPart() isDialResponse_Part {
@@ -2307,7 +2574,7 @@ type Connected struct {
 
 func (x *Connected) Reset() {
 	*x = Connected{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2319,7 +2586,7 @@ func (x *Connected) String() string {
 func (*Connected) ProtoMessage() {}
 
 func (x *Connected) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2332,7 +2599,7 @@ func (x *Connected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Connected.ProtoReflect.Descriptor instead.
 func (*Connected) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{32}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{37}
 }
 
 var File_muster_agent_v1_agent_proto protoreflect.FileDescriptor
@@ -2381,11 +2648,26 @@ const file_muster_agent_v1_agent_proto_rawDesc = "" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1b\n" +
 	"\tnode_port\x18\x03 \x01(\bR\bnodePort\x12<\n" +
 	"\tendpoints\x18\x04 \x03(\v2\x1e.muster.agent.v1.RouteEndpointR\tendpoints\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error\"W\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\"\x8b\x01\n" +
 	"\rRouteEndpoint\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x16\n" +
-	"\x06tested\x18\x03 \x01(\bR\x06tested\"\x0e\n" +
+	"\x06tested\x18\x03 \x01(\bR\x06tested\x122\n" +
+	"\arefusal\x18\x04 \x01(\v2\x18.muster.agent.v1.RefusalR\arefusal\"E\n" +
+	"\x13InspectPortsRequest\x12.\n" +
+	"\x05ports\x18\x01 \x03(\v2\x18.muster.agent.v1.PodPortR\x05ports\"M\n" +
+	"\aPodPort\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
+	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x12\n" +
+	"\x04port\x18\x03 \x01(\rR\x04port\"M\n" +
+	"\x14InspectPortsResponse\x125\n" +
+	"\aresults\x18\x01 \x03(\v2\x1b.muster.agent.v1.PortResultR\aresults\"^\n" +
+	"\n" +
+	"PortResult\x12\x1c\n" +
+	"\tinspected\x18\x01 \x01(\bR\tinspected\x122\n" +
+	"\arefusal\x18\x02 \x01(\v2\x18.muster.agent.v1.RefusalR\arefusal\"'\n" +
+	"\aRefusal\x12\x1c\n" +
+	"\tlisteners\x18\x01 \x03(\tR\tlisteners\"\x0e\n" +
 	"\fUsageRequest\"j\n" +
 	"\rUsageResponse\x12*\n" +
 	"\x04node\x18\x01 \x01(\v2\x16.muster.agent.v1.UsageR\x04node\x12-\n" +
@@ -2492,14 +2774,15 @@ const file_muster_agent_v1_agent_proto_rawDesc = "" +
 	"\x19HEALTH_STATUS_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10HEALTH_STATUS_OK\x10\x01\x12\x19\n" +
 	"\x15HEALTH_STATUS_WARNING\x10\x02\x12\x18\n" +
-	"\x14HEALTH_STATUS_FAILED\x10\x032\x96\x06\n" +
+	"\x14HEALTH_STATUS_FAILED\x10\x032\xfb\x06\n" +
 	"\fAgentService\x12L\n" +
 	"\x04Ping\x12\x1c.muster.agent.v1.PingRequest\x1a\x1d.muster.agent.v1.PingResponse\"\a\xba\xeb\x18\x03\x02\x03\x05\x12O\n" +
 	"\x05Reach\x12\x1d.muster.agent.v1.ReachRequest\x1a\x1e.muster.agent.v1.ReachResponse\"\a\xba\xeb\x18\x03\x02\x03\x05\x12g\n" +
 	"\rReachMajority\x12%.muster.agent.v1.ReachMajorityRequest\x1a&.muster.agent.v1.ReachMajorityResponse\"\a\xba\xeb\x18\x03\x02\x03\x06\x12N\n" +
 	"\x05Usage\x12\x1d.muster.agent.v1.UsageRequest\x1a\x1e.muster.agent.v1.UsageResponse\"\x06\xba\xeb\x18\x02\x02\x03\x12R\n" +
 	"\x06Health\x12\x1e.muster.agent.v1.HealthRequest\x1a\x1f.muster.agent.v1.HealthResponse\"\a\xba\xeb\x18\x03\x02\x03\x06\x12i\n" +
-	"\x0eInspectService\x12&.muster.agent.v1.InspectServiceRequest\x1a'.muster.agent.v1.InspectServiceResponse\"\x06\xba\xeb\x18\x02\x02\x03\x12M\n" +
+	"\x0eInspectService\x12&.muster.agent.v1.InspectServiceRequest\x1a'.muster.agent.v1.InspectServiceResponse\"\x06\xba\xeb\x18\x02\x02\x03\x12c\n" +
+	"\fInspectPorts\x12$.muster.agent.v1.InspectPortsRequest\x1a%.muster.agent.v1.InspectPortsResponse\"\x06\xba\xeb\x18\x02\x02\x03\x12M\n" +
 	"\x04Logs\x12\x1c.muster.agent.v1.LogsRequest\x1a\x1d.muster.agent.v1.LogsResponse\"\x06\xba\xeb\x18\x02\x02\x030\x01\x12O\n" +
 	"\x04Exec\x12\x1c.muster.agent.v1.ExecRequest\x1a\x1d.muster.agent.v1.ExecResponse\"\x06\xba\xeb\x18\x02\x02\x03(\x010\x01\x12O\n" +
 	"\x04Dial\x12\x1c.muster.agent.v1.DialRequest\x1a\x1d.muster.agent.v1.DialResponse\"\x06\xba\xeb\x18\x02\x02\x03(\x010\x01B:Z8github.com/musterhq/muster/proto/muster/agent/v1;agentv1b\x06proto3"
@@ -2517,7 +2800,7 @@ func file_muster_agent_v1_agent_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_agent_v1_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_agent_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_muster_agent_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_muster_agent_v1_agent_proto_goTypes = []any{
 	(HealthStatus)(0),              // 0: muster.agent.v1.HealthStatus
 	(*PingRequest)(nil),            // 1: muster.agent.v1.PingRequest
@@ -2534,26 +2817,31 @@ var file_muster_agent_v1_agent_proto_goTypes = []any{
 	(*PeerProbe)(nil),              // 12: muster.agent.v1.PeerProbe
 	(*ServiceRoute)(nil),           // 13: muster.agent.v1.ServiceRoute
 	(*RouteEndpoint)(nil),          // 14: muster.agent.v1.RouteEndpoint
-	(*UsageRequest)(nil),           // 15: muster.agent.v1.UsageRequest
-	(*UsageResponse)(nil),          // 16: muster.agent.v1.UsageResponse
-	(*Usage)(nil),                  // 17: muster.agent.v1.Usage
-	(*PodUsage)(nil),               // 18: muster.agent.v1.PodUsage
-	(*VolumeUsage)(nil),            // 19: muster.agent.v1.VolumeUsage
-	(*ContainerUsage)(nil),         // 20: muster.agent.v1.ContainerUsage
-	(*LogsRequest)(nil),            // 21: muster.agent.v1.LogsRequest
-	(*LogsResponse)(nil),           // 22: muster.agent.v1.LogsResponse
-	(*ExecRequest)(nil),            // 23: muster.agent.v1.ExecRequest
-	(*ExecStart)(nil),              // 24: muster.agent.v1.ExecStart
-	(*StdinEnd)(nil),               // 25: muster.agent.v1.StdinEnd
-	(*TerminalSize)(nil),           // 26: muster.agent.v1.TerminalSize
-	(*ExecResponse)(nil),           // 27: muster.agent.v1.ExecResponse
-	(*ExecStarted)(nil),            // 28: muster.agent.v1.ExecStarted
-	(*DialRequest)(nil),            // 29: muster.agent.v1.DialRequest
-	(*DialStart)(nil),              // 30: muster.agent.v1.DialStart
-	(*DataEnd)(nil),                // 31: muster.agent.v1.DataEnd
-	(*DialResponse)(nil),           // 32: muster.agent.v1.DialResponse
-	(*Connected)(nil),              // 33: muster.agent.v1.Connected
-	(*timestamppb.Timestamp)(nil),  // 34: google.protobuf.Timestamp
+	(*InspectPortsRequest)(nil),    // 15: muster.agent.v1.InspectPortsRequest
+	(*PodPort)(nil),                // 16: muster.agent.v1.PodPort
+	(*InspectPortsResponse)(nil),   // 17: muster.agent.v1.InspectPortsResponse
+	(*PortResult)(nil),             // 18: muster.agent.v1.PortResult
+	(*Refusal)(nil),                // 19: muster.agent.v1.Refusal
+	(*UsageRequest)(nil),           // 20: muster.agent.v1.UsageRequest
+	(*UsageResponse)(nil),          // 21: muster.agent.v1.UsageResponse
+	(*Usage)(nil),                  // 22: muster.agent.v1.Usage
+	(*PodUsage)(nil),               // 23: muster.agent.v1.PodUsage
+	(*VolumeUsage)(nil),            // 24: muster.agent.v1.VolumeUsage
+	(*ContainerUsage)(nil),         // 25: muster.agent.v1.ContainerUsage
+	(*LogsRequest)(nil),            // 26: muster.agent.v1.LogsRequest
+	(*LogsResponse)(nil),           // 27: muster.agent.v1.LogsResponse
+	(*ExecRequest)(nil),            // 28: muster.agent.v1.ExecRequest
+	(*ExecStart)(nil),              // 29: muster.agent.v1.ExecStart
+	(*StdinEnd)(nil),               // 30: muster.agent.v1.StdinEnd
+	(*TerminalSize)(nil),           // 31: muster.agent.v1.TerminalSize
+	(*ExecResponse)(nil),           // 32: muster.agent.v1.ExecResponse
+	(*ExecStarted)(nil),            // 33: muster.agent.v1.ExecStarted
+	(*DialRequest)(nil),            // 34: muster.agent.v1.DialRequest
+	(*DialStart)(nil),              // 35: muster.agent.v1.DialStart
+	(*DataEnd)(nil),                // 36: muster.agent.v1.DataEnd
+	(*DialResponse)(nil),           // 37: muster.agent.v1.DialResponse
+	(*Connected)(nil),              // 38: muster.agent.v1.Connected
+	(*timestamppb.Timestamp)(nil),  // 39: google.protobuf.Timestamp
 }
 var file_muster_agent_v1_agent_proto_depIdxs = []int32{
 	9,  // 0: muster.agent.v1.HealthResponse.checks:type_name -> muster.agent.v1.HealthCheck
@@ -2561,46 +2849,52 @@ var file_muster_agent_v1_agent_proto_depIdxs = []int32{
 	13, // 2: muster.agent.v1.InspectServiceResponse.routes:type_name -> muster.agent.v1.ServiceRoute
 	12, // 3: muster.agent.v1.InspectServiceResponse.peers:type_name -> muster.agent.v1.PeerProbe
 	14, // 4: muster.agent.v1.ServiceRoute.endpoints:type_name -> muster.agent.v1.RouteEndpoint
-	17, // 5: muster.agent.v1.UsageResponse.node:type_name -> muster.agent.v1.Usage
-	18, // 6: muster.agent.v1.UsageResponse.pods:type_name -> muster.agent.v1.PodUsage
-	34, // 7: muster.agent.v1.Usage.time:type_name -> google.protobuf.Timestamp
-	34, // 8: muster.agent.v1.Usage.start:type_name -> google.protobuf.Timestamp
-	17, // 9: muster.agent.v1.PodUsage.usage:type_name -> muster.agent.v1.Usage
-	20, // 10: muster.agent.v1.PodUsage.containers:type_name -> muster.agent.v1.ContainerUsage
-	19, // 11: muster.agent.v1.PodUsage.volumes:type_name -> muster.agent.v1.VolumeUsage
-	34, // 12: muster.agent.v1.VolumeUsage.time:type_name -> google.protobuf.Timestamp
-	17, // 13: muster.agent.v1.ContainerUsage.usage:type_name -> muster.agent.v1.Usage
-	34, // 14: muster.agent.v1.LogsRequest.since_time:type_name -> google.protobuf.Timestamp
-	24, // 15: muster.agent.v1.ExecRequest.start:type_name -> muster.agent.v1.ExecStart
-	25, // 16: muster.agent.v1.ExecRequest.stdin_end:type_name -> muster.agent.v1.StdinEnd
-	26, // 17: muster.agent.v1.ExecRequest.resize:type_name -> muster.agent.v1.TerminalSize
-	28, // 18: muster.agent.v1.ExecResponse.started:type_name -> muster.agent.v1.ExecStarted
-	30, // 19: muster.agent.v1.DialRequest.start:type_name -> muster.agent.v1.DialStart
-	31, // 20: muster.agent.v1.DialRequest.data_end:type_name -> muster.agent.v1.DataEnd
-	33, // 21: muster.agent.v1.DialResponse.connected:type_name -> muster.agent.v1.Connected
-	1,  // 22: muster.agent.v1.AgentService.Ping:input_type -> muster.agent.v1.PingRequest
-	3,  // 23: muster.agent.v1.AgentService.Reach:input_type -> muster.agent.v1.ReachRequest
-	5,  // 24: muster.agent.v1.AgentService.ReachMajority:input_type -> muster.agent.v1.ReachMajorityRequest
-	15, // 25: muster.agent.v1.AgentService.Usage:input_type -> muster.agent.v1.UsageRequest
-	7,  // 26: muster.agent.v1.AgentService.Health:input_type -> muster.agent.v1.HealthRequest
-	10, // 27: muster.agent.v1.AgentService.InspectService:input_type -> muster.agent.v1.InspectServiceRequest
-	21, // 28: muster.agent.v1.AgentService.Logs:input_type -> muster.agent.v1.LogsRequest
-	23, // 29: muster.agent.v1.AgentService.Exec:input_type -> muster.agent.v1.ExecRequest
-	29, // 30: muster.agent.v1.AgentService.Dial:input_type -> muster.agent.v1.DialRequest
-	2,  // 31: muster.agent.v1.AgentService.Ping:output_type -> muster.agent.v1.PingResponse
-	4,  // 32: muster.agent.v1.AgentService.Reach:output_type -> muster.agent.v1.ReachResponse
-	6,  // 33: muster.agent.v1.AgentService.ReachMajority:output_type -> muster.agent.v1.ReachMajorityResponse
-	16, // 34: muster.agent.v1.AgentService.Usage:output_type -> muster.agent.v1.UsageResponse
-	8,  // 35: muster.agent.v1.AgentService.Health:output_type -> muster.agent.v1.HealthResponse
-	11, // 36: muster.agent.v1.AgentService.InspectService:output_type -> muster.agent.v1.InspectServiceResponse
-	22, // 37: muster.agent.v1.AgentService.Logs:output_type -> muster.agent.v1.LogsResponse
-	27, // 38: muster.agent.v1.AgentService.Exec:output_type -> muster.agent.v1.ExecResponse
-	32, // 39: muster.agent.v1.AgentService.Dial:output_type -> muster.agent.v1.DialResponse
-	31, // [31:40] is the sub-list for method output_type
-	22, // [22:31] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	19, // 5: muster.agent.v1.RouteEndpoint.refusal:type_name -> muster.agent.v1.Refusal
+	16, // 6: muster.agent.v1.InspectPortsRequest.ports:type_name -> muster.agent.v1.PodPort
+	18, // 7: muster.agent.v1.InspectPortsResponse.results:type_name -> muster.agent.v1.PortResult
+	19, // 8: muster.agent.v1.PortResult.refusal:type_name -> muster.agent.v1.Refusal
+	22, // 9: muster.agent.v1.UsageResponse.node:type_name -> muster.agent.v1.Usage
+	23, // 10: muster.agent.v1.UsageResponse.pods:type_name -> muster.agent.v1.PodUsage
+	39, // 11: muster.agent.v1.Usage.time:type_name -> google.protobuf.Timestamp
+	39, // 12: muster.agent.v1.Usage.start:type_name -> google.protobuf.Timestamp
+	22, // 13: muster.agent.v1.PodUsage.usage:type_name -> muster.agent.v1.Usage
+	25, // 14: muster.agent.v1.PodUsage.containers:type_name -> muster.agent.v1.ContainerUsage
+	24, // 15: muster.agent.v1.PodUsage.volumes:type_name -> muster.agent.v1.VolumeUsage
+	39, // 16: muster.agent.v1.VolumeUsage.time:type_name -> google.protobuf.Timestamp
+	22, // 17: muster.agent.v1.ContainerUsage.usage:type_name -> muster.agent.v1.Usage
+	39, // 18: muster.agent.v1.LogsRequest.since_time:type_name -> google.protobuf.Timestamp
+	29, // 19: muster.agent.v1.ExecRequest.start:type_name -> muster.agent.v1.ExecStart
+	30, // 20: muster.agent.v1.ExecRequest.stdin_end:type_name -> muster.agent.v1.StdinEnd
+	31, // 21: muster.agent.v1.ExecRequest.resize:type_name -> muster.agent.v1.TerminalSize
+	33, // 22: muster.agent.v1.ExecResponse.started:type_name -> muster.agent.v1.ExecStarted
+	35, // 23: muster.agent.v1.DialRequest.start:type_name -> muster.agent.v1.DialStart
+	36, // 24: muster.agent.v1.DialRequest.data_end:type_name -> muster.agent.v1.DataEnd
+	38, // 25: muster.agent.v1.DialResponse.connected:type_name -> muster.agent.v1.Connected
+	1,  // 26: muster.agent.v1.AgentService.Ping:input_type -> muster.agent.v1.PingRequest
+	3,  // 27: muster.agent.v1.AgentService.Reach:input_type -> muster.agent.v1.ReachRequest
+	5,  // 28: muster.agent.v1.AgentService.ReachMajority:input_type -> muster.agent.v1.ReachMajorityRequest
+	20, // 29: muster.agent.v1.AgentService.Usage:input_type -> muster.agent.v1.UsageRequest
+	7,  // 30: muster.agent.v1.AgentService.Health:input_type -> muster.agent.v1.HealthRequest
+	10, // 31: muster.agent.v1.AgentService.InspectService:input_type -> muster.agent.v1.InspectServiceRequest
+	15, // 32: muster.agent.v1.AgentService.InspectPorts:input_type -> muster.agent.v1.InspectPortsRequest
+	26, // 33: muster.agent.v1.AgentService.Logs:input_type -> muster.agent.v1.LogsRequest
+	28, // 34: muster.agent.v1.AgentService.Exec:input_type -> muster.agent.v1.ExecRequest
+	34, // 35: muster.agent.v1.AgentService.Dial:input_type -> muster.agent.v1.DialRequest
+	2,  // 36: muster.agent.v1.AgentService.Ping:output_type -> muster.agent.v1.PingResponse
+	4,  // 37: muster.agent.v1.AgentService.Reach:output_type -> muster.agent.v1.ReachResponse
+	6,  // 38: muster.agent.v1.AgentService.ReachMajority:output_type -> muster.agent.v1.ReachMajorityResponse
+	21, // 39: muster.agent.v1.AgentService.Usage:output_type -> muster.agent.v1.UsageResponse
+	8,  // 40: muster.agent.v1.AgentService.Health:output_type -> muster.agent.v1.HealthResponse
+	11, // 41: muster.agent.v1.AgentService.InspectService:output_type -> muster.agent.v1.InspectServiceResponse
+	17, // 42: muster.agent.v1.AgentService.InspectPorts:output_type -> muster.agent.v1.InspectPortsResponse
+	27, // 43: muster.agent.v1.AgentService.Logs:output_type -> muster.agent.v1.LogsResponse
+	32, // 44: muster.agent.v1.AgentService.Exec:output_type -> muster.agent.v1.ExecResponse
+	37, // 45: muster.agent.v1.AgentService.Dial:output_type -> muster.agent.v1.DialResponse
+	36, // [36:46] is the sub-list for method output_type
+	26, // [26:36] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_muster_agent_v1_agent_proto_init() }
@@ -2608,25 +2902,25 @@ func file_muster_agent_v1_agent_proto_init() {
 	if File_muster_agent_v1_agent_proto != nil {
 		return
 	}
-	file_muster_agent_v1_agent_proto_msgTypes[20].OneofWrappers = []any{}
-	file_muster_agent_v1_agent_proto_msgTypes[22].OneofWrappers = []any{
+	file_muster_agent_v1_agent_proto_msgTypes[25].OneofWrappers = []any{}
+	file_muster_agent_v1_agent_proto_msgTypes[27].OneofWrappers = []any{
 		(*ExecRequest_Start)(nil),
 		(*ExecRequest_Stdin)(nil),
 		(*ExecRequest_StdinEnd)(nil),
 		(*ExecRequest_Resize)(nil),
 	}
-	file_muster_agent_v1_agent_proto_msgTypes[26].OneofWrappers = []any{
+	file_muster_agent_v1_agent_proto_msgTypes[31].OneofWrappers = []any{
 		(*ExecResponse_Started)(nil),
 		(*ExecResponse_Stdout)(nil),
 		(*ExecResponse_Stderr)(nil),
 		(*ExecResponse_ExitCode)(nil),
 	}
-	file_muster_agent_v1_agent_proto_msgTypes[28].OneofWrappers = []any{
+	file_muster_agent_v1_agent_proto_msgTypes[33].OneofWrappers = []any{
 		(*DialRequest_Start)(nil),
 		(*DialRequest_Data)(nil),
 		(*DialRequest_DataEnd)(nil),
 	}
-	file_muster_agent_v1_agent_proto_msgTypes[31].OneofWrappers = []any{
+	file_muster_agent_v1_agent_proto_msgTypes[36].OneofWrappers = []any{
 		(*DialResponse_Connected)(nil),
 		(*DialResponse_Data)(nil),
 	}
@@ -2636,7 +2930,7 @@ func file_muster_agent_v1_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_agent_v1_agent_proto_rawDesc), len(file_muster_agent_v1_agent_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   33,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -27,6 +27,7 @@ const (
 	AgentService_Usage_FullMethodName          = "/muster.agent.v1.AgentService/Usage"
 	AgentService_Health_FullMethodName         = "/muster.agent.v1.AgentService/Health"
 	AgentService_InspectService_FullMethodName = "/muster.agent.v1.AgentService/InspectService"
+	AgentService_InspectPorts_FullMethodName   = "/muster.agent.v1.AgentService/InspectPorts"
 	AgentService_Logs_FullMethodName           = "/muster.agent.v1.AgentService/Logs"
 	AgentService_Exec_FullMethodName           = "/muster.agent.v1.AgentService/Exec"
 	AgentService_Dial_FullMethodName           = "/muster.agent.v1.AgentService/Dial"
@@ -55,6 +56,9 @@ type AgentServiceClient interface {
 	// returns NOT_FOUND if the node does not know the Service, and UNAVAILABLE until the node's
 	// network is set up.
 	InspectService(ctx context.Context, in *InspectServiceRequest, opts ...grpc.CallOption) (*InspectServiceResponse, error)
+	// InspectPorts reports whether pods of this node accept connections on TCP ports. It connects only
+	// to ports that have no listening socket, so applications notice nothing.
+	InspectPorts(ctx context.Context, in *InspectPortsRequest, opts ...grpc.CallOption) (*InspectPortsResponse, error)
 	// Logs streams a container's log. It returns NOT_FOUND if the log does not exist yet.
 	Logs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LogsResponse], error)
 	// Exec runs a command in a container, or attaches to the container's main process, as the first
@@ -134,6 +138,16 @@ func (c *agentServiceClient) InspectService(ctx context.Context, in *InspectServ
 	return out, nil
 }
 
+func (c *agentServiceClient) InspectPorts(ctx context.Context, in *InspectPortsRequest, opts ...grpc.CallOption) (*InspectPortsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(InspectPortsResponse)
+	err := c.cc.Invoke(ctx, AgentService_InspectPorts_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *agentServiceClient) Logs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LogsResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &AgentService_ServiceDesc.Streams[0], AgentService_Logs_FullMethodName, cOpts...)
@@ -202,6 +216,9 @@ type AgentServiceServer interface {
 	// returns NOT_FOUND if the node does not know the Service, and UNAVAILABLE until the node's
 	// network is set up.
 	InspectService(context.Context, *InspectServiceRequest) (*InspectServiceResponse, error)
+	// InspectPorts reports whether pods of this node accept connections on TCP ports. It connects only
+	// to ports that have no listening socket, so applications notice nothing.
+	InspectPorts(context.Context, *InspectPortsRequest) (*InspectPortsResponse, error)
 	// Logs streams a container's log. It returns NOT_FOUND if the log does not exist yet.
 	Logs(*LogsRequest, grpc.ServerStreamingServer[LogsResponse]) error
 	// Exec runs a command in a container, or attaches to the container's main process, as the first
@@ -238,6 +255,9 @@ func (UnimplementedAgentServiceServer) Health(context.Context, *HealthRequest) (
 }
 func (UnimplementedAgentServiceServer) InspectService(context.Context, *InspectServiceRequest) (*InspectServiceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method InspectService not implemented")
+}
+func (UnimplementedAgentServiceServer) InspectPorts(context.Context, *InspectPortsRequest) (*InspectPortsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method InspectPorts not implemented")
 }
 func (UnimplementedAgentServiceServer) Logs(*LogsRequest, grpc.ServerStreamingServer[LogsResponse]) error {
 	return status.Error(codes.Unimplemented, "method Logs not implemented")
@@ -377,6 +397,24 @@ func _AgentService_InspectService_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AgentService_InspectPorts_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(InspectPortsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AgentServiceServer).InspectPorts(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AgentService_InspectPorts_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AgentServiceServer).InspectPorts(ctx, req.(*InspectPortsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AgentService_Logs_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(LogsRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -432,6 +470,10 @@ var AgentService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "InspectService",
 			Handler:    _AgentService_InspectService_Handler,
+		},
+		{
+			MethodName: "InspectPorts",
+			Handler:    _AgentService_InspectPorts_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -216,7 +216,10 @@ type WatchProblemsResponse struct {
 	// problems are the first 100 problems: failing before degraded, and then newest first.
 	Problems []*Problem `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
 	// total is the number of all problems.
-	Total         uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	Total uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// incomplete says what could not be checked, e.g. because a node did not respond. Each entry is a
+	// sentence.
+	Incomplete    []string `protobuf:"bytes,3,rep,name=incomplete,proto3" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -265,6 +268,13 @@ func (x *WatchProblemsResponse) GetTotal() uint32 {
 	return 0
 }
 
+func (x *WatchProblemsResponse) GetIncomplete() []string {
+	if x != nil {
+		return x.Incomplete
+	}
+	return nil
+}
+
 // Problem is one cause, with everything that it affects.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -280,7 +290,8 @@ type Problem struct {
 	Explanation string `protobuf:"bytes,5,opt,name=explanation,proto3" json:"explanation,omitempty"`
 	// next_step says what to do.
 	NextStep string `protobuf:"bytes,6,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
-	// command performs the next step in a terminal. It may be empty.
+	// command performs the next step in a terminal. It is empty if there is none that the caller has
+	// permission to run.
 	Command string `protobuf:"bytes,7,opt,name=command,proto3" json:"command,omitempty"`
 	// since is when the problem began, if that is known.
 	Since *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=since,proto3" json:"since,omitempty"`
@@ -292,6 +303,11 @@ type Problem struct {
 	Affected []*Reference `protobuf:"bytes,10,rep,name=affected,proto3" json:"affected,omitempty"`
 	// affected_total is the number of all such objects.
 	AffectedTotal uint32 `protobuf:"varint,11,opt,name=affected_total,json=affectedTotal,proto3" json:"affected_total,omitempty"`
+	// log_lines are the last lines of a failing container's log, as plain text: at most 10 lines of
+	// 300 bytes. They are set only for a caller who may read that log.
+	LogLines []string `protobuf:"bytes,12,rep,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
+	// log_source says where log_lines are from, e.g. "container app of pod web-1".
+	LogSource     string `protobuf:"bytes,13,opt,name=log_source,json=logSource,proto3" json:"log_source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -401,6 +417,20 @@ func (x *Problem) GetAffectedTotal() uint32 {
 		return x.AffectedTotal
 	}
 	return 0
+}
+
+func (x *Problem) GetLogLines() []string {
+	if x != nil {
+		return x.LogLines
+	}
+	return nil
+}
+
+func (x *Problem) GetLogSource() string {
+	if x != nil {
+		return x.LogSource
+	}
+	return ""
 }
 
 // WatchTableRequest selects rows.
@@ -1210,10 +1240,13 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\"4\n" +
 	"\x14WatchProblemsRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"b\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\x82\x01\n" +
 	"\x15WatchProblemsResponse\x123\n" +
 	"\bproblems\x18\x01 \x03(\v2\x17.muster.view.v1.ProblemR\bproblems\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\rR\x05total\"\x93\x03\n" +
+	"\x05total\x18\x02 \x01(\rR\x05total\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x03 \x03(\tR\n" +
+	"incomplete\"\xcf\x03\n" +
 	"\aProblem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x14\n" +
@@ -1226,7 +1259,10 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\asubject\x18\t \x01(\v2\x19.muster.view.v1.ReferenceR\asubject\x125\n" +
 	"\baffected\x18\n" +
 	" \x03(\v2\x19.muster.view.v1.ReferenceR\baffected\x12%\n" +
-	"\x0eaffected_total\x18\v \x01(\rR\raffectedTotal\"\xb3\x02\n" +
+	"\x0eaffected_total\x18\v \x01(\rR\raffectedTotal\x12\x1b\n" +
+	"\tlog_lines\x18\f \x03(\tR\blogLines\x12\x1d\n" +
+	"\n" +
+	"log_source\x18\r \x01(\tR\tlogSource\"\xb3\x02\n" +
 	"\x11WatchTableRequest\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +

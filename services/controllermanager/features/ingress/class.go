@@ -8,10 +8,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/configstore"
-	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/warnings"
 )
 
@@ -36,7 +36,7 @@ func (c *Class) Inputs() []controller.Input {
 	return []controller.Input{
 		controller.For(controller.Self[*networkingv1.IngressClass]),
 		controller.News("start", func(add func(controller.Request)) func() {
-			add(controller.Request{Name: translate.Class})
+			add(controller.Request{Name: ingressclass.Muster})
 			return func() {}
 		}),
 	}
@@ -50,13 +50,13 @@ func (c *Class) Reconcile(ctx context.Context, key controller.Request) (controll
 	var err error
 	var findings []warnings.Finding
 	switch class, there := c.classes.Get("", key.Name); {
-	case !there && key.Name == translate.Class && !c.Disabled:
+	case !there && key.Name == ingressclass.Muster && !c.Disabled:
 		_, err = sdk.Create(ctx, c.Client, &networkingv1.IngressClass{
 			ObjectMeta: metav1.ObjectMeta{Name: key.Name, Labels: map[string]string{configstore.ManagedBy: configstore.Manager}},
-			Spec:       networkingv1.IngressClassSpec{Controller: translate.ControllerName},
+			Spec:       networkingv1.IngressClassSpec{Controller: ingressclass.Controller},
 		})
-	case !there || class.Spec.Controller != translate.ControllerName:
-	case c.Disabled && key.Name == translate.Class && class.Labels[configstore.ManagedBy] == configstore.Manager:
+	case !there || class.Spec.Controller != ingressclass.Controller:
+	case c.Disabled && key.Name == ingressclass.Muster && class.Labels[configstore.ManagedBy] == configstore.Manager:
 		err = sdk.Delete[*networkingv1.IngressClass](ctx, c.Client, "", key.Name, sdk.DeleteOptions{UID: class.UID})
 	case class.Spec.Parameters != nil:
 		findings = []warnings.Finding{{Object: class, Reason: "UnusedParameters", Message: "spec.parameters has no effect: configure each Ingress with annotations"}}

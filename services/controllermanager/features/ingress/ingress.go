@@ -10,6 +10,7 @@ import (
 
 	networkingv1 "k8s.io/api/networking/v1"
 
+	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -50,7 +51,7 @@ func toWarnings(findings []translate.Finding) (out []warnings.Finding) {
 // ours filters the list down to the Ingresses that Muster serves.
 func (c *ingressCache) ours(ingresses ...*networkingv1.Ingress) []*networkingv1.Ingress {
 	classes := c.classes.List()
-	return slices.DeleteFunc(ingresses, func(ing *networkingv1.Ingress) bool { return c.Disabled || !translate.Ours(ing, classes) })
+	return slices.DeleteFunc(ingresses, func(ing *networkingv1.Ingress) bool { return c.Disabled || !ingressclass.Ours(ing, classes) })
 }
 
 // Ours reports whether Muster serves an Ingress.
@@ -59,7 +60,7 @@ func (c *ingressCache) Ours(ing *networkingv1.Ingress) bool { return len(c.ours(
 // affectedByClass returns the Ingresses whose controller may depend on a class.
 func (c *ingressCache) affectedByClass(class *networkingv1.IngressClass) []*networkingv1.Ingress {
 	return slices.DeleteFunc(c.ingresses.List(), func(ing *networkingv1.Ingress) bool {
-		name := translate.ClassOf(ing)
-		return name != "" && name != translate.NginxClass && name != class.Name
+		name := ingressclass.Of(ing)
+		return name != "" && name != ingressclass.Nginx && name != class.Name
 	})
 }

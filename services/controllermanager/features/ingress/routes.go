@@ -11,6 +11,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -99,7 +100,7 @@ func (c *Routes) Inputs() []controller.Input {
 func (c *Routes) watch(add func(controller.Request)) (remove func()) {
 	return c.ingresses.OnChange(func(old, now *networkingv1.Ingress) {
 		if old != nil && now != nil && maps.Equal(old.Annotations, now.Annotations) && equality.Semantic.DeepEqual(old.Spec, now.Spec) &&
-			translate.AddressedByAnother(old) == translate.AddressedByAnother(now) {
+			ingressclass.AddressedByAnother(old) == ingressclass.AddressedByAnother(now) {
 			return
 		}
 		for _, key := range c.affected(slices.DeleteFunc([]*networkingv1.Ingress{old, now}, func(ing *networkingv1.Ingress) bool { return ing == nil })...) {

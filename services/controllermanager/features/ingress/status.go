@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -66,7 +67,7 @@ func (c *Status) Reconcile(ctx context.Context, key controller.Request) (control
 		c.findings.Report(key, nil)
 		return controller.Result{}, nil
 	}
-	_, known := c.classes.Get("", translate.ClassOf(ing))
+	_, known := c.classes.Get("", ingressclass.Of(ing))
 	v := decideStatus(ing, len(c.ours(ing)) > 0, !known && !c.Disabled, c.frontends.Status(ingressconfig.IngressFrontend))
 	var findings []translate.Finding
 	wait := addressGracePeriod - time.Since(ing.CreationTimestamp.Time)
@@ -91,7 +92,7 @@ type desiredStatus struct {
 
 func decideStatus(ing *networkingv1.Ingress, ours, unknownClass bool, frontend configstore.Status) desiredStatus {
 	v := desiredStatus{addresses: ing.Status.LoadBalancer.Ingress}
-	class, others := translate.ClassOf(ing), translate.AddressedByAnother(ing)
+	class, others := ingressclass.Of(ing), ingressclass.AddressedByAnother(ing)
 	switch {
 	case others && ours && class == "":
 		// Another controller also serves Ingresses without a class, and would overwrite the addresses again.
@@ -107,11 +108,11 @@ func decideStatus(ing *networkingv1.Ingress, ours, unknownClass bool, frontend c
 		}
 		v.problem = annotations.Finding{Reason: frontend.Reason, Message: frontend.Message}
 		v.transient = frontend.Reason == configstore.ReasonPending
-	case unknownClass && (class == "" || class == translate.NginxClass):
-		message := "another ingress controller appears to serve this Ingress: to use Muster, set ingressClassName to " + translate.Class + ", or see docs/how-to/ingress.md"
+	case unknownClass && (class == "" || class == ingressclass.Nginx):
+		message := "another ingress controller appears to serve this Ingress: to use Muster, set ingressClassName to " + ingressclass.Muster + ", or see docs/how-to/ingress.md"
 		v.problem = annotations.Finding{Reason: "LeftToAnother", Message: message, Note: true}
 	case unknownClass && !others:
-		message := fmt.Sprintf("there is no IngressClass %q: install its controller, or set ingressClassName to %s", class, translate.Class)
+		message := fmt.Sprintf("there is no IngressClass %q: install its controller, or set ingressClassName to %s", class, ingressclass.Muster)
 		v.problem = annotations.Finding{Reason: "UnknownClass", Message: message}
 	}
 	if !ours && !others {
@@ -127,7 +128,7 @@ func (c *Status) write(ctx context.Context, ing *networkingv1.Ingress, addresses
 	}
 	next := ing.DeepCopy()
 	next.Status.LoadBalancer.Ingress = addresses
-	_, err := sdk.UpdateStatus(ctx, c.Client, next, sdk.FieldManager(translate.Manager))
+	_, err := sdk.UpdateStatus(ctx, c.Client, next, sdk.FieldManager(ingressclass.Manager))
 	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 		return fmt.Errorf("update status of Ingress %s/%s: %w", ing.Namespace, ing.Name, err)
 	}

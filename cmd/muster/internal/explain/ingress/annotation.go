@@ -8,6 +8,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
@@ -20,7 +21,7 @@ func (q *explainer) annotations(ctx context.Context, ing *networkingv1.Ingress) 
 		return
 	}
 	named := &namedObjects{ctx: ctx, q: q}
-	q.settings = annotations.Parse(ing, named, translate.ClassOf(ing) == translate.NginxClass)
+	q.settings = annotations.Parse(ing, named, ingressclass.Of(ing) == ingressclass.Nginx)
 	for _, f := range q.settings.Findings {
 		if strings.HasSuffix(f.Message, "returns 503") && !named.unread {
 			q.problemf("annotation problem: %s", f.Message)

@@ -15,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/ingressclass"
+	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
@@ -25,13 +27,11 @@ type target struct {
 	port            networkingv1.ServiceBackendPort
 }
 
-func (t target) portText() string { return cmp.Or(t.port.Name, strconv.Itoa(int(t.port.Number))) }
-
 // backend adds the backend of a rule. Each target is inspected once, however many rules name it.
 func (q *explainer) backend(ctx context.Context, rule string, t target) {
 	b, known := q.targets[t]
 	if !known {
-		b = Backend{Service: t.name, Port: t.portText(), Ready: []string{}}
+		b = Backend{Service: t.name, Port: routecheck.PortText(t.port), Ready: []string{}}
 		if t.namespace != q.Namespace {
 			b.Service = t.namespace + "/" + t.name
 		}
@@ -58,9 +58,9 @@ func (q *explainer) locate(ctx context.Context, t target) (s *corev1.Service, po
 	case !q.read("Services in "+t.namespace, err):
 		return nil, port, "unknown"
 	}
-	port, found := translate.ServicePort(s, t.port, q.ingress != nil && translate.ClassOf(q.ingress) == translate.NginxClass)
+	port, found := routecheck.ServicePort(s, t.port, q.ingress != nil && ingressclass.Of(q.ingress) == ingressclass.Nginx)
 	if q.ingress != nil && !q.foreign {
-		if why := translate.ForeignGuard(translate.ClassOf(q.ingress), s); why != "" {
+		if why := translate.ForeignGuard(ingressclass.Of(q.ingress), s); why != "" {
 			q.problemf("%s", why)
 		}
 	}
@@ -68,7 +68,7 @@ func (q *explainer) locate(ctx context.Context, t target) (s *corev1.Service, po
 	case s.Spec.Type == corev1.ServiceTypeExternalName:
 		return s, port, "ExternalName " + s.Spec.ExternalName
 	case !found:
-		q.problemf("the Service %s/%s has no TCP port %s: use a port that `kubectl -n %[1]s describe service %[2]s` lists, not its targetPort", s.Namespace, s.Name, t.portText())
+		q.problemf("the Service %s/%s has no TCP port %s: use a port that `kubectl -n %[1]s describe service %[2]s` lists, not its targetPort", s.Namespace, s.Name, routecheck.PortText(t.port))
 		return s, port, "no such port"
 	}
 	return s, port, ""
@@ -99,7 +99,7 @@ func (q *explainer) endpoints(ctx context.Context, s *corev1.Service, port corev
 		q.problemf("the Service %s/%s selects no pod: compare %s with `kubectl -n %[1]s get pods --show-labels`", s.Namespace, s.Name, labels.Set(s.Spec.Selector))
 		return []string{}, "none"
 	case len(ready) == 0:
-		q.problemf("the Service %s/%s has no ready endpoint: see `kubectl -n %[1]s get pods`, or as an administrator `muster explain service -n %[1]s %[2]s`", s.Namespace, s.Name)
+		q.problemf("the Service %s/%s has no ready endpoint: see `muster explain service -n %[1]s %[2]s`", s.Namespace, s.Name)
 		return []string{}, "none"
 	}
 	q.checkListening(ctx, s, ready)

@@ -4,16 +4,15 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -47,23 +46,11 @@ func checkCertificate(secret *corev1.Secret, hosts []string, now time.Time) (sta
 		return fmt.Sprintf("cannot be used (%v)", err), true
 	}
 	leaf, until := pair.Leaf, pair.Leaf.NotAfter.UTC().Format(time.DateOnly)
-	switch others := slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return isFor(leaf, host) }); {
-	case len(others) > 0:
-		return fmt.Sprintf("is for %q, not for %s", leaf.DNSNames[:min(len(leaf.DNSNames), 5)], strings.Join(others, ", ")), true
-	case now.After(leaf.NotAfter):
-		return "expired on " + until, true
-	case now.Before(leaf.NotBefore):
-		return "is not valid before " + leaf.NotBefore.UTC().Format(time.RFC3339), true
-	case bytes.Equal(leaf.RawIssuer, leaf.RawSubject):
+	if fault := routecheck.CertificateFault(leaf, hosts, now); fault != "" {
+		return fault, true
+	}
+	if bytes.Equal(leaf.RawIssuer, leaf.RawSubject) {
 		return "is self-signed, valid until " + until, false
 	}
 	return fmt.Sprintf("is issued by %q, valid until %s", leaf.Issuer.CommonName, until), false
-}
-
-// isFor reports whether a certificate is valid for a host, or for some name under a wildcard.
-func isFor(leaf *x509.Certificate, host string) bool {
-	suffix, wildcard := strings.CutPrefix(host, "*")
-	return leaf.VerifyHostname(host) == nil || wildcard && slices.ContainsFunc(leaf.DNSNames, func(name string) bool {
-		return strings.HasSuffix(strings.ToLower(name), suffix)
-	})
 }

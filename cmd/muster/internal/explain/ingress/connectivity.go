@@ -10,9 +10,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
-	"github.com/musterhq/muster/agent/network/policy"
 	"github.com/musterhq/muster/cmd/muster/internal/explain/service"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/routecheck"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
@@ -33,8 +33,8 @@ func (q *explainer) checkListening(ctx context.Context, s *corev1.Service, ready
 	}
 	switch refusal, tried := refusalAt(seen.GetRoutes(), ready); {
 	case refusal != "":
-		q.problemf("the pods of the Service %s/%s do not accept connections (%s): check that the application listens on this port (targetPort), and not only on 127.0.0.1",
-			s.Namespace, s.Name, refusal)
+		q.problemf("the pods of the Service %s/%s do not accept connections (%s): %s",
+			s.Namespace, s.Name, refusal, service.RefusalAdvice(seen))
 	case !tried && first.pod != nil:
 		if declared := portsOf(first.pod); len(declared) > 0 && !slices.Contains(declared, first.port) {
 			q.hintf("the Service %s/%s forwards to port %d, but the pod %s declares only %v: check the targetPort", s.Namespace, s.Name, first.port, first.pod.Name, declared)
@@ -108,38 +108,16 @@ func (q *explainer) checkNetworkPolicies(ctx context.Context, s *corev1.Service,
 	if !q.read("NetworkPolicies in "+s.Namespace, err) || len(policies.Items) == 0 {
 		return
 	}
-	proxy, namespace, exact := q.sampleProxy(ctx, to)
-	from := proxy.Addresses[0]
-	rules := policy.Compute(policy.Cluster{
-		Policies: policies.Items, Namespaces: []*corev1.Namespace{namespace},
-		Local: []policy.Local{{Pod: ready[0].pod, Addresses: []netip.Addr{to}}, proxy},
-		Nodes: []policy.Node{{PodRanges: []netip.Prefix{netip.PrefixFrom(from, from.BitLen())}}},
-	})
+	var proxies routecheck.Proxies
+	if pods, err := q.proxyPods(ctx); err == nil {
+		proxies.Pods = pods.Items
+		proxies.Namespace, _ = sdk.Get[*corev1.Namespace](ctx, q.client, "", ingressconfig.Namespace) // The caller may not read it.
+	}
 	const advice = "allow ingress from the namespace " + ingressconfig.Namespace + " (see docs/how-to/ingress.md)"
-	switch _, why := rules.Refused(from, to, corev1.ProtocolTCP, uint16(ready[0].port)); {
+	switch why, exact := proxies.Denied(policies.Items, ready[0].pod, netip.AddrPortFrom(to, uint16(ready[0].port))); {
 	case why != "" && exact:
 		q.problemf("a NetworkPolicy blocks the proxies from the pods of the Service %s/%s (%s): %s", s.Namespace, s.Name, why, advice)
 	case why != "":
 		q.hintf("a NetworkPolicy appears to block the proxies from the pods of the Service %s/%s (%s): %s", s.Namespace, s.Name, why, advice)
 	}
-}
-
-// sampleProxy returns a proxy pod with an address of the same IP family as to, and its namespace. If the
-// caller may not read them, it synthesizes both with the labels that they have in every cluster.
-func (q *explainer) sampleProxy(ctx context.Context, to netip.Addr) (proxy policy.Local, namespace *corev1.Namespace, exact bool) {
-	namespace, err := sdk.Get[*corev1.Namespace](ctx, q.client, "", ingressconfig.Namespace)
-	pods, podsErr := q.proxyPods(ctx)
-	if err == nil && podsErr == nil {
-		for _, pod := range pods.Items {
-			for _, ip := range pod.Status.PodIPs {
-				if from, err := netip.ParseAddr(ip.IP); err == nil && from.Is4() == to.Is4() {
-					return policy.Local{Pod: pod, Addresses: []netip.Addr{from}}, namespace, true
-				}
-			}
-		}
-	}
-	pod, namespace := &corev1.Pod{}, &corev1.Namespace{}
-	pod.Namespace, pod.Labels = ingressconfig.Namespace, map[string]string{ingressconfig.ProxyLabel: ingressconfig.ProxyName}
-	namespace.Name, namespace.Labels = ingressconfig.Namespace, map[string]string{corev1.LabelMetadataName: ingressconfig.Namespace}
-	return policy.Local{Pod: pod, Addresses: []netip.Addr{to.Next()}}, namespace, false
 }

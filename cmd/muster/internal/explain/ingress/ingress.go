@@ -13,11 +13,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/request"
-	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
 
 // Class reports whether Muster serves an Ingress.
@@ -33,19 +34,19 @@ func ClassOf(ing *networkingv1.Ingress, classes []*networkingv1.IngressClass) Cl
 	find := func(name string) int {
 		return slices.IndexFunc(classes, func(c *networkingv1.IngressClass) bool { return c.Name == name })
 	}
-	name := translate.ClassOf(ing)
-	switch ours := translate.Ours(ing, classes); {
-	case ours && find(translate.Class) < 0:
-		return Class{Off: true, Unserved: "Muster's ingress is disabled (there is no IngressClass " + translate.Class +
+	name := ingressclass.Of(ing)
+	switch ours := ingressclass.Ours(ing, classes); {
+	case ours && find(ingressclass.Muster) < 0:
+		return Class{Off: true, Unserved: "Muster's ingress is disabled (there is no IngressClass " + ingressclass.Muster +
 			"): remove ingress from the servers' disable setting, or install another ingress controller"}
 	case ours:
 		return Class{}
 	case find(name) >= 0:
 		return Class{Unserved: fmt.Sprintf("its class %s belongs to the controller %s", name, classes[find(name)].Spec.Controller)}
-	case name == "" || name == translate.NginxClass:
-		return Class{Unserved: "it is left to another ingress controller: to use Muster, set ingressClassName to " + translate.Class}
+	case name == "" || name == ingressclass.Nginx:
+		return Class{Unserved: "it is left to another ingress controller: to use Muster, set ingressClassName to " + ingressclass.Muster}
 	}
-	return Class{Unserved: fmt.Sprintf("there is no IngressClass %s: install its controller, or set ingressClassName to %s", name, translate.Class)}
+	return Class{Unserved: fmt.Sprintf("there is no IngressClass %s: install its controller, or set ingressClassName to %s", name, ingressclass.Muster)}
 }
 
 // Ingress explains an Ingress.
@@ -99,7 +100,7 @@ func Faults(ctx context.Context, client *sdk.Client, ing *networkingv1.Ingress) 
 
 // seemsForeign reports whether another controller serves an Ingress, without reading the IngressClasses.
 func seemsForeign(ing *networkingv1.Ingress) bool {
-	return translate.ClassOf(ing) != translate.Class && translate.AddressedByAnother(ing)
+	return ingressclass.Of(ing) != ingressclass.Muster && ingressclass.AddressedByAnother(ing)
 }
 
 // place is the host and path of a backend. It is empty for the default backend.
@@ -152,9 +153,7 @@ func (q *explainer) ingressTLS(ctx context.Context, ing *networkingv1.Ingress) {
 		unlisted = slices.DeleteFunc(unlisted, func(host string) bool {
 			return len(t.Hosts) == 0 || slices.ContainsFunc(t.Hosts, func(listed string) bool { return covers(listed, host) })
 		})
-		if len(t.Hosts) == 0 && len(ing.Spec.TLS) == 1 { // The entry covers all hosts. With several entries, one match is enough.
-			t.Hosts = served
-		}
+		t.Hosts = routecheck.TLSHosts(ing, t)
 		if t.SecretName == "" {
 			q.Certificates = append(q.Certificates, Certificate{Hosts: t.Hosts, State: "is not specified: a wildcard host's certificate or the default certificate is used"})
 		} else {
@@ -167,7 +166,7 @@ func (q *explainer) ingressTLS(ctx context.Context, ing *networkingv1.Ingress) {
 }
 
 func (q *explainer) ingressClass(ctx context.Context, ing *networkingv1.Ingress) {
-	q.Class = cmp.Or(translate.ClassOf(ing), "none")
+	q.Class = cmp.Or(ingressclass.Of(ing), "none")
 	classes, err := sdk.List[*networkingv1.IngressClass](ctx, q.client, sdk.ListOptions{})
 	if !q.read("IngressClasses", err) {
 		return
@@ -177,7 +176,7 @@ func (q *explainer) ingressClass(ctx context.Context, ing *networkingv1.Ingress)
 		q.Class, q.foreign = q.Class+", served by Muster", false
 		q.proxies(ctx)
 		q.ingressPorts(ctx)
-	case translate.AddressedByAnother(ing):
+	case ingressclass.AddressedByAnother(ing):
 		q.Class += ", served by another controller"
 	default:
 		q.Class, q.foreign = q.Class+", not served by Muster", true

@@ -20,8 +20,8 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/offline"
-	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
 
 // Config says what to check.
@@ -122,10 +122,10 @@ func (c *checker) add(m manifest.Manifest, namespace string) {
 
 // evaluate ignores the classes of other controllers, which are being replaced.
 func (c *checker) evaluate() {
-	classes := slices.DeleteFunc(c.cluster.Classes, func(class *networkingv1.IngressClass) bool { return class.Spec.Controller != translate.ControllerName })
+	classes := slices.DeleteFunc(c.cluster.Classes, func(class *networkingv1.IngressClass) bool { return class.Spec.Controller != ingressclass.Controller })
 	for ing, s := range c.ingresses {
-		if !translate.Ours(ing, classes) {
-			s.warn("the class %q is served only if an IngressClass with that name has the controller %s, and then shares its addresses with all other classes", translate.ClassOf(ing), translate.ControllerName)
+		if !ingressclass.Ours(ing, classes) {
+			s.warn("the class %q is served only if an IngressClass with that name has the controller %s, and then shares its addresses with all other classes", ingressclass.Of(ing), ingressclass.Controller)
 		}
 	}
 	_, findings := c.cluster.Translate()

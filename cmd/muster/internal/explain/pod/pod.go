@@ -24,6 +24,7 @@ import (
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	schedulerv1 "github.com/musterhq/muster/proto/muster/scheduler/v1"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/scheduler"
 )
@@ -31,9 +32,38 @@ import (
 // explainTimeout limits each request.
 const explainTimeout = 3 * time.Second
 
-// Explain queries the schedulers. It prefers the leader's response, which is the most accurate.
+// Explain queries the schedulers, which accept only client certificates. For a user who has a token or cannot reach their
+// port, a server relays the request, and returns only the first 100 nodes.
 func Explain(ctx context.Context, access kubeconfig.Access, client *sdk.Client, request *schedulerv1.ExplainRequest) (*schedulerv1.ExplainResponse, error) {
 	request.Namespace = cmp.Or(request.GetNamespace(), access.Namespace)
+	if access.KeyPair == nil {
+		return throughServer(ctx, client, request)
+	}
+	response, err := fromSchedulers(ctx, access, client, request)
+	if err == nil {
+		return response, nil
+	}
+	if relayed, relayErr := throughServer(ctx, client, request); relayErr == nil {
+		return relayed, nil
+	}
+	return nil, err
+}
+
+func throughServer(ctx context.Context, client *sdk.Client, r *schedulerv1.ExplainRequest) (*schedulerv1.ExplainResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
+	defer cancel()
+	request := &viewv1.ExplainPodRequest{Namespace: r.GetNamespace(), Name: r.GetName()}
+	response, err := viewv1.NewControlPlaneServiceClient(client.Conn()).ExplainPod(ctx, request)
+	if err != nil {
+		return nil, grpccall.Wrap("explain", err)
+	}
+	return response.GetExplanation(), nil
+}
+
+// fromSchedulers prefers the leader's response, which is the most accurate.
+func fromSchedulers(
+	ctx context.Context, access kubeconfig.Access, client *sdk.Client, request *schedulerv1.ExplainRequest,
+) (*schedulerv1.ExplainResponse, error) {
 	var best *schedulerv1.ExplainResponse
 	var last error
 	for _, s := range schedulers(ctx, access, client) {

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/routecheck"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
@@ -25,6 +27,22 @@ func NetworkFault(node string, seen *agentv1.InspectServiceResponse) string {
 		}
 	}
 	return ""
+}
+
+// RefusalAdvice says what to do about pods that accept no connections. It names the cause if a pod's own node has
+// reported one.
+func RefusalAdvice(reports ...*agentv1.InspectServiceResponse) string {
+	for _, seen := range reports {
+		for _, route := range seen.GetRoutes() {
+			for _, e := range route.GetEndpoints() {
+				if to, err := netip.ParseAddrPort(e.GetAddress()); err == nil && e.GetRefusal() != nil {
+					refusal := routecheck.ExplainRefusal(to.Port(), e.GetRefusal().GetListeners())
+					return refusal.Finding + "; " + refusal.Remedy
+				}
+			}
+		}
+	}
+	return "check that the application listens on this port (targetPort) on all addresses, not only on 127.0.0.1"
 }
 
 // networkBroken reports that clients on some node cannot reach the pods.

@@ -12,14 +12,18 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/model/nodestate"
+	"github.com/musterhq/muster/internal/model/podstate"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
+
+const adminOnly = "only an administrator can test connections, but `muster status` reports pods that refuse them"
 
 // Find returns the named Service in the namespace, or the Service in any namespace that has an address:
 // 10.96.3.4, 10.96.3.4:80, NODE-ADDRESS:30080 or a load balancer address.
@@ -100,7 +104,12 @@ func Gather(ctx context.Context, client *sdk.Client, s *corev1.Service, node str
 		}
 		f.Pods = pods.Items
 	}
+	f.gatherHints(ctx, client)
 	nodes, err := sdk.List[*corev1.Node](ctx, client, sdk.ListOptions{})
+	if apierrors.IsForbidden(err) {
+		f.chooseByPods()
+		return f, nil
+	}
 	if err != nil {
 		return f, err
 	}
@@ -108,7 +117,6 @@ func Gather(ctx context.Context, client *sdk.Client, s *corev1.Service, node str
 	if err := f.choose(); err != nil {
 		return f, err
 	}
-	f.gatherHints(ctx, client)
 	f.Seen, f.Unseen = f.inspect(ctx, client, f.Node)
 	if f.Backend = f.failingBackend(); f.Backend != "" {
 		f.BackendSeen, _ = f.inspect(ctx, client, f.Backend) // Without it, the verdict follows from Seen.
@@ -150,6 +158,14 @@ func (f *Facts) choose() error {
 	return nil
 }
 
+// chooseByPods selects the node of a ready pod, for a user who may neither list nor query nodes.
+func (f *Facts) chooseByPods() {
+	f.Unseen = adminOnly
+	if i := slices.IndexFunc(f.Pods, podstate.Ready); i >= 0 {
+		f.Node = f.Pods[i].Spec.NodeName
+	}
+}
+
 // inspect queries the node through a server, because the user may be unable to reach the node directly.
 func (f *Facts) inspect(ctx context.Context, client *sdk.Client, node string) (seen *agentv1.InspectServiceResponse, unseen string) {
 	response, err := clusterv1.NewClusterServiceClient(client.Conn()).InspectService(ctx, &clusterv1.InspectServiceRequest{
@@ -158,6 +174,8 @@ func (f *Facts) inspect(ctx context.Context, client *sdk.Client, node string) (s
 	switch status.Code(err) {
 	case codes.OK:
 		return response.GetService(), ""
+	case codes.PermissionDenied:
+		return nil, adminOnly
 	case codes.Unimplemented:
 		return nil, "the node, or the server that relays the request, runs a version without this feature"
 	}

@@ -29,6 +29,8 @@ func (f *Facts) evaluate(e *Explanation) (works bool, verdict string) {
 		}
 	}
 	switch {
+	case f.Unseen == adminOnly:
+		return true, "not tested: " + adminOnly
 	case f.Seen == nil:
 		return true, fmt.Sprintf("not tested: node %s could not be queried: %s", f.Node, f.Unseen)
 	case f.answeredByNode() && f.Service.Namespace == "kube-system" && f.Service.Name == "kube-dns":
@@ -175,8 +177,8 @@ func (f *Facts) connectionsFail(*Explanation) string {
 			continue
 		}
 		first := r.GetEndpoints()[0]
-		return fmt.Sprintf("the pods do not accept connections (%s: %s): check that the application listens on this port (targetPort) on all addresses, not only on 127.0.0.1",
-			first.GetAddress(), first.GetError())
+		return fmt.Sprintf("the pods do not accept connections (%s: %s): %s", first.GetAddress(), first.GetError(),
+			RefusalAdvice(f.Seen, f.BackendSeen))
 	}
 	return ""
 }

@@ -38,6 +38,9 @@ type Config struct {
 	Authorizer *auth.Authorizer
 	// ControlPlane reports the state of the servers, for WatchProblems. It may be nil.
 	ControlPlane func(context.Context) (*viewv1.GetControlPlaneResponse, error)
+	// OtherProblems returns the problems that other features have found. It runs in every search, and must not block. A
+	// problem is shown to the callers who may list its subject, or read the control plane if it has none. It may be nil.
+	OtherProblems func() []*viewv1.Problem
 	// Audit may be nil.
 	Audit *audit.Log
 }
@@ -102,12 +105,8 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 	if calls > maxCalls {
 		return apierrors.NewTooManyRequests(fmt.Sprintf("user %q has %d views open on this server, which is the limit: close some of them", payer, maxCalls), 5)
 	}
-	caches := map[string]*cache{}
-	for _, resource := range c.resources {
-		cache, _, release := s.caches.hold(resource)
-		defer release()
-		caches[resource] = cache
-	}
+	caches, releaseCaches := s.holdCaches(c.resources)
+	defer releaseCaches()
 	for credit := firstCredit; ; credit = updateCredit {
 		var snap *snapshot
 		err := budget.spend(ctx, credit, turn, func() error {
@@ -131,6 +130,21 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 			return status.FromContextError(ctx.Err()).Err()
 		}
 		s.awaitChange(ctx, c, revision)
+	}
+}
+
+// holdCaches returns the caches of resources, which exist at least until they are released.
+func (s *Service) holdCaches(resources []string) (caches map[string]*cache, release func()) {
+	caches = map[string]*cache{}
+	var releases []func()
+	for _, resource := range resources {
+		cache, _, release := s.caches.hold(resource)
+		caches[resource], releases = cache, append(releases, release)
+	}
+	return caches, func() {
+		for _, release := range releases {
+			release()
+		}
 	}
 }
 

@@ -12,7 +12,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
+	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
 
@@ -50,7 +52,7 @@ func (h *host) fallback(e *entry) *ingressconfig.Fallback {
 		h.warnMissing(e.member, "InvalidBackend", "default-backend has no effect because the Service %q does not exist", e.FallbackService)
 		return nil
 	}
-	i := slices.IndexFunc(service.Spec.Ports, isTCP)
+	i := slices.IndexFunc(service.Spec.Ports, routecheck.IsTCP)
 	if i < 0 {
 		h.warn(e.member, "InvalidBackend", "default-backend has no effect because the Service %q has no TCP port", e.FallbackService)
 		return nil
@@ -63,18 +65,10 @@ func (h *host) fallback(e *entry) *ingressconfig.Fallback {
 	if named := e.backend.Service; named != nil && len(out.Codes) > 0 {
 		out.Headers = []ingressconfig.Header{
 			{Name: "X-Namespace", Value: e.Namespace}, {Name: "X-Ingress-Name", Value: e.Name},
-			{Name: "X-Service-Name", Value: named.Name}, {Name: "X-Service-Port", Value: portText(named.Port)},
+			{Name: "X-Service-Name", Value: named.Name}, {Name: "X-Service-Port", Value: routecheck.PortText(named.Port)},
 		}
 	}
 	return &out
-}
-
-func portText(p networkingv1.ServiceBackendPort) string {
-	return cmp.Or(p.Name, strconv.Itoa(int(p.Number)))
-}
-
-func isTCP(p corev1.ServicePort) bool {
-	return cmp.Or(p.Protocol, corev1.ProtocolTCP) == corev1.ProtocolTCP
 }
 
 // locate points b to the endpoints of an entry, and returns their Service and port. On failure it sets
@@ -93,15 +87,15 @@ func (h *host) locate(b *ingressconfig.Backend, e *entry, clusterIP bool) (*core
 	if service == nil {
 		return fail(h.warnMissing, "the Service %q does not exist", named.Name)
 	}
-	if why := ForeignGuard(ClassOf(e.Ingress), service); why != "" {
+	if why := ForeignGuard(ingressclass.Of(e.Ingress), service); why != "" {
 		return fail(h.warn, "%s", why)
 	}
-	port, found := ServicePort(service, named.Port, e.Route.Nginx)
+	port, found := routecheck.ServicePort(service, named.Port, e.Route.Nginx)
 	switch external := externalName(service); {
 	case external != "" && (found || named.Port.Number != 0):
 		b.Address = address(external, cmp.Or(port.TargetPort.IntVal, port.Port, named.Port.Number))
 	case !found:
-		return fail(h.warn, "the Service %q has no TCP port %s", named.Name, portText(named.Port))
+		return fail(h.warn, "the Service %q has no TCP port %s", named.Name, routecheck.PortText(named.Port))
 	case clusterIP && net.ParseIP(service.Spec.ClusterIP) != nil:
 		b.Address = address(service.Spec.ClusterIP, port.Port)
 	default:
@@ -110,26 +104,11 @@ func (h *host) locate(b *ingressconfig.Backend, e *entry, clusterIP bool) (*core
 	return service, port
 }
 
-// ServicePort returns the TCP port of a Service that a backend names. With byTarget, as in
-// ingress-nginx, the backend may name the port's targetPort instead.
-func ServicePort(service *corev1.Service, named networkingv1.ServiceBackendPort, byTarget bool) (corev1.ServicePort, bool) {
-	i := slices.IndexFunc(service.Spec.Ports, func(p corev1.ServicePort) bool {
-		return isTCP(p) && (p.Port == named.Number || named.Name != "" && p.Name == named.Name)
-	})
-	if i < 0 && byTarget && portText(named) != "0" {
-		i = slices.IndexFunc(service.Spec.Ports, func(p corev1.ServicePort) bool { return isTCP(p) && p.TargetPort.String() == portText(named) })
-	}
-	if i < 0 {
-		return corev1.ServicePort{}, false
-	}
-	return service.Spec.Ports[i], true
-}
-
 // ForeignGuard says why an Ingress must not serve a Service that another controller would protect,
 // or returns "". An Ingress that names one of Muster's classes never relied on that controller.
 func ForeignGuard(class string, service *corev1.Service) string {
-	if key := annotations.ServiceGuard(service); key != "" && class != Class && class != NginxClass {
-		return fmt.Sprintf("the Service %q is protected by %s, which Muster does not support: remove the annotation, or set ingressClassName to %s", service.Name, key, Class)
+	if key := annotations.ServiceGuard(service); key != "" && class != ingressclass.Muster && class != ingressclass.Nginx {
+		return fmt.Sprintf("the Service %q is protected by %s, which Muster does not support: remove the annotation, or set ingressClassName to %s", service.Name, key, ingressclass.Muster)
 	}
 	return ""
 }

@@ -7,6 +7,7 @@ import (
 
 	networkingv1 "k8s.io/api/networking/v1"
 
+	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
@@ -45,7 +46,7 @@ func (h *host) serverTLS() (tls *ingressconfig.ServerTLS, asked bool) {
 
 // servesHTTPS reports whether the hosts of an Ingress are served on port 443 even without spec.tls.
 func servesHTTPS(ing *networkingv1.Ingress) bool {
-	return ClassOf(ing) == NginxClass || annotations.ForcesTLS(ing.Annotations)
+	return ingressclass.Of(ing) == ingressclass.Nginx || annotations.ForcesTLS(ing.Annotations)
 }
 
 // hasDefaultCertificate reports whether the administrator's default certificate is valid for the host.

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
+	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
@@ -95,7 +96,7 @@ func members(name string, cluster Cluster) []*member {
 }
 
 func newMember(ing *networkingv1.Ingress, name string, cluster Cluster) *member {
-	settings := annotations.Parse(ing, namespaced{cluster, ing.Namespace}, ClassOf(ing) == NginxClass)
+	settings := annotations.Parse(ing, namespaced{cluster, ing.Namespace}, ingressclass.Of(ing) == ingressclass.Nginx)
 	all, beyond := shares(ing, settings)
 	if len(beyond) > 0 {
 		settings.Findings = append(settings.Findings, annotations.Finding{Reason: "TooManyHosts", Message: tooMany(beyond)})

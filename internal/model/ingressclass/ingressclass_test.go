@@ -1,4 +1,4 @@
-package translate_test
+package ingressclass_test
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
+	"github.com/musterhq/muster/internal/model/ingressclass"
 )
 
 func TestWhatAnotherControllerMayServeIsLeftToIt(t *testing.T) {
@@ -26,7 +26,7 @@ func TestWhatAnotherControllerMayServeIsLeftToIt(t *testing.T) {
 		if c.controller != "" {
 			classes = append(classes, &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: "public"}, Spec: networkingv1.IngressClassSpec{Controller: c.controller}})
 		}
-		if got := translate.Ours(ing, classes); got != c.ours {
+		if got := ingressclass.Ours(ing, classes); got != c.ours {
 			t.Errorf("%+v: ours is %v", c, got)
 		}
 	}
@@ -37,8 +37,8 @@ func TestOnlyAClassThatWasThereFirstKeepsIngressesFromUs(t *testing.T) {
 		return &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.Unix(made, 0)}, Spec: networkingv1.IngressClassSpec{Controller: controller}}
 	}
 	for made, ours := range map[int64]bool{1: false, 3: true} {
-		classes := []*networkingv1.IngressClass{class(translate.Class, translate.ControllerName, 2), class("theirs", "example.com/theirs", made)}
-		if got := translate.Ours(&networkingv1.Ingress{}, classes); got != ours {
+		classes := []*networkingv1.IngressClass{class(ingressclass.Muster, ingressclass.Controller, 2), class("theirs", "example.com/theirs", made)}
+		if got := ingressclass.Ours(&networkingv1.Ingress{}, classes); got != ours {
 			t.Errorf("beside a class of second %d: ours is %v", made, got)
 		}
 	}

@@ -1,10 +1,10 @@
-// Package policy compiles Kubernetes NetworkPolicies into the rules of one node, as plain data. The
-// subpackage nftables writes the rules to the kernel, and enforcer watches their inputs.
+// Package networkpolicy compiles Kubernetes NetworkPolicies into the rules of one node, as plain data. In
+// agent/network/policy, nftables writes the rules to the kernel, and enforcer watches their inputs.
 //
 // The cost of checking a packet does not grow with the number of policies. Each possible peer belongs to one
 // class, which holds all peers that match the same policy rules, and a pod's allowed traffic is listed by
 // class.
-package policy
+package networkpolicy
 
 import (
 	"net/netip"

@@ -1,4 +1,5 @@
-package translate
+// Package ingressclass decides which Ingresses Muster serves.
+package ingressclass
 
 import (
 	"bytes"
@@ -11,18 +12,18 @@ import (
 )
 
 const (
-	// ControllerName identifies Muster's IngressClasses.
-	ControllerName = "muster.io/ingress"
-	// Class is the IngressClass that Muster creates.
-	Class = "muster"
-	// NginxClass is served while no other controller claims it.
-	NginxClass = "nginx"
+	// Controller identifies Muster's IngressClasses.
+	Controller = "muster.io/ingress"
+	// Muster is the IngressClass that Muster creates.
+	Muster = "muster"
+	// Nginx is served while no other controller claims it.
+	Nginx = "nginx"
 	// Manager is the field manager of the addresses that Muster writes.
 	Manager = "muster-ingress"
 )
 
-// ClassOf returns the class of an Ingress, from its spec or the legacy annotation.
-func ClassOf(ing *networkingv1.Ingress) string {
+// Of returns the class of an Ingress, from its spec or the legacy annotation.
+func Of(ing *networkingv1.Ingress) string {
 	if name := ing.Spec.IngressClassName; name != nil {
 		return *name
 	}
@@ -34,10 +35,10 @@ func ClassOf(ing *networkingv1.Ingress) string {
 // controller's access rules. Muster never marks its class as the default, because admission would write the
 // name into Ingresses, and a controller installed later would have to compete with it.
 func Ours(ing *networkingv1.Ingress, classes []*networkingv1.IngressClass) bool {
-	name := ClassOf(ing)
+	name := Of(ing)
 	var ourDefault, other, otherNginx bool
 	for _, class := range classes {
-		ours := class.Spec.Controller == ControllerName
+		ours := class.Spec.Controller == Controller
 		if class.Name == name {
 			return ours
 		}
@@ -50,16 +51,16 @@ func Ours(ing *networkingv1.Ingress, classes []*networkingv1.IngressClass) bool 
 	switch name {
 	case "":
 		return ourDefault || !other && !AddressedByAnother(ing)
-	case NginxClass:
+	case Nginx:
 		return !otherNginx && !AddressedByAnother(ing)
 	}
-	return name == Class
+	return name == Muster
 }
 
 // cameLater reports whether a class is newer than Muster's. Installing a class must not stop served Ingresses.
 func cameLater(class *networkingv1.IngressClass, classes []*networkingv1.IngressClass) bool {
 	return slices.ContainsFunc(classes, func(c *networkingv1.IngressClass) bool {
-		return c.Name == Class && c.CreationTimestamp.Before(&class.CreationTimestamp)
+		return c.Name == Muster && c.CreationTimestamp.Before(&class.CreationTimestamp)
 	})
 }
 

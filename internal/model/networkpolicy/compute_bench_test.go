@@ -1,4 +1,4 @@
-package policy_test
+package networkpolicy_test
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/agent/network/policy"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 )
 
 // BenchmarkCompute is what each change costs a node with 100 pods, 1,000 policies and 10,000
@@ -26,12 +26,12 @@ func BenchmarkCompute(b *testing.B) {
 		a := netip.AddrFrom4([4]byte{10, 244, byte(i / 100), byte(2 + i%100)})
 		pod.Status.PodIPs = []corev1.PodIP{{IP: a.String()}}
 		if i < 100 {
-			c.Local = append(c.Local, policy.Local{Pod: pod, Addresses: []netip.Addr{a}})
+			c.Local = append(c.Local, networkpolicy.Local{Pod: pod, Addresses: []netip.Addr{a}})
 		}
 		c.Peers = append(c.Peers, pod)
 	}
 	for b.Loop() {
-		if rules := policy.Compute(c); len(rules.Pods) != 100 {
+		if rules := networkpolicy.Compute(c); len(rules.Pods) != 100 {
 			b.Fatalf("%d pods are isolated", len(rules.Pods))
 		}
 	}

@@ -1,4 +1,4 @@
-package policy_test
+package networkpolicy_test
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 
-	"github.com/musterhq/muster/agent/network/policy"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
 )
 
 // The pods of every test: namespaces x and y with a, b and c each. Those of x are on this
@@ -42,20 +42,20 @@ func pod(name string, port int32) *corev1.Pod {
 	return p
 }
 
-func cluster(t testing.TB, policies ...string) policy.Cluster {
+func cluster(t testing.TB, policies ...string) networkpolicy.Cluster {
 	t.Helper()
-	c := policy.Cluster{
+	c := networkpolicy.Cluster{
 		DNS: addresses["dns"],
 	}
 	for i, name := range []string{"one", "three", "two"} {
-		c.Nodes = append(c.Nodes, policy.Node{Name: name, Addresses: []netip.Addr{netip.AddrFrom4([4]byte{192, 168, 77, byte(i)})},
+		c.Nodes = append(c.Nodes, networkpolicy.Node{Name: name, Addresses: []netip.Addr{netip.AddrFrom4([4]byte{192, 168, 77, byte(i)})},
 			PodRanges: []netip.Prefix{netip.MustParsePrefix([]string{"10.244.1.0/24", "10.244.3.0/24", "10.244.2.0/24"}[i])}})
 	}
 	for _, name := range []string{"x", "y", "kube-system"} {
 		c.Namespaces = append(c.Namespaces, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"ns": name, corev1.LabelMetadataName: name}}})
 	}
 	for _, name := range []string{"x/a", "x/b", "x/c", "x/six"} {
-		c.Local = append(c.Local, policy.Local{Pod: pod(name, 80), Addresses: []netip.Addr{addresses[name]}})
+		c.Local = append(c.Local, networkpolicy.Local{Pod: pod(name, 80), Addresses: []netip.Addr{addresses[name]}})
 	}
 	for _, name := range []string{"y/a", "y/b", "y/c", "y/six", "x/a"} {
 		c.Peers = append(c.Peers, pod(name, 81))
@@ -71,7 +71,7 @@ func cluster(t testing.TB, policies ...string) policy.Cluster {
 }
 
 // check takes lines like "x/b x/a TCP 80": who is let through. "!" before one is who is not.
-func check(t *testing.T, rules policy.Rules, lines ...string) {
+func check(t *testing.T, rules networkpolicy.Rules, lines ...string) {
 	t.Helper()
 	for _, line := range lines {
 		var from, to, protocol string
@@ -136,24 +136,24 @@ func TestCompute(t *testing.T) {
 			ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]}]}`}, []string{"x/a dns UDP 53", "x/a dns TCP 53", "!x/a dns TCP 54", "!x/a world UDP 53", "!x/a y/a UDP 53"}},
 		{"DNS among all pods", []string{`{podSelector: {}, policyTypes: [Egress], egress: [{to: [{namespaceSelector: {}}], ports: [{port: dns, protocol: UDP}]}]}`}, []string{"x/a dns UDP 53", "!x/a dns TCP 53"}},
 	} {
-		t.Run(test.name, func(t *testing.T) { check(t, policy.Compute(cluster(t, test.policies...)), test.want...) })
+		t.Run(test.name, func(t *testing.T) { check(t, networkpolicy.Compute(cluster(t, test.policies...)), test.want...) })
 	}
 }
 
 // The order of what a node knows does not matter, and neither do the numbers of classes.
 func TestComputeIgnoresInputOrder(t *testing.T) {
 	c := cluster(t, `{podSelector: {}, ingress: [{from: [{podSelector: {}}, {ipBlock: {cidr: 192.0.2.0/24}}], ports: [{port: 9}, {port: 8}]}]}`, `{podSelector: {matchLabels: {pod: a}}, egress: [{to: [{namespaceSelector: {}}]}]}`)
-	one := named(policy.Compute(c))
+	one := named(networkpolicy.Compute(c))
 	slices.Reverse(c.Policies)
 	slices.Reverse(c.Peers)
 	slices.Reverse(c.Local)
-	if other := named(policy.Compute(c)); !reflect.DeepEqual(one, other) {
+	if other := named(networkpolicy.Compute(c)); !reflect.DeepEqual(one, other) {
 		t.Errorf("%v\nis not\n%v", one, other)
 	}
 }
 
 // named has the names of classes in place of their numbers.
-func named(r policy.Rules) map[string]any {
+func named(r networkpolicy.Rules) map[string]any {
 	out := map[string]any{}
 	for a, class := range r.Peers {
 		out[a.String()] = r.Classes[class]
@@ -167,7 +167,7 @@ func named(r policy.Rules) map[string]any {
 		out[other.First.String()+"-"+other.Last.String()] = r.Classes[other.Class]
 	}
 	for a, pod := range r.Pods {
-		for direction, allowed := range map[string]*policy.Allowed{" in ": pod.Ingress, " out ": pod.Egress} {
+		for direction, allowed := range map[string]*networkpolicy.Allowed{" in ": pod.Ingress, " out ": pod.Egress} {
 			if allowed == nil {
 				continue
 			}
@@ -190,7 +190,7 @@ func TestAnAddressIsUsedAgain(t *testing.T) {
 	onNode := pod("y/b", 80)
 	onNode.Spec.HostNetwork, onNode.Status.PodIPs = true, []corev1.PodIP{{IP: addresses["neighbour"].String()}}
 	c.Peers = append([]*corev1.Pod{later, ended, onNode}, c.Peers...)
-	check(t, policy.Compute(c), "y/c x/a TCP 80", "!world x/a TCP 80", "!neighbour x/a TCP 80")
+	check(t, networkpolicy.Compute(c), "y/c x/a TCP 80", "!world x/a TCP 80", "!neighbour x/a TCP 80")
 }
 
 // A long list of blocks is one class, so that it costs little for each pod that may use it.
@@ -199,7 +199,7 @@ func TestManyBlocks(t *testing.T) {
 	for i := range 1000 {
 		blocks = append(blocks, fmt.Sprintf("{ipBlock: {cidr: 192.0.%d.%d/32}}", i/100, 2*(i%100)+1))
 	}
-	rules := policy.Compute(cluster(t, `{podSelector: {}, ingress: [{from: [`+strings.Join(blocks, ", ")+`]}]}`))
+	rules := networkpolicy.Compute(cluster(t, `{podSelector: {}, ingress: [{from: [`+strings.Join(blocks, ", ")+`]}]}`))
 	if len(rules.Classes) != 1 || len(rules.Others) != 1000 {
 		t.Errorf("%d classes of %d ranges, want 1 of 1000", len(rules.Classes), len(rules.Others))
 	}
@@ -219,7 +219,7 @@ func TestScopes(t *testing.T) {
 		{"ports in a block without", `{podSelector: {}, egress: [{to: [{ipBlock: {cidr: 192.0.2.0/24}}], ports: [{port: web}]}]}`, `[]`},
 		{"own ports", `{podSelector: {}, ingress: [{ports: [{port: web}]}]}`, `[]`},
 	} {
-		if got := fmt.Sprint(policy.Scopes(cluster(t, test.policy))); got != test.want {
+		if got := fmt.Sprint(networkpolicy.Scopes(cluster(t, test.policy))); got != test.want {
 			t.Errorf("%s: %s, want %s", test.name, got, test.want)
 		}
 	}
@@ -227,14 +227,14 @@ func TestScopes(t *testing.T) {
 	for i := range 20 {
 		c.Namespaces = append(c.Namespaces, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("n", i), Labels: labels.Set{"ns": "n"}}})
 	}
-	if got := policy.Scopes(c); len(got) != 1 || got[0] != (policy.Scope{}) {
+	if got := networkpolicy.Scopes(c); len(got) != 1 || got[0] != (networkpolicy.Scope{}) {
 		t.Errorf("many namespaces: %v, want all at once", got)
 	}
 	c = cluster(t)
 	for i := range 20 {
 		c.Policies = append(c.Policies, cluster(t, fmt.Sprintf(`{podSelector: {}, ingress: [{from: [{namespaceSelector: {}, podSelector: {matchLabels: {app: a%d}}}]}]}`, i)).Policies...)
 	}
-	if got := policy.Scopes(c); len(got) != 1 || got[0] != (policy.Scope{}) {
+	if got := networkpolicy.Scopes(c); len(got) != 1 || got[0] != (networkpolicy.Scope{}) {
 		t.Errorf("many selectors: %v, want all at once", got)
 	}
 }
@@ -255,7 +255,7 @@ func TestANodeInTheTunnelOfIPv6(t *testing.T) {
 		c := cluster(t, `{podSelector: {}, ingress: [{from: [{`+peer+`}]}]}`)
 		two := &c.Nodes[2]
 		two.Addresses, two.PodRanges = append(two.Addresses, netip.MustParseAddr("fd77::2")), append(two.PodRanges, netip.MustParsePrefix("fd00:2::/64"))
-		rules := policy.Compute(c)
+		rules := networkpolicy.Compute(c)
 		if by, _ := rules.Refused(tunnel, addresses["x/six"], corev1.ProtocolTCP, 80); by.IsValid() == allowed {
 			t.Errorf("%s: refused by %s", peer, by)
 		}
