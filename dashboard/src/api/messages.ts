@@ -451,6 +451,8 @@ export declare namespace view {
     subject?: view.Reference
     affected: view.Reference[]
     affectedTotal: number
+    logLines: string[]
+    logSource: string
   }
   type Reference = {
     resource: string
@@ -505,6 +507,7 @@ export declare namespace view {
   type WatchProblemsResponse = {
     problems: view.Problem[]
     total: number
+    incomplete: string[]
   }
   type WatchTableRequest = {
     resource: string
