@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	networkingv1 "k8s.io/api/networking/v1"
 )
 
 // maxNames limits the names of a certificate in a text.
@@ -33,19 +31,4 @@ func isFor(leaf *x509.Certificate, host string) bool {
 	return leaf.VerifyHostname(host) == nil || wildcard && slices.ContainsFunc(leaf.DNSNames, func(name string) bool {
 		return strings.HasSuffix(strings.ToLower(name), suffix)
 	})
-}
-
-// TLSHosts returns the hosts that the certificate of an entry in spec.tls must cover. The only entry covers all hosts if
-// it lists none. With several such entries, one match is enough.
-func TLSHosts(ing *networkingv1.Ingress, entry networkingv1.IngressTLS) (hosts []string) {
-	if len(entry.Hosts) > 0 || len(ing.Spec.TLS) > 1 {
-		return entry.Hosts
-	}
-	seen := map[string]bool{"": true}
-	for _, rule := range ing.Spec.Rules {
-		if !seen[rule.Host] {
-			hosts, seen[rule.Host] = append(hosts, rule.Host), true
-		}
-	}
-	return hosts
 }

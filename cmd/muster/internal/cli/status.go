@@ -38,8 +38,9 @@ func newStatus() *cobra.Command {
 		Long: `Show what is wrong in the cluster: the same list of problems as in the dashboard.
 
 Each problem is one root cause, with an explanation, the objects that it affects and a
-next step. Pods that are starting and rollouts in progress are not problems. The list
-has at most 100 problems, and uses only objects that you have permission to list.
+next step. The last lines of a failing container's log are included if you may read
+them. Pods that are starting and rollouts in progress are not problems. The list has
+at most 100 problems, and uses only objects that you have permission to list.
 
 The command exits with status 1 if it finds a problem.`,
 		Example: `  muster status
@@ -164,6 +165,12 @@ func (f *statusFlags) print(out io.Writer, response *viewv1.WatchProblemsRespons
 		}
 		line("%-9s %s", strings.TrimPrefix(p.GetHealth().String(), "HEALTH_"), title)
 		line("          %s", p.GetExplanation())
+		if len(p.GetLogLines()) > 0 {
+			line("          Log of %s:", p.GetLogSource())
+		}
+		for _, text := range p.GetLogLines() {
+			line("          | %s", text)
+		}
 		if p.GetAffectedTotal() > 0 {
 			line("          Affects: %s", affectedObjects(p))
 		}
@@ -177,6 +184,9 @@ func (f *statusFlags) print(out io.Writer, response *viewv1.WatchProblemsRespons
 		line("No problems found%s.", inNamespace(f.namespace))
 	} else if more := int(response.GetTotal()) - shown; more > 0 {
 		line("%d more are not shown. Select a namespace with -n.", more)
+	}
+	for _, gap := range response.GetIncomplete() {
+		line("Incomplete: %s", gap)
 	}
 	_, err := io.WriteString(out, text.String())
 	return err

@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
 func TestStatusWatchReconnectsForAMinute(t *testing.T) {
@@ -29,4 +31,17 @@ func TestStatusWatchReconnectsForAMinute(t *testing.T) {
 			t.Errorf("notices: %q", notices.String())
 		}
 	})
+}
+
+func TestStatusPrintsEvidenceAsText(t *testing.T) {
+	response := &viewv1.WatchProblemsResponse{Total: 1, Incomplete: []string{"n2 was not checked."},
+		Problems: []*viewv1.Problem{{LogSource: "container app of pod web", LogLines: []string{"panic: \x1b[2Jx"}}}}
+	var out strings.Builder
+	if err := new(statusFlags).print(&out, response, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	text := out.String()
+	if !strings.Contains(text, "pod web:\n          | panic: ") || strings.Contains(text, "\x1b") || !strings.HasSuffix(text, "n2 was not checked.\n") {
+		t.Error(text)
+	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/lbpool"
-	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/request"
 )
@@ -153,7 +152,9 @@ func (q *explainer) ingressTLS(ctx context.Context, ing *networkingv1.Ingress) {
 		unlisted = slices.DeleteFunc(unlisted, func(host string) bool {
 			return len(t.Hosts) == 0 || slices.ContainsFunc(t.Hosts, func(listed string) bool { return covers(listed, host) })
 		})
-		t.Hosts = routecheck.TLSHosts(ing, t)
+		if len(t.Hosts) == 0 && len(ing.Spec.TLS) == 1 { // The entry covers all hosts. With several entries, one match is enough.
+			t.Hosts = served
+		}
 		if t.SecretName == "" {
 			q.Certificates = append(q.Certificates, Certificate{Hosts: t.Hosts, State: "is not specified: a wildcard host's certificate or the default certificate is used"})
 		} else {

@@ -32,3 +32,11 @@ func TestBrokenNodeIsNotTheApplicationsFault(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalAdviceNamesTheListeners(t *testing.T) {
+	refused := &agentv1.RouteEndpoint{Address: "10.244.1.2:8080", Refusal: &agentv1.Refusal{Listeners: []string{"127.0.0.1:8080"}}}
+	seen := &agentv1.InspectServiceResponse{Routes: []*agentv1.ServiceRoute{{Endpoints: []*agentv1.RouteEndpoint{refused}}}}
+	if advice := service.RefusalAdvice(nil, seen); !strings.Contains(advice, "listens only on 127.0.0.1:8080") {
+		t.Error(advice)
+	}
+}

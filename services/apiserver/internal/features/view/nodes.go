@@ -29,6 +29,7 @@ func (s *Service) WatchNodes(request *viewv1.WatchNodesRequest, stream viewv1.Vi
 	c := call{
 		method: viewv1.ViewService_WatchNodes_FullMethodName, namespace: request.Namespace,
 		resources: []string{"nodes", "pods"}, interval: 500 * time.Millisecond,
+		idle: 2 * cellLifetime, // A crash loop ends with time alone.
 	}
 	var sent map[string]tile
 	return s.watch(stream.Context(), c, func(snap *snapshot) error {
@@ -56,7 +57,7 @@ func tilesOf(snap *snapshot, namespace string) map[string]tile {
 			l = &load{}
 			loads[pod.node] = l
 		}
-		l.digits = append(l.digits, '0'+byte(pod.health))
+		l.digits = append(l.digits, '0'+byte(snap.conditionOf(pod).health))
 		if !pod.finished {
 			l.requested = amount{l.requested.milliCPU + pod.milliCPU, l.requested.bytes + pod.bytes, l.requested.pods + 1}
 		}

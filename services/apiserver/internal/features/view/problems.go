@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/security/access"
+	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
@@ -34,14 +35,17 @@ const (
 // WatchProblems implements ViewService.
 func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grpc.ServerStreamingServer[viewv1.WatchProblemsResponse]) error {
 	ctx, namespace := stream.Context(), request.GetNamespace()
-	finder, source := problems.Finder{Namespace: namespace}, problemSource{}
+	seeker, release := s.newSeeker(namespace)
+	defer release()
 	var last *viewv1.WatchProblemsResponse
 	var controlPlane *viewv1.GetControlPlaneResponse
+	var controlPlaneErr error
 	var polled time.Time
 	// poll may wait for other servers, so it runs between refreshes, outside the user's CPU budget.
 	poll := func() {
 		if namespace == "" && time.Since(polled) >= problemsTick {
-			controlPlane, polled = s.controlPlane(ctx), time.Now()
+			controlPlane, controlPlaneErr = s.controlPlane(ctx)
+			polled = time.Now()
 		}
 	}
 	poll()
@@ -52,9 +56,14 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 		if err := snap.require(namespace, slices.Concat([]string{"pods"}, problems.Resources())...); err != nil {
 			return err
 		}
-		source = problemSource{snap, source.decoded, map[*state.Entry]metav1.Object{}}
-		response := finder.Find(source, controlPlane, snap.now)
-		source.snap, source.previous = nil, nil
+		var response *viewv1.WatchProblemsResponse
+		if fetch := seeker.scan(snap, func(source problems.Source) { response = seeker.finder.Find(source, controlPlane, snap.now) }); fetch != nil {
+			snap.prepare = fetch
+			return nil
+		}
+		if controlPlaneErr != nil {
+			response.Incomplete = append(response.Incomplete, controlPlaneUnknown)
+		}
 		if last == nil || !proto.Equal(response, last) {
 			snap.send(stream, response)
 		}
@@ -71,29 +80,49 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 	})
 }
 
-// controlPlane returns the state of the control plane, or nil if it is unknown or the caller may not read it.
-func (s *Service) controlPlane(ctx context.Context) *viewv1.GetControlPlaneResponse {
+const controlPlaneUnknown = "The servers and backups were not checked, because their state could not be read."
+
+// controlPlane returns the state of the control plane, or nil if the caller may not read it.
+func (s *Service) controlPlane(ctx context.Context) (*viewv1.GetControlPlaneResponse, error) {
 	user, ok := access.UserFrom(ctx)
 	if !ok || s.config.ControlPlane == nil {
-		return nil
+		return nil, nil
 	}
 	if allowed, _ := s.config.Authorizer.Decide(auth.Request{User: user, Verb: "get", Resource: controlplane.Resource}); !allowed {
-		return nil
+		return nil, nil
 	}
-	response, _ := s.config.ControlPlane(ctx) // The problems of objects are still worth showing.
-	return response
+	return s.config.ControlPlane(ctx)
 }
 
 // problemSource adapts a snapshot to problems.Source. It reads events, ReplicaSets and Secrets by name, because
 // they are too many to summarize.
 type problemSource struct {
-	snap *snapshot
+	problems.Evidence
+	snap   *snapshot
+	others func() []*viewv1.Problem
 	// decoded has the objects that this refresh has read by name, and previous those of the last refresh.
 	previous, decoded map[*state.Entry]metav1.Object
 }
 
 func (p problemSource) MayList(resource, namespace string) bool {
 	return p.snap.mayList(resource, namespace)
+}
+
+func (p problemSource) May(verb, resource, namespace, name string) bool {
+	resource, subresource, _ := strings.Cut(resource, "/")
+	request := p.snap.request(resource, namespace)
+	request.Verb, request.Subresource, request.Name = verb, subresource, name
+	allowed, _ := p.snap.authorizer.Decide(request)
+	return allowed
+}
+
+func (p problemSource) Admin() bool { return p.snap.user.Role() == accessv1.Role_ROLE_ADMIN }
+
+func (p problemSource) Others() []*viewv1.Problem {
+	if p.others == nil {
+		return nil
+	}
+	return p.others()
 }
 
 func (p problemSource) Items(resource, namespace string) iter.Seq[problems.Item] {
@@ -155,5 +184,6 @@ func (p problemItem) Object() metav1.Object { return p.it.object() }
 
 func (p problemItem) Summary() problems.Summary {
 	return problems.Summary{Namespace: p.it.namespace, Name: p.it.name, Health: p.it.health, Labels: p.it.labels,
-		OwnerKind: p.it.ownerKind, OwnerName: p.it.ownerName, Restarted: p.it.restarted, Level: p.it.level}
+		OwnerKind: p.it.ownerKind, OwnerName: p.it.ownerName, Node: p.it.node, Created: p.it.created,
+		Restarted: p.it.restarted, Level: p.it.level}
 }

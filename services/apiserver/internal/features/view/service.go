@@ -12,7 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -24,6 +26,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/evidence"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -38,6 +41,8 @@ type Config struct {
 	Authorizer *auth.Authorizer
 	// ControlPlane reports the state of the servers, for WatchProblems. It may be nil.
 	ControlPlane func(context.Context) (*viewv1.GetControlPlaneResponse, error)
+	// ConnectNode returns a new connection to a node's agent, for the evidence of problems. It may be nil.
+	ConnectNode func(*corev1.Node) (*grpc.ClientConn, error)
 	// OtherProblems returns the problems that other features have found. It runs in every search, and must not block. A
 	// problem is shown to the callers who may list its subject, or read the control plane if it has none. It may be nil.
 	OtherProblems func() []*viewv1.Problem
@@ -48,9 +53,10 @@ type Config struct {
 // Service implements ViewService. It has no goroutines, and no state without callers.
 type Service struct {
 	viewv1.UnimplementedViewServiceServer
-	config  Config
-	caches  shared[cache]  // by resource
-	budgets shared[budget] // by tenant
+	config   Config
+	caches   shared[cache]              // by resource
+	budgets  shared[budget]             // by tenant
+	evidence shared[evidence.Collector] // only one
 	// cores bounds the CPU time of all users together.
 	cores *fair.Slots
 }
@@ -66,6 +72,8 @@ type call struct {
 	method, namespace string
 	// resources are the resources whose items the call reads.
 	resources []string
+	// consults are further resources whose items the call reads, but whose changes cause no refresh.
+	consults []string
 	// interval is the minimum time between the refreshes of a stream. It is 0 for unary calls.
 	interval time.Duration
 	// idle is the time after which a stream is refreshed even without a change; 0 means never.
@@ -105,7 +113,7 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 	if calls > maxCalls {
 		return apierrors.NewTooManyRequests(fmt.Sprintf("user %q has %d views open on this server, which is the limit: close some of them", payer, maxCalls), 5)
 	}
-	caches, releaseCaches := s.holdCaches(c.resources)
+	caches, releaseCaches := s.holdCaches(slices.Concat(c.resources, c.consults))
 	defer releaseCaches()
 	for credit := firstCredit; ; credit = updateCredit {
 		var snap *snapshot
@@ -118,6 +126,10 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 		})
 		if err != nil || c.interval == 0 {
 			return err
+		}
+		if snap.prepare != nil {
+			snap.prepare(ctx)
+			continue
 		}
 		// The snapshot must not keep an old state alive while the stream waits.
 		revision, reply, pause := snap.view.Revision(), snap.reply, max(c.interval, snap.transferTime)

@@ -2,6 +2,7 @@ package view
 
 import (
 	"cmp"
+	"context"
 	"iter"
 	"slices"
 	"time"
@@ -29,8 +30,11 @@ type snapshot struct {
 	table      *registry.Table
 	caches     map[string]*cache
 	kinds      map[string]*registry.Kind
-	decisions  map[[2]string]bool // by resource and namespace
+	decisions  map[[2]string]bool               // by resource and namespace
+	crashing   map[string]map[workloadKey]int32 // by namespace
 
+	// prepare is set by a refresh that lacks something. It may block, and the refresh is then repeated.
+	prepare      func(context.Context)
 	reply        func() error
 	transferTime time.Duration
 }
@@ -38,7 +42,7 @@ type snapshot struct {
 func (s *Service) newSnapshot(user access.User, caches map[string]*cache) *snapshot {
 	return &snapshot{
 		now: time.Now(), view: s.config.Store.View(), user: user, authorizer: s.config.Authorizer, table: s.config.Objects.Kinds(),
-		caches: caches, kinds: map[string]*registry.Kind{}, decisions: map[[2]string]bool{},
+		caches: caches, kinds: map[string]*registry.Kind{}, decisions: map[[2]string]bool{}, crashing: map[string]map[workloadKey]int32{},
 	}
 }
 

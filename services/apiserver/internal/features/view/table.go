@@ -52,8 +52,9 @@ type table struct {
 }
 
 type shown struct {
-	item  *item
-	cells []string
+	item      *item
+	cells     []string
+	condition condition
 }
 
 // WatchTable implements ViewService.
@@ -82,6 +83,9 @@ func (s *Service) WatchTable(request *viewv1.WatchTableRequest, stream viewv1.Vi
 		if findKind(s.config.Objects.Kinds(), request.Resource) == nil {
 			return rpc.Refused(notServed(request.Resource))
 		}
+	}
+	if t.workloads || runsPods(request.Resource) {
+		c.consults = []string{"pods"} // A crash also changes its workload's status.
 	}
 	return s.watch(stream.Context(), c, func(snap *snapshot) error {
 		response, err := t.refresh(snap)
@@ -157,7 +161,7 @@ func (t *table) refresh(snap *snapshot) (*viewv1.WatchTableResponse, error) {
 	defer clear(matches)
 
 	response := &viewv1.WatchTableResponse{Total: uint32(len(matches)), Unhealthy: unhealthy}
-	response.Rows = t.show(t.cut(matches), &hosts, snap.now)
+	response.Rows = t.show(t.cut(matches), &hosts, snap)
 	response.Size = uint32(len(t.window))
 	if !t.started {
 		response.Columns = t.columns
@@ -174,7 +178,8 @@ func (t *table) match(snap *snapshot, hosts *hostFinder, matches []match) (_ []m
 	for _, resource := range t.resources {
 		controlled := t.workloads && resource == jobs
 		for it := range snap.items(resource, t.request.Namespace) {
-			bad := health.Unhealthy(it.health)
+			condition := snap.conditionOf(it)
+			bad := health.Unhealthy(condition.health)
 			if t.request.Unhealthy && !bad || controlled && it.ownerKind != "" ||
 				selects && (!t.fields.Matches(it) || !t.labels.Matches(it.labels)) || !t.contains(it, hosts, snap.now) {
 				continue
@@ -193,7 +198,7 @@ func (t *table) match(snap *snapshot, hosts *hostFinder, matches []match) (_ []m
 			case sort == "age":
 				m.number = -it.created
 			case sort == "health":
-				m.number = -int64(it.health)
+				m.number = -int64(condition.health)
 			}
 			matches = append(matches, m)
 		}
@@ -239,8 +244,8 @@ func (t *table) cut(matches []match) []match {
 }
 
 // show replaces the window, and returns the rows that look different than before.
-func (t *table) show(matches []match, hosts *hostFinder, now time.Time) (changed []*viewv1.Row) {
-	known := map[*item][]string{}
+func (t *table) show(matches []match, hosts *hostFinder, snap *snapshot) (changed []*viewv1.Row) {
+	known, now := map[*item][]string{}, snap.now
 	if now.Sub(t.rendered) >= cellLifetime {
 		t.rendered = now
 	} else {
@@ -258,11 +263,11 @@ func (t *table) show(matches []match, hosts *hostFinder, now time.Time) (changed
 		if t.workloads {
 			cells = append(slices.Clip(cells), hosts.of(it))
 		}
-		window[i] = shown{it, cells}
+		window[i] = shown{it, cells, snap.conditionOf(it)}
 		if i >= len(t.window) || !window[i].looksLike(t.window[i]) {
 			changed = append(changed, &viewv1.Row{
 				Position: uint32(i), Object: it.reference(), Created: &timestamppb.Timestamp{Seconds: it.created},
-				Health: it.health, Status: it.status, Cells: cells,
+				Health: window[i].condition.health, Status: window[i].condition.status, Cells: cells,
 			})
 		}
 	}
@@ -273,5 +278,5 @@ func (t *table) show(matches []match, hosts *hostFinder, now time.Time) (changed
 func (s shown) looksLike(other shown) bool {
 	a, b := s.item, other.item
 	return a.kind == b.kind && a.namespace == b.namespace && a.name == b.name && a.created == b.created &&
-		a.health == b.health && a.status == b.status && slices.Equal(s.cells, other.cells)
+		s.condition == other.condition && slices.Equal(s.cells, other.cells)
 }

@@ -212,3 +212,26 @@ func TestWorkloads(t *testing.T) {
 		equal(t, "filtered by a hidden host", c.table("ann", byHost).names(), "")
 	})
 }
+
+func TestCrashLoopIsNotHealthyBetweenCrashes(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		at := `"` + time.Now().UTC().Format(time.RFC3339) + `"`
+		c.put("deployments.apps", "shop/web", `{spec: {replicas: 1}, status: {replicas: 1, updatedReplicas: 1, readyReplicas: 1}}`)
+		c.put("pods", "shop/web-h-1", `{metadata: {labels: {pod-template-hash: h}, ownerReferences: [{kind: ReplicaSet, name: web-h, controller: true}]},
+			status: {phase: Running, conditions: [{type: Ready, status: "True"}], containerStatuses: [{name: app, ready: true, restartCount: 5,
+			state: {running: {startedAt: `+at+`}}, lastState: {terminated: {exitCode: 1, startedAt: `+at+`, finishedAt: `+at+`}}}]}}`)
+		var tables []*tableClient
+		for _, resource := range []string{"pods", "deployments.apps", "workloads"} {
+			table := c.table("admin", &viewv1.WatchTableRequest{Resource: resource})
+			defer table.cancel()
+			table.names()
+			equal(t, resource, table.rows[0].GetHealth().String()+" "+table.rows[0].GetStatus(), "HEALTH_FAILING Crashing")
+			tables = append(tables, table)
+		}
+		time.Sleep(time.Minute)
+		for _, table := range tables {
+			table.names()
+			equal(t, "after the recovery", table.rows[0].GetHealth(), viewv1.Health_HEALTH_HEALTHY)
+		}
+	})
+}

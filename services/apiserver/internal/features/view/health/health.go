@@ -1,5 +1,5 @@
-// Package health reduces an object's status to a Health and a word. It looks only at the object itself, and
-// has no clock.
+// Package health reduces an object's status to a Health and a word. It looks only at the object itself. Only
+// the rules for crash loops depend on the time.
 package health
 
 import (

@@ -7,13 +7,13 @@ import (
 )
 
 // failedRollout reports a checked rollout that was rolled back or has halted.
-func (s *scan) failedRollout(k kind, workload registry.Object, ready int32) {
+func (s *workloadRules) failedRollout(k kind, workload registry.Object, ready int32) {
 	failed, r := health.RolloutOf(workload), k.of(workload)
 	if failed.Failure == nil {
 		return
 	}
 	p := &problem{cause: "RolloutRolledBack", subject: r, health: severity(ready), since: failed.Failure.LastTransitionTime.Time,
-		title: "The rollout of " + r.name + " was rolled back", explanation: sentence(failed.Failure.Message), command: r.command("muster rollout status"),
+		title: "The rollout of " + r.name + " was rolled back", explanation: sentence(failed.Failure.Message), command: r.needs("get", r.command("muster rollout status")),
 		next: "The spec still has the failed pod template. Correct or revert the template, or try it again with `muster rollout retry`."}
 	if failed.Label == string(rollout.Halted) {
 		const next = "Correct the pod template, roll back with `muster rollout abort`, or continue with `muster rollout retry`."

@@ -16,8 +16,8 @@ const (
 
 // deletedClaim reports a deleted PVC that its pods keep. It has no grace period, because the data is lost with the
 // next pod replacement.
-func (s *scan) deletedClaim(claim *corev1.PersistentVolumeClaim) {
-	namespace, _ := get[corev1.Namespace](s, ref{kind: namespaces, name: claim.Namespace})
+func (s *volumeRules) deletedClaim(claim *corev1.PersistentVolumeClaim) {
+	namespace, _ := get[corev1.Namespace](s.scan, ref{kind: namespaces, name: claim.Namespace})
 	if claim.Status.Phase != corev1.ClaimBound || namespace != nil && namespace.DeletionTimestamp != nil {
 		return
 	}
@@ -25,7 +25,7 @@ func (s *scan) deletedClaim(claim *corev1.PersistentVolumeClaim) {
 	if holders == "" {
 		return
 	}
-	volume, _ := get[corev1.PersistentVolume](s, ref{kind: volumes, name: claim.Spec.VolumeName})
+	volume, _ := get[corev1.PersistentVolume](s.scan, ref{kind: volumes, name: claim.Spec.VolumeName})
 	p := &problem{cause: "DeletedClaimInUse", subject: claims.of(claim), since: claim.DeletionTimestamp.Time,
 		title:       claim.Name + " was deleted, but is still in use",
 		explanation: fmt.Sprintf("PersistentVolumeClaim %s was deleted, and exists only because of %s. ", claim.Name, holders)}
@@ -36,7 +36,7 @@ func (s *scan) deletedClaim(claim *corev1.PersistentVolumeClaim) {
 		return
 	}
 	p.explanation += "A restart, a rollout or an eviction deletes the data"
-	p.next, p.command = setRetain, shell(volumebinding.RetainCommand("%s"), claim.Spec.VolumeName)
+	p.next, p.command = setRetain, retain(claim.Spec.VolumeName)
 	if volume == nil {
 		p.explanation += ", unless the reclaim policy is Retain"
 		p.next += "Until then, you can copy the data out of the pod with `kubectl cp`. "
@@ -48,7 +48,7 @@ func (s *scan) deletedClaim(claim *corev1.PersistentVolumeClaim) {
 
 // holders names the pods that hold a deleted PVC, or returns "". It omits pods that are terminating normally, because a
 // client that deletes both a PVC and its pods means to discard the data.
-func (s *scan) holders(claim *corev1.PersistentVolumeClaim) string {
+func (s *volumeRules) holders(claim *corev1.PersistentVolumeClaim) string {
 	if !s.source.MayList(pods.resource, claim.Namespace) {
 		if slices.Contains(claim.Finalizers, volumebinding.ClaimProtection) && s.past(claim.DeletionTimestamp.Time, shortGrace) {
 			return "the pods that use it"
@@ -76,9 +76,9 @@ func (s *scan) holders(claim *corev1.PersistentVolumeClaim) string {
 	return "the pods " + enumerate(names)
 }
 
-func (s *scan) podsByClaim(namespace string) map[string][]*corev1.Pod {
+func (s *volumeRules) podsByClaim(namespace string) map[string][]*corev1.Pod {
 	users := map[string][]*corev1.Pod{}
-	for pod := range each[corev1.Pod](s, pods, namespace) {
+	for pod := range each[corev1.Pod](s.scan, pods, namespace) {
 		for _, name := range volumebinding.ClaimNames(pod) {
 			users[name] = append(users[name], pod)
 		}
@@ -88,8 +88,8 @@ func (s *scan) podsByClaim(namespace string) map[string][]*corev1.Pod {
 
 // deletedVolumes reports the deleted PersistentVolumes that their PVCs keep. It runs after the rules for pods, because
 // such a volume explains no failure.
-func (s *scan) deletedVolumes() {
-	for volume := range each[corev1.PersistentVolume](s, volumes, "", healthy) {
+func (s *volumeRules) deletedVolumes() {
+	for volume := range each[corev1.PersistentVolume](s.scan, volumes, "", healthy) {
 		to := volume.Spec.ClaimRef
 		if volume.DeletionTimestamp == nil || volume.Status.Phase != corev1.VolumeBound || to == nil {
 			continue
@@ -98,7 +98,7 @@ func (s *scan) deletedVolumes() {
 			continue
 		}
 		user := ref{claims, to.Namespace, to.Name}
-		if claim, missing := get[corev1.PersistentVolumeClaim](s, user); missing || claim != nil && claim.DeletionTimestamp != nil {
+		if claim, missing := get[corev1.PersistentVolumeClaim](s.scan, user); missing || claim != nil && claim.DeletionTimestamp != nil {
 			if cause := s.blamed[user]; cause != nil {
 				s.blame(cause, volumes.of(volume))
 			}
@@ -110,11 +110,15 @@ func (s *scan) deletedVolumes() {
 				volume.Name, to.Namespace, to.Name)}
 		if volume.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
 			p.explanation += "Pods can be replaced safely, but the data is deleted with the PersistentVolumeClaim."
-			p.next, p.command = setRetain+"Then "+followRescue, shell(volumebinding.RetainCommand("%s"), volume.Name)
+			p.next, p.command = setRetain+"Then "+followRescue, retain(volume.Name)
 		} else {
 			p.explanation += "The data is retained."
 			p.next = "To create the PersistentVolume again, " + followRescue
 		}
 		s.report(p)
 	}
+}
+
+func retain(volume string) command {
+	return ref{kind: volumes, name: volume}.needs("patch", shell(volumebinding.RetainCommand("%s"), volume))
 }

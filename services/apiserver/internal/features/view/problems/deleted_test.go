@@ -34,5 +34,5 @@ func TestDeletedVolumesInUse(t *testing.T) {
 	c := parse(t, claim(deleted), volume("", "Delete"), user)
 	c.only = "shop"
 	finder := problems.Finder{Namespace: "shop"}
-	expect(t, finder.Find(c, nil, now), "DEGRADED DeletedClaimInUse … unless the reclaim policy is Retain."+retain)
+	expect(t, finder.Find(c, nil, now), "DEGRADED DeletedClaimInUse … unless the reclaim policy is Retain. | kubectl describe")
 }

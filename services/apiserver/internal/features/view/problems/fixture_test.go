@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
@@ -35,6 +36,14 @@ type cluster struct {
 	// denied has resources that the caller may not list. only, if set, is the caller's one namespace.
 	denied []string
 	only   string
+	// reader is set for a caller who may change nothing, and is no administrator.
+	reader bool
+
+	others   []*viewv1.Problem
+	measured problems.Measurements
+	silent   []string
+	// listeners has the listening sockets of the pods that can be inspected, and logs has their logs.
+	listeners, logs map[string][]string
 }
 
 type item struct {
@@ -52,6 +61,27 @@ func (c custom) Content() (map[string]any, error) { return c.Object, nil }
 
 func (c *cluster) MayList(resource, namespace string) bool {
 	return !slices.Contains(c.denied, resource) && (c.only == "" || c.only == namespace)
+}
+
+func (c *cluster) May(verb, resource, namespace, _ string) bool {
+	return c.MayList(resource, namespace) && (!c.reader || verb == "get" || verb == "list")
+}
+
+func (c *cluster) Admin() bool               { return c.only == "" && !c.reader }
+func (c *cluster) Others() []*viewv1.Problem { return c.others }
+
+func (c *cluster) Measurements() (problems.Measurements, []string) { return c.measured, c.silent }
+func (c *cluster) Log(log problems.Log) []string                   { return c.logs[log.Pod] }
+
+func (c *cluster) Port(p problems.PodPort) problems.PortState {
+	listeners, ok := c.listeners[p.Pod]
+	switch {
+	case !ok:
+		return problems.PortState{Silent: slices.Contains(c.silent, p.Node)}
+	case slices.Contains(listeners, fmt.Sprint("0.0.0.0:", p.Port)):
+		return problems.PortState{At: now}
+	}
+	return problems.PortState{At: now, Refusal: &agentv1.Refusal{Listeners: listeners}}
 }
 
 func (c *cluster) Items(resource, namespace string) iter.Seq[problems.Item] {
@@ -155,6 +185,7 @@ func (c *cluster) add(resource string, obj metav1.Object) {
 		s.Level = nodefeatures.Level(node)
 	}
 	if pod, ok := obj.(*corev1.Pod); ok {
+		s.Node, s.Created = pod.Spec.NodeName, pod.CreationTimestamp.Unix()
 		for _, status := range pod.Status.ContainerStatuses {
 			if exit := status.LastTerminationState.Terminated; exit != nil {
 				s.Restarted = max(s.Restarted, exit.FinishedAt.Unix())

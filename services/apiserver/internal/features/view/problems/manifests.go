@@ -14,7 +14,7 @@ import (
 
 // manifests reports the files in the servers' manifests directories that fail, or differ between servers. It
 // ignores the status that a removed server has left behind.
-func (s *scan) manifests(members []*clusterv1.Member) {
+func (s *serverRules) manifests(members []*clusterv1.Member) {
 	type version struct {
 		manifeststatus.File
 		server string
@@ -23,7 +23,7 @@ func (s *scan) manifests(members []*clusterv1.Member) {
 	for _, m := range members {
 		server := m.GetId()
 		r := ref{configMaps, manifeststatus.Namespace, manifeststatus.Name(server)}
-		configMap, _ := get[corev1.ConfigMap](s, r)
+		configMap, _ := get[corev1.ConfigMap](s.scan, r)
 		status := manifeststatus.Of(configMap)
 		for _, name := range slices.Sorted(maps.Keys(status.Files)) {
 			file := status.Files[name]

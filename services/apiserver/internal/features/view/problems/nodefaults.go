@@ -2,6 +2,7 @@ package problems
 
 import (
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -19,7 +20,7 @@ func agentFailed(f nodefault.Fault) string {
 
 // nodeFault returns the most serious fault that a node's agent has reported. The agent has confirmed the fault, so
 // there is no grace period.
-func (s *scan) nodeFault(node *corev1.Node) *problem {
+func (s *nodeRules) nodeFault(node *corev1.Node) *problem {
 	for _, kind := range []corev1.NodeConditionType{nodefault.AgentFailed, nodefault.PodNetworkProblem, nodefault.HostProblem} {
 		f := nodefault.Of(node, kind)
 		if f.Reason == "" {
@@ -41,4 +42,20 @@ func (s *scan) nodeFault(node *corev1.Node) *problem {
 		return p
 	}
 	return nil
+}
+
+// hostProblem returns the problem of the node with a hostname label if that node is not ready.
+func (s *nodeRules) hostProblem(host string) *problem {
+	if node := s.hostOwner(host); node != nil && s.troubled[node.Name] != nil && s.troubled[node.Name].cause == nodeNotReady {
+		return s.troubled[node.Name]
+	}
+	return nil
+}
+
+// hostDown reports whether the node with a hostname label is not ready or has been deleted, and since when.
+func (s *nodeRules) hostDown(host string) (bool, time.Time) {
+	if p := s.hostProblem(host); p != nil {
+		return true, p.since
+	}
+	return s.hostOwner(host) == nil && s.source.MayList(nodes.resource, ""), time.Time{}
 }

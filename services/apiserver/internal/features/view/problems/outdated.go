@@ -18,9 +18,12 @@ import (
 // trafficLevel is the feature level of checked rollouts, sleep, tunnels, external-ip, WireGuard and DNS-01.
 const trafficLevel = 3
 
-// outdated reports the members whose version ignores features that the cluster uses. The feature level alone
+// versionRules finds the members that run an older version.
+type versionRules struct{ *scan }
+
+// run reports the members whose version ignores features that the cluster uses. The feature level alone
 // cannot prevent that: it rises without the nodes, and configuration keys do not wait for it. raft may be nil.
-func (s *scan) outdated(raft *clusterv1.ListMembersResponse) {
+func (s *versionRules) run(raft *clusterv1.ListMembersResponse) {
 	var servers []string
 	for _, m := range raft.GetMembers() {
 		if m.GetLevel() > 0 && m.GetLevel() < trafficLevel { // 0 is unknown.
@@ -35,9 +38,9 @@ func (s *scan) outdated(raft *clusterv1.ListMembersResponse) {
 	s.outdatedProxies()
 }
 
-func (s *scan) outdatedServers(names []string) {
+func (s *versionRules) outdatedServers(names []string) {
 	used := s.linkFeatures()
-	for _, secret := range prefixed[corev1.Secret](s, secrets.resource, metav1.NamespaceSystem, "acme-issuer-") {
+	for _, secret := range prefixed[corev1.Secret](s.scan, secrets.resource, metav1.NamespaceSystem, "acme-issuer-") {
 		if _, ok := secret.Data["dns-provider"]; ok {
 			used = append(used, "DNS-01 challenges (Secret "+secret.Name+")")
 			break
@@ -49,13 +52,13 @@ func (s *scan) outdatedServers(names []string) {
 	s.report(&problem{id: "ServerOutdated", cause: "ServerOutdated", title: runOlder("Server", names),
 		explanation: "That version does not support " + strings.Join(used, ", ") +
 			". These features fail for the requests that such a server handles, and while it is the leader.",
-		next: "Upgrade the servers, or stop using these features until then.", command: "muster upgrade status"})
+		next: "Upgrade the servers, or stop using these features until then.", command: forAdmin("muster upgrade status")})
 }
 
 // linkFeatures returns the ways of connecting nodes that are in use, and that versions below trafficLevel lack.
-func (s *scan) linkFeatures() (used []string) {
+func (s *versionRules) linkFeatures() (used []string) {
 	var tunnelled, external, encrypted []string
-	for node := range each[corev1.Node](s, nodes, "") {
+	for node := range each[corev1.Node](s.scan, nodes, "") {
 		if nodelink.Tunnelled(node) {
 			tunnelled = append(tunnelled, node.Name)
 		}
@@ -79,7 +82,7 @@ func (s *scan) linkFeatures() (used []string) {
 
 // outdatedNodes reports the nodes below the cluster's feature level, which is 0 if unknown, and those that lack a
 // feature in use.
-func (s *scan) outdatedNodes(level uint32) {
+func (s *versionRules) outdatedNodes(level uint32) {
 	names := s.nodesBelow(max(level, trafficLevel))
 	if len(names) == 0 {
 		return
@@ -105,7 +108,7 @@ func (s *scan) outdatedNodes(level uint32) {
 		return
 	}
 	p := s.report(&problem{id: "NodeOutdated", cause: "NodeOutdated", subject: ref{kind: nodes, name: names[0]},
-		title: runOlder("Node", names), explanation: strings.Join(effects, " "), command: "muster upgrade status",
+		title: runOlder("Node", names), explanation: strings.Join(effects, " "), command: forAdmin("muster upgrade status"),
 		next: "Upgrade or remove every older node. Until then, the ingress proxies of upgraded nodes may be outdated too."})
 	for _, name := range names {
 		s.blame(p, ref{kind: nodes, name: name})
@@ -116,7 +119,7 @@ func (s *scan) outdatedNodes(level uint32) {
 }
 
 // nodesBelow returns the nodes whose agents do not support a feature level.
-func (s *scan) nodesBelow(level uint32) (names []string) {
+func (s *versionRules) nodesBelow(level uint32) (names []string) {
 	for item := range s.source.Items(nodes.resource, "") {
 		if node := item.Summary(); node.Level > 0 && node.Level < level {
 			names = append(names, node.Name)
@@ -126,14 +129,14 @@ func (s *scan) nodesBelow(level uint32) (names []string) {
 }
 
 // needCurrentNodes returns the workloads that divide traffic in their rollouts, or that sleep.
-func (s *scan) needCurrentNodes() (found []ref) {
-	for d := range each[appsv1.Deployment](s, deployments, s.namespace) {
+func (s *versionRules) needCurrentNodes() (found []ref) {
+	for d := range each[appsv1.Deployment](s.scan, deployments, s.namespace) {
 		strategy := rollout.Strategy(d.Annotations[rollout.StrategyAnnotation])
 		if strategy == rollout.Canary || strategy == rollout.BlueGreen || podsleep.Enabled(d.Spec.Template.Annotations) {
 			found = append(found, deployments.of(d))
 		}
 	}
-	for set := range each[appsv1.StatefulSet](s, statefulSets, s.namespace) {
+	for set := range each[appsv1.StatefulSet](s.scan, statefulSets, s.namespace) {
 		if podsleep.Enabled(set.Spec.Template.Annotations) {
 			found = append(found, statefulSets.of(set))
 		}
@@ -142,17 +145,17 @@ func (s *scan) needCurrentNodes() (found []ref) {
 }
 
 // outdatedProxies reports the ingress proxies that were not replaced after their node's upgrade.
-func (s *scan) outdatedProxies() {
+func (s *versionRules) outdatedProxies() {
 	if s.namespace != "" && s.namespace != ingressconfig.Namespace {
 		return
 	}
-	for set := range each[appsv1.DaemonSet](s, daemonSets, ingressconfig.Namespace) {
+	for set := range each[appsv1.DaemonSet](s.scan, daemonSets, ingressconfig.Namespace) {
 		since := modified(set)
 		if set.Status.UpdatedNumberScheduled >= set.Status.DesiredNumberScheduled || !s.past(since, longGrace) {
 			continue
 		}
 		var names []string
-		for pod := range each[corev1.Pod](s, pods, ingressconfig.Namespace) {
+		for pod := range each[corev1.Pod](s.scan, pods, ingressconfig.Namespace) {
 			if metav1.IsControlledBy(pod, set) && s.predatesAgent(pod, set) {
 				names = append(names, pod.Spec.NodeName)
 			}
@@ -168,9 +171,9 @@ func (s *scan) outdatedProxies() {
 
 // predatesAgent reports whether a proxy may have been created before its node's agent had the current version. A proxy
 // from the middle of an upgrade lists both versions, and runs either.
-func (s *scan) predatesAgent(pod *corev1.Pod, set *appsv1.DaemonSet) bool {
+func (s *versionRules) predatesAgent(pod *corev1.Pod, set *appsv1.DaemonSet) bool {
 	versions, known := pod.Annotations[ingressconfig.VersionsAnnotation]
-	node, _ := get[corev1.Node](s, ref{kind: nodes, name: pod.Spec.NodeName})
+	node, _ := get[corev1.Node](s.scan, ref{kind: nodes, name: pod.Spec.NodeName})
 	if !known || node == nil || pod.DeletionTimestamp != nil {
 		return false
 	}

@@ -2,8 +2,6 @@ package problems
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,9 +10,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/workload"
 )
+
+// podRules finds out why pods do not work.
+type podRules struct {
+	*scan
+	nodes *nodeRules
+}
 
 // space holds the pods of a namespace.
 type space struct {
@@ -41,7 +44,7 @@ type symptom struct {
 	since     time.Time
 	container *corev1.ContainerStatus
 	// explain returns nil if the symptom is harmless.
-	explain func(*scan, *patient) *problem
+	explain func(*podRules, *patient) *problem
 	// over is set if the symptom does not keep the workload from working: its pod was deleted or has recovered.
 	over bool
 }
@@ -56,8 +59,8 @@ type patient struct {
 	found *problem
 }
 
-// pods diagnoses the pods of each namespace. It decodes only those that are unhealthy or were restarted.
-func (s *scan) pods() {
+// run diagnoses the pods of each namespace. It decodes only those that are unhealthy or were restarted.
+func (s *podRules) run() {
 	var current *space
 	var order []string
 	for item := range s.source.Items(pods.resource, s.namespace) {
@@ -73,9 +76,10 @@ func (s *scan) pods() {
 	for _, namespace := range order {
 		s.podsOf(s.spaces[namespace])
 	}
+	s.kills()
 }
 
-func (s *scan) podsOf(space *space) {
+func (s *podRules) podsOf(space *space) {
 	type key struct {
 		workload ref
 		symptom  string
@@ -124,14 +128,18 @@ func (s *scan) podsOf(space *space) {
 	}
 }
 
-func (s *scan) reportPatient(p *patient) {
+func (s *podRules) reportPatient(p *patient) {
 	found := p.explain(s, p)
 	if found == nil {
 		return
 	}
 	p.found, found.subject, found.since = found, p.workload, p.since
-	found.id = cmp.Or(found.id, identify(p.name, p.workload.kind.name, p.workload.namespace, p.workload.name))
-	found = s.report(found)
+	found.id = cmp.Or(found.id, p.workload.id(p.name))
+	if full := s.fullVolumeOf(p); full != nil {
+		found = s.absorb(full, found)
+	} else {
+		found = s.report(found)
+	}
 	for _, m := range p.members {
 		s.blame(found, ref{pods, p.pod.Namespace, m.Summary().Name})
 		if !p.over {
@@ -170,108 +178,4 @@ func workloadOf(pod *corev1.Pod) ref {
 	}
 	resource, _ := apimeta.UnsafeGuessKindToResource(schema.GroupVersionKind{Group: group, Kind: name})
 	return ref{kind{name, resource.GroupResource().String()}, pod.Namespace, owner}
-}
-
-// externalCause returns the problem of a node or a PVC that explains a pod's state.
-func (s *scan) externalCause(pod *corev1.Pod) *problem {
-	node := s.troubled[pod.Spec.NodeName]
-	switch {
-	case node != nil && node.cause == nodeNotReady && pod.Status.Phase != corev1.PodFailed,
-		node != nil && (node.cause == nodeNotReady || node.cause == nodePressure) && pod.Status.Reason == "Evicted",
-		node != nil && node.cause == podNetworkBroken && pod.Status.Phase == corev1.PodRunning && !pod.Spec.HostNetwork && !podstate.Ready(pod):
-		return node
-	case pod.Status.Phase != corev1.PodPending || pod.DeletionTimestamp != nil:
-		return nil
-	}
-	for _, v := range pod.Spec.Volumes {
-		name := pod.Name + "-" + v.Name
-		if v.PersistentVolumeClaim != nil {
-			name = v.PersistentVolumeClaim.ClaimName
-		} else if v.Ephemeral == nil {
-			continue
-		}
-		if p := s.blamed[ref{claims, pod.Namespace, name}]; p != nil {
-			p.health = failing
-			return p
-		}
-	}
-	return s.awaitedNode(pod)
-}
-
-func (s *scan) symptomOf(pod *corev1.Pod) symptom {
-	scheduled := condition(pod, corev1.PodScheduled)
-	since := latest(pod.CreationTimestamp.Time, scheduled.LastTransitionTime.Time)
-	switch ready := condition(pod, corev1.PodReady); {
-	case ready.Reason == nodeNotReady && pod.Status.Phase != corev1.PodFailed:
-		return s.after(restartGrace, symptom{name: nodeNotReady + pod.Spec.NodeName, since: ready.LastTransitionTime.Time, explain: (*scan).lostNode})
-	case pod.DeletionTimestamp != nil: // The timestamp is the end of the grace period.
-		return s.after(grace, symptom{name: "Terminating", since: pod.DeletionTimestamp.Time, explain: (*scan).terminatingPod, over: true})
-	case pod.Status.Phase == corev1.PodFailed:
-		return s.failedPod(pod)
-	case scheduled.Reason == corev1.PodReasonSchedulingGated:
-		return symptom{}
-	case pod.Spec.NodeName == "" && (scheduled.Status != corev1.ConditionFalse || pod.Status.NominatedNodeName != ""):
-		return s.after(longGrace, symptom{name: "Unschedulable", since: since, explain: (*scan).unschedulable})
-	case pod.Spec.NodeName == "":
-		return s.after(shortGrace, symptom{name: "Unschedulable", since: since, explain: (*scan).unschedulable})
-	}
-	if found := s.containerSymptom(pod, since); found.explain != nil {
-		return found
-	}
-	if pod.Status.Phase == corev1.PodPending {
-		return s.after(shortGrace, symptom{name: "Starting", since: since, explain: (*scan).starting})
-	}
-	return s.readiness(pod)
-}
-
-// after returns a symptom once it has lasted for a grace period.
-func (s *scan) after(period time.Duration, found symptom) symptom {
-	if s.past(found.since, period) {
-		return found
-	}
-	return symptom{}
-}
-
-func condition(pod *corev1.Pod, name corev1.PodConditionType) corev1.PodCondition {
-	if i := slices.IndexFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == name }); i >= 0 {
-		return pod.Status.Conditions[i]
-	}
-	return corev1.PodCondition{}
-}
-
-// failedPod ignores the pods that a controller has replaced, unless they were evicted recently.
-func (s *scan) failedPod(pod *corev1.Pod) symptom {
-	since := latest(pod.CreationTimestamp.Time, condition(pod, corev1.PodReady).LastTransitionTime.Time, condition(pod, corev1.DisruptionTarget).LastTransitionTime.Time)
-	if metav1.GetControllerOfNoCopy(pod) != nil && (pod.Status.Reason != "Evicted" || s.past(since, recently)) {
-		return symptom{}
-	}
-	return symptom{name: "Ended", since: since, over: true, explain: func(_ *scan, p *patient) *problem {
-		if pod.Status.Reason == "Evicted" {
-			return &problem{cause: "Evicted", title: p.workload.name + " was evicted",
-				explanation: fmt.Sprintf("Node %s evicted pod %s: %s", pod.Spec.NodeName, pod.Name, quote(pod.Status.Message)),
-				next:        "Set requests and limits that match what the pod uses.", command: pods.of(pod).describe()}
-		}
-		return &problem{cause: "PodFailed", title: pod.Name + " failed", explanation: failure(pod),
-			next: "Read the logs. Delete the pod when you no longer need it.", command: logs(pods.of(pod))}
-	}}
-}
-
-func (s *scan) terminatingPod(p *patient) *problem {
-	running := slices.ContainsFunc(p.pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil })
-	if len(p.pod.Finalizers) > 0 && !running {
-		return finalizing(pods, p.pod)
-	}
-	return &problem{cause: "StuckTerminating", title: p.pod.Name + " is stuck terminating",
-		explanation: fmt.Sprintf("The grace period has ended, but node %s has not confirmed that the pod stopped.", p.pod.Spec.NodeName),
-		next:        "Check the pod's events and the node. Force the deletion only if you know that the pod no longer runs.", command: pods.of(p.pod).describe()}
-}
-
-// lostNode reports what pods show of a node that the caller may not list.
-func (s *scan) lostNode(p *patient) *problem {
-	if s.source.MayList(nodes.resource, "") {
-		return nil // The node is within its grace period, or has returned.
-	}
-	return &problem{id: identify(nodeNotReady, p.pod.Spec.NodeName), cause: nodeNotReady, title: "Node " + p.pod.Spec.NodeName + " is not ready",
-		explanation: fmt.Sprintf("The pods of %s on this node receive no traffic.", p.workload.name),
-		next:        "Ask an administrator to check the node.", command: pods.of(p.pod).describe()}
 }

@@ -14,7 +14,7 @@ import (
 const maxSamples = 20
 
 // sample returns one pod of each controller that a Service selects, or nil if there are too many.
-func (s *scan) sample(service *corev1.Service) (sample []*corev1.Pod) {
+func (s *serviceRules) sample(service *corev1.Service) (sample []*corev1.Pod) {
 	if len(service.Spec.Selector) == 0 {
 		return nil
 	}
@@ -58,7 +58,7 @@ func portText(name string, number int32) string {
 }
 
 // namedPorts reports a Service none of whose named target ports exists in its pods.
-func (s *scan) namedPorts(service *corev1.Service) {
+func (s *serviceRules) namedPorts(service *corev1.Service) {
 	ports := service.Spec.Ports
 	if len(ports) == 0 || slices.ContainsFunc(ports, func(p corev1.ServicePort) bool { return p.TargetPort.Type != intstr.String }) {
 		return
@@ -69,34 +69,28 @@ func (s *scan) namedPorts(service *corev1.Service) {
 		return
 	}
 	r := services.of(service)
-	s.backends[r] = s.report(&problem{cause: "WrongPort", subject: r, since: modified(service), title: "Service " + r.name + " targets a port that its pods lack",
+	s.backends[r] = s.report(&problem{cause: wrongPort, subject: r, since: modified(service), title: "Service " + r.name + " targets a port that its pods lack",
 		explanation: fmt.Sprintf("No pod has a port named %s. The pods declare %s.", ports[0].TargetPort.StrVal, offered),
 		next:        "Correct the Service's targetPort, or name the container's port.", command: r.edit()})
 }
 
-// numericPort reports a port that receives external traffic, and whose targetPort contradicts the specs of all
-// its pods. A process may listen on ports that it does not declare, so the problem is only a likely one.
-func (s *scan) numericPort(service *corev1.Service, port corev1.ServicePort) *problem {
+// suspectPort reports a port that receives external traffic, and whose targetPort contradicts the specs of all its pods.
+// A process may listen on ports that it does not declare, so this is only for pods that their node cannot inspect.
+func (s *serviceRules) suspectPort(service *corev1.Service, port corev1.ServicePort) *problem {
 	r := services.of(service)
-	if port.TargetPort.Type != intstr.Int || s.backends[r] != nil || !s.past(modified(service), shortGrace) {
+	if port.TargetPort.Type != intstr.Int || !s.past(modified(service), shortGrace) {
 		return nil
 	}
-	key := servicePort{r, port.Port}
-	if p, ok := s.ports[key]; ok {
-		return p
-	}
-	s.ports[key] = nil
 	sample := s.sample(service)
 	if sample == nil || slices.ContainsFunc(sample, func(pod *corev1.Pod) bool { return !contradicts(pod, port) }) {
 		return nil
 	}
 	_, offered := declared(sample...)
-	s.ports[key] = s.report(&problem{cause: "WrongPort", subject: r, since: latest(modified(service), sample[0].CreationTimestamp.Time),
+	return s.report(&problem{cause: wrongPort, suspected: true, subject: r, since: latest(modified(service), sample[0].CreationTimestamp.Time),
 		title:       "Service " + r.name + " probably targets the wrong port",
 		explanation: fmt.Sprintf("The Service forwards port %d to port %d, but its pods declare only %s.", port.Port, port.TargetPort.IntVal, offered),
 		next:        fmt.Sprintf("Correct the Service's targetPort. If the application does listen on %d, add that port to the container's ports.", port.TargetPort.IntVal),
 		command:     r.edit()})
-	return s.ports[key]
 }
 
 // contradicts reports whether each container of a pod declares another port for its application, and nothing in

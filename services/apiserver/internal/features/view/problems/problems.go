@@ -4,13 +4,8 @@ package problems
 
 import (
 	"cmp"
-	"maps"
 	"slices"
-	"strings"
 	"time"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
-	corev1 "k8s.io/api/core/v1"
 
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
@@ -27,6 +22,8 @@ const (
 	shortGrace = 20 * time.Second
 	// grace is for work that usually takes seconds.
 	grace = time.Minute
+	// startGrace is for an application that starts slowly.
+	startGrace = 90 * time.Second
 	// longGrace is for work that may take minutes and reports no error.
 	longGrace = 5 * time.Minute
 	// recently is how long a past failure, such as an eviction, remains a problem.
@@ -49,20 +46,31 @@ type Finder struct {
 	since map[string]time.Time
 }
 
-// Find returns the current problems. controlPlane is nil if the caller may not read it.
+// Find returns the first problems. controlPlane is nil if the caller may not read it.
 func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) *viewv1.WatchProblemsResponse {
-	s := &scan{source: source, namespace: f.Namespace, now: now, found: map[string]*problem{}, blamed: map[ref]*problem{},
-		spaces: map[string]*space{}, backends: map[ref]*problem{}, troubled: map[string]*problem{}, ports: map[servicePort]*problem{}}
-	// Causes come before their effects, so that a rule can attribute a symptom to an earlier problem.
-	for _, rule := range []func(){s.nodes, s.restores, s.claims, s.pods, s.deployments, s.statefulSets, s.daemonSets, s.jobs, s.cronJobs,
-		s.autoscalers, s.services, s.certificates, s.ingresses, s.gateways, s.httpRoutes, s.apiServices,
-		s.deletedVolumes, s.terminations, s.standbys, s.secondCopies} {
-		rule()
+	s, all := f.search(source, controlPlane, now)
+	out := &viewv1.WatchProblemsResponse{Total: uint32(len(all))}
+	for _, p := range all[:min(len(all), maxProblems)] {
+		out.Problems = append(out.Problems, s.message(p))
 	}
-	if f.Namespace == "" {
-		s.controlPlane(controlPlane)
+	out.Incomplete = s.gaps.Incomplete
+	return out
+}
+
+// Report is Find without a limit, and with the problems' namespaces.
+func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) Report {
+	s, all := f.search(source, controlPlane, now)
+	var found []Found
+	for _, p := range all {
+		found = append(found, Found{s.message(p), p.namespaces()})
 	}
-	s.outdated(controlPlane.GetRaft())
+	return Report{Problems: found, Gaps: s.gaps}
+}
+
+// search returns the problems in the order of a Report.
+func (f *Finder) search(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) (*scan, []*problem) {
+	s := &scan{source: source, namespace: f.Namespace, now: now, found: map[string]*problem{}, blamed: map[ref]*problem{}, spaces: map[string]*space{}}
+	runRules(s, controlPlane)
 	all, since := make([]*problem, 0, len(s.found)), make(map[string]time.Time, len(s.found))
 	for id, p := range s.found {
 		if f.Namespace == "" || p.subject.kind != nodes || len(p.affected) > 0 {
@@ -74,114 +82,28 @@ func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneRespons
 	slices.SortFunc(all, func(a, b *problem) int {
 		return cmp.Or(cmp.Compare(b.health, a.health), b.since.Compare(a.since), cmp.Compare(a.id, b.id))
 	})
-	out := &viewv1.WatchProblemsResponse{Total: uint32(len(all))}
-	for _, p := range all[:min(len(all), maxProblems)] {
-		out.Problems = append(out.Problems, p.message())
-	}
-	return out
+	return s, all
 }
 
-// scan is the state of one call of Find.
-type scan struct {
-	source    Source
-	namespace string
-	now       time.Time
+// runRules runs causes before their effects, so that a rule can attribute a symptom to an earlier problem.
+func runRules(s *scan, controlPlane *viewv1.GetControlPlaneResponse) {
+	node := &nodeRules{scan: s, troubled: map[string]*problem{}}
+	volume := &volumeRules{scan: s, nodes: node}
+	service := &serviceRules{scan: s, backends: map[ref]*problem{}, ports: map[servicePort]*problem{}}
+	policy := &policyRules{scan: s, denials: map[ref]string{}}
 
-	found map[string]*problem
-	// blamed has the first problem of each subject and affected object.
-	blamed map[ref]*problem
-	// troubled has the problem of each node, by name. lost are the nodes that have a problem.
-	troubled map[string]*problem
-	lost     []*corev1.Node
-	// shortened has the nodes whose names are longer than their hostname label, by that label.
-	shortened map[string][]*corev1.Node
-	// spaces has the pods by namespace.
-	spaces map[string]*space
-	// users has the pods by namespace and PVC, for the namespaces that have a deleted PVC.
-	users map[string]map[string][]*corev1.Pod
-	// backends has the reason why a Service has no ready endpoint, which may not have been reported yet.
-	backends map[ref]*problem
-	// ports has the results of numericPort.
-	ports map[servicePort]*problem
-}
-
-type servicePort struct {
-	service ref
-	port    int32
-}
-
-// problem is a root cause.
-type problem struct {
-	// id identifies the root cause. The default is the cause with the subject.
-	id                                string
-	health                            viewv1.Health
-	cause                             string
-	title, explanation, next, command string
-	since                             time.Time
-	subject                           ref
-	affected                          map[ref]bool
-	// unavailable is set once the explanation names a route that fails.
-	unavailable bool
-}
-
-// report records a problem, or merges it into an earlier problem with the same ID. It returns the recorded
-// problem.
-func (s *scan) report(p *problem) *problem {
-	if p.id == "" {
-		p.id = identify(p.cause, p.subject.kind.name, p.subject.namespace, p.subject.name)
-	}
-	first := cmp.Or(s.found[p.id], p)
-	s.found[p.id] = first
-	first.health, first.since = max(first.health, p.health, degraded), earliest(first.since, p.since)
-	s.blame(first, p.subject)
-	return first
-}
-
-// blame records that an object fails because of a problem.
-func (s *scan) blame(p *problem, r ref) {
-	if s.blamed[r] == nil {
-		s.blamed[r] = p
-	}
-	if r == p.subject {
-		return
-	}
-	if p.affected == nil {
-		p.affected = map[ref]bool{}
-	}
-	p.affected[r] = true
-}
-
-// past reports whether more than d has passed since t.
-func (s *scan) past(t time.Time, d time.Duration) bool { return s.now.Sub(t) > d }
-
-func identify(parts ...string) string { return strings.Join(parts, "/") }
-
-func (p *problem) message() *viewv1.Problem {
-	out := &viewv1.Problem{
-		Id: shorten(p.id, maxText), Health: p.health, Cause: p.cause, Title: shorten(p.title, maxQuote), Explanation: shorten(p.explanation, maxText),
-		NextStep: shorten(p.next, maxText), Command: p.command, AffectedTotal: uint32(len(p.affected)),
-	}
-	if !p.since.IsZero() && timestamppb.New(p.since).IsValid() {
-		out.Since = timestamppb.New(p.since)
-	}
-	if p.subject.name != "" {
-		out.Subject = p.subject.message()
-	}
-	// Pods come last, so that they do not displace the routes and workloads.
-	rank := map[kind]int{ingresses: -2, httpRoutes: -2, services: -1, pods: 1}
-	affected := slices.SortedFunc(maps.Keys(p.affected), func(a, b ref) int {
-		if a.kind != b.kind {
-			return cmp.Or(cmp.Compare(rank[a.kind], rank[b.kind]), cmp.Compare(a.kind.resource, b.kind.resource), cmp.Compare(a.kind.name, b.kind.name))
-		}
-		return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.name, b.name))
-	})
-	for _, r := range affected[:min(len(affected), maxAffected)] {
-		out.Affected = append(out.Affected, r.message())
-	}
-	return out
-}
-
-func (r ref) message() *viewv1.Reference {
-	// The API does not limit the fields of an owner reference.
-	return &viewv1.Reference{Resource: shorten(r.kind.resource, maxQuote), Kind: shorten(r.kind.name, maxQuote), Namespace: r.namespace, Name: shorten(r.name, maxQuote)}
+	node.run()
+	volume.causes()
+	(&podRules{s, node}).run()
+	(&workloadRules{s}).run()
+	service.run()
+	policy.run()
+	(&routeRules{scan: s, nodes: node, services: service, policies: policy, causes: map[routeBackend]*problem{}}).run()
+	service.apiServices()
+	volume.deletedVolumes()
+	(&terminationRules{s}).run()
+	volume.risks()
+	(&serverRules{s, node}).run(controlPlane)
+	(&versionRules{s}).run(controlPlane.GetRaft())
+	reportOthers(s)
 }

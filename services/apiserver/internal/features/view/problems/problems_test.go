@@ -61,9 +61,10 @@ func tlsSecret(t *testing.T, left time.Duration) string {
 func TestCertificatesOfRoutes(t *testing.T) {
 	with := func(left time.Duration) list { return list{ingress("web", 80), service("web", ""), tlsSecret(t, left)} }
 	rules{
-		"valid":    {with(20 * 24 * time.Hour), nil},
-		"expiring": {with(24 * time.Hour), list{"DEGRADED CertificateExpiring secrets/tls [Ingress/site] … after 2030-01-11 12:00 UTC."}},
-		"expired":  {with(-time.Hour), list{"FAILING CertificateExpiring"}},
+		"valid":         {with(20 * 24 * time.Hour), nil},
+		"expiring":      {with(24 * time.Hour), list{"DEGRADED CertificateExpiring secrets/tls [Ingress/site] … after 2030-01-11 12:00 UTC."}},
+		"not yet valid": {with(91 * 24 * time.Hour), list{"FAILING CertificateInvalid … is not valid before 2030-01-11"}},
+		"expired":       {with(-time.Hour), list{"FAILING CertificateExpiring"}},
 	}.run(t)
 }
 

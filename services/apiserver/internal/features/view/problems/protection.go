@@ -3,7 +3,6 @@ package problems
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -11,19 +10,20 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 )
 
 // firstCopyGrace is how long the first copy to a standby may take.
 const firstCopyGrace = 30 * time.Minute
+
+const awaitsPromotion = "VolumeAwaitsPromotion"
 
 // copyTime is the format of the time of a copy.
 const copyTime = time.DateTime + " MST"
 
 // standbys reports local volumes whose data is lost, or whose standby needs attention. It runs after the other rules, because a stale
 // standby explains no failure of a pod.
-func (s *scan) standbys() {
-	for pv := range each[corev1.PersistentVolume](s, volumes, "") {
+func (s *volumeRules) standbys() {
+	for pv := range each[corev1.PersistentVolume](s.scan, volumes, "") {
 		if pv.Status.Phase == corev1.VolumeReleased && s.namespace == "" {
 			s.releasedStandby(pv)
 		}
@@ -38,61 +38,97 @@ func (s *scan) standbys() {
 		if !localvolume.PolicyOf(pv.Annotations).Standby && localvolume.PlacementOf(pv).Standby == "" {
 			continue
 		}
-		claim, _ := get[corev1.PersistentVolumeClaim](s, ref{claims, to.Namespace, to.Name})
+		claim, _ := get[corev1.PersistentVolumeClaim](s.scan, ref{claims, to.Namespace, to.Name})
 		if _, filling := localvolume.SourceOf(pv); filling || claim == nil || claim.DeletionTimestamp != nil {
 			continue
 		}
 		if p := s.standbyProblem(pv, claim); p != nil {
 			p.subject, p.command = claims.of(claim), cmp.Or(p.command, claims.of(claim).describe())
-			s.report(p)
+			s.reportStandby(p, localvolume.PlacementOf(pv).Standby)
 		}
 	}
 }
 
+// reportStandby attributes a stale or missing standby to the failure of its node, if that node has failed.
+func (s *volumeRules) reportStandby(p *problem, standby string) {
+	node := s.nodes.hostProblem(standby)
+	if node == nil || p.cause == awaitsPromotion {
+		s.report(p)
+		return
+	}
+	node.note("standby", "The standby copies on the node are not being updated.")
+	s.blame(node, p.subject)
+}
+
+// claimStandbys reports what the PVCs show of their standbys, to a caller who may not list PersistentVolumes.
+func (s *volumeRules) claimStandbys() {
+	if s.source.MayList(volumes.resource, "") {
+		return
+	}
+	for claim := range each[corev1.PersistentVolumeClaim](s.scan, claims, s.namespace) {
+		policy, copied := localvolume.PolicyOf(claim.Annotations), localvolume.StandbyTime(claim)
+		p := &problem{subject: claims.of(claim), next: "Ask an administrator to check the volume's nodes.", command: claims.of(claim).describe()}
+		switch lack := localvolume.StandbyLack(claim); {
+		case claim.DeletionTimestamp != nil:
+			continue
+		case lack != "" && lack != localvolume.ReasonNoCopy:
+			p.cause, p.title = "StandbyMissing", claim.Name+" has no complete standby copy"
+			p.explanation = sentence(localvolume.StandbyCondition(claim).Message)
+		case policy.Standby && !copied.IsZero() && s.past(copied, policy.StaleAfter()):
+			p.cause, p.title, p.since = "StandbyStale", "The standby of "+claim.Name+" is stale", copied.Add(policy.StaleAfter())
+			p.explanation = fmt.Sprintf("The copy is from %s. If the volume's node fails, later writes are lost.", copied.UTC().Format(copyTime))
+		default:
+			continue
+		}
+		s.report(p)
+	}
+}
+
 // releasedStandby reports a volume without a PVC whose standby has the only copy.
-func (s *scan) releasedStandby(pv *corev1.PersistentVolume) {
+func (s *volumeRules) releasedStandby(pv *corev1.PersistentVolume) {
 	host, standby := volumebinding.LocalHost(pv), localvolume.PlacementOf(pv).Standby
 	if standby == "" || pv.DeletionTimestamp != nil {
 		return
 	}
-	if down, since := s.hostDown(host); down || localvolume.DataLost(pv) != "" {
-		s.report(&problem{cause: "VolumeAwaitsPromotion", subject: volumes.of(pv), since: since,
+	if down, since := s.nodes.hostDown(host); down || localvolume.DataLost(pv) != "" {
+		s.report(&problem{cause: awaitsPromotion, subject: volumes.of(pv), since: since,
 			title:       pv.Name + " has only its standby copy",
 			explanation: fmt.Sprintf("The volume's PVC was deleted, and its data on node %s is unavailable. Node %s keeps a copy.", host, standby),
 			next:        "To use the data, promote the standby and bind the volume to a new PVC. Otherwise delete the PersistentVolume.",
-			command:     shell("muster volume promote pv/%s", pv.Name)})
+			command:     volumes.of(pv).needs("patch", shell("muster volume promote pv/%s", pv.Name))})
 	}
 }
 
-func (s *scan) dataLost(pv *corev1.PersistentVolume) {
-	claim, _ := get[corev1.PersistentVolumeClaim](s, ref{claims, pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name})
+func (s *volumeRules) dataLost(pv *corev1.PersistentVolume) {
+	claim, _ := get[corev1.PersistentVolumeClaim](s.scan, ref{claims, pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name})
 	if claim == nil {
 		return
 	}
 	p := &problem{cause: "VolumeDataLost", subject: claims.of(claim), health: failing, title: claim.Name + " has lost its data",
 		explanation: fmt.Sprintf("Node %s has lost the volume's data: %s.", volumebinding.LocalHost(pv), localvolume.DataLost(pv)),
 		next:        "Mount the disk or restore the directory if you can. No standby has a copy, so otherwise restore a backup or a snapshot.",
-		command:     shell("muster volume list -n %s", claim.Namespace)}
+		command:     claims.in(claim.Namespace).needs("list", shell("muster volume list -n %s", claim.Namespace))}
 	if standby, copied := localvolume.PlacementOf(pv).Standby, localvolume.StandbyTime(claim); standby != "" && !copied.IsZero() {
 		p.explanation += fmt.Sprintf(" The standby on node %s has a copy as of %s.", standby, copied.UTC().Format(copyTime))
 		p.next = "Mount the disk or restore the directory, which loses no writes. Or promote the standby, which loses the writes after that time."
-		p.command = shell("muster volume promote %s -n %s", claim.Name, claim.Namespace)
+		p.command = promote(claim)
 	}
 	s.report(p)
 }
 
-func (s *scan) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) *problem {
+func (s *volumeRules) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) *problem {
 	host, placement, copied := volumebinding.LocalHost(pv), localvolume.PlacementOf(pv), localvolume.StandbyTime(claim)
 	staleAfter, at := localvolume.PolicyOf(pv.Annotations).StaleAfter(), copied.UTC().Format(copyTime)
 	const check = "Check both nodes, their free disk space, and the logs of their agents."
 	lack := localvolume.StandbyLack(claim)
 	var p *problem
-	switch down, since := s.hostDown(host); {
+	switch down, since := s.nodes.hostDown(host); {
 	case down && placement.Standby != "" && !copied.IsZero():
-		p = &problem{cause: "VolumeAwaitsPromotion", health: failing, since: since, title: claim.Name + " waits for the promotion of its standby",
+		p = &problem{id: identify(awaitsPromotion, host), cause: awaitsPromotion, health: failing, since: since,
+			title:       claim.Name + " waits for the promotion of its standby",
 			explanation: fmt.Sprintf("Node %s has the volume, but is not ready. The standby on node %s has a copy as of %s.", host, placement.Standby, at),
 			next:        "Repair the node, which loses no writes. Or power it off and promote the standby, which loses the writes after that time.",
-			command:     shell("muster volume promote %s -n %s", claim.Name, claim.Namespace)}
+			command:     promote(claim), plural: "The volumes of node " + host + " wait for the promotion of their standbys"}
 		if strings.HasPrefix(placement.Problem, "Node "+host+" ") { // It repeats the explanation.
 			return p
 		}
@@ -121,28 +157,6 @@ func (s *scan) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.Persist
 	return p
 }
 
-// hostDown reports whether the node with a hostname label is not ready or has been deleted, and since when.
-func (s *scan) hostDown(host string) (bool, time.Time) {
-	node := s.hostOwner(host)
-	if node == nil {
-		return s.source.MayList(nodes.resource, ""), time.Time{}
-	}
-	if p := s.troubled[node.Name]; p != nil {
-		return p.cause == nodeNotReady, p.since
-	}
-	return false, time.Time{}
-}
-
-// blameVolumes adds the PVCs whose backup has failed to the problem of a destination.
-func (s *scan) blameVolumes(p *problem, place *backupv1.Place, status *backupv1.GetStatusResponse) {
-	for _, v := range status.GetVolumes() {
-		// With several destinations, the reason begins with the name of the one that failed.
-		elsewhere := slices.ContainsFunc(status.GetPlaces(), func(other *backupv1.Place) bool {
-			return other != place && strings.HasPrefix(v.GetReason(), other.GetName()+": ")
-		})
-		if v.GetState() == backupv1.VolumeState_VOLUME_STATE_FAILED && !elsewhere && v.GetClaim() != "" && s.source.MayList(claims.resource, v.GetNamespace()) {
-			s.blame(p, ref{claims, v.GetNamespace(), v.GetClaim()})
-			p.next, p.command = "Check the destination and the nodes of the volumes, and then run `muster backup now`.", "muster volume list"
-		}
-	}
+func promote(claim *corev1.PersistentVolumeClaim) command {
+	return ref{kind: volumes, name: claim.Spec.VolumeName}.needs("patch", shell("muster volume promote %s -n %s", claim.Name, claim.Namespace))
 }

@@ -2,6 +2,7 @@ package problems_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -20,17 +21,18 @@ func TestStandbyProblems(t *testing.T) {
 		annotations, age, node string
 		want                   []string
 	}{
-		"no standby requested": {"", "", up, nil},
-		"current":              {assigned, "4m", up, nil},
-		"long interval":        {assigned + ", muster.io/standby-interval: 1h", "70m", up, nil},
-		"stale":                {assigned, "6m", up, []string{"DEGRADED StandbyStale persistentvolumeclaims/data…on node n2 is from 2030-01-10 11:54:00 UTC"}},
-		"no first copy":        {assigned, "", up, []string{"DEGRADED StandbyMissing …has not finished"}},
-		"failed disk":          {assigned, "DiskFailed", up, []string{"DEGRADED StandbyMissing …Node n2 has a failed disk."}},
-		"no node":              {`muster.io/standby: "true", muster.io/placement: '{"problem":"node n2 is cordoned"}'`, "", up, []string{"DEGRADED StandbyMissing …n2 is cordoned"}},
-		"data is lost":         {assigned + ", muster.io/data-lost: gone", "2m", up, []string{"FAILING VolumeDataLost …| muster volume promote data -n shop"}},
-		"only data is lost":    {"muster.io/data-lost: gone", "", up, []string{"FAILING VolumeDataLost …| muster volume list -n shop"}},
-		"node is down":         {assigned, "2m", down, []string{"FAILING NodeNotReady", promote}},
-		"node is deleted":      {assigned, "2m", node("n2", `{type: Ready, status: "True"}`), []string{promote}},
+		"no standby requested":   {"", "", up, nil},
+		"current":                {assigned, "4m", up, nil},
+		"long interval":          {assigned + ", muster.io/standby-interval: 1h", "70m", up, nil},
+		"stale":                  {assigned, "6m", up, []string{"DEGRADED StandbyStale persistentvolumeclaims/data…on node n2 is from 2030-01-10 11:54:00 UTC"}},
+		"no first copy":          {assigned, "", up, []string{"DEGRADED StandbyMissing …has not finished"}},
+		"failed disk":            {assigned, "DiskFailed", up, []string{"DEGRADED StandbyMissing …Node n2 has a failed disk."}},
+		"no node":                {`muster.io/standby: "true", muster.io/placement: '{"problem":"node n2 is cordoned"}'`, "", up, []string{"DEGRADED StandbyMissing …n2 is cordoned"}},
+		"data is lost":           {assigned + ", muster.io/data-lost: gone", "2m", up, []string{"FAILING VolumeDataLost …| muster volume promote data -n shop"}},
+		"only data is lost":      {"muster.io/data-lost: gone", "", up, []string{"FAILING VolumeDataLost …| muster volume list -n shop"}},
+		"node is down":           {assigned, "2m", down, []string{"FAILING NodeNotReady", promote}},
+		"standby's node is down": {assigned, "6m", up + "\n" + node("n2", nodeDown), []string{"FAILING NodeNotReady nodes/n2 [PersistentVolumeClaim/data]"}},
+		"node is deleted":        {assigned, "2m", node("n2", `{type: Ready, status: "True"}`), []string{promote}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			condition := ""
@@ -39,10 +41,10 @@ func TestStandbyProblems(t *testing.T) {
 			} else if c.age != "" {
 				condition = `{type: muster.io/Standby, status: "True", lastProbeTime: @` + c.age + `}`
 			}
-			source := parse(t, c.node, `v1 PersistentVolumeClaim shop/data spec: {volumeName: pv}, status: {phase: Bound, conditions: [`+condition+`]}`,
+			source := parse(t, append(strings.Split(c.node, "\n"), `v1 PersistentVolumeClaim shop/data spec: {volumeName: pv}, status: {phase: Bound, conditions: [`+condition+`]}`,
 				fmt.Sprintf(`v1 PersistentVolume /pv meta: {annotations: {%s}}, status: {phase: Bound}, spec: {claimRef: {namespace: shop, name: data},
 					csi: {driver: local.muster.io, volumeHandle: pv},
-					nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [n1]}]}]}}}`, c.annotations))
+					nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [n1]}]}]}}}`, c.annotations))...)
 			expect(t, (&problems.Finder{}).Find(source, nil, now), c.want...)
 			expect(t, (&problems.Finder{Namespace: "other"}).Find(source, nil, now))
 		})
@@ -68,5 +70,12 @@ func TestFailedVolumeBackupNamesOnlyVisiblePVCs(t *testing.T) {
 	}}
 	source := parse(t)
 	source.only = "shop"
-	expect(t, (&problems.Finder{}).Find(source, status, now), "DEGRADED BackupFailing / [PersistentVolumeClaim/data] …| muster volume list")
+	expect(t, (&problems.Finder{}).Find(source, status, now), "DEGRADED BackupFailing / [PersistentVolumeClaim/data]")
+}
+
+func TestStaleStandbyWithoutAccessToVolumes(t *testing.T) {
+	source := parse(t, `v1 PersistentVolumeClaim shop/data meta: {annotations: {muster.io/standby: "true"}},
+		status: {phase: Bound, conditions: [{type: muster.io/Standby, status: "True", lastProbeTime: @6m}]}`)
+	source.only = "shop"
+	expect(t, new(problems.Finder).Find(source, nil, now), "DEGRADED StandbyStale persistentvolumeclaims/data")
 }

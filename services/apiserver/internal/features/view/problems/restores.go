@@ -18,8 +18,8 @@ import (
 const orphansValid = 35 * time.Minute
 
 // restores reports the PVCs whose pods wait for a restore that fails or is blocked.
-func (s *scan) restores() {
-	for claim := range each[corev1.PersistentVolumeClaim](s, claims, s.namespace) {
+func (s *volumeRules) restores() {
+	for claim := range each[corev1.PersistentVolumeClaim](s.scan, claims, s.namespace) {
 		if claim.DeletionTimestamp != nil || !s.mayAwaitData(claim) {
 			continue
 		}
@@ -31,11 +31,11 @@ func (s *scan) restores() {
 }
 
 // mayAwaitData is also true if the caller cannot read the volume, because the restore of a cluster does not mark the PVCs.
-func (s *scan) mayAwaitData(claim *corev1.PersistentVolumeClaim) bool {
+func (s *volumeRules) mayAwaitData(claim *corev1.PersistentVolumeClaim) bool {
 	if claim.Spec.VolumeName == "" {
 		return false // The restore begins when a pod is scheduled.
 	}
-	volume, missing := get[corev1.PersistentVolume](s, ref{kind: volumes, name: claim.Spec.VolumeName})
+	volume, missing := get[corev1.PersistentVolume](s.scan, ref{kind: volumes, name: claim.Spec.VolumeName})
 	if volume == nil {
 		return !missing
 	}
@@ -43,7 +43,7 @@ func (s *scan) mayAwaitData(claim *corev1.PersistentVolumeClaim) bool {
 	return source.Backup
 }
 
-func (s *scan) restoreProblem(claim *corev1.PersistentVolumeClaim) *problem {
+func (s *volumeRules) restoreProblem(claim *corev1.PersistentVolumeClaim) *problem {
 	const (
 		failed, waiting = "RestoreFailed", "RestoreWaiting"
 		guide           = `See "Troubleshoot a restore" in the manual. Check ` + "`muster volume list`" + ` before you delete the PVC.`
@@ -71,9 +71,9 @@ func (s *scan) restoreProblem(claim *corev1.PersistentVolumeClaim) *problem {
 
 // secondCopies reports the volumes of which another node has a directory that is not a standby. That happens if a volume
 // was restored from a backup before the node with its data rejoined.
-func (s *scan) secondCopies() {
-	for node := range each[corev1.Node](s, nodes, "") {
-		for _, e := range prefixed[corev1.Event](s, "events", metav1.NamespaceDefault, node.Name+".") {
+func (s *volumeRules) secondCopies() {
+	for node := range each[corev1.Node](s.scan, nodes, "") {
+		for _, e := range prefixed[corev1.Event](s.scan, "events", metav1.NamespaceDefault, node.Name+".") {
 			if e.Reason != localvolume.ReasonOrphaned || e.InvolvedObject.Name != node.Name || s.past(warning.Time(e), orphansValid) {
 				continue
 			}
@@ -84,8 +84,8 @@ func (s *scan) secondCopies() {
 	}
 }
 
-func (s *scan) secondCopy(node *corev1.Node, orphan localvolume.Orphan) {
-	pv, _ := get[corev1.PersistentVolume](s, ref{kind: volumes, name: orphan.Handle})
+func (s *volumeRules) secondCopy(node *corev1.Node, orphan localvolume.Orphan) {
+	pv, _ := get[corev1.PersistentVolume](s.scan, ref{kind: volumes, name: orphan.Handle})
 	if pv == nil || pv.Status.Phase != corev1.VolumeBound || pv.Spec.ClaimRef == nil {
 		return
 	}
@@ -100,5 +100,5 @@ func (s *scan) secondCopy(node *corev1.Node, orphan localvolume.Orphan) {
 		explanation: fmt.Sprintf("Pods use the volume on node %s, but node %s has another copy in %s/%s. "+
 			"If the cluster was restored from a backup, that copy may be newer. Muster does not delete it.",
 			host, node.Name, orphan.Dir, orphan.Handle),
-		next: "To compare the copies, follow " + localvolume.SecondCopyGuide + ".", command: "muster volume adopt"})
+		next: "To compare the copies, follow " + localvolume.SecondCopyGuide + ".", command: forAdmin("muster volume adopt")})
 }

@@ -14,7 +14,7 @@ import (
 
 // blameRollout says what changed, and offers a rollback, if a Deployment's latest revision has failed from its
 // start and nothing shows that the previous revision fails too.
-func (s *scan) blameRollout(found *problem, p *patient) {
+func (s *podRules) blameRollout(found *problem, p *patient) {
 	if p.workload.kind != deployments {
 		return
 	}
@@ -35,19 +35,19 @@ func (s *scan) blameRollout(found *problem, p *patient) {
 		}
 	}
 	found.explanation += fmt.Sprintf(" Revision %d, which changed %s, has failed since its rollout.%s", rollout.NumberOf(current), changed, old)
-	if undo := p.workload.command("kubectl rollout undo"); undo != "" {
+	if undo := p.workload.command("kubectl rollout undo"); undo != "" && s.may(p.workload.needs("patch", undo)) {
 		found.next += fmt.Sprintf(" To roll back, run `%s --to-revision %d`.", undo, rollout.NumberOf(previous))
 	}
 }
 
 // lastRevisions returns the ReplicaSets of a Deployment's last two revisions. It returns nil after a rollback,
 // whose predecessor is no better.
-func (s *scan) lastRevisions(r ref) (current, previous *appsv1.ReplicaSet) {
-	d, _ := get[appsv1.Deployment](s, r)
+func (s *podRules) lastRevisions(r ref) (current, previous *appsv1.ReplicaSet) {
+	d, _ := get[appsv1.Deployment](s.scan, r)
 	if d == nil {
 		return nil, nil
 	}
-	for _, set := range prefixed[appsv1.ReplicaSet](s, "replicasets.apps", r.namespace, r.name+"-") {
+	for _, set := range prefixed[appsv1.ReplicaSet](s.scan, "replicasets.apps", r.namespace, r.name+"-") {
 		switch {
 		case !metav1.IsControlledBy(set, d):
 		case rollout.NumberOf(set) == rollout.NumberOf(d):

@@ -3,6 +3,7 @@ package problems
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strconv"
@@ -11,37 +12,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	resourcehelper "k8s.io/component-helpers/resource"
-	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 )
 
-// maxLostNodes limits the failed nodes that are compared with each pending pod.
-const maxLostNodes = 20
-
-// awaitedNode returns the problem of a node that could otherwise run an unschedulable pod.
-func (s *scan) awaitedNode(pod *corev1.Pod) *problem {
-	message := condition(pod, corev1.PodScheduled).Message
-	if len(s.lost) == 0 || pod.Spec.NodeName != "" || !strings.Contains(message, "were not ready") && !strings.Contains(message, "{node.kubernetes.io/") {
-		return nil
-	}
-	affinity, requests := nodeaffinity.GetRequiredNodeAffinity(pod), resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
-	for _, node := range s.lost[:min(len(s.lost), maxLostNodes)] {
-		fits, _ := affinity.Match(node) // An invalid term matches no node.
-		for name, request := range requests {
-			fits = fits && request.Cmp(node.Status.Allocatable[name]) <= 0
-		}
-		if fits {
-			return s.troubled[node.Name]
-		}
-	}
-	return nil
-}
-
 // unschedulable puts the scheduler's message into plain words.
-func (s *scan) unschedulable(p *patient) *problem {
+func (s *podRules) unschedulable(p *patient) *problem {
 	out := &problem{cause: "Unschedulable", title: p.workload.name + " cannot be scheduled", command: pods.of(p.pod).explain(),
 		next: "See why each node was rejected."}
 	message := condition(p.pod, corev1.PodScheduled).Message
 	if message == "" {
+		out.id = identify(out.cause, "scheduler", p.pod.Spec.SchedulerName)
 		out.explanation = fmt.Sprintf("The scheduler %s has not handled pod %s.", p.pod.Spec.SchedulerName, p.pod.Name)
 		out.next, out.command = "Check that this scheduler runs, or correct spec.schedulerName.", pods.of(p.pod).describe()
 		return out
@@ -49,12 +28,13 @@ func (s *scan) unschedulable(p *patient) *problem {
 	if name := between(message, `persistentvolumeclaim "`, `" not found`); name != "" {
 		out.id, out.cause, out.title = identify("MissingPVC", p.pod.Namespace, name), "MissingPVC", "PersistentVolumeClaim "+name+" is missing"
 		out.explanation = fmt.Sprintf("The pods of %s cannot be scheduled, because they mount PersistentVolumeClaim %s, which does not exist.", p.workload.name, name)
-		out.next, out.command = "Create the PersistentVolumeClaim, or correct its name.", shell("kubectl get pvc -n %s", p.pod.Namespace)
+		out.next, out.command = "Create the PersistentVolumeClaim, or correct its name.", claims.in(p.pod.Namespace).list()
 		return out
 	}
 	_, list, ok := strings.Cut(shorten(message, maxText), " nodes are available: ")
 	if strings.HasPrefix(message, "0/0 ") || strings.HasPrefix(message, "no nodes available") {
-		out.explanation, out.next, out.command = "The cluster has no nodes.", "Join a node to the cluster.", "muster token create"
+		out.id = identify(out.cause, "no nodes")
+		out.explanation, out.next, out.command = "The cluster has no nodes.", "Join a node to the cluster.", forAdmin("muster token create")
 		return out
 	}
 	if !ok {
@@ -62,8 +42,8 @@ func (s *scan) unschedulable(p *patient) *problem {
 		return out
 	}
 	list, _, _ = strings.Cut(list, ". ") // What follows is about preemption.
-	var reasons []string
-	next := ""
+	var reasons, steps []string
+	var last obstacle
 	for part := range strings.SplitSeq(strings.TrimSuffix(list, "."), ", ") {
 		number, reason, _ := strings.Cut(part, " ")
 		n, err := strconv.Atoi(number)
@@ -72,10 +52,69 @@ func (s *scan) unschedulable(p *patient) *problem {
 			return out
 		}
 		text, advice := rejection(p.pod, n, reason)
-		reasons, next = append(reasons, count(n, "node")+" "+text), cmp.Or(next, advice)
+		reasons = append(reasons, count(n, "node")+" "+text)
+		if advice != "" && !slices.Contains(steps, advice) {
+			steps = append(steps, advice)
+		}
+		if o := s.obstacleOf(p.pod, reason); o.stage > last.stage {
+			last = o
+		}
 	}
-	out.explanation, out.next = "No node can run the pod: "+enumerate(reasons)+".", cmp.Or(next, out.next)
+	out.id, out.explanation = last.id, "No node can run the pod: "+enumerate(reasons)+"."
+	out.next = cmp.Or(strings.Join(steps[:min(len(steps), 2)], " "), out.next)
 	return out
+}
+
+// obstacle is a reason for which the scheduler rejects nodes.
+type obstacle struct {
+	// stage is higher for a node that has passed more filters, so the highest stage is what finally stops a pod.
+	stage int
+	// id is the problem of all workloads that this obstacle stops. It is empty for one that depends on the workload.
+	id string
+}
+
+func (s *podRules) obstacleOf(pod *corev1.Pod, reason string) obstacle {
+	shared := func(stage int, what ...string) obstacle {
+		return obstacle{stage, identify("Unschedulable", identify(what...))}
+	}
+	if name, ok := strings.CutPrefix(reason, "Insufficient "); ok {
+		return shared(5, name, s.excess(pod, corev1.ResourceName(name)))
+	}
+	switch {
+	case strings.HasSuffix(reason, "were not ready"), strings.HasSuffix(reason, "[NodeAffinity]"):
+		return shared(1, "not ready")
+	case strings.HasSuffix(reason, "were unschedulable"):
+		return shared(2, "cordoned")
+	case strings.Contains(reason, "untolerated taint {"):
+		return shared(3, "taint", between(reason, "{", "}"))
+	case strings.HasSuffix(reason, "node affinity/selector"):
+		return shared(4, "selector", selectorText(pod.Spec.NodeSelector), affinityHash(pod))
+	case reason == "Too many pods":
+		return shared(5, "pods")
+	}
+	return obstacle{stage: 6}
+}
+
+// excess returns a pod's request if it is known to exceed the capacity of every node, which free capacity would not cure.
+func (s *podRules) excess(pod *corev1.Pod, name corev1.ResourceName) string {
+	request := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})[name]
+	excess := ""
+	for node := range each[corev1.Node](s.scan, nodes, "") {
+		if request.Cmp(node.Status.Allocatable[name]) <= 0 {
+			return ""
+		}
+		excess = request.String()
+	}
+	return excess
+}
+
+// affinityHash identifies a pod's required node affinity, and is empty if there is none.
+func affinityHash(pod *corev1.Pod) string {
+	if pod.Spec.Affinity == nil || pod.Spec.Affinity.NodeAffinity == nil {
+		return ""
+	}
+	required := pod.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(required.String())))
 }
 
 // rejection returns the scheduler's reason as a predicate for n nodes, and what to do about it.

@@ -6,10 +6,28 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 )
 
-func (s *scan) services() {
-	for service := range each[corev1.Service](s, services, s.namespace) {
+// serviceRules finds the Services that do not work. The rules for routes look up their backends here.
+type serviceRules struct {
+	*scan
+	// backends has the reason why a Service has no ready endpoint, which may not have been reported yet.
+	backends map[ref]*problem
+	// ports has the results of targetPort.
+	ports map[servicePort]*problem
+	// inspected counts the ports that were looked up in the Evidence.
+	inspected int
+}
+
+type servicePort struct {
+	service ref
+	port    int32
+}
+
+func (s *serviceRules) run() {
+	for service := range each[corev1.Service](s.scan, services, s.namespace) {
 		if service.DeletionTimestamp != nil {
 			continue
 		}
@@ -24,16 +42,13 @@ func (s *scan) services() {
 
 // endpoints finds out why a Service has no ready endpoint. Pods that are starting, and workloads that are
 // scaled to zero, are no problem.
-func (s *scan) endpoints(service *corev1.Service) {
+func (s *serviceRules) endpoints(service *corev1.Service) {
 	r, selected := services.of(service), false
 	var cause *problem
 	for m := range s.space(r.namespace).pods.matching(service.Spec.Selector) {
 		if m.works() {
 			s.namedPorts(service)
-			// Of several ports, some are often unused.
-			if kind := service.Spec.Type; len(service.Spec.Ports) == 1 && (kind == corev1.ServiceTypeLoadBalancer || kind == corev1.ServiceTypeNodePort) {
-				s.numericPort(service, service.Spec.Ports[0])
-			}
+			s.targetPorts(service)
 			return
 		}
 		if selected = true; cause == nil || m.problem != nil && m.problem.health > cause.health {
@@ -53,11 +68,11 @@ func (s *scan) endpoints(service *corev1.Service) {
 	}
 }
 
-func (s *scan) emptySelector(service *corev1.Service) {
+func (s *serviceRules) emptySelector(service *corev1.Service) {
 	r := services.of(service)
 	p := &problem{cause: "NoMatchingPods", subject: r, since: modified(service), title: "Service " + r.name + " selects no pods",
 		explanation: "No pod has the labels " + selectorText(service.Spec.Selector) + ".",
-		next:        "Deploy the application, or correct the Service's selector.", command: shell("kubectl get pods -n %s --show-labels", r.namespace)}
+		next:        "Deploy the application, or correct the Service's selector.", command: pods.in(r.namespace).needs("list", shell("kubectl get pods -n %s --show-labels", r.namespace))}
 	near, key := s.space(r.namespace).pods.nearest(r.name, service.Spec.Selector)
 	if near != nil {
 		if value, ok := near.Labels.Lookup(key); ok {
@@ -74,7 +89,7 @@ func (s *scan) emptySelector(service *corev1.Service) {
 	}
 }
 
-func (s *scan) loadBalancer(service *corev1.Service) {
+func (s *serviceRules) loadBalancer(service *corev1.Service) {
 	r := services.of(service)
 	p := &problem{cause: "LoadBalancerPending", subject: r, since: modified(service), title: "Service " + r.name + " has no external address",
 		explanation: "No load balancer controller has assigned an address.", next: "Check the Service's requested address, ports and loadBalancerClass, and the address pool.", command: r.explain()}
@@ -89,5 +104,27 @@ func (s *scan) loadBalancer(service *corev1.Service) {
 	}
 	if s.past(p.since, period) {
 		s.report(p)
+	}
+}
+
+func (s *serviceRules) apiServices() {
+	if s.namespace != "" {
+		return
+	}
+	for api := range each[apiregistrationv1.APIService](s.scan, apiServices, "", healthy) {
+		for _, c := range api.Status.Conditions {
+			if api.Spec.Service == nil || c.Type != apiregistrationv1.Available || c.Status == apiregistrationv1.ConditionTrue || !s.past(c.LastTransitionTime.Time, grace) {
+				continue
+			}
+			r := apiServices.of(api)
+			if cause := s.backends[ref{services, api.Spec.Service.Namespace, api.Spec.Service.Name}]; cause != nil {
+				cause.health = failing
+				s.blame(s.report(cause), r)
+				continue
+			}
+			s.report(&problem{cause: "APIServiceUnavailable", subject: r, health: failing, since: c.LastTransitionTime.Time, title: "API " + api.Name + " is unavailable",
+				explanation: "Requests for this API fail: " + quote(c.Message), command: r.describe(),
+				next: fmt.Sprintf("Repair the server behind Service %s/%s, or delete the APIService if you have uninstalled it.", api.Spec.Service.Namespace, api.Spec.Service.Name)})
+		}
 	}
 }

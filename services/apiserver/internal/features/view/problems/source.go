@@ -5,12 +5,10 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/musterhq/muster/internal/model/warning"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -26,6 +24,13 @@ type Source interface {
 	Get(resource, namespace, name string) metav1.Object
 	// Prefixed returns the last few objects whose names have a prefix, by name. It does not check permissions.
 	Prefixed(resource, namespace, prefix string) []metav1.Object
+	// May reports whether the caller has a permission. The resource may have a subresource, as in "pods/log".
+	May(verb, resource, namespace, name string) bool
+	// Admin reports whether the caller may use the commands that are reserved for administrators.
+	Admin() bool
+	// Others returns the problems that other features have found. It does not check permissions.
+	Others() []*viewv1.Problem
+	Evidence
 }
 
 // Item is an object whose summary is much cheaper to read than the object itself.
@@ -42,6 +47,9 @@ type Summary struct {
 	Labels          labels.Labels
 	// OwnerKind and OwnerName identify the controller.
 	OwnerKind, OwnerName string
+	// Node is the node of a pod, and Created is in Unix seconds.
+	Node    string
+	Created int64
 	// Restarted is when a restarted container of a pod last exited, in Unix seconds.
 	Restarted int64
 	// Level is the nodefeatures.Level of a Node.
@@ -53,32 +61,35 @@ type kind struct{ name, resource string }
 
 // The kinds that the rules read or refer to.
 var (
-	apiServices    = kind{"APIService", "apiservices.apiregistration.k8s.io"}
-	autoscalers    = kind{"HorizontalPodAutoscaler", "horizontalpodautoscalers.autoscaling"}
-	certificates   = kind{"Certificate", "certificates.cert-manager.io"}
-	claims         = kind{"PersistentVolumeClaim", "persistentvolumeclaims"}
-	configMaps     = kind{"ConfigMap", "configmaps"}
-	cronJobs       = kind{"CronJob", "cronjobs.batch"}
-	daemonSets     = kind{"DaemonSet", "daemonsets.apps"}
-	deployments    = kind{"Deployment", "deployments.apps"}
-	gateways       = kind{"Gateway", "gateways.gateway.networking.k8s.io"}
-	httpRoutes     = kind{"HTTPRoute", "httproutes.gateway.networking.k8s.io"}
-	ingresses      = kind{"Ingress", "ingresses.networking.k8s.io"}
-	jobs           = kind{"Job", "jobs.batch"}
-	namespaces     = kind{"Namespace", "namespaces"}
-	nodes          = kind{"Node", "nodes"}
-	pods           = kind{"Pod", "pods"}
-	secrets        = kind{"Secret", "secrets"}
-	services       = kind{"Service", "services"}
-	statefulSets   = kind{"StatefulSet", "statefulsets.apps"}
-	storageClasses = kind{"StorageClass", "storageclasses.storage.k8s.io"}
-	volumes        = kind{"PersistentVolume", "persistentvolumes"}
+	apiServices     = kind{"APIService", "apiservices.apiregistration.k8s.io"}
+	autoscalers     = kind{"HorizontalPodAutoscaler", "horizontalpodautoscalers.autoscaling"}
+	certificates    = kind{"Certificate", "certificates.cert-manager.io"}
+	claims          = kind{"PersistentVolumeClaim", "persistentvolumeclaims"}
+	configMaps      = kind{"ConfigMap", "configmaps"}
+	cronJobs        = kind{"CronJob", "cronjobs.batch"}
+	daemonSets      = kind{"DaemonSet", "daemonsets.apps"}
+	deployments     = kind{"Deployment", "deployments.apps"}
+	gateways        = kind{"Gateway", "gateways.gateway.networking.k8s.io"}
+	httpRoutes      = kind{"HTTPRoute", "httproutes.gateway.networking.k8s.io"}
+	ingresses       = kind{"Ingress", "ingresses.networking.k8s.io"}
+	jobs            = kind{"Job", "jobs.batch"}
+	namespaces      = kind{"Namespace", "namespaces"}
+	networkPolicies = kind{"NetworkPolicy", "networkpolicies.networking.k8s.io"}
+	quotas          = kind{"ResourceQuota", "resourcequotas"}
+	serviceAccounts = kind{"ServiceAccount", "serviceaccounts"}
+	nodes           = kind{"Node", "nodes"}
+	pods            = kind{"Pod", "pods"}
+	secrets         = kind{"Secret", "secrets"}
+	services        = kind{"Service", "services"}
+	statefulSets    = kind{"StatefulSet", "statefulsets.apps"}
+	storageClasses  = kind{"StorageClass", "storageclasses.storage.k8s.io"}
+	volumes         = kind{"PersistentVolume", "persistentvolumes"}
 )
 
 // Resources returns the resources that Find passes to Source.Items.
 func Resources() (names []string) {
 	for _, k := range []kind{apiServices, autoscalers, certificates, claims, cronJobs, daemonSets, deployments, gateways,
-		httpRoutes, ingresses, jobs, namespaces, nodes, pods, services, statefulSets, volumes} {
+		httpRoutes, ingresses, jobs, namespaces, networkPolicies, nodes, pods, services, statefulSets, volumes} {
 		names = append(names, k.resource)
 	}
 	return names
@@ -91,6 +102,9 @@ type ref struct {
 }
 
 func (k kind) of(obj metav1.Object) ref { return ref{k, obj.GetNamespace(), obj.GetName()} }
+
+// in refers to all objects of a kind in a namespace.
+func (k kind) in(namespace string) ref { return ref{kind: k, namespace: namespace} }
 
 // each yields the objects of a kind in a namespace, skipping those whose health is listed.
 func each[T any](s *scan, k kind, namespace string, skip ...viewv1.Health) iter.Seq[*T] {
@@ -131,6 +145,14 @@ func get[T any](s *scan, r ref) (obj *T, missing bool) {
 	return as[T](found), found == nil
 }
 
+// lookUp is get for an object of any kind.
+func lookUp(s *scan, r ref) metav1.Object {
+	if !s.source.MayList(r.kind.resource, r.namespace) {
+		return nil
+	}
+	return s.source.Get(r.kind.resource, r.namespace, r.name)
+}
+
 // prefixed returns the objects whose names have a prefix, if the caller may list them.
 func prefixed[T any](s *scan, resource, namespace, prefix string) (out []*T) {
 	if !s.source.MayList(resource, namespace) {
@@ -142,50 +164,6 @@ func prefixed[T any](s *scan, resource, namespace, prefix string) (out []*T) {
 		}
 	}
 	return out
-}
-
-// events returns the events of a namespaced object, oldest first. By convention, an event's name is its object's
-// name, a dot and the time.
-func (s *scan) events(k kind, obj metav1.Object) (out []*corev1.Event) {
-	for _, e := range prefixed[corev1.Event](s, "events", obj.GetNamespace(), obj.GetName()+".") {
-		if about := e.InvolvedObject; about.Kind == k.name && about.Name == obj.GetName() && (about.UID == "" || about.UID == obj.GetUID()) {
-			out = append(out, e)
-		}
-	}
-	return out
-}
-
-// warnings returns an object's active warnings, newest first. Reasons, if any, select among them.
-func (s *scan) warnings(k kind, obj metav1.Object, reasons ...string) []*corev1.Event {
-	return slices.DeleteFunc(warning.Active(s.events(k, obj), obj.GetUID()), func(e *corev1.Event) bool {
-		return len(reasons) > 0 && !slices.Contains(reasons, e.Reason)
-	})
-}
-
-// lastEvent returns an object's newest event with one of the reasons, or nil.
-func (s *scan) lastEvent(k kind, obj metav1.Object, reasons ...string) (last *corev1.Event) {
-	for _, e := range s.events(k, obj) {
-		if slices.Contains(reasons, e.Reason) && (last == nil || !warning.Time(e).Before(warning.Time(last))) {
-			last = e
-		}
-	}
-	return last
-}
-
-// began returns when an event's condition began. A new leader repeats a warning in a new event, so the events
-// with the same reason count back to the last one that reports a success.
-func (s *scan) began(k kind, obj metav1.Object, e *corev1.Event) time.Time {
-	var fixed time.Time
-	if last := s.lastEvent(k, obj, warning.Resolved, "SuccessfulCreate"); last != nil {
-		fixed = warning.Time(last)
-	}
-	first := earliest(e.FirstTimestamp.Time, e.EventTime.Time, warning.Time(e))
-	for _, other := range s.events(k, obj) {
-		if other.Reason == e.Reason && warning.Time(other).After(fixed) {
-			first = earliest(first, other.FirstTimestamp.Time)
-		}
-	}
-	return first
 }
 
 // modified returns when an object's spec or metadata last changed.

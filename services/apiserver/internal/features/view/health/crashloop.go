@@ -1,0 +1,68 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/podstate"
+)
+
+const (
+	// longRun is the longest run of a container that counts as part of a crash loop.
+	longRun = 10 * time.Minute
+	// minRecovery is the shortest run that ends a crash loop.
+	minRecovery = 30 * time.Second
+	// MaxCrashAge is the time after an exit at which a container that runs again has certainly recovered.
+	MaxCrashAge = 2 * longRun
+)
+
+// Crashing is the status word of a pod between two crashes, and of its workload.
+const Crashing = "Crashing"
+
+// RunTime is zero for a container that could not start.
+func RunTime(exit *corev1.ContainerStateTerminated) time.Duration {
+	if exit.StartedAt.Unix() <= 0 {
+		return 0
+	}
+	return max(exit.FinishedAt.Sub(exit.StartedAt.Time), 0)
+}
+
+// Recovered reports whether a run has outlived the run that ended in exit by a margin.
+func Recovered(exit *corev1.ContainerStateTerminated, started, now time.Time) bool {
+	return now.Sub(started) > min(2*RunTime(exit), longRun)+minRecovery
+}
+
+// CrashLoops reports whether a container keeps exiting. That includes a container that runs again and has not recovered,
+// so that a crash loop does not look healthy between crashes.
+func CrashLoops(pod *corev1.Pod, c *corev1.ContainerStatus, now time.Time) bool {
+	exit, exits := podstate.LastExit(c), c.RestartCount
+	if c.State.Running == nil && !c.Ready {
+		exits++
+	}
+	if exit == nil || exits < 2 || RunTime(exit) > longRun || podstate.Rebooted(c) || exit.ExitCode == 0 && mayComplete(pod, c.Name) {
+		return false
+	}
+	if c.Ready && podstate.SleptSince(pod, exit.FinishedAt.Time) {
+		return false // Only a pod that has recovered falls asleep.
+	}
+	return c.State.Running == nil || !Recovered(exit, c.State.Running.StartedAt.Time, now)
+}
+
+// PodCrashLoops reports whether any container of an active pod keeps exiting.
+func PodCrashLoops(pod *corev1.Pod, now time.Time) bool {
+	return podstate.Active(pod) && slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
+		return CrashLoops(pod, &c, now)
+	})
+}
+
+// mayComplete reports whether a container is not restarted after it has succeeded.
+func mayComplete(pod *corev1.Pod, name string) bool {
+	named := func(c corev1.Container) bool { return c.Name == name }
+	if i := slices.IndexFunc(pod.Spec.InitContainers, named); i >= 0 {
+		return pod.Spec.InitContainers[i].RestartPolicy == nil
+	}
+	i := slices.IndexFunc(pod.Spec.Containers, named)
+	return pod.Spec.RestartPolicy != corev1.RestartPolicyAlways && (i < 0 || pod.Spec.Containers[i].RestartPolicy == nil)
+}

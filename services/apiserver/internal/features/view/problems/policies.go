@@ -1,0 +1,182 @@
+package problems
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+
+	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
+	"github.com/musterhq/muster/internal/model/routecheck"
+	"github.com/musterhq/muster/internal/model/warning"
+)
+
+const (
+	policyDenies = "NetworkPolicyDenies"
+	// maxGuardedPods limits the pods whose events are searched for denied connections.
+	maxGuardedPods = 1000
+)
+
+// policyRules finds the NetworkPolicies that deny traffic which an application needs.
+type policyRules struct {
+	*scan
+	// denials has a sentence about a denied connection of a workload's pods, whether or not that is a problem.
+	denials map[ref]string
+	// proxies is read on demand.
+	proxies *routecheck.Proxies
+}
+
+// run reports the connections that nodes have denied.
+func (s *policyRules) run() {
+	budget, last := maxGuardedPods, ""
+	for item := range s.source.Items(networkPolicies.resource, s.namespace) {
+		namespace := item.Summary().Namespace
+		if namespace == last {
+			continue
+		}
+		members := s.space(namespace).pods.members
+		members = members[:min(len(members), budget)]
+		last, budget = namespace, budget-len(members)
+		s.deniedIn(namespace, members)
+	}
+}
+
+func (s *policyRules) policiesIn(namespace string) []*networkingv1.NetworkPolicy {
+	return slices.Collect(each[networkingv1.NetworkPolicy](s.scan, networkPolicies, namespace))
+}
+
+// deniedIn reads the denials in the events of some pods of a namespace.
+func (s *policyRules) deniedIn(namespace string, members []member) {
+	policies := s.policiesIn(namespace)
+	var byAddress map[string]*corev1.Pod
+	for _, m := range members {
+		for _, e := range prefixed[corev1.Event](s.scan, "events", namespace, m.Summary().Name+".") {
+			if e.Reason != networkpolicy.DenialReason || s.past(warning.Time(e), networkpolicy.DenialInterval+grace) {
+				continue
+			}
+			denial, ok := networkpolicy.ParseDenial(e.Message)
+			if !ok || !stillApplies(denial, warning.Time(e), policies) {
+				continue
+			}
+			if byAddress == nil {
+				byAddress = podsByAddress(members)
+			}
+			// A newer pod has only inherited the address.
+			if from := byAddress[denial.From.Address]; from != nil && !from.CreationTimestamp.After(warning.Time(e)) {
+				s.denied(denial, from, byAddress[denial.To.Address], e.FirstTimestamp.Time)
+			}
+		}
+	}
+}
+
+func podsByAddress(members []member) map[string]*corev1.Pod {
+	found := map[string]*corev1.Pod{}
+	for _, m := range members {
+		if pod := as[corev1.Pod](m.Object()); pod != nil && !pod.Spec.HostNetwork && pod.DeletionTimestamp == nil {
+			for _, ip := range pod.Status.PodIPs {
+				found[ip.IP] = pod
+			}
+		}
+	}
+	return found
+}
+
+// stillApplies reports whether a namespace's policies are those that denied a connection at a time.
+func stillApplies(denial networkpolicy.Denial, at time.Time, policies []*networkingv1.NetworkPolicy) bool {
+	names := networkpolicy.PoliciesIn(denial.Why)
+	return !slices.ContainsFunc(policies, func(p *networkingv1.NetworkPolicy) bool { return modified(p).After(at) }) &&
+		slices.ContainsFunc(policies, func(p *networkingv1.NetworkPolicy) bool { return slices.Contains(names, p.Name) })
+}
+
+// denied reports a pod's denied connection to DNS or within its namespace. Other denials are usually intended, and are only
+// evidence for another problem. to is nil for a destination outside the namespace.
+func (s *policyRules) denied(denial networkpolicy.Denial, from, to *corev1.Pod, since time.Time) {
+	client, destination := workloadOf(from), denial.To.String()
+	switch {
+	case denial.To.Name == "DNS":
+		destination = "the cluster DNS"
+	case to != nil:
+		destination = "pod " + to.Name
+	}
+	text := fmt.Sprintf("%s traffic from pod %s to port %d of %s was denied: %s", denial.Protocol, from.Name, denial.Port, destination, quote(denial.Why))
+	s.denials[client] = text
+	if to == nil && denial.To.Name != "DNS" {
+		if symptom := s.blamed[pods.of(from)]; symptom != nil {
+			symptom.note(policyDenies, text)
+		}
+		return
+	}
+	if symptom := s.blamed[pods.of(from)]; symptom != nil && symptom.subject == client {
+		symptom.note(policyDenies, text)
+		return
+	}
+	p := policyProblem(from.Namespace, denial.Why)
+	p.since, p.explanation, p.next = since, text, "Allow the traffic in a NetworkPolicy, or stop the pod from attempting it."
+	s.blame(s.report(p), client)
+}
+
+// policyProblem returns the problem that all traffic denied by the same policies shares.
+func policyProblem(namespace, why string) *problem {
+	names := networkpolicy.PoliciesIn(why)
+	subject := ref{networkPolicies, namespace, names[0]}
+	return &problem{id: identify(policyDenies, namespace, strings.Join(names, ",")), cause: policyDenies, subject: subject,
+		title: "NetworkPolicy " + subject.name + " denies traffic", command: subject.edit()}
+}
+
+// blocksProxies reports the policies that deny Muster's proxies the connections to a route's backend. For a caller who
+// may not read the proxies' labels, that takes the confirmation that requests fail.
+func (s *policyRules) blocksProxies(route ref, service *corev1.Service, port corev1.ServicePort, requestsFail bool) *problem {
+	policies := s.policiesIn(service.Namespace)
+	if len(policies) == 0 {
+		return nil
+	}
+	for _, m := range s.workingPods(service) {
+		pod := as[corev1.Pod](m.Object())
+		if pod == nil || pod.Spec.HostNetwork {
+			continue
+		}
+		ip, err := netip.ParseAddr(pod.Status.PodIP)
+		to := netip.AddrPortFrom(ip, targetOf(m, port))
+		if err != nil || to.Port() == 0 {
+			continue
+		}
+		why, exact := s.knownProxies().Denied(policies, pod, to)
+		if why == "" || !exact && !requestsFail {
+			continue
+		}
+		p := policyProblem(service.Namespace, why)
+		for _, policy := range policies {
+			p.since = latest(p.since, modified(policy))
+		}
+		if !s.past(earliest(p.since, policies[0].CreationTimestamp.Time), shortGrace) {
+			return nil
+		}
+		p.health, p.next = failing, "Allow ingress traffic from the namespace "+ingressconfig.Namespace+" in a NetworkPolicy."
+		p.explanation = fmt.Sprintf("%s %s cannot reach port %d of pod %s, because connections from the ingress proxies are %s",
+			route.kind.name, route.name, to.Port(), pod.Name, quote(why))
+		p = s.report(p)
+		s.blame(p, workloadOf(pod))
+		return p
+	}
+	return nil
+}
+
+func (s *policyRules) knownProxies() *routecheck.Proxies {
+	if s.proxies != nil {
+		return s.proxies
+	}
+	s.proxies = &routecheck.Proxies{}
+	s.proxies.Namespace, _ = get[corev1.Namespace](s.scan, ref{kind: namespaces, name: ingressconfig.Namespace})
+	for pod := range each[corev1.Pod](s.scan, pods, ingressconfig.Namespace) {
+		if pod.Labels[ingressconfig.ProxyLabel] == ingressconfig.ProxyName && pod.Status.PodIP != "" {
+			s.proxies.Pods = []*corev1.Pod{pod}
+			break
+		}
+	}
+	return s.proxies
+}
