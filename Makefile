@@ -100,7 +100,7 @@ test-e2e-long: images debian-kubectl released browser
 	@$(TOOL) -n nfpm >/dev/null && scripts/setup vde-switch vde-wirefilter tcpdump
 	@EXCEPT=e2e/hosts/ scripts/go-test $@ long integration/e2e/upgrade integration/e2e -- -tags e2e,long -skip '^TestConformance$$' $(E2E) -timeout 60m $(ARGS)
 
-test-kernel-long: images
+test-kernel-long: images debian-alerts
 	@scripts/go-test $@ long agent cmd internal sdk services integration/{sim,api,chaos,ingress,volumesim} -- -tags root,long -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 20m $(ARGS)
 
 crash-points: ## Kill Raft members at every failpoint, one at a time and all together

@@ -144,6 +144,9 @@ cyclonus: build ## Run the Cyclonus NetworkPolicy suite; ARGS=-sample runs a sub
 gateway-conformance: build ## Run Gateway API's conformance suite; ARGS='-test.run /HTTPRouteCORS' runs a subset; needs root
 	@scripts/gateway-conformance $(ARGS)
 
+debian-alerts: debian-prometheus
+	@scripts/debian-unpack alerts msmtp-mta prometheus-alertmanager
+
 debian-prometheus:
 	@scripts/debian-file prometheus usr/bin/prometheus && scripts/debian-file prometheus usr/bin/promtool && scripts/debian-file busybox-static bin/busybox
 

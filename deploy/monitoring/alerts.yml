@@ -1,5 +1,6 @@
 # Alert rules in Prometheus' format. Their expressions work on Muster's metrics history and on a
 # Prometheus that uses prometheus.yml. The tests are in dashboardgen/alerts_test.go.
+# Muster's built-in alerts have copies of the rules whose conditions are not problems.
 groups:
 - name: muster-nodes
   rules:

@@ -27,7 +27,8 @@ var keyWriters = map[string]string{
 		~rollout-preview-cookie ~rollout-preview-host ~rollout-max-restarts ~rollout-ready-timeout ~rollout-max-latency ~rollout-query
 		~rollout-request ~rollout-state ~restart-on-change ~restore ~provision-on ~certificate ~certificate-retry ~share-hosts-with
 		~health-check-path ~health-check-interval ~health-check-timeout ~health-check-host ~health-check-ports ~front-of
-		~issuer ~seal ~acme-for ~former-token-sha256 ~routes-of ~routes-by ~front ~applied ~volume ~volume-attachment ~volume-lock`,
+		~issuer ~seal ~acme-for ~former-token-sha256 ~routes-of ~routes-by ~front ~applied ~volume ~volume-attachment ~volume-lock
+		~alert-rules`,
 	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~vxlan-port ~wireguard-key
 		~wireguard-key-proof ~path ~size-limit ~disarmed ~data-lost ~promised upgrade.~order upgrade.~report`,
 	"editor node": `~sleep-after ~record-metrics ~restart-state ~replaces ~agent-versions`,
@@ -131,8 +132,11 @@ func (c tenants) defineKinds(t *testing.T) {
 	for _, crd := range [][3]string{
 		{"Gateway", "gateway", "Namespaced"}, {"ListenerSet", "gateway", "Namespaced"},
 		{"VolumeSnapshot", "snapshot", "Namespaced"}, {"VolumeSnapshotContent", "snapshot", "Cluster"},
+		{"PrometheusRule", "monitoring", "Namespaced"},
 	} {
-		group := map[string]string{"gateway": "gateway.networking.k8s.io", "snapshot": "snapshot.storage.k8s.io"}[crd[1]]
+		group := map[string]string{
+			"gateway": "gateway.networking.k8s.io", "snapshot": "snapshot.storage.k8s.io", "monitoring": "monitoring.coreos.com",
+		}[crd[1]]
 		c.apply(t, fmt.Sprintf(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition,
  metadata: {name: %[1]ss.%[2]s, annotations: {api-approved.kubernetes.io: unapproved}},
  spec: {group: %[2]s, scope: %[4]s, names: {plural: %[1]ss, kind: %[3]s},

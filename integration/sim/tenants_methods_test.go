@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/durationpb"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -28,6 +29,7 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
+	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	schedulerv1 "github.com/musterhq/muster/proto/muster/scheduler/v1"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -80,7 +82,7 @@ type probe struct {
 }
 
 // probes returns the probes of each method that nodes or users may call. The owner's writes are harmless.
-func (c tenants) probes() map[string][]probe {
+func (c tenants) probes(t *testing.T) map[string][]probe {
 	pv := c.volumes["victim"]
 	pod := &apiv1.ObjectKey{Type: sdk.TypeNameOf[*corev1.Pod](), Namespace: "victim", Name: "x"}
 	secret := &apiv1.ObjectKey{Type: sdk.TypeNameOf[*corev1.Secret](), Namespace: "victim", Name: "x"}
@@ -125,6 +127,13 @@ func (c tenants) probes() map[string][]probe {
 			granted: func(response []byte) bool { return !bytes.Contains(response, []byte("forbidden")) },
 		}},
 
+		"alerts.AlertService/List":           scoped,
+		"alerts.AlertService/AddReceiver":    each(`{"name": "y", "url": "no URL"}`),
+		"alerts.AlertService/RemoveReceiver": each(`{"name": "y"}`),
+		"alerts.AlertService/TestReceiver":   each(`{"name": "y"}`),
+		"alerts.AlertService/AddSilence":     each(`{"namespace": "victim", "duration": "1s"}`, `{"duration": "1s"}`),
+		"alerts.AlertService/RemoveSilence":  each(&alertsv1.RemoveSilenceRequest{Id: c.silenceVictim(t)}),
+
 		"edit.EditService/Apply": each(`{"dryRun": true, "fieldManager": "test", "namespace": "victim",
 			"objects": ["{\"apiVersion\": \"v1\", \"kind\": \"Secret\", \"metadata\": {\"name\": \"x\"}}"]}`),
 		"edit.EditService/Undo":               each(`{"change": {"namespace": "victim", "object": {"resource": "secrets", "name": "x"}}, "confirm": "no"}`),
@@ -152,11 +161,19 @@ func (c tenants) probes() map[string][]probe {
 	}
 }
 
-// Every gRPC method must be classified above. Each probe is first sent by the owner, which proves that a refusal is
+// silenceVictim creates two silences in the victim's namespace, and returns the ID of one of them.
+func (c tenants) silenceVictim(t *testing.T) string {
+	request := &alertsv1.AddSilenceRequest{Namespace: "victim", Duration: durationpb.New(time.Hour)}
+	service := alertsv1.NewAlertServiceClient(c.Client.Conn())
+	must(service.AddSilence(t.Context(), request))
+	return must(service.AddSilence(t.Context(), request)).GetSilence().GetId()
+}
+
+// Every gRPC method must be classified above. Each probe is last sent by the owner, which proves that a refusal is
 // due to the caller.
 func TestNoMethodReachesAnothersObjects(t *testing.T) {
 	withTenants(t, func(t *testing.T, c tenants) {
-		probes, closed, untargeted := c.probes(), methodSet(closedMethods), methodSet(untargetedMethods)
+		probes, closed, untargeted := c.probes(t), methodSet(closedMethods), methodSet(untargetedMethods)
 		for name, method := range allMethods(t) {
 			roles := must(access.RolesOf(method))
 			open := slices.ContainsFunc(roles, func(r accessv1.Role) bool {
@@ -208,17 +225,17 @@ func (c tenants) checkProbe(t *testing.T, method protoreflect.MethodDescriptor, 
 		}
 		return true, err
 	}
+	for who, id := range c.intruders {
+		if ok, err := reached(id); ok {
+			t.Errorf("%s as %s is not refused (%v): %v", method.FullName(), who, err, p.request)
+		}
+	}
 	owner := pki.AdminIdentity()
 	if method.Parent().FullName() == "muster.volume.v1.ReplicaService" {
 		owner = pki.NodeIdentity("node1")
 	}
 	if ok, err := reached(owner); !ok || status.Code(err) == codes.Unimplemented {
 		t.Errorf("%s %v fails for the owner too: %v", method.FullName(), p.request, err)
-	}
-	for who, id := range c.intruders {
-		if ok, err := reached(id); ok {
-			t.Errorf("%s as %s is not refused (%v): %v", method.FullName(), who, err, p.request)
-		}
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/timeseries"
+	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
@@ -21,6 +22,7 @@ import (
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
+	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
 	"github.com/musterhq/muster/services/apiserver/internal/features/autobackup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry"
@@ -32,6 +34,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/features/transfer"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/keyring"
@@ -42,6 +45,8 @@ const exportStallTimeout = time.Hour
 
 // features are the services that are built on the Kubernetes API. Only the files features*.go import their packages.
 type features struct {
+	alerts    *alerts.Service
+	views     *view.Service
 	backups   *autobackup.Service
 	restores  *restore.Service
 	images    *imageregistry.Registry
@@ -49,6 +54,7 @@ type features struct {
 	meter     *resourcemetrics.Meter
 	dashboard dashboardState
 
+	prometheus     *promapi.Handler
 	customMetrics  *custommetrics.Service  // nil if disabled
 	metricsHistory *metricshistory.History // nil if disabled
 }
@@ -57,6 +63,7 @@ type features struct {
 func (f *features) extendObjects(config *objects.Config) {
 	config.Measures = f.measurers()
 	config.Admission.Hooks = append(config.Admission.Hooks, restore.Guard{})
+	config.Admission.Checks = append(config.Admission.Checks, f.alertsCheck())
 }
 
 // wireFeatures creates the features, once the core exists.
@@ -72,6 +79,7 @@ func (s *Server) wireFeatures(builtIn *registry.Table) error {
 	}
 	s.wireRestores()
 	s.wireMetricsHistory()
+	s.wireAlerts()
 	if err := s.openJournal(builtIn); err != nil {
 		return err
 	}
@@ -82,7 +90,7 @@ func (s *Server) wireFeatures(builtIn *registry.Table) error {
 func (f *features) extendREST(config *rest.Config) {
 	config.Authenticator = imageregistry.WithLogin(config.Authenticator)
 	config.Extra = map[string]http.Handler{"/v2/": f.images}
-	config.Limited = map[string]http.Handler{"/prometheus/": promapi.New(f.metricsHistory.For)}
+	config.Limited = map[string]http.Handler{"/prometheus/": f.prometheus}
 	if f.customMetrics != nil {
 		config.Extension = f.customMetrics
 	}
@@ -91,6 +99,7 @@ func (f *features) extendREST(config *rest.Config) {
 // registerFeatures registers the features' gRPC services.
 func (s *Server) registerFeatures() {
 	f := &s.features
+	alertsv1.RegisterAlertServiceServer(s.grpc, f.alerts)
 	backupv1.RegisterBackupServiceServer(s.grpc, f.backups)
 	volumev1.RegisterRestoreServiceServer(s.grpc, f.restores)
 	historyv1.RegisterHistoryServiceServer(s.grpc, f.journal)
@@ -110,6 +119,7 @@ func (s *Server) registerFeatures() {
 func (s *Server) featureLoops() []loop {
 	f := &s.features
 	loops := []loop{s.serveDashboard, f.images.Run, f.images.CatchUp, f.backups.Run, f.restores.Run, f.metricsHistory.Run, f.meter.Run}
+	loops = append(loops, f.alerts.Run)
 	if f.customMetrics != nil {
 		loops = append(loops, f.customMetrics.Run)
 	}

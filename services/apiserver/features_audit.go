@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 
+	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
@@ -15,6 +16,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
 )
 
@@ -33,6 +35,9 @@ func (s *Server) auditMethods(ctx context.Context, request any, info *grpc.Unary
 	case *backupv1.RequestBackupRequest, *clusterv1.CreateTokenRequest, *clusterv1.TransferLeadershipRequest,
 		*sessionv1.CreateLoginCodeRequest, *sessionv1.LoginRequest, *sessionv1.LogoutRequest:
 		as = auth.Request{Verb: "post", Path: info.FullMethod}
+	case *alertsv1.ListRequest, *alertsv1.AddReceiverRequest, *alertsv1.RemoveReceiverRequest, *alertsv1.TestReceiverRequest,
+		*alertsv1.AddSilenceRequest, *alertsv1.RemoveSilenceRequest:
+		as = alerts.Audited(request)
 	default:
 		return handler(ctx, request)
 	}

@@ -172,7 +172,7 @@ func (s *Server) registerDashboard() {
 		Logger: s.config.Logger,
 	}))
 	viewv1.RegisterControlPlaneServiceServer(s.grpc, s.controlPlane())
-	viewv1.RegisterViewServiceServer(s.grpc, s.newViews(nil))
+	viewv1.RegisterViewServiceServer(s.grpc, s.features.views)
 }
 
 func (s *Server) controlPlane() *controlplane.Service {

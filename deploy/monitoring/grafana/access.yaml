@@ -1,4 +1,4 @@
-# A ServiceAccount that can read the metrics history of the whole cluster, and a token that does not expire.
+# A ServiceAccount that can read the metrics history and the alerts of the whole cluster, and a token that does not expire.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -27,6 +27,19 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: muster:metrics-reader
+subjects:
+- kind: ServiceAccount
+  name: grafana
+  namespace: monitoring
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: grafana-alerts
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: muster:alerts-view
 subjects:
 - kind: ServiceAccount
   name: grafana

@@ -61,8 +61,8 @@ func TestEveryKeyIsAcceptedOnlyInItsPlace(t *testing.T) {
 				t.Errorf("%s in upper case: %q", key.Name, warning)
 			}
 		}
-		if warning := metakey.Check(key.Name, key.Form, metakey.Place{Kind: "ConfigMap"}, nil); !strings.Contains(warning, key.Kinds()[0]) {
-			t.Errorf("%s on a ConfigMap: %q", key.Name, warning)
+		if warning := metakey.Check(key.Name, key.Form, metakey.Place{Kind: "LimitRange"}, nil); !strings.Contains(warning, key.Kinds()[0]) {
+			t.Errorf("%s on a LimitRange: %q", key.Name, warning)
 		}
 	}
 }

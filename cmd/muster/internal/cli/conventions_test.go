@@ -26,7 +26,8 @@ func TestCommandNames(t *testing.T) {
 		if slices.Contains([]string{"ls", "rm", "get", "show", "delete"}, name) || len(c.Aliases) > 0 && c.Parent().Name() != "explain" {
 			t.Errorf("%s: use the verbs list, status and remove, and put other names in aliases", path)
 		}
-		if c.HasSubCommands() && strings.HasSuffix(name, "s") && !strings.HasSuffix(name, "ss") {
+		// "alerts" names a feature: its commands add and remove receivers, not an alert.
+		if c.HasSubCommands() && strings.HasSuffix(name, "s") && !strings.HasSuffix(name, "ss") && name != "alerts" {
 			t.Errorf("%s: use a singular noun", path)
 		}
 		if strings.Contains(strings.ToLower(name+c.Short), "rotate") && !strings.HasPrefix(path, "muster rotate") {

@@ -89,7 +89,7 @@ Find out what is wrong in a cluster:
 		Version:       version.Version,
 	}
 	root.AddCommand(newApply(), newRollout(), newUndo(), newImage(), newIngress())
-	root.AddCommand(newDashboard(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
+	root.AddCommand(newDashboard(), newAlerts(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
 	root.AddCommand(newKubeconfig(), newToken(), newCertificate(), newRotate(), newEncryption())
 	root.AddCommand(newStatus(), newLogs(), newEvents(), newHistory(), newTop(), newExplain(), newVersion())
 	for name, commands := range hostCommands() {
@@ -119,7 +119,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Run a cluster:", "start init server agent dev"},
 	{"Run control plane components separately:", "apiserver scheduler controller-manager"},
 	{"Deploy workloads:", "apply rollout undo image ingress"},
-	{"Manage the cluster:", "dashboard member node upgrade backup volume firewall leave uninstall"},
+	{"Manage the cluster:", "dashboard alerts member node upgrade backup volume firewall leave uninstall"},
 	{"Manage access and keys:", "kubeconfig token certificate rotate encryption"},
 	{"Troubleshoot:", "status logs events history top explain health doctor support"},
 }

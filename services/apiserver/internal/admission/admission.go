@@ -130,18 +130,29 @@ type Options struct {
 	DashboardPort DashboardPort
 	// Authorizer decides which policy parameters a user may read. Nil allows all.
 	Authorizer *auth.Authorizer
+	// Checks run after the plugins' checks.
+	Checks []Check
 	// Hooks run after the plugins, in this order.
 	Hooks []Hook
+}
+
+// Check validates the few objects that configure a feature. Unlike a Hook, it costs other objects no allocation.
+type Check struct {
+	// Selects sees every object that is written, before mutating admission.
+	Selects func(*registry.Kind, registry.Object) bool
+	// Validate sees a selected object as it will be stored.
+	Validate func(*Request) error
 }
 
 // Chain maps kinds to their plugins. It is immutable after New and may be used from any goroutine.
 type Chain struct {
 	byKind map[*registry.Kind]map[string]Plugins // by subresource
+	checks []Check
 }
 
 // New returns the chain for the served kinds.
 func New(kinds *registry.Table, o Options) *Chain {
-	c := &Chain{byKind: map[*registry.Kind]map[string]Plugins{}}
+	c := &Chain{byKind: map[*registry.Kind]map[string]Plugins{}, checks: o.Checks}
 	all := plugins(o)
 	for _, k := range kinds.Kinds() {
 		c.add(k, "", all.named(k.Admission, k.Template != nil))
@@ -165,6 +176,17 @@ func (c *Chain) add(k *registry.Kind, subresource string, plugins Plugins) {
 // For returns the plugins for a kind and subresource. Most kinds have none.
 func (c *Chain) For(k *registry.Kind, subresource string) Plugins {
 	return c.byKind[k][subresource]
+}
+
+// ForObject is For, followed by the Checks that select an object.
+func (c *Chain) ForObject(k *registry.Kind, subresource string, obj registry.Object) Plugins {
+	plugins := c.For(k, subresource)
+	for _, check := range c.checks {
+		if subresource == "" && check.Selects(k, obj) {
+			plugins = append(slices.Clip(plugins), plugin{check: check.Validate})
+		}
+	}
+	return plugins
 }
 
 // Plugins are called in order, until one rejects the change.

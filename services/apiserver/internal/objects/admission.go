@@ -26,7 +26,7 @@ type admitted struct {
 // admit runs mutating admission on obj, which is already defaulted. Most kinds have no plugins, and most
 // clusters no hooks.
 func (s *Service) admit(ctx context.Context, p *plan, op admission.Operation, t Target, obj, old registry.Object) (admitted, error) {
-	a := admitted{plugins: s.admission.For(t.Kind, t.Subresource), hooks: s.activeHooks(p)}
+	a := admitted{plugins: s.admission.ForObject(t.Kind, t.Subresource, obj), hooks: s.activeHooks(p)}
 	if len(a.plugins) == 0 && len(a.hooks) == 0 {
 		return admitted{}, nil
 	}

@@ -164,7 +164,7 @@ func TestController(t *testing.T) {
 			return role.(*rbacv1.ClusterRole).Rules
 		}
 		view, edit, admins := len(rulesOf("view")), len(rulesOf("edit")), len(rulesOf("admin"))
-		if view != 16 || edit != 16+view || admins != 2+edit {
+		if view != 17 || edit != 17+view || admins != 2+edit {
 			t.Errorf("view has %d rules, edit %d and admin %d", view, edit, admins)
 		}
 		ctx, cancel := context.WithCancel(t.Context())

@@ -40,7 +40,9 @@ var (
 )
 
 // checkPatterns must precede parsing, which compiles the regular expressions.
-func checkPatterns(texts ...string) error {
+func checkPatterns(texts ...string) error { return checkPatternsWithin(maxInstructions, texts...) }
+
+func checkPatternsWithin(limit int, texts ...string) error {
 	total := 0
 	for _, text := range texts {
 		var item parser.Item
@@ -51,8 +53,8 @@ func checkPatterns(texts ...string) error {
 			}
 		}
 	}
-	if total > maxInstructions {
-		return fmt.Errorf("the regular expressions exceed the limit of %d instructions; use smaller repetition counts", maxInstructions)
+	if total > limit {
+		return fmt.Errorf("the regular expressions exceed the limit of %d instructions; use smaller repetition counts", limit)
 	}
 	return nil
 }

@@ -39,8 +39,11 @@ type Handler struct {
 	source func(user access.User, namespace string) (storage.Queryable, error)
 	parser parser.Parser
 	engine func() *promql.Engine // created by the first query
-	// Rollouts have a dedicated queue, so that users cannot delay them.
-	users, rollouts *queue
+	// Rollouts and alerting rules have dedicated queues, so that users cannot delay them.
+	users, rollouts, rules *queue
+
+	// Alerting, if not nil, has the data of api/v1/rules and api/v1/alerts. Set it before the first request.
+	Alerting Alerting
 }
 
 // New returns a Handler. source returns the series that a user may read, or an Error.
@@ -57,6 +60,7 @@ func New(source func(user access.User, namespace string) (storage.Queryable, err
 		source: source, parser: p, engine: engine,
 		users:    newQueue("user", userSpare, userCores, userCredit),
 		rollouts: newQueue("namespace", rolloutSpare, rolloutCores, rolloutCredit),
+		rules:    newQueue("namespace", ruleSpare, ruleCores, ruleCredit),
 	}
 }
 
@@ -94,6 +98,11 @@ func (c *call) serve() (err error) {
 	c.r.Body = http.MaxBytesReader(c.w, c.r.Body, maxBodySize)
 	if err := c.r.ParseForm(); err != nil {
 		return badData("the parameters are invalid, or exceed the limit of %d KiB: %v", maxBodySize>>10, err)
+	}
+	if data := c.alertingData(user, namespace, path); c.err != nil {
+		return c.err
+	} else if data != nil {
+		return c.respond(data, nil)
 	}
 	if data := fixedData(path); data != nil {
 		return c.respond(data, nil)

@@ -22,6 +22,7 @@ const (
 	sharedSlots = 2
 	// Rollout queries have more spare slots, because their timeout is too short for a wait.
 	userSpare, rolloutSpare = 2, 6
+	ruleSpare               = 4
 	maxPending              = 512
 	maxPendingPerTenant     = 64
 )
@@ -30,6 +31,7 @@ const (
 const (
 	userCores, userCredit       = 1.0 / 2, 30 * time.Second
 	rolloutCores, rolloutCredit = 1.0 / 8, 2 * time.Second
+	ruleCores, ruleCredit       = 1.0 / 8, 10 * time.Second
 )
 
 // queue shares memory and CPU time among the queries of tenants. Seats of API Priority and Fairness are too

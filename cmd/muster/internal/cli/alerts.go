@@ -1,0 +1,245 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/internal/userfile"
+	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
+	"github.com/musterhq/muster/sdk"
+)
+
+// deliveryTimeout limits a call that sends a test message.
+const deliveryTimeout = time.Minute
+
+func newAlerts() *cobra.Command {
+	c := withDefault(newAlertsList, &cobra.Command{
+		Use:   "alerts",
+		Short: "Send alerts to email, chat or a webhook",
+		Long: `Send alerts to email, chat or a webhook.
+
+As soon as the cluster has a receiver, the problems of ` + "`muster status`" + ` and the results of
+alerting rules become alerts.`,
+		Example: `  muster alerts add phone https://ntfy.sh/TOPIC
+  muster alerts list
+  muster alerts silence node=worker1 --for 1h`,
+	})
+	c.AddCommand(newAlertsAdd(), newAlertsRemove(), newAlertsTest(), newAlertsSilence(), newAlertsUnsilence())
+	return c
+}
+
+// alertsFlags are the flags of all commands that call AlertService.
+type alertsFlags struct{ access accessFlags }
+
+func (f *alertsFlags) add(c *cobra.Command) {
+	f.access.AllowTokens = true
+	f.access.Add(c)
+}
+
+// call connects and runs do against AlertService.
+func (f *alertsFlags) call(
+	c *cobra.Command, operation string, timeout time.Duration, do func(context.Context, alertsv1.AlertServiceClient) error,
+) error {
+	access, client, err := f.access.Connect()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(c.Context(), timeout)
+	defer cancel()
+	err = access.CallUpgraded(client, func(client *sdk.Client) error { return do(ctx, alertsv1.NewAlertServiceClient(client.Conn())) })
+	if err != nil {
+		return errors.New(objectdiff.Printable(grpccall.Wrap(operation, err).Error()))
+	}
+	return nil
+}
+
+// receiverArgs requires from least to most arguments. Its error does not quote them, because they may include a URL.
+func receiverArgs(least, most int) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		if len(args) < least || len(args) > most || len(args) > 0 && strings.Contains(args[0], "/") {
+			return cmdline.UsageError(fmt.Errorf("%s takes %s", c.CommandPath(), strings.TrimPrefix(c.Use, c.Name()+" ")))
+		}
+		return nil
+	}
+}
+
+func newAlertsAdd() *cobra.Command {
+	var flags alertsFlags
+	var caFile string
+	request := &alertsv1.AddReceiverRequest{}
+	c := &cobra.Command{
+		Use:   "add NAME URL",
+		Short: "Add a receiver of alerts",
+		Long: `Send a test message to a URL, and add the URL as a receiver if the test succeeds. The
+URL selects the type:
+
+  email          smtp://USER:PASSWORD@HOST?from=ADDRESS&to=ADDRESS (or smtps://)
+  slack          https://hooks.slack.com/services/...
+  discord        https://discord.com/api/webhooks/...
+  ntfy           https://ntfy.sh/TOPIC
+  telegram       https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID
+  alertmanager   http://HOST:9093/api/v2/alerts
+  heartbeat      https://hc-ping.com/UUID, or a push URL of Uptime Kuma
+  webhook        any other URL; it gets Alertmanager's webhook format
+
+A heartbeat gets no alerts. The leader requests it every minute, so that its service
+can tell you when the whole cluster is down.
+
+Put the URL in single quotes. To keep it out of your shell's history, use - and pass it
+on standard input. The URL is stored in a Secret in kube-system, and is never shown.`,
+		Example: `  muster alerts add phone https://ntfy.sh/TOPIC --severity critical
+  muster alerts add shop-team - --namespaces shop <slack-url.txt
+  muster alerts add watchdog https://status.example.com/ping/KEY --type heartbeat`,
+		Args: receiverArgs(2, 2),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := completeReceiver(c, request, args, caFile); err != nil {
+				return err
+			}
+			return flags.call(c, "add receiver", deliveryTimeout, func(ctx context.Context, service alertsv1.AlertServiceClient) error {
+				added, err := service.AddReceiver(ctx, request)
+				if err == nil {
+					printAdded(c, added, request.GetSkipTest())
+				}
+				return err
+			})
+		},
+	}
+	flags.add(c)
+	c.Flags().StringVar(&request.Type, "type", "",
+		"the receiver's `TYPE`: email, slack, discord, ntfy, telegram, alertmanager, heartbeat or webhook (default: derived from the URL)")
+	c.Flags().StringSliceVar(&request.Namespaces, "namespaces", nil,
+		"send only the alerts that concern these `NAMESPACES`, separated by commas")
+	c.Flags().StringVar(&request.Severity, "severity", "", "send only the alerts with at least this `SEVERITY`: warning or critical")
+	c.Flags().StringVar(&caFile, "ca-file", "", "verify the receiver's TLS certificate with the CA in this PEM `FILE`")
+	c.Flags().BoolVar(&request.SkipTest, "skip-test", false, "add the receiver without sending a test message")
+	return c
+}
+
+func completeReceiver(c *cobra.Command, request *alertsv1.AddReceiverRequest, args []string, caFile string) error {
+	text := func(content []byte) string {
+		return strings.ToValidUTF8(strings.TrimSpace(string(userfile.Text(content))), "?")
+	}
+	request.Name, request.Url = text([]byte(args[0])), text([]byte(args[1]))
+	if args[1] == "-" {
+		content, err := io.ReadAll(io.LimitReader(cmdline.Stdin(c), tokenLimit))
+		if err != nil {
+			return fmt.Errorf("read the URL: %w", err)
+		}
+		request.Url = text(content)
+	}
+	if caFile != "" {
+		content, err := os.ReadFile(caFile)
+		if request.Ca = text(content); err == nil && request.Ca == "" {
+			err = errors.New("the file is empty")
+		}
+		if err != nil {
+			return fmt.Errorf("--ca-file: %w", err)
+		}
+	}
+	return nil
+}
+
+func printAdded(c *cobra.Command, added *alertsv1.AddReceiverResponse, untested bool) {
+	test := "It has accepted a test message."
+	if untested {
+		test = "It has not been tested."
+	} else if added.GetReceiver().GetType() == "heartbeat" {
+		test = "It has accepted a request, and gets one every minute."
+	}
+	r := added.GetReceiver()
+	_, _ = fmt.Fprintf(c.OutOrStdout(), "Added the %s receiver %s. %s\n", r.GetType(), r.GetName(), test)
+	if added.GetRecommendHeartbeat() {
+		_, _ = fmt.Fprint(cmdline.Progress(c), "\nA cluster that is down sends no alerts. To find out about that too, add the URL of a\n"+
+			"service such as Healthchecks or Uptime Kuma:\n\n  muster alerts add watchdog URL --type heartbeat\n")
+	}
+}
+
+func newAlertsRemove() *cobra.Command {
+	var flags alertsFlags
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
+	c := &cobra.Command{
+		Use:        "remove NAME",
+		SuggestFor: []string{"delete", "rm"},
+		Short:      "Remove a receiver of alerts",
+		Long: `Remove a receiver. On a terminal, the command asks for confirmation. Without any
+receiver, the cluster evaluates no alerts.`,
+		Example: "  muster alerts remove phone",
+		Args:    receiverArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			plan := fmt.Sprintf("This deletes the URL of the receiver %q, which then gets no more alerts.", args[0])
+			if err := confirm.AskAbout(c, plan); err != nil {
+				return err
+			}
+			return flags.call(c, "remove receiver", grpccall.Timeout, func(ctx context.Context, service alertsv1.AlertServiceClient) error {
+				_, err := service.RemoveReceiver(ctx, &alertsv1.RemoveReceiverRequest{Name: args[0]})
+				if err == nil {
+					_, err = fmt.Fprintf(c.OutOrStdout(), "Removed the receiver %s.\n", args[0])
+				}
+				return err
+			})
+		},
+	}
+	flags.add(c)
+	confirm.AddYes(c)
+	return c
+}
+
+func newAlertsTest() *cobra.Command {
+	var flags alertsFlags
+	c := &cobra.Command{
+		Use:   "test [NAME]",
+		Short: "Send a test message to one receiver, or to all",
+		Long: `Send a test message to one receiver, or to all. The server that responds sends the
+message. The command exits with status 1 if a receiver does not accept it.`,
+		Example: "  muster alerts test phone",
+		Args:    receiverArgs(0, 1),
+		RunE: func(c *cobra.Command, names []string) error {
+			return flags.call(c, "test receivers", commandTimeout, func(ctx context.Context, service alertsv1.AlertServiceClient) error {
+				return testReceivers(ctx, c.OutOrStdout(), service, names)
+			})
+		},
+	}
+	flags.add(c)
+	return c
+}
+
+func testReceivers(ctx context.Context, out io.Writer, service alertsv1.AlertServiceClient, names []string) error {
+	ask, cancel := context.WithTimeout(ctx, grpccall.Timeout)
+	defer cancel()
+	list, err := service.List(ask, &alertsv1.ListRequest{})
+	switch {
+	case err != nil:
+		return err
+	case !list.GetEnabled():
+		return errors.New("the cluster has no receiver: add one with `muster alerts add NAME URL`")
+	case len(names) == 0 && len(list.GetReceivers()) == 0:
+		return errors.New("only an administrator can test receivers")
+	case len(names) == 0:
+		for _, r := range list.GetReceivers() {
+			names = append(names, r.GetName())
+		}
+	}
+	var failed []string
+	for _, name := range names {
+		result := name + ": accepted the test"
+		if _, err := service.TestReceiver(ctx, &alertsv1.TestReceiverRequest{Name: name}); err != nil {
+			result, failed = grpccall.Wrap(name, err).Error(), append(failed, name)
+		}
+		_, _ = fmt.Fprintln(out, objectdiff.Printable(result))
+	}
+	if len(failed) > 0 {
+		return errors.New("the test failed for " + strings.Join(failed, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,163 @@
+package alert
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// A resolution waits for a failing receiver for at most keepEnded, and with at most maxEnded others.
+const (
+	keepEnded = 24 * time.Hour
+	maxEnded  = 1000
+)
+
+// Set has the pending and firing alerts by ID, and the resolved alerts whose resolution is still owed.
+type Set map[string]Alert
+
+// endedKey keeps a resolved alert apart from its recurrence, which must be pending again.
+func endedKey(id string) string { return id + "-ended" }
+
+// Result is what one search for problems, or one evaluation of a rule, has found.
+type Result struct {
+	Source string
+	At     time.Time
+	// Found is ordered by importance.
+	Found []Finding
+	// Unsure, if not nil, reports whether the source may have missed an alert.
+	Unsure func(Alert) bool
+	// For and KeepFiringFor are as in Prometheus' rules.
+	For, KeepFiringFor time.Duration
+	// Room is how many alerts may be added.
+	Room int
+}
+
+// Finding is an alert's condition being true.
+type Finding struct {
+	ID string
+	Description
+	// Lasted is for how long the condition has been true when a source first finds it.
+	Lasted time.Duration
+}
+
+// Observe applies a result to the alerts of its source. It returns the number of findings for which there is no room.
+func (s Set) Observe(r Result) (dropped int) {
+	found := make(map[string]bool, len(r.Found))
+	for _, f := range r.Found {
+		a, known := s[f.ID]
+		if !known {
+			if r.Room--; r.Room < 0 {
+				dropped++
+				continue
+			}
+			a = Alert{ID: f.ID, Source: r.Source, Since: r.At.Add(-f.Lasted)}
+		}
+		found[f.ID] = true
+		a.Description, a.Cleared = a.updated(f.Description), time.Time{}
+		if !a.Firing() && Passed(a.Since, r.For, r.At) {
+			// A receiver that has not heard of the last resolution still has the alert open.
+			a.Fired, a.Notices = r.At, s[endedKey(a.ID)].Notices
+			delete(s, endedKey(a.ID))
+		}
+		s[a.ID] = a
+	}
+	for _, a := range s {
+		if a.Source == r.Source && a.Ended.IsZero() && !found[a.ID] {
+			s.miss(a, r)
+		}
+	}
+	return dropped
+}
+
+// updated returns an alert's new description. A firing alert keeps its name and labels, by which webhooks and silences
+// recognize it, and its severity only rises.
+func (a Alert) updated(d Description) Description {
+	if !a.Firing() {
+		return d
+	}
+	d.Name, d.Labels = a.Name, a.Labels
+	if d.Namespace != a.Namespace { // The labels may name an object of another namespace.
+		d.Namespace = ""
+	}
+	if rank(d.Severity) <= rank(a.Severity) {
+		d.Severity = a.Severity
+		return d
+	}
+	d.Labels = maps.Clone(a.Labels)
+	d.Labels["severity"] = d.Severity
+	return d
+}
+
+func (s Set) miss(a Alert, r Result) {
+	switch {
+	case !a.Firing():
+		delete(s, a.ID)
+		return
+	case r.Unsure != nil && r.Unsure(a):
+		return
+	case a.Cleared.IsZero():
+		a.Cleared = r.At
+	}
+	s[a.ID] = a
+	if Passed(a.Cleared, r.KeepFiringFor, r.At) {
+		a.Ended = r.At
+		s[endedKey(a.ID)] = a
+		delete(s, a.ID)
+	}
+}
+
+// Count returns the number of pending and firing alerts whose source is selected.
+func (s Set) Count(selected func(source string) bool) (n int) {
+	for _, a := range s {
+		if a.Ended.IsZero() && selected(a.Source) {
+			n++
+		}
+	}
+	return n
+}
+
+// Prune forgets the receivers that no longer exist, and the resolved alerts that no receiver waits for.
+func (s Set) Prune(receivers []string, now time.Time) {
+	var ended []Alert
+	for key, a := range s {
+		for id := range a.Notices {
+			if !slices.Contains(receivers, id) {
+				a = a.without(id)
+			}
+		}
+		s[key] = a
+		switch {
+		case a.Ended.IsZero():
+		case len(a.Notices) == 0 || Passed(a.Ended, keepEnded, now):
+			delete(s, key)
+		default:
+			ended = append(ended, a)
+		}
+	}
+	slices.SortFunc(ended, func(a, b Alert) int { return b.Ended.Compare(a.Ended) })
+	for _, a := range ended[min(len(ended), maxEnded):] {
+		delete(s, endedKey(a.ID))
+	}
+}
+
+// SameState reports whether there is no transition between two versions of an alert. Texts do not count, because they
+// contain values that change with each evaluation.
+func SameState(a, b Alert) bool {
+	sameNotice := func(m, n Notice) bool { return m.At.Equal(n.At) && m.Severity == n.Severity }
+	return a.Since.Equal(b.Since) && a.Fired.Equal(b.Fired) && a.Cleared.Equal(b.Cleared) && a.Ended.Equal(b.Ended) &&
+		a.Name == b.Name && a.Severity == b.Severity && a.Namespace == b.Namespace && maps.EqualFunc(a.Notices, b.Notices, sameNotice)
+}
+
+func (a Alert) with(receiver string, n Notice) Alert {
+	notices := map[string]Notice{}
+	maps.Copy(notices, a.Notices)
+	notices[receiver] = n
+	a.Notices = notices
+	return a
+}
+
+func (a Alert) without(receiver string) Alert {
+	a.Notices = maps.Clone(a.Notices)
+	delete(a.Notices, receiver)
+	return a
+}

@@ -1,0 +1,228 @@
+package alerts_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/security/access"
+	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/objects"
+	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
+)
+
+func TestNothingRunsOrRemainsWithoutAReceiver(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.after(time.Hour, func() { c.problems = []string{"shop/A"} })
+		if c.searches > 0 || c.list(admin()).GetEnabled() {
+			t.Fatalf("%d searches", c.searches)
+		}
+		c.add("hook", "")
+		c.wait(2 * time.Minute)
+		c.expect("hook", "firing A")
+		if _, err := c.service.RemoveReceiver(admin(), &alertsv1.RemoveReceiverRequest{Name: "hook"}); err != nil {
+			t.Fatal(err)
+		}
+		c.after(time.Hour, func() { c.searches = 0 })
+		if stored := c.Store().View().Count("_alerts", ""); c.searches > 0 || stored != 1 {
+			t.Errorf("%d searches, and %d entries including the version", c.searches, stored)
+		}
+	})
+}
+
+func TestOnlyTransitionsAreStoredAndARestartRepeatsNothing(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.add("hook", "")
+		c.add("manager", "alertmanager")
+		c.add("watchdog", "heartbeat")
+		c.after(50*time.Second, func() { c.problems = []string{"shop/A", "blog/B"} })
+		c.stop()
+		c.start()
+		c.wait(time.Minute)
+		c.expect("hook", "firing A, firing B")
+		c.stop()
+		c.start()
+		_, _, revision := c.take("manager"), c.take("watchdog"), c.Store().Revision()
+		c.wait(3*time.Hour + time.Second)
+		c.expect("hook")
+		if refreshes, beats := len(c.take("manager")), len(c.take("watchdog")); refreshes < 180 || refreshes > 181 || beats != refreshes {
+			t.Errorf("%d requests to Alertmanager and %d heartbeats in three hours", refreshes, beats)
+		}
+		if c.Store().Revision() != revision {
+			t.Error("the state has changed without a transition")
+		}
+		c.wait(time.Hour)
+		c.expect("hook", "firing A, firing B")
+		c.after(2*time.Minute, func() { c.problems = c.problems[:1] })
+		c.expect("hook", "firing A, resolved B")
+	})
+}
+
+func TestACrashLoopsRestartsCountTowardsItsMinute(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.add("hook", "")
+		c.after(75*time.Second, func() { c.problems = []string{"shop/CrashLoop", "shop/Other"} })
+		if got := c.take("hook"); len(got) != 1 || !strings.Contains(got[0], "firing CrashLoop") {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestAFullDiskDoesNotBlockOrRepeatMessages(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.add("hook", "")
+		c.after(time.Hour, func() { c.diskFull, c.problems = true, []string{"/Full"} })
+		c.expect("hook", "firing Full")
+		if list := c.list(admin()); list.GetTotal() != 1 {
+			t.Errorf("the list is %v", list)
+		}
+		c.after(time.Minute, func() { c.diskFull = false })
+		c.stop()
+		c.start()
+		c.after(time.Hour, func() { c.problems = nil })
+		c.expect("hook", "resolved Full")
+	})
+}
+
+func TestAFailingReceiverIsAProblemAndCatchesUp(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.add("good", "")
+		c.add("bad", "")
+		c.add("watchdog", "heartbeat")
+		c.after(10*time.Minute, func() { c.down, c.problems = []string{"bad"}, []string{"shop/A"} })
+		c.expect("good", "firing A", "firing A, firing ReceiverFailing")
+		shown := fmt.Sprint(c.service.Problems(), c.list(admin()), c.log.String())
+		if !strings.Contains(shown, "410 Gone") || strings.Contains(shown, "secret") || strings.Contains(shown, "localhost") {
+			t.Errorf("the failure is shown as: %s", shown)
+		}
+		c.after(10*time.Minute, func() { c.down, c.problems = []string{"bad", "good"}, nil })
+		c.take("watchdog")
+		c.wait(10 * time.Minute)
+		c.expect("watchdog")
+		c.after(10*time.Minute, func() { c.down = nil })
+		if got := strings.Join(c.take("bad"), "; "); !strings.Contains(got, "resolved A") || len(c.take("watchdog")) == 0 {
+			t.Errorf("after its repair, the receiver got %q, or the heartbeats did not resume", got)
+		}
+		if list := c.list(admin()); list.GetTotal() > 0 || list.GetReceivers()[0].GetState() != "ok" {
+			t.Errorf("after the repair: %v", list)
+		}
+	})
+}
+
+func TestAddReceiverVerifiesFirst(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		add := func(want codes.Code) {
+			t.Helper()
+			if _, err := c.service.AddReceiver(admin(),
+				&alertsv1.AddReceiverRequest{Name: "hook", Url: "http://localhost/a/hook"}); status.Code(err) != want {
+				t.Errorf("got %v, want %v", err, want)
+			}
+		}
+		c.after(0, func() { c.down = []string{"hook"} })
+		add(codes.FailedPrecondition)
+		c.after(0, func() { c.down = nil })
+		add(codes.OK)
+		add(codes.AlreadyExists)
+		c.expect("hook", "firing Test")
+	})
+}
+
+func TestNothingIsStoredBelowFeatureLevel4(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old := objectstest.NewReplicaLevel1()
+		old.Raise(3)
+		c := newCluster(t, old)
+		_, added := c.service.AddReceiver(admin(), &alertsv1.AddReceiverRequest{Name: "hook", Url: "http://localhost/a/hook"})
+		_, silenced := c.service.AddSilence(admin(), &alertsv1.AddSilenceRequest{Duration: durationpb.New(time.Hour)})
+		if !strings.Contains(fmt.Sprint(added), "raise-level") || !strings.Contains(fmt.Sprint(silenced), "raise-level") {
+			t.Errorf("%v; %v", added, silenced)
+		}
+		c.create("secrets", `{metadata: {namespace: kube-system, name: alert-receiver-hook}, type: muster.io/alert-receiver,
+  stringData: {url: "http://localhost/a/hook"}}`)
+		c.after(time.Hour, func() { c.problems = []string{"shop/A"} })
+		c.expect("hook", "firing A")
+		if c.Store().View().Count("_alerts", "") > 0 {
+			t.Error("the alerts were stored")
+		}
+	})
+}
+
+func TestTenantsSeeAndSilenceOnlyTheirAlerts(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		const rbac = ".rbac.authorization.k8s.io"
+		c.create("roles"+rbac, `{metadata: {namespace: shop, name: a}, rules: [{apiGroups: [muster.io], resources: ["*"], verbs: ["*"]}]}`)
+		c.create("rolebindings"+rbac, `{metadata: {namespace: shop, name: a}, roleRef: {kind: Role, name: a}, subjects: [{kind: User, name: ann}]}`)
+		c.createRule("blog", "{alert: Hidden, expr: up}")
+		c.add("hook", "")
+		c.after(30*time.Second, func() { c.problems, c.series["blog"] = []string{"shop/Own", "blog/Hidden", "/HiddenNode"}, "" })
+		ann := access.User{Name: "ann"}
+		rules, _ := c.service.PrometheusRules(ann, "", nil)
+		shown, _ := json.Marshal([]any{c.list(as("ann")), c.service.PrometheusAlerts(ann, ""), rules})
+		if text := string(shown); strings.Contains(text, "Hidden") || strings.Contains(text, "hook") || !strings.Contains(text, "Own") {
+			t.Errorf("the tenant sees %s", shown)
+		}
+		if _, err := c.service.List(as("bob"), &alertsv1.ListRequest{}); status.Code(err) != codes.PermissionDenied {
+			t.Errorf("a user without roles: %v", err)
+		}
+		for _, a := range c.list(admin()).GetAlerts() {
+			_, err := c.service.AddSilence(as("ann"), &alertsv1.AddSilenceRequest{Alert: a.GetId(), Duration: durationpb.New(time.Hour)})
+			if (err == nil) != (a.GetName() == "Own") {
+				t.Errorf("silencing %s: %v", a.GetName(), err)
+			}
+		}
+		if _, err := c.service.AddSilence(as("ann"),
+			&alertsv1.AddSilenceRequest{Namespace: "shop", Duration: durationpb.New(time.Hour)}); err != nil {
+			t.Fatal(err)
+		}
+		c.wait(59 * time.Minute)
+		c.expect("hook", "firing Hidden, firing HiddenNode")
+		c.wait(2 * time.Minute)
+		c.expect("hook", "firing Hidden, firing HiddenNode, firing Own")
+	})
+}
+
+func TestOnlyACompleteQueryResolvesARule(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.createRule("shop", "{alert: A, expr: queue, for: 5m}")
+		c.createRule("blog", "{alert: Slow, expr: up}")
+		c.add("hook", "")
+		c.after(5*time.Minute, func() { c.series["shop"], c.series["blog"] = "found", "slow" })
+		c.expect("hook")
+		c.wait(time.Minute)
+		c.expect("hook", "firing A")
+		c.after(time.Hour, func() { c.series["shop"] = "partial" })
+		c.expect("hook")
+		c.after(time.Hour, func() { c.series["shop"] = "error" })
+		c.expect("hook", "firing A, firing RuleFailing")
+		c.after(time.Hour, func() { c.series["shop"] = "" })
+		c.expect("hook", "firing RuleFailing, resolved A", "resolved RuleFailing")
+		if rule := c.list(admin()).GetRules()[1]; rule.GetState() != "inactive" ||
+			!strings.Contains(rule.GetWarning(), "queue has no series") {
+			t.Errorf("the rule is %v", rule)
+		}
+	})
+}
+
+func TestDeletedRulesResolveAndInvalidRulesAreProblems(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.createRule("shop", "{alert: A, expr: up}")
+		c.add("hook", "")
+		c.after(time.Minute, func() { c.series["shop"] = "found" })
+		kind, _ := c.objects.Kinds().ByStoreResource("configmaps")
+		c.objects.Delete(admin(), objects.Target{Kind: kind, Namespace: "shop", Name: "rules"}, metav1.DeleteOptions{})
+		c.createRule("shop", "{record: a, expr: up}")
+		c.wait(time.Hour)
+		c.expect("hook", "firing A", "resolved A", "firing RuleFailing")
+		if p := c.service.Problems()[0]; p.GetSubject().GetName() != "rules" || !strings.Contains(p.GetExplanation(), "recording rules") {
+			t.Errorf("the problem is %v", p)
+		}
+	})
+}

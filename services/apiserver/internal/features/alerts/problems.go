@@ -1,0 +1,165 @@
+package alerts
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
+)
+
+const (
+	// A problem's alert fires when the problem has lasted problemFor, and resolves when it has been gone for as long.
+	problemFor = time.Minute
+	// crashLoopOnset is the backoff of the two restarts that precede a crash loop's problem. It counts towards problemFor.
+	crashLoopOnset = 30 * time.Second
+	// maxProblems limits the alerts about problems.
+	maxProblems = 1000
+
+	// A receiver or a rule becomes a problem after it has failed for a while, because one retry often helps.
+	receiverGrace, ruleGrace = 45 * time.Second, 2 * time.Minute
+
+	// The limits of an alert's texts, in bytes.
+	maxTitle, maxText = 256, 1024
+)
+
+func observeProblems(alerts alert.Set, report problems.Report, now time.Time) {
+	result := alert.Result{
+		Source: alert.Problems, At: now, For: problemFor, KeepFiringFor: problemFor,
+		Room:   maxProblems - alerts.Count(func(source string) bool { return source == alert.Problems }),
+		Unsure: func(a alert.Alert) bool { return report.Unsure(a.Name) },
+	}
+	for _, p := range report.Problems {
+		id := alert.ID(alert.Problems, p.GetId())
+		finding := alert.Finding{ID: id, Description: describe(p, id)}
+		if p.GetCause() == "CrashLoop" {
+			finding.Lasted = crashLoopOnset
+		}
+		result.Found = append(result.Found, finding)
+	}
+	alerts.Observe(result)
+}
+
+// describe omits a problem's log lines, which may contain secrets.
+func describe(p problems.Found, id string) alert.Description {
+	subject := p.GetSubject()
+	d := alert.Description{
+		Name: p.GetCause(), Severity: alert.Warning, Namespaces: p.Namespaces, Path: pathOf(subject),
+		Title: alert.Line(p.GetTitle(), maxTitle), Cause: alert.Line(p.GetExplanation(), maxText),
+		Affects: alert.Line(affected(p), maxTitle), Next: alert.Line(p.GetNextStep(), maxText),
+	}
+	if len(p.GetCommand()) <= maxText {
+		d.Command = p.GetCommand()
+	}
+	if p.GetHealth() == viewv1.Health_HEALTH_FAILING {
+		d.Severity = alert.Critical
+	}
+	if len(p.Namespaces) == 1 && p.Namespaces[0] == subject.GetNamespace() {
+		d.Namespace = subject.GetNamespace()
+	}
+	d.Labels = map[string]string{
+		"alertname": d.Name, "severity": d.Severity, "id": id, "namespace": d.Namespace, "kind": subject.GetKind(),
+		"name": subject.GetName(),
+	}
+	if subject.GetResource() == "nodes" {
+		d.Labels["node"] = subject.GetName()
+	}
+	maps.DeleteFunc(d.Labels, func(_, value string) bool { return value == "" })
+	return d
+}
+
+func affected(p problems.Found) string {
+	var names []string
+	for _, r := range p.GetAffected()[:min(len(p.GetAffected()), 3)] {
+		name := strings.ToLower(r.GetKind()) + "/" + r.GetName()
+		if r.GetNamespace() != p.GetSubject().GetNamespace() && r.GetNamespace() != "" {
+			name += " in " + r.GetNamespace()
+		}
+		names = append(names, name)
+	}
+	if more := int(p.GetAffectedTotal()) - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
+}
+
+// pathOf returns an object's page in the dashboard, as objectLink does in dashboard/src/lib/links.ts.
+func pathOf(r *viewv1.Reference) string {
+	resource, namespace, name := url.PathEscape(r.GetResource()), url.PathEscape(r.GetNamespace()), url.PathEscape(r.GetName())
+	switch {
+	case resource == "" || name == "":
+		return "/"
+	case resource == "nodes":
+		return "/nodes/" + name
+	case resource == "pods":
+		return "/pods/" + namespace + "/" + name
+	case slices.Contains([]string{"deployments.apps", "statefulsets.apps", "daemonsets.apps", "cronjobs.batch", "jobs.batch"}, resource):
+		return "/applications/" + resource + "/" + namespace + "/" + name
+	case namespace == "":
+		namespace = "-"
+	}
+	return "/resources/" + resource + "/" + namespace + "/" + name
+}
+
+// Problems returns the failing receivers and rules as problems. It does not block.
+func (s *Service) Problems() (found []*viewv1.Problem) {
+	view, now := s.config.Replica.Store().View(), time.Now()
+	if !hasReceiver(view) {
+		return nil
+	}
+	l := s.leading.Load()
+	if l == nil {
+		l = &ledger{receivers: readSpace[health](view, receiversSpace), rules: readSpace[health](view, rulesSpace)}
+	}
+	for _, h := range l.receivers {
+		if h.Error != "" && alert.Passed(h.Since, receiverGrace, now) {
+			found = append(found, receiverProblem(h))
+		}
+	}
+	// The rules of one source are one problem, because they tend to fail together.
+	reported := map[string]bool{}
+	for _, id := range slices.Sorted(maps.Keys(l.rules)) {
+		if h := l.rules[id]; h.Error != "" && alert.Passed(h.Since, ruleGrace, now) {
+			if p := ruleProblem(h); !reported[p.GetId()] {
+				found, reported[p.GetId()] = append(found, p), true
+			}
+		}
+	}
+	return found
+}
+
+func receiverProblem(h health) *viewv1.Problem {
+	return &viewv1.Problem{
+		Id: "ReceiverFailing/" + h.Name, Health: viewv1.Health_HEALTH_DEGRADED, Cause: "ReceiverFailing", Since: timestamppb.New(h.Since),
+		Title: "Receiver " + h.Name + " gets no alerts", Explanation: "The last delivery failed: " + h.Error + ".",
+		NextStep: "Repair the receiver. If its URL has changed, remove the receiver and add it again.",
+		Command:  "muster alerts test " + h.Name,
+	}
+}
+
+func ruleProblem(h health) *viewv1.Problem {
+	source := h.Source
+	p := &viewv1.Problem{
+		Id: strings.Join([]string{"RuleFailing", source.Kind, source.Namespace, source.Name}, "/"), Cause: "RuleFailing",
+		Health: viewv1.Health_HEALTH_DEGRADED, Since: timestamppb.New(h.Since),
+		Title: "A built-in alerting rule fails", Explanation: "The rule " + h.Name + " cannot be evaluated: " + h.Error + ".",
+		NextStep: "Check the metrics history. Until the rule works, its alerts neither fire nor resolve.",
+		Command:  "muster alerts list --rules",
+	}
+	if source.Name != "" {
+		p.Title, p.Command = "An alerting rule in "+source.Name+" fails", p.Command+" -n "+source.Namespace
+		p.NextStep = "Correct the rule. Until it works, its alerts neither fire nor resolve."
+		p.Subject = &viewv1.Reference{Resource: source.Resource, Kind: source.Kind, Namespace: source.Namespace, Name: source.Name}
+	}
+	if h.Name == "" {
+		p.Explanation, p.NextStep = "None of the object's rules is evaluated: "+h.Error+".", "Correct the rules."
+	}
+	return p
+}

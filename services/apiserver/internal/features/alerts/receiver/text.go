@@ -1,0 +1,142 @@
+package receiver
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
+)
+
+const (
+	// AlertsPath is the dashboard's list of alerts.
+	AlertsPath = "/alerts"
+	// footerRoom is the bytes that a text leaves for its last lines.
+	footerRoom = 400
+	// The limits of a subject and of a line in a message, in bytes before escaping.
+	maxSubject       = 200
+	maxLine, minLine = 1024, 16
+)
+
+// mention matches what chat services turn into a notification of a user or a channel.
+var mention = regexp.MustCompile(`(^|[^[:alnum:]])@(\S)`)
+
+// style is how a service takes text.
+type style struct {
+	// limit is in bytes, of which no service counts more characters.
+	limit int
+	// escape makes a line of users' text literal.
+	escape func(string) string
+	// link is the format of a URL.
+	link string
+}
+
+func styleOf(receiverType string) style {
+	// A zero-width space ends a mention.
+	unmention := func(text string) string { return mention.ReplaceAllString(text, "$1@\u200b$2") }
+	switch receiverType {
+	case Slack:
+		entities := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "](", "]\u200b(") // The last is for Mattermost.
+		return style{4000, func(text string) string { return entities.Replace(unmention(text)) }, "%s"}
+	case Discord:
+		var pairs []string
+		for _, c := range "\\*_~`|[]<>" {
+			pairs = append(pairs, string(c), `\`+string(c))
+		}
+		return style{2000, strings.NewReplacer(pairs...).Replace, "<%s>"}
+	case Telegram:
+		return style{4000, unmention, "%s"}
+	case Ntfy: // From 4 KiB on, a message becomes an attachment.
+		return style{4000, strings.Clone, "%s"}
+	}
+	return style{256 << 10, strings.Clone, "%s"}
+}
+
+// subject summarizes a message in one line.
+func (m Message) subject() string {
+	all := slices.Concat(m.New, m.Resolved)
+	subject := alert.Line(headline(all[0]), maxSubject)
+	if len(all) > 1 {
+		subject += fmt.Sprintf(", and %d more", len(all)-1)
+	}
+	return subject
+}
+
+func headline(a alert.Alert) string {
+	label := a.Severity
+	if !a.Firing() {
+		label = a.State()
+	}
+	headline := "[" + strings.ToUpper(label) + "] " + a.Title
+	if a.Namespace != "" {
+		headline += " (namespace " + a.Namespace + ")"
+	}
+	return headline
+}
+
+// text returns a message for people. If it is too long, the later alerts have only their headlines, and then are only
+// counted. Each line begins with a fixed label, so that no user's text can pass for another alert.
+func (m Message) text(s style) string {
+	var text strings.Builder
+	all, room := slices.Concat(m.New, m.Resolved), s.limit-footerRoom
+	shown, detailed := 0, true
+	for i, a := range all {
+		entry := m.entry(a, s, maxLine)
+		for width := maxLine / 2; i == 0 && len(entry) > room && width >= minLine; width /= 2 {
+			entry = m.entry(a, s, width)
+		}
+		// Details leave a part of the room to the headlines of the other alerts.
+		reserved := min(100*(len(all)-i-1), s.limit/4)
+		if detailed = detailed && (i == 0 || text.Len()+len(entry) <= room-reserved); !detailed {
+			entry, _, _ = strings.Cut(entry, "\n")
+		}
+		if text.Len()+len(entry) > room {
+			break
+		}
+		text.WriteString(entry + "\n")
+		shown++
+	}
+	var counts []string
+	if shown < len(all) {
+		counts = append(counts, fmt.Sprintf("Not shown: %d.", len(all)-shown))
+	}
+	if len(m.Ongoing) > 0 {
+		counts = append(counts, fmt.Sprintf("Still firing: %d.", len(m.Ongoing)))
+	}
+	if len(counts) > 0 || !detailed {
+		where := "muster alerts list"
+		if m.Dashboard != "" {
+			where = fmt.Sprintf(s.link, m.link(AlertsPath))
+		}
+		text.WriteString(strings.Join(append(counts, "All alerts: "+where), " "))
+	}
+	return strings.TrimSpace(text.String())
+}
+
+// entry describes an alert in lines of at most width bytes.
+func (m Message) entry(a alert.Alert, s style, width int) (entry string) {
+	line := func(label, text string) {
+		if text != "" {
+			entry += label + s.escape(alert.Line(text, width)) + "\n"
+		}
+	}
+	line("", headline(a))
+	line("Cause: ", a.Cause)
+	if a.Firing() {
+		line("Affects: ", a.Affects)
+		line("Next: ", a.Next)
+		if len(a.Command) <= width { // A part of a command may do something else.
+			line("Run: ", a.Command)
+		}
+		line("Since: ", a.Since.UTC().Format("2006-01-02 15:04 MST"))
+	} else {
+		line("Lasted: ", duration.HumanDuration(max(a.Cleared.Sub(a.Since), 0)))
+	}
+	if m.Dashboard != "" {
+		entry += "Link: " + fmt.Sprintf(s.link, m.link(a.Path)) + "\n"
+	}
+	return entry
+}

@@ -1,0 +1,220 @@
+package alerts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/auth"
+	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
+	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/receiver"
+	"github.com/musterhq/muster/services/apiserver/internal/objects"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+// A receiver is a Secret. The prefix lets a server find the receivers without decoding other Secrets.
+const (
+	secretNamespace = metav1.NamespaceSystem
+	secretPrefix    = "alert-receiver-"
+	secretType      = "muster.io/alert-receiver"
+	maxReceivers    = 50
+)
+
+// configured is a receiver's Secret.
+type configured struct {
+	alert.Audience
+	// spec has the derived type.
+	spec receiver.Spec
+	// receiver is nil if the Secret is invalid, which only an older server admits.
+	receiver *receiver.Receiver
+	invalid  error
+}
+
+func (c configured) isProgram() bool {
+	return c.spec.Type == receiver.Alertmanager || c.spec.Type == receiver.Heartbeat
+}
+
+// receiverSecrets yields the receivers' Secrets by name, each with the revision of its creation.
+func receiverSecrets(view state.View) iter.Seq2[*corev1.Secret, uint64] {
+	return func(yield func(*corev1.Secret, uint64) bool) {
+		first := state.Key{Resource: "secrets", Namespace: secretNamespace, Name: secretPrefix}
+		for e := range view.ListAfter(first.Resource, first.Namespace, first) {
+			if !strings.HasPrefix(e.Key.Name, secretPrefix) {
+				return
+			}
+			secret := &corev1.Secret{}
+			isReceiver := secret.Unmarshal(e.Value()) == nil && secret.Type == secretType && secret.DeletionTimestamp == nil
+			if isReceiver && !yield(secret, e.CreateRevision) {
+				return
+			}
+		}
+	}
+}
+
+func hasReceiver(view state.View) bool {
+	for range receiverSecrets(view) {
+		return true
+	}
+	return false
+}
+
+func receiversIn(view state.View) (all []configured) {
+	for secret, created := range receiverSecrets(view) {
+		c := readReceiver(secret)
+		c.ID = fmt.Sprintf("%s/%d", c.spec.Name, created) // A receiver that is added again has been told nothing.
+		all = append(all, c)
+	}
+	return all
+}
+
+func readReceiver(secret *corev1.Secret) (c configured) {
+	text := func(key string) string { return strings.TrimSpace(string(secret.Data[key])) }
+	c.spec = receiver.Spec{
+		Name: strings.TrimPrefix(secret.Name, secretPrefix), URL: text("url"), Type: text("type"), Severity: text("severity"),
+		CA:         text("ca.crt"),
+		Namespaces: strings.Fields(strings.ReplaceAll(text("namespaces"), ",", " ")),
+	}
+	c.receiver, c.invalid = receiver.Parse(c.spec)
+	for key := range secret.Data {
+		if !slices.Contains([]string{"url", "type", "severity", "ca.crt", "namespaces"}, key) {
+			c.invalid = errors.New("the Secret has an unknown key: use only url, type, severity, namespaces and ca.crt")
+		}
+	}
+	if c.invalid != nil {
+		return configured{spec: receiver.Spec{Name: c.spec.Name}, invalid: c.invalid}
+	}
+	c.spec.Type, c.Audience = c.receiver.Type, alert.Audience{Namespaces: c.spec.Namespaces, Severity: c.spec.Severity}
+	return c
+}
+
+func secretOf(spec receiver.Spec) *corev1.Secret {
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: secretNamespace, Name: secretPrefix + spec.Name}, Type: secretType,
+		Data: map[string][]byte{},
+	}
+	for key, value := range map[string]string{
+		"url": spec.URL, "type": spec.Type, "severity": spec.Severity, "ca.crt": spec.CA, "namespaces": strings.Join(spec.Namespaces, ","),
+	} {
+		if value != "" {
+			secret.Data[key] = []byte(value)
+		}
+	}
+	return secret
+}
+
+func onSecrets(verb, name string) auth.Request {
+	return auth.Request{Verb: verb, Resource: corev1.Resource("secrets"), Namespace: secretNamespace, Name: name}
+}
+
+func (s *Service) secretTarget(name string) objects.Target {
+	kind, _ := s.config.Objects.Kinds().ByStoreResource("secrets")
+	return objects.Target{Kind: kind, Namespace: secretNamespace, Name: name}
+}
+
+// AddReceiver implements AlertService.
+func (s *Service) AddReceiver(ctx context.Context, r *alertsv1.AddReceiverRequest) (*alertsv1.AddReceiverResponse, error) {
+	if err := s.authorize(ctx, onSecrets("create", "")); err != nil {
+		return nil, err
+	}
+	spec := receiver.Spec{Name: r.GetName(), URL: r.GetUrl(), Type: r.GetType(), Severity: r.GetSeverity(), CA: r.GetCa(),
+		Namespaces: r.GetNamespaces()}
+	parsed, err := receiver.Parse(spec)
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	spec.Type = parsed.Type
+	view, _ := s.read(ctx)
+	if err := requireLevel(view); err != nil {
+		return nil, err
+	}
+	// The dry run keeps a request that would be rejected from sending a test message.
+	if err := s.createSecret(ctx, spec, true); err != nil {
+		return nil, err
+	}
+	if !r.GetSkipTest() {
+		if err := parsed.Send(ctx, s.config.Dial, s.testMessage(spec.Name)); err != nil {
+			return nil, status.Errorf(codes.FailedPrecondition,
+				"the %s receiver was not added, because its test failed: %v", spec.Type, err)
+		}
+	}
+	if err := s.createSecret(ctx, spec, false); err != nil {
+		return nil, err
+	}
+	added := configured{spec: spec}
+	heartbeat := slices.ContainsFunc(append(receiversIn(view), added), func(c configured) bool { return c.spec.Type == receiver.Heartbeat })
+	return &alertsv1.AddReceiverResponse{Receiver: receiverMessage(added, health{}), RecommendHeartbeat: !heartbeat}, nil
+}
+
+func (s *Service) createSecret(ctx context.Context, spec receiver.Spec, dryRun bool) error {
+	_, err := s.config.Objects.Create(ctx, s.secretTarget(""), secretOf(spec), dryRun)
+	if apierrors.IsAlreadyExists(err) {
+		return status.Errorf(codes.AlreadyExists, "the receiver %s exists: remove it first, or choose another name", spec.Name)
+	}
+	return rpc.Refused(err)
+}
+
+// RemoveReceiver implements AlertService.
+func (s *Service) RemoveReceiver(ctx context.Context, r *alertsv1.RemoveReceiverRequest) (*alertsv1.RemoveReceiverResponse, error) {
+	found, err := s.findReceiver(ctx, "delete", r.GetName())
+	if err != nil {
+		return nil, err
+	}
+	_, err = s.config.Objects.Delete(ctx, s.secretTarget(secretPrefix+found.spec.Name), metav1.DeleteOptions{})
+	return &alertsv1.RemoveReceiverResponse{}, rpc.Refused(err)
+}
+
+// TestReceiver implements AlertService.
+func (s *Service) TestReceiver(ctx context.Context, r *alertsv1.TestReceiverRequest) (*alertsv1.TestReceiverResponse, error) {
+	found, err := s.findReceiver(ctx, "create", r.GetName())
+	if err != nil {
+		return nil, err
+	}
+	if err = found.invalid; err == nil {
+		err = found.receiver.Send(ctx, s.config.Dial, s.testMessage(r.GetName()))
+	}
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	return &alertsv1.TestReceiverResponse{}, nil
+}
+
+// findReceiver returns a receiver if the caller may use a verb on its Secret.
+func (s *Service) findReceiver(ctx context.Context, verb, name string) (configured, error) {
+	if err := receiver.CheckName(name); err != nil {
+		return configured{}, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if err := s.authorize(ctx, onSecrets(verb, secretPrefix+name)); err != nil {
+		return configured{}, err
+	}
+	view, _ := s.read(ctx)
+	for _, c := range receiversIn(view) {
+		if c.spec.Name == name {
+			return c, nil
+		}
+	}
+	return configured{}, status.Errorf(codes.NotFound, "there is no receiver %s: see `muster alerts list`", name)
+}
+
+func (s *Service) testMessage(name string) receiver.Message {
+	now := time.Now()
+	m := s.message(now)
+	m.New = []alert.Alert{{Since: now, Fired: now, Description: alert.Description{
+		Name: "Test", Severity: alert.Info, Labels: map[string]string{"alertname": "Test", "severity": alert.Info, "receiver": name},
+		Title: "Test of Muster's alerts",
+		Cause: fmt.Sprintf("An administrator has tested the receiver %s from server %s.", name, s.config.Name),
+		Next:  "None: the receiver works.", Path: receiver.AlertsPath,
+	}}}
+	return m
+}

@@ -1,0 +1,122 @@
+package promapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"time"
+
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/promql/parser"
+	"github.com/prometheus/prometheus/util/annotations"
+
+	"github.com/musterhq/muster/internal/security/access"
+)
+
+// maxRuleInstructions is lower than maxInstructions, because one write can hold hundreds of rules.
+const maxRuleInstructions = 4000
+
+// Alerting returns the field "data" of two endpoints, with what a user may see. A namespace that is not empty narrows
+// the data. Its methods are called concurrently, and do not block.
+type Alerting interface {
+	// PrometheusRules fails if a parameter is invalid.
+	PrometheusRules(user access.User, namespace string, parameters url.Values) (any, error)
+	PrometheusAlerts(user access.User, namespace string) any
+}
+
+// alertingData returns nil for other paths.
+func (c *call) alertingData(user access.User, namespace, path string) any {
+	switch {
+	case c.Alerting == nil:
+	case path == "api/v1/alerts":
+		return c.Alerting.PrometheusAlerts(user, namespace)
+	case path == "api/v1/rules":
+		data, err := c.Alerting.PrometheusRules(user, namespace, c.r.Form)
+		if err != nil {
+			c.err = badData("%v", err)
+		}
+		return data
+	}
+	return nil
+}
+
+// ParseRule parses the expression of an alerting rule, and rejects what would exceed a limit with any series.
+func ParseRule(text string) (parser.Expr, error) {
+	if len(text) > maxQueryLength {
+		return nil, fmt.Errorf("the query exceeds the limit of %d KiB", maxQueryLength>>10)
+	}
+	if err := checkPatternsWithin(maxRuleInstructions, text); err != nil {
+		return nil, err
+	}
+	expr, err := parser.NewParser(parser.Options{}).ParseExpr(text)
+	switch {
+	case err != nil:
+		return nil, err
+	case tooDeep(expr, 1):
+		return nil, errDepth
+	case expr.Type() != parser.ValueTypeVector && expr.Type() != parser.ValueTypeScalar:
+		return nil, fmt.Errorf("the result is a %s, but must be an instant vector", parser.DocumentedType(expr.Type()))
+	}
+	_, err = checkCost(&parser.EvalStmt{Expr: expr})
+	return expr, err
+}
+
+// UseSamples takes a query's result, which is valid only during the call. partial means that a server or node was
+// omitted. The CPU time of the call is charged to the query's tenant.
+type UseSamples func(ctx context.Context, samples promql.Vector, partial bool) error
+
+// RuleQuery is an instant query for an alerting rule.
+type RuleQuery struct {
+	// Tenant is charged for the query. Namespace, unless it is empty, confines the query.
+	Tenant, Namespace string
+	// Expr has passed ParseRule.
+	Expr string
+	At   time.Time
+	Use  UseSamples
+}
+
+// Evaluate runs a query for the user in ctx, within the limits of a request.
+func (h *Handler) Evaluate(ctx context.Context, q RuleQuery) error {
+	user, _ := access.UserFrom(ctx)
+	series, err := h.source(user, q.Namespace)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxDuration)
+	defer cancel()
+	err = h.rules.run(ctx, q.Tenant, func(ctx context.Context) error {
+		guard := &labelGuard{Queryable: series}
+		query, err := h.engine().NewInstantQuery(ctx, guard, promql.NewPrometheusQueryOpts(false, lookback, nil), q.Expr, q.At)
+		if err != nil {
+			return err
+		}
+		defer query.Close()
+		if guard.cost, err = checkCost(query.Statement().(*parser.EvalStmt)); err != nil {
+			return err
+		}
+		result := query.Exec(ctx)
+		if result.Err != nil {
+			return result.Err
+		}
+		samples, _ := result.Value.(promql.Vector)
+		if scalar, ok := result.Value.(promql.Scalar); ok {
+			samples = promql.Vector{{T: scalar.T, F: scalar.V}}
+		}
+		return q.Use(ctx, samples, omitsMembers(result.Warnings))
+	})
+	if err != nil {
+		return classify(err)
+	}
+	return nil
+}
+
+// omitsMembers reports whether a warning comes from the storage, and not from the engine.
+func omitsMembers(warnings annotations.Annotations) bool {
+	for _, warning := range warnings {
+		if !errors.Is(warning, annotations.PromQLWarning) && !errors.Is(warning, annotations.PromQLInfo) {
+			return true
+		}
+	}
+	return false
+}
