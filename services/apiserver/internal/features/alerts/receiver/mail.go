@@ -84,8 +84,6 @@ func (r *Receiver) sendMail(ctx context.Context, dial Dial, m Message) error {
 	if err != nil {
 		return r.failure(err)
 	}
-	defer raw.Close()
-	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
 	var conn net.Conn = limitedConn{raw, io.LimitReader(raw, maxReplies)}
 	config := &tls.Config{ServerName: r.url.Hostname(), RootCAs: r.roots}
 	if r.url.Scheme == "smtps" {

@@ -58,7 +58,14 @@ func (r *Receiver) Send(ctx context.Context, dial Dial, m Message) error {
 	if r.Type == Email {
 		send = r.sendMail
 	}
-	err := send(ctx, dial, m)
+	// A connection ends with the attempt, also during a handshake, which net/http would continue for its next request.
+	err := send(ctx, func(_ context.Context, address string) (net.Conn, error) {
+		conn, err := dial(ctx, address)
+		if err == nil {
+			context.AfterFunc(ctx, func() { _ = conn.Close() })
+		}
+		return conn, err
+	}, m)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("the receiver did not respond within %s", timeout)
 	}
@@ -77,9 +84,7 @@ func (r *Receiver) sendHTTP(ctx context.Context, dial Dial, m Message) error {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
 			Proxy: egress.Proxy, TLSClientConfig: &tls.Config{RootCAs: r.roots}, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
-			// The transport would continue to dial after the request has ended.
-			DialContext:         func(_ context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) },
-			TLSHandshakeTimeout: timeout,
+			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) },
 		},
 	}
 	response, err := client.Do(request)
