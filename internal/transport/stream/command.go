@@ -76,7 +76,7 @@ func ServeCommand(w http.ResponseWriter, r *http.Request, o Options, open func(c
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	r = r.WithContext(quiet(ctx))
-	h := &hijacker{ResponseWriter: w, gone: cancel}
+	h := &hijacker{ResponseWriter: w, gone: cancel, channels: wsstream.IsWebSocketRequest(r)}
 	if wsstream.IsWebSocketRequestWithStreamCloseProtocol(r) {
 		serveV5(h, r, o, open)
 		return

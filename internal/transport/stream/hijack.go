@@ -28,6 +28,8 @@ type hijacker struct {
 	http.ResponseWriter
 	gone context.CancelFunc
 	conn *clientConn // once hijacked
+	// channels is true if the client uses WebSocket with channels.
+	channels bool
 }
 
 // Hijack implements http.Hijacker, whatever wraps the writer.
@@ -44,7 +46,11 @@ func (h *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	l := &clientConn{Conn: conn, in: io.MultiReader(bytes.NewReader(bytes.Clone(early)), conn), gone: h.gone, closed: make(chan struct{})}
 	h.conn = l
 	go l.pollHangup()
-	return l, bufio.NewReadWriter(bufio.NewReader(l), bufio.NewWriter(l)), nil
+	in := bufio.NewReader(l)
+	if h.channels {
+		in = bufio.NewReader(&joiner{in: in})
+	}
+	return l, bufio.NewReadWriter(in, bufio.NewWriter(l)), nil
 }
 
 // clientConn is a connection that calls gone when its peer has disconnected.

@@ -33,7 +33,7 @@ func ServePorts(w http.ResponseWriter, r *http.Request, pod, uid string, ports [
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	r = r.WithContext(quiet(ctx))
-	h := &hijacker{ResponseWriter: w, gone: cancel}
+	h := &hijacker{ResponseWriter: w, gone: cancel, channels: wsstream.IsWebSocketRequest(r) && !IsTunnel(r)}
 	forward := forwarder{ctx, dial, &sync.Map{}}
 	options := &portforward.V4Options{Ports: ports}
 	var writer http.ResponseWriter = h
