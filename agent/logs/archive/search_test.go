@@ -176,3 +176,13 @@ func BenchmarkIdleSweep(b *testing.B) {
 		})
 	}
 }
+
+func TestLongLineIsSplitBetweenCharacters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, archive.DefaultMaxBytes)
+		part := strings.Repeat("x", 16<<10)
+		entries := []string{"stdout P " + part, "stdout P " + part, "stdout P " + part, "stdout P " + part + "€"[:2]}
+		n.write(n.pod("shop", "web-1"), 0, append(entries, "stdout F "+"€"[2:]+"5")...)
+		n.expect(all("shop"), strings.Repeat(part, 4)+" €5")
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"time"
+	"unicode/utf8"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -139,8 +140,22 @@ func (s *search) parse(src *source, block []byte) {
 			continue
 		}
 		*partial = line{}
+		if end := wholeCharacters(l.text); e.Partial && end < len(l.text) {
+			*partial = line{l.at, l.stderr, bytes.Clone(l.text[end:])}
+			l.text = l.text[:end]
+		}
 		s.filter(src, l)
 	}
+}
+
+// wholeCharacters returns the length of text without an incomplete UTF-8 character at its end.
+func wholeCharacters(text []byte) int {
+	for i := max(0, len(text)-utf8.UTFMax+1); i < len(text); i++ {
+		if !utf8.FullRune(text[i:]) {
+			return i
+		}
+	}
+	return len(text)
 }
 
 func (s *search) filter(src *source, l line) {
