@@ -19,6 +19,7 @@ forEachUser((user) => {
   test('a crash loop leads to the error in the logs', { tag: flow(user, 'admin') }, async ({ page, killLeader }) => {
     const item = await expand(page, 'checkout')
     await expect(item).toContainText('code 1')
+    await expect(item.getByRole('figure', { name: /^Last lines of/ })).toContainText('password authentication failed')
     await expectAccessible(page)
     await killLeader()
     await item.getByRole('link', { name: 'View logs' }).click()

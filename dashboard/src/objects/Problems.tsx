@@ -1,44 +1,59 @@
 import { ArrowRight, ChevronRight, ScrollText } from 'lucide-react'
-import { lazy, Suspense, useState } from 'react'
+import { useState } from 'react'
 import { Link } from 'wouter'
 import type { view } from '../api/messages'
 import type { Ref } from '../api/objects'
+import { useAllowed } from '../api/permissions'
 import { useProblems } from '../api/views'
 import { logsLink, objectLink, workloadKinds } from '../lib/links'
+import { printable } from '../screens/logs/lines'
 import { ButtonLink, Command } from '../ui/Button'
 import { Card } from '../ui/Page'
 import { Status, Tag } from '../ui/Status'
 import { Age } from '../ui/Time'
 import './problems.css'
 
-const LastError = lazy(() => import('./LastError'))
+const reading = ({ resource, namespace, name }: Ref) => ({ verb: 'get', resource, namespace, name })
 
 const same = (a: Ref | undefined, b: Ref) =>
   a?.resource === b.resource && a.name === b.name && (a.namespace || '') === (b.namespace || '')
 
 /** Sets commands in backticks, and labels, as code. */
-const Prose = ({ children }: { children: string }) =>
+export const Prose = ({ children }: { children: string }) =>
   children.split(/(`[^`]+`|[\w./-]+=[\w.-]*\w)/).map((part, i) =>
     // biome-ignore lint/suspicious/noArrayIndexKey: the parts have no identity.
     i % 2 ? <code key={i}>{part.replaceAll('`', '')}</code> : part,
   )
 
-function Details({ problem, current, open }: { problem: view.Problem; current?: Ref; open: boolean }) {
-  const { nextStep, command, subject, affected, affectedTotal } = problem
+/** Names an affected object, and links to it if the user may read it. */
+function Affected({ object, subject }: { object: view.Reference; subject: view.Reference | undefined }) {
+  const { kind, namespace, name } = object
+  const tag = <Tag>{`${kind} ${namespace && namespace !== subject?.namespace ? `${namespace}/` : ''}${name}`}</Tag>
+  return useAllowed(reading(object)) === false ? tag : <Link href={objectLink(object)}>{tag}</Link>
+}
+
+/** The end of a log, as text. */
+const Evidence = ({ problem: { logLines, logSource } }: { problem: view.Problem }) => (
+  <figure className="problem-log">
+    <figcaption className="muted small">Last lines of {logSource}</figcaption>
+    <pre>{printable(logLines.join('\n'))}</pre>
+  </figure>
+)
+
+function Details({ problem, current }: { problem: view.Problem; current?: Ref }) {
+  const { nextStep, command, subject, affected, affectedTotal, logLines } = problem
   const hasLogs = subject && (subject.resource === 'pods' || Object.hasOwn(workloadKinds, subject.resource))
+  const elsewhere = subject && !(current && same(subject, current))
+  const mayOpen = useAllowed(elsewhere ? reading(subject) : undefined) !== false
   const shown = affected.slice(0, 3)
   return (
     <div className="problem-details">
-      <Suspense>{open && hasLogs && problem.cause === 'CrashLoop' && <LastError object={subject} />}</Suspense>
+      {logLines.length > 0 && <Evidence problem={problem} />}
       {shown.length > 0 && (
         <div className="problem-affected row wrap muted small">
           Affects
           {shown.map((object) => (
-            <Link key={objectLink(object)} href={objectLink(object)}>
-              <Tag>
-                {object.kind} {object.name}
-              </Tag>
-            </Link>
+            <Affected key={objectLink(object)} object={object} subject={subject} />
           ))}
           {affectedTotal > shown.length && <span>and {affectedTotal - shown.length} more</span>}
         </div>
@@ -47,12 +62,12 @@ function Details({ problem, current, open }: { problem: view.Problem; current?: 
         <strong>Next step.</strong> <Prose>{nextStep}</Prose>
       </p>
       <div className="problem-actions row wrap">
-        {hasLogs && command.startsWith('muster logs') && (
+        {hasLogs && (logLines.length > 0 || command.startsWith('muster logs')) && (
           <ButtonLink href={logsLink(subject)} icon={ScrollText}>
             View logs
           </ButtonLink>
         )}
-        {subject && !(current && same(subject, current)) && (
+        {elsewhere && mayOpen && (
           <ButtonLink href={objectLink(subject)} icon={ArrowRight}>
             Open {subject.kind}
           </ButtonLink>
@@ -90,7 +105,7 @@ function Item({ problem, current, expanded }: { problem: view.Problem; current?:
             <Prose>{problem.explanation}</Prose>
           </span>
         </summary>
-        <Details problem={problem} current={current} open={open} />
+        {open && <Details problem={problem} current={current} />}
       </details>
     </li>
   )
@@ -130,19 +145,16 @@ export function ObjectProblems({ object, related = [] }: { object: Ref; related?
 /** A row's status, unless the row looks healthy and a problem concerns its object or the Service with its name. */
 export function RowStatus({ problems, row, variant }: { problems?: view.Problem[]; row: view.Row; variant?: 'badge' }) {
   const { object, health, status } = row
-  const isWorkload = !!object && Object.hasOwn(workloadKinds, object.resource)
-  const problem =
-    object && /HEALTHY|UNSPECIFIED/.test(health)
-      ? problems?.find(({ subject, affected }) =>
-          isWorkload
-            ? same(subject, { ...object, resource: 'services' })
-            : [subject, ...affected].some((other) => same(other, object)),
-        )
-      : undefined
+  const candidates = object && /HEALTHY|UNSPECIFIED/.test(health) ? problems : undefined
+  const service = object && Object.hasOwn(workloadKinds, object.resource) && { ...object, resource: 'services' }
+  const own = candidates?.find(({ subject, affected }) =>
+    [subject, ...affected].some((other) => object && same(other, object)),
+  )
+  const problem = own ?? candidates?.find(({ subject }) => service && same(subject, service))
   if (!problem && !status) return variant ? null : <span className="muted">–</span>
   return (
     <Status health={problem?.health ?? health} variant={variant}>
-      {!problem ? status : isWorkload && 'Service failing'}
+      {!problem ? status : !own && 'Service failing'}
     </Status>
   )
 }

@@ -118,7 +118,7 @@ export function useApplication(ref: Required<Ref>, workload: Workload) {
     revisions: useRevisions(workload).data ?? [],
     related,
     problems,
-    problemsKnown: reported?.total === allProblems.length,
+    problemsKnown: reported?.total === allProblems.length && reported.incomplete.length === 0,
   }
 }
 

@@ -12,7 +12,7 @@ import { useNamespace } from '../../lib/url'
 import { ProblemList, RowStatus } from '../../objects/Problems'
 import { Button, ButtonLink } from '../../ui/Button'
 import { Card, Page } from '../../ui/Page'
-import { Empty, Loaded, Loading } from '../../ui/States'
+import { Empty, Loaded, Loading, Notice } from '../../ui/States'
 import { Capacity } from './Capacity'
 import { Legend, NodeMap } from './NodeMap'
 import './overview.css'
@@ -22,12 +22,19 @@ const ChangeList = lazy(async () => ({ default: (await import('../../objects/Cha
 /** The number of problems and of applications that are listed at first. */
 const shortList = 6
 
-function Problems({ problems, total }: view.WatchProblemsResponse) {
+function Problems({ problems, total, incomplete }: view.WatchProblemsResponse) {
   const [all, setAll] = useState(false)
   const shown = all ? problems : problems.slice(0, shortList)
   return (
     <>
       <ProblemList problems={shown} />
+      {incomplete.length > 0 && (
+        <div className="card-body">
+          <Notice tone="warn">
+            <strong>This list may be incomplete.</strong> {incomplete.join(' ')}
+          </Notice>
+        </div>
+      )}
       {total > shown.length && (
         <div className="card-footer">
           {all ? (
@@ -129,9 +136,9 @@ export function Overview() {
     <Page title="Overview" description={summary.filter(Boolean).join(' · ') || '\u00a0'}>
       <div className="overview">
         <div className="stack">
-          {isEmpty && !problems.data?.total ? (
+          {isEmpty && !problems.data?.total && !problems.data?.incomplete.length ? (
             <Welcome ns={ns} />
-          ) : problems.data?.total === 0 && !problems.error ? (
+          ) : problems.data?.total === 0 && !problems.data.incomplete.length && !problems.error ? (
             <AllClear />
           ) : (
             <Card title="Problems" note={problems.data?.total || ''} flush>
