@@ -17,6 +17,7 @@ const always: Screen[] = [
   ['applications', '/applications'],
   ['pods', '/pods'],
   ['volumes', '/volumes'],
+  ['alerts', '/alerts'],
   ['changes', '/changes'],
   ['nodes', '/nodes'],
   ['cluster', '/cluster'],
@@ -30,6 +31,7 @@ const byState: Record<string, Screen[]> = {
     ['resources', '/resources'],
     ['list', '/resources/ingresses.networking.k8s.io'],
     ['missing', '/applications/deployments.apps/default/missing'],
+    ['receiver', '/alerts', press('Add a receiver')],
     ['join', '/nodes', press('Add a node')],
   ],
   busy: [],
@@ -45,6 +47,7 @@ const byState: Record<string, Screen[]> = {
     ['list', '/resources/services'],
     ['object', '/resources/services/shop/storefront'],
     ['secret', '/resources/secrets/shop/database'],
+    ['configure', '/deploy/deployments.apps/shop/storefront'],
     ['edit', '/edit/deployments.apps/shop/storefront'],
     [
       'review',
@@ -99,7 +102,8 @@ async function capture(page: Page, name: string) {
 }
 
 for (const [name, path, prepare] of [...always, ...(byState[state] ?? [])]) {
-  test(`${state} ${name}`, { tag: '@screens' }, async ({ page }) => {
+  test(`${state} ${name}`, { tag: '@screens' }, async ({ page, expectedErrors }) => {
+    if (name === 'configure') expectedErrors.push(/status of 404/)
     await page.goto(typeof path === 'string' ? path : path())
     await expect(page.locator('h1')).toBeVisible()
     await prepare?.(page)

@@ -1,3 +1,4 @@
+import { formatJson, parseJson } from '../lib/json'
 import { fromResponse, unreachable } from './errors'
 import type { Methods } from './messages'
 import { token } from './session'
@@ -10,13 +11,16 @@ export interface RequestOptions {
   signal?: AbortSignal
 }
 
+/** Whether a path has Kubernetes objects. The other APIs send 64-bit integers as strings, so their numbers are floats. */
+export const servesObjects = (path: string) => path.startsWith('/api')
+
 /** Sends an authenticated request and decodes the JSON response. It throws an ApiError. */
 export async function request<T>(path: string, { method, body, headers, signal }: RequestOptions = {}): Promise<T> {
   const form = body instanceof URLSearchParams
   const send = (bearer: string) =>
     fetch(path, {
       method: method ?? (body === undefined ? 'GET' : 'POST'),
-      body: form ? body : JSON.stringify(body),
+      body: form || body === undefined ? body : formatJson(body),
       headers: {
         Accept: 'application/json',
         Authorization: `Bearer ${bearer}`,
@@ -30,7 +34,10 @@ export async function request<T>(path: string, { method, body, headers, signal }
   let response = await send(bearer)
   if (response.status === 401) response = await send(await token(bearer))
   if (!response.ok) throw await fromResponse(response)
-  return response.json().catch(() => Promise.reject(unreachable()))
+  return response
+    .text()
+    .then<T>(servesObjects(path) ? parseJson : JSON.parse)
+    .catch(() => Promise.reject(unreachable()))
 }
 
 type DeepPartial<T> = T extends unknown[] ? T : T extends object ? { [K in keyof T]?: DeepPartial<T[K]> } : T

@@ -1,4 +1,4 @@
-import type { ObjectMeta, Status } from 'kubernetes-types/meta/v1'
+import type { ObjectMeta, Preconditions, Status } from 'kubernetes-types/meta/v1'
 import { findResource } from './discovery'
 import { ApiError, fromStatus } from './errors'
 import { query, request } from './http'
@@ -41,6 +41,12 @@ export async function apiPath({ resource, namespace, name }: Omit<Ref, 'name'> &
 export const getObject = async <T = KubeObject>(ref: Ref, signal?: AbortSignal) =>
   request<T>(await apiPath(ref), { signal })
 
+/** Gets an object, or undefined if it does not exist. */
+export const findObject = <T = KubeObject>(ref: Ref, signal?: AbortSignal) =>
+  getObject<T>(ref, signal).catch((error: ApiError) =>
+    error.status?.reason === 'NotFound' ? undefined : Promise.reject(error),
+  )
+
 export async function listObjects<T>(resource: string, { namespace, ...selectors }: Selection, signal?: AbortSignal) {
   return (await request<{ items: T[] }>((await apiPath({ resource, namespace })) + query(selectors), { signal })).items
 }
@@ -53,11 +59,11 @@ export const patchObject = async <T = KubeObject>(ref: Ref, patch: object, subre
     headers: { 'Content-Type': `application/${Array.isArray(patch) ? 'json' : 'merge'}-patch+json` },
   })
 
-/** Deletes an object, unless it has been replaced by an object with another UID. */
-export const deleteObject = async (ref: Ref, uid?: string) =>
+/** Deletes an object, if it still has the given UID or resourceVersion. */
+export const deleteObject = async (ref: Ref, preconditions: Preconditions) =>
   request((await apiPath(ref)) + query({ fieldManager }), {
     method: 'DELETE',
-    body: { propagationPolicy: 'Background', preconditions: { uid } },
+    body: { propagationPolicy: 'Background', preconditions },
   })
 
 type WatchEvent<T> =
@@ -122,8 +128,7 @@ export const useObject = <T extends KubeObject>(ref: Ref | null): Remote<T | nul
       } catch (error) {
         // The user may be allowed to get the object but not to watch it, or the resource has no watch.
         if (!(error instanceof ApiError) || error.temporary) throw error
-        const orNull = (cause: ApiError) => (cause.status?.reason === 'NotFound' ? null : Promise.reject(cause))
-        publish(await getObject<T>(ref, signal).catch(orNull))
+        publish((await findObject<T>(ref, signal)) ?? null)
         await sleep(5000, signal)
       }
     },

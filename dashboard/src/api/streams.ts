@@ -1,7 +1,8 @@
 import type { Status } from 'kubernetes-types/meta/v1'
+import { parseJson } from '../lib/json'
 import { Store } from '../lib/store'
 import { type ApiError, fromStatus, toApiError, unreachable } from './errors'
-import { request } from './http'
+import { request, servesObjects } from './http'
 import { session, token, tokenProtocol } from './session'
 
 /** When the connection to the server was lost, or null while it is up. */
@@ -14,7 +15,8 @@ export interface StreamRequest {
 }
 
 interface Subscriber {
-  data(message: unknown): void
+  /** Receives a message, and the text of its frame. */
+  data(message: unknown, frame: string): void
   end(error?: ApiError): void
 }
 
@@ -60,7 +62,7 @@ class Connection {
       heard()
       const frame: { id?: number; data?: unknown; end?: boolean; error?: Status } = JSON.parse(event.data)
       const subscriber = this.subscribers.get(frame.id ?? 0)
-      if (!frame.end) return subscriber?.data(frame.data)
+      if (!frame.end) return subscriber?.data(frame.data, event.data)
       this.subscribers.delete(frame.id ?? 0)
       subscriber?.end(frame.error && fromStatus(frame.error))
     }
@@ -96,7 +98,7 @@ export function stream<T>({ path, body }: StreamRequest, receive: (message: T) =
       resolve()
     }
     subscribers.set(id, {
-      data: (message) => receive(message as T),
+      data: (message, frame) => receive(servesObjects(path) ? parseJson<{ data: T }>(frame).data : (message as T)),
       end(error) {
         signal.removeEventListener('abort', abort)
         if (error) reject(error)

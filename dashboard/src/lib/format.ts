@@ -41,9 +41,19 @@ export function parseQuantity(quantity: string | undefined): number {
   return Number(number) * 1000 ** ('num kMGTPE'.indexOf(suffix || ' ') - 3)
 }
 
+export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
+  const binary = atob(text)
+  const bytes = new Uint8Array(binary.length)
+  for (let i = 0; i < binary.length; i++) bytes[i] = binary.charCodeAt(i)
+  return bytes
+}
+
+/** Encodes text as a Secret's value. */
+export const encodeBase64 = (text: string) =>
+  btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''))
+
 /** Decodes a protobuf bytes field or a Secret's value as UTF-8. */
-export const decodeBase64 = (text: string, decoder = new TextDecoder()) =>
-  decoder.decode(Uint8Array.from(atob(text), (c) => c.charCodeAt(0)))
+export const decodeBase64 = (text: string, decoder = new TextDecoder()) => decoder.decode(fromBase64(text))
 
 /** Decodes base64 without loss. It returns undefined for binary data. */
 export function decodeText(base64: string): string | undefined {

@@ -10,6 +10,9 @@ export const workloadKinds: Record<string, string> = {
   'jobs.batch': 'Job',
 }
 
+/** The workloads that the deploy form can edit. A Job's pod template is immutable. */
+export const configurableResources = Object.keys(workloadKinds).filter((resource) => resource !== 'jobs.batch')
+
 const path = (...segments: string[]) => `/${segments.map(encodeURIComponent).join('/')}`
 
 /** Stands for the namespace of a cluster-scoped object in a URL. */
@@ -20,6 +23,9 @@ export const detailsLink = ({ resource, namespace, name }: Ref) =>
   path('resources', resource, namespace || clusterScope, name)
 
 export const editLink = ({ resource, namespace, name }: Ref) => path('edit', resource, namespace || clusterScope, name)
+
+/** The deploy form for an existing workload. */
+export const configureLink = ({ resource, namespace = '', name }: Ref) => path('deploy', resource, namespace, name)
 
 /** The best page for an object. */
 export function objectLink(ref: Ref): string {

@@ -7,13 +7,14 @@ import './diff.css'
 const lineLimit = 2000
 
 /** The order of keys depends on where an object comes from, and is not a difference. A name comes first. */
-const sortKeys = (_: string, value: unknown) =>
-  value && typeof value === 'object' && !Array.isArray(value)
-    ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a === 'name' || (b !== 'name' && a < b) ? -1 : 1)))
-    : value
+function sortKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sortKeys)
+  if (!value || typeof value !== 'object') return value
+  const entries = Object.entries(value).sort(([a], [b]) => (a === 'name' || (b !== 'name' && a < b) ? -1 : 1))
+  return Object.fromEntries(entries.map(([key, field]) => [key, sortKeys(field)]))
+}
 
-const text = (object: KubeObject | undefined) =>
-  object ? toYaml(JSON.parse(JSON.stringify(declaredPart(object), sortKeys))) : ''
+const text = (object: KubeObject | undefined) => (object ? toYaml(sortKeys(declaredPart(object))) : '')
 
 /** Shows how the declared part of an object changes. Omit before for a creation, and after for a deletion. */
 export function Diff({ title, before, after }: { title: string; before?: KubeObject; after?: KubeObject }) {

@@ -34,7 +34,7 @@ function DeleteDialog({ object }: { object: Ref }) {
       ? 'The volumes of its pods are deleted too, because of the policy whenDeleted: Delete.'
       : losses[resource]
   const run = async () => {
-    await deleteObject(object, data?.metadata?.uid)
+    await deleteObject(object, { uid: data?.metadata?.uid })
     toast(`Deleted the ${kind} ${name}.`)
     navigate(listLink(resource) + query({ ns: namespace }))
   }

@@ -1,13 +1,14 @@
 import type { history } from '../api/messages'
 import type { KubeObject } from '../api/objects'
 import { decodeBase64 } from '../lib/format'
+import { parseJson } from '../lib/json'
 import { withoutSecretValues } from './secrets'
 import { declaredPart } from './yaml'
 
 /** Decodes an object of the history. The keys of a Secret are kept, and those in changed are marked. */
 export function parseObject(encoded: string, changed: string[] = []): KubeObject | undefined {
   if (!encoded) return undefined
-  return withoutSecretValues(JSON.parse(decodeBase64(encoded)), (key) => changed.includes(key))
+  return withoutSecretValues(parseJson(decodeBase64(encoded)), (key) => changed.includes(key))
 }
 
 const isTree = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null

@@ -10,12 +10,20 @@ const tag = (name: string, test: RegExp, resolve: ScalarTag['resolve']): ScalarT
   resolve,
 })
 
-function number(text: string, onError: (message: string) => void) {
+const unrepresentable = 'The cluster cannot store this number exactly. Put it in quotes if it is a string.'
+
+function integer(text: string, onError: (message: string) => void) {
   const digits = text.replace(/^[-+]|_/g, '').replace(/^0(?=[0-7]+$)/, '0o')
-  const value = Number(digits) * (text.startsWith('-') ? -1 : 1)
-  if (!(Math.abs(value) <= Number.MAX_SAFE_INTEGER)) {
-    onError('The browser cannot represent this number exactly. Quote it if it is a string, or use kubectl.')
-  }
+  const value = BigInt(digits) * (text.startsWith('-') ? -1n : 1n)
+  const rounded = Number(value)
+  // Beyond 64 bits, the server stores a float.
+  if (BigInt.asIntN(64, value) !== value && String(rounded) !== String(value)) onError(unrepresentable)
+  return Number.isSafeInteger(rounded) ? rounded : value
+}
+
+function float(text: string, onError: (message: string) => void) {
+  const value = Number(text.replaceAll('_', ''))
+  if (!Number.isFinite(value)) onError(unrepresentable)
   return value
 }
 
@@ -24,12 +32,18 @@ export const scalars = [
   tag('null', /^(?:~|[Nn]ull|NULL)?$/, () => null),
   tag('bool', /^(?:[Yy]|[Yy]es|YES|[Tt]rue|TRUE|[Oo]n|ON)$/, () => true),
   tag('bool', /^(?:[Nn]|[Nn]o|NO|[Ff]alse|FALSE|[Oo]ff|OFF)$/, () => false),
-  tag('int', /^[-+]?(?:\d[\d_]*|0[xX][\da-fA-F_]+|0[oO][0-7_]+|0[bB][01_]+)$/, number),
-  tag('float', /^[-+]?(?:\.\d+|\d[\d_]*(?:\.[\d_]*)?)(?:[eE][-+]?\d+)?$/, number),
+  tag('int', /^[-+]?(?:\d[\d_]*|0[xX][\da-fA-F_]+|0[oO][0-7_]+|0[bB][01_]+)$/, integer),
+  tag('float', /^[-+]?(?:\.\d+|\d[\d_]*(?:\.[\d_]*)?)(?:[eE][-+]?\d+)?$/, float),
+  tag('float', /^(?:[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN))$/, float),
 ]
 
 /** Without quotes, these strings would be read back differently or rejected. */
 const fragile = /^\s*$|^\n*[ \t]|^<<$/
+
+/** kubectl's parser rejects these characters, or reads them as line breaks, unless they are escaped. */
+const unprintable = /[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g
+
+const escaped = (character: string) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
 
 /** Formats an object so that kubectl, and any YAML 1.1 parser, reads the same object. */
 export function toYaml(object: unknown): string {
@@ -38,10 +52,11 @@ export function toYaml(object: unknown): string {
   document.schema.tags = document.schema.tags.filter(({ tag }) => !tag.endsWith(':merge'))
   visit(document, {
     Scalar(_, node) {
-      if (typeof node.value === 'string' && fragile.test(node.value)) node.type = 'QUOTE_DOUBLE'
+      if (typeof node.value !== 'string') return
+      if (fragile.test(node.value) || node.value.search(unprintable) >= 0) node.type = 'QUOTE_DOUBLE'
     },
   })
-  return document.toString({ lineWidth: 0, indentSeq: false, doubleQuotedAsJSON: true })
+  return document.toString({ lineWidth: 0, indentSeq: false, doubleQuotedAsJSON: true }).replace(unprintable, escaped)
 }
 
 /** Returns an object without what the server maintains: its status, managed fields, versions and timestamps. */

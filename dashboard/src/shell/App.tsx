@@ -14,12 +14,14 @@ import { Shell } from './Shell'
 
 /** Each screen reads its parameters with useParams. */
 const screens = Object.entries({
+  '/alerts': lazy(() => import('../screens/alerts/Alerts')),
   '/applications': lazy(() => import('../screens/applications/Applications')),
   '/applications/:resource/:namespace/:name': lazy(() => import('../screens/applications/Application')),
   '/changes': lazy(() => import('../screens/changes/Changes')),
   '/cluster': lazy(() => import('../screens/cluster/Cluster')),
   '/create': lazy(() => import('../screens/edit/Create')),
   '/deploy': lazy(() => import('../screens/deploy/Deploy')),
+  '/deploy/:resource/:namespace/:name': lazy(() => import('../screens/deploy/Configure')),
   '/edit/:resource/:namespace/:name': lazy(() => import('../screens/edit/Edit')),
   '/logs': lazy(() => import('../screens/logs/Logs')),
   '/nodes': lazy(() => import('../screens/nodes/Nodes')),

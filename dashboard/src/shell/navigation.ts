@@ -1,4 +1,15 @@
-import { AppWindow, Box, HardDrive, History, LayoutDashboard, Library, Network, ScrollText, Server } from 'lucide-react'
+import {
+  AppWindow,
+  Bell,
+  Box,
+  HardDrive,
+  History,
+  LayoutDashboard,
+  Library,
+  Network,
+  ScrollText,
+  Server,
+} from 'lucide-react'
 
 /** The pages of the sidebar. Those that are namespaced follow the selected namespace. */
 export const pages = [
@@ -7,6 +18,7 @@ export const pages = [
   { href: '/pods', title: 'Pods', icon: Box, namespaced: true },
   { href: '/volumes', title: 'Volumes', icon: HardDrive, namespaced: true },
   { href: '/logs', title: 'Logs', icon: ScrollText, namespaced: true },
+  { href: '/alerts', title: 'Alerts', icon: Bell, namespaced: true },
   { href: '/changes', title: 'Changes', icon: History, namespaced: true },
   { href: '/resources', title: 'Resources', icon: Library, namespaced: true },
   { href: '/nodes', title: 'Nodes', icon: Server, namespaced: false },

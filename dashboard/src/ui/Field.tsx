@@ -33,6 +33,36 @@ export function Field({ label, hint, error, onChange, ...input }: FieldProps) {
   )
 }
 
+type TextAreaProps = Pick<FieldProps, 'label' | 'value' | 'onChange' | 'hint' | 'error' | 'placeholder'> & {
+  onBlur?(): void
+}
+
+/** A field for code, which grows with its text. */
+export function TextArea({ label, hint, error, onChange, ...input }: TextAreaProps) {
+  const id = useId()
+  return (
+    <div className="field">
+      <label htmlFor={id}>{label}</label>
+      <textarea
+        id={id}
+        className="input mono"
+        rows={Math.min(14, input.value.split('\n').length + 1)}
+        autoComplete="off"
+        autoCapitalize="off"
+        autoCorrect="off"
+        spellCheck={false}
+        aria-invalid={!!error}
+        aria-describedby={`${id}-hint`}
+        onChange={(event) => onChange(event.target.value)}
+        {...input}
+      />
+      <small id={`${id}-hint`} className={error ? 'error' : 'muted'}>
+        {error || hint}
+      </small>
+    </div>
+  )
+}
+
 /** A filter box. The "/" key focuses the first one on the page. */
 export const SearchField = ({ label, value, onChange }: Pick<FieldProps, 'label' | 'value' | 'onChange'>) => (
   <div className="search-field">
@@ -65,6 +95,16 @@ export const Select = <T extends string>({ label, value, onChange, options }: Ch
       </option>
     ))}
   </select>
+)
+
+/** A Select with a visible label. */
+export const SelectField = <T extends string>(props: ChoiceProps<T>) => (
+  <div className="field">
+    <span className="label" aria-hidden>
+      {props.label}
+    </span>
+    <Select {...props} />
+  </div>
 )
 
 /** A choice among a few options that are all visible. */

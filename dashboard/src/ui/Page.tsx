@@ -71,9 +71,10 @@ export const Card = ({ title, note, actions, flush, children }: CardProps) => (
 export const Facts = ({ facts }: { facts: [label: string, value: ReactNode][] }) => (
   <dl className="facts">
     {facts.map(
-      ([label, value]) =>
+      ([label, value], i) =>
         (!!value || value === 0) && (
-          <Fragment key={label}>
+          // biome-ignore lint/suspicious/noArrayIndexKey: labels can repeat.
+          <Fragment key={i}>
             <dt>{label}</dt>
             <dd>{value}</dd>
           </Fragment>

@@ -1,20 +1,20 @@
 import type { HorizontalPodAutoscaler } from 'kubernetes-types/autoscaling/v2'
 import type { Job } from 'kubernetes-types/batch/v1'
-import { History, Pause, Play, RotateCw, Scaling, ScrollText, Undo2 } from 'lucide-react'
+import { History, Pause, Pencil, Play, RotateCw, Scaling, ScrollText, Undo2 } from 'lucide-react'
 import { lazy, useState } from 'react'
 import { readHistory } from '../../api/history'
 import { query, request } from '../../api/http'
 import { apiPath, fieldManager, patchObject, useObject } from '../../api/objects'
 import { count } from '../../lib/format'
-import { logsLink } from '../../lib/links'
+import { configurableResources, configureLink, logsLink } from '../../lib/links'
 import { ObjectMenu } from '../../objects/ObjectMenu'
-import { Button } from '../../ui/Button'
+import { Button, ButtonLink } from '../../ui/Button'
 import { Dialog, openDialog } from '../../ui/Dialog'
 import { Field } from '../../ui/Field'
 import { Notice } from '../../ui/States'
 import { toast } from '../../ui/Toasts'
 import { type App, autoscalers } from './related'
-import { jobState, manualJob, nameOf, type Workload } from './workload'
+import { jobState, manualJob, nameOf, restartAnnotations, stopsForRollout, type Workload } from './workload'
 
 const RollbackDialog = lazy(() => import('./Rollback'))
 const UndoDialog = lazy(async () => ({ default: (await import('../../objects/Undo')).UndoDialog }))
@@ -103,19 +103,17 @@ function AutoscaleDialog({ app, autoscaler }: { app: App; autoscaler: Horizontal
   )
 }
 
-function RestartDialog({ app: { ref, kind, workload } }: { app: App }) {
-  const { paused, strategy, updateStrategy, replicas } = workload.spec ?? {}
+function RestartDialog({ app: { ref, workload } }: { app: App }) {
+  const { paused, updateStrategy } = workload.spec ?? {}
   const run = async () => {
-    const annotations = { 'kubectl.kubernetes.io/restartedAt': new Date().toISOString() }
-    await patchObject(ref, { spec: { template: { metadata: { annotations } } } })
+    await patchObject(ref, { spec: { template: { metadata: { annotations: restartAnnotations() } } } })
     toast(`Restarting ${ref.name}.`)
   }
-  const interrupts = strategy?.type === 'Recreate' || (kind === 'StatefulSet' && replicas === 1)
   const warning = paused
     ? 'The rollout is paused. Resume it first.'
     : updateStrategy?.type === 'OnDelete'
       ? 'The update strategy is OnDelete, so each pod is replaced only when you delete it.'
-      : interrupts && `${ref.name} is unavailable until its first new pod is ready.`
+      : stopsForRollout(workload) && `${ref.name} is unavailable until its first new pod is ready.`
   return (
     <Dialog title={`Restart ${ref.name}`} action={{ label: 'Restart', run, disabled: paused }}>
       <p>A rollout replaces all pods with new pods that have the same configuration.</p>
@@ -180,6 +178,11 @@ export function Actions({ app }: { app: App }) {
         <Button icon={Play} needs={patch} onPress={pause('Resume', paused ? { paused: false } : { suspend: false })}>
           Resume
         </Button>
+      )}
+      {configurableResources.includes(ref.resource) && (
+        <ButtonLink icon={Pencil} href={configureLink(ref)} needs={{ verb: 'update', ...ref }}>
+          Edit
+        </ButtonLink>
       )}
       {app.scalable && (
         <Button

@@ -7,6 +7,7 @@ import type { history } from '../../api/messages'
 import type { TimeRange } from '../../api/metrics'
 import { listObjects, type Ref } from '../../api/objects'
 import { allowed, describeDenial } from '../../api/permissions'
+import { formatJson } from '../../lib/json'
 import { mergeChanges, parseObject } from '../../objects/history'
 import { images, jobState, nameOf, podTemplate, type Revision } from './workload'
 
@@ -60,7 +61,7 @@ export function fromEvents(events: Occurrence[]): Activity[] {
 
 /** A change is a rollout if it changes the pod template of the workload. */
 export function fromChange(change: history.Change, workload: Ref): Activity {
-  const template = (encoded: string) => JSON.stringify(podTemplate(parseObject(encoded) ?? {}))
+  const template = (encoded: string) => formatJson(podTemplate(parseObject(encoded) ?? {}))
   const rollout = change.entries.some(
     ({ resource, name, before, after }) =>
       resource === workload.resource &&

@@ -24,6 +24,13 @@ export const nameOf = (object: KubeObject) => object.metadata?.name ?? ''
 export const podTemplate = ({ spec }: Workload): PodTemplateSpec =>
   spec?.jobTemplate?.spec?.template ?? spec?.template ?? {}
 
+/** Setting these on a pod template replaces the pods, as `kubectl rollout restart` does. */
+export const restartAnnotations = () => ({ 'kubectl.kubernetes.io/restartedAt': new Date().toISOString() })
+
+/** Whether a workload has no ready pod for a part of each rollout. */
+export const stopsForRollout = ({ kind, spec }: Workload) =>
+  spec?.strategy?.type === 'Recreate' || (kind === 'StatefulSet' && spec?.replicas === 1)
+
 /** Returns the images without their registries and paths. */
 export const images = ({ spec }: PodTemplateSpec) =>
   [
@@ -162,7 +169,7 @@ export function toRevision(object: ReplicaSet & Partial<Pick<ControllerRevision,
   const stored = (object.data as Workload | undefined)?.spec?.template ?? object.spec?.template
   const { $patch: _patch, ...template }: PodTemplateSpec & { $patch?: string } = structuredClone(stored ?? {})
   if (object.spec) delete template.metadata?.labels?.['pod-template-hash']
-  const number = object.revision ?? Number(annotations['deployment.kubernetes.io/revision'] ?? 0)
+  const number = Number(object.revision ?? annotations['deployment.kubernetes.io/revision'] ?? 0)
   return {
     name: nameOf(object),
     rollout: parseState(annotations['muster.io/rollout-state']),

@@ -15,14 +15,21 @@ import { toast } from '../../ui/Toasts'
 import { apply } from '../edit/apply'
 import { useTargetNamespace } from '../edit/namespace'
 import { check, complete, type Form, fieldNames, manifests } from './application'
+import { CommandFields, focusFirstError, HttpsFields, LimitFields, RegistryFields, VariableFields } from './Fields'
 import { Preview } from './Preview'
 import { Progress } from './Progress'
+import { privateNames } from './settings'
 import './deploy.css'
 
 const example = { image: 'jwilder/whoami', port: '8000' }
-const folded = ['namespace', 'replicas', 'env', 'issuer'] as const
+const folded = ['namespace', 'replicas', 'issuer', 'cpu', 'memory', 'username', ...privateNames] as const
 
-function DeployForm({ typed, form, setEnv }: { typed: Form; form: Form; setEnv(value: string): void }) {
+/** The fields that are not in the URL. */
+type Private = Partial<Form>
+
+const isPrivate = (key: string) => privateNames.some((name) => name === key)
+
+function DeployForm({ typed, form, setPrivate }: { typed: Form; form: Form; setPrivate(fields: Private): void }) {
   const { name, namespace, domain, volume } = form
   const element = useRef<HTMLFormElement>(null)
   const [visited, setVisited] = useState<readonly string[]>(fieldNames.filter((field) => typed[field]))
@@ -41,7 +48,7 @@ function DeployForm({ typed, form, setEnv }: { typed: Form; form: Form; setEnv(v
   const field = (key: keyof Form) => ({
     value: typed[key],
     error: visited.includes(key) || (key === 'name' && existing) ? errors[key] : undefined,
-    onChange: (value: string) => setParameters({ [key]: value }),
+    onChange: (value: string) => (isPrivate(key) ? setPrivate : setParameters)({ [key]: value }),
     onBlur: () => typed[key] && setVisited([...visited, key]),
   })
   const checkbox = (key: keyof Form) => ({
@@ -55,8 +62,7 @@ function DeployForm({ typed, form, setEnv }: { typed: Form; form: Form; setEnv(v
       setVisited(fieldNames)
       if (folded.some((key) => errors[key])) setOpen(true)
     })
-    if (Object.keys(errors).length > 0)
-      return element.current?.querySelector<HTMLElement>('[aria-invalid=true]')?.focus()
+    if (Object.keys(errors).length > 0) return focusFirstError(element.current)
     setPending(true)
     try {
       const { changes, warnings } = await apply(objects, { createOnly: true })
@@ -128,7 +134,7 @@ function DeployForm({ typed, form, setEnv }: { typed: Form; form: Form; setEnv(v
           <summary className="row">
             <ChevronRight />
             <strong>More options</strong>
-            <span className="muted truncate">Namespace, replicas, environment, HTTPS</span>
+            <span className="muted truncate">Namespace, variables, command, limits, registry login</span>
           </summary>
           <div className="deploy-fields">
             <div className="deploy-pair">
@@ -146,36 +152,11 @@ function DeployForm({ typed, form, setEnv }: { typed: Form; form: Form; setEnv(v
                 {...(volume && { value: '1', disabled: true, hint: 'With a volume.' })}
               />
             </div>
-            <div className="field">
-              <label htmlFor="deploy-env">Environment</label>
-              <textarea
-                id="deploy-env"
-                className="input mono"
-                placeholder="NAME=value"
-                spellCheck={false}
-                aria-invalid={!!field('env').error}
-                aria-describedby="deploy-env-hint"
-                value={typed.env}
-                onChange={(event) => setEnv(event.target.value)}
-                onBlur={field('env').onBlur}
-              />
-              <small id="deploy-env-hint" className={field('env').error ? 'error' : 'muted'}>
-                {field('env').error ?? 'One variable per line. Anyone who can read the Deployment can read the values.'}
-              </small>
-            </div>
-            {domain ? (
-              <Checkbox {...checkbox('https')}>Serve HTTPS with an automatic certificate</Checkbox>
-            ) : (
-              <p className="muted">HTTPS needs a domain.</p>
-            )}
-            {domain && form.https === 'yes' && (
-              <Field
-                label="Issuer"
-                placeholder="letsencrypt"
-                hint="letsencrypt, letsencrypt-staging, or an ACME issuer of this cluster."
-                {...field('issuer')}
-              />
-            )}
+            <VariableFields bind={field} />
+            <CommandFields bind={field} />
+            <LimitFields bind={field} />
+            <RegistryFields bind={field} />
+            <HttpsFields bind={field} site={form} automatic />
           </div>
         </details>
         {failure && <Notice tone="bad">{failure}</Notice>}
@@ -198,14 +179,16 @@ function DeployForm({ typed, form, setEnv }: { typed: Form; form: Form; setEnv(v
   )
 }
 
-/** Takes an image to a running site. The fields are in the URL, except the environment, which may hold passwords. */
+/** Takes an image to a running site. The fields are in the URL, except those that may hold passwords. */
 export default function Deploy() {
   useSearch()
   const parameters = new URLSearchParams(location.search)
   const { namespace: ns, known } = useTargetNamespace()
   const [version] = useParameter('version')
-  const [env, setEnv] = useState('')
-  const typed = { ...Object.fromEntries(fieldNames.map((name) => [name, parameters.get(name) ?? ''])), env } as Form
+  const [entered, setEntered] = useState<Private>({})
+  const typed = Object.fromEntries(
+    fieldNames.map((name) => [name, (isPrivate(name) ? entered[name] : parameters.get(name)) ?? '']),
+  ) as Form
   const form = complete(typed, ns)
   return (
     <div className="deploy-page">
@@ -225,7 +208,7 @@ export default function Deploy() {
         ) : version ? (
           <Progress namespace={form.namespace} name={form.name} version={version} />
         ) : (
-          <DeployForm typed={typed} form={form} setEnv={setEnv} />
+          <DeployForm typed={typed} form={form} setPrivate={(fields) => setEntered((old) => ({ ...old, ...fields }))} />
         )}
       </Page>
     </div>

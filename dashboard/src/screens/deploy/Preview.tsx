@@ -1,7 +1,8 @@
-import { Box, Folder, Globe, HardDrive, type LucideIcon, Network } from 'lucide-react'
+import { Box, Folder, Globe, HardDrive, KeyRound, type LucideIcon, Network } from 'lucide-react'
 import type { KubeObject } from '../../api/objects'
 import { count } from '../../lib/format'
 import { useParameter } from '../../lib/url'
+import { withoutSecretValues } from '../../objects/secrets'
 import { toYaml } from '../../objects/yaml'
 import { CopyButton } from '../../ui/Button'
 import { Segmented } from '../../ui/Field'
@@ -33,13 +34,14 @@ function parts({ name, namespace, image, port, domain, https, nodePort, replicas
       volume ? `${size} GiB at ${volume}` : 'No volume',
       volume ? 'Files survive restarts and updates.' : 'Files are lost when a pod restarts.',
     ],
+    ['Secret', KeyRound, 'Secret values', 'Stored apart from the Deployment, and hidden in the YAML view.'],
     ['Namespace', Folder, namespace, 'A new namespace for these objects.'],
   ]
 }
 
 export function Preview({ form, objects }: { form: Form; objects: KubeObject[] }) {
   const [view, setView] = useParameter('view', 'summary')
-  const yaml = objects.map(toYaml).join('---\n')
+  const yaml = objects.map((object) => toYaml(withoutSecretValues(object))).join('---\n')
   const has = (kind: string) => objects.some((object) => object.kind === kind)
   const options = [
     ['summary', 'Summary'],
@@ -60,7 +62,7 @@ export function Preview({ form, objects }: { form: Form; objects: KubeObject[] }
       ) : (
         <ol className="deploy-chain deploy-parts">
           {parts(form)
-            .filter(([kind]) => kind !== 'Namespace' || has(kind))
+            .filter(([kind]) => has(kind) || (kind !== 'Namespace' && kind !== 'Secret'))
             .map(([kind, Icon, title, detail]) => (
               <li key={kind} className={has(kind) ? '' : 'waiting'}>
                 <span className="deploy-mark">

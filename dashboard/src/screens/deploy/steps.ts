@@ -1,7 +1,7 @@
 import type { Deployment } from 'kubernetes-types/apps/v1'
 import type { Event, Pod, Service } from 'kubernetes-types/core/v1'
 import type { Ingress } from 'kubernetes-types/networking/v1'
-import { issuerAnnotation } from './application'
+import { issuerAnnotation } from './site'
 
 export interface Step {
   title: string

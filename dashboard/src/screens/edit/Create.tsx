@@ -61,7 +61,7 @@ function CreateReview(props: { text: string; namespace: string; onApplied(outcom
 /** Creates or updates objects by server-side apply. */
 export default function Create() {
   const { namespace, names } = useTargetNamespace()
-  const { ready, draft, setDraft } = useDraft('/create')
+  const { ready, draft, setDraft } = useDraft<{ text: string }>('/create')
   const [applied, setApplied] = useState<{ outcome: Outcome; text: string }>()
   const text = draft?.text ?? applied?.text ?? ''
   const setText = (text: string) => {

@@ -4,8 +4,8 @@ import { type KubeObject, useObject } from '../../api/objects'
 import { describeDenial, useAllowed } from '../../api/permissions'
 import { editLink, objectLink } from '../../lib/links'
 import { useObjectRef } from '../../lib/url'
-import { isSecret, withoutSecretValues } from '../../objects/secrets'
-import { declaredPart, toYaml } from '../../objects/yaml'
+import { isSecret } from '../../objects/secrets'
+import { declaredPart } from '../../objects/yaml'
 import { Button, ButtonLink } from '../../ui/Button'
 import { openDialog } from '../../ui/Dialog'
 import { Page } from '../../ui/Page'
@@ -16,7 +16,7 @@ import { useDraft } from './draft'
 import { Editor } from './Editor'
 import { EditReview } from './EditReview'
 import { equal } from './merge'
-import { ownerWarning, toggleValues } from './objects'
+import { editableText, ownerWarning, readEdit, toggleValues } from './objects'
 import { Applied, DiscardButton } from './Review'
 
 const version = (object?: KubeObject | null) => Number(object?.metadata?.resourceVersion)
@@ -28,7 +28,7 @@ export default function Edit() {
   const needs = { verb: 'update', ...target }
   const denied = useAllowed(needs) === false
   const live = useObject(target)
-  const { ready, draft, setDraft } = useDraft(editLink(target))
+  const { ready, draft, setDraft } = useDraft<{ text: string; base: KubeObject }>(editLink(target))
   const [applied, setApplied] = useState<Outcome>()
   const [shown, setShown] = useState(false)
 
@@ -36,7 +36,7 @@ export default function Edit() {
   const written = applied?.changes[0]?.after
   const latest = version(written) > version(live.data) ? written : live.data
   const base = draft?.base ?? latest
-  const masked = useMemo(() => (base ? toYaml(declaredPart(withoutSecretValues(base))) : ''), [base])
+  const masked = useMemo(() => (base ? editableText(base) : ''), [base])
   // A draft of a Secret holds placeholders, so that the values are hidden again when the user returns.
   const withValues = (text: string, show: boolean) => (shown && base ? toggleValues(text, base, show) : text)
   const text = withValues(draft?.text ?? masked, true)
@@ -51,7 +51,7 @@ export default function Edit() {
       setApplied(outcome)
       setDraft(undefined)
     }
-    openDialog(<EditReview target={target} base={base} text={text} onApplied={onApplied} />)
+    openDialog(<EditReview edits={() => [{ ref: target, base, mine: readEdit(text, base) }]} onApplied={onApplied} />)
   }
   const warning = base && ownerWarning(base)
 

@@ -1,54 +1,22 @@
 import { useState } from 'react'
 import { toApiError } from '../../api/errors'
-import { getObject, type KubeObject, type Ref } from '../../api/objects'
 import { useLoad } from '../../api/remote'
-import { isSecret, withoutSecretValues } from '../../objects/secrets'
-import { declaredPart } from '../../objects/yaml'
+import { formatJson } from '../../lib/json'
 import { Checkbox } from '../../ui/Field'
 import { Notice } from '../../ui/States'
-import { apply, type Outcome } from './apply'
-import { readObjects } from './manifests'
-import { type Conflict, equal, merge } from './merge'
-import { editCommand, replacement } from './objects'
+import type { Outcome } from './apply'
+import { titleOf } from './manifests'
+import { editCommand } from './objects'
 import { Review } from './Review'
+import { checkDeletion, type Edit, remove, type Saved, save } from './save'
 
-const attempts = 8
+const describe = (value: unknown) => (value === undefined ? 'removed' : formatJson(value).slice(0, 120))
 
-/** Reads the edited object, with the stored values of a Secret in place of the placeholders. */
-function readEdit(text: string, base: KubeObject): KubeObject {
-  const [edited, ...others] = readObjects(text)
-  const identity = ({ apiVersion, kind, metadata }: KubeObject) => [
-    apiVersion,
-    kind,
-    metadata?.namespace,
-    metadata?.name,
-  ]
-  if (!edited || others.length > 0 || !equal(identity(edited), identity(base))) {
-    throw new Error('The text must contain one object, with its original apiVersion, kind, namespace and name.')
-  }
-  return merge(declaredPart(withoutSecretValues(base)), edited, declaredPart(base)).merged
-}
-
-/** Applies the user's changes to the latest version. Only a dry run may overwrite a concurrent change. */
-async function save(ref: Ref, base: KubeObject, mine: KubeObject, dryRun: boolean) {
-  for (let attempt = 1; ; attempt++) {
-    const latest = await getObject(ref)
-    const { merged, conflicts } = merge(declaredPart(base), mine, declaredPart(latest))
-    if (!dryRun && (conflicts.length > 0 || latest.metadata?.uid !== base.metadata?.uid)) return undefined
-    try {
-      return { ...(await apply([replacement(merged, latest)], { dryRun })), latest, merged, conflicts }
-    } catch (error) {
-      if (toApiError(error).code !== 409 || attempt === attempts) throw error
-    }
-  }
-}
-
-const describe = (value: unknown) => (value === undefined ? 'removed' : JSON.stringify(value).slice(0, 120))
-
-const Conflicts = ({ conflicts, secret }: { conflicts: Conflict[]; secret: boolean }) => (
+const Conflicts = ({ saved: { conflicts, edits } }: { saved: Saved }) => (
   <ul className="conflicts">
-    {conflicts.map(({ path, mine, theirs }) => (
-      <li key={path}>
+    {conflicts.map(({ object, path, mine, theirs, secret }) => (
+      <li key={object + path}>
+        {edits.length > 1 && `${object}, `}
         <code>{path}</code>
         {!secret && `: now ${describe(theirs)}, in your text ${describe(mine)}`}
       </li>
@@ -56,47 +24,67 @@ const Conflicts = ({ conflicts, secret }: { conflicts: Conflict[]; secret: boole
   </ul>
 )
 
+/** Only a change to one existing object has an equivalent command. */
+function commandFor([edit, ...others]: Edit[]) {
+  return edit?.base && others.length === 0 ? editCommand(edit.ref, edit.base, edit.mine) : ''
+}
+
 interface EditReviewProps {
-  target: Ref
-  base: KubeObject
-  text: string
+  /** It throws if the user's input is not valid. */
+  edits(): Edit[]
+  /** The objects to delete after the transaction, which cannot delete. */
+  deletions?: Edit[]
+  warnings?: string[]
+  blocked?: boolean
   onApplied(outcome: Outcome): void
 }
 
-export function EditReview({ target, base, text, onApplied }: EditReviewProps) {
+/** Shows how edits change the latest versions of their objects, and applies them. */
+export function EditReview({ edits, deletions = [], warnings = [], blocked, onApplied }: EditReviewProps) {
   const [round, setRound] = useState(0)
   const [confirmedRound, confirm] = useState(-1)
-  const preview = useLoad(round, async () => save(target, base, readEdit(text, base), true))
+  const preview = useLoad(round, async () => {
+    await Promise.all(deletions.map(checkDeletion))
+    return save(edits(), true)
+  })
   const { data } = preview
-  const conflicts = data?.conflicts ?? []
+  const conflicting = !!data?.conflicts.length
   const commit = async () => {
-    const outcome = data && (await save(target, data.latest, data.merged, false))
-    if (outcome) return onApplied(outcome)
-    setRound(round + 1)
-    throw new Error(
-      'Another client has just changed the same fields or replaced the object. Nothing was applied. Review the new diff.',
-    )
+    await Promise.all(deletions.map(checkDeletion))
+    const outcome = data && (await save(data.edits, false))
+    if (!outcome) {
+      setRound(round + 1)
+      throw new Error(
+        'Another client has just changed the same fields or replaced the object. Nothing was applied. Review the new diff.',
+      )
+    }
+    for (const deletion of deletions) {
+      await remove(deletion).catch((cause) => {
+        throw new Error(
+          `Any other changes were applied, but deleting the ${titleOf(deletion.mine)} failed: ${toApiError(cause).message}`,
+        )
+      })
+    }
+    onApplied(outcome)
   }
   return (
     <Review
-      preview={{ ...preview, data }}
-      command={data ? editCommand(target, data.latest, data.merged) : ''}
-      blocked={conflicts.length > 0 && confirmedRound !== round}
+      preview={{ ...preview, data: data && { ...data, warnings: [...warnings, ...data.warnings] } }}
+      deleted={deletions.map(({ mine }) => mine)}
+      command={data && deletions.length === 0 ? commandFor(data.edits) : ''}
+      blocked={blocked || (conflicting && confirmedRound !== round)}
       commit={commit}
     >
-      {conflicts.length > 0 ? (
+      {conflicting ? (
         <Notice tone="warn">
           <strong>Another client changed the same fields while you were editing.</strong>
-          <Conflicts conflicts={conflicts} secret={isSecret(base)} />
+          <Conflicts saved={data} />
           <Checkbox checked={confirmedRound === round} onChange={(checked) => confirm(checked ? round : -1)}>
             Overwrite these fields with my values
           </Checkbox>
         </Notice>
       ) : (
-        data &&
-        !equal(declaredPart(base), declaredPart(data.latest)) && (
-          <Notice>Other fields changed while you were editing. Those changes are kept.</Notice>
-        )
+        data?.merged && <Notice>Other fields changed while you were editing. Those changes are kept.</Notice>
       )}
     </Review>
   )

@@ -17,6 +17,7 @@ import { titleOf } from './manifests'
 import { equal } from './merge'
 import { ownerWarning, type Secret } from './objects'
 import { UndoButton } from './UndoButton'
+import './review.css'
 
 const diffLimit = 100
 
@@ -40,6 +41,9 @@ function ChangeDiff({ change, showValues }: { change: Change; showValues: boolea
 interface ReviewProps {
   /** The result of the dry run. */
   preview: Remote<Outcome>
+  /** The objects that commit also deletes. */
+  deleted?: KubeObject[]
+  /** The equivalent command, or empty. */
   command: string
   blocked?: boolean
   commit(): Promise<unknown>
@@ -48,9 +52,9 @@ interface ReviewProps {
 }
 
 /** Shows a dry run as diffs, and asks whether to apply it. */
-export function Review({ preview: { data, error }, command, blocked, commit, children }: ReviewProps) {
+export function Review({ preview: { data, error }, deleted = [], command, blocked, commit, children }: ReviewProps) {
   const [showValues, setShowValues] = useState(false)
-  const changed = data?.changes.filter(differs).length ?? 0
+  const changed = data ? data.changes.filter(differs).length + deleted.length : 0
   return (
     <Dialog title="Review changes" wide action={{ label: 'Apply', run: commit, disabled: blocked || changed === 0 }}>
       {!data && !error && <Loading />}
@@ -62,8 +66,8 @@ export function Review({ preview: { data, error }, command, blocked, commit, chi
       {data && (
         <p className="muted">
           {changed === 0
-            ? 'The cluster already matches your text.'
-            : `The dry run succeeded. ${count(changed, 'object')} will change${changed > 1 ? ' in one transaction' : ''}.`}
+            ? 'The cluster already matches your input.'
+            : `The dry run succeeded. ${count(changed, 'object')} will change${changed > 1 && deleted.length === 0 ? ' in one transaction' : ''}.`}
         </p>
       )}
       {children}
@@ -76,6 +80,8 @@ export function Review({ preview: { data, error }, command, blocked, commit, chi
         // biome-ignore lint/suspicious/noArrayIndexKey: a text may contain an object twice.
         <ChangeDiff key={i} change={change} showValues={showValues} />
       ))}
+      {data &&
+        deleted.map((object) => <Diff key={titleOf(object)} title={`Delete ${titleOf(object)}`} before={object} />)}
       {data && data.changes.length > diffLimit && (
         <Notice tone="warn">Only the first {diffLimit} objects are shown. Apply also includes the others.</Notice>
       )}
@@ -84,7 +90,7 @@ export function Review({ preview: { data, error }, command, blocked, commit, chi
           Show Secret values
         </Checkbox>
       )}
-      {changed > 0 && (
+      {changed > 0 && command && (
         <div className="field">
           <span className="muted small">Equivalent command</span>
           <Command>{command}</Command>
@@ -128,7 +134,7 @@ export function DiscardButton({ onDiscard }: { onDiscard(): void }) {
   const ask = () =>
     openDialog(
       <Dialog title="Discard your changes?" action={{ label: 'Discard', danger: true, run: async () => onDiscard() }}>
-        <p>The text that you have not applied will be lost.</p>
+        <p>The changes that you have not applied will be lost.</p>
       </Dialog>,
     )
   return (

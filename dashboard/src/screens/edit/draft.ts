@@ -1,24 +1,17 @@
 import { useEffect } from 'react'
-import type { KubeObject } from '../../api/objects'
 import { useUser } from '../../api/permissions'
 import { Store, useStore } from '../../lib/store'
 import { toast } from '../../ui/Toasts'
 
-export interface Draft {
-  text: string
-  /** The version of the object from which the text began. */
-  base?: KubeObject
-}
-
 /** Drafts may contain Secrets, so they are kept only in memory. */
-const drafts = new Store<Record<string, Draft | undefined>>({})
+const drafts = new Store<Record<string, unknown>>({})
 
 addEventListener('beforeunload', (event) => {
   if (Object.values(drafts.get()).some(Boolean)) event.preventDefault()
 })
 
-/** Unsaved text, which survives navigation and a new login. The browser asks before it closes or reloads the tab. */
-export function useDraft(name: string) {
+/** Unsaved input, which survives navigation and a new login. The browser asks before it closes or reloads the tab. */
+export function useDraft<Draft>(name: string) {
   const user = useUser()
   const key = `${user.data?.username} ${name}`
   useEffect(
@@ -28,5 +21,5 @@ export function useDraft(name: string) {
     [key],
   )
   const setDraft = (draft: Draft | undefined) => drafts.set({ ...drafts.get(), [key]: draft })
-  return { ready: !!(user.data ?? user.error), draft: useStore(drafts)[key], setDraft }
+  return { ready: !!(user.data ?? user.error), draft: useStore(drafts)[key] as Draft | undefined, setDraft }
 }

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
+import { allTexts } from '../../lib/testing'
 import { toYaml } from '../../objects/yaml'
 import { parseDocuments, prepare, readObjects } from './manifests'
 import { merge } from './merge'
-import { editCommand, ownerWarning, replacement, toggleValues } from './objects'
+import { editableText, editCommand, ownerWarning, readEdit, replacement, toggleValues } from './objects'
 import { locate, Schemas, validate } from './schema'
 
 const head = 'apiVersion: v1\nkind: Pod\nmetadata: {name: a}\n'
@@ -16,6 +17,10 @@ test.each([
   ['1_000', 1000],
   ['089', 89],
   ['1e3', 1000],
+  ['1e+21', 1e21],
+  ['9007199254740993', 9007199254740993n],
+  ['-0x8000000000000000', -(2n ** 63n)],
+  ['100000000000000000000', 10n ** 20n],
   ['1.10', 1.1],
   ['~', null],
   ['1.2.3', '1.2.3'],
@@ -46,6 +51,23 @@ test.each([
   expect(readObjects(head + toYaml({ data: { [text]: text } }))[0]).toHaveProperty('data', { [text]: text }),
 )
 
+test('writes all short texts of white space and indicators back unchanged', () => {
+  const texts = allTexts([' ', '\t', '\n', '\r', '#', 'a', ': ', '---'], 3)
+  const data = texts.map((text) => ({ [text]: text }))
+  expect(readObjects(head + toYaml({ data }))[0]).toHaveProperty('data', data)
+})
+
+test('escapes the characters that kubectl would reject or read as line breaks', () => {
+  expect(toYaml('a\x7f\x85\u2028\nb')).toBe('"a\\u007f\\u0085\\u2028\\nb"\n')
+})
+
+test('an edit keeps all other fields', () => {
+  const spec = { id: 2n ** 63n - 1n, ratio: 1e-7, huge: 1e300, 10: null, on: 'off', empty: [{}], color: 'red' }
+  const stored = { apiVersion: 'example.com/v1', kind: 'AllowList', metadata: { name: 'a' }, items: [1], spec }
+  const edited = readEdit(editableText(stored).replace('red', 'blue'), stored)
+  expect(edited).toEqual({ ...stored, spec: { ...spec, color: 'blue' } })
+})
+
 test('rejects the placeholder of a hidden value under stringData', () => {
   const secret = 'apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n'
   expect(() => readObjects(`${secret}stringData: {a: new, b: (hidden)}`)).toThrow('would overwrite a value')
@@ -60,7 +82,15 @@ test('reads documents, Lists and merge keys, and puts dependencies first', () =>
   ])
 })
 
-test.each(['kind: Pod', 'v: 9007199254740993', 'v: *missing', 'v: !Ref x'])('rejects %s with its line', (line) => {
+test.each([
+  'kind: Pod',
+  'v: 9223372036854775809',
+  'v: 12e345',
+  'v: .inf',
+  'v: {1: a, "1": b}',
+  'v: *missing',
+  'v: !Ref x',
+])('rejects %s with its line', (line) => {
   expect(() => readObjects(head + line)).toThrow(/^Line 4: /)
 })
 

@@ -1,4 +1,4 @@
-import { type Document, isScalar, parseAllDocuments, visit } from 'yaml'
+import { type Document, isScalar, type ParsedNode, parseAllDocuments, visit } from 'yaml'
 import type { KubeObject } from '../../api/objects'
 import { hidden, isSecret } from '../../objects/secrets'
 import { scalars } from '../../objects/yaml'
@@ -16,8 +16,14 @@ export interface Finding {
   message: string
 }
 
+/** Keys become strings, so 1 and "1" are duplicates. Each merge key is a different symbol. */
+const sameKey = (a: ParsedNode, b: ParsedNode) =>
+  isScalar(a) && isScalar(b) && typeof a.value !== 'symbol' && String(a.value) === String(b.value)
+
+const options = { schema: 'failsafe', customTags: scalars, merge: true, uniqueKeys: sameKey, prettyErrors: false }
+
 export const parseDocuments = (text: string): Document.Parsed[] =>
-  parseAllDocuments(text, { schema: 'failsafe', customTags: scalars, merge: true, prettyErrors: false }).filter(
+  parseAllDocuments(text, options).filter(
     ({ contents, errors }) => errors.length > 0 || (contents && !(isScalar(contents) && contents.value === null)),
   )
 
@@ -36,6 +42,13 @@ export function syntaxErrors(document: Document.Parsed): Finding[] {
   return found.map((finding) => ({ ...finding, severity: 'error' }))
 }
 
+/** A custom resource can look like a List, but it has a name. */
+const isList = (value: unknown): value is { items: unknown[] } =>
+  isFields(value) &&
+  String(value.kind).endsWith('List') &&
+  Array.isArray(value.items) &&
+  !(value as KubeObject).metadata?.name
+
 /** Returns the objects in a text, with the items of Lists in place of the Lists. It throws at the first error. */
 export function readObjects(text: string): KubeObject[] {
   const fail = (offset: number, message: string) => {
@@ -44,9 +57,8 @@ export function readObjects(text: string): KubeObject[] {
   return parseDocuments(text).flatMap((document) => {
     for (const { from, message } of syntaxErrors(document)) fail(from, message)
     const value: unknown = document.toJS()
-    const isList = isFields(value) && String(value.kind).endsWith('List') && Array.isArray(value.items)
     const start = document.contents?.range[0] ?? 0
-    return (isList ? (value.items as unknown[]) : [value]).map((object) => {
+    return (isList(value) ? value.items : [value]).map((object) => {
       if (!isFields(object) || !object.apiVersion || !object.kind || !isFields(object.metadata))
         return fail(start, 'An object needs apiVersion, kind and metadata.')
       // The server would store the placeholder as plain text, and undo cannot restore a Secret.

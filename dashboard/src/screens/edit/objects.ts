@@ -1,11 +1,31 @@
 import { isScalar } from 'yaml'
 import type { KubeObject, Ref } from '../../api/objects'
-import { hidden, isSecret } from '../../objects/secrets'
+import { formatJson } from '../../lib/json'
+import { hidden, isSecret, withoutSecretValues } from '../../objects/secrets'
 import { declaredPart, lastApplied, toYaml } from '../../objects/yaml'
-import { parseDocuments } from './manifests'
-import { jsonPatch } from './merge'
+import { parseDocuments, readObjects } from './manifests'
+import { equal, jsonPatch, merge } from './merge'
 
 export type Secret = KubeObject & { data?: Record<string, string> }
+
+/** The text with which the editor begins. */
+export const editableText = (stored: KubeObject) => toYaml(declaredPart(withoutSecretValues(stored)))
+
+/** Reads an edited object. Each field whose text is unchanged comes from the stored object, as do hidden values. */
+export function readEdit(text: string, stored: KubeObject): KubeObject {
+  const [edited, ...others] = readObjects(text)
+  const identity = ({ apiVersion, kind, metadata }: KubeObject) => [
+    apiVersion,
+    kind,
+    metadata?.namespace,
+    metadata?.name,
+  ]
+  if (!edited || others.length > 0 || !equal(identity(edited), identity(stored))) {
+    throw new Error('The text must contain one object, with its original apiVersion, kind, namespace and name.')
+  }
+  const untouched: KubeObject = parseDocuments(editableText(stored))[0]?.toJS()
+  return merge(untouched, edited, declaredPart(stored)).merged
+}
 
 /** Shows or hides the stored values in the text of a Secret, and keeps everything that the user has typed. */
 export function toggleValues(text: string, stored: Secret, show: boolean): string {
@@ -50,12 +70,12 @@ export function ownerWarning({ metadata = {} }: KubeObject): string | undefined 
   return undefined
 }
 
-export const shellWord = (word: string) => (/^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`)
+export const shellWord = (word: string) => (/^[\w./:=,@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`)
 
 /** Returns the command that makes the same change. It never contains the values of a Secret. */
 export function editCommand({ resource, namespace, name }: Ref, before: KubeObject, after: KubeObject): string {
   const target = [resource, name, ...(namespace ? ['-n', namespace] : [])].map(shellWord).join(' ')
-  const patch = JSON.stringify(jsonPatch(declaredPart(before), declaredPart(after)))
+  const patch = formatJson(jsonPatch(declaredPart(before), declaredPart(after)))
   if (isSecret(before) || patch.length > 500) return `kubectl edit ${target}`
   return `kubectl patch ${target} --type json -p ${shellWord(patch)}`
 }

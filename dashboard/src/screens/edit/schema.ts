@@ -58,7 +58,7 @@ const articles: Record<string, string> = {
 
 function typeOf(node: ParsedNode) {
   if (!isScalar(node)) return isSeq(node) ? 'array' : 'object'
-  return Number.isInteger(node.value) ? 'integer' : typeof node.value
+  return Number.isInteger(node.value) || typeof node.value === 'bigint' ? 'integer' : typeof node.value
 }
 
 /** Finds a name that differs in case, or by a typing error. */

@@ -39,8 +39,9 @@ export function LineText({ line, search }: { line: Line; search: string }) {
     <>
       {line.level && <span className="log-level">{line.level.toUpperCase().padEnd(6)}</span>}
       {message && <Marked text={`${message[1]} `} search={search} />}
-      {others.map(([name, value]) => (
-        <Fragment key={name}>
+      {others.map(([name, value], i) => (
+        // biome-ignore lint/suspicious/noArrayIndexKey: names can repeat.
+        <Fragment key={i}>
           <span className="muted">{` ${name.slice(0, 100)}=`}</span>
           <Marked text={value} search={search} />
         </Fragment>
@@ -65,7 +66,7 @@ function Details({ line, namespace }: { line: Line; namespace: string }) {
         </span>
         <CopyButton text={line.text} label="Copy the line" />
       </div>
-      {fields && <Facts facts={fields.slice(0, 5 * maxFields)} />}
+      {fields && <Facts facts={fields.slice(0, 5 * maxFields).map(([name, value]) => [name, value || '""'])} />}
       {!fields && line.text.length > maxLength && line.text}
     </div>
   )

@@ -1,23 +1,26 @@
+import { fromBase64 } from '../../lib/format'
 import { toast } from '../../ui/Toasts'
 import { reaches, toLine } from './lines'
 import { type Query, search } from './useLogs'
 
 const maxMebibytes = 64
 
-/** Saves the selected lines as a file, including those that the view has not loaded. */
+/** Saves the selected lines byte for byte, including those that the view has not loaded. */
 export async function download(query: Query, level: string) {
-  const parts: string[] = []
+  const parts: Blob[] = []
   const full = new AbortController()
   let size = 0
   await search(
     query,
     ({ lines, warnings }) => {
-      const part = lines
-        .map(toLine)
-        .flatMap((line) => (reaches(line, level) ? [`${line.time} ${line.pod}/${line.container} ${line.text}\n`] : []))
-        .join('')
+      const part = new Blob(
+        lines.flatMap((raw) => {
+          const line = toLine(raw)
+          return reaches(line, level) ? [`${line.time} ${line.pod}/${line.container} `, fromBase64(raw.text), '\n'] : []
+        }),
+      )
       parts.push(part)
-      size += part.length
+      size += part.size
       if (size > maxMebibytes << 20) full.abort()
       for (const warning of warnings) toast(`The file is incomplete: ${warning}`, 'error')
     },

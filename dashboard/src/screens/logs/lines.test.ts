@@ -22,6 +22,17 @@ test('escapes are removed, and markup stays', () => {
   expect(fieldsOf('{not JSON')).toBeUndefined()
 })
 
+test('the fields of a JSON line keep their digits, their order and their duplicates', () => {
+  expect(fieldsOf('{"id": 9007199254740993,"2":1.10,"1":[1e400, {"b":"},","0":-0}],"id":"a\\"b","e":{}}')).toEqual([
+    ['id', '9007199254740993'],
+    ['2', '1.10'],
+    ['1', '[1e400, {"b":"},","0":-0}]'],
+    ['id', 'a"b'],
+    ['e', '{}'],
+  ])
+  expect(fieldsOf('{}')).toEqual([])
+})
+
 test.each([
   ['{"level":"info","msg":"ERROR is a word"}', 'info'],
   ['{"level":50}', 'error'],

@@ -1,4 +1,6 @@
 import type { logs } from '../../api/messages'
+import { fromBase64 } from '../../lib/format'
+import { members } from '../../lib/json'
 
 export type Level = 'error' | 'warn' | 'info' | 'debug' | ''
 
@@ -46,22 +48,19 @@ const decoder = new TextDecoder()
 let lastId = 0
 
 export function toLine(line: logs.Line): Line {
-  const binary = atob(line.text)
-  const bytes = new Uint8Array(binary.length)
-  for (let i = 0; i < binary.length; i++) bytes[i] = binary.charCodeAt(i)
-  const text = printable(decoder.decode(bytes))
+  const text = printable(decoder.decode(fromBase64(line.text)))
   const time = line.time ?? '1970-01-01T00:00:00Z'
   const exact = `${time.slice(0, 19)}.${time.slice(20, -1).padEnd(9, '0')}Z`
   return { ...line, id: ++lastId, time: exact, text, level: levelOf(text) }
 }
 
-/** The line's fields, if it is a JSON object. */
+/** The line's fields, if it is a JSON object. All values but strings are as the application wrote them. */
 export function fieldsOf(text: string): [name: string, value: string][] | undefined {
   if (!text.startsWith('{')) return undefined
   try {
-    return Object.entries(JSON.parse(text)).map(([name, value]) => [
+    return members(text).map(([name, json]) => [
       printable(name),
-      printable(typeof value === 'string' ? value : JSON.stringify(value)),
+      printable(json.startsWith('"') ? JSON.parse(json) : json),
     ])
   } catch {
     return undefined

@@ -31,6 +31,7 @@ const maxBacklog = 8 << 20
 async function attach(xterm: Xterm, ref: Ref, container: string, onOpen: () => void, signal: AbortSignal) {
   if (!(await allowed(execPermission(ref)))) return { message: describeDenial(execPermission(ref)) }
   let backlog = 0
+  let skipping = false
   const screen: Screen = {
     opened(input, resize) {
       const listeners = [xterm.onData(input), xterm.onResize(({ cols, rows }) => resize(cols, rows))]
@@ -43,7 +44,10 @@ async function attach(xterm: Xterm, ref: Ref, container: string, onOpen: () => v
       onOpen()
     },
     write(output) {
-      if (backlog > maxBacklog) return
+      if (backlog > maxBacklog && !skipping)
+        xterm.write('\r\n[Some output was skipped, because it arrived too fast.]\r\n')
+      skipping = backlog > maxBacklog
+      if (skipping) return
       backlog += output.length
       xterm.write(output, () => {
         backlog -= output.length

@@ -6,6 +6,9 @@ import { socketUrl } from '../../api/streams'
 /** The channels of the Kubernetes streaming protocol. Each message starts with its channel. */
 const channels = { stdin: 0, stdout: 1, status: 3, resize: 4 }
 
+/** A long paste is sent in parts, because the server limits the size of a message. */
+const maxMessageBytes = 32 << 10
+
 const shell = ['sh', '-c', 'export TERM=xterm-256color; command -v bash >/dev/null && exec bash; exec sh']
 
 /** Why a shell ended. */
@@ -41,11 +44,15 @@ export async function runShell(podPath: string, container: string, screen: Scree
   socket.binaryType = 'arraybuffer'
   signal.addEventListener('abort', () => socket.close())
   const send = (channel: number, text: string) => {
-    if (socket.readyState === WebSocket.OPEN) socket.send(new TextEncoder().encode(String.fromCharCode(channel) + text))
+    const bytes = new TextEncoder().encode(text)
+    for (let start = 0; start < bytes.length && socket.readyState === WebSocket.OPEN; start += maxMessageBytes) {
+      socket.send(Uint8Array.from([channel, ...bytes.subarray(start, start + maxMessageBytes)]))
+    }
   }
   return new Promise<Ending>((resolve) => {
     let message = "The server did not open the terminal. The pod's node may be unreachable."
     let status = ''
+    const decoder = new TextDecoder()
     socket.onopen = () => {
       message = 'The connection was lost. Reconnecting starts a new shell.'
       screen.opened(
@@ -56,7 +63,7 @@ export async function runShell(podPath: string, container: string, screen: Scree
     socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => {
       const bytes = new Uint8Array(data)
       if (bytes[0] === channels.stdout) screen.write(bytes.subarray(1))
-      if (bytes[0] === channels.status) status += new TextDecoder().decode(bytes.subarray(1))
+      if (bytes[0] === channels.status) status += decoder.decode(bytes.subarray(1), { stream: true })
     }
     socket.onclose = () => {
       try {

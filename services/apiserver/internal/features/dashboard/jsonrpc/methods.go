@@ -4,6 +4,7 @@ package jsonrpc
 import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	editv1 "github.com/musterhq/muster/proto/muster/edit/v1"
@@ -26,6 +27,7 @@ func Methods() []protoreflect.MethodDescriptor {
 			methods = append(methods, all.Get(i))
 		}
 	}
+	add(alertsv1.File_muster_alerts_v1_alerts_proto)
 	add(backupv1.File_muster_backup_v1_backup_proto, "GetStatus", "RequestBackup")
 	add(clusterv1.File_muster_cluster_v1_cluster_proto, "CreateToken", "TransferLeadership")
 	add(historyv1.File_muster_history_v1_history_proto)

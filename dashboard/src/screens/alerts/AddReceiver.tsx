@@ -1,0 +1,78 @@
+import { useState } from 'react'
+import { rpc } from '../../api/http'
+import { Dialog } from '../../ui/Dialog'
+import { Checkbox, Field, SelectField, TextArea } from '../../ui/Field'
+import { toast } from '../../ui/Toasts'
+
+/** Each type with its name and the form of its URL. */
+export const receiverTypes: Record<string, [name: string, example: string]> = {
+  email: ['Email', 'smtp://USER:PASSWORD@HOST?from=SENDER&to=RECIPIENT'],
+  slack: ['Slack', 'https://hooks.slack.com/services/…'],
+  discord: ['Discord', 'https://discord.com/api/webhooks/…'],
+  ntfy: ['ntfy', 'https://ntfy.sh/TOPIC'],
+  telegram: ['Telegram', 'https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID'],
+  webhook: ['Webhook', 'https://HOST/PATH'],
+  alertmanager: ['Alertmanager', 'http://HOST:9093/api/v2/alerts'],
+  heartbeat: ['Heartbeat', 'https://hc-ping.com/UUID'],
+}
+
+const types = [
+  ['', 'Detect from the URL'],
+  ...Object.entries(receiverTypes).map(([type, [name]]) => [type, name] as const),
+] as const
+
+export const severities = [
+  ['', 'All'],
+  ['warning', 'Warning and critical'],
+  ['critical', 'Only critical'],
+] as const
+
+export function AddReceiver({ type = '', reload }: { type?: string; reload(): void }) {
+  const [fields, setFields] = useState({ name: type, type, url: '', severity: '', namespaces: '', ca: '' })
+  const [test, setTest] = useState(true)
+  const bind = (key: keyof typeof fields) => ({
+    value: fields[key],
+    onChange: (value: string) => setFields({ ...fields, [key]: value }),
+  })
+  const [name, url] = [fields.name.trim(), fields.url.trim()]
+  const namespaces = fields.namespaces.split(/[\s,]+/).filter(Boolean)
+  const run = async () => {
+    await rpc('muster.alerts.v1.AlertService/AddReceiver', { ...fields, name, url, namespaces, skipTest: !test })
+    toast(test ? `Added ${name}, which has accepted a test message.` : `Added ${name} without a test.`)
+    reload()
+  }
+  const example = receiverTypes[fields.type]?.[1]
+  return (
+    <Dialog title="Add a receiver" action={{ label: test ? 'Test and add' : 'Add', run, disabled: !name || !url }}>
+      <Field
+        label="Name"
+        placeholder="team-chat"
+        hint="Lowercase letters, digits and hyphens."
+        autoFocus
+        {...bind('name')}
+      />
+      <SelectField label="Type" options={types} {...bind('type')} />
+      <Field
+        label="URL"
+        inputMode="url"
+        hint={example ? `Such as ${example}` : 'Select a type to see an example. The URL is not shown again.'}
+        {...bind('url')}
+      />
+      <details className="disclosure">
+        <summary>More options</summary>
+        <div className="stack">
+          <SelectField label="Severity" options={severities} {...bind('severity')} />
+          <Field label="Namespaces" placeholder="All" hint="Separate names with commas." {...bind('namespaces')} />
+          <TextArea
+            label="CA certificate"
+            hint="In PEM, if a private CA signed the receiver's certificate."
+            {...bind('ca')}
+          />
+          <Checkbox checked={test} onChange={setTest}>
+            Send a test message first
+          </Checkbox>
+        </div>
+      </details>
+    </Dialog>
+  )
+}

@@ -1,0 +1,252 @@
+import { FileCode, GitCompareArrows } from 'lucide-react'
+import { useMemo, useRef, useState } from 'react'
+import { flushSync } from 'react-dom'
+import { Redirect } from 'wouter'
+import { navigate } from 'wouter/use-browser-location'
+import { type Ref, useObject } from '../../api/objects'
+import { useLoad } from '../../api/remote'
+import { configurableResources, configureLink, editLink, objectLink } from '../../lib/links'
+import { useObjectRef, useParameter } from '../../lib/url'
+import { hidden } from '../../objects/secrets'
+import { Button, ButtonLink } from '../../ui/Button'
+import { openDialog } from '../../ui/Dialog'
+import { Field, Select } from '../../ui/Field'
+import { Page } from '../../ui/Page'
+import { Failure, Loading, Notice } from '../../ui/States'
+import { toast } from '../../ui/Toasts'
+import { podTemplate, type Workload } from '../applications/workload'
+import { useDraft } from '../edit/draft'
+import { EditReview } from '../edit/EditReview'
+import { equal } from '../edit/merge'
+import { ownerWarning } from '../edit/objects'
+import { DiscardButton } from '../edit/Review'
+import {
+  type Bind,
+  CommandFields,
+  focusFirstError,
+  HttpsFields,
+  LimitFields,
+  RegistryFields,
+  VariableFields,
+} from './Fields'
+import { references } from './literal'
+import { checkValues, completeValues, type Plan, plan, readValues, type Values } from './plan'
+import { domainsOf, needsIssuer, type Routing } from './routing'
+import { loadSnapshot, type Snapshot, sharingWarnings } from './snapshot'
+import { containerOf, containersOf, type Target } from './target'
+import { otherVariables } from './variables'
+import './deploy.css'
+
+function ConfigureReview({ object, plan, onApplied }: { object: Ref; plan: Plan; onApplied(): void }) {
+  const { edits, deletions, warnings } = plan
+  const secrets = edits.flatMap(({ ref, base }) => (base && ref.resource === 'secrets' ? ref.name : []))
+  const shared = useLoad(secrets.length > 0 ? secrets : null, (signal) => sharingWarnings(object, secrets, signal))
+  const irreversible = secrets.map((name) => `Undo and Roll back cannot restore the values of the Secret ${name}.`)
+  const unchecked = shared.error ? [`Other workloads may use the same Secrets: ${shared.error.message}`] : []
+  return (
+    <EditReview
+      edits={() => edits}
+      deletions={deletions}
+      warnings={[...warnings, ...(shared.data ?? unchecked), ...irreversible]}
+      blocked={secrets.length > 0 && !shared.data && !shared.error}
+      onApplied={() => {
+        flushSync(onApplied)
+        toast(`Updated ${object.name}.`)
+        navigate(objectLink(object))
+      }}
+    />
+  )
+}
+
+function DomainFields(props: { bind: Bind; routing: Routing | undefined; values: Values; stored: Values }) {
+  const { bind, routing, values, stored } = props
+  if (!routing)
+    return <p className="muted">To change the domain, you need permission to list Services and Ingresses.</p>
+  const others = domainsOf(routing).slice(1)
+  const hint =
+    others.length > 0
+      ? `The other domains stay as they are: ${others.join(', ')}.`
+      : 'Optional. The hostname at which visitors reach the application.'
+  const domain = <Field label="Domain" inputMode="url" placeholder="shop.example.com" hint={hint} {...bind('domain')} />
+  return (
+    <>
+      <div className={stored.domain ? undefined : 'deploy-pair'}>
+        {domain}
+        {!stored.domain && (
+          <Field
+            label="Port"
+            inputMode="numeric"
+            hint="In the container."
+            disabled={!values.domain}
+            {...bind('port')}
+          />
+        )}
+      </div>
+      <HttpsFields bind={bind} site={values} automatic={stored.https !== 'yes' && needsIssuer(routing)} />
+    </>
+  )
+}
+
+function variablesHint(target: Target) {
+  const others = otherVariables(target)
+  const expanded = new Set(containerOf(target).env?.flatMap(({ value = '' }) => references(value)))
+  return [
+    others.length > 0 && `Also set, and not shown: ${others.join(', ')}.`,
+    expanded.size > 0 && `The existing references keep working: ${[...expanded].join(', ')}.`,
+  ]
+    .filter(Boolean)
+    .join(' ')
+}
+
+interface FormProps {
+  object: Ref
+  snapshot: Snapshot
+  typed: Values | undefined
+  onChange(typed: Values | undefined): void
+}
+
+function ConfigureForm({ object, snapshot, typed, onChange }: FormProps) {
+  const { target, routing } = snapshot
+  const element = useRef<HTMLFormElement>(null)
+  const [visited, setVisited] = useState<string[]>([])
+  const stored = useMemo(() => readValues(snapshot), [snapshot])
+  const current = typed ?? stored
+  const values = completeValues(current)
+  const errors = checkValues(values, stored)
+  const bind: Bind = (key) => ({
+    value: current[key],
+    error: visited.includes(key) ? errors[key] : undefined,
+    onChange(value) {
+      const next = { ...current, [key]: value }
+      onChange(equal(next, stored) ? undefined : next)
+    },
+    onBlur: () => setVisited([...visited, key]),
+  })
+  const review = () => {
+    flushSync(() => setVisited(Object.keys(stored)))
+    if (Object.keys(errors).length > 0) return focusFirstError(element.current)
+    openDialog(
+      <ConfigureReview
+        object={object}
+        plan={plan(object.resource, snapshot, values)}
+        onApplied={() => onChange(undefined)}
+      />,
+    )
+  }
+  const pullSecrets = podTemplate(target.workload).spec?.imagePullSecrets?.map(({ name }) => name)
+  return (
+    <form
+      ref={element}
+      className="card"
+      aria-label="Application"
+      noValidate
+      onSubmit={(event) => {
+        event.preventDefault()
+        review()
+      }}
+    >
+      <div className="deploy-fields">
+        <Field label="Image" {...bind('image')} />
+        <RegistryFields bind={bind} hint={pullSecrets && `Logins in use: ${pullSecrets.join(', ')}.`} />
+      </div>
+      <div className="deploy-fields">
+        <VariableFields
+          bind={bind}
+          plainHint={variablesHint(target)}
+          secretHint={
+            stored.secrets && `Replace ${hidden} to change a value, and delete a line to remove the variable.`
+          }
+        />
+      </div>
+      {target.workload.kind !== 'CronJob' && (
+        <div className="deploy-fields">
+          <DomainFields bind={bind} routing={routing} values={values} stored={stored} />
+        </div>
+      )}
+      <div className="deploy-fields">
+        <CommandFields bind={bind} />
+        <LimitFields bind={bind} />
+      </div>
+      <div className="deploy-footer row">
+        <span className="muted grow">All other settings stay as they are.</span>
+        <Button
+          type="submit"
+          variant="primary"
+          icon={GitCompareArrows}
+          disabled={!typed}
+          needs={{ verb: 'update', ...object }}
+        >
+          Review changes
+        </Button>
+      </div>
+    </form>
+  )
+}
+
+/** Edits an existing application. The form follows the stored workload until the user changes a field. */
+export default function Configure() {
+  const object = useObjectRef()
+  const known = configurableResources.includes(object.resource)
+  const [container, setContainer] = useParameter('container')
+  const { ready, draft, setDraft } = useDraft<{ snapshot: Snapshot; typed: Values }>(configureLink(object))
+  const { data: live, error } = useObject<Workload>(known ? object : null)
+  const follows = !draft && (live !== undefined || error)
+  const key = [object, container, live?.metadata?.uid, live?.metadata?.generation]
+  const loaded = useLoad(follows ? key : null, (signal) => loadSnapshot(object, container, signal), {
+    keepWhile: [object, container],
+  })
+  if (!known) return <Redirect to={editLink(object)} replace />
+
+  const snapshot = draft?.snapshot ?? loaded.data
+  const workload = snapshot?.target.workload
+  const containers = workload ? containersOf(workload).map(({ name }) => name) : []
+  const warning = workload && ownerWarning(workload)
+  const outdated = draft && live && workload && !equal(podTemplate(live), podTemplate(workload))
+  const choose = (name: string) => (draft ? toast('Apply or discard your changes first.', 'error') : setContainer(name))
+  return (
+    <Page
+      title={`Edit ${object.name}`}
+      parents={[
+        ['Applications', '/applications'],
+        [object.name, objectLink(object)],
+      ]}
+      description={`In the namespace ${object.namespace}`}
+      actions={
+        <>
+          {draft && <DiscardButton onDiscard={() => setDraft(undefined)} />}
+          {snapshot && containers.length > 1 && (
+            <Select
+              label="Container"
+              value={snapshot.target.container}
+              onChange={choose}
+              options={containers.map((name) => [name, `Container: ${name}`])}
+            />
+          )}
+          <ButtonLink href={editLink(object)} icon={FileCode}>
+            Edit YAML
+          </ButtonLink>
+        </>
+      }
+    >
+      {snapshot && ready ? (
+        <div className="deploy deploy-edit">
+          {warning && <Notice tone="warn">{warning}</Notice>}
+          {live === null && <Notice tone="bad">This application has been deleted.</Notice>}
+          {outdated && (
+            <Notice>This application has changed since you began editing. The review merges both changes.</Notice>
+          )}
+          <ConfigureForm
+            object={object}
+            snapshot={snapshot}
+            typed={draft?.typed}
+            onChange={(typed) => setDraft(typed && { snapshot, typed })}
+          />
+        </div>
+      ) : loaded.error ? (
+        <Failure error={loaded.error} retry={loaded.reload} />
+      ) : (
+        <Loading />
+      )}
+    </Page>
+  )
+}

@@ -1,0 +1,19 @@
+// In a container's command and variables, Kubernetes expands $(NAME) and turns $$ into $.
+
+const special = /\$\$|\$\([^)]*\)/g
+
+/** Returns the text that the form shows for a stored value. */
+export const shown = (stored: string) => stored.replace(special, (part) => (part === '$$' ? '$' : part))
+
+/** Returns the parts of a stored value that Kubernetes tries to expand, such as $(POD_IP). */
+export const references = (stored: string) => [...(stored.match(special) ?? [])].filter((part) => part !== '$$')
+
+/** Returns the value to store, so that the container receives text as it is. Only the kept references still expand. */
+export function literal(text: string, kept: string[] = []): string {
+  const [reference, ...others] = kept
+  if (reference === undefined) return text.replaceAll('$', () => '$$')
+  return text
+    .split(reference)
+    .map((part) => literal(part, others))
+    .join(reference)
+}

@@ -1,0 +1,202 @@
+import type { Container, Secret, Service } from 'kubernetes-types/core/v1'
+import type { Ingress, IngressSpec } from 'kubernetes-types/networking/v1'
+import { expect, test } from 'vitest'
+import { decodeBase64 } from '../../lib/format'
+import type { Workload } from '../applications/workload'
+import { jsonPatch } from '../edit/merge'
+import { checkValues, completeValues, plan, readValues, type Values } from './plan'
+import { registryOf } from './registry'
+import type { Snapshot } from './snapshot'
+import { secretNames } from './target'
+
+const labels = { app: 'web' }
+
+const container: Container = {
+  name: 'web',
+  image: 'ghcr.io/shop/web:1',
+  args: ['--host=$(IP)', 'a\r\nb'],
+  ports: [{ name: 'http', containerPort: 8080 }],
+  resources: { requests: { memory: '1Gi' }, limits: { memory: '2147483648', 'example.com/gpu': '1' } },
+  envFrom: [{ secretRef: { name: 'bulk' }, prefix: 'B_' }, { configMapRef: { name: 'settings' } }],
+  env: [
+    { name: 'IP', valueFrom: { fieldRef: { fieldPath: 'status.podIP' } } },
+    { name: 'PASSWORD', valueFrom: { secretKeyRef: { name: 'db', key: 'password' } } },
+    { name: 'URL', value: 'http://$(IP)/$$x' },
+    { name: 'EMPTY' },
+    { name: 'odd name', value: ' "a"\r\n' },
+  ],
+}
+
+const secret = (name: string, data: Secret['data']): Secret => ({
+  apiVersion: 'v1',
+  kind: 'Secret',
+  metadata: { name },
+  data,
+})
+
+const service: Service = {
+  metadata: { name: 'web' },
+  spec: { selector: labels, ports: [{ port: 9090 }, { name: 'http', port: 80, targetPort: 'http' }] },
+}
+
+const path = (name: string) => ({ path: `/${name}`, pathType: 'Prefix', backend: { service: { name } } })
+const rule = (host: string, ...services: string[]) => ({ host, http: { paths: services.map(path) } })
+
+function snapshot(spec?: IngressSpec, annotations?: Record<string, string>): Required<Snapshot> {
+  const template = { metadata: { labels }, spec: { containers: [{ name: 'proxy' }, structuredClone(container)] } }
+  const workload: Workload = {
+    kind: 'Deployment',
+    metadata: { name: 'web' },
+    spec: { selector: { matchLabels: labels }, template },
+  }
+  const secrets = [secret('db', { password: 'b2xk', binary: '/w==' }), secret('bulk', { A: 'YQ==', B: 'Yg==' })]
+  const ingresses: Ingress[] = spec ? [{ kind: 'Ingress', metadata: { name: 'site', annotations }, spec }] : []
+  return {
+    target: {
+      workload,
+      container: 'web',
+      secrets,
+      ...secretNames('web', 'web'),
+      inheritedPullSecrets: [{ name: 'shared' }],
+    },
+    routing: { workload, services: [service], ingresses },
+  }
+}
+
+function edit(change: Partial<Values>, from = snapshot()) {
+  const stored = readValues(from)
+  const values = completeValues({ ...stored, ...change })
+  expect(checkValues(values, stored)).toEqual({})
+  return plan('deployments.apps', from, values)
+}
+
+/** Returns each changed path with its new value. */
+function changes(change: Partial<Values>, from = snapshot()) {
+  const operations = edit(change, from).edits.flatMap(({ ref, base, mine }) => jsonPatch(base, mine, ref.name))
+  const short = (path: string) => path.replace('/spec/template', '').replace('/spec/containers/1', '')
+  return Object.fromEntries(
+    (operations as { path: string; value?: unknown }[]).map(({ path, value }) => [short(path), value]),
+  )
+}
+
+const stored = readValues(snapshot())
+const restarted = { 'web/metadata/annotations': { 'kubectl.kubernetes.io/restartedAt': expect.any(String) } }
+
+test('shows no secret value, and changes only what the user has changed', () => {
+  expect(stored).toMatchObject({
+    env: 'URL=http://$(IP)/$x\nEMPTY=',
+    secrets: 'B_A=(hidden)\nB_B=(hidden)\nPASSWORD=(hidden)',
+  })
+  expect(changes({})).toEqual({})
+  expect(changes({ env: `# note\nEMPTY=''\nURL="http://$(IP)/$x"` })).toEqual({})
+  expect(changes({ image: ' web:2 ' })).toEqual({ 'web/image': 'web:2' })
+  expect(changes({ command: 'run', args: '' })).toEqual({ 'web/command': ['run'], 'web/args': [] })
+  expect(changes({ memory: '' })).toEqual({ 'web/resources/limits/memory': undefined })
+  expect(changes({ memory: '512Mi' })).toEqual({
+    'web/resources/limits/memory': '512Mi',
+    'web/resources/requests/memory': '512Mi',
+  })
+})
+
+test('a changed variable keeps its references, and gains none', () => {
+  expect(changes({ env: 'URL=https://$(IP)/$(EMPTY)\nEMPTY=$(IP)' })).toEqual({
+    'web/env/2/value': 'https://$(IP)/$$(EMPTY)',
+    'web/env/3/value': '$$(IP)',
+  })
+})
+
+test('a changed secret variable restarts the pods, unless its value is the same', () => {
+  const secrets = (old: string, text: string) => ({ secrets: stored.secrets.replace(old, text) })
+  expect(changes(secrets('PASSWORD=(hidden)', 'PASSWORD=new'))).toEqual({ 'db/data/password': 'bmV3', ...restarted })
+  expect(changes(secrets('PASSWORD=(hidden)', 'PASSWORD=old'))).toEqual({})
+  expect(changes(secrets('B_A=(hidden)', ''))).toEqual({ 'bulk/data/A': undefined, ...restarted })
+  expect(changes(secrets('PASSWORD=(hidden)', ''))).toEqual({ 'web/env': container.env?.toSpliced(1, 1) })
+})
+
+test('new secret variables, and those of an immutable Secret, go to a Secret of the application', () => {
+  const from = snapshot()
+  Object.assign(from.target.secrets[0] ?? {}, { immutable: true })
+  expect(changes({ env: 'EMPTY=', secrets: 'B_A=(hidden)\nB_B=(hidden)\nPASSWORD=new\nURL=$$' }, from)).toEqual({
+    'web/env/1/valueFrom/secretKeyRef/name': 'web-env',
+    'web/env/1/valueFrom/secretKeyRef/key': 'PASSWORD',
+    'web/env/2/value': undefined,
+    'web/env/2/valueFrom': { secretKeyRef: { name: 'web-env', key: 'URL' } },
+    'web-env': expect.objectContaining({ data: { PASSWORD: 'bmV3', URL: 'JCQ=' } }),
+  })
+})
+
+test.each<Partial<Values>>([
+  { secrets: 'RENAMED=(hidden)' },
+  { secrets: 'PASSWORD=(hidden)new' },
+  { secrets: 'URL=twice' },
+  { env: 'MOVED=(hidden)' },
+  { memory: '512' },
+  { memory: '512m' },
+  { cpu: '0' },
+  { image: '' },
+  { domain: 'a b' },
+])('rejects %o', (change) => {
+  expect(Object.keys(checkValues(completeValues({ ...stored, ...change }), stored))).toEqual(Object.keys(change))
+})
+
+test('a registry login keeps other logins, and those of the ServiceAccount', () => {
+  const from = snapshot()
+  from.target.secrets.push(secret('web-registry', { '.dockerconfigjson': btoa('{"auths":{"quay.io":{}}}') }))
+  const changed = changes({ username: 'me', password: 'p' }, from)
+  expect(changed['web/spec/imagePullSecrets']).toEqual([{ name: 'shared' }, { name: 'web-registry' }])
+  expect(JSON.parse(decodeBase64(String(changed['web-registry/data/.dockerconfigjson'])))).toEqual({
+    auths: { 'quay.io': {}, 'ghcr.io': { username: 'me', password: 'p', auth: btoa('me:p') } },
+  })
+  expect(['nginx:1.2', 'me/app', 'localhost/a', 'r:5000/a'].map(registryOf)).toEqual([
+    'docker.io',
+    'docker.io',
+    'localhost',
+    'r:5000',
+  ])
+})
+
+test('a first domain uses the Service that leads to the port, or gets a new Service', () => {
+  const backend = 'mine.spec.rules.0.http.paths.0.backend.service'
+  expect(edit({ domain: 'a.test' }).edits[0]).toHaveProperty(backend, { name: 'web', port: { number: 80 } })
+  const [created, ingress] = edit({ domain: 'a.test', port: '81' }).edits
+  expect(created).toMatchObject({ base: undefined, mine: { spec: { selector: labels } } })
+  expect(ingress).toHaveProperty(backend, { name: 'web-2', port: { number: 81 } })
+})
+
+test('a new domain takes the paths and the certificate along, and leaves other applications alone', () => {
+  const tls = (...hosts: string[]) => [{ hosts, secretName: 'tls' }]
+  const own = edit(
+    { domain: 'b.test' },
+    snapshot({ rules: [rule('a.test', 'web'), rule('c.test', 'web')], tls: tls('a.test') }),
+  )
+  expect(own.edits[0]).toHaveProperty('mine.spec', {
+    rules: [rule('b.test', 'web'), rule('c.test', 'web')],
+    tls: tls('b.test'),
+  })
+  expect(own.warnings).toEqual([expect.stringContaining('is not automatic')])
+  const shared = snapshot({ rules: [rule('a.test', 'api', 'web')], tls: tls('a.test') })
+  expect(edit({ domain: 'b.test' }, shared).edits[0]).toHaveProperty('mine.spec', {
+    rules: [rule('a.test', 'api'), rule('b.test', 'web')],
+    tls: tls('a.test', 'b.test'),
+  })
+  expect(changes({ domain: '' }, shared)).toEqual({ 'site/spec/rules/0/http/paths': [path('api')] })
+  expect(changes({ domain: 'b.x.test' }, snapshot({ rules: [rule('a.x.test', 'web')], tls: tls('*.x.test') }))).toEqual(
+    {
+      'site/spec/rules/0/host': 'b.x.test',
+    },
+  )
+})
+
+test('turns HTTPS on and off, and deletes an Ingress that would be empty', () => {
+  const [rules, annotations] = [[rule('a.test', 'web')], { 'muster.io/certificate': 'letsencrypt' }]
+  const tls = [{ hosts: ['a.test'], secretName: 'site-tls' }]
+  expect(changes({ https: 'yes' }, snapshot({ rules }))).toEqual({
+    'site/metadata/annotations': annotations,
+    'site/spec/tls': tls,
+  })
+  expect(changes({ https: 'no' }, snapshot({ rules, tls }, annotations))).toEqual({
+    'site/metadata/annotations': undefined,
+    'site/spec/tls': [],
+  })
+  expect(edit({ domain: '' }, snapshot({ rules }))).toMatchObject({ edits: [], deletions: [{ ref: { name: 'site' } }] })
+})

@@ -1,0 +1,165 @@
+// Changes the domain of an existing application, in Ingresses that may also serve other applications.
+import type { Service, ServicePort } from 'kubernetes-types/core/v1'
+import type { HTTPIngressPath, Ingress, IngressRule, IngressTLS } from 'kubernetes-types/networking/v1'
+import type { KubeObject } from '../../api/objects'
+import { ingressRoute, nameOf, selects, type Workload } from '../applications/workload'
+import { issuerAnnotation, newIngress, type Site } from './site'
+import { containersOf } from './target'
+
+/** A workload, with all Services and Ingresses of its namespace. */
+export interface Routing {
+  workload: Workload
+  services: Service[]
+  ingresses: Ingress[]
+}
+
+export interface RoutingChange {
+  written: KubeObject[]
+  /** The Ingresses that have no rule left. */
+  deleted: Ingress[]
+  warnings: string[]
+}
+
+const ownServices = ({ services, workload }: Routing) => services.filter((service) => selects(service, workload))
+
+/** Returns the hostnames that route to the workload. The form edits the first. */
+export function domainsOf(routing: Routing): string[] {
+  const names = ownServices(routing).map(nameOf)
+  return [...new Set(routing.ingresses.flatMap((ingress) => ingressRoute(ingress, names).hosts))]
+}
+
+function ingressesFor(routing: Routing, domain: string) {
+  const names = ownServices(routing).map(nameOf)
+  return routing.ingresses.filter((ingress) => ingressRoute(ingress, names).hosts.includes(domain))
+}
+
+const tlsFor = ({ spec }: Ingress, domain: string) =>
+  spec?.tls?.find(
+    ({ hosts }) => !hosts?.length || hosts.includes(domain) || hosts.includes(domain.replace(/^[^.]+/, '*')),
+  )
+
+/** Whether Muster or cert-manager orders the certificates of an Ingress. */
+const ordersCertificates = ({ metadata }: Ingress) =>
+  Object.keys(metadata?.annotations ?? {}).some(
+    (key) => key === issuerAnnotation || /^cert-manager\.io\/(cluster-)?issuer$/.test(key),
+  )
+
+/** Whether the form's issuer would be used if the user turned HTTPS on. */
+export const needsIssuer = (routing: Routing) =>
+  !ingressesFor(routing, domainsOf(routing)[0] ?? '').some(ordersCertificates)
+
+const containerPorts = (workload: Workload) => containersOf(workload).flatMap(({ ports }) => ports ?? [])
+
+/** Returns the TCP ports of the workload's Services, each with the port in the container. Web ports are first. */
+function servicePorts(routing: Routing) {
+  const inContainer = ({ port, targetPort = port }: ServicePort) =>
+    String(containerPorts(routing.workload).find(({ name }) => name === targetPort)?.containerPort ?? targetPort)
+  const isWeb = ({ name = '' }: ServicePort) => Number(/^(http|web|main)$/.test(name))
+  return ownServices(routing)
+    .flatMap((service) => (service.spec?.ports ?? []).map((port) => ({ service, port, target: inContainer(port) })))
+    .filter(({ port }) => (port.protocol ?? 'TCP') === 'TCP')
+    .sort((a, b) => isWeb(b.port) - isWeb(a.port))
+}
+
+export function readSite(routing: Routing): Site {
+  const [domain = ''] = domainsOf(routing)
+  const port = servicePorts(routing)[0]?.target ?? String(containerPorts(routing.workload)[0]?.containerPort ?? 80)
+  const secure = ingressesFor(routing, domain).some((ingress) => tlsFor(ingress, domain))
+  return { domain, port, https: domain && (secure ? 'yes' : 'no'), issuer: '' }
+}
+
+/** Returns name, or name with a number if name is taken. */
+function freeName(name: string, taken: (string | undefined)[]) {
+  let free = name
+  for (let n = 2; taken.includes(free); n++) free = `${name}-${n}`
+  return free
+}
+
+/** Returns an Ingress for a workload's first domain, and a Service unless one leads to the port. */
+function publish(routing: Routing, site: Site): KubeObject[] {
+  const { workload, services, ingresses } = routing
+  const [name, namespace] = [nameOf(workload), workload.metadata?.namespace]
+  const metadata = { name: freeName(name, ingresses.map(nameOf)), namespace }
+  const route = (service: Service, number: number) =>
+    newIngress(metadata, { name: nameOf(service), port: { number } }, site)
+  const found = servicePorts(routing).find(({ target }) => target === site.port)
+  if (found) return [route(found.service, found.port.port)]
+  const { matchLabels, matchExpressions } = workload.spec?.selector ?? {}
+  const port = Number(site.port)
+  const service: Service = {
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { name: freeName(name.replaceAll('.', '-'), services.map(nameOf)), namespace },
+    spec: {
+      selector: matchExpressions ? workload.spec?.template?.metadata?.labels : matchLabels,
+      ports: [{ name: 'main', port }],
+    },
+  }
+  return [service, route(service, port)]
+}
+
+/** Moves the paths of some Services to another host, or removes them if the host is empty. */
+function movePaths(rule: IngressRule, services: string[], host: string): IngressRule[] {
+  const paths = rule.http?.paths ?? []
+  const isOwn = ({ backend }: HTTPIngressPath) => services.includes(backend.service?.name ?? '')
+  const [own, others] = [paths.filter(isOwn), paths.filter((path) => !isOwn(path))]
+  if (own.length === 0) return [rule]
+  const kept = others.length > 0 ? [{ ...rule, http: { paths: others } }] : []
+  return host ? [...kept, { host, http: { paths: own } }] : kept
+}
+
+function withoutHost(tls: IngressTLS[], host: string): IngressTLS[] {
+  return tls.flatMap((entry) => {
+    if (!entry.hosts?.includes(host)) return entry
+    const hosts = entry.hosts.filter((other) => other !== host)
+    return hosts.length > 0 ? { ...entry, hosts } : []
+  })
+}
+
+/** Adds a TLS host to an Ingress: to the certificate of the old host, or else to a new automatic certificate. */
+function secure(ingress: Ingress, old: string, { domain, issuer }: Site, warnings: string[]) {
+  const { metadata = {}, spec = {} } = ingress
+  const entry = spec.tls?.find(({ hosts }) => hosts?.includes(old))
+  if (entry) {
+    entry.hosts?.splice(entry.hosts.indexOf(old) + 1, 0, domain)
+    if (ordersCertificates(ingress)) return
+    warnings.push(
+      `The certificate in the Secret ${entry.secretName} is not automatic. Check that it is valid for ${domain}.`,
+    )
+    return
+  }
+  const taken = spec.tls?.map(({ secretName }) => secretName) ?? []
+  spec.tls = [...(spec.tls ?? []), { hosts: [domain], secretName: freeName(`${metadata.name}-tls`, taken) }]
+  if (ordersCertificates(ingress)) return
+  metadata.annotations = { ...metadata.annotations, [issuerAnnotation]: issuer }
+  warnings.push(`Applying orders a certificate from ${issuer}, and accepts its terms of service.`)
+}
+
+/** Returns the changes that give the workload a completed site. */
+export function route(routing: Routing, site: Site): RoutingChange {
+  const { domain: old, https: wasSecure } = readSite(routing)
+  const { domain, https } = site
+  const change: RoutingChange = { written: [], deleted: [], warnings: [] }
+  if (!old) return { ...change, written: domain ? publish(routing, site) : [] }
+  if (domain === old && https === wasSecure) return change
+  const services = ownServices(routing).map(nameOf)
+  for (const [i, stored] of ingressesFor(routing, old).entries()) {
+    const ingress = structuredClone(stored)
+    const { spec = {} } = ingress
+    if (domain !== old) spec.rules &&= spec.rules.flatMap((r) => (r.host === old ? movePaths(r, services, domain) : r))
+    const terminatesTls = wasSecure === 'yes' ? tlsFor(stored, old) : i === 0
+    if (domain && https === 'yes' && terminatesTls && !tlsFor(ingress, domain))
+      secure(ingress, old, site, change.warnings)
+    if (https === 'no') spec.tls &&= withoutHost(spec.tls, domain)
+    if (!spec.rules?.some(({ host }) => host === old)) spec.tls &&= withoutHost(spec.tls, old)
+    if (spec.tls?.length === 0) delete ingress.metadata?.annotations?.[issuerAnnotation]
+    if (domain && https === 'no' && tlsFor(ingress, domain)) {
+      change.warnings.push(
+        `HTTPS stays on, because a certificate of the Ingress ${nameOf(stored)} also covers ${domain}.`,
+      )
+    }
+    if (spec.rules?.length || spec.defaultBackend) change.written.push(ingress)
+    else change.deleted.push(stored)
+  }
+  return change
+}

@@ -1,0 +1,92 @@
+import type { Secret, Service, ServiceAccount } from 'kubernetes-types/core/v1'
+import type { Ingress } from 'kubernetes-types/networking/v1'
+import { toApiError } from '../../api/errors'
+import { findObject, getObject, listObjects, type Ref } from '../../api/objects'
+import { configurableResources, workloadKinds } from '../../lib/links'
+import { mounts, nameOf, podTemplate, type Workload } from '../applications/workload'
+import type { Routing } from './routing'
+import { containerOf, containersOf, isOwnSecret, secretNames, type Target } from './target'
+
+/** An application as it was stored when the user began to edit it. */
+export interface Snapshot {
+  target: Target
+  /** It is undefined for a CronJob, and if the user may not list Services and Ingresses. */
+  routing?: Routing
+}
+
+const unlessDenied = (error: unknown) => (toApiError(error).code === 403 ? undefined : Promise.reject(error))
+
+async function loadRouting(workload: Workload, signal: AbortSignal): Promise<Routing> {
+  const selection = { namespace: workload.metadata?.namespace }
+  const [services, ingresses] = await Promise.all([
+    listObjects<Service>('services', selection, signal),
+    listObjects<Ingress>('ingresses.networking.k8s.io', selection, signal),
+  ])
+  return {
+    workload,
+    services: services.map((item) => ({ ...item, apiVersion: 'v1', kind: 'Service' })),
+    ingresses: ingresses.map((item) => ({ ...item, apiVersion: 'networking.k8s.io/v1', kind: 'Ingress' })),
+  }
+}
+
+async function loadTarget(workload: Workload, container: string, signal: AbortSignal): Promise<Target> {
+  const namespace = workload.metadata?.namespace
+  const find = <T>(resource: string, name: string) =>
+    findObject<T>({ resource, namespace, name }, signal).catch(unlessDenied)
+  const secrets = new Map<string, Secret>()
+  const load = async (name: string) => {
+    const secret = await find<Secret>('secrets', name)
+    if (secret) secrets.set(name, secret)
+    return secret
+  }
+  // The form adds nothing to a Secret that only happens to have the usual name.
+  const ownName = async (usual: string, n = 1): Promise<string> => {
+    const name = n > 1 ? `${usual}-${n}` : usual
+    const secret = await load(name)
+    return !secret || isOwnSecret(secret) ? name : ownName(usual, n + 1)
+  }
+  const { env = [], envFrom = [] } = containerOf({ workload, container })
+  const used = [...env.map(({ valueFrom }) => valueFrom?.secretKeyRef), ...envFrom.map(({ secretRef }) => secretRef)]
+  const usual = secretNames(nameOf(workload), container)
+  const [variablesSecret, registrySecret, account] = await Promise.all([
+    ownName(usual.variablesSecret),
+    ownName(usual.registrySecret),
+    find<ServiceAccount>('serviceaccounts', podTemplate(workload).spec?.serviceAccountName ?? 'default'),
+    ...[...new Set(used.flatMap((reference) => reference?.name ?? []))].map(load),
+  ])
+  const inheritedPullSecrets = account?.imagePullSecrets ?? []
+  return { workload, container, secrets: [...secrets.values()], variablesSecret, registrySecret, inheritedPullSecrets }
+}
+
+/** Loads an application. Without a container of the given name, it selects the default container. */
+export async function loadSnapshot(ref: Ref, container: string, signal: AbortSignal): Promise<Snapshot> {
+  const workload = await getObject<Workload>(ref, signal)
+  const names = containersOf(workload).map(({ name }) => name)
+  const preferred = podTemplate(workload).metadata?.annotations?.['kubectl.kubernetes.io/default-container'] ?? ''
+  const selected = [container, preferred, ...names].find((name) => names.includes(name)) ?? ''
+  const [target, routing] = await Promise.all([
+    loadTarget(workload, selected, signal),
+    workload.kind === 'CronJob' ? undefined : loadRouting(workload, signal).catch(unlessDenied),
+  ])
+  return { target, routing }
+}
+
+/** Warns about the other workloads that use some Secrets. It omits the kinds that the user may not list. */
+export async function sharingWarnings(ref: Ref, secrets: string[], signal: AbortSignal): Promise<string[]> {
+  const lists = configurableResources.map(async (resource) => {
+    const all = await listObjects<Workload>(resource, { namespace: ref.namespace }, signal).catch(unlessDenied)
+    const others = all?.filter((workload) => resource !== ref.resource || nameOf(workload) !== ref.name) ?? []
+    return others.map((workload) => ({
+      title: `${workloadKinds[resource]} ${nameOf(workload)}`,
+      uses: mounts(workload, []),
+    }))
+  })
+  const workloads = (await Promise.all(lists)).flat()
+  return secrets.flatMap((secret) => {
+    const users = workloads.filter(({ uses }) => uses.some(({ kind, name }) => kind === 'Secret' && name === secret))
+    const titles = users.map(({ title }) => title).join(', ')
+    return titles
+      ? `The Secret ${secret} is shared. The change also affects ${titles}, which this form does not restart.`
+      : []
+  })
+}

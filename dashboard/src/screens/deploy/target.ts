@@ -1,0 +1,48 @@
+import type { Container, LocalObjectReference, Secret } from 'kubernetes-types/core/v1'
+import { nameOf, podTemplate, type Workload } from '../applications/workload'
+
+/** One container of a workload, with the Secrets that the form may change. */
+export interface Target {
+  workload: Workload
+  container: string
+  /** Those of the container's Secrets and the two below that exist, and that the user may read. */
+  secrets: Secret[]
+  /** The Secrets for new secret variables, and for registry credentials. */
+  variablesSecret: string
+  registrySecret: string
+  /** The pull secrets of the ServiceAccount, which a pod inherits only while it has none. */
+  inheritedPullSecrets: LocalObjectReference[]
+}
+
+const [managedBy, dashboard] = ['app.kubernetes.io/managed-by', 'muster-dashboard']
+
+export const isOwnSecret = ({ metadata }: Secret) => metadata?.labels?.[managedBy] === dashboard
+
+export function containersOf(workload: Workload): Container[] {
+  const { containers = [], initContainers = [] } = podTemplate(workload).spec ?? {}
+  return [...containers, ...initContainers]
+}
+
+export function containerOf({ workload, container }: Pick<Target, 'workload' | 'container'>): Container {
+  const found = containersOf(workload).find(({ name }) => name === container)
+  if (!found) throw new Error(`${nameOf(workload)} has no container named ${container}.`)
+  return found
+}
+
+/** Returns the usual names of the form's Secrets. A container's name has no dot, so workloads do not share a name. */
+export const secretNames = (workload: string, container: string) => ({
+  variablesSecret: `${workload}${container === workload ? '' : `.${container}`}-env`,
+  registrySecret: `${workload}-registry`,
+})
+
+export const findSecret = ({ secrets }: Target, name: string) => secrets.find((secret) => nameOf(secret) === name)
+
+/** Returns a Secret of the target, and adds the Secret if it does not exist. */
+export function ensureSecret(target: Target, name: string, type = 'Opaque'): Secret {
+  const found = findSecret(target, name)
+  if (found) return found
+  const metadata = { name, namespace: target.workload.metadata?.namespace, labels: { [managedBy]: dashboard } }
+  const created: Secret = { apiVersion: 'v1', kind: 'Secret', metadata, type }
+  target.secrets.push(created)
+  return created
+}
