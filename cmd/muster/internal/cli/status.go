@@ -118,11 +118,17 @@ func (f *statusFlags) checkNamespace(ctx context.Context, views viewv1.ViewServi
 	return err
 }
 
-// follow runs stream, and runs it again if a watch loses its server. It gives up after a minute without a response.
+// follow runs stream, and runs it again if a watch loses its server. It gives up if no server responds.
 func (f *statusFlags) follow(ctx context.Context, notices io.Writer, stream func(ctx context.Context, received func()) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	timeout := time.AfterFunc(time.Minute, func() { cancel(errors.New("no server responded within a minute")) })
+	patience := grpccall.Timeout + 10*time.Second // The server may wait that much for nodes.
+	if f.watch {
+		patience = time.Minute
+	}
+	timeout := time.AfterFunc(patience, func() {
+		cancel(fmt.Errorf("no server responded within %.0f seconds: run `muster health` on a server", patience.Seconds()))
+	})
 	defer timeout.Stop()
 	for {
 		connected := false
@@ -135,7 +141,7 @@ func (f *statusFlags) follow(ctx context.Context, notices io.Writer, stream func
 		}
 		if connected {
 			fmt.Fprintln(notices, "The connection to the server was lost. Reconnecting.")
-			timeout.Reset(time.Minute)
+			timeout.Reset(patience)
 		}
 		if !wait.Sleep(ctx, time.Second) {
 			return context.Cause(ctx)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
 )
 
 func TestLastLines(t *testing.T) {
@@ -69,4 +71,11 @@ func TestFailedNodeIsCalledOnceAnInterval(t *testing.T) {
 			t.Errorf("%d calls in 20 seconds", calls)
 		}
 	})
+}
+
+func TestServerErrorsWithoutAFaultAreTheBackends(t *testing.T) {
+	got := reconcile(problems.Interval{Faults: map[string]int{serverErrors: 10, "timeout": 3}}).Faults
+	if fmt.Sprint(got) != "map[backend:7 timeout:3]" {
+		t.Error(got)
+	}
 }

@@ -34,6 +34,9 @@ const (
 	volumePrefix   = "kubelet_volume_stats_"
 )
 
+// serverErrors is a value of the label code. A tally counts it like a fault, until reconcile replaces it.
+const serverErrors = "5xx"
+
 var selector = labels.MustNewMatcher(labels.MatchRegexp, "__name__", strings.Join([]string{
 	requestsMetric, streamsMetric, errorsMetric, killsMetric, volumePrefix + "capacity_bytes", volumePrefix + "available_bytes",
 	volumePrefix + "used_bytes", volumePrefix + "inodes", volumePrefix + "inodes_free",
@@ -88,6 +91,9 @@ func (t *tally) add(l labels.Labels, samples []sample) {
 		key := routeKey{l.Get("kind"), l.Get("namespace"), l.Get("name"), l.Get("service")}
 		for _, rise := range t.rises(samples) {
 			t.count(key, rise, l.Get("reason"))
+			if l.Get("code") == serverErrors {
+				t.count(key, rise, serverErrors)
+			}
 		}
 	case killsMetric:
 		if rises := t.rises(samples); len(rises) > 0 {
@@ -165,7 +171,7 @@ func (t *tally) result() problems.Measurements {
 	for key, byEnd := range t.routes {
 		traffic := problems.RouteTraffic{Kind: key.kind, Namespace: key.namespace, Name: key.name, Service: key.service}
 		for _, end := range slices.SortedFunc(maps.Keys(byEnd), time.Time.Compare) {
-			traffic.Intervals = append(traffic.Intervals, *byEnd[end])
+			traffic.Intervals = append(traffic.Intervals, reconcile(*byEnd[end]))
 		}
 		out.Routes = append(out.Routes, traffic)
 	}
@@ -173,4 +179,18 @@ func (t *tally) result() problems.Measurements {
 		out.Volumes = append(out.Volumes, *t.volumes[key])
 	}
 	return out
+}
+
+// reconcile attributes the 5xx responses without a fault to the backend. The proxy records no fault if a client disconnects
+// when it sees the status.
+func reconcile(i problems.Interval) problems.Interval {
+	unexplained := i.Faults[serverErrors]
+	delete(i.Faults, serverErrors)
+	for _, n := range i.Faults {
+		unexplained -= n
+	}
+	if unexplained > 0 {
+		i.Faults[problems.FaultBackend] += unexplained
+	}
+	return i
 }

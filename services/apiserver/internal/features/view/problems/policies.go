@@ -151,10 +151,10 @@ func (s *policyRules) blocksProxies(route ref, service *corev1.Service, port cor
 		}
 		p := policyProblem(service.Namespace, why)
 		for _, policy := range policies {
+			if policy.Name == p.subject.name && !s.past(policy.CreationTimestamp.Time, shortGrace) {
+				return nil // A policy that allows the proxies may follow.
+			}
 			p.since = latest(p.since, modified(policy))
-		}
-		if !s.past(earliest(p.since, policies[0].CreationTimestamp.Time), shortGrace) {
-			return nil
 		}
 		p.health, p.next = failing, "Allow ingress traffic from the namespace "+ingressconfig.Namespace+" in a NetworkPolicy."
 		p.explanation = fmt.Sprintf("%s %s cannot reach port %d of pod %s, because connections from the ingress proxies are %s",

@@ -25,9 +25,11 @@ const (
 	missedFailures = 5
 )
 
-// The values of the label reason of muster_ingress_errors_total.
+// FaultBackend is the fault of a request to which the application has responded with an error.
+const FaultBackend = "backend"
+
+// The other values of the label reason of muster_ingress_errors_total.
 const (
-	faultBackend     = "backend"
 	faultBroken      = "broken"
 	faultNoEndpoint  = "no_endpoint"
 	faultTimeout     = "timeout"
@@ -210,7 +212,7 @@ func (s *routeRules) unexplained(key routeBackend, b backendPods, f *failures, t
 	if denial := s.policies.denials[w]; denial != "" {
 		p.note(policyDenies, denial)
 	}
-	if s.blame(p, w); f.fault == faultBackend || f.fault == faultBroken || f.fault == faultTimeout {
+	if s.blame(p, w); f.fault == FaultBackend || f.fault == faultBroken || f.fault == faultTimeout {
 		p.command, p.log = logs(w), logOfRun(b.working, container)
 	}
 	return p
@@ -222,7 +224,7 @@ func describeFault(fault, service string, b backendPods) (finding, next string) 
 	case external && (fault == faultUnreachable || fault == faultNoEndpoint):
 		return fmt.Sprintf("the ingress proxy cannot connect to %s, the externalName of Service %s.", b.service.Spec.ExternalName, service),
 			"Check that the name resolves, and that the host accepts connections."
-	case fault == faultBackend:
+	case fault == FaultBackend:
 		return "the application behind Service " + service + " responds with a 5xx status or a gRPC error.", "Read the application's logs."
 	case fault == faultBroken:
 		return "the application behind Service " + service + " closes the connection, or sends an invalid response.",
