@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/internal/security/access"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
+	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
@@ -198,11 +199,11 @@ func TestOnlyACompleteQueryResolvesARule(t *testing.T) {
 		c.expect("hook")
 		c.wait(time.Minute)
 		c.expect("hook", "firing A")
-		c.after(time.Hour, func() { c.series["shop"] = "partial" })
+		c.after(10*time.Minute, func() { c.series["shop"], c.omitted = "", []string{"node a"} })
 		c.expect("hook")
 		c.after(time.Hour, func() { c.series["shop"] = "error" })
 		c.expect("hook", "firing A, firing RuleFailing")
-		c.after(time.Hour, func() { c.series["shop"] = "" })
+		c.after(time.Hour, func() { c.series["shop"], c.omitted = "", nil })
 		c.expect("hook", "firing RuleFailing, resolved A", "resolved RuleFailing")
 		if rule := c.list(admin()).GetRules()[1]; rule.GetState() != "inactive" ||
 			!strings.Contains(rule.GetWarning(), "queue has no series") {
@@ -224,5 +225,83 @@ func TestDeletedRulesResolveAndInvalidRulesAreProblems(t *testing.T) {
 		if p := c.service.Problems()[0]; p.GetSubject().GetName() != "rules" || !strings.Contains(p.GetExplanation(), "recording rules") {
 			t.Errorf("the problem is %v", p)
 		}
+	})
+}
+
+func TestADeadNodeHoldsOnlyTheAlertsThatItMayHide(t *testing.T) {
+	for name, test := range map[string]struct {
+		found     string
+		diesFirst bool
+		// The alert resolves after held, and within two more minutes.
+		held time.Duration
+	}{
+		"found without the node": {found: "found", diesFirst: true},
+		"about another node":     {found: "found on b"},
+		"aggregated":             {found: "found", held: 15 * time.Minute},
+		"about the node":         {found: "found on a", held: 3 * time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, c *cluster) {
+				c.createRule("shop", "{alert: A, expr: up}")
+				c.add("hook", "")
+				c.after(5*time.Minute, func() { c.series["shop"] = test.found })
+				if test.diesFirst {
+					c.after(2*time.Minute, func() { c.omitted = []string{"node a"} })
+				}
+				c.after(test.held, func() { c.series["shop"], c.omitted = "", []string{"node a"} })
+				c.expect("hook", "firing A")
+				c.after(2*time.Minute, func() {
+					if test.held > time.Hour { // The Node is deleted.
+						c.omitted = nil
+					}
+				})
+				c.expect("hook", "resolved A")
+			})
+		})
+	}
+}
+
+func TestAGapAfterARestartNeitherResolvesNorDelaysARule(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.createRule("shop", "{alert: Firing, expr: up}, {alert: Pending, expr: up, for: 10m}")
+		c.add("hook", "")
+		c.after(5*time.Minute, func() { c.series["shop"] = "found" })
+		c.stop()
+		c.series["shop"] = ""
+		c.start()
+		c.wait(20 * time.Second)
+		c.after(8*time.Minute, func() { c.series["shop"] = "found" })
+		c.expect("hook", "firing Firing", "firing Firing, firing Pending")
+	})
+}
+
+func TestARateLimitLosesNoAlert(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.add("hook", "")
+		for i := range 10 {
+			c.after(2*time.Minute, func() { c.problems = append(c.problems, fmt.Sprint("shop/P", i)) })
+		}
+		c.after(2*time.Minute, func() { c.problems = append(c.problems, "shop/Brief") })
+		c.after(10*time.Minute, func() { c.problems = c.problems[:10] })
+		if got := c.take("hook"); len(got) != 11 || !strings.Contains(got[10], "resolved Brief") {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestASilenceDoesNotPassToANewNamespaceWithTheSameName(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.add("hook", "")
+		request := &alertsv1.AddSilenceRequest{Namespace: "shop", Duration: durationpb.New(time.Hour)}
+		if _, err := c.service.AddSilence(admin(), request); err != nil {
+			t.Fatal(err)
+		}
+		deletion := &storev1.Operation{Key: &storev1.Key{Resource: "namespaces", Name: "shop"}, Action: storev1.Action_ACTION_DELETE}
+		if _, err := c.Apply(admin(), &storev1.Transaction{Operations: []*storev1.Operation{deletion}}); err != nil {
+			t.Fatal(err)
+		}
+		c.create("namespaces", "{metadata: {name: shop}}")
+		c.after(2*time.Minute, func() { c.problems = []string{"shop/A"} })
+		c.expect("hook", "firing A")
 	})
 }

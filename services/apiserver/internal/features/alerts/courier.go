@@ -38,7 +38,7 @@ type delivery struct {
 	err   error
 }
 
-// plan returns the requests that are due, and records them in the ledger as attempted.
+// plan returns the requests that are due and within the rate limits. It records all due alerts as attempted.
 func (c *courier) plan(l ledger, r round) (deliveries []delivery) {
 	var ids []string
 	paces := map[string]alert.Pace{}
@@ -50,11 +50,11 @@ func (c *courier) plan(l ledger, r round) (deliveries []delivery) {
 	l.alerts.Prune(ids, r.Now)
 	for _, to := range r.receivers {
 		batch, due := c.due(l, r, to)
+		l.alerts.Attempt(batch, to.ID)
 		switch {
 		case !due && l.receivers[to.ID].Error != "": // No retry could end the failure.
 			delete(l.receivers, to.ID)
 		case due && c.paces[to.ID].Allows(r.Now, to.isProgram()):
-			l.alerts.Attempt(batch, to.ID)
 			deliveries = append(deliveries, delivery{to: to, batch: batch, err: to.invalid})
 		}
 	}

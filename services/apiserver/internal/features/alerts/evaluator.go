@@ -24,6 +24,7 @@ const (
 // problems nor other namespaces. Its methods belong to the engine's goroutine.
 type evaluator struct {
 	query   rules.Query
+	created time.Time
 	start   func(func(context.Context))
 	stop    func()
 	results chan evaluations
@@ -35,6 +36,7 @@ type evaluator struct {
 type schedule struct {
 	expr               string
 	evaluated, checked time.Time
+	omitted            omissions
 }
 
 // evaluations are those of one namespace in one pass.
@@ -52,11 +54,11 @@ type evaluation struct {
 	err     error
 }
 
-func newEvaluator(ctx context.Context, query rules.Query) *evaluator {
+func newEvaluator(ctx context.Context, query rules.Query, now time.Time) *evaluator {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	return &evaluator{
-		query: query, results: make(chan evaluations), busy: map[string]bool{}, started: map[string]schedule{},
+		query: query, created: now, results: make(chan evaluations), busy: map[string]bool{}, started: map[string]schedule{},
 		start: func(work func(context.Context)) { running.Go(func() { work(ctx) }) },
 		stop:  func() { cancel(); running.Wait() },
 	}
@@ -82,7 +84,7 @@ func (e *evaluator) update(ctx context.Context, l ledger, files []ruleFile, now 
 		select {
 		case done := <-e.results:
 			delete(e.busy, done.namespace)
-			done.apply(l, current)
+			e.apply(done, l, current)
 		case <-deadline:
 			deadline = nil
 		case <-ctx.Done():
@@ -128,7 +130,7 @@ func (e *evaluator) evaluate(ctx context.Context, work evaluations, now time.Tim
 }
 
 // apply records the results. A failed evaluation leaves the rule's alerts as they are.
-func (done evaluations) apply(l ledger, current map[string]rules.Rule) {
+func (e *evaluator) apply(done evaluations, l ledger, current map[string]rules.Rule) {
 	inNamespace := func(id string) bool { return current[id].ID != "" && current[id].Source.Namespace == done.namespace }
 	for _, v := range done.all {
 		if current[v.rule.ID].Expr != v.rule.Expr {
@@ -139,7 +141,7 @@ func (done evaluations) apply(l ledger, current map[string]rules.Rule) {
 			limit = maxSystemAlerts
 		}
 		if v.err == nil {
-			v.result.Room = limit - l.alerts.Count(inNamespace)
+			v.result.Room, v.result.Unsure = limit-l.alerts.Count(inNamespace), e.doubt(v.result)
 			if l.alerts.Observe(v.result) > 0 {
 				v.err = fmt.Errorf("the namespace's rules exceed the limit of %d alerts; aggregate their results", limit)
 			}
@@ -150,6 +152,17 @@ func (done evaluations) apply(l ledger, current map[string]rules.Rule) {
 			h.Warning = v.warning
 		}
 		l.rules[v.rule.ID] = h
+	}
+}
+
+// doubt records a result's omissions, and returns its Unsure.
+func (e *evaluator) doubt(result alert.Result) func(alert.Alert) bool {
+	last := e.started[result.Source]
+	last.omitted = last.omitted.after(result)
+	e.started[result.Source] = last
+	cold := !alert.Passed(e.created, warmUp, result.At)
+	return func(a alert.Alert) bool {
+		return cold && a.Seen.Before(e.created) || last.omitted.mayHide(a, result.At)
 	}
 }
 

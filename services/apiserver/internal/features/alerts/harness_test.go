@@ -46,8 +46,10 @@ type cluster struct {
 	mu sync.Mutex
 	// problems has the form NAMESPACE/NAME; a problem without a namespace is a node's.
 	problems []string
-	// series has, by namespace, what queries return: "found", "partial", "error" or "slow".
-	series   map[string]string
+	// series has, by namespace, what queries return: "found", "found on NODE", "error" or "slow".
+	series map[string]string
+	// omitted are the members that queries miss.
+	omitted  []string
 	diskFull bool
 	// down has the paths that respond with an error, and received the requests to the others.
 	down     []string
@@ -127,18 +129,19 @@ func (c *cluster) Find(context.Context) (report problems.Report) {
 
 func (c *cluster) query(ctx context.Context, q promapi.RuleQuery) error {
 	c.mu.Lock()
-	result := c.series[q.Namespace]
+	result, omitted := c.series[q.Namespace], c.omitted
 	c.mu.Unlock()
+	result, node, _ := strings.Cut(result, " on ")
 	switch result {
 	case "found":
-		return q.Use(ctx, promql.Vector{{Metric: labels.FromStrings("pod", "a"), F: 1}}, false)
+		return q.Use(ctx, promql.Vector{{Metric: labels.FromStrings("pod", "a", "node", node), F: 1}}, omitted)
 	case "slow":
 		<-ctx.Done()
 		return ctx.Err()
 	case "error":
 		return io.ErrUnexpectedEOF
 	}
-	return q.Use(ctx, nil, result == "partial")
+	return q.Use(ctx, nil, omitted)
 }
 
 // dial records each request as the states and names of its alerts.

@@ -85,7 +85,7 @@ func (e *engine) pass(ctx context.Context) bool {
 
 func (e *engine) lead(ctx context.Context, view state.View, round round) {
 	if e.search == nil {
-		e.search, e.evaluator = e.config.NewSearch(), newEvaluator(ctx, e.config.Query)
+		e.search, e.evaluator = e.config.NewSearch(), newEvaluator(ctx, e.config.Query, round.Now)
 	}
 	e.book.refresh(view)
 	observeProblems(e.book.alerts, e.search.Find(ctx), round.Now)

@@ -40,7 +40,14 @@ func silencesIn(view state.View, now time.Time) []alert.Silence {
 	all := slices.SortedFunc(maps.Values(readSpace[alert.Silence](view, silencesSpace)), func(a, b alert.Silence) int {
 		return cmp.Or(a.Expires.Compare(b.Expires), cmp.Compare(a.ID, b.ID))
 	})
-	return slices.DeleteFunc(all, func(s alert.Silence) bool { return !s.Expires.After(now) })
+	return slices.DeleteFunc(all, func(s alert.Silence) bool { return !s.Expires.After(now) || predatesNamespace(view, s) })
+}
+
+// predatesNamespace reports whether a silence belongs to a deleted namespace whose name is in use again.
+func predatesNamespace(view state.View, s alert.Silence) bool {
+	namespace, exists := view.Get(state.Key{Resource: "namespaces", Name: s.Namespace})
+	entry, stored := view.Get(state.Key{Resource: table, Namespace: silencesSpace, Name: s.ID})
+	return exists && stored && entry.CreateRevision < namespace.CreateRevision
 }
 
 // AddSilence implements AlertService.

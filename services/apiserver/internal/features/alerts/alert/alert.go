@@ -54,6 +54,8 @@ type Alert struct {
 	// Cleared is when a firing alert was first missed by its source.
 	Cleared time.Time `json:"cleared,omitzero"`
 	Ended   time.Time `json:"ended,omitzero"`
+	// Seen is when this server last found the alert. It is not stored.
+	Seen time.Time `json:"-"`
 	// Notices has the receivers that are owed the resolution, by Audience.ID.
 	Notices map[string]Notice `json:"notices,omitempty"`
 }
@@ -78,10 +80,22 @@ func (a Alert) State() string {
 	return "resolved"
 }
 
-// Compare orders firing alerts before the others, then by severity, and then newest first.
+// Compare orders firing alerts before the others, then by severity, then problems before the results of rules, and then
+// newest first.
 func Compare(a, b Alert) int {
 	return cmp.Or(cmp.Compare(a.State(), b.State()), cmp.Compare(rank(b.Severity), rank(a.Severity)),
-		b.Since.Compare(a.Since), cmp.Compare(a.ID, b.ID))
+		problemsFirst(a, b), b.Since.Compare(a.Since), cmp.Compare(a.ID, b.ID))
+}
+
+// problemsFirst keeps a tenant's rules from displacing a problem where the number of alerts is limited.
+func problemsFirst(a, b Alert) int {
+	switch {
+	case a.Source == Problems && b.Source != Problems:
+		return -1
+	case a.Source != Problems && b.Source == Problems:
+		return 1
+	}
+	return 0
 }
 
 // rank returns -1 for an empty severity.

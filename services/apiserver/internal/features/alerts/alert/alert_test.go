@@ -117,3 +117,10 @@ func TestATimeInTheFarFutureHasPassed(t *testing.T) {
 		t.Error("only a clock that was far ahead ends a wait")
 	}
 }
+
+func TestProblemsComeBeforeNewerResultsOfRules(t *testing.T) {
+	problem, result := alert.Alert{Source: alert.Problems, Since: start}, alert.Alert{Source: "rule", Since: start.Add(time.Hour)}
+	if alert.Compare(problem, result) >= 0 || alert.Compare(result, problem) <= 0 {
+		t.Error("the rule's alert comes first")
+	}
+}

@@ -108,8 +108,8 @@ func (s Set) Due(to Audience, silences []Silence, now time.Time) (b Batch) {
 	return b
 }
 
-// Attempt records that a batch is about to be sent. From then on, the receiver is owed the resolutions, so it hears of an
-// alert even if it is down for as long as the alert lasts.
+// Attempt records that a batch is due. From then on, the receiver is owed the resolutions, so it hears of an alert even if
+// it is down, or its rate is limited, for as long as the alert lasts.
 func (s Set) Attempt(b Batch, receiver string) {
 	for _, a := range b.New {
 		if _, owed := a.Notices[receiver]; !owed {

@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -24,6 +25,8 @@ type Result struct {
 	At     time.Time
 	// Found is ordered by importance.
 	Found []Finding
+	// Omitted has the nodes and servers that a rule's query has missed, as in promapi.UseSamples.
+	Omitted []string
 	// Unsure, if not nil, reports whether the source may have missed an alert.
 	Unsure func(Alert) bool
 	// For and KeepFiringFor are as in Prometheus' rules.
@@ -53,7 +56,7 @@ func (s Set) Observe(r Result) (dropped int) {
 			a = Alert{ID: f.ID, Source: r.Source, Since: r.At.Add(-f.Lasted)}
 		}
 		found[f.ID] = true
-		a.Description, a.Cleared = a.updated(f.Description), time.Time{}
+		a.Description, a.Seen, a.Cleared = a.updated(f.Description), r.At, time.Time{}
 		if !a.Firing() && Passed(a.Since, r.For, r.At) {
 			// A receiver that has not heard of the last resolution still has the alert open.
 			a.Fired, a.Notices = r.At, s[endedKey(a.ID)].Notices
@@ -90,10 +93,10 @@ func (a Alert) updated(d Description) Description {
 
 func (s Set) miss(a Alert, r Result) {
 	switch {
+	case r.Unsure != nil && r.Unsure(a) && (a.Firing() || a.Source != Problems): // A rule's For is too long to restart.
+		return
 	case !a.Firing():
 		delete(s, a.ID)
-		return
-	case r.Unsure != nil && r.Unsure(a):
 		return
 	case a.Cleared.IsZero():
 		a.Cleared = r.At
@@ -134,7 +137,7 @@ func (s Set) Prune(receivers []string, now time.Time) {
 			ended = append(ended, a)
 		}
 	}
-	slices.SortFunc(ended, func(a, b Alert) int { return b.Ended.Compare(a.Ended) })
+	slices.SortFunc(ended, func(a, b Alert) int { return cmp.Or(problemsFirst(a, b), b.Ended.Compare(a.Ended)) })
 	for _, a := range ended[min(len(ended), maxEnded):] {
 		delete(s, endedKey(a.ID))
 	}

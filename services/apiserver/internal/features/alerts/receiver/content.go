@@ -118,6 +118,9 @@ func (m Message) postable() (alerts []wireAlert) {
 		if a.Firing() {
 			w.EndsAt = m.Now.Add(validFor).UTC()
 		}
+		if w.StartsAt.After(w.EndsAt) { // The clock was set back, and Alertmanager would reject the request.
+			w.StartsAt = w.EndsAt
+		}
 		alerts = append(alerts, w)
 	}
 	return alerts

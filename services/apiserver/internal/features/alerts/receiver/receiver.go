@@ -130,7 +130,7 @@ func typeOf(u *url.URL) string {
 		return Telegram
 	case strings.HasPrefix(host, "ntfy."):
 		return Ntfy
-	case strings.HasSuffix(strings.TrimRight(u.Path, "/"), alertmanagerPath):
+	case strings.HasSuffix(strings.TrimRight(u.Path, "/"), alertmanagerPath), u.Port() == "9093" && strings.Trim(u.Path, "/") == "":
 		return Alertmanager
 	case within("hc-ping.com") || strings.HasPrefix(u.Path, "/api/push/"): // Healthchecks and Uptime Kuma
 		return Heartbeat

@@ -86,6 +86,7 @@ func TestTypeIsDerivedFromTheURL(t *testing.T) {
 		"https://ntfy.example/topic":                          receiver.Ntfy,
 		"https://api.telegram.org/bot1:a?chat_id=1":           receiver.Telegram,
 		"http://alertmanager.monitoring.svc/am/api/v2/alerts": receiver.Alertmanager,
+		"http://alertmanager.monitoring.svc:9093":             receiver.Alertmanager,
 		"https://kuma.example/api/push/a?status=up":           receiver.Heartbeat,
 		"SMTPS://me@example.com:a%23b@example.com?to=a+b@c.d": receiver.Email,
 	} {
@@ -148,6 +149,26 @@ func TestRequests(t *testing.T) {
 			!strings.Contains(title, "title é") {
 			t.Errorf("the title is %q", title)
 		}
+	}
+}
+
+func TestEscapingEndsAllMentionsAndKeepsURLs(t *testing.T) {
+	m := message(1, "@@all @.@all _@all a@example.com https://example.com/a_b*c* d_e `f`")
+	for kind, want := range map[string]string{
+		receiver.Telegram: "@\u200b@\u200ball @\u200b.@\u200ball _@\u200ball a@example.com",
+		receiver.Discord:  "https://example.com/a_b\\*c\\* d\\_e \\`f\\`",
+	} {
+		if text := textOf(t, kind, m); !strings.Contains(text, want) {
+			t.Errorf("%s lacks %q: %q", kind, want, text)
+		}
+	}
+}
+
+func TestAnAlertNeverStartsAfterItsEnd(t *testing.T) {
+	m := message(1, "")
+	m.New[0].Fired = m.Now.Add(time.Hour)
+	if _, body := request(t, receiver.Alertmanager, m); !strings.Contains(body, `"startsAt":"2026-01-01T00:05:00Z"`) {
+		t.Error(body)
 	}
 }
 

@@ -22,7 +22,19 @@ const (
 )
 
 // mention matches what chat services turn into a notification of a user or a channel.
-var mention = regexp.MustCompile(`(^|[^[:alnum:]])@(\S)`)
+var mention = regexp.MustCompile(`(\B|_)@`)
+
+// markdown matches a URL, in which Discord would show backslashes, or else one character of its markup.
+var markdown = regexp.MustCompile(`(^| )https?://[\w.~:/?#%&=+-]+|[\\*_~|<>\[\]\x60]`)
+
+func escapeMarkdown(text string) string {
+	return markdown.ReplaceAllStringFunc(text, func(match string) string {
+		if len(match) > 1 {
+			return match
+		}
+		return `\` + match
+	})
+}
 
 // style is how a service takes text.
 type style struct {
@@ -36,17 +48,13 @@ type style struct {
 
 func styleOf(receiverType string) style {
 	// A zero-width space ends a mention.
-	unmention := func(text string) string { return mention.ReplaceAllString(text, "$1@\u200b$2") }
+	unmention := func(text string) string { return mention.ReplaceAllString(text, "${0}\u200b") }
 	switch receiverType {
 	case Slack:
 		entities := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "](", "]\u200b(") // The last is for Mattermost.
 		return style{4000, func(text string) string { return entities.Replace(unmention(text)) }, "%s"}
 	case Discord:
-		var pairs []string
-		for _, c := range "\\*_~`|[]<>" {
-			pairs = append(pairs, string(c), `\`+string(c))
-		}
-		return style{2000, strings.NewReplacer(pairs...).Replace, "<%s>"}
+		return style{2000, escapeMarkdown, "<%s>"}
 	case Telegram:
 		return style{4000, unmention, "%s"}
 	case Ntfy: // From 4 KiB on, a message becomes an attachment.

@@ -70,3 +70,14 @@ groups:
       summary: Some volumes have no backup
       description: Backups do not cover {{ $value }} of the PersistentVolumes.
       next_step: Run `muster backup status`, which gives the reason.
+  # Unlike in alerts.yml, this omits the CA and the leader's certificate, which are problems.
+  - alert: MusterCertificateExpiring
+    expr: |-
+      muster_certificate_expiration_timestamp_seconds{job="apiserver", certificate="server"} - time() < 30 * 86400
+      unless on (server) muster_raft_leader{job="apiserver"} == 1
+    for: 1h
+    labels: {severity: critical}
+    annotations:
+      summary: The certificate of server {{ $labels.server }} expires soon
+      description: The automatic renewal has not succeeded, and the certificate expires in {{ $value | humanizeDuration }}.
+      next_step: Check the server's log, and run `muster certificate renew` on it.

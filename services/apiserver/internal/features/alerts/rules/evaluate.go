@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
@@ -30,11 +31,11 @@ const (
 // Query is promapi.Handler.Evaluate.
 type Query func(context.Context, promapi.RuleQuery) error
 
-// Evaluate returns the rule's result at a time, without its Room.
+// Evaluate returns the rule's result at a time, without its Room and Unsure.
 func (r Rule) Evaluate(ctx context.Context, query Query, at time.Time) (alert.Result, error) {
 	result := alert.Result{Source: r.ID, At: at, For: r.For, KeepFiringFor: r.KeepFiringFor}
-	err := r.query(ctx, query, r.Expr, at, func(ctx context.Context, samples promql.Vector, partial bool) (err error) {
-		result.Unsure = func(alert.Alert) bool { return partial }
+	err := r.query(ctx, query, r.Expr, at, func(ctx context.Context, samples promql.Vector, omitted []string) (err error) {
+		result.Omitted = omitted
 		result.Found, err = r.findings(ctx, samples, at)
 		return err
 	})
@@ -90,7 +91,10 @@ func (r Rule) describe(ctx context.Context, sample promql.Sample, set labels.Lab
 	if d.Namespace != "" {
 		d.Namespaces = []string{d.Namespace}
 	}
-	set.Range(func(l labels.Label) { d.Labels[alert.Clip(l.Name, maxLabels)] = alert.Clip(l.Value, maxLabels) })
+	set.Range(func(l labels.Label) {
+		// PromQL can create any name, but Alertmanager rejects a whole request for one name with a dot.
+		d.Labels[model.EscapeName(strings.ReplaceAll(l.Name, ":", "_"), model.UnderscoreEscaping)] = alert.Clip(l.Value, maxLabels)
+	})
 	for name, text := range r.Annotations {
 		d.Annotations[name] = alert.Clip(expand(ctx, text, sample, at), min(maxText, maxAnnotations/len(r.Annotations)))
 	}
@@ -122,8 +126,8 @@ func (r Rule) Warning(ctx context.Context, query Query, at time.Time) string {
 	for _, metric := range r.metrics {
 		missing := false
 		expr := fmt.Sprintf("group({__name__=%q})", metric)
-		err := r.query(ctx, query, expr, at, func(_ context.Context, samples promql.Vector, partial bool) error {
-			missing = len(samples) == 0 && !partial
+		err := r.query(ctx, query, expr, at, func(_ context.Context, samples promql.Vector, omitted []string) error {
+			missing = len(samples) == 0 && len(omitted) == 0
 			return nil
 		})
 		if err != nil || !missing {

@@ -46,6 +46,11 @@ var (
 	errDown          = errors.New("down")
 )
 
+// Omission is the warning about a member that has not responded.
+type Omission struct{ Member, Reason string }
+
+func (o Omission) Error() string { return "the results omit " + o.Member + ": " + o.Reason }
+
 // each calls the members in parallel, and returns their results in order. A member that fails has the zero
 // result and a warning.
 func each[T any](ctx context.Context, q *querier, members []Member, mint, maxt int64,
@@ -78,7 +83,7 @@ func each[T any](ctx context.Context, q *querier, members []Member, mint, maxt i
 			case errors.As(err, new(limitError)), m.Connect == nil:
 				return err
 			default:
-				failures[i] = fmt.Errorf("the results omit %s: %s", m, reasonOf(err))
+				failures[i] = Omission{Member: m.String(), Reason: reasonOf(err)}
 				q.failed.Store(m.String(), failures[i])
 			}
 			return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
 )
 
 // maxRuleInstructions is lower than maxInstructions, because one write can hold hundreds of rules.
@@ -62,9 +63,9 @@ func ParseRule(text string) (parser.Expr, error) {
 	return expr, err
 }
 
-// UseSamples takes a query's result, which is valid only during the call. partial means that a server or node was
-// omitted. The CPU time of the call is charged to the query's tenant.
-type UseSamples func(ctx context.Context, samples promql.Vector, partial bool) error
+// UseSamples takes a query's result, which is valid only during the call. omitted has what the result lacks:
+// "node NAME", "server NAME", or another warning of the storage. The CPU time of the call is charged to the query's tenant.
+type UseSamples func(ctx context.Context, samples promql.Vector, omitted []string) error
 
 // RuleQuery is an instant query for an alerting rule.
 type RuleQuery struct {
@@ -103,7 +104,7 @@ func (h *Handler) Evaluate(ctx context.Context, q RuleQuery) error {
 		if scalar, ok := result.Value.(promql.Scalar); ok {
 			samples = promql.Vector{{T: scalar.T, F: scalar.V}}
 		}
-		return q.Use(ctx, samples, omitsMembers(result.Warnings))
+		return q.Use(ctx, samples, omissions(result.Warnings))
 	})
 	if err != nil {
 		return classify(err)
@@ -111,12 +112,14 @@ func (h *Handler) Evaluate(ctx context.Context, q RuleQuery) error {
 	return nil
 }
 
-// omitsMembers reports whether a warning comes from the storage, and not from the engine.
-func omitsMembers(warnings annotations.Annotations) bool {
-	for _, warning := range warnings {
-		if !errors.Is(warning, annotations.PromQLWarning) && !errors.Is(warning, annotations.PromQLInfo) {
-			return true
+// omissions returns UseSamples' omitted. The engine's own warnings do not count.
+func omissions(warnings annotations.Annotations) (omitted []string) {
+	for text, warning := range warnings {
+		if omission, ok := errors.AsType[fanout.Omission](warning); ok {
+			omitted = append(omitted, omission.Member)
+		} else if !errors.Is(warning, annotations.PromQLWarning) && !errors.Is(warning, annotations.PromQLInfo) {
+			omitted = append(omitted, text)
 		}
 	}
-	return false
+	return omitted
 }
