@@ -45,7 +45,9 @@ type node struct {
 	// turn is held during calls, so that callers who want the same results wait for one call.
 	turn chan struct{}
 	// failed is when a call last failed. The node is left alone for an interval after that.
-	failed   time.Time
+	failed time.Time
+	// known is when a search first needed the node.
+	known    time.Time
 	measured result[problems.Measurements]
 	ports    map[problems.PodPort]result[problems.PortState]
 	logs     map[problems.Log]result[[]string]
@@ -67,7 +69,7 @@ func (c *Collector) node(name string) *node {
 	}
 	if c.nodes[name] == nil {
 		c.nodes[name] = &node{
-			turn:  make(chan struct{}, 1),
+			turn: make(chan struct{}, 1), known: time.Now(),
 			ports: map[problems.PodPort]result[problems.PortState]{}, logs: map[problems.Log]result[[]string]{},
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/prometheus/storage"
 	"google.golang.org/grpc"
 
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
@@ -43,7 +44,11 @@ func TestRisesOfCounters(t *testing.T) {
 			samples = append(samples, sample{from.Add(c.first + time.Duration(i)*interval), v})
 		}
 		var got []float64
-		for _, rise := range (&tally{from: from}).rises(samples) {
+		node := tally{sampled: map[time.Time]bool{}}
+		for i := range 8 {
+			node.sampled[from.Add(time.Duration(i)*interval)] = true
+		}
+		for _, rise := range node.rises(samples) {
 			got = append(got, rise.value)
 		}
 		if fmt.Sprint(got) != want {
@@ -77,5 +82,52 @@ func TestServerErrorsWithoutAFaultAreTheBackends(t *testing.T) {
 	got := reconcile(problems.Interval{Faults: map[string]int{serverErrors: 10, "timeout": 3}}).Faults
 	if fmt.Sprint(got) != "map[backend:7 timeout:3]" {
 		t.Error(got)
+	}
+}
+
+var end = time.Unix(3600, 0)
+
+// series has one value for each interval, up to the end.
+func series(values []float64, name string, pairs ...string) storage.Series {
+	var times []int64
+	for i := range values {
+		times = append(times, end.Add(time.Duration(i+1-len(values))*interval).UnixMilli())
+	}
+	return storage.MockSeries(nil, times, values, append(pairs, "__name__", name))
+}
+
+func TestOldKillIsNotNewAfterAGap(t *testing.T) {
+	kill := series([]float64{1, 1}, killsMetric)
+	if kills := reduce([]storage.Series{kill, series([]float64{0, 0}, pulseMetric)}, "n1", end).Kills; len(kills) != 0 {
+		t.Errorf("after the agent's restart: %v", kills)
+	}
+	if kills := reduce([]storage.Series{kill, series([]float64{0, 0, 0, 0}, pulseMetric)}, "n1", end).Kills; len(kills) != 1 {
+		t.Errorf("in a new container: %v", kills)
+	}
+}
+
+func TestRateLimitIsNoFailure(t *testing.T) {
+	for service, want := range map[string]int{"": 0, "web": 9} {
+		got := reduce([]storage.Series{series([]float64{0, 9}, requestsMetric, "code", "5xx", "service", service)}, "n1", end)
+		if faults := got.Routes[0].Intervals[0].Faults; faults[problems.FaultBackend] != want {
+			t.Errorf("Service %q: %v", service, faults)
+		}
+	}
+}
+
+func TestMissingSeriesIsNoFullVolume(t *testing.T) {
+	got := reduce([]storage.Series{series([]float64{100}, volumePrefix+"capacity_bytes")}, "n1", end)
+	if v := got.Volumes[0]; v.Available < v.Capacity || v.InodesFree == 0 {
+		t.Errorf("%+v", v)
+	}
+}
+
+func TestNodeThatNeverRespondsLosesNothing(t *testing.T) {
+	var c Collector
+	for _, after := range []time.Duration{0, 2 * Window} {
+		got, silent := c.Reader(map[string]NodeState{"n1": Up}, time.Now().Add(after)).Measurements()
+		if len(silent) != 1 || got.Lost != (after == 0) {
+			t.Errorf("after %s: %v are silent, and Lost is %v", after, silent, got.Lost)
+		}
 	}
 }

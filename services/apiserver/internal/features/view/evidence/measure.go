@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -32,6 +33,8 @@ const (
 	errorsMetric   = "muster_ingress_errors_total"
 	killsMetric    = "container_oom_events_total"
 	volumePrefix   = "kubelet_volume_stats_"
+	// pulseMetric has a sample whenever the node records anything.
+	pulseMetric = "node_load1"
 )
 
 // serverErrors is a value of the label code. A tally counts it like a fault, until reconcile replaces it.
@@ -39,7 +42,7 @@ const serverErrors = "5xx"
 
 var selector = labels.MustNewMatcher(labels.MatchRegexp, "__name__", strings.Join([]string{
 	requestsMetric, streamsMetric, errorsMetric, killsMetric, volumePrefix + "capacity_bytes", volumePrefix + "available_bytes",
-	volumePrefix + "used_bytes", volumePrefix + "inodes", volumePrefix + "inodes_free",
+	volumePrefix + "used_bytes", volumePrefix + "inodes", volumePrefix + "inodes_free", pulseMetric,
 }, "|"))
 
 type sample struct {
@@ -49,36 +52,61 @@ type sample struct {
 
 // measure reads a node's metrics history.
 func measure(ctx context.Context, history storage.Queryable, node string, now time.Time) (problems.Measurements, error) {
-	from := now.Add(-Window)
-	querier, err := history.Querier(from.UnixMilli(), now.UnixMilli())
+	querier, err := history.Querier(now.Add(-Window).UnixMilli(), now.UnixMilli())
 	if err != nil {
 		return problems.Measurements{}, err
 	}
 	defer func() { _ = querier.Close() }()
-	t := tally{node: node, from: from, now: now, routes: map[routeKey]map[time.Time]*problems.Interval{}, volumes: map[[2]string]*problems.VolumeUsage{}}
 	set := querier.Select(timeseries.WithBudget(ctx, maxBytes), false, nil, selector)
-	var samples []sample
-	var it chunkenc.Iterator
+	var all []storage.Series
 	for set.Next() {
-		samples = samples[:0]
-		for it = set.At().Iterator(it); it.Next() == chunkenc.ValFloat; {
-			if ms, value := it.At(); !math.IsNaN(value) && ms >= from.UnixMilli() { // NaN ends a series.
-				samples = append(samples, sample{time.UnixMilli(ms), value})
-			}
-		}
-		if len(samples) > 0 {
-			t.add(set.At().Labels(), samples)
+		all = append(all, set.At())
+	}
+	return reduce(all, node, now), set.Err()
+}
+
+// reduce returns the measurements in a node's series.
+func reduce(all []storage.Series, node string, now time.Time) problems.Measurements {
+	t := tally{node: node, now: now, sampled: map[time.Time]bool{},
+		routes: map[routeKey]map[time.Time]*problems.Interval{}, volumes: map[[2]string]*problems.VolumeUsage{}}
+	for _, samples := range decode(all, now.Add(-Window)) {
+		for _, s := range samples {
+			t.sampled[s.at] = true
 		}
 	}
-	return t.result(), set.Err()
+	for l, samples := range decode(all, now.Add(-Window)) {
+		t.add(l, samples)
+	}
+	return t.result()
+}
+
+// decode yields the series that have samples since a time. It reuses the slice.
+func decode(all []storage.Series, from time.Time) iter.Seq2[labels.Labels, []sample] {
+	return func(yield func(labels.Labels, []sample) bool) {
+		var samples []sample
+		var it chunkenc.Iterator
+		for _, series := range all {
+			samples = samples[:0]
+			for it = series.Iterator(it); it.Next() == chunkenc.ValFloat; {
+				if ms, value := it.At(); !math.IsNaN(value) && ms >= from.UnixMilli() { // NaN ends a series.
+					samples = append(samples, sample{time.UnixMilli(ms), value})
+				}
+			}
+			if len(samples) > 0 && !yield(series.Labels(), samples) {
+				return
+			}
+		}
+	}
 }
 
 type routeKey struct{ kind, namespace, name, service string }
 
 // tally reduces the series of a node.
 type tally struct {
-	node      string
-	from, now time.Time
+	node string
+	now  time.Time
+	// sampled has the times of all samples.
+	sampled map[time.Time]bool
 	// routes has the intervals by their end, and volumes is by namespace and PVC.
 	routes  map[routeKey]map[time.Time]*problems.Interval
 	volumes map[[2]string]*problems.VolumeUsage
@@ -91,7 +119,8 @@ func (t *tally) add(l labels.Labels, samples []sample) {
 		key := routeKey{l.Get("kind"), l.Get("namespace"), l.Get("name"), l.Get("service")}
 		for _, rise := range t.rises(samples) {
 			t.count(key, rise, l.Get("reason"))
-			if l.Get("code") == serverErrors {
+			// Without a Service, the proxy itself has responded, as it does with 503 at a rate limit.
+			if l.Get("code") == serverErrors && key.service != "" {
 				t.count(key, rise, serverErrors)
 			}
 		}
@@ -100,6 +129,7 @@ func (t *tally) add(l labels.Labels, samples []sample) {
 			at := rises[len(rises)-1].at
 			t.kills = append(t.kills, problems.Kill{Namespace: l.Get("namespace"), Pod: l.Get("pod"), Container: l.Get("container"), At: at})
 		}
+	case pulseMetric:
 	default:
 		if last := samples[len(samples)-1]; t.now.Sub(last.at) < maxGaugeAge {
 			t.setVolume(l.Get("namespace"), l.Get("persistentvolumeclaim"), strings.TrimPrefix(name, volumePrefix), last)
@@ -107,11 +137,22 @@ func (t *tally) add(l labels.Labels, samples []sample) {
 	}
 }
 
-// rises returns the increases of a counter. A series that begins within the window has risen from zero, because the proxy
-// creates a series with its first failure.
+// recordedBefore reports whether the node took the two samples before a time.
+func (t *tally) recordedBefore(at time.Time) bool {
+	n := 0
+	for other := range t.sampled {
+		if other.Before(at) && at.Sub(other) < 3*interval {
+			n++
+		}
+	}
+	return n >= 2
+}
+
+// rises returns the increases of a counter. A series that begins while the node records has risen from zero, because the
+// proxy creates a series with its first failure. After a gap in the history, the first value may be weeks old.
 func (t *tally) rises(samples []sample) (rises []sample) {
 	previous := 0.0
-	if samples[0].at.Sub(t.from) <= 2*interval {
+	if !t.recordedBefore(samples[0].at) {
 		previous = samples[0].value
 	}
 	for _, s := range samples {
@@ -150,7 +191,10 @@ func (t *tally) count(key routeKey, rise sample, fault string) {
 func (t *tally) setVolume(namespace, claim, metric string, s sample) {
 	key := [2]string{namespace, claim}
 	if t.volumes[key] == nil {
-		t.volumes[key] = &problems.VolumeUsage{Node: t.node, Namespace: namespace, Claim: claim, At: s.at}
+		unknown := math.Inf(1) // A namespace's series limit may drop any series, which must not look like a full volume.
+		t.volumes[key] = &problems.VolumeUsage{
+			Node: t.node, Namespace: namespace, Claim: claim, At: s.at, Available: unknown, InodesFree: unknown,
+		}
 	}
 	switch v := t.volumes[key]; metric {
 	case "capacity_bytes":

@@ -42,12 +42,14 @@ func query(ctx context.Context, name string, wanted *wants, connect Connect) (go
 		return got, err
 	}
 	defer func() { _ = conn.Close() }()
+	var measureErr error // A broken metrics history must not hide the ports and logs.
 	if wanted.measurements {
 		measured, err := measure(ctx, timeseries.Remote(conn), name, time.Now())
-		if err != nil && status.Code(err) != codes.Unimplemented { // The node's metrics history may be disabled.
-			return got, err
+		if err == nil || status.Code(err) == codes.Unimplemented { // The node's metrics history may be disabled.
+			got.measured = &measured
+		} else {
+			measureErr = err
 		}
-		got.measured = &measured
 	}
 	agent := agentv1.NewAgentServiceClient(conn)
 	if got.ports, err = inspect(ctx, agent, slices.Collect(maps.Keys(wanted.ports))); err != nil {
@@ -57,7 +59,7 @@ func query(ctx context.Context, name string, wanted *wants, connect Connect) (go
 	for log := range wanted.logs {
 		got.logs[log] = tail(ctx, agent, log)
 	}
-	return got, nil
+	return got, measureErr
 }
 
 func inspect(ctx context.Context, agent agentv1.AgentServiceClient, ports []problems.PodPort) (map[problems.PodPort]problems.PortState, error) {

@@ -85,11 +85,19 @@ func (r *Reader) Measurements() (all problems.Measurements, silent []string) {
 		get := func(n *node) result[problems.Measurements] { return n.measured }
 		m, missing := read(r, name, get, func(w *wants) { w.measurements = true })
 		if missing {
-			silent = append(silent, name)
+			silent, all.Lost = append(silent, name), all.Lost || !r.neverMeasured(name)
 		}
 		all.Routes, all.Kills, all.Volumes = append(all.Routes, m.Routes...), append(all.Kills, m.Kills...), append(all.Volumes, m.Volumes...)
 	}
 	return all, silent
+}
+
+// neverMeasured reports whether a node has had a whole Window to respond, and has never done so.
+func (r *Reader) neverMeasured(name string) bool {
+	r.collector.mu.Lock()
+	defer r.collector.mu.Unlock()
+	n := r.collector.node(name)
+	return n.measured.renew.IsZero() && r.now.Sub(n.known) > Window
 }
 
 // Port implements problems.Evidence.

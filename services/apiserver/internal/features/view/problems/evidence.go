@@ -1,14 +1,16 @@
 package problems
 
 import (
+	"fmt"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
-// maxLogs limits the logs that one search reads.
+// maxLogs limits the logs that the rules of one search read, and those that its result shows.
 const maxLogs = 20
 
 // Evidence is what only the nodes know. Its methods return what was last collected, and neither block nor check
@@ -27,6 +29,9 @@ type Measurements struct {
 	Routes  []RouteTraffic
 	Kills   []Kill
 	Volumes []VolumeUsage
+	// Lost is set if a silent node may have reported measurements earlier. A node behind a firewall never does, and must not
+	// keep the alerts about other nodes from resolving.
+	Lost bool
 }
 
 // RouteTraffic has the requests of a route for one backend Service, which is empty if the proxy chose none.
@@ -93,6 +98,13 @@ func logOfExit(pod *corev1.Pod, c *corev1.ContainerStatus) *Log {
 	return log
 }
 
+// addLog adds the last lines of a log to a problem. log may be nil.
+func (s *scan) addLog(p *viewv1.Problem, log *Log) {
+	if p.LogLines = s.logLines(log); len(p.LogLines) > 0 {
+		p.LogSource = fmt.Sprintf("container %s of pod %s", log.Container, log.Pod)
+	}
+}
+
 // logLines returns the last lines of a log, if the caller may read it. log may be nil.
 func (s *scan) logLines(log *Log) []string {
 	if log == nil || s.logsRead == maxLogs || !s.source.May("get", podLogs.resource, log.Namespace, log.Pod) {
@@ -112,6 +124,9 @@ func (s *scan) measured() *Measurements {
 	if s.measurements != nil {
 		return s.measurements
 	}
+	if s.namespace != "" && !s.mayMeasure(s.namespace) { // No node needs to be queried.
+		return &Measurements{}
+	}
 	all, silent := s.source.Measurements()
 	if s.measurements = &all; len(silent) == 0 {
 		return s.measurements
@@ -120,7 +135,11 @@ func (s *scan) measured() *Measurements {
 	if s.source.MayList(nodes.resource, "") {
 		which = enumerate(silent)
 	}
-	s.gaps.Miss("Request errors, killed processes and full volumes were not checked on "+which+", for lack of a response.",
-		routeErrors, outOfMemory, volumeFull)
+	gap := "Request errors, killed processes and full volumes were not checked on " + which + ", for lack of a response."
+	if all.Lost {
+		s.gaps.Miss(gap, routeErrors, outOfMemory, volumeFull)
+	} else {
+		s.gaps.Incomplete = append(s.gaps.Incomplete, gap)
+	}
 	return s.measurements
 }

@@ -174,6 +174,9 @@ func TestAdviceAndLogsFollowPermissions(t *testing.T) {
 	if p := find(source).GetProblems()[0]; !slices.Equal(p.GetLogLines(), list{"allocating"}) || p.GetLogSource() != "container app of pod web-1" {
 		t.Errorf("administrator: %v", p)
 	}
+	if p := new(problems.Finder).Report(source, nil, now).Problems[0]; p.GetLogLines() != nil {
+		t.Errorf("alerts need no logs: %v", p)
+	}
 	source.reader, source.denied = true, list{"pods/log"}
 	p := find(source).GetProblems()[0]
 	if p.GetLogLines() != nil || p.GetCommand() != "kubectl describe deployment/web -n shop" || !strings.HasSuffix(p.GetNextStep(), "ask an administrator.") {
@@ -189,6 +192,8 @@ func TestInitContainerThatWaits(t *testing.T) {
 	source := parse(t, pod("web-1", "", onNode, `phase: Pending, initContainerStatuses: [{name: wait, state: {running: {startedAt: @100s}}}]`))
 	source.logs = map[string][]string{"web-1": {"step 1", "step 2", "step 3"}}
 	expect(t, find(source))
+	source.logs["web-1"] = list{"step 1", "OK", "step 2", "OK", "step 3", "OK"}
+	expect(t, find(source))
 	source.logs["web-1"] = list{"waiting for db", "waiting for db", "waiting for db"}
 	expect(t, find(source), "FAILING InitStuck … keeps logging the same line")
 }
@@ -196,6 +201,10 @@ func TestInitContainerThatWaits(t *testing.T) {
 func TestIncompleteSearchSaysSo(t *testing.T) {
 	source := parse(t, site()...)
 	source.silent = list{"n1"}
+	if report := new(problems.Finder).Report(source, nil, now); len(report.Incomplete) != 2 || report.Unsure("VolumeFull") {
+		t.Errorf("with a node that has never responded: %+v", report)
+	}
+	source.measured.Lost = true
 	report := new(problems.Finder).Report(source, nil, now)
 	if len(report.Incomplete) != 2 || !report.Unsure("VolumeFull") || !report.Unsure("NotListening") || report.Unsure("CrashLoop") {
 		t.Errorf("%+v", report)
@@ -217,4 +226,25 @@ func TestProblemsOfOtherFeatures(t *testing.T) {
 	expect(t, find(source), "DEGRADED B")
 	source.only = "bank"
 	expect(t, find(source))
+}
+
+func TestHealthyOddities(t *testing.T) {
+	source := parse(t, site()[0], "v1 PersistentVolumeClaim shop/data spec: {accessModes: [ReadOnlyMany]}, status: {phase: Bound}",
+		"v1 PersistentVolumeClaim shop/shared status: {phase: Bound}",
+		"v1 Service shop/web spec: {ipFamilies: [IPv6], selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}")
+	source.listeners = map[string][]string{"web-1": {"[::]:8080"}}
+	source.measured.Volumes = []problems.VolumeUsage{
+		{Namespace: "shop", Claim: "data", At: now, Capacity: 100, Used: 100},
+		{Namespace: "shop", Claim: "shared", At: now, Capacity: 100, Available: 100, Inodes: 7, InodesFree: -1},
+	}
+	expect(t, find(source))
+}
+
+func TestFailuresWithoutAServiceBlameNoApplication(t *testing.T) {
+	for fault, want := range map[string]string{"broken": "cannot admit", "unreachable": "no endpoint", "invalid": "without a backend"} {
+		source := parse(t, site()...)
+		source.measured = traffic(fault, [2]int{10, 10}, [2]int{10, 10})
+		source.measured.Routes[0].Service = ""
+		expect(t, find(source), "FAILING RouteErrors … "+want)
+	}
 }

@@ -2,6 +2,7 @@ package problems
 
 import (
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -26,7 +27,7 @@ func (s *volumeRules) fullVolumes() {
 			continue
 		}
 		claim, _ := get[corev1.PersistentVolumeClaim](s.scan, ref{claims, v.Namespace, v.Claim})
-		if claim == nil || claim.CreationTimestamp.After(v.At) {
+		if claim == nil || claim.CreationTimestamp.After(v.At) || readOnly(claim) {
 			continue
 		}
 		p.subject, p.command = claims.of(claim), claims.of(claim).edit()
@@ -46,6 +47,11 @@ func (s *volumeRules) fullVolumes() {
 	}
 }
 
+// readOnly reports whether no pod writes to a PVC. A prepared dataset often fills its volume exactly.
+func readOnly(claim *corev1.PersistentVolumeClaim) bool {
+	return slices.Equal(claim.Spec.AccessModes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany})
+}
+
 // fullVolume returns the problem of a volume without its subject, or nil.
 func fullVolume(v VolumeUsage) *problem {
 	p := &problem{cause: volumeFull, title: v.Claim + " is almost full"}
@@ -55,7 +61,7 @@ func fullVolume(v VolumeUsage) *problem {
 		free = v.Available / v.Capacity
 		p.explanation = fmt.Sprintf("PersistentVolumeClaim %s has %s of %s free.", v.Claim, size(v.Available), size(v.Capacity))
 		p.next = "Raise the PersistentVolumeClaim's storage request, or delete files in the volume."
-	case v.Inodes > 0 && v.InodesFree < almostFull*v.Inodes:
+	case v.Inodes > 0 && v.InodesFree >= 0 && v.InodesFree < almostFull*v.Inodes: // A filesystem without a limit may report -1.
 		free = v.InodesFree / v.Inodes
 		p.explanation = fmt.Sprintf("The filesystem of PersistentVolumeClaim %s has %.0f of %.0f inodes free.", v.Claim, v.InodesFree, v.Inodes)
 		p.next = "Delete files in the volume. Every file needs an inode, however small it is."

@@ -3,6 +3,7 @@ package problems
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -88,13 +89,22 @@ func (s *serviceRules) inspect(service *corev1.Service, port corev1.ServicePort,
 			s.gaps.Miss("The ports of some pods were not checked, because their node did not respond.", wrongPort, notListening)
 		}
 		found.known = found.known || state.Silent || !state.At.IsZero()
-		if r := lastingRefusal(m, number, state, external); r == nil {
+		if r := lastingRefusal(m, number, state, external); r == nil || !usesPodIP(service, r.pod) {
 			found.accepts = true
 		} else if found.refusal == nil {
 			found.refusal = r
 		}
 	}
 	return found
+}
+
+// usesPodIP reports whether a Service has the IP family of a pod's first address, which is the one that nodes inspect.
+func usesPodIP(service *corev1.Service, pod *corev1.Pod) bool {
+	family := corev1.IPv4Protocol
+	if strings.Contains(pod.Status.PodIP, ":") {
+		family = corev1.IPv6Protocol
+	}
+	return len(service.Spec.IPFamilies) == 0 || slices.Contains(service.Spec.IPFamilies, family)
 }
 
 // workingPods returns one working pod of each of the first few controllers that a Service selects.

@@ -50,14 +50,17 @@ type Finder struct {
 func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) *viewv1.WatchProblemsResponse {
 	s, all := f.search(source, controlPlane, now)
 	out := &viewv1.WatchProblemsResponse{Total: uint32(len(all))}
+	s.logsRead = 0
 	for _, p := range all[:min(len(all), maxProblems)] {
-		out.Problems = append(out.Problems, s.message(p))
+		message := s.message(p)
+		s.addLog(message, p.log)
+		out.Problems = append(out.Problems, message)
 	}
 	out.Incomplete = s.gaps.Incomplete
 	return out
 }
 
-// Report is Find without a limit, and with the problems' namespaces.
+// Report is Find without a limit and without log lines, and with the problems' namespaces.
 func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) Report {
 	s, all := f.search(source, controlPlane, now)
 	var found []Found

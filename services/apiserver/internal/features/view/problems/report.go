@@ -80,10 +80,7 @@ func (s *scan) message(p *problem) *viewv1.Problem {
 	out := &viewv1.Problem{
 		Id: shorten(p.id, maxText), Health: p.health, Cause: p.cause, Title: shorten(p.heading(), maxQuote),
 		Explanation: shorten(p.explanation, maxText), NextStep: shorten(next, maxText), Command: command,
-		AffectedTotal: uint32(len(p.affected)), LogLines: s.logLines(p.log),
-	}
-	if len(out.LogLines) > 0 {
-		out.LogSource = fmt.Sprintf("container %s of pod %s", p.log.Container, p.log.Pod)
+		AffectedTotal: uint32(len(p.affected)),
 	}
 	if !p.since.IsZero() && timestamppb.New(p.since).IsValid() {
 		out.Since = timestamppb.New(p.since)

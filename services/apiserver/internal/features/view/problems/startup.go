@@ -53,15 +53,14 @@ func (s *podRules) waitsForInit(p *patient, c corev1.ContainerStatus) *problem {
 	return out
 }
 
-// repeats reports whether the last line of a log has occurred three times.
+// repeats reports whether the last line of a log has occurred three times, with little else. A migration that logs "OK"
+// after each step makes progress.
 func repeats(lines []string) bool {
-	same := 0
+	counts := map[string]int{}
 	for _, line := range lines {
-		if line == lines[len(lines)-1] {
-			same++
-		}
+		counts[line]++
 	}
-	return same >= 3
+	return len(lines) > 0 && counts[lines[len(lines)-1]] >= 3 && len(counts) <= 3
 }
 
 func (s *podRules) config(p *patient) *problem {

@@ -89,6 +89,9 @@ func (s *routeRules) measuredTraffic() map[routeBackend][]Interval {
 			s.traffic[keyOf(t)] = nil
 		}
 	}
+	if len(s.traffic) == 0 {
+		return s.traffic
+	}
 	for _, t := range s.measured().Routes {
 		if intervals, failed := s.traffic[keyOf(t)]; failed {
 			s.traffic[keyOf(t)] = append(intervals, t.Intervals...)
@@ -221,6 +224,11 @@ func (s *routeRules) unexplained(key routeBackend, b backendPods, f *failures, t
 func describeFault(fault, service string, b backendPods) (finding, next string) {
 	external := b.service != nil && b.service.Spec.Type == corev1.ServiceTypeExternalName
 	switch {
+	case service == "" && fault == faultBroken:
+		return "the ingress proxy cannot admit them.", "Check the route's authentication service, if it has one, and the proxy's access log."
+	case service == "" && (fault == faultUnreachable || fault == faultNoEndpoint): // Streams are not counted by Service.
+		return "the ingress proxy reaches no endpoint of the route's backends.", "Check the backends' Services and pods."
+	case service == "":
 	case external && (fault == faultUnreachable || fault == faultNoEndpoint):
 		return fmt.Sprintf("the ingress proxy cannot connect to %s, the externalName of Service %s.", b.service.Spec.ExternalName, service),
 			"Check that the name resolves, and that the host accepts connections."
