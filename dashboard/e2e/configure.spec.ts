@@ -105,7 +105,7 @@ test('edits an application of another tool, and notices concurrent changes', asy
   await expect(page.getByText('This application has changed since you began editing')).toBeVisible()
   await button(page, 'Review changes').click()
   await expect(dialog(page)).toContainText('containers[web].image: now "shop.example/catalog:3.1.0"')
-  await expect(dialog(page)).toContainText('The change also affects CronJob report')
+  await expect(dialog(page)).toContainText('is also used by the CronJob report')
   await expect(button(page, 'Apply')).toBeDisabled()
   await expectAccessible(page)
   await page.getByRole('checkbox', { name: 'Overwrite these fields' }).check()
@@ -126,7 +126,7 @@ test('edits an application of another tool, and notices concurrent changes', asy
   })
   const seconds = '-ojsonpath={.spec.template.spec.tolerations[0].tolerationSeconds}'
   expect(kubectl(['-n', namespace, 'get', 'deployment/web', seconds])).toBe('9007199254740993')
-  expect(get(namespace, 'secret/db').data).toEqual({ password: btoa('new'), binary: '/w==' })
+  expect(get(namespace, 'secret/db').data).toEqual({ password: btoa('old'), binary: '/w==' })
   const { auths } = JSON.parse(atob(get(namespace, 'secret/web-registry-2').data['.dockerconfigjson']))
   expect(auths['shop.example'].auth).toBe(btoa('me:letmein'))
 

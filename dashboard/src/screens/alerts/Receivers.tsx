@@ -59,7 +59,7 @@ function Actions({ receiver: { name }, last, reload }: { receiver: alerts.Receiv
       <Button icon={Send} needs={managing} pending={pending} onPress={test}>
         Test
       </Button>
-      <Button variant="quiet" onPress={remove}>
+      <Button variant="quiet" needs={{ ...managing, verb: 'delete' }} onPress={remove}>
         Remove
       </Button>
     </div>

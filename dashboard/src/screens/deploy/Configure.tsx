@@ -30,33 +30,12 @@ import {
   VariableFields,
 } from './Fields'
 import { references } from './literal'
-import { checkValues, completeValues, type Plan, plan, readValues, type Values } from './plan'
+import { checkValues, completeValues, plan, readValues, type Values } from './plan'
 import { domainsOf, needsIssuer, type Routing } from './routing'
-import { loadSnapshot, type Snapshot, sharingWarnings } from './snapshot'
+import { loadSnapshot, type Snapshot } from './snapshot'
 import { containerOf, containersOf, type Target } from './target'
 import { otherVariables } from './variables'
 import './deploy.css'
-
-function ConfigureReview({ object, plan, onApplied }: { object: Ref; plan: Plan; onApplied(): void }) {
-  const { edits, deletions, warnings } = plan
-  const secrets = edits.flatMap(({ ref, base }) => (base && ref.resource === 'secrets' ? ref.name : []))
-  const shared = useLoad(secrets.length > 0 ? secrets : null, (signal) => sharingWarnings(object, secrets, signal))
-  const irreversible = secrets.map((name) => `Undo and Roll back cannot restore the values of the Secret ${name}.`)
-  const unchecked = shared.error ? [`Other workloads may use the same Secrets: ${shared.error.message}`] : []
-  return (
-    <EditReview
-      edits={() => edits}
-      deletions={deletions}
-      warnings={[...warnings, ...(shared.data ?? unchecked), ...irreversible]}
-      blocked={secrets.length > 0 && !shared.data && !shared.error}
-      onApplied={() => {
-        flushSync(onApplied)
-        toast(`Updated ${object.name}.`)
-        navigate(objectLink(object))
-      }}
-    />
-  )
-}
 
 function DomainFields(props: { bind: Bind; routing: Routing | undefined; values: Values; stored: Values }) {
   const { bind, routing, values, stored } = props
@@ -112,7 +91,7 @@ function ConfigureForm({ object, snapshot, typed, onChange }: FormProps) {
   const stored = useMemo(() => readValues(snapshot), [snapshot])
   const current = typed ?? stored
   const values = completeValues(current)
-  const errors = checkValues(values, stored)
+  const errors = checkValues(values, stored, target)
   const bind: Bind = (key) => ({
     value: current[key],
     error: visited.includes(key) ? errors[key] : undefined,
@@ -125,13 +104,13 @@ function ConfigureForm({ object, snapshot, typed, onChange }: FormProps) {
   const review = () => {
     flushSync(() => setVisited(Object.keys(stored)))
     if (Object.keys(errors).length > 0) return focusFirstError(element.current)
-    openDialog(
-      <ConfigureReview
-        object={object}
-        plan={plan(object.resource, snapshot, values)}
-        onApplied={() => onChange(undefined)}
-      />,
-    )
+    const { edits, deletions, warnings } = plan(object.resource, snapshot, values)
+    const onApplied = () => {
+      flushSync(() => onChange(undefined))
+      toast(`Updated ${object.name}.`)
+      navigate(objectLink(object))
+    }
+    openDialog(<EditReview edits={() => edits} deletions={deletions} warnings={warnings} onApplied={onApplied} />)
   }
   const pullSecrets = podTemplate(target.workload).spec?.imagePullSecrets?.map(({ name }) => name)
   return (

@@ -126,7 +126,13 @@ export function manifests(form: Form, newNamespace: boolean): KubeObject[] {
       ports: [{ name: 'main', port: Number(form.port), targetPort: 'main' }],
     },
   }
-  const bare = { workload: deployment(form, metadata, labels), container: name, secrets: [], inheritedPullSecrets: [] }
+  const bare = {
+    workload: deployment(form, metadata, labels),
+    container: name,
+    secrets: [],
+    foreignUses: [],
+    inheritedPullSecrets: [],
+  }
   const { workload, secrets } = configure({ ...bare, ...secretNames(name, name) }, form)
   const ingress = newIngress(metadata, { name, port: { name: 'main' } }, form)
   const all = [newNamespace && space, secrets, form.volume && claim, service, workload, domain && ingress]

@@ -42,6 +42,11 @@ test('splits a command as a shell does, and passes dollar signs on', () => {
   expect(toWords('--host=$(IP):81 $(OTHER)', ['--host=$(IP):80'])).toEqual(['--host=$(IP):81', '$$(OTHER)'])
 })
 
+test('escapes only the dollar signs that Kubernetes would change', () => {
+  expect(literal('$HOME $2a$12 $$x $(A) $€')).toBe('$HOME $2a$12 $$$$x $$(A) $$€')
+  expect(literal('$$(A)', ['$(A)'])).toBe('$$$(A)')
+})
+
 test.each(['a && b', 'a; b', 'a | b', 'a >log', 'a "b', 'a\\'])('rejects the command %s', (text) => {
   expect(parseWords(text).error).toBeDefined()
 })

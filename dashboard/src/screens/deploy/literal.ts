@@ -2,6 +2,9 @@
 
 const special = /\$\$|\$\([^)]*\)/g
 
+/** Kubernetes leaves a single $ before a name alone, as in $HOME or ${HOME}. */
+const unsafe = /(?<=\$)\$|\$(?![\w{])/g
+
 /** Returns the text that the form shows for a stored value. */
 export const shown = (stored: string) => stored.replace(special, (part) => (part === '$$' ? '$' : part))
 
@@ -11,7 +14,7 @@ export const references = (stored: string) => [...(stored.match(special) ?? [])]
 /** Returns the value to store, so that the container receives text as it is. Only the kept references still expand. */
 export function literal(text: string, kept: string[] = []): string {
   const [reference, ...others] = kept
-  if (reference === undefined) return text.replaceAll('$', () => '$$')
+  if (reference === undefined) return text.replace(unsafe, () => '$$')
   return text
     .split(reference)
     .map((part) => literal(part, others))

@@ -6,8 +6,9 @@ import type { Workload } from '../applications/workload'
 import { jsonPatch } from '../edit/merge'
 import { checkValues, completeValues, plan, readValues, type Values } from './plan'
 import { registryOf } from './registry'
+import { workloadUses } from './sharing'
 import type { Snapshot } from './snapshot'
-import { secretNames } from './target'
+import { containerOf, secretNames } from './target'
 
 const labels = { app: 'web' }
 
@@ -56,6 +57,7 @@ function snapshot(spec?: IngressSpec, annotations?: Record<string, string>): Req
       workload,
       container: 'web',
       secrets,
+      foreignUses: [],
       ...secretNames('web', 'web'),
       inheritedPullSecrets: [{ name: 'shared' }],
     },
@@ -66,7 +68,7 @@ function snapshot(spec?: IngressSpec, annotations?: Record<string, string>): Req
 function edit(change: Partial<Values>, from = snapshot()) {
   const stored = readValues(from)
   const values = completeValues({ ...stored, ...change })
-  expect(checkValues(values, stored)).toEqual({})
+  expect(checkValues(values, stored, from.target)).toEqual({})
   return plan('deployments.apps', from, values)
 }
 
@@ -125,6 +127,52 @@ test('new secret variables, and those of an immutable Secret, go to a Secret of 
   })
 })
 
+const bulkUser = { name: 'job', envFrom: [{ secretRef: { name: 'bulk' } }] }
+const usersOfBulk: Record<string, (target: Snapshot['target']) => unknown> = {
+  'the Deployment api': (target) => {
+    const api = { metadata: { name: 'api' }, spec: { template: { spec: { containers: [bulkUser] } } } }
+    target.foreignUses = workloadUses('Deployment', api)
+  },
+  'the container job': ({ workload }) => workload.spec?.template?.spec?.containers.push(bulkUser),
+  'the volume files': ({ workload }) =>
+    Object.assign(workload.spec?.template?.spec ?? {}, {
+      volumes: [{ name: 'files', secret: { secretName: 'bulk' } }],
+    }),
+}
+
+test.each(Object.entries(usersOfBulk))('neither changes nor deletes a key that %s uses', (user, share) => {
+  const from = snapshot()
+  share(from.target)
+  const { edits, warnings } = edit({ secrets: stored.secrets.replace('B_A=(hidden)', 'B_A=new') }, from)
+  expect(edits.map(({ ref }) => ref.name)).toEqual(['web', 'web-env'])
+  expect(warnings).toEqual([expect.stringContaining(user)])
+  const removed = { ...stored, secrets: stored.secrets.replace('B_A=(hidden)', '') }
+  expect(checkValues(removed, stored, from.target).secrets).toContain(user)
+  expect(changes({ secrets: stored.secrets.replace('B_A=(hidden)', 'B_A=a') }, from)).toEqual({})
+})
+
+test('a variable does not overwrite the key of another variable', () => {
+  const from = snapshot()
+  const valueFrom = { secretKeyRef: { name: 'web-env', key: 'A' } }
+  Object.assign(containerOf(from.target), { envFrom: [], env: ['A', 'B'].map((name) => ({ name, valueFrom })) })
+  from.target.secrets.push(secret('web-env', { A: 'b2xk' }))
+  expect(changes({ secrets: 'A=new\nB=(hidden)' }, from)).toEqual({
+    'web/env/0/valueFrom/secretKeyRef/key': 'A-2',
+    'web-env/data/A-2': 'bmV3',
+  })
+})
+
+test('a plain variable overrides envFrom before its first user, and deletes no key', () => {
+  const from = snapshot()
+  const user = { name: 'URL', value: '$(B_A)' }
+  containerOf(from.target).env = [user]
+  expect(changes({ env: 'URL=$(B_A)\nB_A=x', secrets: 'B_B=(hidden)' }, from)).toEqual({
+    'web/env': [{ name: 'B_A', value: 'x' }, user],
+  })
+  containerOf(from.target).env = [{ name: 'B_A', value: 'x' }]
+  expect(edit({ env: '' }, from).warnings).toEqual([expect.stringContaining('B_A stays set')])
+})
+
 test.each<Partial<Values>>([
   { secrets: 'RENAMED=(hidden)' },
   { secrets: 'PASSWORD=(hidden)new' },
@@ -136,7 +184,9 @@ test.each<Partial<Values>>([
   { image: '' },
   { domain: 'a b' },
 ])('rejects %o', (change) => {
-  expect(Object.keys(checkValues(completeValues({ ...stored, ...change }), stored))).toEqual(Object.keys(change))
+  expect(Object.keys(checkValues(completeValues({ ...stored, ...change }), stored, snapshot().target))).toEqual(
+    Object.keys(change),
+  )
 })
 
 test('a registry login keeps other logins, and those of the ServiceAccount', () => {
@@ -199,4 +249,22 @@ test('turns HTTPS on and off, and deletes an Ingress that would be empty', () =>
     'site/spec/tls': [],
   })
   expect(edit({ domain: '' }, snapshot({ rules }))).toMatchObject({ edits: [], deletions: [{ ref: { name: 'site' } }] })
+})
+
+test('other applications keep their certificates', () => {
+  const tls = [{ hosts: ['a.test'], secretName: 'web-tls' }]
+  const together = edit({ https: 'no' }, snapshot({ rules: [rule('a.test', 'web', 'api')], tls }))
+  expect(together).toMatchObject({ edits: [], warnings: [expect.stringContaining('HTTPS stays on')] })
+
+  const joined = edit({ domain: 'a.test' }, snapshot({ rules: [rule('b.test', 'web'), rule('a.test', 'api')], tls }))
+  expect(joined.edits[0]).toHaveProperty('mine.spec.tls', tls)
+  expect(joined.warnings[0]).toContain('already routes to another application')
+
+  const apart = snapshot({ rules: [rule('a.test', 'web')], tls })
+  apart.routing.ingresses.push({ metadata: { name: 'api' }, spec: { rules: [rule('a.test', 'api')] } })
+  expect(edit({ domain: 'b.test' }, apart).edits[0]).toHaveProperty('mine.spec.tls.0.hosts', ['a.test', 'b.test'])
+  expect(edit({ domain: '' }, apart).warnings).toEqual([expect.stringContaining('lose the certificate')])
+
+  const added = edit({ domain: 'b.test', https: 'yes' }, snapshot({ rules: [rule('a.test', 'api')], tls }))
+  expect(added.edits[0]).toHaveProperty('mine.spec.tls.0.secretName', 'web-tls-2')
 })

@@ -3,10 +3,13 @@ import { declaredPart } from '../../objects/yaml'
 import { nameOf, podTemplate, stopsForRollout, type Workload } from '../applications/workload'
 import { equal } from '../edit/merge'
 import type { Edit } from '../edit/save'
+import { parseDotenv } from './dotenv'
 import { readSite, route } from './routing'
 import { checkSettings, configure, readSettings, type Settings, trimmed } from './settings'
 import { checkSite, completeSite, type Site } from './site'
 import type { Snapshot } from './snapshot'
+import type { Target } from './target'
+import { removalError, variableWarnings } from './variables'
 
 /** The fields of the form for an existing application. */
 export type Values = Settings & Site
@@ -29,11 +32,18 @@ export function completeValues(typed: Values): Values {
   return { ...values, ...completeSite(values) }
 }
 
-export function checkValues(values: Values, stored: Values): Partial<Values> {
+const variablesOf = ({ env, secrets }: Values) => [parseDotenv(env).variables, parseDotenv(secrets).variables] as const
+
+export function checkValues(values: Values, stored: Values, target: Target): Partial<Values> {
   const site = Object.entries(checkSite(values)).filter(
     ([key]) => values[key as keyof Site] !== stored[key as keyof Site],
   )
-  return { ...checkSettings(values, stored), ...(values.domain && Object.fromEntries(site)) }
+  const secrets = removalError(target, ...variablesOf(values))
+  return {
+    ...(secrets && { secrets }),
+    ...checkSettings(values, stored),
+    ...(values.domain && Object.fromEntries(site)),
+  }
 }
 
 const resources: Record<string, string> = {
@@ -49,6 +59,8 @@ function rolloutWarning(workload: Workload) {
   if (spec?.updateStrategy?.type === 'OnDelete') {
     return 'The update strategy is OnDelete, so each pod gets the change only when you delete it.'
   }
+  const partition = spec?.updateStrategy?.rollingUpdate?.partition
+  if (partition) return `The rollout has a partition, so only the pods from ordinal ${partition} get the change.`
   return stopsForRollout(workload) && `${nameOf(workload)} is unavailable until its first new pod is ready.`
 }
 
@@ -66,9 +78,16 @@ export function plan(resource: string, { target, routing }: Snapshot, values: Va
     .map(toEdit)
     .filter(({ base, mine }) => !equal(base && declaredPart(base), mine))
   const rollsOut = !equal(podTemplate(workload), podTemplate(target.workload))
+  const overwritten = edits.filter(({ base }) => base?.kind === 'Secret')
+  const warnings = [
+    rollsOut && rolloutWarning(workload),
+    ...variableWarnings(target, ...variablesOf(values)),
+    ...overwritten.map(({ ref }) => `Undo and Roll back cannot restore the values of the Secret ${ref.name}.`),
+    ...(site?.warnings ?? []),
+  ]
   return {
     edits,
     deletions: site?.deleted.map(toEdit) ?? [],
-    warnings: [rollsOut && rolloutWarning(workload), ...(site?.warnings ?? [])].flatMap((text) => text || []),
+    warnings: warnings.flatMap((text) => text || []),
   }
 }

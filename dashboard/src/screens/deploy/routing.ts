@@ -4,7 +4,7 @@ import type { HTTPIngressPath, Ingress, IngressRule, IngressTLS } from 'kubernet
 import type { KubeObject } from '../../api/objects'
 import { ingressRoute, nameOf, selects, type Workload } from '../applications/workload'
 import { issuerAnnotation, newIngress, type Site } from './site'
-import { containersOf } from './target'
+import { containersOf, freeName } from './target'
 
 /** A workload, with all Services and Ingresses of its namespace. */
 export interface Routing {
@@ -68,12 +68,24 @@ export function readSite(routing: Routing): Site {
   return { domain, port, https: domain && (secure ? 'yes' : 'no'), issuer: '' }
 }
 
-/** Returns name, or name with a number if name is taken. */
-function freeName(name: string, taken: (string | undefined)[]) {
-  let free = name
-  for (let n = 2; taken.includes(free); n++) free = `${name}-${n}`
-  return free
+/** Ingresses that name the same Secret share a certificate, so a new certificate needs a name that none uses. */
+function freeCertificate({ ingresses }: Routing, ingress: string) {
+  const taken = ingresses.flatMap(({ spec }) => spec?.tls?.map(({ secretName }) => secretName) ?? [])
+  return freeName(`${ingress}-tls`, taken)
 }
+
+/** Returns the Ingresses that route a host to other applications. */
+function otherUsers(routing: Routing, host: string): Ingress[] {
+  const own = ownServices(routing).map(nameOf)
+  const isForeign = ({ backend }: HTTPIngressPath) => !own.includes(backend.service?.name ?? '')
+  return routing.ingresses.filter(({ spec }) =>
+    spec?.rules?.some((rule) => rule.host === host && rule.http?.paths.some(isForeign)),
+  )
+}
+
+/** Whether another application gets HTTPS for a host only from the TLS entry of an Ingress. */
+const lendsCertificate = (routing: Routing, ingress: Ingress, host: string) =>
+  !!tlsFor(ingress, host) && otherUsers(routing, host).some((other) => other === ingress || !tlsFor(other, host))
 
 /** Returns an Ingress for a workload's first domain, and a Service unless one leads to the port. */
 function publish(routing: Routing, site: Site): KubeObject[] {
@@ -81,7 +93,7 @@ function publish(routing: Routing, site: Site): KubeObject[] {
   const [name, namespace] = [nameOf(workload), workload.metadata?.namespace]
   const metadata = { name: freeName(name, ingresses.map(nameOf)), namespace }
   const route = (service: Service, number: number) =>
-    newIngress(metadata, { name: nameOf(service), port: { number } }, site)
+    newIngress(metadata, { name: nameOf(service), port: { number } }, site, freeCertificate(routing, metadata.name))
   const found = servicePorts(routing).find(({ target }) => target === site.port)
   if (found) return [route(found.service, found.port.port)]
   const { matchLabels, matchExpressions } = workload.spec?.selector ?? {}
@@ -117,7 +129,7 @@ function withoutHost(tls: IngressTLS[], host: string): IngressTLS[] {
 }
 
 /** Adds a TLS host to an Ingress: to the certificate of the old host, or else to a new automatic certificate. */
-function secure(ingress: Ingress, old: string, { domain, issuer }: Site, warnings: string[]) {
+function secure(routing: Routing, ingress: Ingress, old: string, { domain, issuer }: Site, warnings: string[]) {
   const { metadata = {}, spec = {} } = ingress
   const entry = spec.tls?.find(({ hosts }) => hosts?.includes(old))
   if (entry) {
@@ -128,9 +140,13 @@ function secure(ingress: Ingress, old: string, { domain, issuer }: Site, warning
     )
     return
   }
-  const taken = spec.tls?.map(({ secretName }) => secretName) ?? []
-  spec.tls = [...(spec.tls ?? []), { hosts: [domain], secretName: freeName(`${metadata.name}-tls`, taken) }]
+  const others = spec.tls ?? []
+  spec.tls = [...others, { hosts: [domain], secretName: freeCertificate(routing, nameOf(ingress)) }]
   if (ordersCertificates(ingress)) return
+  if (others.length > 0) {
+    const hosts = others.flatMap(({ hosts = [] }) => hosts).join(', ')
+    warnings.push(`The issuer also applies to the other TLS hosts of the Ingress ${metadata.name}: ${hosts}.`)
+  }
   metadata.annotations = { ...metadata.annotations, [issuerAnnotation]: issuer }
   warnings.push(`Applying orders a certificate from ${issuer}, and accepts its terms of service.`)
 }
@@ -140,6 +156,12 @@ export function route(routing: Routing, site: Site): RoutingChange {
   const { domain: old, https: wasSecure } = readSite(routing)
   const { domain, https } = site
   const change: RoutingChange = { written: [], deleted: [], warnings: [] }
+  const rivals = domain === old ? [] : otherUsers(routing, domain).map(nameOf)
+  if (rivals.length > 0) {
+    change.warnings.push(
+      `${domain} already routes to another application, in the Ingress ${rivals.join(', ')}. Only one application gets the requests for each path.`,
+    )
+  }
   if (!old) return { ...change, written: domain ? publish(routing, site) : [] }
   if (domain === old && https === wasSecure) return change
   const services = ownServices(routing).map(nameOf)
@@ -149,17 +171,22 @@ export function route(routing: Routing, site: Site): RoutingChange {
     if (domain !== old) spec.rules &&= spec.rules.flatMap((r) => (r.host === old ? movePaths(r, services, domain) : r))
     const terminatesTls = wasSecure === 'yes' ? tlsFor(stored, old) : i === 0
     if (domain && https === 'yes' && terminatesTls && !tlsFor(ingress, domain))
-      secure(ingress, old, site, change.warnings)
-    if (https === 'no') spec.tls &&= withoutHost(spec.tls, domain)
-    if (!spec.rules?.some(({ host }) => host === old)) spec.tls &&= withoutHost(spec.tls, old)
+      secure(routing, ingress, old, site, change.warnings)
+    if (https === 'no' && !lendsCertificate(routing, stored, domain)) spec.tls &&= withoutHost(spec.tls, domain)
+    const lends = lendsCertificate(routing, stored, old)
+    if (!lends && !spec.rules?.some(({ host }) => host === old)) spec.tls &&= withoutHost(spec.tls, old)
     if (spec.tls?.length === 0) delete ingress.metadata?.annotations?.[issuerAnnotation]
     if (domain && https === 'no' && tlsFor(ingress, domain)) {
       change.warnings.push(
         `HTTPS stays on, because a certificate of the Ingress ${nameOf(stored)} also covers ${domain}.`,
       )
     }
-    if (spec.rules?.length || spec.defaultBackend) change.written.push(ingress)
-    else change.deleted.push(stored)
+    const isEmpty = !spec.rules?.length && !spec.defaultBackend
+    if (isEmpty && lends) {
+      change.warnings.push(`Other applications at ${old} lose the certificate of the Ingress ${nameOf(stored)}.`)
+    }
+    if (isEmpty) change.deleted.push(stored)
+    else change.written.push(ingress)
   }
   return change
 }

@@ -34,14 +34,19 @@ export function checkSite({ domain, port, https, issuer }: Site): Partial<Site> 
   })
 }
 
-export function newIngress(metadata: ObjectMeta, service: IngressServiceBackend, site: Site): Ingress {
+export function newIngress(
+  metadata: ObjectMeta,
+  service: IngressServiceBackend,
+  site: Site,
+  secretName = `${metadata.name}-tls`,
+): Ingress {
   const https = site.https === 'yes'
   return {
     apiVersion: 'networking.k8s.io/v1',
     kind: 'Ingress',
     metadata: { ...metadata, ...(https && { annotations: { [issuerAnnotation]: site.issuer } }) },
     spec: {
-      ...(https && { tls: [{ hosts: [site.domain], secretName: `${metadata.name}-tls` }] }),
+      ...(https && { tls: [{ hosts: [site.domain], secretName }] }),
       rules: [{ host: site.domain, http: { paths: [{ path: '/', pathType: 'Prefix', backend: { service } }] } }],
     },
   }

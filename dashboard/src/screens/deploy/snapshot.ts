@@ -3,8 +3,9 @@ import type { Ingress } from 'kubernetes-types/networking/v1'
 import { toApiError } from '../../api/errors'
 import { findObject, getObject, listObjects, type Ref } from '../../api/objects'
 import { configurableResources, workloadKinds } from '../../lib/links'
-import { mounts, nameOf, podTemplate, type Workload } from '../applications/workload'
+import { nameOf, podTemplate, type Workload } from '../applications/workload'
 import type { Routing } from './routing'
+import { type SecretUse, workloadUses } from './sharing'
 import { containerOf, containersOf, isOwnSecret, secretNames, type Target } from './target'
 
 /** An application as it was stored when the user began to edit it. */
@@ -29,6 +30,16 @@ async function loadRouting(workload: Workload, signal: AbortSignal): Promise<Rou
   }
 }
 
+/** Returns how the other workloads of the namespace use Secrets. It omits the kinds that the user may not list. */
+async function loadForeignUses({ metadata }: Workload, signal: AbortSignal): Promise<SecretUse[]> {
+  const lists = configurableResources.map(async (resource) => {
+    const all = await listObjects<Workload>(resource, { namespace: metadata?.namespace }, signal).catch(unlessDenied)
+    const others = all?.filter((other) => other.metadata?.uid !== metadata?.uid) ?? []
+    return others.flatMap((other) => workloadUses(workloadKinds[resource] ?? resource, other))
+  })
+  return (await Promise.all(lists)).flat()
+}
+
 async function loadTarget(workload: Workload, container: string, signal: AbortSignal): Promise<Target> {
   const namespace = workload.metadata?.namespace
   const find = <T>(resource: string, name: string) =>
@@ -43,7 +54,7 @@ async function loadTarget(workload: Workload, container: string, signal: AbortSi
   const ownName = async (usual: string, n = 1): Promise<string> => {
     const name = n > 1 ? `${usual}-${n}` : usual
     const secret = await load(name)
-    return !secret || isOwnSecret(secret) ? name : ownName(usual, n + 1)
+    return !secret || (isOwnSecret(secret) && !secret.immutable) ? name : ownName(usual, n + 1)
   }
   const { env = [], envFrom = [] } = containerOf({ workload, container })
   const used = [...env.map(({ valueFrom }) => valueFrom?.secretKeyRef), ...envFrom.map(({ secretRef }) => secretRef)]
@@ -55,7 +66,16 @@ async function loadTarget(workload: Workload, container: string, signal: AbortSi
     ...[...new Set(used.flatMap((reference) => reference?.name ?? []))].map(load),
   ])
   const inheritedPullSecrets = account?.imagePullSecrets ?? []
-  return { workload, container, secrets: [...secrets.values()], variablesSecret, registrySecret, inheritedPullSecrets }
+  const foreignUses = secrets.size > 0 ? await loadForeignUses(workload, signal) : []
+  return {
+    workload,
+    container,
+    secrets: [...secrets.values()],
+    foreignUses,
+    variablesSecret,
+    registrySecret,
+    inheritedPullSecrets,
+  }
 }
 
 /** Loads an application. Without a container of the given name, it selects the default container. */
@@ -69,24 +89,4 @@ export async function loadSnapshot(ref: Ref, container: string, signal: AbortSig
     workload.kind === 'CronJob' ? undefined : loadRouting(workload, signal).catch(unlessDenied),
   ])
   return { target, routing }
-}
-
-/** Warns about the other workloads that use some Secrets. It omits the kinds that the user may not list. */
-export async function sharingWarnings(ref: Ref, secrets: string[], signal: AbortSignal): Promise<string[]> {
-  const lists = configurableResources.map(async (resource) => {
-    const all = await listObjects<Workload>(resource, { namespace: ref.namespace }, signal).catch(unlessDenied)
-    const others = all?.filter((workload) => resource !== ref.resource || nameOf(workload) !== ref.name) ?? []
-    return others.map((workload) => ({
-      title: `${workloadKinds[resource]} ${nameOf(workload)}`,
-      uses: mounts(workload, []),
-    }))
-  })
-  const workloads = (await Promise.all(lists)).flat()
-  return secrets.flatMap((secret) => {
-    const users = workloads.filter(({ uses }) => uses.some(({ kind, name }) => kind === 'Secret' && name === secret))
-    const titles = users.map(({ title }) => title).join(', ')
-    return titles
-      ? `The Secret ${secret} is shared. The change also affects ${titles}, which this form does not restart.`
-      : []
-  })
 }

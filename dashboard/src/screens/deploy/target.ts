@@ -1,5 +1,6 @@
 import type { Container, LocalObjectReference, Secret } from 'kubernetes-types/core/v1'
 import { nameOf, podTemplate, type Workload } from '../applications/workload'
+import type { SecretUse } from './sharing'
 
 /** One container of a workload, with the Secrets that the form may change. */
 export interface Target {
@@ -7,6 +8,8 @@ export interface Target {
   container: string
   /** Those of the container's Secrets and the two below that exist, and that the user may read. */
   secrets: Secret[]
+  /** How the other workloads of the namespace use Secrets. */
+  foreignUses: SecretUse[]
   /** The Secrets for new secret variables, and for registry credentials. */
   variablesSecret: string
   registrySecret: string
@@ -34,6 +37,13 @@ export const secretNames = (workload: string, container: string) => ({
   variablesSecret: `${workload}${container === workload ? '' : `.${container}`}-env`,
   registrySecret: `${workload}-registry`,
 })
+
+/** Returns name, or name with a number if name is taken. */
+export function freeName(name: string, taken: (string | undefined)[]) {
+  let free = name
+  for (let n = 2; taken.includes(free); n++) free = `${name}-${n}`
+  return free
+}
 
 export const findSecret = ({ secrets }: Target, name: string) => secrets.find((secret) => nameOf(secret) === name)
 

@@ -35,12 +35,11 @@ interface EditReviewProps {
   /** The objects to delete after the transaction, which cannot delete. */
   deletions?: Edit[]
   warnings?: string[]
-  blocked?: boolean
   onApplied(outcome: Outcome): void
 }
 
 /** Shows how edits change the latest versions of their objects, and applies them. */
-export function EditReview({ edits, deletions = [], warnings = [], blocked, onApplied }: EditReviewProps) {
+export function EditReview({ edits, deletions = [], warnings = [], onApplied }: EditReviewProps) {
   const [round, setRound] = useState(0)
   const [confirmedRound, confirm] = useState(-1)
   const preview = useLoad(round, async () => {
@@ -72,7 +71,7 @@ export function EditReview({ edits, deletions = [], warnings = [], blocked, onAp
       preview={{ ...preview, data: data && { ...data, warnings: [...warnings, ...data.warnings] } }}
       deleted={deletions.map(({ mine }) => mine)}
       command={data && deletions.length === 0 ? commandFor(data.edits) : ''}
-      blocked={blocked || (conflicting && confirmedRound !== round)}
+      blocked={conflicting && confirmedRound !== round}
       commit={commit}
     >
       {conflicting ? (

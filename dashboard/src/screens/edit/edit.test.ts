@@ -127,6 +127,13 @@ test('merges changes to different fields, and reports changes to the same field'
   })
 })
 
+test("a merge keeps the place of each side's new items", () => {
+  const list = (names: string) => [...names].map((name) => ({ name }))
+  expect(merge(list('ab'), list('abm'), list('tab')).merged).toEqual(list('tabm'))
+  expect(merge(list('abc'), list('ab'), list('batc')).merged).toEqual(list('bat'))
+  expect(merge(list('ab'), list('mba'), list('atb')).merged).toEqual(list('mbat'))
+})
+
 test('a replacement keeps what the editor does not show', () => {
   const annotations = { 'kubectl.kubernetes.io/last-applied-configuration': '{}' }
   const stored = { metadata: { resourceVersion: '7', labels: { a: 'b' }, annotations }, status: { ok: true } }

@@ -16,6 +16,22 @@ function byName(list: unknown) {
   return named.size === list.length ? named : undefined
 }
 
+/**
+ * Order matters among variables and init containers. It comes from the side that has moved items, and each other item
+ * follows its predecessor.
+ */
+function mergeOrder(old: string[], mine: string[], theirs: string[]): string[] {
+  const within = (names: string[], others: string[]) => names.filter((name) => others.includes(name))
+  const [first, second] = equal(within(old, mine), within(mine, old)) ? [theirs, mine] : [mine, theirs]
+  const order = [...first]
+  let next = 0
+  for (const name of second) {
+    if (!order.includes(name)) order.splice(next, 0, name)
+    next = order.indexOf(name) + 1
+  }
+  return order
+}
+
 /** A field that both sides have changed. */
 export interface Conflict {
   path: string
@@ -36,9 +52,7 @@ export function merge<T>(base: T, mine: T, theirs: T): { merged: T; conflicts: C
     }
     const [old, my, their] = [base ?? [], mine, theirs].map(byName)
     if (old && my && their) {
-      // Order matters, for example among init containers, so it comes from the side that has changed it.
-      const sides = equal([...old.keys()], [...my.keys()]) ? [their, my] : [my, their]
-      return [...new Set(sides.flatMap((side) => [...side.keys()]))]
+      return mergeOrder([...old.keys()], [...my.keys()], [...their.keys()])
         .map((name) => walk(old.get(name), my.get(name), their.get(name), `${path}[${name}]`))
         .filter((value) => value !== undefined)
     }
