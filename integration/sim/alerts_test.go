@@ -30,7 +30,8 @@ type webhook struct {
 func addWebhook(t *testing.T, c *sim.Cluster) *webhook {
 	w := &webhook{}
 	server := &http.Server{Handler: w}
-	go server.Serve(must(c.Net.Listen(webhookHost + ":80")))
+	listener := must(c.Net.Listen(webhookHost + ":80"))
+	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() { server.Close() })
 	request := &alertsv1.AddReceiverRequest{Name: "hook", Url: "http://" + webhookHost, SkipTest: true}
 	must(alertsv1.NewAlertServiceClient(c.Client.Conn()).AddReceiver(t.Context(), request))
@@ -44,7 +45,9 @@ func (w *webhook) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 			Labels, Annotations map[string]string
 		}
 	}
-	json.NewDecoder(r.Body).Decode(&body)
+	if json.NewDecoder(r.Body).Decode(&body) != nil {
+		return // The sender was killed during the request.
+	}
 	var alerts []string
 	for _, a := range body.Alerts {
 		alerts = append(alerts, a.Status+" "+a.Labels["alertname"]+": "+a.Annotations["summary"])

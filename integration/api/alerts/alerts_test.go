@@ -39,7 +39,9 @@ func TestAlertmanagerAndMailServerReceiveAlerts(t *testing.T) {
 	var payloads sync.Map // by path and status
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var payload object
-		if json.NewDecoder(r.Body).Decode(&payload); payload["commonLabels"].(object)["alertname"] == "QueueDeep" {
+		if err := json.NewDecoder(r.Body).Decode(&payload); err != nil {
+			t.Error(err)
+		} else if payload["commonLabels"].(object)["alertname"] == "QueueDeep" {
 			payloads.Store(fmt.Sprint(r.URL.Path, " ", payload["status"]), payload)
 		}
 	}))
@@ -129,7 +131,7 @@ func start(t *testing.T, script string) (address string) {
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { command.Wait() })
+	t.Cleanup(func() { _ = command.Wait() })
 	poll.NoError(t, func() error {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {

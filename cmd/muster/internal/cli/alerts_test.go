@@ -56,7 +56,7 @@ func TestAlerts(t *testing.T) {
 func TestReceiversAndRulesAreValidatedWhenApplied(t *testing.T) {
 	startServer(t)
 	rules := func(kind, content string) string {
-		return manifests(t, `{`+kind+`, metadata: {name: rules, labels: {muster.io/alert-rules: "true"}}, `+content+`}`)
+		return manifests(t, `{%s, metadata: {name: rules, labels: {muster.io/alert-rules: "true"}}, %s}`, kind, content)
 	}
 	const configMap, custom = "apiVersion: v1, kind: ConfigMap", "apiVersion: monitoring.coreos.com/v1, kind: PrometheusRule"
 	says(t, 0, "not evaluated until", "apply", "-f", rules(configMap, `data: {f: "groups: [{name: g, rules: [{alert: A, expr: up}]}]"}`))

@@ -139,7 +139,9 @@ func TestAddReceiverVerifiesFirst(t *testing.T) {
 func TestNothingIsStoredBelowFeatureLevel4(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := objectstest.NewReplicaLevel1()
-		old.Raise(3)
+		if err := old.Raise(3); err != nil {
+			t.Fatal(err)
+		}
 		c := newCluster(t, old)
 		_, added := c.service.AddReceiver(admin(), &alertsv1.AddReceiverRequest{Name: "hook", Url: "http://localhost/a/hook"})
 		_, silenced := c.service.AddSilence(admin(), &alertsv1.AddSilenceRequest{Duration: durationpb.New(time.Hour)})
@@ -218,7 +220,9 @@ func TestDeletedRulesResolveAndInvalidRulesAreProblems(t *testing.T) {
 		c.add("hook", "")
 		c.after(time.Minute, func() { c.series["shop"] = "found" })
 		kind, _ := c.objects.Kinds().ByStoreResource("configmaps")
-		c.objects.Delete(admin(), objects.Target{Kind: kind, Namespace: "shop", Name: "rules"}, metav1.DeleteOptions{})
+		if _, err := c.objects.Delete(admin(), objects.Target{Kind: kind, Namespace: "shop", Name: "rules"}, metav1.DeleteOptions{}); err != nil {
+			t.Fatal(err)
+		}
 		c.createRule("shop", "{record: a, expr: up}")
 		c.wait(time.Hour)
 		c.expect("hook", "firing A", "resolved A", "firing RuleFailing")

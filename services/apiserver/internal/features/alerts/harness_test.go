@@ -80,7 +80,7 @@ func (c *cluster) start() {
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { c.service.Run(ctx) })
+	running.Go(func() { _ = c.service.Run(ctx) })
 	c.stop = func() { cancel(); running.Wait() }
 }
 
@@ -160,7 +160,7 @@ func (c *cluster) dial(context.Context, string) (net.Conn, error) {
 			}
 		}
 		content, _ := io.ReadAll(r.Body)
-		json.Unmarshal(content, &body)
+		_ = json.Unmarshal(content, &body) // A heartbeat has no body.
 		var names []string
 		for _, a := range body.Alerts {
 			names = append(names, a.Status+" "+a.Labels["alertname"])

@@ -94,7 +94,7 @@ func TestEmail(t *testing.T) {
 		} else if c.security == "starttls" {
 			server.TLSConfig = config
 		}
-		go server.Serve(listener)
+		go func() { _ = server.Serve(listener) }()
 		err = parse(t, receiver.Spec{URL: c.url, CA: certificateOf(certified)}).Send(t.Context(), dialing(listener), message(2, hostile))
 		if server.Close(); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s with %s and %s: got %v, want %s", c.url, c.security, c.mechanism, err, c.want)

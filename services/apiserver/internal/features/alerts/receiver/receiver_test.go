@@ -199,7 +199,7 @@ func TestFailuresHaveAReasonAndNoPartOfTheURL(t *testing.T) {
 			http.Error(w, fmt.Sprint("no_service ", r.URL, r.URL.Path, r.Header["Authorization"]), http.StatusNotFound)
 		},
 		"redirects are not followed": func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/secret", http.StatusFound) },
-		"web page":                   func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<!DOCTYPE html>") },
+		"web page":                   func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<!DOCTYPE html>") },
 		"EOF":                        func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 	} {
 		server := httptest.NewServer(respond)
@@ -242,7 +242,7 @@ func TestASilentReceiverTimesOut(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			err := parse(t, receiver.Spec{URL: url}).Send(t.Context(), func(context.Context, string) (net.Conn, error) {
 				client, server := net.Pipe()
-				go io.Copy(io.Discard, server)
+				go func() { _, _ = io.Copy(io.Discard, server) }()
 				return client, nil
 			}, message(1, ""))
 			if err == nil || !strings.Contains(err.Error(), "within 20s") {

@@ -42,8 +42,12 @@ func TestTransitionsMatchPrometheus(t *testing.T) {
 		test, _ := yaml.Marshal(object{"rule_files": []string{"rules.yml"}, "tests": []object{{
 			"interval": "1m", "input_series": []object{{"series": series, "values": values}}, "alert_rule_test": cases,
 		}}})
-		os.WriteFile(filepath.Join(dir, "rules.yml"), []byte(file(text)), 0o600)
-		os.WriteFile(filepath.Join(dir, "test.yml"), test, 0o600)
+		if err := os.WriteFile(filepath.Join(dir, "rules.yml"), []byte(file(text)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, "test.yml"), test, 0o600); err != nil {
+			t.Fatal(err)
+		}
 		promtool := exec.Command("../../../../../../build/debian/usr/bin/promtool", "test", "rules", filepath.Join(dir, "test.yml"))
 		if out, err := promtool.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", durations, err, out)
