@@ -74,6 +74,7 @@ func TestInsistentCommandsAskOnStandardOutputIfStandardErrorIsRedirected(t *test
 	t.Cleanup(func() { stderr.Close() })
 	var out bytes.Buffer
 	c := new(cobra.Command)
+	c.SetContext(t.Context())
 	c.SetIn(terminal(t, "n"))
 	c.SetOut(&out)
 	c.SetErr(stderr)
