@@ -14,8 +14,8 @@ import (
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
 )
 
 // Gateway explains a Gateway.
@@ -100,7 +100,7 @@ func (q *explainer) gateway(ctx context.Context, g *gatewayv1.Gateway) {
 	class, words := &gatewayv1.GatewayClass{}, string(g.Spec.GatewayClassName)
 	switch _, err := (key{kind: "GatewayClass", name: words}).into(ctx, q.client, class); {
 	case !q.read("GatewayClasses", err):
-	case class.Spec.ControllerName != ingressclass.Controller:
+	case class.Spec.ControllerName != translate.ControllerName:
 		words, q.foreign = words+", served by "+string(class.Spec.ControllerName), true
 	case meta.IsStatusConditionTrue(g.Status.Conditions, "Accepted"):
 		q.proxies(ctx)

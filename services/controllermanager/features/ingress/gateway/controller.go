@@ -21,7 +21,6 @@ import (
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -254,7 +253,7 @@ func (c *Controller) ensureClass(ctx context.Context, d *crdCaches) (bool, error
 	}
 	_, err := sdk.Create(ctx, c.cfg.Client, &gatewayv1.GatewayClass{
 		ObjectMeta: metav1.ObjectMeta{Name: className},
-		Spec:       gatewayv1.GatewayClassSpec{ControllerName: ingressclass.Controller, Description: new("Muster's built-in proxy")},
+		Spec:       gatewayv1.GatewayClassSpec{ControllerName: translate.ControllerName, Description: new("Muster's built-in proxy")},
 	})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return false, fmt.Errorf("create GatewayClass %s: %w", className, err)
