@@ -215,7 +215,7 @@ func TestLinksInPages(t *testing.T) {
 			switch first := words[0]; {
 			case first == "make" && len(words) > 1 && !strings.Contains(makefile, "\n"+words[1]+":"):
 				t.Errorf("%s:%d: the Makefile has no target %s", name, code.Line, words[1])
-			case testName.MatchString(first) && !tests[first]:
+			case testName.MatchString(first) && !tests[first] && name != "docs/reference/dashboard-api.md": // It lists RPCs.
 				t.Errorf("%s:%d: there is no test %s", name, code.Line, first)
 			case path.MatchString(first):
 				if found, err := filepath.Glob(filepath.Join(root, first)); err != nil || len(found) == 0 {
