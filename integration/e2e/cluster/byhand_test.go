@@ -81,7 +81,7 @@ func TestTypos(t *testing.T) {
 		{"server --jion x", "did you mean `--join`?"},
 		{"agent --nodeip 10.0.0.1", "did you mean `--node-ip`?"},
 		{"dev up --server 3", "did you mean `--servers`?"},
-		{"members please", `unknown command "please" for "muster members"`},
+		{"members please", `unknown command "please" for "muster member"; subcommands: list`},
 	} {
 		out, err := harness.Run(t.Context(), "", harness.Muster(), strings.Fields(c.typed)...)
 		refusal(t, out, err, c.want, "--help")
