@@ -37,7 +37,8 @@ func explain(err error, image, certs string, hasBundle func() bool) error {
 	case untrusted:
 		return fmt.Errorf("%w (to trust the registry, save its CA certificate as %s/ca.crt on this node, "+
 			"and add 'ca = \"ca.crt\"' to the hosts.toml in that directory, if there is one)", err, dir)
-	case strings.Contains(text, "server gave HTTP response to HTTPS client"):
+	// After a mirror's "not found", the error is the transport's, which net/http has not reworded.
+	case strings.Contains(text, "server gave HTTP response to HTTPS client"), strings.Contains(text, "not look like a TLS handshake"):
 		return fmt.Errorf("%w (to allow a registry without TLS, write 'server = \"http://%s\"' into %s/hosts.toml on this node)", err, host, dir)
 	case errors.Is(err, docker.ErrInvalidAuthorization), strings.Contains(text, ": 401 Unauthorized"):
 		return denied{fmt.Errorf("%w (the image does not exist, or it is private "+

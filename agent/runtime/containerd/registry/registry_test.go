@@ -220,6 +220,7 @@ func TestUntrustedCertificate(t *testing.T) {
 func TestExplain(t *testing.T) {
 	for text, want := range map[string]string{
 		"http: server gave HTTP response to HTTPS client": "/etc/containerd/certs.d/reg.test:5000/hosts.toml",
+		"first record does not look like a TLS handshake": "/etc/containerd/certs.d/reg.test:5000/hosts.toml",
 		"no match for platform in manifest: not found":    "this node is linux/",
 		"connection refused":                              "connection refused",
 	} {
