@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/userfile"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
-	"github.com/musterhq/muster/sdk"
 )
 
 // deliveryTimeout limits a call that sends a test message.
@@ -36,32 +37,6 @@ alerting rules become alerts.`,
 	})
 	c.AddCommand(newAlertsAdd(), newAlertsRemove(), newAlertsTest(), newAlertsSilence(), newAlertsUnsilence())
 	return c
-}
-
-// alertsFlags are the flags of all commands that call AlertService.
-type alertsFlags struct{ access accessFlags }
-
-func (f *alertsFlags) add(c *cobra.Command) {
-	f.access.AllowTokens = true
-	f.access.Add(c)
-}
-
-// call connects and runs do against AlertService.
-func (f *alertsFlags) call(
-	c *cobra.Command, operation string, timeout time.Duration, do func(context.Context, alertsv1.AlertServiceClient) error,
-) error {
-	access, client, err := f.access.Connect()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(c.Context(), timeout)
-	defer cancel()
-	err = access.CallUpgraded(client, func(client *sdk.Client) error { return do(ctx, alertsv1.NewAlertServiceClient(client.Conn())) })
-	if err != nil {
-		return errors.New(objectdiff.Printable(grpccall.Wrap(operation, err).Error()))
-	}
-	return nil
 }
 
 // receiverArgs requires from least to most arguments. Its error does not quote them, because they may include a URL.
@@ -110,6 +85,7 @@ on standard input. The URL is stored in a Secret in kube-system, and is never sh
 				added, err := service.AddReceiver(ctx, request)
 				if err == nil {
 					printAdded(c, added, request.GetSkipTest())
+					warnOfMissingNamespaces(ctx, c.ErrOrStderr(), service, request.GetNamespaces())
 				}
 				return err
 			})
@@ -127,6 +103,9 @@ on standard input. The URL is stored in a Secret in kube-system, and is never sh
 }
 
 func completeReceiver(c *cobra.Command, request *alertsv1.AddReceiverRequest, args []string, caFile string) error {
+	if c.Flags().Changed("namespaces") && len(request.GetNamespaces()) == 0 {
+		return cmdline.UsageError(errors.New("--namespaces is empty; to send the alerts of all namespaces, omit the flag"))
+	}
 	text := func(content []byte) string {
 		return strings.ToValidUTF8(strings.TrimSpace(string(userfile.Text(content))), "?")
 	}
@@ -162,6 +141,17 @@ func printAdded(c *cobra.Command, added *alertsv1.AddReceiverResponse, untested 
 	if added.GetRecommendHeartbeat() {
 		_, _ = fmt.Fprint(cmdline.Progress(c), "\nA cluster that is down sends no alerts. To find out about that too, add the URL of a\n"+
 			"service such as Healthchecks or Uptime Kuma:\n\n  muster alerts add watchdog URL --type heartbeat\n")
+	}
+}
+
+// warnOfMissingNamespaces keeps a mistyped filter from looking effective. It is no error, because a namespace may be
+// created later.
+func warnOfMissingNamespaces(ctx context.Context, out io.Writer, service alertsv1.AlertServiceClient, namespaces []string) {
+	for _, namespace := range namespaces {
+		if _, err := service.List(ctx, &alertsv1.ListRequest{Namespace: namespace}); status.Code(err) == codes.NotFound {
+			_, _ = fmt.Fprintf(out, "Warning: namespace %q does not exist. To correct it, remove the receiver and add it again.\n",
+				namespace)
+		}
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 func newAlertsList() *cobra.Command {
 	var flags alertsFlags
 	var output cmdline.OutputFlag
-	var allRules bool
+	var allRules, allNamespaces bool
 	request := &alertsv1.ListRequest{}
 	c := &cobra.Command{
 		Use:   "list",
@@ -38,6 +38,9 @@ administrators see the receivers.`,
   muster alerts list -o json`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if allNamespaces {
+				request.Namespace = ""
+			}
 			return flags.call(c, "list alerts", grpccall.Timeout, func(ctx context.Context, service alertsv1.AlertServiceClient) error {
 				list, err := service.List(ctx, request)
 				if err != nil {
@@ -51,6 +54,7 @@ administrators see the receivers.`,
 	flags.add(c)
 	output.Add(c)
 	c.Flags().StringVarP(&request.Namespace, "namespace", "n", "", "list only the alerts, rules and silences of this `NAMESPACE`")
+	c.Flags().BoolVarP(&allNamespaces, "all-namespaces", "A", false, "list the alerts of all namespaces, even if --namespace is set")
 	c.Flags().BoolVar(&allRules, "rules", false, "list all alerting rules, also those that work")
 	return c
 }

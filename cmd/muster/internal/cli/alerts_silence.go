@@ -15,6 +15,13 @@ import (
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 )
 
+// noMatchHint follows a silence that is either meant for later alerts, or mistyped.
+const noMatchHint = `
+The silence applies to later alerts with exactly this name and these labels. An alert's
+name is its cause, such as CrashLoop. Select a node with node=NAME, and a workload with
+name=NAME.
+`
+
 func newAlertsSilence() *cobra.Command {
 	var flags alertsFlags
 	var all bool
@@ -44,6 +51,9 @@ With the role edit in a namespace, you can silence that namespace's alerts.`,
 				until := added.GetSilence().GetExpires().AsTime().Local().Format(time.DateTime)
 				_, err = fmt.Fprintf(c.OutOrStdout(), "Silence %s lasts until %s. Alerts that it matches now: %d.\n",
 					added.GetSilence().GetId(), until, added.GetMatched())
+				if added.GetMatched() == 0 && !all {
+					_, _ = fmt.Fprint(cmdline.Progress(c), noMatchHint)
+				}
 				return err
 			})
 		},
@@ -63,6 +73,7 @@ func selectAlerts(request *alertsv1.AddSilenceRequest, args []string, all bool) 
 	request.Labels = map[string]string{}
 	for _, arg := range args {
 		name, value, isLabel := strings.Cut(arg, "=")
+		value = strings.Trim(value, `"`) // Prometheus and amtool quote values.
 		_, repeated := request.Labels[name]
 		switch {
 		case arg == "" || isLabel && (value == "" || strings.HasPrefix(value, "~")):

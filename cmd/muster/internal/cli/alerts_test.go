@@ -28,6 +28,8 @@ func TestAlerts(t *testing.T) {
 		{"add hook " + url + "2", 1, "its test failed: the receiver responded with 404"},
 		{"add hook " + url + " --severity critical", 0, "--type heartbeat"},
 		{"add broken " + url + "2 --skip-test", 0, "not been tested"},
+		{"add team " + url + " --namespaces=", 2, "--namespaces is empty"},
+		{"add team " + url + " --namespaces default,typo", 0, `Warning: namespace "typo" does not exist`},
 		{"test hook", 0, "hook: accepted the test"},
 		{"test", 1, "the test failed for broken"},
 		{"remove broken", 0, "Removed"},
@@ -37,7 +39,9 @@ func TestAlerts(t *testing.T) {
 		{"silence --all -n typo", 1, "does not exist"},
 		{"silence 0123456789abcdef", 1, "there is no alert"},
 		{"silence CrashLoop name=web -n default --for 7d", 0, "matches now: 0"},
+		{`silence node="worker1"`, 0, "Select a node with node=NAME"},
 		{"ls", 0, "CrashLoop name=web"},
+		{"list -n typo -A", 0, "node=worker1"},
 		{"list -o json", 0, `"type": "webhook"`},
 	} {
 		code, out, complaint := run(strings.Fields("alerts " + c.line)...)
