@@ -143,8 +143,9 @@ test('edits an application of another tool, and notices concurrent changes', asy
 
 test('adds, changes and removes a domain, and restarts no pod', async ({ page, request, namespace }) => {
   kubectl(['-n', namespace, 'create', 'deployment', 'web', '--image=shop.example/catalog:3.1.0', '--port=8080'])
-  const setDomain = async (domain: string, diff: string) => {
+  const setDomain = async (domain: string, diff: string, choice?: string) => {
     await page.goto(`/deploy/deployments.apps/${namespace}/web`)
+    if (choice) await page.getByRole('combobox', { name: 'Domain to edit' }).selectOption({ label: choice })
     await field(page, 'Domain').fill(domain)
     await button(page, 'Review changes').click()
     await expect(dialog(page)).toContainText(diff)
@@ -158,6 +159,10 @@ test('adds, changes and removes a domain, and restarts no pod', async ({ page, r
   await expect.poll(() => status(`a.${namespace}.test`)).toBe(200)
   await setDomain(`b.${namespace}.test`, 'Update Ingress web')
   await expect.poll(() => status(`b.${namespace}.test`)).toBe(200)
+  await setDomain(`c.${namespace}.test`, 'Update Ingress web', 'Add another domain')
+  await expect.poll(() => status(`c.${namespace}.test`)).toBe(200)
+  await setDomain('', 'Update Ingress web', `c.${namespace}.test`)
+  expect(get(namespace, 'ingress/web').spec.rules).toMatchObject([{ host: `b.${namespace}.test` }])
   await setDomain('', 'Delete Ingress web')
   expect(get(namespace, 'ingresses').items).toEqual([])
   expect(get(namespace, 'deployment/web').metadata.generation).toBe(1)

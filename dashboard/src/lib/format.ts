@@ -26,6 +26,13 @@ export function formatDuration(seconds: number): string {
   return `${Math.floor(seconds / 86400 / 365)}y`
 }
 
+/** Formats a configured duration without rounding it down, such as "1h30m". */
+export function formatPeriod(seconds: number): string {
+  const parts = { d: seconds / 86400, h: (seconds / 3600) % 24, m: (seconds / 60) % 60, s: seconds % 60 }
+  const used = Object.entries(parts).filter(([, amount]) => amount >= 1)
+  return used.map(([unit, amount]) => Math.floor(amount) + unit).join('') || formatDuration(seconds)
+}
+
 const dateTime = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' })
 
 export const formatDateTime = (time: string | number) => dateTime.format(new Date(time))

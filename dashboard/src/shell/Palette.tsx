@@ -128,7 +128,7 @@ function useSections(text: string): { sections: [string, Entry[]][]; status: str
     words.every((word) => `${name} ${namespace} ${kind}`.toLowerCase().includes(word)),
   )
   const sections: [string, Entry[]][] = [
-    ['On this page', matching(onPage)],
+    ['On this page', matching(onPage, onPage.length)],
     ['Go to', matching(links)],
     ['Namespaces', text ? matching(scopes, 3) : []],
     [

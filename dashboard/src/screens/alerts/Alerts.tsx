@@ -1,6 +1,7 @@
 import { BellOff, CircleCheck } from 'lucide-react'
 import type { alerts } from '../../api/messages'
 import { useRpc } from '../../api/remote'
+import { sentence } from '../../lib/format'
 import { useNamespace } from '../../lib/url'
 import { Card, Page, Tabs } from '../../ui/Page'
 import { Empty, Loaded, Notice } from '../../ui/States'
@@ -60,7 +61,7 @@ function Sections({ state, namespace, reload }: Props & { namespace: string }) {
         .filter((receiver) => receiver.state === 'failing')
         .map(({ name, error }) => (
           <Notice key={name} tone="bad">
-            <strong>The receiver {name} gets no messages.</strong> {error}
+            <strong>The receiver {name} gets no messages.</strong> {sentence(error)}
           </Notice>
         ))}
       {failingRules.length > 0 && (

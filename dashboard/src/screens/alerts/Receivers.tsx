@@ -20,6 +20,8 @@ export const AddReceiverButton = ({ reload }: { reload(): void }) => (
   </Button>
 )
 
+const severityName = (severity: string) => severities.find(([value]) => value === severity)?.[1] ?? severity
+
 function State({ receiver: { state, since } }: { receiver: alerts.Receiver }) {
   if (state === 'idle') return <Status health="HEALTH_INACTIVE">No alert sent yet</Status>
   return (
@@ -101,8 +103,8 @@ export function Receivers({
             ['Name', ({ name }) => <strong>{name}</strong>],
             ['Type', ({ type }) => receiverTypes[type]?.[0] ?? type],
             ['State', (receiver) => <State receiver={receiver} />],
-            ['Severity', ({ severity }) => severities.find(([value]) => value === severity)?.[1] ?? severity],
-            ['Namespaces', ({ namespaces }) => namespaces.join(', ') || 'All'],
+            ['Severity', ({ type, severity }) => type !== 'heartbeat' && severityName(severity)],
+            ['Namespaces', ({ type, namespaces }) => type !== 'heartbeat' && (namespaces.join(', ') || 'All')],
             ['', (receiver) => <Actions receiver={receiver} last={receivers.length === 1} reload={reload} />],
           ]}
         />

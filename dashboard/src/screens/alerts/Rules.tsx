@@ -1,7 +1,7 @@
 import { ListChecks } from 'lucide-react'
 import { Link } from 'wouter'
 import type { alerts, view } from '../../api/messages'
-import { formatDuration } from '../../lib/format'
+import { formatPeriod } from '../../lib/format'
 import { detailsLink } from '../../lib/links'
 import { Card, SimpleTable } from '../../ui/Page'
 import { Empty } from '../../ui/States'
@@ -66,7 +66,7 @@ export const Rules = ({ rules }: { rules: alerts.Rule[] }) => (
           ['Rule', ({ rule }) => <Definition rule={rule} />],
           ['State', ({ rule }) => <State rule={rule} />],
           ['Severity', ({ rule }) => rule.severity],
-          ['For', ({ rule }) => rule.pendingFor && formatDuration(Number.parseFloat(rule.pendingFor))],
+          ['For', ({ rule }) => rule.pendingFor && formatPeriod(Number.parseFloat(rule.pendingFor))],
           ['Source', ({ rule }) => <Source rule={rule} />],
         ]}
       />

@@ -10,6 +10,7 @@ import { Field, SelectField } from '../../ui/Field'
 import { Card, SimpleTable } from '../../ui/Page'
 import { Empty, Notice } from '../../ui/States'
 import { toast } from '../../ui/Toasts'
+import { parseSelector } from './selector'
 
 export const silencing = (verb: string, namespace: string): Permission => ({
   verb,
@@ -34,7 +35,7 @@ export function SilenceDialog(props: { alert?: alerts.Alert; namespace: string; 
   const [duration, setDuration] = useState<string>(durations[0][0])
   const [comment, setComment] = useState('')
   const run = async () => {
-    const request = { namespace, alert: selector.trim(), duration, comment }
+    const request = { namespace, ...(alert ? { alert: selector } : parseSelector(selector)), duration, comment }
     const { matched } = await rpc('muster.alerts.v1.AlertService/AddSilence', request)
     toast(`The silence matches ${count(matched, 'current alert')}.`)
     reload()
@@ -56,9 +57,9 @@ export function SilenceDialog(props: { alert?: alerts.Alert; namespace: string; 
         </>
       ) : (
         <Field
-          label="Alert name"
+          label="Alert name or labels"
           placeholder="All alerts"
-          hint="Such as CrashLoop."
+          hint="Such as CrashLoop name=worker, or node=worker1 before maintenance."
           value={selector}
           onChange={setSelector}
         />

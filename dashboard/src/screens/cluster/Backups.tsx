@@ -1,7 +1,7 @@
 import { Archive } from 'lucide-react'
 import { rpc } from '../../api/http'
 import type { backup } from '../../api/messages'
-import { count, formatBytes, formatDateTime, formatDuration } from '../../lib/format'
+import { count, formatBytes, formatDateTime, formatPeriod } from '../../lib/format'
 import { Button, Command } from '../../ui/Button'
 import { Dialog, openDialog } from '../../ui/Dialog'
 import { Card, SimpleTable } from '../../ui/Page'
@@ -66,7 +66,7 @@ function Destination({ name, every, keep, next, running, progress, problem, file
           {running && <Status health="HEALTH_PROGRESSING">Running on {running}</Status>}
         </div>
         <p className="muted small">
-          {interval ? `Every ${formatDuration(interval)}` : 'On request only'} · keeps {count(keep, 'backup')}
+          {interval ? `Every ${formatPeriod(interval)}` : 'On request only'} · keeps {count(keep, 'backup')}
           {files.length > shownFiles && ` · the newest ${shownFiles} of ${files.length} are shown`}
           {files.length === 0 && ' · none taken yet'}
           {next && ` · next on ${formatDateTime(next)}`}

@@ -1,5 +1,5 @@
 import { FileCode, GitCompareArrows } from 'lucide-react'
-import { useMemo, useRef, useState } from 'react'
+import { useRef, useState } from 'react'
 import { flushSync } from 'react-dom'
 import { Redirect } from 'wouter'
 import { navigate } from 'wouter/use-browser-location'
@@ -10,7 +10,7 @@ import { useObjectRef, useParameter } from '../../lib/url'
 import { hidden } from '../../objects/secrets'
 import { Button, ButtonLink } from '../../ui/Button'
 import { openDialog } from '../../ui/Dialog'
-import { Field, Select } from '../../ui/Field'
+import { Field, Select, SelectField } from '../../ui/Field'
 import { Page } from '../../ui/Page'
 import { Failure, Loading, Notice } from '../../ui/States'
 import { toast } from '../../ui/Toasts'
@@ -31,27 +31,32 @@ import {
 } from './Fields'
 import { references } from './literal'
 import { checkValues, completeValues, plan, readValues, type Values } from './plan'
-import { domainsOf, needsIssuer, type Routing } from './routing'
+import { anotherDomain, domainsOf, needsIssuer, type Routing, readSite } from './routing'
 import { loadSnapshot, type Snapshot } from './snapshot'
 import { containerOf, containersOf, type Target } from './target'
 import { otherVariables } from './variables'
 import './deploy.css'
 
-function DomainFields(props: { bind: Bind; routing: Routing | undefined; values: Values; stored: Values }) {
-  const { bind, routing, values, stored } = props
+interface DomainProps {
+  bind: Bind
+  routing: Routing | undefined
+  values: Values
+  onChoose(choice: string): void
+}
+
+function DomainFields({ bind, routing, values, onChoose }: DomainProps) {
   if (!routing)
     return <p className="muted">To change the domain, you need permission to list Services and Ingresses.</p>
-  const others = domainsOf(routing).slice(1)
-  const hint =
-    others.length > 0
-      ? `The other domains stay as they are: ${others.join(', ')}.`
-      : 'Optional. The hostname at which visitors reach the application.'
-  const domain = <Field label="Domain" inputMode="url" placeholder="shop.example.com" hint={hint} {...bind('domain')} />
+  const domains = domainsOf(routing)
+  const edited = readSite(routing).domain
+  const field = (hint: string) => (
+    <Field label="Domain" inputMode="url" placeholder="shop.example.com" hint={hint} {...bind('domain')} />
+  )
   return (
     <>
-      <div className={stored.domain ? undefined : 'deploy-pair'}>
-        {domain}
-        {!stored.domain && (
+      {domains.length === 0 ? (
+        <div className="deploy-pair">
+          {field('Optional. The hostname at which visitors reach the application.')}
           <Field
             label="Port"
             inputMode="numeric"
@@ -59,9 +64,19 @@ function DomainFields(props: { bind: Bind; routing: Routing | undefined; values:
             disabled={!values.domain}
             {...bind('port')}
           />
-        )}
-      </div>
-      <HttpsFields bind={bind} site={values} automatic={stored.https !== 'yes' && needsIssuer(routing)} />
+        </div>
+      ) : (
+        <div className="deploy-halves">
+          <SelectField
+            label="Domain to edit"
+            value={edited || anotherDomain}
+            onChange={onChoose}
+            options={[...domains.map((domain) => [domain, domain] as const), [anotherDomain, 'Add another domain']]}
+          />
+          {field(edited ? 'To remove the domain, clear this field.' : `It gets the same paths as ${domains[0]}.`)}
+        </div>
+      )}
+      <HttpsFields bind={bind} site={values} automatic={needsIssuer(routing, values.domain)} />
     </>
   )
 }
@@ -82,16 +97,17 @@ interface FormProps {
   snapshot: Snapshot
   typed: Values | undefined
   onChange(typed: Values | undefined): void
+  onChooseDomain(choice: string): void
 }
 
-function ConfigureForm({ object, snapshot, typed, onChange }: FormProps) {
+function ConfigureForm({ object, snapshot, typed, onChange, onChooseDomain }: FormProps) {
   const { target, routing } = snapshot
   const element = useRef<HTMLFormElement>(null)
   const [visited, setVisited] = useState<string[]>([])
-  const stored = useMemo(() => readValues(snapshot), [snapshot])
+  const stored = readValues(snapshot)
   const current = typed ?? stored
   const values = completeValues(current)
-  const errors = checkValues(values, stored, target)
+  const errors = checkValues(values, stored, snapshot)
   const bind: Bind = (key) => ({
     value: current[key],
     error: visited.includes(key) ? errors[key] : undefined,
@@ -139,7 +155,7 @@ function ConfigureForm({ object, snapshot, typed, onChange }: FormProps) {
       </div>
       {target.workload.kind !== 'CronJob' && (
         <div className="deploy-fields">
-          <DomainFields bind={bind} routing={routing} values={values} stored={stored} />
+          <DomainFields bind={bind} routing={routing} values={values} onChoose={onChooseDomain} />
         </div>
       )}
       <div className="deploy-fields">
@@ -162,11 +178,17 @@ function ConfigureForm({ object, snapshot, typed, onChange }: FormProps) {
   )
 }
 
+const withDomain = ({ target, routing }: Snapshot, choice: string): Snapshot => ({
+  target,
+  routing: routing && { ...routing, choice },
+})
+
 /** Edits an existing application. The form follows the stored workload until the user changes a field. */
 export default function Configure() {
   const object = useObjectRef()
   const known = configurableResources.includes(object.resource)
   const [container, setContainer] = useParameter('container')
+  const [domain, setDomain] = useParameter('domain')
   const { ready, draft, setDraft } = useDraft<{ snapshot: Snapshot; typed: Values }>(configureLink(object))
   const { data: live, error } = useObject<Workload>(known ? object : null)
   const follows = !draft && (live !== undefined || error)
@@ -176,12 +198,23 @@ export default function Configure() {
   })
   if (!known) return <Redirect to={editLink(object)} replace />
 
-  const snapshot = draft?.snapshot ?? loaded.data
+  const snapshot = draft?.snapshot ?? (loaded.data && withDomain(loaded.data, domain))
   const workload = snapshot?.target.workload
   const containers = workload ? containersOf(workload).map(({ name }) => name) : []
   const warning = workload && ownerWarning(workload)
   const outdated = draft && live && workload && !equal(podTemplate(live), podTemplate(workload))
   const choose = (name: string) => (draft ? toast('Apply or discard your changes first.', 'error') : setContainer(name))
+  const chooseDomain = (choice: string) => {
+    if (draft?.snapshot.routing) {
+      const { snapshot, typed } = draft
+      if (!equal(typed, { ...typed, ...readSite(draft.snapshot.routing) })) {
+        return toast('Apply or discard your change of this domain first.', 'error')
+      }
+      const routing = { ...draft.snapshot.routing, choice }
+      setDraft({ snapshot: { ...snapshot, routing }, typed: { ...typed, ...readSite(routing) } })
+    }
+    setDomain(choice)
+  }
   return (
     <Page
       title={`Edit ${object.name}`}
@@ -219,6 +252,7 @@ export default function Configure() {
             snapshot={snapshot}
             typed={draft?.typed}
             onChange={(typed) => setDraft(typed && { snapshot, typed })}
+            onChooseDomain={chooseDomain}
           />
         </div>
       ) : loaded.error ? (

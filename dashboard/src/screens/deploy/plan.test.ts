@@ -6,6 +6,7 @@ import type { Workload } from '../applications/workload'
 import { jsonPatch } from '../edit/merge'
 import { checkValues, completeValues, plan, readValues, type Values } from './plan'
 import { registryOf } from './registry'
+import { anotherDomain, needsIssuer } from './routing'
 import { workloadUses } from './sharing'
 import type { Snapshot } from './snapshot'
 import { containerOf, secretNames } from './target'
@@ -68,7 +69,7 @@ function snapshot(spec?: IngressSpec, annotations?: Record<string, string>): Req
 function edit(change: Partial<Values>, from = snapshot()) {
   const stored = readValues(from)
   const values = completeValues({ ...stored, ...change })
-  expect(checkValues(values, stored, from.target)).toEqual({})
+  expect(checkValues(values, stored, from)).toEqual({})
   return plan('deployments.apps', from, values)
 }
 
@@ -147,7 +148,7 @@ test.each(Object.entries(usersOfBulk))('neither changes nor deletes a key that %
   expect(edits.map(({ ref }) => ref.name)).toEqual(['web', 'web-env'])
   expect(warnings).toEqual([expect.stringContaining(user)])
   const removed = { ...stored, secrets: stored.secrets.replace('B_A=(hidden)', '') }
-  expect(checkValues(removed, stored, from.target).secrets).toContain(user)
+  expect(checkValues(removed, stored, from).secrets).toContain(user)
   expect(changes({ secrets: stored.secrets.replace('B_A=(hidden)', 'B_A=a') }, from)).toEqual({})
 })
 
@@ -184,7 +185,7 @@ test.each<Partial<Values>>([
   { image: '' },
   { domain: 'a b' },
 ])('rejects %o', (change) => {
-  expect(Object.keys(checkValues(completeValues({ ...stored, ...change }), stored, snapshot().target))).toEqual(
+  expect(Object.keys(checkValues(completeValues({ ...stored, ...change }), stored, snapshot()))).toEqual(
     Object.keys(change),
   )
 })
@@ -235,6 +236,35 @@ test('a new domain takes the paths and the certificate along, and leaves other a
       'site/spec/rules/0/host': 'b.x.test',
     },
   )
+})
+
+test('changes any of several domains, and adds a domain behind the same annotations', () => {
+  const tls = (...hosts: string[]) => [{ hosts, secretName: 'tls' }]
+  const rules = [rule('a.test', 'api', 'web'), rule('b.test', 'web')]
+  const choose = (choice: string) => {
+    const from = snapshot({ rules, tls: tls('a.test') })
+    return { ...from, routing: { ...from.routing, choice } }
+  }
+  expect(readValues(choose('b.test'))).toMatchObject({ domain: 'b.test', https: 'no' })
+  expect(readValues(choose('gone.test'))).toMatchObject({ domain: 'a.test', https: 'yes' })
+  expect(changes({ domain: 'c.test' }, choose('b.test'))).toEqual({ 'site/spec/rules/1/host': 'c.test' })
+  expect(changes({ domain: '' }, choose('b.test'))).toEqual({ 'site/spec/rules': [rules[0]] })
+
+  const adding = choose(anotherDomain)
+  expect(changes({}, adding)).toEqual({})
+  expect(changes({ domain: 'c.test', https: 'yes' }, adding)).toEqual({
+    'site/spec/rules': [rules[0], rule('c.test', 'web'), rules[1]],
+    'site/spec/tls/0/hosts': ['a.test', 'c.test'],
+  })
+  expect([adding, choose('b.test')].map(({ routing }) => needsIssuer(routing, 'c.test'))).toEqual([false, true])
+  for (const from of [adding, choose('a.test')]) {
+    const before = readValues(from)
+    expect(checkValues(completeValues({ ...before, domain: 'b.test' }), before, from)).toHaveProperty('domain')
+  }
+})
+
+test('warns that a first limit is also the request', () => {
+  expect(edit({ cpu: '4', memory: '4Gi' }).warnings).toEqual([expect.stringContaining('no cpu request')])
 })
 
 test('turns HTTPS on and off, and deletes an Ingress that would be empty', () => {

@@ -4,11 +4,11 @@ import { nameOf, podTemplate, stopsForRollout, type Workload } from '../applicat
 import { equal } from '../edit/merge'
 import type { Edit } from '../edit/save'
 import { parseDotenv } from './dotenv'
-import { readSite, route } from './routing'
+import { domainsOf, readSite, route } from './routing'
 import { checkSettings, configure, readSettings, type Settings, trimmed } from './settings'
 import { checkSite, completeSite, type Site } from './site'
 import type { Snapshot } from './snapshot'
-import type { Target } from './target'
+import { containerOf, type Target } from './target'
 import { removalError, variableWarnings } from './variables'
 
 /** The fields of the form for an existing application. */
@@ -34,13 +34,15 @@ export function completeValues(typed: Values): Values {
 
 const variablesOf = ({ env, secrets }: Values) => [parseDotenv(env).variables, parseDotenv(secrets).variables] as const
 
-export function checkValues(values: Values, stored: Values, target: Target): Partial<Values> {
+export function checkValues(values: Values, stored: Values, { target, routing }: Snapshot): Partial<Values> {
   const site = Object.entries(checkSite(values)).filter(
     ([key]) => values[key as keyof Site] !== stored[key as keyof Site],
   )
   const secrets = removalError(target, ...variablesOf(values))
+  const repeated = values.domain !== stored.domain && routing && domainsOf(routing).includes(values.domain)
   return {
     ...(secrets && { secrets }),
+    ...(repeated && { domain: 'The application already has this domain.' }),
     ...checkSettings(values, stored),
     ...(values.domain && Object.fromEntries(site)),
   }
@@ -64,6 +66,15 @@ function rolloutWarning(workload: Workload) {
   return stopsForRollout(workload) && `${nameOf(workload)} is unavailable until its first new pod is ready.`
 }
 
+/** Kubernetes uses a limit as the request if there is none, which surprises anyone who only wants a ceiling. */
+function requestWarnings(target: Target, values: Values) {
+  const { limits, requests } = containerOf(target).resources ?? {}
+  const added = (['cpu', 'memory'] as const).filter((key) => values[key] && !limits?.[key] && !requests?.[key])
+  return added.map(
+    (key) => `The container has no ${key} request, so each pod reserves its limit of ${values[key]} on its node.`,
+  )
+}
+
 /** Returns the objects that completed values change. resource is that of the workload. */
 export function plan(resource: string, { target, routing }: Snapshot, values: Values): Plan {
   const { workload, secrets } = configure(target, values)
@@ -81,6 +92,7 @@ export function plan(resource: string, { target, routing }: Snapshot, values: Va
   const overwritten = edits.filter(({ base }) => base?.kind === 'Secret')
   const warnings = [
     rollsOut && rolloutWarning(workload),
+    ...requestWarnings(target, values),
     ...variableWarnings(target, ...variablesOf(values)),
     ...overwritten.map(({ ref }) => `Undo and Roll back cannot restore the values of the Secret ${ref.name}.`),
     ...(site?.warnings ?? []),

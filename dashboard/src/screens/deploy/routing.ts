@@ -11,7 +11,12 @@ export interface Routing {
   workload: Workload
   services: Service[]
   ingresses: Ingress[]
+  /** The domain that the form edits, or anotherDomain. The default is the first domain. */
+  choice?: string
 }
+
+/** The choice that adds a domain. No hostname has this form. */
+export const anotherDomain = '+'
 
 export interface RoutingChange {
   written: KubeObject[]
@@ -22,10 +27,16 @@ export interface RoutingChange {
 
 const ownServices = ({ services, workload }: Routing) => services.filter((service) => selects(service, workload))
 
-/** Returns the hostnames that route to the workload. The form edits the first. */
+/** Returns the hostnames that route to the workload. */
 export function domainsOf(routing: Routing): string[] {
   const names = ownServices(routing).map(nameOf)
   return [...new Set(routing.ingresses.flatMap((ingress) => ingressRoute(ingress, names).hosts))]
+}
+
+/** Returns the domain whose paths and certificate the form changes, or copies to another domain. */
+function sourceDomain(routing: Routing): string {
+  const domains = domainsOf(routing)
+  return domains.find((domain) => domain === routing.choice) ?? domains[0] ?? ''
 }
 
 function ingressesFor(routing: Routing, domain: string) {
@@ -44,9 +55,16 @@ const ordersCertificates = ({ metadata }: Ingress) =>
     (key) => key === issuerAnnotation || /^cert-manager\.io\/(cluster-)?issuer$/.test(key),
   )
 
-/** Whether the form's issuer would be used if the user turned HTTPS on. */
-export const needsIssuer = (routing: Routing) =>
-  !ingressesFor(routing, domainsOf(routing)[0] ?? '').some(ordersCertificates)
+const servesHttps = (routing: Routing, domain: string) =>
+  ingressesFor(routing, domain).some((ingress) => tlsFor(ingress, domain))
+
+/** Whether the form's issuer would be used for HTTPS on a domain. */
+export function needsIssuer(routing: Routing, domain: string) {
+  const source = sourceDomain(routing)
+  const hasCertificate = (ingress: Ingress) =>
+    ordersCertificates(ingress) || tlsFor(ingress, domain) || tlsFor(ingress, source)?.hosts?.includes(source)
+  return !ingressesFor(routing, source).some(hasCertificate)
+}
 
 const containerPorts = (workload: Workload) => containersOf(workload).flatMap(({ ports }) => ports ?? [])
 
@@ -62,10 +80,9 @@ function servicePorts(routing: Routing) {
 }
 
 export function readSite(routing: Routing): Site {
-  const [domain = ''] = domainsOf(routing)
+  const domain = routing.choice === anotherDomain ? '' : sourceDomain(routing)
   const port = servicePorts(routing)[0]?.target ?? String(containerPorts(routing.workload)[0]?.containerPort ?? 80)
-  const secure = ingressesFor(routing, domain).some((ingress) => tlsFor(ingress, domain))
-  return { domain, port, https: domain && (secure ? 'yes' : 'no'), issuer: '' }
+  return { domain, port, https: domain && (servesHttps(routing, domain) ? 'yes' : 'no'), issuer: '' }
 }
 
 /** Ingresses that name the same Secret share a certificate, so a new certificate needs a name that none uses. */
@@ -120,6 +137,12 @@ function movePaths(rule: IngressRule, services: string[], host: string): Ingress
   return host ? [...kept, { host, http: { paths: own } }] : kept
 }
 
+/** Copies the paths of some Services to another host. The Ingress is the same, so its access rules apply there too. */
+const copyPaths = (rule: IngressRule, services: string[], host: string) => [
+  rule,
+  ...movePaths(rule, services, host).filter((moved) => moved.host === host),
+]
+
 function withoutHost(tls: IngressTLS[], host: string): IngressTLS[] {
   return tls.flatMap((entry) => {
     if (!entry.hosts?.includes(host)) return entry
@@ -153,7 +176,9 @@ function secure(routing: Routing, ingress: Ingress, old: string, { domain, issue
 
 /** Returns the changes that give the workload a completed site. */
 export function route(routing: Routing, site: Site): RoutingChange {
-  const { domain: old, https: wasSecure } = readSite(routing)
+  const old = sourceDomain(routing)
+  const wasSecure = servesHttps(routing, old)
+  const adds = routing.choice === anotherDomain
   const { domain, https } = site
   const change: RoutingChange = { written: [], deleted: [], warnings: [] }
   const rivals = domain === old ? [] : otherUsers(routing, domain).map(nameOf)
@@ -163,13 +188,14 @@ export function route(routing: Routing, site: Site): RoutingChange {
     )
   }
   if (!old) return { ...change, written: domain ? publish(routing, site) : [] }
-  if (domain === old && https === wasSecure) return change
+  if (adds ? !domain : domain === old && wasSecure === (https === 'yes')) return change
+  const reroute = adds ? copyPaths : movePaths
   const services = ownServices(routing).map(nameOf)
   for (const [i, stored] of ingressesFor(routing, old).entries()) {
     const ingress = structuredClone(stored)
     const { spec = {} } = ingress
-    if (domain !== old) spec.rules &&= spec.rules.flatMap((r) => (r.host === old ? movePaths(r, services, domain) : r))
-    const terminatesTls = wasSecure === 'yes' ? tlsFor(stored, old) : i === 0
+    if (domain !== old) spec.rules &&= spec.rules.flatMap((r) => (r.host === old ? reroute(r, services, domain) : r))
+    const terminatesTls = wasSecure ? tlsFor(stored, old) : i === 0
     if (domain && https === 'yes' && terminatesTls && !tlsFor(ingress, domain))
       secure(routing, ingress, old, site, change.warnings)
     if (https === 'no' && !lendsCertificate(routing, stored, domain)) spec.tls &&= withoutHost(spec.tls, domain)
