@@ -20,7 +20,6 @@ const (
 	// crashing is the symptom of a container that exits or is killed.
 	crashing    = "Crash"
 	outOfMemory = "OutOfMemory"
-	raiseMemory = "Raise the memory limit and request, or reduce the application's memory use."
 )
 
 // containerSymptom returns the symptom of the first failing container. scheduled is when the pod got its node.
@@ -41,7 +40,8 @@ func (s *podRules) containerSymptom(pod *corev1.Pod, scheduled time.Time) (past 
 			switch {
 			case exit == nil || retries:
 			case health.CrashLoops(pod, c, s.now), s.failsProbeAgain(pod, c, exit):
-				return symptom{name: crashing, since: crashingSince(pod, c, exit), container: c, explain: (*podRules).crash}
+				return symptom{name: crashing, since: crashingSince(pod, c, exit), container: c, explain: (*podRules).crash,
+					recovering: c.State.Running != nil && (c.Ready || !s.past(c.State.Running.StartedAt.Time, grace))}
 			case podstate.CauseOfExit(exit) == podstate.OutOfMemory && !s.past(exit.FinishedAt.Time, recently):
 				past = symptom{name: crashing, since: exit.FinishedAt.Time, container: c, explain: (*podRules).crash, over: c.Ready}
 			}
@@ -97,16 +97,34 @@ func exited(pod *corev1.Pod, name string, exit *corev1.ContainerStateTerminated)
 	return fmt.Sprintf("%s after %s", text, health.RunTime(exit).Round(time.Second))
 }
 
-// forMemory says why the kernel has killed a process of a container.
-func forMemory(pod *corev1.Pod, container string) string {
+// memoryLimit names the limit of a container, or returns "".
+func memoryLimit(pod *corev1.Pod, container string) string {
 	spec, _ := specOf(pod, container)
 	if limit := spec.Resources.Limits.Memory(); !limit.IsZero() {
-		return "for exceeding its memory limit of " + limit.String()
+		return "a memory limit of " + limit.String()
 	}
 	if all := pod.Spec.Resources; all != nil && !all.Limits.Memory().IsZero() {
-		return "for exceeding the pod's memory limit of " + all.Limits.Memory().String()
+		return "the pod's memory limit of " + all.Limits.Memory().String()
+	}
+	return ""
+}
+
+// forMemory says why the kernel has killed a process of a container. It does not blame the limit, because the status and
+// the metrics are the same if the node has run out of memory first.
+func forMemory(pod *corev1.Pod, container string) string {
+	if limit := memoryLimit(pod, container); limit != "" {
+		return "for lack of memory, with " + limit
 	}
 	return "without a memory limit, when its node ran out of memory"
+}
+
+// memoryAdvice returns the next step after an OOM kill.
+func memoryAdvice(pod *corev1.Pod, container string) string {
+	if memoryLimit(pod, container) == "" {
+		return "Set a memory request that covers the application's use, and free memory on node " + pod.Spec.NodeName + "."
+	}
+	return "If the container's memory use reaches its limit, raise the limit and the request. Otherwise node " + pod.Spec.NodeName +
+		" ran out of memory: raise the request, or move pods to other nodes."
 }
 
 // lastWords returns the last line of a container's termination message, as a sentence to append.
@@ -142,7 +160,7 @@ func (s *podRules) crash(p *patient) *problem {
 	switch probe := s.killingProbe(p.pod, c.Name, exit); {
 	case podstate.CauseOfExit(exit) == podstate.OutOfMemory:
 		out.cause, out.title = outOfMemory, p.workload.name+" runs out of memory"
-		out.next, out.command = raiseMemory, p.workload.edit()
+		out.next, out.command = memoryAdvice(p.pod, c.Name), p.workload.edit()
 	case exit.Reason == "StartError" || exit.Reason == "ContainerCannotRun":
 		_, why, _ := strings.Cut(exit.Message, "unable to start container process: ") // The prefix only names the runtime's layers.
 		why = strings.TrimSuffix(cmp.Or(why, exit.Message), ": unknown")
@@ -161,6 +179,7 @@ func (s *podRules) crash(p *patient) *problem {
 	case exit.ExitCode == 0:
 		out.title, out.next = p.workload.name+" keeps exiting", "Keep the process in the foreground, or use a Job for work that completes."
 	}
+	out.tentative = p.recovering && out.cause == "CrashLoop"
 	return out
 }
 
@@ -181,7 +200,7 @@ func (s *podRules) kills() {
 			continue
 		}
 		p := s.report(&problem{id: w.id(crashing), cause: outOfMemory, subject: w, since: kill.At, title: w.name + " runs out of memory",
-			explanation: text, next: raiseMemory, command: w.edit(), log: logOfRun(pod, kill.Container)})
+			explanation: text, next: memoryAdvice(pod, kill.Container), command: w.edit(), log: logOfRun(pod, kill.Container)})
 		s.blame(p, pods.of(pod))
 	}
 }

@@ -28,7 +28,8 @@ func TestListeners(t *testing.T) {
 	for name, c := range map[string]struct{ objects, listeners, want list }{
 		"listens":              {site(), list{"0.0.0.0:8080"}, nil},
 		"localhost":            {site(), list{"127.0.0.1:8080"}, list{"FAILING NotListening deployments.apps/web [Ingress/site Service/web] … only on 127.0.0.1:8080"}},
-		"other port":           {site()[:2], list{"0.0.0.0:3000"}, list{"FAILING WrongPort services/web … listens on port 3000, but not on port 8080."}},
+		"other port":           {site()[:2], list{"0.0.0.0:3000"}, list{"DEGRADED WrongPort services/web … listens on port 3000, but not on port 8080."}},
+		"other port, routed":   {site(), list{"0.0.0.0:3000"}, list{"FAILING WrongPort services/web [Ingress/site"}},
 		"no port":              {site(), list{}, list{"FAILING NotListening … no process in the pod listens"}},
 		"no port, unexposed":   {site()[:2], list{}, nil},
 		"starts slowly":        {started("@80s"), list{}, nil},

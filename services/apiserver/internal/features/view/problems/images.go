@@ -22,6 +22,7 @@ func (s *podRules) imagePull(p *patient) *problem {
 		text := strings.ToLower(strings.ReplaceAll(why, image, ""))
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(text, w) })
 	}
+	_, hidden, _ := strings.Cut(why, "not found; ") // The agent appends the errors that a mirror's "not found" would hide.
 	node := p.pod.Spec.NodeName
 	registry := identify("ImagePull", "registry", registryOf(image)) // The ID of the faults that concern all its images.
 	out := &problem{id: identify("ImagePull", image), cause: "ImagePull", title: p.workload.name + " cannot pull its image",
@@ -41,7 +42,7 @@ func (s *podRules) imagePull(p *patient) *problem {
 		out.id = registry
 		out.explanation = fmt.Sprintf("Node %s rejects the registry's certificate, so it cannot pull image %s: %s", node, image, quote(why[max(strings.LastIndex(why, "x509:"), 0):]))
 		out.next = "Install the registry's CA certificate on the nodes, or correct the registry's certificate."
-	case mentions("http response to https client"):
+	case mentions("http response to https client", "does not look like a tls handshake"):
 		out.id = registry
 		out.explanation = fmt.Sprintf("The registry of image %s does not use TLS.", image)
 		out.next = "Enable TLS on the registry, or configure it as a plain HTTP registry on the nodes."
@@ -68,6 +69,10 @@ func (s *podRules) imagePull(p *patient) *problem {
 				break
 			}
 		}
+	case strings.Contains(hidden, ": "):
+		out.id = registry
+		out.explanation = fmt.Sprintf("Pulling image %s failed: %s", image, quote(hidden))
+		out.next, out.command = "Check the registry, and the node's proxy and firewall settings.", pods.of(p.pod).describe()
 	case mentions("not found", "manifest unknown"):
 		out.explanation = fmt.Sprintf("Image %s does not exist in its registry.", image)
 	default:

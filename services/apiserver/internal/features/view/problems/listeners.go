@@ -57,14 +57,14 @@ func (s *serviceRules) targetPorts(service *corev1.Service) {
 // targetPort returns the problem of a port to which the Service's ready pods accept no connections, or nil. external is set
 // if the port receives traffic from outside the cluster.
 func (s *serviceRules) targetPort(service *corev1.Service, port corev1.ServicePort, external bool) *problem {
-	key := servicePort{services.of(service), port.Port}
-	if p, done := s.ports[key]; p != nil || done && !external || s.backends[key.service] != nil {
+	key := servicePort{services.of(service), port.Port, external}
+	if p, done := s.ports[key]; done || s.backends[key.service] != nil {
 		return p
 	}
 	var p *problem
 	switch found := s.inspect(service, port, external); {
 	case found.refusal != nil:
-		p = s.reportRefusal(service, port, found)
+		p = s.reportRefusal(service, port, found, external)
 	case !found.known && external:
 		p = s.suspectPort(service, port)
 	}
@@ -169,7 +169,7 @@ func lastStart(pod *corev1.Pod) time.Time {
 	return at
 }
 
-func (s *serviceRules) reportRefusal(service *corev1.Service, port corev1.ServicePort, found inspection) *problem {
+func (s *serviceRules) reportRefusal(service *corev1.Service, port corev1.ServicePort, found inspection, external bool) *problem {
 	r, refused := services.of(service), found.refusal
 	w, container := workloadOf(refused.pod), servingContainer(refused.pod, refused.port)
 	p := &problem{cause: wrongPort, subject: r, since: latest(modified(service), lastStart(refused.pod)),
@@ -183,7 +183,7 @@ func (s *serviceRules) reportRefusal(service *corev1.Service, port corev1.Servic
 	case found.accepts:
 		p.next = "If the Service should not select this pod, correct the selector. Otherwise, " + refused.Remedy + "."
 	}
-	if !found.accepts {
+	if !found.accepts && external { // An internal Service may have no client.
 		p.health = failing
 	}
 	p = s.report(p)

@@ -109,6 +109,7 @@ func (s *nodeRules) nodeProblem(node *corev1.Node) (found *problem) {
 			p.cause, p.title = nodePressure, fmt.Sprintf("Node %s is low on %s", node.Name, scarce[c.Type])
 			p.explanation = fmt.Sprintf("The node reports %s. It may evict pods and reject new pods.", c.Type)
 			p.next, found = fmt.Sprintf("Free %s on the node, or move pods to other nodes.", scarce[c.Type]), p
+			p.next += " By default, the condition clears 5 minutes after the node has recovered."
 		}
 	}
 	return found

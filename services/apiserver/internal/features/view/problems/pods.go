@@ -47,6 +47,8 @@ type symptom struct {
 	explain func(*podRules, *patient) *problem
 	// over is set if the symptom does not keep the workload from working: its pod was deleted or has recovered.
 	over bool
+	// recovering is set if a container that has crashed runs again. For a patient, that is true of all its pods.
+	recovering bool
 }
 
 // patient is the oldest of a workload's pods with one symptom.
@@ -105,10 +107,12 @@ func (s *podRules) podsOf(space *space) {
 			if p == nil {
 				p = &patient{symptom: found, pod: pod, workload: k.workload}
 				byKey[k], patients = p, append(patients, p)
-			} else if found.since.Before(p.since) {
+			}
+			recovering := p.recovering && found.recovering
+			if found.since.Before(p.since) {
 				p.symptom, p.pod = found, pod
 			}
-			p.members = append(p.members, m)
+			p.members, p.recovering = append(p.members, m), recovering
 		}
 	}
 	for _, p := range patients {

@@ -68,7 +68,7 @@ func (s *policyRules) deniedIn(namespace string, members []member) {
 			}
 			// A newer pod has only inherited the address.
 			if from := byAddress[denial.From.Address]; from != nil && !from.CreationTimestamp.After(warning.Time(e)) {
-				s.denied(denial, from, byAddress[denial.To.Address], e.FirstTimestamp.Time)
+				s.denied(denial, from, byAddress[denial.To.Address], e)
 			}
 		}
 	}
@@ -95,7 +95,7 @@ func stillApplies(denial networkpolicy.Denial, at time.Time, policies []*network
 
 // denied reports a pod's denied connection to DNS or within its namespace. Other denials are usually intended, and are only
 // evidence for another problem. to is nil for a destination outside the namespace.
-func (s *policyRules) denied(denial networkpolicy.Denial, from, to *corev1.Pod, since time.Time) {
+func (s *policyRules) denied(denial networkpolicy.Denial, from, to *corev1.Pod, e *corev1.Event) {
 	client, destination := workloadOf(from), denial.To.String()
 	switch {
 	case denial.To.Name == "DNS":
@@ -116,7 +116,8 @@ func (s *policyRules) denied(denial networkpolicy.Denial, from, to *corev1.Pod, 
 		return
 	}
 	p := policyProblem(from.Namespace, denial.Why)
-	p.since, p.explanation, p.next = since, text, "Allow the traffic in a NetworkPolicy, or stop the pod from attempting it."
+	p.since, p.explanation, p.next = e.FirstTimestamp.Time, text, "Allow the traffic in a NetworkPolicy, or stop the pod from attempting it."
+	p.tentative = to != nil && e.Count <= 1 // The node repeats the event only if the attempts continue.
 	s.blame(s.report(p), client)
 }
 

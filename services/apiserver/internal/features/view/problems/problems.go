@@ -43,7 +43,8 @@ type Finder struct {
 	// Namespace limits the result to the problems that affect one namespace.
 	Namespace string
 
-	since map[string]time.Time
+	since   map[string]time.Time
+	outages map[routeBackend]outage
 }
 
 // Find returns the first problems. controlPlane is nil if the caller may not read it.
@@ -63,16 +64,25 @@ func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneRespons
 // Report is Find without a limit and without log lines, and with the problems' namespaces.
 func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) Report {
 	s, all := f.search(source, controlPlane, now)
-	var found []Found
+	report := Report{Gaps: s.gaps}
 	for _, p := range all {
-		found = append(found, Found{s.message(p), p.namespaces()})
+		report.Problems = append(report.Problems, Found{s.message(p), p.namespaces(), p.tentative})
 	}
-	return Report{Problems: found, Gaps: s.gaps}
+	for _, o := range s.outages {
+		if s.found[o.id] == nil {
+			report.Dormant = append(report.Dormant, o.id)
+		}
+	}
+	return report
 }
 
 // search returns the problems in the order of a Report.
 func (f *Finder) search(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) (*scan, []*problem) {
 	s := &scan{source: source, namespace: f.Namespace, now: now, found: map[string]*problem{}, blamed: map[ref]*problem{}, spaces: map[string]*space{}}
+	if f.outages == nil {
+		f.outages = map[routeBackend]outage{}
+	}
+	s.outages = f.outages
 	runRules(s, controlPlane)
 	all, since := make([]*problem, 0, len(s.found)), make(map[string]time.Time, len(s.found))
 	for id, p := range s.found {

@@ -16,6 +16,8 @@ import (
 type Report struct {
 	// Problems are all problems: failing before degraded, and then newest first.
 	Problems []Found
+	// Dormant has the IDs of earlier problems that have neither a recent symptom nor a sign of a repair.
+	Dormant []string
 	Gaps
 }
 
@@ -23,6 +25,8 @@ type Report struct {
 type Found struct {
 	*viewv1.Problem
 	Namespaces []string
+	// Tentative is set if the problem may be over already, and only time can show that.
+	Tentative bool
 }
 
 // Gaps are the parts of a search that have failed.

@@ -40,6 +40,7 @@ func (s *routeRules) run() {
 	s.gateways()
 	s.httpRoutes()
 	s.requestErrors()
+	s.endOutages()
 }
 
 // maxBackends limits the backends that are checked for one Ingress.

@@ -26,6 +26,8 @@ type scan struct {
 	measurements *Measurements
 	logsRead     int
 	gaps         Gaps
+	// outages begins with those of the last search.
+	outages map[routeBackend]outage
 }
 
 // problem is a root cause.
@@ -42,6 +44,8 @@ type problem struct {
 	log *Log
 	// suspected is set if the problem is an inference.
 	suspected bool
+	// tentative is Found.Tentative.
+	tentative bool
 	since     time.Time
 	subject   ref
 	// peers are the subjects of the problems that were merged into this one.
@@ -58,6 +62,7 @@ func (s *scan) report(p *problem) *problem {
 	first := cmp.Or(s.found[p.id], p)
 	s.found[p.id] = first
 	first.health, first.since = max(first.health, p.health, degraded), earliest(first.since, p.since)
+	first.tentative = first.tentative && p.tentative
 	if p.subject != first.subject {
 		first.peers = with(first.peers, p.subject)
 	}

@@ -99,7 +99,9 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 	switch m.GetState() {
 	case clusterv1.MemberState_MEMBER_STATE_DISK_FULL:
 		p.cause, p.health, p.since, p.title = "ServerDiskFull", failing, time.Time{}, "Server "+m.GetId()+" is out of disk space"
-		p.explanation, p.next = "The server has too little free disk space to store writes.", "Free disk space on the server."
+		p.explanation = "The server has too little free disk space to store writes."
+		p.next = "Free space on the filesystem of the server's data directory, by default /var/lib/muster. " +
+			"Do not restart the server first: writes resume automatically."
 	case clusterv1.MemberState_MEMBER_STATE_UNREACHABLE, clusterv1.MemberState_MEMBER_STATE_LEADERLESS:
 		if !s.past(p.since, restartGrace) {
 			return

@@ -24,6 +24,8 @@ type serviceRules struct {
 type servicePort struct {
 	service ref
 	port    int32
+	// external is set for traffic from outside the cluster.
+	external bool
 }
 
 func (s *serviceRules) run() {

@@ -71,21 +71,24 @@ func failuresIn(intervals []Interval, after, now time.Time) *failures {
 	return &f
 }
 
-// measuredTraffic returns the sorted intervals of all nodes, for the backends that had a failure.
+func keyOf(t RouteTraffic) routeBackend {
+	k := kind{t.Kind, strings.ToLower(t.Kind) + "s.gateway.networking.k8s.io"}
+	if t.Kind == ingresses.name {
+		k = ingresses
+	}
+	return routeBackend{ref{k, t.Namespace, t.Name}, t.Service}
+}
+
+// measuredTraffic returns the sorted intervals of all nodes, for the backends that had a failure or an outage.
 func (s *routeRules) measuredTraffic() map[routeBackend][]Interval {
 	if s.traffic != nil {
 		return s.traffic
 	}
 	s.traffic = map[routeBackend][]Interval{}
-	keyOf := func(t RouteTraffic) routeBackend {
-		k := kind{t.Kind, strings.ToLower(t.Kind) + "s.gateway.networking.k8s.io"}
-		if t.Kind == ingresses.name {
-			k = ingresses
-		}
-		return routeBackend{ref{k, t.Namespace, t.Name}, t.Service}
-	}
 	for _, t := range s.measured().Routes {
-		if slices.ContainsFunc(t.Intervals, func(i Interval) bool { return len(i.Faults) > 0 }) && s.mayMeasure(t.Namespace) {
+		_, known := s.outages[keyOf(t)]
+		failed := slices.ContainsFunc(t.Intervals, func(i Interval) bool { return len(i.Faults) > 0 })
+		if (known || failed) && s.mayMeasure(t.Namespace) {
 			s.traffic[keyOf(t)] = nil
 		}
 	}
@@ -134,8 +137,15 @@ func (s *routeRules) requestErrors() {
 		default:
 			p = s.report(s.unexplained(key, b, f, text))
 		}
-		if s.blame(p, key.route); 2*f.failed > f.requests {
+		s.blame(p, key.route)
+		if p.cause == policyDenies {
+			p.tentative = false
+		}
+		if 2*f.failed > f.requests {
 			p.health = failing
+			if p.cause == routeErrors {
+				s.outages[key] = outage{id: p.id, last: f.last}
+			}
 		}
 	}
 }
