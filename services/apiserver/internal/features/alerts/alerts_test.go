@@ -101,6 +101,9 @@ func TestAFailingReceiverIsAProblemAndCatchesUp(t *testing.T) {
 		c.after(10*time.Minute, func() { c.down, c.problems = []string{"bad"}, []string{"shop/A"} })
 		c.expect("good", "firing A", "firing A, firing ReceiverFailing")
 		shown := fmt.Sprint(c.service.Problems(), c.list(admin()), c.log.String())
+		if !strings.Contains(shown, "?tab=receivers") {
+			t.Errorf("the alert does not link to the receivers: %s", shown)
+		}
 		if !strings.Contains(shown, "410 Gone") || strings.Contains(shown, "secret") || strings.Contains(shown, "localhost") {
 			t.Errorf("the failure is shown as: %s", shown)
 		}
@@ -171,6 +174,9 @@ func TestTenantsSeeAndSilenceOnlyTheirAlerts(t *testing.T) {
 		shown, _ := json.Marshal([]any{c.list(as("ann")), c.service.PrometheusAlerts(ann, ""), rules})
 		if text := string(shown); strings.Contains(text, "Hidden") || strings.Contains(text, "hook") || !strings.Contains(text, "Own") {
 			t.Errorf("the tenant sees %s", shown)
+		}
+		if command := c.list(as("ann")).GetAlerts()[0].GetCommand(); command != "muster status -n shop" {
+			t.Errorf("the tenant is told to run %q", command)
 		}
 		if _, err := c.service.List(as("bob"), &alertsv1.ListRequest{}); status.Code(err) != codes.PermissionDenied {
 			t.Errorf("a user without roles: %v", err)
@@ -307,5 +313,32 @@ func TestASilenceDoesNotPassToANewNamespaceWithTheSameName(t *testing.T) {
 		c.create("namespaces", "{metadata: {name: shop}}")
 		c.after(2*time.Minute, func() { c.problems = []string{"shop/A"} })
 		c.expect("hook", "firing A")
+	})
+}
+
+func TestADormantProblemKeepsFiring(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.add("hook", "")
+		c.after(2*time.Minute, func() { c.problems = []string{"shop/A", "shop/B"} })
+		c.after(5*time.Minute, func() { c.problems, c.dormant = nil, []string{"shop/A"} })
+		c.after(2*time.Minute, func() { c.dormant = nil })
+		c.expect("hook", "firing A, firing B", "firing A, resolved B", "resolved A")
+	})
+}
+
+func TestNamespacesShareALimitOfAlerts(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		for i := range 12 {
+			namespace := fmt.Sprint("tenant", i)
+			c.create("namespaces", "{metadata: {name: "+namespace+"}}")
+			c.createRule(namespace, "{alert: A, expr: up, for: 1h}")
+			c.after(0, func() { c.series[namespace] = "many" })
+		}
+		c.add("hook", "")
+		c.wait(20 * time.Second)
+		list := c.list(admin())
+		if list.GetTotal() != 2020 || !strings.Contains(list.GetRules()[0].GetError(), "all namespaces together") {
+			t.Errorf("%d alerts, and the rule %v", list.GetTotal(), list.GetRules()[0])
+		}
 	})
 }

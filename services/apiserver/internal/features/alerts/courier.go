@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -104,6 +105,10 @@ func (c *courier) deliver(ctx context.Context, s *Service, l ledger, deliveries 
 		}
 		before := l.receivers[d.to.ID]
 		before.Name = d.to.spec.Name
+		if errors.Is(d.err, receiver.ErrPartial) { // A retry would only repeat the message to the other recipients.
+			s.config.Logger.Warn("a receiver of alerts rejected a recipient", "name", before.Name, "error", d.err)
+			d.err = nil
+		}
 		l.receivers[d.to.ID], c.paces[d.to.ID] = before.after(d.err, r.Now), c.paces[d.to.ID].After(r.Now, d.err == nil)
 		switch {
 		case d.err == nil:

@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"sync"
@@ -18,6 +19,8 @@ const (
 	warningInterval = 5 * time.Minute
 	// The limits on the alerts of one namespace's rules.
 	maxTenantAlerts, maxSystemAlerts = 200, 1000
+	// The rules outside kube-system share maxSharedAlerts. Of those, reservedAlerts are only for each namespace's first few.
+	maxSharedAlerts, reservedAlerts, firstAlerts = 3000, 1000, 10
 )
 
 // evaluator evaluates rules in the background, in one goroutine for each namespace, so that slow rules delay neither
@@ -131,19 +134,18 @@ func (e *evaluator) evaluate(ctx context.Context, work evaluations, now time.Tim
 
 // apply records the results. A failed evaluation leaves the rule's alerts as they are.
 func (e *evaluator) apply(done evaluations, l ledger, current map[string]rules.Rule) {
-	inNamespace := func(id string) bool { return current[id].ID != "" && current[id].Source.Namespace == done.namespace }
 	for _, v := range done.all {
 		if current[v.rule.ID].Expr != v.rule.Expr {
 			continue
 		}
-		limit := maxTenantAlerts
-		if v.rule.Source.Scope() == "" {
-			limit = maxSystemAlerts
-		}
 		if v.err == nil {
-			v.result.Room, v.result.Unsure = limit-l.alerts.Count(inNamespace), e.doubt(v.result)
+			var exceeded string
+			v.result.Unsure = e.doubt(v.result)
+			if len(v.result.Found) > 0 {
+				v.result.Room, exceeded = capacity(l.alerts, v.rule.Source, current)
+			}
 			if l.alerts.Observe(v.result) > 0 {
-				v.err = fmt.Errorf("the namespace's rules exceed the limit of %d alerts; aggregate their results", limit)
+				v.err = errors.New(exceeded + "; aggregate their results")
 			}
 		}
 		h := l.rules[v.rule.ID].after(v.err, v.result.At)
@@ -153,6 +155,20 @@ func (e *evaluator) apply(done evaluations, l ledger, current map[string]rules.R
 		}
 		l.rules[v.rule.ID] = h
 	}
+}
+
+// capacity returns how many alerts the rules of a source may add, and what to report if they find more.
+func capacity(alerts alert.Set, source rules.Source, current map[string]rules.Rule) (room int, exceeded string) {
+	const namespaceFull = "the namespace's rules exceed the limit of %d alerts"
+	own := alerts.Count(func(id string) bool { return current[id].ID != "" && current[id].Source.Namespace == source.Namespace })
+	if source.Scope() == "" {
+		return maxSystemAlerts - own, fmt.Sprintf(namespaceFull, maxSystemAlerts)
+	}
+	free := maxSharedAlerts - alerts.Count(func(id string) bool { return current[id].Source.Scope() != "" })
+	if shared := max(free-reservedAlerts, min(free, firstAlerts-own)); shared < maxTenantAlerts-own {
+		return shared, fmt.Sprintf("the rules of all namespaces together exceed the limit of %d alerts", maxSharedAlerts-reservedAlerts)
+	}
+	return maxTenantAlerts - own, fmt.Sprintf(namespaceFull, maxTenantAlerts)
 }
 
 // doubt records a result's omissions, and returns its Unsure.

@@ -46,7 +46,9 @@ type cluster struct {
 	mu sync.Mutex
 	// problems has the form NAMESPACE/NAME; a problem without a namespace is a node's.
 	problems []string
-	// series has, by namespace, what queries return: "found", "found on NODE", "error" or "slow".
+	// dormant is the report's.
+	dormant []string
+	// series has, by namespace, what queries return: "found", "found on NODE", "many", "error" or "slow".
 	series map[string]string
 	// omitted are the members that queries miss.
 	omitted  []string
@@ -111,6 +113,7 @@ func (c *cluster) Find(context.Context) (report problems.Report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.searches++
+	report.Dormant = c.dormant
 	for _, id := range c.problems {
 		namespace, name, _ := strings.Cut(id, "/")
 		p := &viewv1.Problem{Id: id, Cause: name, Title: name, Explanation: time.Now().String(),
@@ -135,6 +138,12 @@ func (c *cluster) query(ctx context.Context, q promapi.RuleQuery) error {
 	switch result {
 	case "found":
 		return q.Use(ctx, promql.Vector{{Metric: labels.FromStrings("pod", "a", "node", node), F: 1}}, omitted)
+	case "many":
+		var samples promql.Vector
+		for i := range 200 {
+			samples = append(samples, promql.Sample{Metric: labels.FromStrings("pod", fmt.Sprint(i))})
+		}
+		return q.Use(ctx, samples, omitted)
 	case "slow":
 		<-ctx.Done()
 		return ctx.Err()

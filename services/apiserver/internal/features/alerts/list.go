@@ -102,6 +102,9 @@ func (s *Service) List(ctx context.Context, r *alertsv1.ListRequest) (*alertsv1.
 	}
 	silences := silencesIn(view, time.Now())
 	for _, a := range snap.alerts[:min(len(snap.alerts), maxListed)] {
+		if !out.ManagesReceivers && a.Source == alert.Problems {
+			a.Command = statusCommand(a.Namespace)
+		}
 		out.Alerts = append(out.Alerts, alertMessage(a, silences))
 	}
 	for _, silence := range silences {
@@ -115,6 +118,14 @@ func (s *Service) List(ctx context.Context, r *alertsv1.ListRequest) (*alertsv1.
 		}
 	}
 	return out, nil
+}
+
+// statusCommand replaces a problem's command, which was chosen for an administrator. It shows a command that its user may run.
+func statusCommand(namespace string) string {
+	if namespace == "" {
+		return "muster status"
+	}
+	return "muster status -n " + namespace
 }
 
 // authorizeList keeps a user without permissions, or a mistyped namespace, from getting an empty list.

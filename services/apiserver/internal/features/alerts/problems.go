@@ -12,6 +12,7 @@ import (
 
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
+	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/receiver"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
 )
 
@@ -26,19 +27,25 @@ const (
 	// A receiver or a rule becomes a problem after it has failed for a while, because one retry often helps.
 	receiverGrace, ruleGrace = 45 * time.Second, 2 * time.Minute
 
+	receiverFailing = "ReceiverFailing"
+
 	// The limits of an alert's texts, in bytes.
 	maxTitle, maxText = 256, 1024
 )
 
 func observeProblems(alerts alert.Set, report problems.Report, now time.Time) {
+	dormant := map[string]bool{}
+	for _, id := range report.Dormant {
+		dormant[alert.ID(alert.Problems, id)] = true
+	}
 	result := alert.Result{
 		Source: alert.Problems, At: now, For: problemFor, KeepFiringFor: problemFor,
 		Room:   maxProblems - alerts.Count(func(source string) bool { return source == alert.Problems }),
-		Unsure: func(a alert.Alert) bool { return report.Unsure(a.Name) },
+		Unsure: func(a alert.Alert) bool { return report.Unsure(a.Name) || dormant[a.ID] },
 	}
 	for _, p := range report.Problems {
 		id := alert.ID(alert.Problems, p.GetId())
-		finding := alert.Finding{ID: id, Description: describe(p, id)}
+		finding := alert.Finding{ID: id, Description: describe(p, id), Tentative: p.Tentative}
 		if p.GetCause() == "CrashLoop" {
 			finding.Lasted = crashLoopOnset
 		}
@@ -54,6 +61,9 @@ func describe(p problems.Found, id string) alert.Description {
 		Name: p.GetCause(), Severity: alert.Warning, Namespaces: p.Namespaces, Path: pathOf(subject),
 		Title: alert.Line(p.GetTitle(), maxTitle), Cause: alert.Line(p.GetExplanation(), maxText),
 		Affects: alert.Line(affected(p), maxTitle), Next: alert.Line(p.GetNextStep(), maxText),
+	}
+	if d.Name == receiverFailing {
+		d.Path = receiver.AlertsPath + "?tab=receivers"
 	}
 	if len(p.GetCommand()) <= maxText {
 		d.Command = p.GetCommand()
@@ -137,7 +147,7 @@ func (s *Service) Problems() (found []*viewv1.Problem) {
 
 func receiverProblem(h health) *viewv1.Problem {
 	return &viewv1.Problem{
-		Id: "ReceiverFailing/" + h.Name, Health: viewv1.Health_HEALTH_DEGRADED, Cause: "ReceiverFailing", Since: timestamppb.New(h.Since),
+		Id: "ReceiverFailing/" + h.Name, Health: viewv1.Health_HEALTH_DEGRADED, Cause: receiverFailing, Since: timestamppb.New(h.Since),
 		Title: "Receiver " + h.Name + " gets no alerts", Explanation: "The last delivery failed: " + h.Error + ".",
 		NextStep: "Repair the receiver. If its URL has changed, remove the receiver and add it again.",
 		Command:  "muster alerts test " + h.Name,

@@ -56,6 +56,8 @@ type Alert struct {
 	Ended   time.Time `json:"ended,omitzero"`
 	// Seen is when this server last found the alert. It is not stored.
 	Seen time.Time `json:"-"`
+	// Tentative is that of the last Finding. It is not stored.
+	Tentative bool `json:"-"`
 	// Notices has the receivers that are owed the resolution, by Audience.ID.
 	Notices map[string]Notice `json:"notices,omitempty"`
 }

@@ -15,28 +15,35 @@ func finding(severity string) []alert.Finding {
 }
 
 // A script has a character for each 15 seconds: w and c find a warning and a critical problem, ? is an incomplete search,
-// and a dot finds nothing. In down, x is a failing receiver. In want, F and R are messages that fire and resolve.
+// t finds a tentative problem, and a dot finds nothing. In down, x is a failing receiver. In want, F and R are messages that
+// fire and resolve, and S resolves the former severity.
 func TestMessagesOfAProblem(t *testing.T) {
 	for name, c := range map[string]struct{ script, down, want string }{
-		"brief":                {"wwww........", "", "            "},
-		"ends during the wait": {"wwwwww......", "", "            "},
-		"lasts":                {"wwwwwwww......", "", "      F     R "},
-		"returns in time":      {"wwwwwww...www.....", "", "      F          R"},
-		"pending restarts":     {"www.wwwwwww", "", "          F"},
-		"gets worse":           {"wwwwwwwwccww", "", "      F F   "},
-		"incomplete search":    {"wwwwwww????????.....", "", "      F            R"},
-		"receiver is late":     {"wwwwwwwwww", "xxxxxxxxx", "         F"},
-		"receiver misses all":  {"wwwwwww.......", "xxxxxxxxxxxxx", "             R"},
-		"recurs unresolved":    {"wwwwwww.....wwwwwww", "       xxxxxxxxx", "      F            "},
-		"recurs briefly":       {"wwwwwww.....www....", "       xxxxxx", "      F      R     "},
+		"brief":                 {"wwww........", "", "            "},
+		"ends during the wait":  {"wwwwww......", "", "            "},
+		"lasts":                 {"wwwwwwww......", "", "      F     R "},
+		"returns in time":       {"wwwwwww...www.....", "", "      F          R"},
+		"pending restarts":      {"www.wwwwwww", "", "          F"},
+		"gets worse":            {"wwwwwwwwccww", "", "      F SF   "},
+		"worse, and unheard":    {"wwwwwwwc......", "       xxxxx", "      F     SR "},
+		"recurs milder":         {"ccccccc.....wwwwwww", "       xxxxxxxxxxx", "      F           SF"},
+		"recovers":              {"wwtttttttt......", "", "                "},
+		"recovers after firing": {"wwwwwtttt......", "", "               "},
+		"fails again":           {"wtttttttwtttt", "", "        F    "},
+		"incomplete search":     {"wwwwwww????????.....", "", "      F            R"},
+		"receiver is late":      {"wwwwwwwwww", "xxxxxxxxx", "         F"},
+		"receiver misses all":   {"wwwwwww.......", "xxxxxxxxxxxxx", "             R"},
+		"recurs unresolved":     {"wwwwwww.....wwwwwww", "       xxxxxxxxx", "      F            "},
+		"recurs briefly":        {"wwwwwww.....www....", "       xxxxxx", "      F      R     "},
 	} {
 		set, got := alert.Set{}, ""
 		for i, step := range c.script {
 			now := start.Add(time.Duration(i) * 15 * time.Second)
 			result := alert.Result{Source: alert.Problems, At: now, For: time.Minute, KeepFiringFor: time.Minute, Room: 1}
 			result.Unsure = func(alert.Alert) bool { return step == '?' }
-			if severity := map[rune]string{'w': alert.Warning, 'c': alert.Critical}[step]; severity != "" {
+			if severity := map[rune]string{'w': alert.Warning, 't': alert.Warning, 'c': alert.Critical}[step]; severity != "" {
 				result.Found = finding(severity)
+				result.Found[0].Tentative = step == 't'
 			}
 			set.Observe(result)
 			set.Prune([]string{"r"}, now)
@@ -47,6 +54,7 @@ func TestMessagesOfAProblem(t *testing.T) {
 				continue
 			}
 			set.Delivered(batch, "r", now)
+			got += strings.Repeat("S", len(batch.Superseded))
 			got += strings.Repeat("F", len(batch.New)) + strings.Repeat("R", len(batch.Resolved))
 		}
 		if got != c.want {

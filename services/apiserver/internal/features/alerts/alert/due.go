@@ -76,6 +76,9 @@ func (a Alert) SilencedUntil(silences []Silence) (until time.Time) {
 type Batch struct {
 	// New are the firing alerts that are news, or a reminder. Ongoing are the other firing alerts.
 	New, Ongoing, Resolved []Alert
+	// Superseded resolves the former labels of the alerts whose severity has changed, for receivers that identify an alert by
+	// its labels.
+	Superseded []Alert
 }
 
 // HasNews reports whether a person needs the message.
@@ -90,8 +93,8 @@ func (s Set) Due(to Audience, silences []Silence, now time.Time) (b Batch) {
 		case !a.Ended.IsZero() && owed:
 			b.Resolved = append(b.Resolved, a)
 		case !a.Firing() || !to.wants(a) || a.SilencedUntil(silences).After(now):
-		case !owed && a.Source == Problems && !a.Cleared.IsZero(): // The problem has ended while it waited for its batch.
-		case rank(a.Severity) > rank(notice.Severity):
+		case !owed && a.Source == Problems && (!a.Cleared.IsZero() || a.Tentative): // It may have ended while it waited for its batch.
+		case a.Severity != notice.Severity:
 			b.New = append(b.New, a)
 			ripe = ripe || Passed(a.Fired, BatchWait, now)
 		default:
@@ -104,6 +107,12 @@ func (s Set) Due(to Audience, silences []Silence, now time.Time) (b Batch) {
 	}
 	if remind {
 		b.New, b.Ongoing = append(b.New, b.Ongoing...), nil
+	}
+	for _, a := range slices.Concat(b.New, b.Resolved) {
+		if former := a.Notices[to.ID].Severity; former != "" && former != a.Severity {
+			a.Severity, a.Labels, a.Ended = former, withSeverity(a.Labels, former), now
+			b.Superseded = append(b.Superseded, a)
+		}
 	}
 	return b
 }

@@ -41,6 +41,8 @@ type Finding struct {
 	Description
 	// Lasted is for how long the condition has been true when a source first finds it.
 	Lasted time.Duration
+	// Tentative is set if the condition may be over. The alert then keeps its state, but neither fires nor is sent.
+	Tentative bool
 }
 
 // Observe applies a result to the alerts of its source. It returns the number of findings for which there is no room.
@@ -57,11 +59,15 @@ func (s Set) Observe(r Result) (dropped int) {
 		}
 		found[f.ID] = true
 		a.Description, a.Seen, a.Cleared = a.updated(f.Description), r.At, time.Time{}
-		if !a.Firing() && Passed(a.Since, r.For, r.At) {
+		if !a.Firing() && !f.Tentative && Passed(a.Since, r.For, r.At) {
 			// A receiver that has not heard of the last resolution still has the alert open.
 			a.Fired, a.Notices = r.At, s[endedKey(a.ID)].Notices
 			delete(s, endedKey(a.ID))
+			if a.Tentative { // The confirmation may last only until the next restart, so BatchWait must not begin now.
+				a.Fired = a.Since.Add(r.For)
+			}
 		}
+		a.Tentative = f.Tentative
 		s[a.ID] = a
 	}
 	for _, a := range s {
@@ -86,9 +92,14 @@ func (a Alert) updated(d Description) Description {
 		d.Severity = a.Severity
 		return d
 	}
-	d.Labels = maps.Clone(a.Labels)
-	d.Labels["severity"] = d.Severity
+	d.Labels = withSeverity(a.Labels, d.Severity)
 	return d
+}
+
+func withSeverity(labels map[string]string, severity string) map[string]string {
+	labels = maps.Clone(labels)
+	labels["severity"] = severity
+	return labels
 }
 
 func (s Set) miss(a Alert, r Result) {

@@ -26,6 +26,9 @@ const (
 	maxReplies = 1 << 20
 )
 
+// ErrPartial is wrapped in the error of a message that only some of its recipients have received.
+var ErrPartial = errors.New("the other recipients got the message")
+
 var errMailURL = errors.New("the URL must have the form smtp://USER:PASSWORD@HOST:PORT?from=ADDRESS&to=ADDRESS,ADDRESS; " +
 	"percent-encode characters such as # / ? and % in the password")
 
@@ -130,19 +133,27 @@ func (r *Receiver) greet(client *smtp.Client, config *tls.Config) error {
 	return r.mailFailure("the user and password", client.Auth(auth))
 }
 
-// submit fails if any recipient is rejected, so that a retry sends no duplicate to the others.
+// submit skips the recipients that are rejected permanently, so that a closed mailbox does not silence the others. After
+// any other failure it sends nothing, so that a retry causes no duplicate.
 func (r *Receiver) submit(client *smtp.Client, m Message) error {
 	if err := client.Mail(r.mail.from.Address); err != nil {
 		return r.mailFailure("the sender", err)
 	}
+	var rejected []string
+	var rejection error
 	for i, to := range r.mail.to {
-		if err := client.Rcpt(to.Address); err != nil {
-			return r.mailFailure(fmt.Sprintf("recipient %d", i+1), err)
+		err := client.Rcpt(to.Address)
+		if err == nil {
+			continue
+		}
+		rejected, rejection = append(rejected, to.Address), r.mailFailure(fmt.Sprintf("recipient %d", i+1), err)
+		if reply, ok := errors.AsType[*textproto.Error](err); !ok || reply.Code/100 != 5 || len(rejected) == len(r.mail.to) {
+			return rejection
 		}
 	}
 	data, err := client.Data()
 	if err == nil {
-		_, err = data.Write(r.mail.compose(m))
+		_, err = data.Write(r.mail.compose(m, rejected))
 	}
 	if err == nil {
 		err = data.Close()
@@ -151,6 +162,9 @@ func (r *Receiver) submit(client *smtp.Client, m Message) error {
 		return r.mailFailure("the message", err)
 	}
 	_ = client.Quit() // The server has accepted the message.
+	if rejection != nil {
+		return fmt.Errorf("%w; %w", rejection, ErrPartial)
+	}
 	return nil
 }
 
@@ -164,7 +178,7 @@ func (r *Receiver) mailFailure(what string, err error) error {
 	return nil
 }
 
-func (e envelope) compose(m Message) []byte {
+func (e envelope) compose(m Message, rejected []string) []byte {
 	var to []string
 	for _, address := range e.to {
 		to = append(to, address.String())
@@ -184,8 +198,12 @@ func (e envelope) compose(m Message) []byte {
 	} {
 		out.WriteString(header + "\r\n")
 	}
+	text := m.text(styleOf(Email)) + "\n"
+	if len(rejected) > 0 {
+		text += "\nThe mail server rejected these recipients: " + strings.Join(rejected, ", ") + "\n"
+	}
 	body := quotedprintable.NewWriter(&out)
-	_, _ = io.WriteString(body, m.text(styleOf(Email))+"\n") // A buffer does not fail.
+	_, _ = io.WriteString(body, text) // A buffer does not fail.
 	_ = body.Close()
 	return out.Bytes()
 }

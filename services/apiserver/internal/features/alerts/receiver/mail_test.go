@@ -80,7 +80,8 @@ func TestEmail(t *testing.T) {
 		{"smtp://" + login + rest, "none", sasl.Plain, "does not offer STARTTLS"},
 		{"smtp://" + login + rest, "starttls", "XOAUTH2", "neither AUTH PLAIN nor AUTH LOGIN"},
 		{"smtp://me:secret@" + rest, "starttls", sasl.Plain, "wrong password ***"},
-		{"smtp://" + rest + ",c@example.com", "starttls", sasl.Plain, "rejected recipient 2: 550 5.0.0 no user ***"},
+		{"smtp://" + rest + ",c@example.com", "starttls", sasl.Plain, "recipient 2: 550 5.0.0 no user ***; the other recipients got"},
+		{"smtp://example.com?from=a@b.c&to=c@example.com", "starttls", sasl.Plain, "rejected recipient 1"},
 	} {
 		box := &mailbox{mechanism: c.mechanism, received: make(chan []byte, 1)}
 		server := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) { return box, nil }))
@@ -98,7 +99,7 @@ func TestEmail(t *testing.T) {
 		err = parse(t, receiver.Spec{URL: c.url, CA: certificateOf(certified)}).Send(t.Context(), dialing(listener), message(2, hostile))
 		if server.Close(); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s with %s and %s: got %v, want %s", c.url, c.security, c.mechanism, err, c.want)
-		} else if err == nil {
+		} else if err == nil || errors.Is(err, receiver.ErrPartial) {
 			checkMail(t, <-box.received)
 		}
 	}

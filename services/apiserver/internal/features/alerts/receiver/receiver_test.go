@@ -251,3 +251,28 @@ func TestASilentReceiverTimesOut(t *testing.T) {
 		})
 	}
 }
+
+func TestALargeBatchIsSplitAndLosesNoNews(t *testing.T) {
+	m := message(400, strings.Repeat("x", 1000))
+	m.Ongoing, m.Superseded = m.New, message(1, "former").New
+	for kind, least := range map[string]int{receiver.Webhook: 401, receiver.Alertmanager: 801} {
+		var bodies []string
+		server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			content, _ := io.ReadAll(r.Body)
+			bodies = append(bodies, string(content))
+		}))
+		err := parse(t, receiver.Spec{URL: server.URL, Type: kind}).Send(t.Context(), dialing(server.Listener), m)
+		if server.Close(); err != nil {
+			t.Fatal(err)
+		}
+		alerts := 0
+		for _, body := range bodies {
+			if alerts += strings.Count(body, "startsAt"); len(body) > 600<<10 {
+				t.Errorf("%s gets %d bytes", kind, len(body))
+			}
+		}
+		if alerts < least || !strings.Contains(bodies[0], "title former") {
+			t.Errorf("%s gets %d alerts, or not the superseded alert", kind, alerts)
+		}
+	}
+}

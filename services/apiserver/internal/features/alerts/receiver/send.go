@@ -73,7 +73,15 @@ func (r *Receiver) Send(ctx context.Context, dial Dial, m Message) error {
 }
 
 func (r *Receiver) sendHTTP(ctx context.Context, dial Dial, m Message) error {
-	content := r.content(m)
+	for _, content := range r.contents(m) {
+		if err := r.request(ctx, dial, content); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Receiver) request(ctx context.Context, dial Dial, content content) error {
 	request, err := http.NewRequestWithContext(ctx, content.method, content.url, bytes.NewReader(content.body))
 	if err != nil {
 		return r.failure(err)
@@ -84,7 +92,8 @@ func (r *Receiver) sendHTTP(ctx context.Context, dial Dial, m Message) error {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
 			Proxy: egress.Proxy, TLSClientConfig: &tls.Config{RootCAs: r.roots}, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
-			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) },
+			OnProxyConnectResponse: checkProxyResponse,
+			DialContext:            func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) },
 		},
 	}
 	response, err := client.Do(request)
@@ -94,6 +103,21 @@ func (r *Receiver) sendHTTP(ctx context.Context, dial Dial, m Message) error {
 	defer response.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(response.Body, maxResponse)) // The status code decides.
 	return r.checkResponse(response.StatusCode, string(bytes.TrimSpace(body)))
+}
+
+// proxyDenial is the status code with which an HTTP proxy has rejected a connection.
+type proxyDenial int
+
+func (code proxyDenial) Error() string {
+	return fmt.Sprintf("the server's HTTP proxy responded with %d %s: check its login and its rules, or add the receiver's host to NO_PROXY",
+		int(code), http.StatusText(int(code)))
+}
+
+func checkProxyResponse(_ context.Context, _ *url.URL, _ *http.Request, response *http.Response) error {
+	if response.StatusCode != http.StatusOK {
+		return proxyDenial(response.StatusCode)
+	}
+	return nil
 }
 
 func (r *Receiver) checkResponse(code int, body string) error {
@@ -115,6 +139,9 @@ func (r *Receiver) checkResponse(code int, body string) error {
 
 // failure describes an error of the network without the addresses that Go adds.
 func (r *Receiver) failure(err error) error {
+	if denial, ok := errors.AsType[proxyDenial](err); ok {
+		return denial
+	}
 	operation := "the connection failed: "
 	if request, ok := errors.AsType[*url.Error](err); ok {
 		err = request.Err
@@ -132,7 +159,9 @@ func (r *Receiver) failure(err error) error {
 	} else if errors.As(err, new(x509.HostnameError)) {
 		reason = "the TLS certificate is for another hostname"
 	} else if errors.As(err, new(x509.UnknownAuthorityError)) {
-		reason = "the TLS certificate is signed by an unknown CA; add the receiver with that CA"
+		reason = "the TLS certificate is signed by an unknown CA; add the receiver with that CA (--ca-file)"
+	} else if errors.As(err, new(tls.RecordHeaderError)) || errors.Is(err, http.ErrSchemeMismatch) {
+		reason = "the port does not use TLS; check the URL's port and scheme"
 	}
 	return errors.New(operation + reason)
 }
