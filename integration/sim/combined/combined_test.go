@@ -34,6 +34,7 @@ var scripts = []string{
 	"daemonset rolling manual: apply good, complete, wait 5, apply crash, wait 5, apply stable, wait 10, apply former, wait 5",
 	"deployment blue-green single sleep: apply good, promote-full, wait 1, apply late, wait 1, rollout-undo, wait 3",
 	"deployment canary slow-failover manual single sleep: apply good, wait 4, power-off 2, wait 5, repair, wait 8, power-off 2, wait 5, repair, wait 5",
+	"deployment rolling single sleep: apply crash, wait 160",
 }
 
 func TestScripts(t *testing.T) {

@@ -24,6 +24,7 @@ import (
 type simulation struct {
 	*sim.Cluster
 	traps traps
+	pager *pager
 
 	mu sync.Mutex
 	// trials has the proxy's counts, by trial.
@@ -35,6 +36,7 @@ func simulate(t *testing.T, faults []string, scripts ...script) (results []outco
 	synctest.Test(t, func(t *testing.T) {
 		p := &simulation{trials: map[string]*rollout.Counts{}}
 		p.Cluster = sim.NewPrepared(t, scripts[0].servers(), nodes, p.prepare)
+		p.pager = addPager(t, p.Cluster)
 		results = (&cluster{platform: p, client: p.Client, program: []string{"serve"}}).play(t, faults, scripts...)
 	})
 	return results
@@ -111,6 +113,7 @@ func (s *simulation) serve(w *world) {
 	if w.has("volume") {
 		s.checkWriters(w)
 	}
+	s.pager.check(w)
 }
 
 // checkWriters: a volume has at most one writer, also on a node that the servers cannot reach.
