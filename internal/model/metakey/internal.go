@@ -79,6 +79,7 @@ func otherNames() []Key {
 		written(Finalizer, "muster.io/local-data", volume, "The node has not yet deleted or retained the data"),
 		written(Condition, "muster.io/Rollout", deployment, "The phase of a checked rollout"),
 		written(Condition, "muster.io/Sleeping", pod, "The pod sleeps or is waking"),
+		written(Condition, "muster.io/Healthy", pod, "The result of the pod's Docker health checks"),
 		written(Condition, "muster.io/Standby", claim, "The standby has a complete copy"),
 		written(Condition, "muster.io/LoadBalancerServed", service, "Why the load balancer is not served"),
 		written(Condition, "muster.io/LoadBalancerAnnounced", service, "The node that announces the load balancer's address"),

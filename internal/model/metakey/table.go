@@ -39,7 +39,7 @@ type Key struct {
 
 // Keys returns the table. The caller must not modify it.
 var Keys = sync.OnceValue(func() []Key {
-	return slices.Concat(workloadKeys(), volumeKeys(), networkKeys(), internalKeys(), otherNames())
+	return slices.Concat(workloadKeys(), volumeKeys(), networkKeys(), dockerKeys(), internalKeys(), otherNames())
 })
 
 // The kinds that have keys.
@@ -131,5 +131,17 @@ func networkKeys() []Key {
 			"how-to/ingress.md#run-the-proxies-on-dedicated-nodes").asLabel(),
 		annotation("muster.io/rotate-wireguard-key", node, "Any value", "Rotate the node's WireGuard key",
 			"how-to/encrypt-pod-network.md#rotate-a-key").requires("muster.io/wireguard-key"),
+	}
+}
+
+func dockerKeys() []Key {
+	const page = "reference/docker-annotations.md"
+	return []Key{
+		annotation("muster.io/all-ports", service, "`true` or `false`", "Forward every port of the cluster IP", page+"#services"),
+		annotation("muster.io/dns-aliases", service, "DNS names", "Add names for the Service within its namespace", page+"#services"),
+		annotation("muster.io/not-ready-fallback", service, "`true` or `false`", "Use running pods while none is ready", page+"#services"),
+		annotation("muster.io/host-names", pod, "DNS names", "Map names to the pod's own IP in `/etc/hosts`", page+"#pods"),
+		annotation("muster.io/keep-completed", pod, "`true` or `false`", "Do not replace the pod after it has succeeded", page+"#pods"),
+		annotation("muster.io/container-options", pod, "JSON", "Set user names, ulimits, health checks and volume contents", page+"#containers"),
 	}
 }

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/restart"
 	"github.com/musterhq/muster/internal/version"
 )
@@ -32,6 +33,9 @@ const (
 // An agent without it would mount an empty directory in place of a volume that waits for its data.
 const VolumeData = "MusterVolumeData"
 
+// DockerCompat is declared by an agent that implements the annotations of package dockercompat.
+const DockerCompat = "MusterDockerCompat"
+
 // level4 is declared by an agent that takes part in the features of feature level 4.
 const level4 = "MusterLevel4"
 
@@ -51,7 +55,7 @@ func Level(node *corev1.Node) uint32 {
 
 // Declared returns the features of this version's agent, sorted.
 func Declared() []string {
-	return []string{restartRules, claims, envFiles, PodResize, initResize, level4, VolumeData, restartAll, sharedPID}
+	return []string{restartRules, claims, envFiles, PodResize, initResize, DockerCompat, level4, VolumeData, restartAll, sharedPID}
 }
 
 // Required returns the features that a pod needs in order to start. It returns nil for most pods.
@@ -71,6 +75,9 @@ func Required(pod *corev1.Pod) []string {
 	}
 	if !ptr.Deref(pod.Spec.HostUsers, true) && ptr.Deref(pod.Spec.ShareProcessNamespace, false) {
 		list = append(list, sharedPID)
+	}
+	if pod.Annotations[dockercompat.ContainerOptions] != "" || pod.Annotations[dockercompat.HostNames] != "" {
+		list = append(list, DockerCompat)
 	}
 	return list
 }

@@ -1,0 +1,76 @@
+// Package translate turns a Compose project into Kubernetes objects. It is pure: the caller supplies the project, its
+// files and the facts about the cluster.
+package translate
+
+import (
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+// Labels of the objects of a project.
+const (
+	// LabelManagedBy has the value Manager on every object.
+	LabelManagedBy = "app.kubernetes.io/managed-by"
+	Manager        = "muster-compose"
+	// LabelProject is on every object.
+	LabelProject = "app.kubernetes.io/part-of"
+	// LabelService is on the objects and pods of one service.
+	LabelService = "app.kubernetes.io/name"
+)
+
+// Options are the facts that a translation needs besides the project.
+type Options struct {
+	Namespace string
+	// Domains are the values of --domain.
+	Domains []string
+	// Skip lists the services to omit.
+	Skip []string
+	// Node runs the services that mount absolute paths. It is empty if the user has yet to choose one.
+	Node string
+	// Images maps the services that were built to the images to run.
+	Images map[string]string
+}
+
+// Plan is a translated project. Its objects have no status, and their order is stable.
+type Plan struct {
+	Project, Namespace string
+	// Objects belong to no single service, or must exist before any pod starts.
+	Objects []*unstructured.Unstructured
+	// Services come after their dependencies.
+	Services []Service
+	Volumes  []Volume
+	Warnings []string
+}
+
+// Service is one service of a project.
+type Service struct {
+	// Name is the name in the Compose file.
+	Name string
+	// Workload is a Deployment, a DaemonSet or a Job. Services that share a pod share it.
+	Workload *unstructured.Unstructured
+	// Container is the service's container in the workload's pods.
+	Container string
+	DependsOn []Dependency
+	// URLs are the addresses that the ingress serves.
+	URLs []string
+}
+
+// Dependency is an entry of depends_on.
+type Dependency struct {
+	Service string
+	// Condition is service_started, service_healthy or service_completed_successfully.
+	Condition         string
+	Required, Restart bool
+}
+
+// Volume is a PVC that the project uses.
+type Volume struct {
+	Claim string
+	// DockerName is the name that Docker Compose gives the volume. It is empty for bind mounts and anonymous volumes.
+	DockerName string
+	// Upload is the local directory that fills the PVC when it is created, or "".
+	Upload string
+	// External volumes must exist, and are never created or deleted.
+	External bool
+	// Services mount the volume.
+	Services []string
+}
