@@ -2,7 +2,15 @@
 // `muster compose` sets them, and any manifest may. They need feature level 4.
 package dockercompat
 
-import corev1 "k8s.io/api/core/v1"
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+)
 
 // Annotations of Services.
 const (
@@ -28,3 +36,49 @@ const (
 // Healthy is the condition of a pod that has Options.Healthcheck. It is absent if no container has a check, and Unknown
 // until every check has passed or one has used up its retries. If it is False, its message has the check's last output.
 const Healthy corev1.PodConditionType = "muster.io/Healthy"
+
+// ServiceKeys returns the annotations of Services.
+func ServiceKeys() []string { return []string{AllPorts, DNSAliases, NotReadyFallback} }
+
+// PodKeys returns the annotations of pods and pod templates.
+func PodKeys() []string { return []string{ContainerOptions, HostNames, KeepCompleted} }
+
+// Enabled reports whether AllPorts, NotReadyFallback or KeepCompleted is "true".
+func Enabled(annotations map[string]string, key string) bool { return annotations[key] == "true" }
+
+// MaxNames is the number of names that DNSAliases and HostNames may have.
+const MaxNames = 100
+
+// Names returns the distinct names in DNSAliases or HostNames, in lower case. It omits what validation rejects, because
+// an older version may have stored any value.
+func Names(annotations map[string]string, key string) (names []string) {
+	for name := range strings.SplitSeq(annotations[key], ",") {
+		if len(names) == MaxNames {
+			break
+		}
+		name = strings.ToLower(strings.TrimSpace(name))
+		if name != "" && CheckName(name) == nil && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+var dnsLabel = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+
+// CheckName returns why DNSAliases and HostNames cannot have a name.
+func CheckName(name string) error {
+	const maxName, maxLabel = 253, 63
+	if len(name) > maxName {
+		return fmt.Errorf("must have at most %d characters", maxName)
+	}
+	for label := range strings.SplitSeq(name, ".") {
+		if !dnsLabel.MatchString(label) {
+			return errors.New("must consist of letters, digits, '-' and '_', with single dots between them")
+		}
+		if len(label) > maxLabel {
+			return fmt.Errorf("must have at most %d characters between two dots", maxLabel)
+		}
+	}
+	return nil
+}

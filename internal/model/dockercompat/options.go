@@ -1,6 +1,14 @@
 package dockercompat
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
 
 // Options are the settings of one container for which a pod has no field.
 type Options struct {
@@ -10,13 +18,16 @@ type Options struct {
 	Groups []string `json:"groups,omitempty"`
 	// Ulimits has keys such as "nofile".
 	Ulimits map[string]Ulimit `json:"ulimits,omitempty"`
-	// FillVolumes lists mount paths of PVCs. A volume that is empty gets the image's files at that path.
+	// FillVolumes lists mount paths of PVC, NFS or emptyDir volumes. A volume that is empty gets the image's files at that path.
 	FillVolumes []string `json:"fillVolumes,omitempty"`
 	// Healthcheck enables Docker's rules for health checks, even if it is empty.
 	Healthcheck *Healthcheck `json:"healthcheck,omitempty"`
 }
 
-// Ulimit is a resource limit of a process. -1 is unlimited.
+// Unlimited is the highest value of a Ulimit that the node can grant.
+const Unlimited = -1
+
+// Ulimit is a resource limit of a process. Its values may be Unlimited.
 type Ulimit struct {
 	Soft int64 `json:"soft"`
 	Hard int64 `json:"hard"`
@@ -30,4 +41,33 @@ type Healthcheck struct {
 	StartPeriod   metav1.Duration `json:"startPeriod,omitzero"`
 	StartInterval metav1.Duration `json:"startInterval,omitzero"`
 	Retries       int32           `json:"retries,omitempty"`
+}
+
+// maxOptions is the size limit of ContainerOptions, in bytes.
+const maxOptions = 32 << 10
+
+// EncodeOptions returns the value of ContainerOptions. Equal options have the same value.
+func EncodeOptions(byContainer map[string]Options) string {
+	text, _ := json.Marshal(byContainer) // These types always have a JSON form.
+	return string(text)
+}
+
+// DecodeOptions returns the options by container name, or nil without the annotation. It checks only the syntax.
+func DecodeOptions(annotations map[string]string) (byContainer map[string]Options, err error) {
+	text, ok := annotations[ContainerOptions]
+	if !ok {
+		return nil, nil
+	}
+	if len(text) > maxOptions {
+		return nil, fmt.Errorf("it exceeds %d KiB", maxOptions>>10)
+	}
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&byContainer); err != nil {
+		return nil, err
+	}
+	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
+		return nil, errors.New("text follows the object")
+	}
+	return byContainer, nil
 }
