@@ -49,14 +49,16 @@ func Enabled(annotations map[string]string, key string) bool { return annotation
 // MaxNames is the number of names that DNSAliases and HostNames may have.
 const MaxNames = 100
 
-// Names returns the distinct names in DNSAliases or HostNames, in lower case. It omits what validation rejects, because
-// an older version may have stored any value.
+// Names returns the distinct names in DNSAliases, in lower case, or in HostNames, whose case matters to musl. It omits
+// what validation rejects, because an older version may have stored any value.
 func Names(annotations map[string]string, key string) (names []string) {
 	for name := range strings.SplitSeq(annotations[key], ",") {
 		if len(names) == MaxNames {
 			break
 		}
-		name = strings.ToLower(strings.TrimSpace(name))
+		if name = strings.TrimSpace(name); key == DNSAliases {
+			name = strings.ToLower(name)
+		}
 		if name != "" && CheckName(name) == nil && !slices.Contains(names, name) {
 			names = append(names, name)
 		}

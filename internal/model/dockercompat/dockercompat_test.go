@@ -21,13 +21,15 @@ func podSpec() *corev1.PodSpec {
 		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}}
 	}
 	host := corev1.Volume{Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{}}}
+	secret := corev1.Volume{Name: "key", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{}}}
 	return &corev1.PodSpec{
-		Volumes:        []corev1.Volume{claim("data", false), claim("fixed", true), host},
+		Volumes:        []corev1.Volume{claim("data", false), claim("fixed", true), host, secret},
 		InitContainers: []corev1.Container{{Name: "init"}},
 		Containers: []corev1.Container{
 			{Name: "web", VolumeMounts: []corev1.VolumeMount{
 				{Name: "data", MountPath: "/data/", ReadOnly: true}, {Name: "fixed", MountPath: "/fixed"},
 				{Name: "host", MountPath: "/host"}, {Name: "template", MountPath: "/template"},
+				{Name: "key", MountPath: "/key"}, {Name: "key", MountPath: "/key2"},
 			}},
 			{Name: "pinned", SecurityContext: &corev1.SecurityContext{RunAsUser: new(int64(5)), RunAsGroup: new(int64(6))}},
 			{Name: "nonroot", SecurityContext: &corev1.SecurityContext{RunAsNonRoot: new(true)}},
@@ -65,7 +67,11 @@ func TestValidateOptions(t *testing.T) {
 		`{"web":{"fillVolumes":["/missing"]}}`: "must be the mountPath",
 		`{"web":{"fillVolumes":["/host"]}}`:    "only persistentVolumeClaim",
 		`{"web":{"fillVolumes":["/fixed"]}}`:   "set readOnly on the volumeMount",
-		`{"init":{"healthcheck":{}}}`:          "init containers",
+		`{"web":{"fileOwners":{"/key":"5:6"},"clearEntrypoint":true}}`: "",
+		`{"web":{"fileOwners":{"/key":"app:6"}}}`:                      "must be UID:GID",
+		`{"web":{"fileOwners":{"/host":"5:6"}}}`:                       "secret, configMap or projected",
+		`{"web":{"fileOwners":{"/key":"5:6","/key2":"7:6"}}}`:          "another owner",
+		`{"init":{"healthcheck":{}}}`:                                  "init containers",
 
 		`{"web":{"ulimits":{"nofile":{"soft":-1,"hard":9}}}}`: "must not exceed the hard limit 9",
 		`{"web":{"ulimits":{"nofile":{"soft":-2,"hard":9}}}}`: "must not be negative",
@@ -98,7 +104,7 @@ func TestValidateService(t *testing.T) {
 }
 
 func TestNamesOmitsInvalidNames(t *testing.T) {
-	got := dockercompat.Names(map[string]string{dockercompat.HostNames: "My_DB, a b,,my_db,x.y"}, dockercompat.HostNames)
+	got := dockercompat.Names(map[string]string{dockercompat.DNSAliases: "My_DB, a b,,my_db,x.y"}, dockercompat.DNSAliases)
 	if want := []string{"my_db", "x.y"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -20,6 +20,10 @@ type Options struct {
 	Ulimits map[string]Ulimit `json:"ulimits,omitempty"`
 	// FillVolumes lists mount paths of PVC, NFS or emptyDir volumes. A volume that is empty gets the image's files at that path.
 	FillVolumes []string `json:"fillVolumes,omitempty"`
+	// FileOwners maps mount paths of secret, configMap or projected volumes to the UID:GID of their files, as numbers.
+	FileOwners map[string]string `json:"fileOwners,omitempty"`
+	// ClearEntrypoint ignores the image's ENTRYPOINT, and keeps its CMD.
+	ClearEntrypoint bool `json:"clearEntrypoint,omitempty"`
 	// Healthcheck enables Docker's rules for health checks, even if it is empty.
 	Healthcheck *Healthcheck `json:"healthcheck,omitempty"`
 }
@@ -34,7 +38,8 @@ type Ulimit struct {
 }
 
 // Healthcheck runs the container's readiness probe, or else the image's HEALTHCHECK, and reports the condition Healthy.
-// A zero field has the image's value, or else Docker's default.
+// A zero field has the image's value, or else Docker's default. An exec probe can refer to any of the container's
+// variables as $(NAME).
 type Healthcheck struct {
 	Interval      metav1.Duration `json:"interval,omitzero"`
 	Timeout       metav1.Duration `json:"timeout,omitzero"`

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -26,11 +25,14 @@ const maxGroups = 64
 // the annotations.
 func ParseOptions(annotations map[string]string, spec *corev1.PodSpec, at *field.Path) (map[string]Options, field.ErrorList) {
 	all, err := DecodeOptions(annotations)
+	if err == nil && len(all) == 0 {
+		return nil, nil
+	}
 	if err != nil {
 		detail := `must be a JSON object such as {"web":{"user":"nginx"}}: ` + short(err.Error())
 		return nil, field.ErrorList{field.Invalid(at.Key(ContainerOptions), short(annotations[ContainerOptions]), detail)}
 	}
-	var errs field.ErrorList
+	_, errs := fileOwners(all, spec, at.Key(ContainerOptions))
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		errs = append(errs, all[name].validate(name, spec, at.Key(ContainerOptions))...)
 	}
@@ -120,32 +122,6 @@ func (o Options) validateGroups(spec *corev1.PodSpec, at *field.Path) (errs fiel
 	}
 	return errs
 }
-
-// fillProblem returns why the volume at a mount path cannot be filled, or "".
-func fillProblem(spec *corev1.PodSpec, c *corev1.Container, mountPath string) string {
-	mount := slices.IndexFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return samePath(m.MountPath, mountPath) })
-	if mount < 0 {
-		return "must be the mountPath of one of the container's volumeMounts"
-	}
-	volume := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == c.VolumeMounts[mount].Name })
-	if volume < 0 { // It comes from a StatefulSet's volumeClaimTemplates.
-		return ""
-	}
-	switch v := spec.Volumes[volume]; {
-	case v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ReadOnly, v.NFS != nil && v.NFS.ReadOnly:
-		return "a read-only volume cannot be filled: set readOnly on the volumeMount instead"
-	case v.PersistentVolumeClaim == nil && v.Ephemeral == nil && v.NFS == nil && v.EmptyDir == nil:
-		return "only persistentVolumeClaim, ephemeral, nfs and emptyDir volumes can be filled"
-	}
-	return ""
-}
-
-// Fills reports whether FillVolumes lists a mount path.
-func (o Options) Fills(mountPath string) bool {
-	return slices.ContainsFunc(o.FillVolumes, func(listed string) bool { return samePath(listed, mountPath) })
-}
-
-func samePath(a, b string) bool { return path.Join("/", a) == path.Join("/", b) }
 
 func (h *Healthcheck) validate(at *field.Path) (errs field.ErrorList) {
 	if h == nil {
