@@ -8,6 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+
+	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // defaultAffinity is Kubernetes' default timeout for ClientIP session affinity.
@@ -31,6 +33,9 @@ func serviceRulesOf(s *corev1.Service, endpointSlices []*discoveryv1.EndpointSli
 	out, clusterIP := &serviceRules{guards: guards(s, node), claims: claims(s, node)}, node.clusterIP(s)
 	for i := range s.Spec.Ports {
 		out.services = append(out.services, computePort(s, &s.Spec.Ports[i], clusterIP, endpointSlices, node)...)
+	}
+	if dockercompat.Enabled(s.Annotations, dockercompat.AllPorts) {
+		out.services = append(out.services, allPorts(s, out.services, endpointSlices, node)...)
 	}
 	slices.SortFunc(out.services, compareServices)
 	return out
@@ -86,11 +91,34 @@ func computePort(s *corev1.Service, port *corev1.ServicePort, clusterIP netip.Ad
 	if !ok {
 		return nil
 	}
+	return computeProtocol(s, port, protocol, clusterIP, endpointSlices, node)
+}
+
+// allPorts returns the services that forward every port of the cluster IP. They are Inside, because IPVS cannot express
+// them. The listed ports are repeated there, so that they keep their target ports.
+func allPorts(s *corev1.Service, listed []Service, endpointSlices []*discoveryv1.EndpointSlice, node *Options) []Service {
+	port := &corev1.ServicePort{Name: everyPort}
+	out := computeProtocol(s, port, AnyProtocol, node.clusterIP(s), endpointSlices, node)[:1]
+	for _, service := range listed {
+		if service.ClusterIP.IsValid() {
+			out = append(out, service)
+		}
+	}
+	for i := range out {
+		out[i].Inside, out[i].NodePort, out[i].External = true, 0, nil
+	}
+	return out
+}
+
+// computeProtocol is computePort for a supported protocol. The first service has the cluster IP.
+func computeProtocol(s *corev1.Service, port *corev1.ServicePort, protocol Protocol, clusterIP netip.Addr,
+	endpointSlices []*discoveryv1.EndpointSlice, node *Options,
+) []Service {
 	all, local := endpointsOf(port, endpointSlices, node)
 	out := assignEndpoints(s, port, clusterIP, &all, &local, node)
 	for i := range out {
 		out[i].Protocol, out[i].Remote = protocol, len(out[i].Endpoints) > 0 && !all.maybeLocal
-		if protocol == UDP {
+		if protocol != TCP {
 			out[i].Draining = all.draining(out[i].Endpoints)
 		}
 	}

@@ -10,9 +10,15 @@ import (
 	"k8s.io/utils/ptr"
 )
 
+// everyPort names the port that stands for all ports. It is not a valid name in the API.
+const everyPort = "*"
+
 // targetPort finds the slice's port number for a Service port. Slices carry the Service port's name, so named
 // target ports are already resolved.
 func targetPort(slice *discoveryv1.EndpointSlice, port *corev1.ServicePort) (uint16, bool) {
+	if port.Name == everyPort {
+		return 0, true
+	}
 	for _, p := range slice.Ports {
 		name := ptr.Deref(p.Name, "")
 		protocol := ptr.Deref(p.Protocol, corev1.ProtocolTCP)

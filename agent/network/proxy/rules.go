@@ -25,6 +25,9 @@ type Protocol string
 const (
 	TCP Protocol = "TCP"
 	UDP Protocol = "UDP"
+	// AnyProtocol stands for all protocols and ports of a cluster IP that no other Inside service has. Such a service is
+	// Inside, and keeps a packet's port: Port and the ports of its endpoints are 0.
+	AnyProtocol Protocol = "*"
 )
 
 // Rules is the desired state of the kernel. It is sorted, so that equivalent rules are equal values. The
@@ -74,7 +77,7 @@ type Service struct {
 	// some.
 	Silent bool `json:",omitzero"`
 	// Inside restricts the service to in-cluster clients: pods and the node itself. It takes precedence over
-	// the general service with the same node port and external addresses.
+	// the general service with the same addresses.
 	Inside bool `json:",omitzero"`
 }
 

@@ -40,6 +40,8 @@ func TestIngress(t *testing.T) {
 		r.refused(from, "web", "web")
 	}
 	r.refused("client", "service", "web")
+	r.refused("client", "all-ports", "web")
+	r.reaches("web", "all-ports")
 	r.refused("outside", "node-port", "web")
 	r.reaches("node", "web") // probes
 	r.reaches("node", "service")
@@ -50,6 +52,7 @@ func TestIngress(t *testing.T) {
 	r.enforce(`{` + ofWeb + `, ingress: [{from: [{podSelector: {matchLabels: {pod: client}}}], ports: [{port: http}, {port: 8000, endPort: 9000, protocol: UDP}]}]}`)
 	r.reaches("client", "web")
 	r.reaches("client", "service")
+	r.reaches("client", "all-ports")
 	r.refused("remote", "web", "web")
 
 	r.enforce(`{` + ofWeb + `, ingress: [{from: [{namespaceSelector: {}}]}]}`)

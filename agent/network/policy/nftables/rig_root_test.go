@@ -38,8 +38,9 @@ var (
 	nodeIP      = netip.MustParseAddr("192.168.77.1")
 	otherIP     = netip.MustParseAddr("192.168.77.2")
 	outsideIP   = netip.MustParseAddr("192.168.77.9")
-	vip         = netip.MustParseAddrPort("10.96.7.7:80") // leads to web
-	farVIP      = netip.MustParseAddrPort("10.96.7.8:80") // leads to remote
+	vip         = netip.MustParseAddrPort("10.96.7.7:80")   // leads to web
+	farVIP      = netip.MustParseAddrPort("10.96.7.8:80")   // leads to remote
+	allPortsVIP = netip.MustParseAddrPort("10.96.7.9:8080") // an unlisted port of web
 )
 
 // rig is a node with the pods web and client, another node with the pod remote, and a
@@ -114,6 +115,9 @@ func (r *rig) serve() {
 			proxy.Service{Name: "x/web:" + string(p), Protocol: p, ClusterIP: vip.Addr(), Port: vip.Port(), NodePort: 30080, Endpoints: []netip.AddrPort{r.at["web"]}},
 			proxy.Service{Name: "x/remote:" + string(p), Protocol: p, ClusterIP: farVIP.Addr(), Port: farVIP.Port(), Endpoints: []netip.AddrPort{r.at["remote"]}})
 	}
+	rules.Services = append(rules.Services, proxy.Service{Name: "x/web:*", Protocol: proxy.AnyProtocol, ClusterIP: allPortsVIP.Addr(), Inside: true,
+		Endpoints: []netip.AddrPort{netip.AddrPortFrom(r.addressOf("web"), 0)}})
+	r.at["all-ports"] = allPortsVIP
 	r.at["service"], r.at["far-service"], r.at["node-port"] = vip, farVIP, netip.AddrPortFrom(nodeIP, 30080)
 	r.node.Do(r.TB, func() error {
 		a, err := newProxy()

@@ -40,6 +40,8 @@ func Run(t *testing.T, suite Suite) {
 		{"Local", testLocal},
 		{"InternalLocal", testInternalLocal},
 		{"HostPorts", testForwarded},
+		{"AllPorts", testAllPorts},
+		{"AllPortsFollowEndpoints", testAllPortsFollow},
 		{"NoEndpoints", testNoEndpoints},
 		{"UnknownPortsAndAddresses", testUnknown},
 		{"FurtherRange", testFurtherRange},

@@ -52,7 +52,8 @@ func DeleteStale(old, rules proxy.Rules) error {
 	return nil
 }
 
-// frontend is an address on which a Service is served.
+// frontend is an address on which a Service is served. Port 0 stands for all other ports of the address, and with UDP also
+// for other protocols, such as ICMP.
 type frontend struct {
 	protocol uint8
 	addr     netip.AddrPort
@@ -90,7 +91,7 @@ func frontends(rules proxy.Rules) map[frontend]endpoints {
 		both.add(targets)
 		out[f] = both
 	}
-	for _, s := range rules.Services {
+	for _, s := range byProtocol(rules.Services) {
 		protocol := uint8(unix.IPPROTO_TCP)
 		if s.Protocol == proxy.UDP {
 			protocol = unix.IPPROTO_UDP
@@ -116,6 +117,20 @@ func frontends(rules proxy.Rules) map[frontend]endpoints {
 		for _, a := range rules.NodeAddresses {
 			answer(frontend{protocol, netip.AddrPortFrom(a, s.NodePort)}, targets)
 		}
+	}
+	return out
+}
+
+// byProtocol replaces each service for any protocol with one for TCP and one for UDP.
+func byProtocol(services []proxy.Service) []proxy.Service {
+	out := make([]proxy.Service, 0, len(services))
+	for _, s := range services {
+		if s.Protocol == proxy.AnyProtocol {
+			s.Protocol = proxy.TCP
+			out = append(out, s)
+			s.Protocol = proxy.UDP
+		}
+		out = append(out, s)
 	}
 	return out
 }
@@ -153,7 +168,14 @@ func (s stale) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
 	if !ok || !ok2 {
 		return false
 	}
-	targets, ours := s[frontend{flow.Forward.Protocol, netip.AddrPortFrom(to.Unmap(), flow.Forward.DstPort)}]
-	_, stays := targets[netip.AddrPortFrom(from.Unmap(), flow.Reverse.SrcPort)]
+	protocol, port := flow.Forward.Protocol, flow.Reverse.SrcPort
+	targets, ours := s[frontend{protocol, netip.AddrPortFrom(to.Unmap(), flow.Forward.DstPort)}]
+	if !ours {
+		if port = 0; protocol != unix.IPPROTO_TCP {
+			protocol = unix.IPPROTO_UDP
+		}
+		targets, ours = s[frontend{protocol, netip.AddrPortFrom(to.Unmap(), 0)}]
+	}
+	_, stays := targets[netip.AddrPortFrom(from.Unmap(), port)]
 	return ours && !stays
 }

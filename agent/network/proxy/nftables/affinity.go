@@ -53,7 +53,7 @@ func (c endpointChain) stickyRules(f family, t *nft.Table) [][]expr.Any {
 		Modulus: uint32(c.choices), Seed: hashSeed, Type: expr.HashTypeJenkins}
 	rule := func(number []expr.Any, memory ...[]expr.Any) []expr.Any {
 		return nft.Exprs(f.SourceAddr(f.client), c.frontend(f), number, nft.Opaque(f.choice, f.target),
-			nft.Find(f.frontend, f.target, t.Set(setNumbered)), nft.Exprs(memory...), f.translate())
+			nft.Find(f.frontend, f.target, t.Set(setNumbered)), nft.Exprs(memory...), c.translate(f))
 	}
 	return [][]expr.Any{
 		rule(known, remember),

@@ -25,11 +25,14 @@ type endpointChain struct {
 	affinity       time.Duration // 0 for no affinity
 	nodePort       bool
 	preserveSource bool
+	allPorts       bool
 }
 
 func (c endpointChain) name() string {
 	kind := "cluster"
 	switch {
+	case c.allPorts:
+		kind = "all-ports"
 	case c.preserveSource && c.nodePort:
 		kind = "local"
 	case c.preserveSource:
@@ -67,13 +70,16 @@ func (c endpointChain) rules(f family, t *nft.Table, clusterCIDR netip.Prefix) [
 	}
 	for _, choice := range []expr.Any{c.roundRobin(f), f.firstChoice()} {
 		out = append(out, nft.Exprs(c.frontend(f), []expr.Any{choice},
-			nft.Find(f.frontend, f.target, t.Set(setEndpoints)), f.translate()))
+			nft.Find(f.frontend, f.target, t.Set(setEndpoints)), c.translate(f)))
 	}
 	return out
 }
 
 // frontend loads the packet's destination in the format of the maps' keys.
 func (c endpointChain) frontend(f family) []expr.Any {
+	if c.allPorts {
+		return f.loadAllPorts(f.frontend)
+	}
 	frontend := f.loadDestination(f.frontend)
 	if c.nodePort {
 		frontend[0] = &expr.Immediate{Register: f.frontend, Data: f.anyAddress.AsSlice()}
@@ -90,6 +96,10 @@ func (f family) firstChoice() expr.Any {
 }
 
 // translate ends the rule with DNAT to the chosen endpoint.
-func (f family) translate() []expr.Any {
-	return []expr.Any{&expr.NAT{Type: expr.NATTypeDestNAT, Family: f.NAT, RegAddrMin: f.target, RegProtoMin: f.target + f.Words}}
+func (c endpointChain) translate(f family) []expr.Any {
+	nat := &expr.NAT{Type: expr.NATTypeDestNAT, Family: f.NAT, RegAddrMin: f.target}
+	if !c.allPorts {
+		nat.RegProtoMin = f.target + f.Words
+	}
+	return []expr.Any{nat}
 }

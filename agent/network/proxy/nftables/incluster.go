@@ -7,9 +7,9 @@ import (
 )
 
 // InCluster applies the services for in-cluster clients, in both proxy modes. Such clients get different
-// endpoints than external clients of the same node port, which IPVS cannot express. The rules have a separate
-// table, which comes after host ports and before the main table, and exists only while there are such
-// services.
+// endpoints than external clients of the same node port, and can reach all ports of a cluster IP. IPVS can
+// express neither. The rules have a separate table, which comes after host ports and before the main table,
+// and exists only while there are such services.
 type InCluster struct{ *Applier }
 
 // NewInCluster checks that the kernel has nftables.

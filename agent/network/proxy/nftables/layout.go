@@ -44,6 +44,12 @@ func (f family) loadDestination(reg uint32) []expr.Any {
 	return nft.Exprs(f.DestAddr(reg), nft.Protocol(reg+f.Words), nft.DestPort(reg+f.Words+1))
 }
 
+// loadAllPorts loads the packet's destination address with protocol 0 and port 0, which is the key of proxy.AnyProtocol.
+func (f family) loadAllPorts(reg uint32) []expr.Any {
+	return append(f.DestAddr(reg),
+		&expr.Immediate{Register: reg + f.Words, Data: make([]byte, 1)}, &expr.Immediate{Register: reg + f.Words + 1, Data: make([]byte, 2)})
+}
+
 // sets returns the table's sets.
 func (f family) sets() []*nftables.Set {
 	addr, proto, port := f.Address, nftables.TypeInetProto, nftables.TypeInetService
@@ -65,7 +71,7 @@ func (f family) sets() []*nftables.Set {
 }
 
 // baseChains returns the chains that do not depend on endpoints. If inside is set, they ignore traffic from
-// outside the cluster.
+// outside the cluster, and see only the first packet of a connection.
 func (f family) baseChains(t *nft.Table, destinations *nftables.ChainPriority, inside bool, rules proxy.Rules) map[string]nft.Chain {
 	chains := map[string]nft.Chain{}
 	add := func(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority *nftables.ChainPriority, rules ...[]expr.Any) {
@@ -80,16 +86,17 @@ func (f family) baseChains(t *nft.Table, destinations *nftables.ChainPriority, i
 		// A packet that still has a Service address after DNAT is undeliverable.
 		leaving = append(leaving, nft.Exprs(f.DestAddr(r0), nft.In(r0, p), nft.DestNotLocal(r0), toReject))
 	}
-	arriving := jump
+	arriving, services := jump, [][]expr.Any{
+		nft.Exprs(f.loadDestination(r0), nft.Verdict(r0, t.Set(setServices))),
+		nft.Exprs(f.DestAddr(r0), nft.Member(r0, t.Set(setAddresses)), nft.Protocol(r0), nft.DestPort(r1), nft.Verdict(r0, t.Set(setNodePorts))),
+	}
 	if inside {
+		services = append(services, nft.Exprs(f.loadAllPorts(r0), nft.Verdict(r0, t.Set(setServices))))
 		arriving = nft.Exprs(f.SourceAddr(r0), nft.In(r0, rules.ClusterCIDR), jump)
 	}
 	add(chainReject, "", nil, nil, nft.RejectTCP(r0), f.RejectPort())
 	add(chainDrop, "", nil, nil, []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})
-	add(chainServices, "", nil, nil,
-		nft.Exprs(f.loadDestination(r0), nft.Verdict(r0, t.Set(setServices))),
-		nft.Exprs(f.DestAddr(r0), nft.Member(r0, t.Set(setAddresses)),
-			nft.Protocol(r0), nft.DestPort(r1), nft.Verdict(r0, t.Set(setNodePorts))))
+	add(chainServices, "", nil, nil, services...)
 	add("nat-prerouting", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, destinations, arriving)
 	add("nat-output", nftables.ChainTypeNAT, nftables.ChainHookOutput, destinations, jump)
 	add("nat-postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
@@ -97,6 +104,9 @@ func (f family) baseChains(t *nft.Table, destinations *nftables.ChainPriority, i
 		nft.Exprs(nft.Translated(r0), f.SourceAddr(r0), f.DestAddr(nft.Reg(f.Words)), nft.Member(r0, t.Set(setHairpin)), nft.Masquerade()),
 		// A pod could not reply to a loopback source address.
 		nft.Exprs(nft.Translated(r0), f.SourceAddr(r0), nft.In(r0, f.loopback), nft.Masquerade()))
+	if inside { // The main table rejects what has no endpoint.
+		return chains
+	}
 	add("filter-input", nftables.ChainTypeFilter, nftables.ChainHookInput, nftables.ChainPriorityFilter,
 		nft.Exprs(nft.NewConnection(r0), f.DestAddr(r0), nft.Member(r0, t.Set(setAddresses)),
 			nft.Protocol(r0), nft.DestPort(r1), nft.Verdict(r0, t.Set(setRefused))), closed)

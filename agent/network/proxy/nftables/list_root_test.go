@@ -27,6 +27,11 @@ func TestTableIsReadable(t *testing.T) {
 	sticky := rules.Services[0]
 	sticky.Port, sticky.NodePort, sticky.Affinity = 81, 30081, time.Hour
 	rules.Services = append(rules.Services, sticky)
+	all := proxy.Service{Name: "default/whoami:*", Protocol: proxy.AnyProtocol, ClusterIP: sticky.ClusterIP, Inside: true,
+		Endpoints: []netip.AddrPort{netip.MustParseAddrPort("10.244.1.2:0")}}
+	stickyAll := all
+	stickyAll.ClusterIP, stickyAll.Affinity = all.ClusterIP.Next(), time.Hour
+	rules.Services = append(rules.Services, all, stickyAll)
 	node.Do(t, func() error {
 		a, err := nftables.New(nftables.Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
@@ -39,6 +44,7 @@ func TestTableIsReadable(t *testing.T) {
 		"10.96.7.7 . tcp . 80 : goto cluster-2",
 		"10.96.7.7 . tcp . 81 : goto cluster-2-",
 		"-sticky-3600",
+		"goto all-ports-1-",
 		"update @clients { ip saddr . ip daddr . meta l4proto . th dport timeout 1h : meta priority }",
 		"tcp . 30080 : goto node-2",
 		"10.244.1.2 . 8000",

@@ -56,7 +56,7 @@ func (f family) layOut(services []proxy.Service, before []*part) []*part {
 func (f family) newPart(service *proxy.Service) *part {
 	p := &part{service: *service}
 	p.Elements = make([]nft.Element, 0, 1+len(service.Endpoints))
-	chain := endpointChain{choices: len(service.Endpoints), affinity: service.Affinity}
+	chain := endpointChain{choices: len(service.Endpoints), affinity: service.Affinity, allPorts: service.Protocol == proxy.AnyProtocol}
 	noEndpoints := chainReject
 	if service.Silent {
 		noEndpoints = chainDrop
@@ -129,8 +129,11 @@ func frontendKey(a netip.Addr, p proxy.Protocol, port uint16) string {
 
 func portKey(p proxy.Protocol, port uint16) string {
 	number := byte(unix.IPPROTO_TCP)
-	if p == proxy.UDP {
+	switch p {
+	case proxy.UDP:
 		number = unix.IPPROTO_UDP
+	case proxy.AnyProtocol:
+		number = 0
 	}
 	return nft.ProtocolKey(number) + nft.PortKey(port)
 }
