@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -31,8 +32,8 @@ const (
 	retry = 30 * time.Second
 )
 
-// Objects are the content of a checkpoint. Loaded objects have no UID, resource version,
-// annotations or status.
+// Objects are the content of a checkpoint. Loaded objects have no UID, resource version or
+// status, and no annotations other than DNS aliases.
 type Objects struct {
 	Services       []*corev1.Service
 	EndpointSlices []*discoveryv1.EndpointSlice
@@ -103,7 +104,11 @@ func encodeAll(o Objects) ([]byte, error) {
 	f := file{Applied: o.Applied}
 	err := errors.Join(
 		encode(o.Services, &f.Services, func(s *corev1.Service) ([]byte, error) {
-			return (&corev1.Service{ObjectMeta: trim(s), Spec: s.Spec}).Marshal()
+			meta := trim(s)
+			if aliases, ok := s.Annotations[dockercompat.DNSAliases]; ok {
+				meta.Annotations = map[string]string{dockercompat.DNSAliases: aliases}
+			}
+			return (&corev1.Service{ObjectMeta: meta, Spec: s.Spec}).Marshal()
 		}),
 		encode(o.EndpointSlices, &f.EndpointSlices, func(s *discoveryv1.EndpointSlice) ([]byte, error) {
 			trimmed := discoveryv1.EndpointSlice{ObjectMeta: trim(s), AddressType: s.AddressType, Ports: s.Ports}

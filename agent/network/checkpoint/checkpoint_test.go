@@ -18,10 +18,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/network/checkpoint"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 func objects(address string) *checkpoint.Objects {
 	meta := metav1.ObjectMeta{Namespace: "shop", Name: "web", ResourceVersion: "7", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}}
+	meta.Annotations = map[string]string{dockercompat.DNSAliases: "my_web", "other": "large"}
 	return &checkpoint.Objects{
 		Services:       []*corev1.Service{{ObjectMeta: meta, Spec: corev1.ServiceSpec{ClusterIP: address}}},
 		EndpointSlices: []*discoveryv1.EndpointSlice{{ObjectMeta: meta, Endpoints: []discoveryv1.Endpoint{{Addresses: []string{address}}}}},
@@ -50,6 +52,9 @@ func TestCheckpointFollowsChanges(t *testing.T) {
 			s, slice := o.Services[0], o.EndpointSlices[0]
 			if s.Spec.ClusterIP != address || slice.Endpoints[0].Addresses[0] != address || o.ConfigMaps[0].Data["key"] != address || len(slice.Labels) == 0 {
 				t.Errorf("loaded %v, want the address %s", o, address)
+			}
+			if len(s.Annotations) != 1 || s.Annotations[dockercompat.DNSAliases] != "my_web" {
+				t.Errorf("loaded the annotations %v, want only the aliases", s.Annotations)
 			}
 			if s.ResourceVersion != "" {
 				t.Error("an informer would keep the incomplete Service, because it has a resource version")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 	agentdns "github.com/musterhq/muster/agent/network/dns"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"go.uber.org/goleak"
 	corev1 "k8s.io/api/core/v1"
@@ -67,7 +68,8 @@ func (v *view[T]) ByIndex(index, value string) []T {
 }
 
 func service(name string, spec corev1.ServiceSpec) *corev1.Service {
-	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: spec}
+	annotations := map[string]string{dockercompat.DNSAliases: aliases[name]}
+	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Annotations: annotations}, Spec: spec}
 }
 
 func endpointSlice(service string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {

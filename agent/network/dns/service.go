@@ -15,6 +15,7 @@ const (
 	indexService   = "dns-service"   // of EndpointSlices: namespace/service
 	indexAddress   = "dns-address"   // of both: an IP address
 	indexNamespace = "dns-namespace" // of Services
+	indexAlias     = "dns-alias"     // of Services: namespace/alias, in lower case
 )
 
 // Indexed is a cache that accepts indexes, such as an informer.
@@ -25,6 +26,7 @@ type Indexed[T any] interface {
 // AddIndexes adds the indexes that a Server needs. Call it before the informers run.
 func AddIndexes(services Indexed[*corev1.Service], endpointSlices Indexed[*discoveryv1.EndpointSlice]) {
 	services.AddIndex(indexNamespace, func(s *corev1.Service) []string { return []string{s.Namespace} })
+	services.AddIndex(indexAlias, aliasKeys)
 	services.AddIndex(indexAddress, func(s *corev1.Service) []string {
 		var out []string
 		for _, a := range clusterIPs(s) {
@@ -76,20 +78,27 @@ func (z zone) service(q dns.Question, labels []string) result {
 		}
 		return result{}
 	}
-	namespace, name := labels[len(labels)-1], labels[len(labels)-2]
-	s, ok := z.services.Get(namespace, name)
-	if !ok {
-		return notFound
+	namespace, labels := labels[len(labels)-1], labels[:len(labels)-1]
+	if s, ok := z.services.Get(namespace, labels[len(labels)-1]); ok {
+		// A Service keeps its name even while it has no records.
+		if r := z.ofService(q, s, labels[:len(labels)-1]); r.rcode != dns.RcodeNameError || len(labels) == 1 {
+			return r
+		}
 	}
+	return z.alias(q, namespace, strings.Join(labels, "."))
+}
+
+// ofService answers a Service's name, or the name that has these labels before it.
+func (z zone) ofService(q dns.Question, s *corev1.Service, labels []string) result {
 	if s.Spec.Type == corev1.ServiceTypeExternalName {
-		return externalName(q, s, len(labels) == 2)
+		return externalName(q, s, len(labels) == 0)
 	}
 	switch len(labels) {
-	case 2:
+	case 0:
 		return z.endpointsResult(q, s, z.targets(s))
-	case 3:
+	case 1:
 		return z.belowService(q, s, labels[0])
-	case 4:
+	case 2:
 		return z.port(q, s, labels[0], labels[1])
 	default:
 		return notFound

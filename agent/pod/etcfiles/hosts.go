@@ -8,12 +8,14 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pod/runstate"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // Node has the settings of the node that go into the files.
@@ -54,7 +56,7 @@ func (n Node) Hostname(pod *corev1.Pod) string {
 // last as long as the sandbox.
 func (n Node) Write(dir string, pod *corev1.Pod, state *runstate.State, starting bool) error {
 	host, domain := n.hostname(pod)
-	hosts, err := hostsFile(pod, state.PodIPs, host, domain)
+	hosts, err := hostsFile(pod, state.IPs(pod), host, domain)
 	if err != nil {
 		return err
 	}
@@ -116,5 +118,22 @@ func hostsFile(pod *corev1.Pod, ips []netip.Addr, host, domain string) (string, 
 			fmt.Fprintf(&b, "%s\t%s\n", a.IP, strings.Join(a.Hostnames, "\t"))
 		}
 	}
+	for _, name := range ownNames(pod, host) {
+		for _, ip := range ips { // One name per line, because musl limits the length of a line.
+			fmt.Fprintf(&b, "%s\t%s\n", ip, name)
+		}
+	}
 	return b.String(), nil
+}
+
+// ownNames returns the pod's additional names, without those that the file already has: resolvers would return the
+// addresses of both entries.
+func ownNames(pod *corev1.Pod, host string) []string {
+	taken := []string{"localhost", host}
+	for _, a := range pod.Spec.HostAliases {
+		taken = append(taken, a.Hostnames...)
+	}
+	return slices.DeleteFunc(dockercompat.Names(pod.Annotations, dockercompat.HostNames), func(name string) bool {
+		return slices.Contains(taken, name)
+	})
 }
