@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/net"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -63,8 +64,26 @@ func Of(svc *corev1.Service, pods []*corev1.Pod, nodeReady func(node string) boo
 		b.Ports = ports(svc, pod)
 		out = append(out, b)
 	}
+	if dockercompat.Enabled(svc.Annotations, dockercompat.NotReadyFallback) {
+		fallBack(out, nodeReady)
+	}
 	slices.SortFunc(out, func(a, b Backend) int { return cmp.Compare(a.Pod.Name, b.Pod.Name) })
 	return out
+}
+
+// fallBack makes the running pods ready, but not serving, while no pod serves. A terminating pod that still serves is the
+// better choice, and the proxies fall back to that pod themselves.
+func fallBack(backends []Backend, nodeReady func(node string) bool) {
+	if slices.ContainsFunc(backends, func(b Backend) bool { return b.Serving }) {
+		return
+	}
+	for i := range backends {
+		b := &backends[i]
+		runs := slices.ContainsFunc(b.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil })
+		if runs && !b.Terminating && nodeReady(b.Pod.Spec.NodeName) {
+			b.Ready = true
+		}
+	}
 }
 
 func addresses(pod *corev1.Pod) []string {

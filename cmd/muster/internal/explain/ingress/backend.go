@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/cmd/muster/internal/explain/service"
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/sdk"
@@ -35,12 +36,12 @@ func (q *explainer) backend(ctx context.Context, rule string, t target) {
 		if t.namespace != q.Namespace {
 			b.Service = t.namespace + "/" + t.name
 		}
-		service, port, note := q.locate(ctx, t)
+		s, port, note := q.locate(ctx, t)
 		if b.Note = note; note == "" {
-			b.Ready, b.Note = q.endpoints(ctx, service, port)
+			b.Ready, b.Note = q.endpoints(ctx, s, port)
 		}
-		if len(b.Ready) > 0 || service != nil && service.Spec.Type == corev1.ServiceTypeExternalName {
-			q.hintHealthCheck(service, port)
+		if len(b.Ready) > 0 || s != nil && s.Spec.Type == corev1.ServiceTypeExternalName {
+			q.hintHealthCheck(s, port)
 		}
 		q.targets[t] = b
 	}
@@ -93,7 +94,7 @@ func (q *explainer) endpoints(ctx context.Context, s *corev1.Service, port corev
 		return []string{}, "unknown"
 	}
 	pods, known := q.pods(ctx, s)
-	ready := readyAt(found.Items, port.Name, pods)
+	ready := readyAt(s, found.Items, port.Name, pods)
 	switch {
 	case len(ready) == 0 && known && len(pods) == 0:
 		q.problemf("the Service %s/%s selects no pod: compare %s with `kubectl -n %[1]s get pods --show-labels`", s.Namespace, s.Name, labels.Set(s.Spec.Selector))
@@ -122,7 +123,7 @@ func (q *explainer) pods(ctx context.Context, s *corev1.Service) ([]*corev1.Pod,
 	return found.Items, true
 }
 
-func readyAt(all []*discoveryv1.EndpointSlice, portName string, pods []*corev1.Pod) (out []endpoint) {
+func readyAt(s *corev1.Service, all []*discoveryv1.EndpointSlice, portName string, pods []*corev1.Pod) (out []endpoint) {
 	byName := map[string]*corev1.Pod{}
 	for _, pod := range pods {
 		byName[pod.Name] = pod
@@ -130,7 +131,7 @@ func readyAt(all []*discoveryv1.EndpointSlice, portName string, pods []*corev1.P
 	for _, slice := range all {
 		i := slices.IndexFunc(slice.Ports, func(p discoveryv1.EndpointPort) bool { return ptr.Deref(p.Name, "") == portName && p.Port != nil })
 		for _, e := range slice.Endpoints {
-			if i >= 0 && len(e.Addresses) > 0 && ptr.Deref(e.Conditions.Ready, true) {
+			if i >= 0 && len(e.Addresses) > 0 && ptr.Deref(e.Conditions.Ready, true) && !service.IsFallback(s, &e) {
 				pod := byName[ptr.Deref(e.TargetRef, corev1.ObjectReference{}).Name]
 				out = append(out, endpoint{e.Addresses[0], *slice.Ports[i].Port, ptr.Deref(e.NodeName, ""), pod})
 			}

@@ -132,6 +132,9 @@ func (f *Facts) untested(e *Explanation) (out []string) {
 	if n := f.unconfirmed(e); n > 0 {
 		out = append(out, fmt.Sprintf("connections to %d of the ready endpoints", n))
 	}
+	if allPorts(f.Service) {
+		out = append(out, "ports that the Service does not list")
+	}
 	if n := len(f.Nodes) - 1 - len(f.Seen.GetPeers()); n > 0 && f.usesPodNetwork() {
 		out = append(out, fmt.Sprintf("the pod network to %d of the other nodes", n))
 	}

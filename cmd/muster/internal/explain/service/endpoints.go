@@ -9,9 +9,19 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
+
+// fallbackPrefix precedes the reason why an endpoint that IsFallback is not ready.
+const fallbackPrefix = "used because no pod is ready: "
+
+// IsFallback reports whether an endpoint gets connections only because none of the Service's pods is ready.
+func IsFallback(s *corev1.Service, e *discoveryv1.Endpoint) bool {
+	return dockercompat.Enabled(s.Annotations, dockercompat.NotReadyFallback) && !s.Spec.PublishNotReadyAddresses &&
+		ptr.Deref(e.Conditions.Ready, true) && !ptr.Deref(e.Conditions.Serving, true)
+}
 
 // use reports whether connections reach an endpoint, and why not.
 func (f *Facts) use(e *discoveryv1.Endpoint, inside, outside bool, p *corev1.ServicePort) (used bool, why string) {
@@ -24,6 +34,8 @@ func (f *Facts) use(e *discoveryv1.Endpoint, inside, outside bool, p *corev1.Ser
 	switch {
 	case inside && terminating:
 		return true, "terminating, but used because no other endpoint is ready"
+	case inside && IsFallback(f.Service, e):
+		return true, fallbackPrefix + f.notReady(e)
 	case inside && p != nil && !outside:
 		return true, "internal traffic only: externalTrafficPolicy is Local, and the pod runs on another node"
 	case inside:

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/network/proxy"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
@@ -28,6 +29,9 @@ func Explain(f Facts) Explanation {
 	e.SourceRanges, e.Policies = sourceRanges(s), f.policiesFor(f.Pods...)
 	if headless(s) && e.Type != string(corev1.ServiceTypeExternalName) {
 		e.Type += ", headless"
+	}
+	if allPorts(s) {
+		e.Type += ", all ports"
 	}
 	for i := range s.Spec.Ports {
 		p := &s.Spec.Ports[i]
@@ -46,6 +50,10 @@ func Explain(f Facts) Explanation {
 func headless(s *corev1.Service) bool {
 	_, err := netip.ParseAddr(s.Spec.ClusterIP)
 	return err != nil
+}
+
+func allPorts(s *corev1.Service) bool {
+	return dockercompat.Enabled(s.Annotations, dockercompat.AllPorts) && !headless(s)
 }
 
 func affinity(s *corev1.Service) string {

@@ -12,8 +12,11 @@ import (
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
-// unanswered is the error that agents of every version report for an endpoint that did not respond.
-const unanswered = "no answer"
+// The errors that agents of every version report for an endpoint that did not respond, and for one that does not listen.
+const (
+	unanswered = "no answer"
+	closedPort = "connection refused"
+)
 
 // policiesFor names the NetworkPolicies that restrict ingress to any of the pods.
 func (f *Facts) policiesFor(pods ...*corev1.Pod) (names []string) {
@@ -28,8 +31,12 @@ func (f *Facts) policiesFor(pods ...*corev1.Pod) (names []string) {
 }
 
 // refuses reports whether an endpoint is at fault for a failed connection from the node. A timeout to a pod
-// on another node does not count if a NetworkPolicy selects the pod, because few policies allow nodes.
+// on another node does not count if a NetworkPolicy selects the pod, because few policies allow nodes. The pods of an
+// all-ports Service need not listen on the listed ports.
 func (f *Facts) refuses(e *agentv1.RouteEndpoint) bool {
+	if e.GetError() == closedPort && allPorts(f.Service) {
+		return false
+	}
 	if e.GetError() != unanswered {
 		return e.GetError() != ""
 	}

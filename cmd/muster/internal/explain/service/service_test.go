@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/cmd/muster/internal/explain/service"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
@@ -187,6 +188,20 @@ func TestExplain(t *testing.T) {
 				e.Error = "connection refused"
 			}
 		}, false, "the pods do not accept connections (" + a + ": connection refused)", ""},
+		{"an all-ports Service lists an unused port", func(f *service.Facts) {
+			f.Service.Annotations = map[string]string{dockercompat.AllPorts: "true"}
+			for _, e := range f.Seen.GetRoutes()[0].GetEndpoints() {
+				e.Error = "connection refused"
+			}
+		}, true, "no fault found", ""},
+		{"the Service falls back to running pods", func(f *service.Facts) {
+			f.Service.Annotations = map[string]string{dockercompat.NotReadyFallback: "true"}
+			for i := range f.Pods {
+				f.Slices[0].Endpoints[i].Conditions.Serving = ptr.To(false)
+				f.Pods[i].Status.ContainerStatuses[0].Ready = false
+			}
+		}, false, "no pod is ready, so connections go to the running pods",
+			"yes: used because no pod is ready: container main is running, but its readiness probe fails"},
 		{"one does not listen", func(f *service.Facts) { f.Seen.GetRoutes()[0].GetEndpoints()[1].Error = "connection refused" }, true,
 			"works in part: connections to " + b, ""},
 		{"DNS is away", func(f *service.Facts) { f.Seen.DnsError = "no answer from 10.96.0.10" }, false, "the Service's name does not resolve: no answer from 10.96.0.10", ""},

@@ -13,6 +13,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
+
+	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // evaluate reports whether clients on the node can use the Service, and what to do if they cannot.
@@ -21,7 +23,7 @@ func (f *Facts) evaluate(e *Explanation) (works bool, verdict string) {
 		return f.evaluateExternalName(e)
 	}
 	for _, find := range []func(*Explanation) string{
-		f.noEndpoints, f.nodeBlocksPods, f.noReadyEndpoints, f.noLocalEndpoints, f.notApplied, f.networkBroken,
+		f.noEndpoints, f.nodeBlocksPods, f.noReadyEndpoints, f.onlyFallback, f.noLocalEndpoints, f.notApplied, f.networkBroken,
 		f.connectionsFail, f.addressFails, f.dnsFails, f.loadBalancerUnreachable,
 	} {
 		if fault := find(e); fault != "" {
@@ -101,7 +103,25 @@ func (f *Facts) noReadyEndpoints(e *Explanation) string {
 			if who == "" {
 				who = of[0].Address
 			}
-			return fmt.Sprintf("connections to port %d fail because no endpoint is ready; %s: %s", p.Port, who, of[0].Why)
+			return fmt.Sprintf("connections to %s fail because no endpoint is ready; %s: %s", f.portText(p.Port), who, of[0].Why)
+		}
+	}
+	return ""
+}
+
+// portText names a port for a fault that affects all ports of an all-ports Service, whose listed port may be a placeholder.
+func (f *Facts) portText(port int32) string {
+	if allPorts(f.Service) {
+		return "all ports"
+	}
+	return fmt.Sprintf("port %d", port)
+}
+
+// onlyFallback reports a Service that forwards to pods that are not ready.
+func (f *Facts) onlyFallback(e *Explanation) string {
+	for _, x := range e.Endpoints {
+		if why, ok := strings.CutPrefix(x.Why, fallbackPrefix); ok {
+			return fmt.Sprintf("no pod is ready, so connections go to the running pods (%s); %s: %s", dockercompat.NotReadyFallback, x.Pod, why)
 		}
 	}
 	return ""
@@ -115,8 +135,8 @@ func (f *Facts) noLocalEndpoints(*Explanation) string {
 	}
 	for i := range s.Spec.Ports {
 		if inside, _ := f.wanted(&s.Spec.Ports[i]); len(inside) == 0 {
-			return fmt.Sprintf("connections from node %s and its pods to port %d of %s fail: internalTrafficPolicy is Local, and no endpoint on that node is ready",
-				f.Node, s.Spec.Ports[i].Port, s.Spec.ClusterIP)
+			return fmt.Sprintf("connections from node %s and its pods to %s of %s fail: internalTrafficPolicy is Local, and no endpoint on that node is ready",
+				f.Node, f.portText(s.Spec.Ports[i].Port), s.Spec.ClusterIP)
 		}
 	}
 	return ""

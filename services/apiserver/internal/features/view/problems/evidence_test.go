@@ -25,6 +25,8 @@ func site(more ...string) list {
 func TestListeners(t *testing.T) {
 	started := func(ago string) list { return append(site()[1:], pod("web-1", "", onNode, running(ago))) }
 	const twoPorts = "v1 Service shop/web spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}, {port: 90, targetPort: 9090}]}"
+	const allPorts = `v1 Service shop/web meta: {annotations: {muster.io/all-ports: "true"}},
+		spec: {selector: {app: web}, ports: [{name: all, port: 1, targetPort: 1}]}`
 	for name, c := range map[string]struct{ objects, listeners, want list }{
 		"listens":              {site(), list{"0.0.0.0:8080"}, nil},
 		"localhost":            {site(), list{"127.0.0.1:8080"}, list{"FAILING NotListening deployments.apps/web [Ingress/site Service/web] … only on 127.0.0.1:8080"}},
@@ -35,6 +37,7 @@ func TestListeners(t *testing.T) {
 		"starts slowly":        {started("@80s"), list{}, nil},
 		"opens its ports":      {started("@40s"), list{"0.0.0.0:3000"}, nil},
 		"one port is not used": {list{site()[0], twoPorts}, list{"0.0.0.0:8080"}, nil},
+		"all ports":            {list{site()[0], allPorts}, list{"0.0.0.0:8080"}, nil},
 		"that port is routed":  {list{site()[0], twoPorts, ingress("web", 90)}, list{"0.0.0.0:8080"}, list{"FAILING WrongPort"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/routecheck"
 )
@@ -43,6 +44,9 @@ type inspection struct {
 
 // targetPorts reports a Service none of whose TCP ports works. Of several ports, some are often unused.
 func (s *serviceRules) targetPorts(service *corev1.Service) {
+	if dockercompat.Enabled(service.Annotations, dockercompat.AllPorts) {
+		return // Clients may use only ports that are not listed.
+	}
 	external := service.Spec.Type == corev1.ServiceTypeLoadBalancer || service.Spec.Type == corev1.ServiceTypeNodePort
 	ports := service.Spec.Ports
 	if len(ports) == 0 || len(ports) > maxSamples || service.Spec.ClusterIP == corev1.ClusterIPNone || !external && s.inspected >= maxInternalPorts {
