@@ -7,7 +7,9 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podsleep"
 )
 
@@ -64,10 +66,34 @@ func Stopped(pod *corev1.Pod) bool {
 			func(c corev1.ContainerStatus) bool { return c.State.Terminated == nil && c.State.Waiting == nil })
 }
 
-// Active reports whether the pod counts as a replica: it is neither terminated nor terminating.
+// Active reports whether the pod is neither terminated nor terminating.
 func Active(pod *corev1.Pod) bool {
 	return !Terminal(pod) && pod.DeletionTimestamp == nil
 }
+
+// KeptCompleted reports whether the pod has succeeded without being stopped, and its annotation keeps it as a ready and
+// available replica.
+func KeptCompleted(pod *corev1.Pod) bool {
+	if pod.Status.Phase != corev1.PodSucceeded || !dockercompat.Enabled(pod.Annotations, dockercompat.KeepCompleted) {
+		return false
+	}
+	owner, disruption := metav1.GetControllerOfNoCopy(pod), Condition(pod, corev1.DisruptionTarget)
+	if owner == nil || !slices.Contains([]string{"ReplicaSet", "ReplicationController", "DaemonSet"}, owner.Kind) {
+		return false
+	}
+	disrupted := disruption != nil && disruption.Status == corev1.ConditionTrue
+	rebooted := slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return Rebooted(&c) })
+	return pod.DeletionTimestamp == nil && !disrupted && !rebooted
+}
+
+// Replica reports whether the pod counts towards its controller's replicas.
+func Replica(pod *corev1.Pod) bool { return Active(pod) || KeptCompleted(pod) }
+
+// ReadyReplica reports whether the pod's controller counts it as ready.
+func ReadyReplica(pod *corev1.Pod) bool { return Ready(pod) || KeptCompleted(pod) }
+
+// Spent reports whether the pod has terminated and is no longer a replica.
+func Spent(pod *corev1.Pod) bool { return Terminal(pod) && !KeptCompleted(pod) }
 
 // Serving reports whether the pod is a replica that can take new connections. A sleeping pod can.
 func Serving(pod *corev1.Pod) bool { return Active(pod) && Ready(pod) }
@@ -93,9 +119,12 @@ func Woke(pod *corev1.Pod) time.Time {
 // and not that of a restart after t.
 func SleptSince(pod *corev1.Pod, t time.Time) bool { return Changed(pod, podsleep.Condition).After(t) }
 
-// Available reports whether the pod has been ready for minReadySeconds. For a pod that is ready but not yet
-// available, wait is the remaining time.
+// Available reports whether the pod has been ready for minReadySeconds, or is KeptCompleted. For a pod that is ready but
+// not yet available, wait is the remaining time.
 func Available(pod *corev1.Pod, minReadySeconds int32, now time.Time) (available bool, wait time.Duration) {
+	if KeptCompleted(pod) {
+		return true, 0
+	}
 	c := Condition(pod, corev1.PodReady)
 	if c == nil || c.Status != corev1.ConditionTrue {
 		return false, 0

@@ -158,7 +158,7 @@ func (d *decision) manage(p nodePods, stay bool, pods []*corev1.Pod) nodePods {
 		case !stay || !p.run && pod.Spec.NodeName == "":
 			// A pending pod for a tainted node would wait forever and block the rollout.
 			d.delete(pod)
-		case podstate.Terminal(pod):
+		case podstate.Spent(pod):
 			p.waits = !d.replace(p.node, pod) || p.waits
 			vacant = vacant && d.surges
 		case d.Rollout.Replaces(pod) && d.wanted(pod) && d.Set.Spec.UpdateStrategy.Type == appsv1.RollingUpdateDaemonSetStrategyType:

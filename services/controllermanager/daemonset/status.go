@@ -40,7 +40,7 @@ func (c *count) add(run bool, pods []*corev1.Pod, updated func(*corev1.Pod) bool
 	if updated(pods[0]) {
 		c.UpdatedNumberScheduled++
 	}
-	if podstate.Ready(pods[0]) {
+	if podstate.ReadyReplica(pods[0]) {
 		c.NumberReady++
 	}
 	if available, _ := podstate.Available(pods[0], c.minReady, c.now); available {

@@ -23,7 +23,7 @@ import (
 const (
 	// interval is the minimum time between sweeps of terminated pods, as in Kubernetes.
 	interval = 20 * time.Second
-	// terminatedIndex holds the terminated pods that are not being deleted.
+	// terminatedIndex holds the terminated pods that are neither being deleted nor kept as replicas.
 	terminatedIndex = "ended"
 )
 
@@ -45,7 +45,7 @@ type Controller struct {
 func New(client *sdk.Client, caches *controller.Caches, threshold int) *Controller {
 	c := &Controller{client: client, nodes: controller.Cache[*corev1.Node](caches), pods: lookup.Nodes(caches), threshold: threshold}
 	c.pods.AddIndex(terminatedIndex, func(pod *corev1.Pod) []string {
-		if podstate.Terminal(pod) && pod.DeletionTimestamp == nil {
+		if podstate.Spent(pod) && pod.DeletionTimestamp == nil {
 			return []string{""}
 		}
 		return nil

@@ -63,7 +63,7 @@ func Decide(o Observed) Plan {
 	ending := int32(0)
 	for _, pod := range o.Pods {
 		switch {
-		case podstate.Terminal(pod):
+		case podstate.Spent(pod):
 		case pod.DeletionTimestamp != nil:
 			ending++
 		case o.PendingDeletes != nil && o.PendingDeletes(pod):
@@ -118,7 +118,7 @@ func count(rs *appsv1.ReplicaSet, pods []*corev1.Pod, now time.Time) (appsv1.Rep
 		if template.Matches(labels.Set(pod.Labels)) {
 			s.FullyLabeledReplicas++
 		}
-		if !podstate.Ready(pod) {
+		if !podstate.ReadyReplica(pod) {
 			continue
 		}
 		s.ReadyReplicas++

@@ -65,7 +65,7 @@ func loserOf(o Observed, original, replacement *corev1.Pod, plan *Plan) *corev1.
 		return nil
 	}
 	recovered := o.NodeReady(original.Spec.NodeName)
-	if recovered && (podstate.Ready(original) || !podstate.Ready(replacement)) {
+	if recovered && (podstate.ReadyReplica(original) || !podstate.ReadyReplica(replacement)) {
 		return replacement
 	}
 	if o.available(replacement) || recovered {
@@ -90,7 +90,7 @@ func (p pairing) stranded(o Observed, plan *Plan) (originals []*corev1.Pod) {
 // failoverDue reports whether fast failover starts for the pod now. If it starts later, the plan asks for
 // another reconcile then.
 func failoverDue(o Observed, pod *corev1.Pod, plan *Plan) bool {
-	if o.FailoverIn == nil || podstate.Ready(pod) {
+	if o.FailoverIn == nil || podstate.ReadyReplica(pod) {
 		return false
 	}
 	wait, applies := o.FailoverIn(pod)

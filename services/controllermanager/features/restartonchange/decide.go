@@ -48,7 +48,7 @@ type census struct {
 func count(w *workload, p *plan, now time.Time) census {
 	c := census{isAvailable: map[*corev1.Pod]bool{}}
 	for _, pod := range w.pods {
-		if !podstate.Active(pod) {
+		if !podstate.Replica(pod) {
 			continue
 		}
 		c.active++
@@ -70,7 +70,7 @@ func count(w *workload, p *plan, now time.Time) census {
 		switch {
 		case state == configrestart.Surge:
 			c.surging = append(c.surging, pod)
-		case !podstate.Ready(pod):
+		case !podstate.ReadyReplica(pod):
 			c.unready = append(c.unready, pod)
 		case available:
 			c.serving = append(c.serving, pod)

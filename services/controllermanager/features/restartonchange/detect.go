@@ -116,7 +116,7 @@ func (c *Controller) affected(ctx context.Context, w *workload, version string, 
 		pods, err = c.listPods(ctx, w, "")
 	}
 	return slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
-		return pod.Spec.NodeName == "" || !podstate.Active(pod) ||
+		return pod.Spec.NodeName == "" || !podstate.Replica(pod) ||
 			!slices.ContainsFunc(usesOf(&pod.Spec), func(u use) bool { return slices.Contains(uses, u) })
 	}), err
 }

@@ -140,7 +140,7 @@ func ofStatefulSet(set *appsv1.StatefulSet) *workload {
 
 // setPods completes the workload with its pods, and takes ownership of the slice.
 func (w *workload) setPods(pods []*corev1.Pod) {
-	w.pods = slices.DeleteFunc(pods, podstate.Terminal)
+	w.pods = slices.DeleteFunc(pods, podstate.Spent)
 	slices.SortFunc(w.pods, func(a, b *corev1.Pod) int {
 		if w.kind == kindStatefulSet {
 			return cmp.Compare(ordinal(b), ordinal(a))
@@ -167,7 +167,7 @@ func (w *workload) excessSurge() []*corev1.Pod {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(w.pods), func(pod *corev1.Pod) bool {
-		return !podstate.Active(pod) || configrestart.StateOf(pod) != configrestart.Surge
+		return !podstate.Replica(pod) || configrestart.StateOf(pod) != configrestart.Surge
 	})
 }
 

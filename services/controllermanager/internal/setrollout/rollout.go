@@ -101,7 +101,7 @@ func (r *Rollout) findBroken() {
 			continue
 		}
 		for _, pod := range o.Census.Pods[revision.Name] {
-			if podstate.Ready(pod) || current && !pod.CreationTimestamp.Before(&r.State.Started) {
+			if podstate.ReadyReplica(pod) || current && !pod.CreationTimestamp.Before(&r.State.Started) {
 				continue
 			}
 			results, recheck := verdict.Health(o.Policy.Checks, []*corev1.Pod{pod}, nil, time.Time{}, o.Now)

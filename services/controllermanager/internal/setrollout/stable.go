@@ -43,7 +43,7 @@ func (o Observed) predecessor() (stable string, touched []uint32) {
 func (o Observed) mostReady() (name string) {
 	most := 0
 	for _, revision := range o.History.Old {
-		ready := podstate.Count(o.Census.Pods[revision.Name], podstate.Ready)
+		ready := podstate.Count(o.Census.Pods[revision.Name], podstate.ReadyReplica)
 		if ready > most && !rollout.StateOf(revision).Failed() {
 			name, most = revision.Name, ready
 		}
