@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime/cgroupstats"
+	"github.com/musterhq/muster/agent/sleep"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -66,6 +67,7 @@ func (a *Agent) runPods(ctx context.Context, net pod.Network, registrar *node.Re
 		Volumes: volumes, AwaitResume: a.snapshots.AwaitResume, KubeletPods: exposed, Images: &image.Builtin{Importer: a.cfg.Runtime, Write: a.cfg.OwnImage},
 		API: pod.NewAPI(a.client), Services: a.services, Events: a.recorder, Probes: probe.NewMetrics(a.probes), Metrics: pod.NewMetrics(a.cfg.Metrics),
 		Logger: a.cfg.Logger.With("component", "pod"), Credentials: a.credentialProviders(), Archives: a.imageDirectory(pulled),
+		Listens: sleep.Listens,
 	}
 	a.podConfig.Store(&config)
 	manager := pod.New(config)

@@ -47,6 +47,7 @@ type API interface {
 type Runtime interface {
 	runtime.Sandboxes
 	runtime.Containers
+	containerconfig.Images
 }
 
 // Volumes mounts the volumes that outlive pods.
@@ -130,6 +131,8 @@ type Config struct {
 	// NewTrap returns the trap of a pod's network namespace, which calls wake at a connection and must not be
 	// blocked by it. If NewTrap is nil, no pod sleeps.
 	NewTrap func(netns string, wake func()) Trap
+	// Listens reports whether a pod's network namespace has a TCP listener that other pods can reach. It may be nil.
+	Listens func(netns string) bool
 	// Call replaces network probes in simulations, and is nil otherwise.
 	Call func(ip string) error
 	// Probes counts container probes. It may be nil.

@@ -20,6 +20,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/admission"
 	"github.com/musterhq/muster/agent/pod/allocation"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/volume/imagefill"
 	"github.com/musterhq/muster/internal/linux/safedir"
 	"github.com/musterhq/muster/internal/process/wait"
 )
@@ -29,6 +30,7 @@ type Manager struct {
 	cfg       Config
 	ledger    *allocation.Ledger
 	crash     *image.Backoff
+	filler    *imagefill.Filler
 	synced    chan struct{}
 	admission *admission.Queue
 	// signer is the ID of the key that must have signed all tokens; nil accepts any.
@@ -55,7 +57,7 @@ func New(cfg Config) *Manager {
 		cfg.Pulled, _ = image.OpenRecords("") // reads nothing
 	}
 	m := &Manager{
-		cfg: cfg, crash: image.NewBackoff(10*time.Second, 5*time.Minute),
+		cfg: cfg, crash: image.NewBackoff(10*time.Second, 5*time.Minute), filler: &imagefill.Filler{Node: cfg.NodeName},
 		synced: make(chan struct{}), workers: make(map[string]*worker),
 	}
 	m.ledger = allocation.New(allocation.Config{

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/plan"
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/pod/runstate"
+	"github.com/musterhq/muster/agent/pod/status"
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/podsleep"
@@ -44,7 +45,8 @@ func (p *probes) sync(o *plan.Observed) {
 	alive := map[string]bool{}
 	for _, r := range o.Containers {
 		c := podspec.LongRunningContainer(o.Pod, r.Name)
-		if r.State != runtime.Running || o.Sleep.Phase == plan.Asleep || c == nil || !probe.Needed(c) || !o.IP(o.Pod).IsValid() {
+		needed := c != nil && (probe.Needed(c) || r.Healthcheck != nil)
+		if r.State != runtime.Running || o.Sleep.Phase == plan.Asleep || !needed || !o.IP(o.Pod).IsValid() {
 			continue
 		}
 		alive[r.ID] = true
@@ -63,12 +65,20 @@ func (p *probes) start(o *plan.Observed, c *corev1.Container, r runtime.Containe
 			return p.cfg.AwaitResume != nil && p.cfg.AwaitResume(ctx, p.UID, since)
 		},
 		Changed: p.changed, Counted: p.cfg.Probes.Of(pod.Namespace, pod.Name, p.UID, c.Name), Logger: p.Log,
-		Failed: func(kind string, reason error) { p.recordFailure(pod, kind, reason) },
+		Failed:      func(kind string, reason error) { p.recordFailure(pod, kind, reason) },
+		Healthcheck: r.Healthcheck,
+		ExecVerbatim: func(ctx context.Context, command []string, limit time.Duration) ([]byte, int, error) {
+			return p.cfg.Runtime.Exec(ctx, p.UID, r.ID, command, limit)
+		},
+	}
+	if netns := o.Sandbox.NetNS; p.cfg.Listens != nil {
+		cfg.Listens = func() bool { return p.cfg.Listens(netns) }
 	}
 	_, slept := o.Sleep.Record[c.Name] // Then the status is that of an earlier instance with this ID.
 	was := cmp.Or(podspec.Status(pod.Status.ContainerStatuses, c.Name), podspec.Status(pod.Status.InitContainerStatuses, c.Name))
 	if !slept && was != nil && was.ContainerID == p.cfg.RuntimeName+"://"+r.ID {
 		cfg.WasStarted, cfg.WasReady = ptr.Deref(was.Started, false), was.Ready
+		cfg.WasHealth = status.ReportedHealth(&pod.Status, was)
 	}
 	if o.Sleep.Phase == plan.Waking {
 		cfg.Hurry = podsleep.WakeTimeout
@@ -111,7 +121,9 @@ func (p *probes) exec(c *corev1.Container, id string) probe.Exec {
 func (p *probes) results() map[string]plan.Probe {
 	out := make(map[string]plan.Probe, len(p.running))
 	for id, prober := range p.running {
-		out[id] = plan.Probe{Started: prober.Started(), Ready: prober.Ready(), Failed: prober.FailedProbe(), Grace: prober.Grace()}
+		out[id] = plan.Probe{
+			Started: prober.Started(), Ready: prober.Ready(), Failed: prober.FailedProbe(), Grace: prober.Grace(), Health: prober.Health(),
+		}
 	}
 	return out
 }

@@ -122,6 +122,9 @@ func (w *worker) cleanUp(ctx context.Context) error {
 	if err := w.volumes.Remove(ctx); err != nil {
 		return err
 	}
+	if err := w.configs.ReleaseImage(ctx); err != nil {
+		return err
+	}
 	if err := safedir.Remove(w.Dir); err != nil {
 		return err
 	}

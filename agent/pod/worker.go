@@ -86,7 +86,7 @@ func newWorker(m *Manager, uid, name string) *worker {
 		Pull: images.pull, Synced: m.synced,
 	}
 	w.configs = &containerconfig.Builder{
-		Scope: scope, State: state, Volumes: cfg.Volumes, Devices: cfg.Devices,
+		Scope: scope, State: state, Volumes: cfg.Volumes, Devices: cfg.Devices, Images: cfg.Runtime, Filler: m.filler,
 		Env:      env.Sources{Scope: scope, Downward: downward, Objects: w.objects, Services: cfg.Services, VolumePath: w.volumes.Path},
 		Node:     etcfiles.Node{Name: cfg.NodeName, ClusterDomain: cfg.ClusterDomain, ClusterDNS: cfg.ClusterDNS},
 		Capacity: cfg.Capacity, CgroupParent: cfg.CgroupParent, BindDir: cfg.BindDir, SeccompDir: cfg.SeccompDir, SELinux: cfg.SELinux,

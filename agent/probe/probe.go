@@ -1,5 +1,5 @@
 // Package probe runs startup, readiness and liveness probes, with kubelet's defaults,
-// thresholds and messages.
+// thresholds and messages, and health checks with Docker's rules.
 package probe
 
 import (
@@ -34,7 +34,11 @@ const runtimeTimeout = 2 * time.Minute
 // Once probes a container of the pod with address ip. An UnknownError is a problem with the node or the
 // probe, a Warning is a success, and any other error is a failure of the container.
 func Once(ctx context.Context, p *corev1.Probe, ip string, c *corev1.Container, exec Exec) error {
-	limit := seconds(p.TimeoutSeconds, 1)
+	return within(ctx, seconds(p.TimeoutSeconds, 1), p, ip, c, exec)
+}
+
+// within is Once with another timeout.
+func within(ctx context.Context, limit time.Duration, p *corev1.Probe, ip string, c *corev1.Container, exec Exec) error {
 	if p.Exec != nil {
 		return command(ctx, p.Exec.Command, limit, exec)
 	}

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/internal/process/wait"
 )
@@ -27,13 +28,20 @@ type Config struct {
 	// WasStarted and WasReady are the previous agent's results, so that an agent restart takes no container
 	// out of service.
 	WasStarted, WasReady bool
+	// Healthcheck, if set, decides the container's readiness. WasHealth is the previous agent's result.
+	Healthcheck *runtime.Healthcheck
+	WasHealth   Health
+	// ExecVerbatim is Exec without the expansion of variables, for the command of Healthcheck.
+	ExecVerbatim Exec
+	// Listens reports whether the pod accepts TCP connections from other pods. Nil means that it does.
+	Listens func() bool
 	// Hurry is how long after the start the startup and readiness probes run rapidly and without their initial
 	// delay, until they first succeed. It is for a container that clients are waiting for.
 	Hurry time.Duration
 	// AwaitResume blocks while the pod is paused for a volume snapshot, and reports whether it was paused after
 	// a time. It may be nil.
 	AwaitResume func(ctx context.Context, since time.Time) bool
-	// Changed is called when the result of Started, Ready or FailedProbe changes. Failed is called for every
+	// Changed is called when the result of Started, Ready, FailedProbe or the status of Health changes. Failed is called for every
 	// failure and Warning.
 	Changed func()
 	Failed  func(kind string, reason error)
@@ -52,6 +60,7 @@ type Prober struct {
 	started     bool
 	ready       bool
 	failedProbe string // kind of the probe that requires a restart
+	health      Health
 }
 
 // Kinds of probes, as messages name them.
@@ -69,10 +78,14 @@ func Needed(c *corev1.Container) bool {
 // New returns a Prober, which Run starts.
 func New(cfg Config) *Prober {
 	c := cfg.Container
-	return &Prober{
+	p := &Prober{
 		cfg: cfg, container: c,
 		started: c.StartupProbe == nil || cfg.WasStarted, ready: c.ReadinessProbe == nil || cfg.WasReady,
 	}
+	if cfg.Healthcheck != nil {
+		p.health, p.ready = cfg.WasHealth, cfg.WasHealth.Status == Healthy
+	}
+	return p
 }
 
 // Ending signals that the container is terminating. Only the readiness probe continues.
@@ -135,7 +148,9 @@ func (p *Prober) Run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var group sync.WaitGroup
-	if c := p.container.ReadinessProbe; c != nil {
+	if p.cfg.Healthcheck != nil {
+		group.Go(func() { p.checkHealth(ctx) })
+	} else if c := p.container.ReadinessProbe; c != nil {
 		group.Go(func() {
 			p.loop(ctx, Readiness, c, func(ok bool) bool {
 				p.set(func() { p.ready = ok })
@@ -159,9 +174,9 @@ func (p *Prober) Run(ctx context.Context) {
 
 func (p *Prober) set(change func()) {
 	p.mu.Lock()
-	started, ready, failedProbe := p.started, p.ready, p.failedProbe
+	started, ready, failedProbe, health := p.started, p.ready, p.failedProbe, p.health.Status
 	change()
-	same := started == p.started && ready == p.ready && failedProbe == p.failedProbe
+	same := started == p.started && ready == p.ready && failedProbe == p.failedProbe && health == p.health.Status
 	p.mu.Unlock()
 	if !same {
 		p.cfg.Changed()
@@ -189,7 +204,7 @@ func (p *Prober) loop(ctx context.Context, kind string, c *corev1.Probe, verdict
 		}
 		delay = seconds(c.PeriodSeconds, 10)
 		sent := time.Now()
-		err := p.aroundPause(ctx, c)
+		err := p.aroundPause(ctx, p.regular(c))
 		unknown, warning := (*UnknownError)(nil), (*Warning)(nil)
 		if p.cfg.Counted != nil && ctx.Err() == nil {
 			p.cfg.Counted(kind, resultOf(err), time.Since(sent))
@@ -224,8 +239,7 @@ func (p *Prober) loop(ctx context.Context, kind string, c *corev1.Probe, verdict
 // hurry probes until the first success, at intervals of a tenth of the container's age. Failures do not count.
 func (p *Prober) hurry(ctx context.Context, c *corev1.Probe) bool {
 	for p.cfg.Hurry > 0 && time.Since(p.cfg.StartedAt) < p.cfg.Hurry {
-		var warning *Warning
-		if err := p.once(ctx, c); err == nil || errors.As(err, &warning) {
+		if passed(p.once(ctx, p.regular(c))) {
 			return true
 		}
 		delay := min(max(time.Since(p.cfg.StartedAt)/10, 10*time.Millisecond), time.Second)
@@ -236,9 +250,20 @@ func (p *Prober) hurry(ctx context.Context, c *corev1.Probe) bool {
 	return false
 }
 
+// action is a probe's handler, with its timeout and the function that runs its command.
+type action struct {
+	*corev1.Probe
+	limit time.Duration
+	exec  Exec
+}
+
+func (p *Prober) regular(c *corev1.Probe) action {
+	return action{c, seconds(c.TimeoutSeconds, 1), p.cfg.Exec}
+}
+
 // aroundPause runs a probe while the pod is not paused. A probe that fails during a pause is repeated, but only
 // once, so that frequent pauses cannot hide a container that hangs.
-func (p *Prober) aroundPause(ctx context.Context, c *corev1.Probe) error {
+func (p *Prober) aroundPause(ctx context.Context, c action) error {
 	if p.cfg.AwaitResume == nil {
 		return p.once(ctx, c)
 	}
@@ -252,7 +277,7 @@ func (p *Prober) aroundPause(ctx context.Context, c *corev1.Probe) error {
 }
 
 // once runs one probe, and converts a panic to an UnknownError.
-func (p *Prober) once(ctx context.Context, c *corev1.Probe) (err error) {
+func (p *Prober) once(ctx context.Context, c action) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = &UnknownError{panics.Report(p.cfg.Logger, "probing a container", cause)}
@@ -261,5 +286,5 @@ func (p *Prober) once(ctx context.Context, c *corev1.Probe) (err error) {
 	if c.Exec == nil && p.cfg.Call != nil {
 		return p.cfg.Call(p.cfg.IP)
 	}
-	return Once(ctx, c, p.cfg.IP, p.container, p.cfg.Exec)
+	return within(ctx, c.limit, c.Probe, p.cfg.IP, p.container, c.exec)
 }

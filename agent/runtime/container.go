@@ -23,8 +23,8 @@ type Containers interface {
 
 	// Exec runs a command in a running container, with its environment and user, and returns the exit code
 	// and the first MaxOutput bytes of output. A command that runs for longer than limit, not counting its
-	// startup, is killed and the error wraps ErrTimeout. Any other error means that it could not be run. The
-	// command is also killed when ctx ends.
+	// startup, is killed and the error wraps ErrTimeout. Any other error means that it could not be run, and
+	// is a CommandError if the container is the cause. The command is also killed when ctx ends.
 	Exec(ctx context.Context, podUID, containerID string, command []string, limit time.Duration) (output []byte, exitCode int, err error)
 
 	// Events streams exits (and OOM kills) until ctx ends. An event may be lost
@@ -59,6 +59,8 @@ type Container struct {
 	LogPath      string
 	// Identity is the user of the container's first process; nil if unknown.
 	Identity *Identity
+	// Healthcheck is the value from ContainerConfig.
+	Healthcheck *Healthcheck
 }
 
 // Identity is a user and its groups, as seen inside the container.

@@ -1,6 +1,9 @@
 package runtime
 
-import "github.com/musterhq/muster/agent/host/hugepages"
+import (
+	"github.com/musterhq/muster/agent/host/hugepages"
+	"github.com/musterhq/muster/internal/model/dockercompat"
+)
 
 // ContainerConfig describes a container to create.
 type ContainerConfig struct {
@@ -12,8 +15,10 @@ type ContainerConfig struct {
 	Resume bool
 	// Command and Args as in the pod's spec: empty means the image's.
 	Command, Args []string
-	WorkingDir    string
-	Env           []string // "K=V", in order, after the image's own
+	// ClearEntrypoint ignores the image's ENTRYPOINT.
+	ClearEntrypoint bool
+	WorkingDir      string
+	Env             []string // "K=V", in order, after the image's own
 	// Hostname is the default value of HOSTNAME, which the image or Env can override.
 	Hostname string
 	Mounts   []Mount
@@ -53,6 +58,10 @@ type ContainerConfig struct {
 	// AppArmor is one of the profiles below. Empty means the default profile if the host has AppArmor, and
 	// none otherwise.
 	AppArmor string
+	// Ulimits replace the runtime's limits. A value that the runtime cannot grant is an error.
+	Ulimits map[string]dockercompat.Ulimit
+	// Healthcheck is only stored. Pods returns it.
+	Healthcheck *Healthcheck
 	// Hash identifies the container's spec. Pods returns it.
 	Hash string
 }
@@ -82,4 +91,10 @@ type User struct {
 	ExtraGroups []int64
 	// OnlyExtraGroups omits the user's groups from the image's /etc/group.
 	OnlyExtraGroups bool
+	// Name is USER or USER:GROUP, and replaces the image's user. It is resolved as in Docker.
+	Name string
+	// GroupNames are additional groups, as names in the image or as numbers.
+	GroupNames []string
+	// NonRoot makes it an error if the user resolves to root.
+	NonRoot bool
 }

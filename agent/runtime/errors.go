@@ -10,3 +10,12 @@ var ErrNotFound = errors.New("not found")
 
 // ErrDenied is wrapped by the error of a pull that the registry did not authorize.
 var ErrDenied = errors.New("access denied")
+
+// CommandError means that a container cannot run a command, for example because it lacks the program.
+type CommandError struct{ Cause error }
+
+// Error implements error.
+func (e *CommandError) Error() string { return e.Cause.Error() }
+
+// Unwrap returns the cause.
+func (e *CommandError) Unwrap() error { return e.Cause }

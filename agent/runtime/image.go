@@ -49,6 +49,8 @@ type Image struct {
 	Volumes []string
 	// Foreign is the image's platform if it differs from this node's.
 	Foreign string
+	// Healthcheck has the fields that the image's HEALTHCHECK sets.
+	Healthcheck Healthcheck
 }
 
 // Digest is the digest of the image's manifest, which is the same in every repository.

@@ -8,6 +8,8 @@ import (
 	"github.com/google/nftables"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/linux/netnamespace"
 )
 
 type portSet map[uint16]bool
@@ -60,6 +62,16 @@ func listeners(sockets []*netlink.Socket) portSet {
 		}
 	}
 	return ports
+}
+
+// Listens reports whether a network namespace is known to accept TCP connections from outside the pod.
+func Listens(netns string) bool {
+	var sockets []*netlink.Socket
+	err := netnamespace.Do(netns, func() (err error) {
+		sockets, err = listSockets()
+		return err
+	})
+	return err == nil && len(listeners(sockets)) > 0
 }
 
 // allListeners is listeners with the ports that listen only on a loopback address.

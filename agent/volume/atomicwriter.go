@@ -2,6 +2,7 @@ package volume
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -125,7 +126,7 @@ func writeFile(name string, f file, group *int64) error {
 	if err := os.WriteFile(name, f.data, mode); err != nil {
 		return err
 	}
-	if err := chown(name, f.owner, group); err != nil {
+	if err := chown(name, f.owner, cmp.Or(f.group, group)); err != nil {
 		return err
 	}
 	return os.Chmod(name, mode)

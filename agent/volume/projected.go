@@ -19,8 +19,8 @@ type file struct {
 	path string
 	data []byte
 	mode int32
-	// owner is the file's UID; nil means the agent's.
-	owner *int64
+	// owner is the file's UID; nil means the agent's. group replaces the pod's fsGroup if it is set.
+	owner, group *int64
 }
 
 const defaultMode = corev1.ConfigMapVolumeSourceDefaultMode

@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // Source provides the data that volumes project.
@@ -111,6 +112,11 @@ func makeVolume(ctx context.Context, dir string, pod *corev1.Pod, v *corev1.Volu
 	files, err := project(ctx, pod, v, src)
 	if err != nil {
 		return err
+	}
+	if owner, ok := dockercompat.FileOwner(pod, v.Name); ok {
+		for i := range files {
+			files[i].owner, files[i].group = &owner.UID, &owner.GID
+		}
 	}
 	if holdsSecrets(v) {
 		if err := mountMemory(dir, "mode=0755"); err != nil {

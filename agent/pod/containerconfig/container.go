@@ -22,6 +22,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/resources"
 	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/volume/imagefill"
 )
 
 // Volumes describes a pod's mounted persistent volumes.
@@ -30,6 +31,8 @@ type Volumes interface {
 	Probe(ctx context.Context, podUID, volume string) error
 	// Groups returns the supplemental groups that a pod's mounted volumes grant.
 	Groups(podUID string) []int64
+	// Size returns the size in bytes of a mounted local volume, and 0 for other volumes.
+	Size(podUID, volume string) int64
 }
 
 // Builder builds the configurations of one pod. The node's settings are those of pod.Config.
@@ -39,6 +42,8 @@ type Builder struct {
 	Env     env.Sources
 	Volumes Volumes
 	Devices []device.Provider
+	Images  Images
+	Filler  *imagefill.Filler
 
 	Node                              etcfiles.Node
 	Capacity                          corev1.ResourceList
@@ -71,11 +76,16 @@ func (b *Builder) Container(ctx context.Context, pod *corev1.Pod, in Instance) (
 	if c.Lifecycle != nil && c.Lifecycle.StopSignal != nil {
 		cfg.StopSignal = string(*c.Lifecycle.StopSignal)
 	}
+	options, err := optionsOf(pod, c)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Ulimits, cfg.ClearEntrypoint = options.Ulimits, options.ClearEntrypoint
 	vars, err := b.Environment(ctx, pod, c, in.Resumes)
 	if err != nil {
 		return cfg, err
 	}
-	if cfg.Mounts, err = b.mounts(ctx, pod, in, vars); err != nil {
+	if cfg.Mounts, err = b.mounts(ctx, pod, in, options, vars); err != nil {
 		return cfg, err
 	}
 	if cfg.Command, err = env.ExpandAll(c.Command, vars.Lookup); err != nil {
@@ -84,13 +94,16 @@ func (b *Builder) Container(ctx context.Context, pod *corev1.Pod, in Instance) (
 	if cfg.Args, err = env.ExpandAll(c.Args, vars.Lookup); err != nil {
 		return cfg, err
 	}
+	if cfg.Healthcheck, err = healthcheck(in, options.Healthcheck, vars); err != nil {
+		return cfg, err
+	}
 	if cfg.Devices, err = b.blockDevices(pod, c); err != nil {
 		return cfg, err
 	}
 	if cfg.PIDTarget, err = b.target(pod, c); err != nil {
 		return cfg, err
 	}
-	if err := b.applySecurityContext(pod, c, in.Image, &cfg); err != nil {
+	if err := b.applySecurityContext(pod, c, in.Image, options, &cfg); err != nil {
 		return cfg, err
 	}
 	b.warnOfSELinuxLabel(pod, c)

@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // sharedMemory is the pod's shared memory. sharedDir is its directory among the pod's volumes, and is not a
@@ -29,21 +30,16 @@ const (
 
 // mounts returns a container's mounts: volumes, the files in /etc, the termination message file, shared
 // memory, and the image's VOLUMEs. The pod's own volumeMounts override the others.
-func (b *Builder) mounts(ctx context.Context, pod *corev1.Pod, in Instance, vars *env.Variables) ([]runtime.Mount, error) {
+func (b *Builder) mounts(ctx context.Context, pod *corev1.Pod, in Instance, options dockercompat.Options,
+	vars *env.Variables) ([]runtime.Mount, error) {
 	c := in.Container
-	var out []runtime.Mount
+	out, err := b.volumeMounts(ctx, pod, in, options, vars)
+	if err != nil {
+		return nil, err
+	}
 	taken := map[string]bool{}
-	for i := range c.VolumeMounts {
-		// Only this container's volumes are probed, because it may be the FUSE server of the others.
-		if err := b.Volumes.Probe(ctx, b.UID, c.VolumeMounts[i].Name); err != nil {
-			return nil, err
-		}
-		mount, err := b.volumeMount(pod, c, i, vars)
-		if err != nil {
-			return nil, err
-		}
+	for _, mount := range out {
 		taken[mount.Container] = true
-		out = append(out, mount)
 	}
 	// As in containerd's CRI plugin, a read-only root filesystem includes these files, except /etc/hosts.
 	fixed := c.SecurityContext != nil && ptr.Deref(c.SecurityContext.ReadOnlyRootFilesystem, false)
@@ -164,6 +160,32 @@ func (b *Builder) imageMount(in Instance, index int, path string) (runtime.Mount
 		return runtime.Mount{}, err
 	}
 	return runtime.Mount{Host: dir, Container: path, FromImage: true}, nil
+}
+
+// volumeMounts prepares the container's own mounts. It fills whole volumes first, because a subPath creates a directory.
+func (b *Builder) volumeMounts(ctx context.Context, pod *corev1.Pod, in Instance, options dockercompat.Options,
+	vars *env.Variables) ([]runtime.Mount, error) {
+	c := in.Container
+	out := make([]runtime.Mount, len(c.VolumeMounts))
+	for _, withSubPath := range []bool{false, true} {
+		for i, m := range c.VolumeMounts {
+			if withSubPath != (m.SubPath != "" || m.SubPathExpr != "") {
+				continue
+			}
+			// Only this container's volumes are probed, because it may be the FUSE server of the others.
+			err := b.Volumes.Probe(ctx, b.UID, m.Name)
+			if err == nil {
+				out[i], err = b.volumeMount(pod, c, i, vars)
+			}
+			if err == nil && options.Fills(m.MountPath) {
+				err = b.fill(ctx, pod, in, m.Name, out[i])
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return out, nil
 }
 
 func (b *Builder) volumeMount(pod *corev1.Pod, c *corev1.Container, index int, vars *env.Variables) (runtime.Mount, error) {

@@ -13,10 +13,12 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // applySecurityContext applies the security contexts. The container's overrides the pod's.
-func (b *Builder) applySecurityContext(pod *corev1.Pod, c *corev1.Container, img runtime.Image, cfg *runtime.ContainerConfig) error {
+func (b *Builder) applySecurityContext(pod *corev1.Pod, c *corev1.Container, img runtime.Image, options dockercompat.Options,
+	cfg *runtime.ContainerConfig) error {
 	psc := cmp.Or(pod.Spec.SecurityContext, &corev1.PodSecurityContext{})
 	sc := cmp.Or(c.SecurityContext, &corev1.SecurityContext{})
 	user := &runtime.User{UID: cmp.Or(sc.RunAsUser, psc.RunAsUser), GID: cmp.Or(sc.RunAsGroup, psc.RunAsGroup)}
@@ -30,10 +32,14 @@ func (b *Builder) applySecurityContext(pod *corev1.Pod, c *corev1.Container, img
 		}
 	}
 	user.OnlyExtraGroups = ptr.Deref(psc.SupplementalGroupsPolicy, "") == corev1.SupplementalGroupsPolicyStrict
-	if user.UID != nil || user.GID != nil || len(user.ExtraGroups) > 0 || user.OnlyExtraGroups {
+	user.Name, user.GroupNames = options.User, options.Groups
+	if user.UID != nil || user.GID != nil || len(user.ExtraGroups) > 0 || user.OnlyExtraGroups || user.Name != "" || len(user.GroupNames) > 0 {
 		cfg.User = user
 	}
-	if ptr.Deref(cmp.Or(sc.RunAsNonRoot, psc.RunAsNonRoot), false) {
+	mustNotBeRoot := ptr.Deref(cmp.Or(sc.RunAsNonRoot, psc.RunAsNonRoot), false)
+	if user.Name != "" {
+		user.NonRoot = mustNotBeRoot // Only the runtime can resolve the name.
+	} else if mustNotBeRoot {
 		if err := nonRoot(pod, c, user.UID, img.User); err != nil {
 			return err
 		}

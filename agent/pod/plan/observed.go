@@ -1,12 +1,14 @@
 package plan
 
 import (
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/pod/runstate"
+	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
 )
 
@@ -49,6 +51,8 @@ type Probe struct {
 	// Failed is the kind of the probe that requires a restart, or "". Grace is that probe's grace period, or 0.
 	Failed string
 	Grace  time.Duration
+	// Health is the result of the container's health check, if it has one.
+	Health probe.Health
 }
 
 // Probed returns the probe results of a running container. A container without probes is started and ready.
@@ -56,7 +60,8 @@ func (o *Observed) Probed(c *corev1.Container, id string) Probe {
 	if p, ok := o.Probes[id]; ok {
 		return p
 	}
-	return Probe{Started: c.StartupProbe == nil, Ready: c.StartupProbe == nil && c.ReadinessProbe == nil}
+	checked := slices.ContainsFunc(o.Containers, func(r runtime.Container) bool { return r.ID == id && r.Healthcheck != nil })
+	return Probe{Started: c.StartupProbe == nil, Ready: c.StartupProbe == nil && c.ReadinessProbe == nil && !checked}
 }
 
 // instances returns the instances that match.

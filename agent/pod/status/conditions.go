@@ -63,6 +63,7 @@ func (o *observation) conditions(s *corev1.PodStatus) {
 	o.set(s, corev1.PodScheduled, corev1.ConditionTrue, "", "")
 	o.Resizer.SetConditions(s)
 	o.sleepCondition(s)
+	o.healthCondition(s)
 	if o.Failure != nil && o.Failure.Disrupts {
 		o.set(s, corev1.DisruptionTarget, corev1.ConditionTrue, corev1.PodReasonTerminationByKubelet, o.Failure.Message)
 	}

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -167,7 +168,7 @@ func MergeForeign(own, inCluster corev1.PodStatus) corev1.PodStatus {
 	for _, c := range inCluster.Conditions {
 		switch c.Type {
 		case corev1.PodReadyToStartContainers, corev1.PodInitialized, corev1.ContainersReady, corev1.PodReady, corev1.PodScheduled,
-			corev1.PodResizePending, corev1.PodResizeInProgress, corev1.AllContainersRestarting, podsleep.Condition:
+			corev1.PodResizePending, corev1.PodResizeInProgress, corev1.AllContainersRestarting, podsleep.Condition, dockercompat.Healthy:
 			continue
 		}
 		if old := condition(&own, c.Type); old == nil {

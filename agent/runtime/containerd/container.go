@@ -102,6 +102,7 @@ func (r *Runtime) create(ctx context.Context, s sandboxRecord, id string, c runt
 		client.WithContainerLabels(labels),
 		client.WithNewSpec(specOpts...),
 		withIdentity,
+		withHealthcheck(c.Healthcheck),
 	}
 	if err := os.MkdirAll(r.state.recordsDir(s.PodUID), 0o700); err != nil {
 		return nil, err

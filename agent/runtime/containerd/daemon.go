@@ -24,8 +24,8 @@ type daemon struct {
 	// if it is asked for more.
 	capabilities []string
 	oomScoreAdj  int
-	// maxOpenFiles is the hard limit on open files.
-	maxOpenFiles uint64
+	// hardLimits has the daemon's hard limits by the names of ulimits.
+	hardLimits map[string]uint64
 	// inUserNamespace is true in an unprivileged LXC container, for example.
 	inUserNamespace bool
 }
@@ -86,31 +86,21 @@ func readDaemon(procDir string) (daemon, error) {
 	}
 	d := daemon{inUserNamespace: err == nil && !slices.Equal(strings.Fields(string(uidMap)), []string{"0", "0", "4294967295"})}
 	d.capabilities, _ = cap.FromBitmap(sets[cap.Effective]) // The others have no name to give to runc.
-	if d.maxOpenFiles, err = readMaxOpenFiles(filepath.Join(procDir, "limits")); err != nil {
+	if d.hardLimits, err = readHardLimits(filepath.Join(procDir, "limits")); err != nil {
 		return daemon{}, err
 	}
 	d.oomScoreAdj, err = strconv.Atoi(strings.TrimSpace(string(score)))
 	return d, err
 }
 
-// readMaxOpenFiles returns the hard limit in /proc/PID/limits. The kernel does not allow "unlimited" for it.
-func readMaxOpenFiles(path string) (uint64, error) {
-	limits, err := os.ReadFile(path)
-	if err != nil {
-		return 0, err
-	}
-	_, values, _ := strings.Cut(string(limits), "Max open files")
-	var soft, hard uint64
-	if _, err := fmt.Sscan(values, &soft, &hard); err != nil {
-		return 0, fmt.Errorf("read the limit on open files in %s: %w", path, err)
-	}
-	return hard, nil
+// overridesLimits reports whether the daemon has CAP_SYS_RESOURCE in the initial user namespace.
+func (d daemon) overridesLimits() bool {
+	return slices.Contains(d.capabilities, "CAP_SYS_RESOURCE") && !d.inUserNamespace
 }
 
-// allowedOOMScoreAdj raises a score that the kernel would reject. Only CAP_SYS_RESOURCE in the
-// initial user namespace permits any score.
+// allowedOOMScoreAdj raises a score that the kernel would reject.
 func (d daemon) allowedOOMScoreAdj(want int) int {
-	if slices.Contains(d.capabilities, "CAP_SYS_RESOURCE") && !d.inUserNamespace {
+	if d.overridesLimits() {
 		return want
 	}
 	return max(want, d.oomScoreAdj)

@@ -31,8 +31,8 @@ func TestAllowedOOMScoreAdj(t *testing.T) {
 			}
 		}
 		d, err := readDaemon(dir)
-		if d.maxOpenFiles != 524288 {
-			t.Errorf("%s: the hard limit on open files is %d", name, d.maxOpenFiles)
+		if d.hardLimits["nofile"] != 524288 {
+			t.Errorf("%s: the hard limit on open files is %d", name, d.hardLimits["nofile"])
 		}
 		if got := d.allowedOOMScoreAdj(-997); err != nil || got != c.want {
 			t.Errorf("%s: got %d, %v, want %d", name, got, err, c.want)

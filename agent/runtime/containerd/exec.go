@@ -77,6 +77,9 @@ func (x *executor) command(ctx context.Context, containerID string, args []strin
 	code, err = c.finish(ctx, p)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, runtime.ErrTimeout) {
 		err = fmt.Errorf("failed to start exec %q: %w", id, err) // containerd's message, which kubectl shows
+		if !errdefs.IsUnavailable(err) {
+			err = &runtime.CommandError{Cause: err}
+		}
 	}
 	if err != nil {
 		return 0, execError(containerID, err)

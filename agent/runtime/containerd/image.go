@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/containerd/containerd/v2/client"
+	"github.com/containerd/containerd/v2/core/content"
 	"github.com/containerd/containerd/v2/core/images"
 	"github.com/containerd/containerd/v2/pkg/archive/compression"
 	"github.com/containerd/errdefs"
@@ -93,6 +94,11 @@ func readImage(ctx context.Context, img client.Image) (*parsedImage, error) {
 	if err != nil {
 		return nil, fmt.Errorf("inspect image %s: %w", img.Name(), err)
 	}
+	// The OCI format has no HEALTHCHECK, so Spec omits it.
+	blob, err := content.ReadBlob(ctx, img.ContentStore(), config)
+	if err != nil {
+		return nil, fmt.Errorf("inspect image %s: %w", img.Name(), err)
+	}
 	size, err := img.Size(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("measure image %s: %w", img.Name(), err)
@@ -109,7 +115,7 @@ func readImage(ctx context.Context, img client.Image) (*parsedImage, error) {
 		Foreign: foreign, Ref: img.Name(), ID: config.Digest.String(),
 		RepoDigest: named.Name() + "@" + img.Target().Digest.String(),
 		Size:       size, User: spec.Config.User,
-		Volumes: slices.Sorted(maps.Keys(spec.Config.Volumes)),
+		Volumes: slices.Sorted(maps.Keys(spec.Config.Volumes)), Healthcheck: imageHealthcheck(blob),
 	}}, nil
 }
 

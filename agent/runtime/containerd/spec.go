@@ -26,7 +26,7 @@ func (r *Runtime) specOpts(ctx context.Context, s sandboxRecord, id string, c ru
 	opts := []oci.SpecOpts{
 		withSpecVersion,
 		oci.WithoutRunMount,
-		withOpenFiles(min(openFiles, d.maxOpenFiles)),
+		withUlimits(c.Ulimits, d),
 		withProcess(c, image),
 		oci.WithCgroup(path.Join(s.CgroupPath, id)),
 		r.withNamespaces(s, c),
@@ -62,18 +62,6 @@ func (r *Runtime) specOpts(ctx context.Context, s sandboxRecord, id string, c ru
 func withSpecVersion(_ context.Context, _ oci.Client, _ *containers.Container, s *oci.Spec) error {
 	s.Version = "1.1.0"
 	return nil
-}
-
-// openFiles is a container's limit on open files, as in K3s. containerd's own limit depends on its unit file:
-// 1,024 is too low for proxies and databases, and a billion stalls programs that close every descriptor.
-const openFiles = 1 << 20
-
-// withOpenFiles sets the soft and the hard limit, which exec and probes copy. Other rlimits are containerd's.
-func withOpenFiles(limit uint64) oci.SpecOpts {
-	return func(_ context.Context, _ oci.Client, _ *containers.Container, s *oci.Spec) error {
-		s.Process.Rlimits = []specs.POSIXRlimit{{Type: "RLIMIT_NOFILE", Soft: limit, Hard: limit}}
-		return nil
-	}
 }
 
 func (r *Runtime) withNamespaces(s sandboxRecord, c runtime.ContainerConfig) oci.SpecOpts {

@@ -4,11 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/containerd/containerd/v2/core/containers"
@@ -38,7 +34,7 @@ func withProcess(c runtime.ContainerConfig, image ocispec.ImageConfig) oci.SpecO
 func withArgs(c runtime.ContainerConfig, image ocispec.ImageConfig) oci.SpecOpts {
 	command, args := c.Command, c.Args
 	if len(command) == 0 {
-		if !slices.Equal(image.Entrypoint, []string{""}) { // This clears a base image's entrypoint.
+		if !c.ClearEntrypoint && !slices.Equal(image.Entrypoint, []string{""}) { // This value clears a base image's entrypoint.
 			command = image.Entrypoint
 		}
 		if len(args) == 0 {
@@ -50,38 +46,6 @@ func withArgs(c runtime.ContainerConfig, image ocispec.ImageConfig) oci.SpecOpts
 			return errors.New("no command specified")
 		}
 		return nil
-	}
-}
-
-// withUser sets the user and the groups. runAsUser replaces the image's USER, including its group.
-// A user without a group has the primary group from the image's /etc/passwd, or else group 0.
-func withUser(u runtime.User, imageUser string) oci.SpecOpts {
-	user, group, _ := strings.Cut(imageUser, ":")
-	if u.UID != nil {
-		user, group = strconv.FormatInt(*u.UID, 10), ""
-	}
-	if u.GID != nil {
-		group = strconv.FormatInt(*u.GID, 10)
-	}
-	user = cmp.Or(user, "0")
-	return func(ctx context.Context, c oci.Client, ctr *containers.Container, s *oci.Spec) error {
-		err := oci.WithUser(strings.TrimSuffix(user+":"+group, ":"))(ctx, c, ctr, s)
-		if errors.Is(err, oci.ErrNoGroupsFound) || errors.Is(err, fs.ErrNotExist) {
-			err = oci.WithUser(user)(ctx, c, ctr, s) // Kubernetes does not look up the image's group.
-		}
-		if errors.Is(err, oci.ErrNoUsersFound) || errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("the image's user %q is not in its /etc/passwd; set runAsUser in the securityContext: %w", user, err)
-		}
-		if err == nil && !u.OnlyExtraGroups {
-			err = oci.WithAdditionalGIDs(user)(ctx, c, ctr, s)
-		}
-		groups := s.Process.User.AdditionalGids // These include the primary group.
-		for _, g := range u.ExtraGroups {
-			groups = append(groups, uint32(g))
-		}
-		slices.Sort(groups)
-		s.Process.User.AdditionalGids = slices.Compact(groups)
-		return err
 	}
 }
 

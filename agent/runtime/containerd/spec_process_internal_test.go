@@ -41,6 +41,13 @@ func TestProcessArgs(t *testing.T) {
 	}
 }
 
+func TestClearEntrypointKeepsCmd(t *testing.T) {
+	image := ocispec.ImageConfig{Entrypoint: []string{"e"}, Cmd: []string{"c"}}
+	if p, err := process(t, t.TempDir(), runtime.ContainerConfig{ClearEntrypoint: true}, image); err != nil || strings.Join(p.Args, " ") != "c" {
+		t.Errorf("got %q, %v", p.Args, err)
+	}
+}
+
 func TestProcessEnvironment(t *testing.T) {
 	p, err := process(t, t.TempDir(), runtime.ContainerConfig{Hostname: "p", TTY: true, Env: []string{"A=pod"}},
 		ocispec.ImageConfig{Cmd: []string{"c"}, WorkingDir: "/app", Env: []string{"PATH=/bin", "A=image", "NO_VALUE"}})
@@ -79,6 +86,18 @@ func TestProcessUser(t *testing.T) {
 		{full, "web", runtime.User{ExtraGroups: []int64{2000, 5, 5}}, "1000:1001 [5 1001 2000]"},
 		{full, "web", runtime.User{ExtraGroups: []int64{5}, OnlyExtraGroups: true}, "1000:1001 [5 1001]"},
 		{full, "unknown", runtime.User{}, "set runAsUser"},
+		{full, "alias", runtime.User{Name: "web"}, "1000:1001 [1001 2000]"},
+		{full, "", runtime.User{Name: "1000", GroupNames: []string{"wheel", "7"}}, "1000:1001 [7 10 1001 2000]"},
+		{full, "", runtime.User{Name: "web:other"}, "1000:3000 [3000]"},
+		{full, "web:other", runtime.User{Name: "7"}, "7:0 [0]"},
+		{full, "", runtime.User{Name: "1000:other", UID: new(int64(1000))}, "1000:3000 [3000]"},
+		{full, "", runtime.User{Name: "web", NonRoot: true}, "1000:1001 [1001 2000]"},
+		{full, "web", runtime.User{Name: "root", NonRoot: true}, "runAsNonRoot"},
+		{full, "", runtime.User{Name: "unknown:other"}, `the user "unknown" is not in`},
+		{full, "", runtime.User{Name: "web:unknown"}, `the group "unknown" is not in`},
+		{full, "", runtime.User{GroupNames: []string{"unknown"}}, "unable to find group unknown"},
+		{scratch, "", runtime.User{Name: "7:8", GroupNames: []string{"9"}}, "7:8 [8 9]"},
+		{scratch, "", runtime.User{Name: "app"}, `the user "app" is not in`},
 		{scratch, "", runtime.User{}, "0:0 [0]"},
 		{scratch, "7:8", runtime.User{}, "7:8 [8]"},
 		{scratch, "7:unknown", runtime.User{}, "7:0 [0]"},

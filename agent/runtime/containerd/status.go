@@ -140,7 +140,7 @@ func (r *Runtime) containerState(ctx context.Context, podUID string, ctr client.
 		ID: ctr.ID(), Name: info.Labels[labelContainer], Attempt: attempt,
 		ImageRef: info.Labels[labelImage], ImageID: info.Labels[labelImageID], ImageConfigID: info.Labels[labelImageConfig],
 		CreatedAt: info.CreatedAt, Hash: info.Labels[labelHash], LogPath: info.Labels[labelLogPath],
-		Requirements: info.Labels[labelRequirements], Identity: identityOf(info.Labels),
+		Requirements: info.Labels[labelRequirements], Identity: identityOf(info.Labels), Healthcheck: healthcheckOf(info),
 	}
 	if resumed, err := time.Parse(time.RFC3339Nano, info.Labels[labelResumed]); err == nil {
 		out.CreatedAt = resumed

@@ -45,6 +45,7 @@ func (r *Runtime) CreateAndStart(_ context.Context, uid string, cfg runtime.Cont
 		ID: fmt.Sprintf("%s-%s-%d", uid, cfg.Name, cfg.Attempt), Name: cfg.Name, Attempt: cfg.Attempt,
 		State: runtime.Running, Pid: 1000, ImageRef: cfg.Image.Ref, ImageID: cfg.Image.RepoDigest, ImageConfigID: cfg.Image.ID,
 		CreatedAt: now, StartedAt: now, Hash: cfg.Hash, LogPath: cfg.LogPath, Requirements: cfg.Requirements,
+		Healthcheck: cfg.Healthcheck,
 	}}
 	if kept != nil {
 		c.written = kept.written
@@ -159,7 +160,8 @@ func (r *Runtime) Exec(ctx context.Context, uid, id string, command []string, li
 			return nil, 0, context.Cause(ctx)
 		}
 	}
-	return nil, 0, fmt.Errorf("exec in container %s: exec: %q: executable file not found in $PATH", id, command[0])
+	missing := fmt.Errorf("exec in container %s: exec: %q: executable file not found in $PATH", id, command[0])
+	return nil, 0, &runtime.CommandError{Cause: missing}
 }
 
 // SetReady sets the result of the "ready" command.

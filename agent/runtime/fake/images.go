@@ -50,6 +50,15 @@ func (r *Runtime) SetVolumes(ref string, paths ...string) {
 	r.volumes[normal(ref)] = paths
 }
 
+// SetHealthcheck sets the HEALTHCHECK of an image that is present.
+func (r *Runtime) SetHealthcheck(ref string, check runtime.Healthcheck) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	img := r.images[normal(ref)]
+	img.Healthcheck = check
+	r.images[normal(ref)] = img
+}
+
 // Pulls counts the pulls, also those that failed.
 func (r *Runtime) Pulls() int {
 	r.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/internal/process/wait"
 )
@@ -33,6 +34,14 @@ func (s *Volumes) Usage(podUID string) []Usage {
 		}
 	}
 	return out
+}
+
+// Size returns the size in bytes that a local volume had when the pod mounted it, and 0 for other volumes.
+func (s *Volumes) Size(podUID, volume string) int64 {
+	if r := s.record(mountKey{podUID, volume}); r != nil && r.Driver == volumebinding.LocalDriver {
+		return r.Volume.Size
+	}
+	return 0
 }
 
 // Run manages CSI volumes and measures the other volumes, until ctx ends.

@@ -1,0 +1,109 @@
+package pod_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/dockercompat"
+)
+
+func withOptions(p *corev1.Pod, options string) *corev1.Pod {
+	p.Annotations = map[string]string{dockercompat.ContainerOptions: `{"main":` + options + `}`}
+	return p
+}
+
+func (r *rig) expectHealth(name, want string, ready bool) {
+	r.t.Helper()
+	got := "absent"
+	if c := condition(r.pod(name), dockercompat.Healthy); c != nil {
+		got = strings.TrimSpace(string(c.Status) + " " + c.Message)
+	}
+	if main := r.main(name); got != want || main.Ready != ready || main.State.Running == nil || main.RestartCount != 0 {
+		r.t.Fatalf("the health is %q, want %q and ready %v: %+v", got, want, ready, main)
+	}
+}
+
+func (r *rig) expectQuietRestart() {
+	r.t.Helper()
+	before := r.cluster.written()
+	r.end()
+	r.start()
+	r.after(time.Minute)
+	if got := r.cluster.written(); got != before {
+		r.t.Fatalf("the new agent wrote %d statuses", got-before)
+	}
+}
+
+func TestHealthcheckOfTheImage(t *testing.T) {
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		r.apply(withOptions(simple("unchecked"), `{"healthcheck":{}}`))
+		r.expectHealth("unchecked", "absent", true)
+		r.runtime.SetHealthcheck("busybox", runtime.Healthcheck{Command: []string{"ready"}, Interval: 5 * time.Second, Retries: 9})
+		r.runtime.SetReady(false)
+		r.apply(simple("ordinary"))
+		r.expectHealth("ordinary", "absent", true)
+
+		r.apply(withOptions(simple("a"), `{"healthcheck":{"retries":2}}`))
+		r.after(9 * time.Second)
+		r.expectHealth("a", "Unknown", false)
+		r.after(2 * time.Second)
+		r.expectHealth("a", "False container main: not ready", false)
+		r.expectQuietRestart()
+		r.runtime.SetReady(true)
+		r.after(5 * time.Second)
+		r.expectHealth("a", "True", true)
+		r.expectQuietRestart()
+	})
+}
+
+func TestHealthcheckExpandsSecretsAndDoesNotReportThem(t *testing.T) {
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		r.cluster.secrets["env"] = &corev1.Secret{Data: map[string][]byte{"SECONDS": []byte("77")}}
+		p := withOptions(simple("a"), `{"healthcheck":{"interval":"1s","timeout":"500ms","retries":1}}`)
+		c := &p.Spec.Containers[0]
+		c.EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "env"}}}}
+		c.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"sleep", "$(SECONDS)"}}}}
+		r.apply(p)
+		r.after(2 * time.Second)
+		r.expectHealth("a", `False container main: command timed out: "sleep $(SECONDS)" timed out after 500ms`, false)
+	})
+}
+
+func TestOptionsCannotContradictTheSecurityContext(t *testing.T) {
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		p := withOptions(simple("a"), `{"user":"root"}`)
+		p.Spec.SecurityContext = &corev1.PodSecurityContext{RunAsUser: new(int64(1000))}
+		r.apply(p)
+		if w := r.main("a").State.Waiting; w == nil || !strings.Contains(w.Message, "conflicts with runAsUser") {
+			t.Errorf("the container is %+v", r.main("a").State)
+		}
+	})
+}
+
+func TestVolumeIsFilledBeforeItsMountPointsExist(t *testing.T) {
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		r.cluster.disks["disk"] = disk("disk", corev1.ReadWriteOnce)
+		p := withOptions(claiming("a", "disk"), `{"fillVolumes":["/"]}`) // The fake's images have one file, in their root.
+		p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/", ReadOnly: true}}
+		r.apply(p)
+		entries, err := os.ReadDir(filepath.Join(r.dir, "volumes", "disk"))
+		files := 0
+		for _, e := range entries {
+			if !e.IsDir() {
+				files++
+			}
+		}
+		if !r.main("a").Ready || files != 1 || len(entries) < 2 {
+			t.Errorf("the volume has %v, %v: %v", entries, err, r.cluster.events)
+		}
+		if _, err := os.Stat(filepath.Join(r.dir, "pods", "uid-a", "fill")); err == nil {
+			t.Error("the image is still mounted")
+		}
+	})
+}

@@ -1,0 +1,40 @@
+//go:build root
+
+package containerd_test
+
+import (
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/dockercompat"
+)
+
+func TestDockerOptionsApplyToExec(t *testing.T) {
+	r := startDaemon(t).runtime(t)
+	importBusybox(t, r)
+	sandbox(t, r, "docker")
+	check := &runtime.Healthcheck{Command: []string{strings.Repeat("x", 8<<10)}, Interval: time.Second}
+	c := run(t, r, "docker", runtime.ContainerConfig{
+		Command: []string{"serve"}, Healthcheck: check, User: &runtime.User{Name: "web", GroupNames: []string{"7"}, NonRoot: true},
+		Ulimits: map[string]dockercompat.Ulimit{"nofile": {Soft: 100, Hard: 200}, "memlock": {Soft: -1, Hard: -1}},
+	})
+	if got := state(t, r, "docker", c.ID).Healthcheck; !reflect.DeepEqual(got, check) {
+		t.Errorf("the runtime returns the health check %.20v", got)
+	}
+	script := "echo $(id -u) $(id -G) $HOME $(ulimit -Sn) $(ulimit -Hn)"
+	out, _, err := r.Exec(t.Context(), "docker", c.ID, []string{"sh", "-c", script}, time.Minute)
+	if want := "1000 1001 7 2000 / 100 200\n"; string(out) != want {
+		t.Errorf("got %q, %v, want %q", out, err, want)
+	}
+	_, _, err = r.Exec(t.Context(), "docker", c.ID, []string{"missing"}, time.Minute)
+	if _, ok := errors.AsType[*runtime.CommandError](err); !ok {
+		t.Errorf("a missing program: %v", err)
+	}
+	if err := r.RemoveSandbox(t.Context(), "docker"); err != nil {
+		t.Error(err)
+	}
+}

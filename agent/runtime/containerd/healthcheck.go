@@ -1,0 +1,76 @@
+package containerd
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/containerd/containerd/v2/client"
+	"github.com/containerd/containerd/v2/core/containers"
+	"github.com/containerd/typeurl/v2"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/musterhq/muster/agent/runtime"
+)
+
+// extensionHealthcheck stores a container's health check, whose command may exceed the size limit of a label.
+const extensionHealthcheck = "muster.io/healthcheck"
+
+// imageHealthcheck reads HEALTHCHECK from an image's configuration. An invalid one counts as absent, because most pods
+// do not use it.
+func imageHealthcheck(config []byte) runtime.Healthcheck {
+	var image struct {
+		Config struct {
+			ExposedPorts map[string]struct{}
+			Healthcheck  struct {
+				Test                                          []string
+				Interval, Timeout, StartPeriod, StartInterval time.Duration
+				Retries                                       int
+			}
+		}
+	}
+	if json.Unmarshal(config, &image) != nil {
+		return runtime.Healthcheck{}
+	}
+	h := image.Config.Healthcheck
+	check := runtime.Healthcheck{
+		Interval: max(h.Interval, 0), Timeout: max(h.Timeout, 0), Retries: max(h.Retries, 0),
+		StartPeriod: max(h.StartPeriod, 0), StartInterval: max(h.StartInterval, 0),
+	}
+	switch {
+	case len(h.Test) < 2:
+	case h.Test[0] == "CMD":
+		check.Command = h.Test[1:]
+	case h.Test[0] == "CMD-SHELL": // Docker does not pass the image's SHELL on to containers.
+		check.Command = append([]string{"/bin/sh", "-c"}, h.Test[1:]...)
+	}
+	for port := range image.Config.ExposedPorts {
+		_, protocol, _ := strings.Cut(port, "/")
+		check.ExposesTCP = check.ExposesTCP || protocol == "" || protocol == "tcp"
+	}
+	return check
+}
+
+func withHealthcheck(check *runtime.Healthcheck) client.NewContainerOpts {
+	return func(_ context.Context, _ *client.Client, c *containers.Container) error {
+		if check == nil {
+			return nil
+		}
+		text, err := json.Marshal(check)
+		c.Extensions = map[string]typeurl.Any{extensionHealthcheck: &anypb.Any{TypeUrl: extensionHealthcheck, Value: text}}
+		return err
+	}
+}
+
+func healthcheckOf(c containers.Container) *runtime.Healthcheck {
+	stored, ok := c.Extensions[extensionHealthcheck]
+	if !ok {
+		return nil
+	}
+	check := &runtime.Healthcheck{}
+	if json.Unmarshal(stored.GetValue(), check) != nil {
+		return nil
+	}
+	return check
+}

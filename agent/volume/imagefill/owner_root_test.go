@@ -1,0 +1,73 @@
+//go:build root
+
+package imagefill_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/agent/volume/imagefill"
+	"github.com/musterhq/muster/internal/linux/safedir"
+)
+
+func own(t *testing.T, path string, id int, mode uint32) {
+	t.Helper()
+	must(t, os.Chown(path, id, id))
+	must(t, unix.Chmod(path, mode))
+}
+
+func expectOwner(t *testing.T, path, want string) {
+	t.Helper()
+	var st unix.Stat_t
+	must(t, unix.Lstat(path, &st))
+	if got := fmt.Sprintf("%d:%d %o", st.Uid, st.Gid, st.Mode&^unix.S_IFMT); got != want {
+		t.Errorf("%s is %s, want %s", path, got, want)
+	}
+}
+
+func TestOwnersAndModes(t *testing.T) {
+	image := tree(t, "data/ data/tool=1")
+	own(t, filepath.Join(image, "data"), 70, 0o700)
+	own(t, filepath.Join(image, "data/tool"), 5, 0o4711)
+	must(t, unix.Mknod(filepath.Join(image, "data/device"), unix.S_IFCHR|0o666, int(unix.Mkdev(1, 3))))
+	for _, c := range []struct {
+		noPrivileges bool
+		fsGroup      *int64
+		dir, tool    string
+	}{
+		{false, nil, "70:70 700", "5:5 4711"},
+		{true, nil, "70:70 700", "5:5 711"},
+		{true, new(int64(9)), "70:9 2770", "5:9 771"},
+	} {
+		r := request(t.TempDir(), image)
+		if r.NoPrivileges, r.FSGroup = c.noPrivileges, c.fsGroup; c.fsGroup != nil {
+			must(t, safedir.SetGroup(r.Dir, int(*c.fsGroup)))
+		}
+		must(t, new(imagefill.Filler).Fill(t.Context(), r))
+		expectOwner(t, r.Dir, c.dir)
+		expectOwner(t, filepath.Join(r.Dir, "tool"), c.tool)
+		if got := list(t, r.Dir); got != "tool=1" {
+			t.Errorf("the volume has %q", got)
+		}
+	}
+}
+
+func TestAContainerKeepsItsChangeOfAnEmptyVolume(t *testing.T) {
+	dir, without, with := t.TempDir(), tree(t, ""), tree(t, "data/")
+	own(t, dir, 0, 0o777)
+	own(t, filepath.Join(with, "data"), 70, 0o700)
+	fill := func(image, want string) {
+		t.Helper()
+		must(t, new(imagefill.Filler).Fill(t.Context(), request(dir, image)))
+		expectOwner(t, dir, want)
+	}
+	fill(without, "0:0 755")
+	fill(with, "70:70 700")
+	own(t, dir, 0, 0o777)
+	fill(without, "0:0 777")
+	fill(with, "0:0 777")
+}
