@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/version"
 )
@@ -32,6 +33,13 @@ func TestMissing(t *testing.T) {
 	} {
 		if got := nodefeatures.Missing(nodefeatures.Required(&corev1.Pod{Spec: tc.spec}), tc.node); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: lacks %v, want %v", name, got, tc.want)
+		}
+	}
+	compose := &corev1.Pod{}
+	compose.Annotations = map[string]string{dockercompat.ContainerOptions: "{}"}
+	for kubelet, declared := range map[string][]string{agent: {nodefeatures.VolumeData}, "v1.37.0": nil} {
+		if got := nodefeatures.Missing(nodefeatures.Required(compose), node(kubelet, declared)); len(got) != 1 {
+			t.Errorf("%s would ignore the Docker annotations, and lacks %v", kubelet, got)
 		}
 	}
 	if !slices.IsSorted(nodefeatures.Declared()) {

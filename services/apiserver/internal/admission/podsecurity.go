@@ -39,7 +39,11 @@ func (s podSecurity) evaluate(level psaapi.LevelVersion, meta *metav1.ObjectMeta
 	if err != nil {
 		return psapolicy.AggregateCheckResult{}, fmt.Errorf("create PodSecurity evaluator: %w", err)
 	}
-	return psapolicy.AggregateCheckResults(evaluator.EvaluatePod(level, meta, spec)), nil
+	results := evaluator.EvaluatePod(level, meta, spec)
+	if level.Level != psaapi.LevelPrivileged {
+		results = append(results, checkUlimits(meta))
+	}
+	return psapolicy.AggregateCheckResults(results), nil
 }
 
 // policyOf returns the policy of the request's namespace. Invalid labels mean the strictest.

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
@@ -24,23 +25,24 @@ func (d *Definition[T]) addTemplateRules() {
 		return
 	}
 	template := cmp.Or(d.TemplatePath, field.NewPath("spec", "template"))
-	path := template.Child("spec")
-	ofTemplate := func(rules func(*corev1.PodSpec, *field.Path) field.ErrorList) func(T) field.ErrorList {
+	spec, metadata := template.Child("spec"), template.Child("metadata")
+	ofTemplate := func(rules func(*corev1.PodTemplateSpec) field.ErrorList) func(T) field.ErrorList {
 		return func(obj T) field.ErrorList {
 			if t := d.Template(obj); t != nil {
-				return rules(&t.Spec, path)
+				return rules(t)
 			}
 			return nil
 		}
 	}
-	d.Ratcheted = chain(d.Ratcheted, ofTemplate(podspec.ValidateRatcheted))
-	d.ValidateLevel2 = chain(d.ValidateLevel2, ofTemplate(podspec.ValidateLevel2))
-	d.ValidateLevel2 = chain(d.ValidateLevel2, func(obj T) field.ErrorList {
-		if t := d.Template(obj); t != nil {
-			return podspec.ValidateSleepLevel2(t.Annotations, template.Child("metadata"))
-		}
-		return nil
-	})
+	d.Ratcheted = chain(d.Ratcheted, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
+		return append(podspec.ValidateRatcheted(&t.Spec, spec), dockercompat.ValidatePod(t.Annotations, &t.Spec, metadata.Child("annotations"))...)
+	}))
+	d.ValidateLevel2 = chain(d.ValidateLevel2, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
+		return append(podspec.ValidateLevel2(&t.Spec, spec), podspec.ValidateSleepLevel2(t.Annotations, metadata)...)
+	}))
+	d.ValidateLevel3 = chain(d.ValidateLevel3, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
+		return validators.WithoutAnnotations(t.Annotations, dockercompat.PodKeys(), metadata)
+	}))
 }
 
 // ratchet adds the ratcheted rules to the validation of creates and updates.

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/container"
 )
 
@@ -17,13 +18,13 @@ const appArmorPrefix = corev1.DeprecatedAppArmorBetaContainerAnnotationKeyPrefix
 
 // validateImmutableAnnotations rejects changes to the annotations that control how a pod runs. Otherwise
 // anyone who can annotate a pod could bypass the namespace's Pod Security level.
-func validateImmutableAnnotations(obj, old *corev1.Pod) field.ErrorList {
+func validateImmutableAnnotations(annotations, old map[string]string) field.ErrorList {
 	var errs field.ErrorList
-	all := maps.Clone(old.Annotations)
+	all := maps.Clone(old)
 	if all == nil {
 		all = map[string]string{}
 	}
-	maps.Copy(all, obj.Annotations)
+	maps.Copy(all, annotations)
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		what := ""
 		switch {
@@ -31,11 +32,13 @@ func validateImmutableAnnotations(obj, old *corev1.Pod) field.ErrorList {
 			what = "AppArmor annotations"
 		case key == corev1.MirrorPodAnnotationKey:
 			what = "mirror pod annotation"
+		case key == dockercompat.ContainerOptions, key == dockercompat.HostNames:
+			what = "this annotation, which configures the pod's containers: change the pod template, or recreate the pod"
 		default:
 			continue
 		}
-		now, has := obj.Annotations[key]
-		was, had := old.Annotations[key]
+		now, has := annotations[key]
+		was, had := old[key]
 		path := field.NewPath("metadata", "annotations").Key(key)
 		switch {
 		case !had:

@@ -3,6 +3,7 @@ package pod
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -15,10 +16,12 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/qos"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
+	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
 // Pod defines the Pod kind.
@@ -45,8 +48,12 @@ func Pod() *registry.Kind {
 		ValidateLevel2: func(obj *corev1.Pod) field.ErrorList {
 			return append(podspec.ValidateLevel2(&obj.Spec, field.NewPath("spec")), podspec.ValidateSleepLevel2(obj.Annotations, field.NewPath("metadata"))...)
 		},
+		ValidateLevel3: func(obj *corev1.Pod) field.ErrorList {
+			return validators.WithoutAnnotations(obj.Annotations, dockercompat.PodKeys(), field.NewPath("metadata"))
+		},
 		Ratcheted: func(obj *corev1.Pod) field.ErrorList {
-			return podspec.ValidateRatcheted(&obj.Spec, field.NewPath("spec"))
+			errs := podspec.ValidateRatcheted(&obj.Spec, field.NewPath("spec"))
+			return append(errs, dockercompat.ValidatePod(obj.Annotations, &obj.Spec, field.NewPath("metadata", "annotations"))...)
 		},
 		RatchetedStatus:      validateStatus,
 		ValidateUpdate:       validateUpdate,
@@ -184,6 +191,7 @@ func bind(obj *corev1.Pod, b *corev1.Binding) error {
 	}
 	// The generation is not incremented, because it tracks only the client's changes.
 	obj.Spec.NodeName, obj.Status.NominatedNodeName = b.Target.Name, ""
+	before := maps.Clone(obj.Annotations)
 	for key, value := range b.Annotations {
 		metav1.SetMetaDataAnnotation(&obj.ObjectMeta, key, value)
 	}
@@ -192,6 +200,7 @@ func bind(obj *corev1.Pod, b *corev1.Binding) error {
 	}
 	// Validate here, because later updates assume that stored metadata is valid.
 	errs := apivalidation.ValidateAnnotations(obj.Annotations, field.NewPath("metadata", "annotations"))
+	errs = append(errs, validateImmutableAnnotations(obj.Annotations, before)...)
 	if errs = append(errs, metav1validation.ValidateLabels(b.Labels, field.NewPath("metadata", "labels"))...); len(errs) > 0 {
 		return apierrors.NewInvalid(corev1.SchemeGroupVersion.WithKind("Binding").GroupKind(), b.Name, errs)
 	}

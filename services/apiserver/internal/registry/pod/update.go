@@ -34,7 +34,7 @@ func validateUpdate(obj, old *corev1.Pod) field.ErrorList {
 	if len(obj.Spec.InitContainers) != len(old.Spec.InitContainers) {
 		return field.ErrorList{field.Forbidden(path.Child("initContainers"), "pod updates may not add or remove containers")}
 	}
-	errs := append(validateDeletionCost(obj, old), validateImmutableAnnotations(obj, old)...)
+	errs := append(validateDeletionCost(obj, old), validateImmutableAnnotations(obj.Annotations, old.Annotations)...)
 	errs = append(errs, validateAddedTolerations(obj.Spec.Tolerations, old.Spec.Tolerations, path.Child("tolerations"))...)
 	errs = append(errs, validateRemovedGates(obj.Spec.SchedulingGates, old.Spec.SchedulingGates, path.Child("schedulingGates"))...)
 	errs = append(errs, validateDeadlineUpdate(obj.Spec.ActiveDeadlineSeconds, old.Spec.ActiveDeadlineSeconds, path.Child("activeDeadlineSeconds"))...)
@@ -92,7 +92,7 @@ func validateAddedTolerations(list, old []corev1.Toleration, path *field.Path) f
 }
 
 func validateStatusUpdate(obj, old *corev1.Pod) field.ErrorList {
-	errs := validateImmutableAnnotations(obj, old)
+	errs := validateImmutableAnnotations(obj.Annotations, old.Annotations)
 	path := field.NewPath("status")
 	if obj.Spec.NodeName != old.Spec.NodeName {
 		errs = append(errs, field.Forbidden(path.Child("nodeName"), "may not be changed directly"))

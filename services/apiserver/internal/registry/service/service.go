@@ -5,8 +5,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
+	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
 // Service defines the Service kind.
@@ -22,7 +25,11 @@ func Service(o registry.Options) *registry.Kind {
 
 		Validate:       validateService(allocator.stack),
 		ValidateLevel1: validateServiceLevel1,
+		ValidateLevel3: func(obj *corev1.Service) field.ErrorList {
+			return validators.WithoutAnnotations(obj.Annotations, dockercompat.ServiceKeys(), field.NewPath("metadata"))
+		},
 		ValidateUpdate: validateServiceUpdate,
+		Ratcheted:      dockercompat.ValidateService,
 
 		ValidateStatusUpdate: validateServiceStatus,
 
