@@ -1,5 +1,5 @@
-// Package translate turns a Compose project into Kubernetes objects. It is pure: the caller supplies the project, its
-// files and the facts about the cluster.
+// Package translate turns a Compose project into Kubernetes objects. It reads the files that the project mounts, and
+// changes nothing. The caller supplies the facts about the cluster.
 package translate
 
 import (
@@ -17,15 +17,21 @@ const (
 	LabelService = "app.kubernetes.io/name"
 )
 
+// AnnotationHash is on Jobs, whose spec cannot be updated. It changes when the spec does.
+const AnnotationHash = "com.docker.compose.config-hash"
+
 // Options are the facts that a translation needs besides the project.
 type Options struct {
+	// Namespace defaults to the project's Name.
 	Namespace string
-	// Domains are the values of --domain.
+	// Domains are the values of --domain, as SERVICE[:PORT]=HOST.
 	Domains []string
 	// Skip lists the services to omit.
 	Skip []string
 	// Node runs the services that mount absolute paths. It is empty if the user has yet to choose one.
 	Node string
+	// NodeIP is the address of Node, which host-gateway stands for.
+	NodeIP string
 	// Images maps the services that were built to the images to run.
 	Images map[string]string
 }
@@ -33,12 +39,14 @@ type Options struct {
 // Plan is a translated project. Its objects have no status, and their order is stable.
 type Plan struct {
 	Project, Namespace string
-	// Objects belong to no single service, or must exist before any pod starts.
+	// Objects are all objects but the workloads. All but the PVCs have the LabelService of their workload.
 	Objects []*unstructured.Unstructured
 	// Services come after their dependencies.
 	Services []Service
 	Volumes  []Volume
 	Warnings []string
+	// Pinned is true if the objects depend on Options.Node.
+	Pinned bool
 }
 
 // Service is one service of a project.
@@ -67,8 +75,11 @@ type Volume struct {
 	Claim string
 	// DockerName is the name that Docker Compose gives the volume. It is empty for bind mounts and anonymous volumes.
 	DockerName string
-	// Upload is the local directory that fills the PVC when it is created, or "".
+	// Upload is the local directory that fills the PVC when it is created, or "". It can also be a regular file, which
+	// belongs in the PVC's root.
 	Upload string
+	// Group is the same for all volumes that must be on one node. Node is that node, or "" for any node.
+	Group, Node string
 	// External volumes must exist, and are never created or deleted.
 	External bool
 	// Services mount the volume.

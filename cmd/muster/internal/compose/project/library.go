@@ -1,0 +1,168 @@
+package project
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/paths"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/sirupsen/logrus"
+)
+
+// libraryGlobals guards compose-go's logger and its parsers of env files.
+var libraryGlobals sync.Mutex
+
+// captureLibrary turns compose-go's log into the project's warnings, until release is called.
+func (p *Project) captureLibrary() (release func()) {
+	libraryGlobals.Lock()
+	dotenv.RegisterFormat(checkedFormat, parseEnvFile)
+	dotenv.RegisterFormat("raw", parseRawEnvFile)
+	logger := logrus.StandardLogger()
+	output := logger.Out
+	hooks := logger.ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warningHook{p}}})
+	logger.SetOutput(io.Discard)
+	return func() {
+		logger.SetOutput(output)
+		logger.ReplaceHooks(hooks)
+		libraryGlobals.Unlock()
+	}
+}
+
+type warningHook struct{ project *Project }
+
+// Levels implements logrus.Hook.
+func (warningHook) Levels() []logrus.Level { return []logrus.Level{logrus.WarnLevel} }
+
+var unsetVariable = regexp.MustCompile(`^The "(.*)" variable is not set.*`)
+
+// Fire implements logrus.Hook.
+func (h warningHook) Fire(entry *logrus.Entry) error {
+	message := unsetVariable.ReplaceAllString(entry.Message, "the variable $1 is not set, so its value is empty; set it in .env")
+	if file, _, obsolete := strings.Cut(message, ": the attribute `version` is obsolete"); obsolete {
+		message = display(file) + ": version has no effect; you can remove it"
+	}
+	h.project.Warnings = append(h.project.Warnings, message)
+	return nil
+}
+
+// loading runs compose-go's loader.
+type loading struct {
+	project   *Project
+	details   types.ConfigDetails
+	configure func(*loader.Options)
+	services  []string
+	// fromPWD has the values that began with $PWD.
+	fromPWD []string
+}
+
+// recovered reports a panic of compose-go, which asserts the types of some values before it validates them.
+func recovered(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("a value has the wrong type: %v", cause)
+	}
+}
+
+// model returns the merged files. Their paths are still relative.
+func (l *loading) model(ctx context.Context) (model map[string]any, err error) {
+	defer recovered(&err)
+	details := l.details
+	details.Environment = maps.Clone(details.Environment)
+	return loader.LoadModelWithContext(ctx, details, l.configure, func(o *loader.Options) {
+		o.ResolvePaths = false
+		o.Interpolate.Substitute = func(text string, variables template.Mapping) (string, error) {
+			value, err := template.Substitute(text, func(name string) (value string, isSet bool) {
+				value, isSet = variables(name)
+				l.project.Interpolated[name] = value
+				return value, isSet
+			})
+			if strings.HasPrefix(text, "$PWD") || strings.HasPrefix(text, "${PWD") {
+				l.fromPWD = append(l.fromPWD, value)
+			}
+			return value, err
+		}
+	})
+}
+
+// load returns the project. adjust may be nil.
+func (l *loading) load(ctx context.Context, adjust func(*loader.Options)) (loaded *types.Project, err error) {
+	defer recovered(&err)
+	model, err := l.model(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l.prepare(model)
+	if err := paths.ResolveRelativePaths(model, l.details.WorkingDir, nil); err != nil {
+		return nil, err
+	}
+	options := loader.ToOptions(&l.details, []func(*loader.Options){l.configure})
+	options.SetProjectName(fmt.Sprint(model["name"]), true)
+	services, _ := model["services"].(map[string]any)
+	for _, name := range l.services {
+		service, _ := services[name].(map[string]any)
+		profiles, _ := service["profiles"].([]any)
+		for _, profile := range profiles {
+			options.Profiles = append(options.Profiles, fmt.Sprint(profile))
+		}
+	}
+	if adjust != nil {
+		adjust(options)
+	}
+	return loader.ModelToProject(model, options, l.details)
+}
+
+// prepare resolves the sources of bind mounts, which fills Project.Local, and selects our parser for env files.
+func (l *loading) prepare(model any) {
+	switch node := model.(type) {
+	case []any:
+		for _, child := range node {
+			l.prepare(child)
+		}
+	case map[string]any:
+		if source, ok := node["source"].(string); ok && node["type"] == types.VolumeTypeBind {
+			node["source"] = l.resolveBind(source)
+		}
+		if device, ok := node["device"].(string); ok && device != "" && strings.Contains(fmt.Sprint(node["o"]), "bind") {
+			node["device"] = l.resolveBind(device)
+		}
+		files, _ := node["env_file"].([]any)
+		for _, file := range files {
+			if file, ok := file.(map[string]any); ok && file["format"] == nil {
+				file["format"] = checkedFormat
+			}
+		}
+		for _, child := range node {
+			l.prepare(child)
+		}
+	}
+}
+
+func (l *loading) resolveBind(source string) string {
+	fromPWD := slices.ContainsFunc(l.fromPWD, func(value string) bool { return strings.HasPrefix(value+":", source+":") })
+	if path.IsAbs(source) && !fromPWD {
+		return path.Clean(source)
+	}
+	absolute := filepath.Clean(paths.ExpandUser(source))
+	if !filepath.IsAbs(absolute) && !paths.IsWindowsAbs(source) {
+		absolute = filepath.Join(l.details.WorkingDir, source)
+	}
+	short, err := filepath.Rel(l.details.WorkingDir, absolute)
+	switch {
+	case err != nil || strings.HasPrefix(source, "~"):
+		short = filepath.Clean(source)
+	case short != "." && !strings.HasPrefix(short, ".."):
+		short = "./" + short
+	}
+	l.project.Local[absolute] = filepath.ToSlash(short)
+	return absolute
+}

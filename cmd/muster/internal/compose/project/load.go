@@ -1,0 +1,152 @@
+// Package project loads a Compose project as Docker Compose does, and finds the file and line of each setting.
+package project
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/musterhq/muster/internal/userfile"
+)
+
+// ErrNotFound means that no Compose file was named or found.
+var ErrNotFound = errors.New("no compose.yaml or docker-compose.yml in this directory or its parents: name the file with --file")
+
+// Options are Docker Compose's global flags. Each is optional.
+type Options struct {
+	Files, EnvFiles, Profiles []string
+	Name, Directory           string
+	// Services are enabled whatever their profiles. The other services stay in the project.
+	Services []string
+	// Stdin has the content of the file "-".
+	Stdin io.Reader
+}
+
+// Project is a valid Compose project, with absolute paths and with the variables of its env files.
+type Project struct {
+	*types.Project
+	Warnings []string
+	// Local has the sources of the bind mounts that mean the client's files: paths that are relative, or begin with ~ or
+	// $PWD. The value is the path's short form, which is the same on every client. Other sources are paths on a node.
+	Local map[string]string
+	// Interpolated has the variables that the Compose files use.
+	Interpolated map[string]string
+
+	sources *sources
+}
+
+// Load reads a project. If the files are not valid Compose, each line of the error has one mistake.
+func Load(ctx context.Context, options Options) (*Project, error) {
+	p := &Project{Local: map[string]string{}, Interpolated: map[string]string{}}
+	defer p.captureLibrary()()
+	found, err := p.discover(options)
+	if err != nil {
+		return nil, err
+	}
+	details, err := p.read(found, options.Stdin)
+	if err != nil {
+		return nil, err
+	}
+	configure := func(o *loader.Options) {
+		explicit := cmp.Or(options.Name, details.Environment[consts.ComposeProjectName])
+		o.SetProjectName(cmp.Or(explicit, loader.NormalizeProjectName(filepath.Base(details.WorkingDir))), explicit != "")
+		o.Profiles = orList(options.Profiles, details.Environment[consts.ComposeProfiles])
+	}
+	l := loading{project: p, details: details, configure: configure, services: options.Services}
+	if p.Project, err = l.load(ctx, nil); err != nil {
+		return nil, l.explain(ctx, err)
+	}
+	p.ComposeFiles = found.ConfigPaths
+	slices.Sort(p.Warnings)
+	p.Warnings = slices.Compact(p.Warnings)
+	return p, nil
+}
+
+// orList returns list, or else the items of a comma-separated variable.
+func orList(list []string, variable string) []string {
+	if len(list) > 0 {
+		return list
+	}
+	return strings.Fields(strings.ReplaceAll(variable, ",", " "))
+}
+
+// discover finds the files and the variables. The env file of the current directory can name the Compose files, and the
+// env file alongside those files is read next.
+func (p *Project) discover(options Options) (*cli.ProjectOptions, error) {
+	envFiles := cli.WithEnvFiles(orList(options.EnvFiles, os.Getenv("COMPOSE_ENV_FILES"))...)
+	found, err := cli.NewProjectOptions(slices.Clone(options.Files),
+		cli.WithWorkingDirectory(options.Directory), cli.WithOsEnv, withPWD, envFiles, readEnvFiles,
+		cli.WithConfigFileEnv, cli.WithDefaultConfigPath, envFiles, readEnvFiles, cli.WithName(options.Name))
+	if err == nil && len(found.ConfigPaths) == 0 {
+		return nil, ErrNotFound
+	}
+	return found, err
+}
+
+func withPWD(o *cli.ProjectOptions) (err error) {
+	if _, isSet := o.Environment["PWD"]; !isSet {
+		o.Environment["PWD"], err = os.Getwd()
+	}
+	return err
+}
+
+// read reads the Compose files, and reports their syntax errors.
+func (p *Project) read(found *cli.ProjectOptions, stdin io.Reader) (details types.ConfigDetails, err error) {
+	if details.WorkingDir, err = found.GetWorkingDir(); err != nil {
+		return details, err
+	}
+	details.Environment = found.Environment
+	p.sources = &sources{variables: found.Environment, files: map[string]*source{}}
+	var errs []error
+	for i, name := range found.ConfigPaths {
+		var text []byte
+		if name == "-" {
+			text, err = readStdin(stdin)
+		} else if found.ConfigPaths[i], err = filepath.Abs(name); err == nil {
+			text, err = userfile.Read(display(found.ConfigPaths[i]))
+		}
+		if err == nil {
+			err = p.sources.add(found.ConfigPaths[i], text, details.WorkingDir)
+		}
+		errs = append(errs, err)
+		details.ConfigFiles = append(details.ConfigFiles, types.ConfigFile{Filename: found.ConfigPaths[i], Content: append([]byte{}, text...)})
+	}
+	return details, errors.Join(errs...)
+}
+
+func readStdin(stdin io.Reader) ([]byte, error) {
+	if stdin == nil {
+		stdin = os.Stdin
+	}
+	raw, err := io.ReadAll(io.LimitReader(stdin, userfile.MaxSize+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(raw) > userfile.MaxSize {
+		return nil, fmt.Errorf("%s is larger than %d MiB", display("-"), userfile.MaxSize>>20)
+	}
+	return userfile.Decode(raw, display("-"))
+}
+
+// display returns a file's name for messages.
+func display(path string) string {
+	if path == "-" {
+		return "standard input"
+	}
+	current, _ := os.Getwd() // Without it, Rel fails.
+	if relative, err := filepath.Rel(current, path); err == nil && len(relative) < len(path) {
+		return relative
+	}
+	return path
+}

@@ -1,0 +1,218 @@
+package project
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/template"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/musterhq/muster/internal/userfile"
+)
+
+// Path locates a setting, such as {"services", "web", "ports", "80"}. In a list, an element selects the first item that
+// has it as a word, or the item with the index of "[N]".
+type Path []string
+
+// At returns the path of a setting within p.
+func (p Path) At(elements ...string) Path { return slices.Concat(p, elements) }
+
+// Describe returns a message that begins with the setting's file, line and service.
+func (p *Project) Describe(path Path, message string) string {
+	if len(path) > 1 && isSection(path[0]) {
+		message = fmt.Sprintf("%s %s: %s", strings.TrimSuffix(path[0], "s"), path[1], message)
+	}
+	return fmt.Sprintf("%s: %s", p.sources.find(path), message)
+}
+
+func isSection(key string) bool {
+	return slices.Contains([]string{"services", "volumes", "networks", "secrets", "configs"}, key)
+}
+
+// source is a parsed Compose file.
+type source struct {
+	name, dir string
+	text      []byte
+	documents []*yaml.Node
+}
+
+// sources has the files of a project.
+type sources struct {
+	variables map[string]string
+	// merged has the project's files and the files that they include. A later file overrides an earlier one.
+	merged []*source
+	// files also has the files of extends, by path.
+	files map[string]*source
+}
+
+// add parses a file and the files that it includes. dir is the base of its relative paths.
+func (s *sources) add(path string, text []byte, dir string) (err error) {
+	file := &source{name: display(path), dir: dir, text: text}
+	s.files[path] = file
+	if file.documents, err = userfile.Documents(text, file.name); err != nil {
+		return err
+	}
+	for _, document := range file.documents {
+		_, includes := child(document, "include")
+		for _, item := range items(includes) {
+			if _, paths := child(item, "path"); paths != nil {
+				item = paths
+			}
+			for _, name := range items(item) {
+				if err := s.include(s.resolve(dir, name)); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	s.merged = append(s.merged, file)
+	return nil
+}
+
+func (s *sources) include(path string) error {
+	text, err := userfile.Read(path)
+	if s.files[path] != nil || err != nil { // compose-go reports cycles and missing files.
+		return nil
+	}
+	return s.add(path, text, filepath.Dir(path))
+}
+
+// base returns the file that extends names, or nil.
+func (s *sources) base(path string) *source {
+	if text, err := userfile.Read(path); err == nil && s.files[path] == nil {
+		documents, _ := userfile.Documents(text, path) // compose-go reports syntax errors.
+		s.files[path] = &source{name: display(path), dir: filepath.Dir(path), text: text, documents: documents}
+	}
+	return s.files[path]
+}
+
+func (s *sources) resolve(dir string, name *yaml.Node) string {
+	if path := s.value(name); filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(dir, s.value(name))
+}
+
+// value returns a scalar after interpolation, or "" if that fails.
+func (s *sources) value(node *yaml.Node) string {
+	lookup := func(name string) (string, bool) {
+		value, ok := s.variables[name]
+		return value, ok
+	}
+	value, _ := template.SubstituteWithOptions(node.Value, lookup, template.WithoutLogging)
+	return value
+}
+
+// position is the closest match of a path.
+type position struct {
+	file        *source
+	line, depth int
+}
+
+func (p position) String() string {
+	if p.line == 0 {
+		return p.file.name
+	}
+	return fmt.Sprintf("%s:%d", p.file.name, p.line)
+}
+
+// maxExtends ends the search in a cycle of extends.
+const maxExtends = 10
+
+func (s *sources) find(path Path) position {
+	best := position{file: s.merged[len(s.merged)-1]}
+	for _, file := range slices.Backward(s.merged) {
+		s.search(file, path, maxExtends, &best)
+	}
+	return best
+}
+
+// search replaces best if a file, or a service that it extends, has more of the path.
+func (s *sources) search(file *source, path Path, hops int, best *position) {
+	for _, node := range slices.Backward(file.documents) {
+		var extends *yaml.Node
+		for depth, element := range path {
+			var start *yaml.Node
+			if start, node = s.step(node, element); node == nil {
+				break
+			}
+			if depth+1 > best.depth {
+				*best = position{file, start.Line, depth + 1}
+			}
+			if depth == 1 && path[0] == "services" {
+				_, extends = child(node, "extends")
+			}
+		}
+		if extends == nil || hops == 0 {
+			continue
+		}
+		base := file
+		if _, name := child(extends, "file"); name != nil {
+			base = s.base(s.resolve(file.dir, name))
+		}
+		if _, name := child(extends, "service"); name != nil {
+			extends = name
+		}
+		if base != nil {
+			s.search(base, Path{"services", s.value(extends)}.At(path[2:]...), hops-1, best)
+		}
+	}
+}
+
+// step returns the value of one element of a path, and the node at which the setting starts.
+func (s *sources) step(node *yaml.Node, element string) (start, value *yaml.Node) {
+	if node.Kind != yaml.SequenceNode {
+		return child(node, element)
+	}
+	word := regexp.MustCompile(`(^|[\s:=/{-])` + regexp.QuoteMeta(element) + `($|[\s:=?-]|/(tcp|udp|sctp)?($|:))`)
+	mentions := func(n *yaml.Node) bool { return word.MatchString(s.value(n)) || word.MatchString(n.Value) }
+	for i, item := range items(node) {
+		if element == "["+strconv.Itoa(i)+"]" || mentions(item) || slices.ContainsFunc(item.Content, mentions) {
+			return item, item
+		}
+	}
+	return nil, nil
+}
+
+// child looks up a key in a mapping and in the mappings that it merges with <<.
+func child(mapping *yaml.Node, name string) (key, value *yaml.Node) {
+	queue := []*yaml.Node{mapping}
+	for next := 0; next < len(queue); next++ {
+		node := queue[next]
+		for i := 0; node.Kind == yaml.MappingNode && i < len(node.Content); i += 2 {
+			if node.Content[i].Value == name {
+				return node.Content[i], dealias(node.Content[i+1])
+			}
+			if node.Content[i].Value == "<<" {
+				merged := items(dealias(node.Content[i+1]))
+				queue = append(queue, slices.DeleteFunc(merged, func(n *yaml.Node) bool { return slices.Contains(queue, n) })...)
+			}
+		}
+	}
+	return nil, nil
+}
+
+// items returns the items of a list, or else the node itself.
+func items(node *yaml.Node) (list []*yaml.Node) {
+	if node == nil {
+		return nil
+	}
+	if node.Kind != yaml.SequenceNode {
+		return []*yaml.Node{node}
+	}
+	for _, item := range node.Content {
+		list = append(list, dealias(item))
+	}
+	return list
+}
+
+func dealias(node *yaml.Node) *yaml.Node {
+	if node.Alias != nil {
+		return node.Alias
+	}
+	return node
+}

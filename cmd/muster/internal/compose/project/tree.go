@@ -1,0 +1,75 @@
+package project
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+)
+
+// ErrTooLarge means that a file or directory exceeds the limits of ReadTree.
+var ErrTooLarge = errors.New("it has more than 1 MiB or 500 files")
+
+// The limits of a Secret, and of the list of its files in a pod.
+const maxTreeBytes, maxTreeEntries = 1 << 20, 500
+
+// File is a regular file of the project.
+type File struct {
+	// Path is relative to the tree and has slashes. It is empty if the tree is the file itself.
+	Path    string
+	Content []byte
+	Mode    fs.FileMode
+	// Owner is UID:GID if other users cannot read the file, and otherwise empty.
+	Owner string
+}
+
+// ReadTree returns a file, or the files below a directory in lexical order. It follows symlinks.
+func ReadTree(root string) (files []File, err error) {
+	var size int64
+	var entries int
+	var visit func(relative string) error
+	visit = func(relative string) error {
+		name := filepath.Join(root, relative)
+		info, err := os.Stat(name)
+		if errors.Is(err, fs.ErrNotExist) && relative != "" {
+			return nil // A dangling symlink has no content.
+		} else if err != nil {
+			return err
+		}
+		if entries++; entries > maxTreeEntries || !info.IsDir() && size+info.Size() > maxTreeBytes {
+			return ErrTooLarge
+		}
+		if info.Mode().IsRegular() {
+			size += info.Size()
+			content, err := os.ReadFile(name)
+			mode, owner := permissions(info)
+			files = append(files, File{relative, content, mode, owner})
+			return err
+		}
+		if !info.IsDir() {
+			return fmt.Errorf("%s is neither a regular file nor a directory", display(name))
+		}
+		children, err := os.ReadDir(name)
+		for i := 0; err == nil && i < len(children); i++ {
+			err = visit(path.Join(relative, children[i].Name()))
+		}
+		return err
+	}
+	err = visit("")
+	return files, err
+}
+
+// permissions returns what a container sees of a bind mount. Docker Desktop lets every user read the files.
+func permissions(info fs.FileInfo) (mode fs.FileMode, owner string) {
+	mode = info.Mode().Perm()
+	switch {
+	case runtime.GOOS == "windows":
+		return 0o755, ""
+	case runtime.GOOS != "linux" || mode&0o004 != 0:
+		return mode | 0o444, ""
+	}
+	return mode, ownerOf(info)
+}

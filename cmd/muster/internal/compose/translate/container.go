@@ -1,0 +1,204 @@
+package translate
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/distribution/reference"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
+	"github.com/musterhq/muster/internal/model/dockercompat"
+)
+
+// container builds the container of a service or of a pre_start hook.
+type container struct {
+	*translator
+	corev1.Container
+	service *service
+	pod     *pod
+	spec    *types.ContainerSpec
+	at      project.Path
+
+	docker    dockercompat.Options
+	variables map[string]string
+}
+
+func (t *translator) newContainer(s *service, name string, spec *types.ContainerSpec, at project.Path) *container {
+	c := &container{translator: t, service: s, pod: s.pod, spec: spec, at: at, variables: spec.Environment.ToMapping()}
+	c.Name, c.WorkingDir = name, spec.WorkingDir
+	c.setImage()
+	c.setCommand()
+	c.setSecurity()
+	c.setResources()
+	c.setNamespaces()
+	c.setSysctls()
+	c.setHosts()
+	c.setDNS()
+	c.setPlatform()
+	c.setMetadata()
+	c.mountAll()
+	return c
+}
+
+// finish adds the container's variables and options, which the other settings may extend.
+func (c *container) finish() corev1.Container {
+	c.addVariables()
+	if !reflect.ValueOf(c.docker).IsZero() {
+		c.pod.options[c.Name] = c.docker
+	}
+	return c.Container
+}
+
+func (c *container) setImage() {
+	// Docker pulls an image only if it is missing, even with the tag latest.
+	c.Image, c.ImagePullPolicy = cmp.Or(c.spec.Image, strings.ToLower(c.project.Name+"-"+c.service.object)), corev1.PullIfNotPresent
+	if built := c.options.Images[c.service.Name]; built != "" && c.spec.Image == c.service.Image {
+		c.Image = built
+		return
+	}
+	if _, err := reference.ParseNormalizedNamed(c.Image); err != nil && c.spec.Image != "" {
+		c.reject(c.at.At("image"), "the image %q is invalid (%v); correct the name, or set its variables", c.Image, err)
+	}
+	switch c.spec.PullPolicy {
+	case "", types.PullPolicyMissing, types.PullPolicyIfNotPresent, types.PullPolicyBuild:
+	case types.PullPolicyNever:
+		c.ImagePullPolicy = corev1.PullNever
+	default:
+		c.ImagePullPolicy = corev1.PullAlways
+	}
+}
+
+// setCommand follows Docker Engine: an entrypoint also discards the image's CMD, an empty entrypoint discards only the
+// image's ENTRYPOINT, and an empty command is the same as none.
+func (c *container) setCommand() {
+	entrypoint, command := c.spec.Entrypoint, c.spec.Command
+	switch isCleared := entrypoint != nil && (len(entrypoint) == 0 || slices.Equal(entrypoint, []string{""})); {
+	case !isCleared:
+		c.Command, c.Args = c.escape(entrypoint), c.escape(command)
+	case len(command) > 0:
+		c.Command = c.escape(command)
+	case len(entrypoint) == 0:
+		c.docker.ClearEntrypoint = true
+	default:
+		c.reject(c.at.At("entrypoint"), `entrypoint: [""] leaves nothing to run; set command`)
+	}
+}
+
+func (c *container) setHealthcheck() {
+	check := cmp.Or(c.service.HealthCheck, &types.HealthCheckConfig{})
+	test := []string(check.Test)
+	if check.Disable || len(test) > 0 && test[0] == "NONE" {
+		return
+	}
+	duration := func(d *types.Duration) metav1.Duration {
+		return metav1.Duration{Duration: time.Duration(ptr.Deref(d, 0))}
+	}
+	c.docker.Healthcheck = &dockercompat.Healthcheck{
+		Interval: duration(check.Interval), Timeout: duration(check.Timeout), Retries: count(ptr.Deref(check.Retries, 0)),
+		StartPeriod: duration(check.StartPeriod), StartInterval: duration(check.StartInterval),
+	}
+	if len(test) == 0 {
+		return
+	}
+	command := test[1:]
+	if len(command) == 0 {
+		c.reject(c.at.At("healthcheck", "test"), "healthcheck.test has no command; add one after %s", test[0])
+	}
+	if test[0] == "CMD-SHELL" {
+		command = slices.Concat([]string{"/bin/sh", "-c"}, command)
+	}
+	c.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: c.escape(command)}}}
+}
+
+// signals are Linux's signals from 1 to 31.
+var signals = strings.Fields(`HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP
+	TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS`)
+
+func (c *container) setLifecycle() {
+	grace := int64(seconds(ptr.Deref(c.spec.StopGracePeriod, types.Duration(10*time.Second))))
+	c.pod.Spec.TerminationGracePeriodSeconds = new(max(grace, ptr.Deref(c.pod.Spec.TerminationGracePeriodSeconds, 0)))
+	lifecycle := corev1.Lifecycle{PostStart: c.hook("post_start", c.service.PostStart), PreStop: c.hook("pre_stop", c.service.PreStop)}
+	if name := strings.TrimPrefix(strings.ToUpper(c.spec.StopSignal), "SIG"); name != "" {
+		if number := port(name); number > 0 && int(number) <= len(signals) {
+			name = signals[number-1]
+		}
+		if !slices.Contains(signals, name) && !strings.HasPrefix(name, "RTM") {
+			c.reject(c.at.At("stop_signal"), "unknown stop_signal %q; use a name such as SIGINT", c.spec.StopSignal)
+		}
+		lifecycle.StopSignal = new(corev1.Signal("SIG" + name))
+		c.pod.Spec.OS = &corev1.PodOS{Name: corev1.Linux}
+	}
+	if lifecycle != (corev1.Lifecycle{}) {
+		c.Lifecycle = &lifecycle
+	}
+}
+
+// hook returns the handler that runs a list of hooks. A handler has only a command, so anything more needs a shell.
+// The script is in a variable, because it may have secrets.
+func (c *container) hook(key string, hooks []types.ServiceHook) *corev1.LifecycleHandler {
+	if len(hooks) == 0 {
+		return nil
+	}
+	var steps []string
+	for i, hook := range hooks {
+		c.checkHookUser(c.at.At(key, index(i), "user"), hook.User)
+		step := "exec " + shellWords(hook.Command...)
+		variables := hook.Environment.ToMapping()
+		for _, name := range sortedKeys(variables) {
+			step = "export " + shellWords(name+"="+variables[name]) + " && " + step
+		}
+		if hook.WorkingDir != "" {
+			step = "cd " + shellWords(hook.WorkingDir) + " && " + step
+		}
+		steps = append(steps, "("+step+")")
+	}
+	command := []string(hooks[0].Command)
+	if len(hooks) > 1 || !strings.HasPrefix(steps[0], "(exec ") || containsSecret(strings.Join(command, " "), c.secrets()) {
+		name := "COMPOSE_" + strings.ToUpper(key)
+		c.variables[name] = strings.Join(steps, " && ")
+		command = []string{"/bin/sh", "-c", `eval "$` + name + `"`}
+	}
+	return &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: command}}
+}
+
+func (c *container) checkHookUser(at project.Path, user string) {
+	switch {
+	case user == "" || user == c.spec.User:
+	case c.spec.User == "":
+		c.warn(at, "the hook runs as the image's user, which may not be %s", user)
+	default:
+		c.reject(at, "a hook cannot run as another user than its service; use pre_start with user: %s", user)
+	}
+}
+
+func shellWords(words ...string) string {
+	var quoted []string
+	for _, word := range words {
+		quoted = append(quoted, "'"+strings.ReplaceAll(word, "'", `'\''`)+"'")
+	}
+	return strings.Join(quoted, " ")
+}
+
+func (c *container) setMetadata() {
+	c.copyLabels(c.at.At("labels"), c.spec.Labels, &c.pod.ObjectMeta)
+	for key, value := range c.spec.Annotations {
+		c.pod.Annotations[key] = value
+	}
+	if c.spec.Logging == nil {
+		return
+	}
+	switch at := c.at.At("logging", "driver"); c.spec.Logging.Driver {
+	case "", "json-file", "local":
+	case "none", "journald":
+		c.warn(at, "the log driver %s has no effect; the logs are on the node, for muster compose logs", c.spec.Logging.Driver)
+	default:
+		c.reject(at, "the log driver %s is not supported by this version of Muster; remove it, and run a log collector", c.spec.Logging.Driver)
+	}
+}

@@ -1,0 +1,161 @@
+package translate
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
+)
+
+var (
+	// fileName matches the names that have an extension, except directories such as conf.d and v1.2.
+	fileName = regexp.MustCompile(`([^/\\.]\.([a-zA-Z]\w+|[a-ce-zA-Z])|[/\\]\.env|[/\\]Caddyfile)$`)
+	// stateFile matches the files that a service writes, rather than reads.
+	stateFile = regexp.MustCompile(`(\.(db|sqlite3?|log)|acme\.json)$`)
+)
+
+// mountLocal mounts the client's files. Files that no service writes go into a Secret, and follow every change. The
+// other files go into a PVC, once.
+func (c *container) mountLocal(m mount) {
+	short := c.project.Local[m.Source]
+	info, err := os.Stat(m.Source)
+	missing := errors.Is(err, fs.ErrNotExist)
+	isFile := err == nil && !info.IsDir()
+	root := c.writtenRoot(m.Source)
+	switch {
+	case !filepath.IsAbs(m.Source):
+		c.reject(m.at, "%s is a Windows path; use a relative path", short)
+	case missing && (m.Bind != nil && !bool(m.Bind.CreateHostPath) || fileName.MatchString(m.Source) && path.Ext(m.Target) != "" ||
+		path.Base(short) == "Caddyfile"):
+		c.reject(m.at, "%s does not exist; create the file, or a directory", short)
+	case root != "" && (!isFile || stateFile.MatchString(m.Source)):
+		c.mountUpload(m, root)
+	case missing:
+		c.mountFiles(m, nil)
+	default:
+		files, err := project.ReadTree(m.Source)
+		if errors.Is(err, project.ErrTooLarge) {
+			c.mountUpload(m, cmp.Or(root, m.Source))
+			return
+		} else if err != nil {
+			c.reject(m.at, "cannot read %s: %v; make it readable, or mount an absolute path of a node", short, err)
+		}
+		if !m.ReadOnly {
+			c.warn(m.at, "%s is mounted read-only; add :ro, or mount its directory if the service writes to the file", short)
+		}
+		c.mountFiles(m, files)
+	}
+}
+
+// writtenRoot returns the outermost path that has source and that a service writes to, or "". Nested mounts share it.
+func (t *translator) writtenRoot(source string) string {
+	for _, root := range t.written {
+		if source == root || strings.HasPrefix(source, root+string(filepath.Separator)) {
+			return root
+		}
+	}
+	return ""
+}
+
+func (c *container) mountUpload(m mount, root string) {
+	short := c.project.Local[root]
+	volume := Volume{Claim: hashedName("bind-"+short, short)}
+	subPath := filepath.ToSlash(strings.TrimPrefix(m.Source, root))
+	if info, err := os.Stat(root); err == nil {
+		volume.Upload = root
+		if !info.IsDir() {
+			subPath = info.Name()
+		}
+		if c.claims[volume.Claim] == nil {
+			c.warn(m.at, "%s is copied to the PVC %s only once; a mount with :ro and at most 1 MiB follows your changes", short, volume.Claim)
+		}
+	}
+	c.mountClaim(m, volume, m.Extensions, m.at, subPath)
+}
+
+// mountFiles mounts a file or a directory from a Secret. The subPath hides the symlinks of a Secret volume.
+func (c *container) mountFiles(m mount, files []project.File) {
+	const top = "content"
+	m.ReadOnly = true
+	if len(files) == 0 {
+		c.attach(m, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, "")
+		return
+	}
+	data, source := map[string][]byte{}, &corev1.SecretVolumeSource{}
+	for i, file := range files {
+		key := strconv.Itoa(i)
+		data[key] = file.Content
+		source.Items = append(source.Items, corev1.KeyToPath{Key: key, Path: path.Join(top, file.Path), Mode: new(int32(file.Mode))})
+		c.setOwner(m.Target, file.Owner)
+		if dockerResolver.Match(file.Content) {
+			c.warn(m.at, "%s names Docker's resolver 127.0.0.11, which pods do not have; use kube-dns.kube-system and names such as "+
+				"SERVICE.%s.svc.cluster.local, or remove the resolver", path.Join(m.Target, file.Path), c.options.Namespace)
+		}
+	}
+	source.SecretName = c.addSecret(m.at, c.pod, c.Name+"-"+path.Base(m.Target), data)
+	c.attach(m, corev1.VolumeSource{Secret: source}, top)
+}
+
+var dockerResolver = regexp.MustCompile(`\b127\.0\.0\.11\b`)
+
+// setOwner sets the owner of a mount's files, unless it is root.
+func (c *container) setOwner(target, owner string) {
+	if owner == "" || owner == "0:0" {
+		return
+	}
+	if c.docker.FileOwners == nil {
+		c.docker.FileOwners = map[string]string{}
+	}
+	c.docker.FileOwners[target] = owner
+}
+
+// mountObject mounts a secret or a config. dir is the base of a relative target.
+func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, object types.FileObjectConfig) {
+	target := cmp.Or(ref.Target, ref.Source)
+	if !path.IsAbs(target) {
+		target = path.Join(dir, target)
+	}
+	m, declared := c.mountAt(target, true, key, ref.Source), project.Path{key, ref.Source}
+	if object.File != "" {
+		files, err := project.ReadTree(object.File)
+		if err != nil {
+			c.reject(declared.At("file"), "cannot read the file: %v; create it, or correct the path", err)
+		}
+		if ref.Mode != nil || ref.UID != "" || ref.GID != "" {
+			c.warn(m.at, "uid, gid and mode have no effect on a file, as in Docker Compose; change the file's permissions")
+		}
+		c.mountFiles(m, files)
+		return
+	}
+	file := project.File{Content: []byte(object.Content), Mode: fs.FileMode(ptr.Deref(ref.Mode, 0o444)).Perm()}
+	file.Owner = cmp.Or(ref.UID, "0") + ":" + cmp.Or(ref.GID, "0")
+	if slices.ContainsFunc([]string{ref.UID, ref.GID}, func(id string) bool { return strings.Trim(id, "0123456789") != "" }) {
+		c.reject(m.at, "uid and gid must be numbers; look them up in the image's /etc/passwd")
+		file.Owner = ""
+	}
+	if _, isSet := c.project.Environment[object.Environment]; object.Environment != "" && !isSet && object.Content == "" {
+		c.reject(declared.At("environment"), "the variable %s is not set; set it in .env or in the shell", object.Environment)
+	}
+	if !object.External {
+		c.mountFiles(m, []project.File{file})
+		return
+	}
+	const content = "content"
+	name := Name(object.Name)
+	c.warn(declared, "the Secret %s must exist: kubectl create secret generic %[1]s -n %s --from-file=%s=FILE", name, c.options.Namespace, content)
+	items := []corev1.KeyToPath{{Key: content, Path: content, Mode: new(int32(file.Mode))}}
+	c.attach(m, corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, Items: items}}, content)
+	c.setOwner(m.Target, file.Owner)
+}

@@ -1,0 +1,199 @@
+package translate
+
+import (
+	"cmp"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
+)
+
+// mount is an entry of a service's volumes.
+type mount struct {
+	types.ServiceVolumeConfig
+	// owner declared the mount, which another service can have from volumes_from.
+	owner *service
+	at    project.Path
+}
+
+// mountsOf returns a container's own mounts, followed by those that it inherits at other paths.
+func (t *translator) mountsOf(s *service, spec *types.ContainerSpec, at project.Path) (mounts []mount) {
+	for _, volume := range spec.Volumes {
+		mounts = append(mounts, mount{volume, s, at.At("volumes", volume.Target)})
+	}
+	var inherited []mount
+	if spec != &s.ContainerSpec { // A pre_start hook has the service's volumes.
+		inherited = t.mountsOf(s, &s.ContainerSpec, s.at)
+	} else {
+		inherited = t.volumesFrom(s)
+	}
+	for _, m := range inherited {
+		if !slices.ContainsFunc(mounts, func(own mount) bool { return own.Target == m.Target }) {
+			mounts = append(mounts, m)
+		}
+	}
+	return mounts
+}
+
+func (t *translator) volumesFrom(s *service) (mounts []mount) {
+	for _, entry := range slices.Backward(s.VolumesFrom) {
+		name, mode, _ := strings.Cut(entry, ":")
+		other, at := t.byName[name], s.at.At("volumes_from", entry)
+		if other == nil || strings.HasPrefix(entry, types.ContainerPrefix) {
+			t.reject(at, "volumes_from can name only a service of the project; use an external volume")
+			continue
+		}
+		shared := t.mountsOf(other, &other.ContainerSpec, other.at)
+		if len(shared) == 0 {
+			t.warn(at, "volumes_from does not include the image's VOLUME paths; list them in the volumes of %s", name)
+		}
+		for _, m := range shared {
+			if m.ReadOnly = m.ReadOnly || mode == "ro"; m.Type != types.VolumeTypeTmpfs {
+				mounts = append(mounts, m)
+			}
+		}
+	}
+	return mounts
+}
+
+func (c *container) mountAll() {
+	for _, m := range c.mountsOf(c.service, c.spec, c.at) {
+		switch m.Type {
+		case types.VolumeTypeVolume:
+			c.mountVolume(m)
+		case types.VolumeTypeBind:
+			c.mountBind(m)
+		case types.VolumeTypeTmpfs:
+			c.attach(m, memory(cmp.Or(m.Tmpfs, &types.ServiceVolumeTmpfs{}).Size), "")
+		case types.VolumeTypeImage:
+			image := &corev1.ImageVolumeSource{Reference: m.Source, PullPolicy: corev1.PullIfNotPresent}
+			c.attach(m, corev1.VolumeSource{Image: image}, cmp.Or(m.Image, &types.ServiceVolumeImage{}).SubPath)
+		default:
+			c.reject(m.at, "the mount type %s is not supported by this version of Muster; use a volume", m.Type)
+		}
+	}
+	for _, entry := range c.spec.Tmpfs {
+		c.mountTmpfs(entry)
+	}
+	if c.spec.ShmSize > 0 && !c.pod.Spec.HostIPC && !c.isMounted("/dev/shm") {
+		c.attach(c.mountAt("/dev/shm", false, "shm_size"), memory(c.spec.ShmSize), "")
+	}
+	for _, device := range c.spec.Devices {
+		m := c.mountAt(cmp.Or(device.Target, device.Source), false, "devices", device.Source)
+		if m.Source = device.Source; c.spec.Privileged && path.IsAbs(m.Source) {
+			c.mountHostPath(m)
+		} else {
+			c.reject(m.at, "%s: host devices need privileged: true or a device plugin", m.Source)
+		}
+	}
+	for _, ref := range c.spec.Secrets {
+		c.mountObject("secrets", "/run/secrets", types.FileReferenceConfig(ref), types.FileObjectConfig(c.project.Secrets[ref.Source]))
+	}
+	for _, ref := range c.spec.Configs {
+		c.mountObject("configs", "/", types.FileReferenceConfig(ref), types.FileObjectConfig(c.project.Configs[ref.Source]))
+	}
+}
+
+// mountAt returns a mount for another key than volumes.
+func (c *container) mountAt(target string, readOnly bool, key ...string) mount {
+	return mount{types.ServiceVolumeConfig{Target: path.Clean(target), ReadOnly: readOnly}, c.service, c.at.At(key...)}
+}
+
+func (c *container) isMounted(target string) bool {
+	return slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == target })
+}
+
+// attach adds a volume to the pod, and mounts it in the container.
+func (c *container) attach(m mount, source corev1.VolumeSource, subPath string) *corev1.VolumeMount {
+	if !path.IsAbs(m.Target) || m.Target == "/" || c.isMounted(m.Target) {
+		c.reject(m.at, "cannot mount at %s; use an absolute path that has no other mount", m.Target)
+	}
+	name := hashedName(path.Base(m.Target), c.Name, m.Target)
+	if source.PersistentVolumeClaim != nil {
+		name = source.PersistentVolumeClaim.ClaimName
+	}
+	if !slices.ContainsFunc(c.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == name }) {
+		c.pod.Spec.Volumes = append(c.pod.Spec.Volumes, corev1.Volume{Name: name, VolumeSource: source})
+	}
+	subPath = strings.TrimPrefix(path.Clean("/"+subPath), "/")
+	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: name, MountPath: m.Target, ReadOnly: m.ReadOnly, SubPath: subPath})
+	return &c.VolumeMounts[len(c.VolumeMounts)-1]
+}
+
+// noteWrites records that the pod can change persistent files. claim is nil if they are not in a PVC.
+func (c *container) noteWrites(m mount, claim *claim) {
+	if !m.ReadOnly {
+		repository, _, _ := strings.Cut(path.Base(c.spec.Image), ":")
+		c.pod.writes = append(c.pod.writes, claim)
+		c.pod.isDatabase = c.pod.isDatabase || database.MatchString(repository+" "+m.Target)
+	}
+}
+
+func memory(limit types.UnitBytes) corev1.VolumeSource {
+	source := &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}
+	if limit > 0 {
+		source.SizeLimit = size(limit)
+	}
+	return corev1.VolumeSource{EmptyDir: source}
+}
+
+func (c *container) mountTmpfs(entry string) {
+	target, options, _ := strings.Cut(entry, ":")
+	m := c.mountAt(target, false, "tmpfs", target)
+	var limit types.UnitBytes
+	for option := range strings.SplitSeq(options, ",") {
+		switch name, value, _ := strings.Cut(option, "="); {
+		case slices.Contains([]string{"", "rw", "exec", "mode=1777", "mode=777", "mode=0777"}, option):
+		case option == "ro":
+			m.ReadOnly = true
+		case name != "size" || limit.DecodeMapstructure(value) != nil:
+			c.warn(m.at, "of the options of tmpfs, only ro and a size in bytes have an effect; every user can write to the directory")
+		}
+	}
+	c.attach(m, memory(limit), "")
+}
+
+var (
+	dockerState = regexp.MustCompile(`(docker|podman)\.sock(\.raw)?$|/pipe/docker_engine$|^/var/lib/docker(/|$)`)
+	// onEveryNode matches the paths that have the same meaning on all machines.
+	onEveryNode = regexp.MustCompile(`^/(etc/(localtime|timezone|ssl/certs)|usr/share/zoneinfo|(usr/)?lib/modules|sys/fs/cgroup|` +
+		`dev/(null|zero|u?random|shm|fuse|net/tun))(/|$)`)
+)
+
+func (c *container) mountBind(m mount) {
+	_, isLocal := c.project.Local[m.Source]
+	switch {
+	case dockerState.MatchString(m.Source) && strings.Contains(c.spec.Image, "traefik"):
+		c.reject(m.at, "Muster has no Docker API; use --skip %s, because the built-in ingress reads the Traefik labels", c.service.Name)
+	case dockerState.MatchString(m.Source):
+		c.reject(m.at, "Muster has no Docker API; remove the mount of %s, or use --skip %s", m.Source, c.service.Name)
+	case isLocal:
+		c.mountLocal(m)
+	default:
+		c.mountHostPath(m)
+	}
+}
+
+func (c *container) mountHostPath(m mount) {
+	if !onEveryNode.MatchString(m.Source) {
+		c.pin(m.at, m.Source)
+		c.noteWrites(m, nil)
+		if !m.ReadOnly && !strings.HasPrefix(m.Source, "/dev/") {
+			c.warn(m.at, "%s is a path on the node, and backups omit it; a named volume is backed up", m.Source)
+		}
+	}
+	mounted := c.attach(m, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: m.Source}}, "")
+	switch propagation := cmp.Or(m.Bind, &types.ServiceVolumeBind{}).Propagation; {
+	case strings.HasSuffix(propagation, "slave"):
+		mounted.MountPropagation = new(corev1.MountPropagationHostToContainer)
+	case strings.HasSuffix(propagation, "shared") && c.spec.Privileged:
+		mounted.MountPropagation = new(corev1.MountPropagationBidirectional)
+	case strings.HasSuffix(propagation, "shared"):
+		c.reject(m.at, "the propagation %s needs privileged: true; set it, or use rslave", propagation)
+	}
+}

@@ -1,0 +1,256 @@
+package translate
+
+import (
+	"cmp"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
+)
+
+func isTraefikLabel(key string) bool { return strings.HasPrefix(strings.ToLower(key), "traefik.") }
+
+// traefikLabels has a service's labels, by their name in lower case and without "traefik.".
+type traefikLabels map[string]*traefikLabel
+
+type traefikLabel struct {
+	value string
+	at    project.Path
+	used  bool
+}
+
+func labelsOf(s *service) traefikLabels {
+	labels := traefikLabels{}
+	read := func(from map[string]string, at project.Path) {
+		for _, key := range sortedKeys(from) {
+			if isTraefikLabel(key) {
+				labels[strings.ToLower(key)[len("traefik."):]] = &traefikLabel{value: from[key], at: at.At(key)}
+			}
+		}
+	}
+	read(s.Labels, s.at.At("labels"))
+	read(deployOf(s).Labels, s.at.At("deploy", "labels"))
+	return labels
+}
+
+// take returns a value, or "", and marks its label as handled.
+func (l traefikLabels) take(key string) string {
+	if l[key] == nil {
+		return ""
+	}
+	l[key].used = true
+	return strings.TrimSpace(l[key].value)
+}
+
+// names returns the routers, services or middlewares that have labels below prefix.
+func (l traefikLabels) names(prefix string) (names []string) {
+	for _, key := range sortedKeys(l) {
+		if rest, ok := strings.CutPrefix(key, prefix); ok {
+			name, _, _ := strings.Cut(rest, ".")
+			names = appendNew(names, name)
+		}
+	}
+	return names
+}
+
+func splitList(value string) []string {
+	return strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+var (
+	// withoutMeaning matches the labels that tell Traefik how to find containers, and middlewares, which apply only by name.
+	withoutMeaning = regexp.MustCompile(`^(enable|tags|constraint.*|(docker|swarm)\.\w+|http\.middlewares\..*)$`)
+	// harmless matches the labels without which a route is neither broken nor more open.
+	harmless = regexp.MustCompile(`^http\.(routers\.[^.]+\.(priority|tls\.domains.*|observability.*)|services\..*)$`)
+	// publicEntryPoint matches the usual names for ports 80 and 443. Its group is set for 443.
+	publicEntryPoint = regexp.MustCompile(`^(?:web|http|insecure|web-?insecure|(web-?secured?|https|secure))$`)
+)
+
+func (t *translator) traefikRoutes(s *service) (routes []*route) {
+	labels := labelsOf(s)
+	if strings.EqualFold(labels.take("enable"), "false") {
+		return nil
+	}
+	for _, name := range labels.names("http.routers.") {
+		if r := t.router(s, labels, name); r != nil {
+			routes = append(routes, r)
+		}
+	}
+	for _, key := range sortedKeys(labels) {
+		switch label := labels[key]; {
+		case label.used || withoutMeaning.MatchString(key):
+		case harmless.MatchString(key):
+			t.warn(label.at, "the label traefik.%s has no effect", key)
+		case strings.HasPrefix(key, "tcp.") || strings.HasPrefix(key, "udp."):
+			t.reject(label.at[:len(label.at)-1], "Traefik's TCP and UDP routers are not supported; remove their labels, and use ports")
+		default:
+			t.reject(label.at, "the label traefik.%s is not supported, and the route would be served without it; remove it", key)
+		}
+	}
+	hasDomain := slices.ContainsFunc(t.options.Domains, func(d string) bool { return strings.HasPrefix(strings.Replace(d, "=", ":", 1), s.Name+":") })
+	if labels["enable"] != nil && len(labels.names("http.routers.")) == 0 && !hasDomain {
+		t.warn(labels["enable"].at, "the Traefik labels have no rule, so the ingress does not serve the service; add --domain %s:PORT=HOST", s.Name)
+	}
+	return routes
+}
+
+func (t *translator) router(s *service, labels traefikLabels, name string) *route {
+	prefix := "http.routers." + name + "."
+	r := &route{name: name, at: s.at.At("labels"), service: s, annotations: map[string]string{}}
+	if rule := labels[prefix+"rule"]; rule != nil {
+		r.at = rule.at
+	}
+	entryPoints := splitList(strings.ToLower(labels.take(prefix + "entrypoints")))
+	for _, entryPoint := range entryPoints {
+		if found := publicEntryPoint.FindStringSubmatch(entryPoint); found != nil {
+			r.tls, r.plain = r.tls || found[1] != "", r.plain || found[1] == ""
+		}
+	}
+	if len(entryPoints) > 0 && !r.tls && !r.plain {
+		t.reject(labels[prefix+"entrypoints"].at, "the ingress would serve the entry point %s on the public ports 80 and 443; "+
+			"if you want that, rename it to web or websecure", entryPoints[0])
+	}
+	if resolver := labels.take(prefix + "tls.certresolver"); strings.Contains(strings.ToLower(resolver), "staging") {
+		r.issuer = "letsencrypt-staging"
+	} else if resolver != "" {
+		r.issuer = "letsencrypt"
+	}
+	if labels.take(prefix+"tls.options") != "" && !strings.HasPrefix(labels.take(prefix+"tls.options"), "default") {
+		t.reject(labels[prefix+"tls.options"].at, "tls.options is not supported, and may require client certificates; remove it")
+	}
+	if strings.EqualFold(labels.take(prefix+"tls"), "true") || r.issuer != "" || len(labels.names(prefix+"tls.")) > 0 {
+		r.tls, r.plain = true, false
+	}
+	r.plain = r.plain || !r.tls
+	for _, middleware := range splitList(labels.take(prefix + "middlewares")) {
+		t.applyMiddleware(r, labels[prefix+"middlewares"].at, middleware, 0)
+	}
+	t.setBackend(r, labels, labels.take(prefix+"service"))
+	var err error
+	if r.matches, err = parseRule(labels.take(prefix + "rule")); err != nil {
+		t.reject(r.at, "the rule of the router %s is not supported: %v; use Host, Path and PathPrefix with && and ||", name, err)
+		return nil
+	}
+	return r
+}
+
+// setBackend finds the port of a router. name is the router's Traefik service, or "".
+func (t *translator) setBackend(r *route, labels traefikLabels, name string) {
+	name = localName(name)
+	if defined := labels.names("http.services."); name == "" && len(defined) == 1 {
+		name = defined[0]
+	}
+	prefix := "http.services." + name + ".loadbalancer."
+	if r.port = port(labels.take(prefix + "server.port")); r.port == 0 && len(tcpPorts(r.service)) > 0 {
+		r.port = slices.Min(tcpPorts(r.service))
+	}
+	switch {
+	case r.annotations["force-ssl-redirect"] != "" && !r.tls:
+		r.port = cmp.Or(r.port, 80) // No request reaches it.
+	case strings.Contains(name, "@") || labels[prefix+"server.url"] != nil:
+		t.reject(r.at, "the Traefik service %s is not a container of the project; remove the router %s", name, r.name)
+	case r.port == 0:
+		t.reject(r.at, "the router %s has no port; add the container's port to expose", r.name)
+	}
+	if protocol := map[string]string{"https": "HTTPS", "h2c": "GRPC"}[labels.take(prefix+"server.scheme")]; protocol != "" {
+		r.annotations["backend-protocol"] = protocol
+	}
+	if cookie := labels.take(prefix + "sticky.cookie.name"); labels.take(prefix+"sticky.cookie") == "true" || cookie != "" {
+		r.annotations["affinity"], r.annotations["session-cookie-name"] = "cookie", cmp.Or(cookie, "INGRESSCOOKIE")
+	}
+	if labels[prefix+"passhostheader"] != nil && labels[prefix+"passhostheader"].value == "true" {
+		labels.take(prefix + "passhostheader")
+	}
+}
+
+// localName removes the providers that stand for labels.
+func localName(name string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(name), "@docker"), "@swarm")
+}
+
+// maxChain ends a cycle of chains.
+const maxChain = 5
+
+// applyMiddleware adds a middleware, which any service can define, even one that is skipped.
+func (t *translator) applyMiddleware(r *route, at project.Path, name string, depth int) {
+	prefix := "http.middlewares." + localName(name) + "."
+	var labels traefikLabels
+	for _, s := range slices.Concat([]*service{r.service}, t.all) {
+		if labels = labelsOf(s); len(labels.names(prefix)) > 0 {
+			break
+		}
+	}
+	kind := strings.Join(labels.names(prefix), ",")
+	take := func(key string) string { return labels.take(prefix + kind + "." + key) }
+	switch {
+	case kind == "compress":
+		t.warn(at, "the middleware %s has no effect; the ingress does not compress responses", name)
+		return
+	case kind == "chain" && depth < maxChain:
+		for _, link := range splitList(take("middlewares")) {
+			t.applyMiddleware(r, at, link, depth+1)
+		}
+		return
+	}
+	applied := t.setMiddleware(r, kind, take)
+	for key, label := range labels {
+		applied = applied && (label.used || !strings.HasPrefix(key, prefix))
+	}
+	if !applied {
+		t.reject(at, "middleware %s is not supported, and the route would be served without it; remove it, or write an Ingress", name)
+	}
+}
+
+// setMiddleware reports whether the route can have the middleware. It can have one of each kind.
+func (t *translator) setMiddleware(r *route, kind string, take func(key string) string) bool {
+	set := func(key, value string) bool {
+		if value == "" || r.annotations[key] != "" {
+			return false
+		}
+		r.annotations[key] = value
+		return true
+	}
+	switch kind {
+	case "redirectscheme":
+		take("permanent")
+		r.plain = false
+		return take("scheme") == "https" && cmp.Or(take("port"), "443") == "443" && (r.tls || set("force-ssl-redirect", "true"))
+	case "ipallowlist", "ipwhitelist":
+		return set("allowlist-source-range", strings.Join(splitList(take("sourcerange")), ","))
+	case "basicauth":
+		r.users = strings.Join(splitList(take("users")), "\n")
+		return r.users != "" && set("auth-realm", cmp.Or(take("realm"), "traefik"))
+	case "forwardauth":
+		take("trustforwardheader")
+		set("auth-response-headers", take("authresponseheaders"))
+		return set("auth-url", t.authURL(take("address")))
+	case "stripprefix":
+		prefixes := splitList(take("prefixes"))
+		take("forceslash")
+		if len(prefixes) != 1 || r.strip != "" || !strings.HasPrefix(prefixes[0], "/") {
+			return false
+		}
+		r.strip = strings.TrimSuffix(prefixes[0], "/")
+		return true
+	}
+	return false
+}
+
+// authURL makes the address of a service resolvable and reachable for the ingress.
+func (t *translator) authURL(address string) string {
+	parsed, err := url.Parse(address)
+	if err != nil {
+		return ""
+	}
+	for _, s := range t.active {
+		if slices.Contains(t.ownNames(s), parsed.Hostname()) {
+			number := cmp.Or(parsed.Port(), map[string]string{"https": "443"}[parsed.Scheme], "80")
+			s.routed = appendNew(s.routed, port(number))
+			parsed.Host = net.JoinHostPort(s.object+"."+t.options.Namespace+".svc", number)
+		}
+	}
+	return parsed.String()
+}

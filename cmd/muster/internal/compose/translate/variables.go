@@ -1,0 +1,115 @@
+package translate
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
+)
+
+// addSecret adds a Secret whose name changes with its content, so that a change replaces the pods.
+func (t *translator) addSecret(at project.Path, owner *pod, name string, data map[string][]byte) string {
+	size := 0
+	for _, value := range data {
+		size += len(value)
+	}
+	if size > corev1.MaxSecretSize {
+		t.reject(at, "the content exceeds the 1 MiB of a Secret; put it in the image or in a volume")
+	}
+	name = hashedName(name, name, owner.name, data)
+	for _, existing := range t.plan.Objects {
+		if existing.GetName() == name && existing.GetKind() == "Secret" {
+			return name
+		}
+	}
+	t.add(corev1.SchemeGroupVersion.WithKind("Secret"), &corev1.Secret{ObjectMeta: t.meta(name, owner), Immutable: new(true), Data: data})
+	return name
+}
+
+// addVariables puts the environment in Secrets, where $ has no meaning. A name that is not a valid key of a Secret,
+// such as list[0], is in the pod's spec and refers to a second Secret.
+func (c *container) addVariables() {
+	plain, others := map[string][]byte{}, map[string][]byte{}
+	var renamed []string
+	for _, name := range sortedKeys(c.variables) {
+		switch {
+		case len(validation.IsRelaxedEnvVarName(name)) > 0:
+			c.reject(c.at.At("environment", name), "the name of the variable %q is empty or not printable ASCII; rename the variable", name)
+		case len(validation.IsConfigMapKey(name)) == 0:
+			plain[name] = []byte(c.variables[name])
+		default:
+			others[strconv.Itoa(len(renamed))] = []byte(c.variables[name])
+			renamed = append(renamed, name)
+		}
+	}
+	store := func(data map[string][]byte) corev1.LocalObjectReference {
+		return corev1.LocalObjectReference{Name: c.addSecret(c.at.At("environment"), c.pod, c.Name+"-env", data)}
+	}
+	if len(plain) > 0 {
+		c.EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: store(plain)}}}
+	}
+	for i, name := range renamed {
+		key := &corev1.SecretKeySelector{LocalObjectReference: store(others), Key: strconv.Itoa(i)}
+		c.Env = append(c.Env, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: key}})
+	}
+}
+
+// secret is a variable that seems to have a password or a key.
+type secret struct{ name, value string }
+
+var (
+	secretName      = regexp.MustCompile(`(?i)^\w*(pass(word|wd|phrase)?|secret|token|credentials?|(\b|_|api)key|_pwd?)(_\w*)?$`)
+	urlWithPassword = regexp.MustCompile(`://[^/@\s]*:[^/@\s]+@`)
+)
+
+func secretValues(variables map[string]string) (secrets []secret) {
+	for _, name := range sortedKeys(variables) {
+		value := variables[name]
+		isSetting := len(value) < 5 || value == "false" || strings.HasSuffix(name, "_FILE")
+		if !isSetting && (secretName.MatchString(name) || urlWithPassword.MatchString(value) && !strings.Contains(name, ")")) {
+			secrets = append(secrets, secret{name, value})
+		}
+	}
+	return secrets
+}
+
+func containsSecret(text string, secrets []secret) bool {
+	return slices.ContainsFunc(secrets, func(s secret) bool { return strings.Contains(text, s.value) })
+}
+
+// secrets returns the container's own secrets and those of the Compose files, the longest first.
+func (c *container) secrets() []secret {
+	secrets := secretValues(c.spec.Environment.ToMapping())
+	for _, s := range secretValues(c.project.Interpolated) {
+		secrets = append(secrets, secret{"COMPOSE_" + s.name, s.value})
+	}
+	slices.SortStableFunc(secrets, func(a, b secret) int { return cmp.Compare(len(b.value), len(a.value)) })
+	return secrets
+}
+
+// escape returns the words that Kubernetes expands to a command. Each secret becomes a reference to a variable, so that
+// it is not in the pod's spec.
+func (c *container) escape(command []string) (words []string) {
+	secrets := c.secrets()
+	var pairs []string
+	for _, s := range secrets {
+		pairs = append(pairs, s.value, "$("+s.name+")")
+	}
+	replacer := strings.NewReplacer(append(pairs, "$", "$$")...)
+	for _, word := range command {
+		word = replacer.Replace(word)
+		for _, s := range secrets {
+			if strings.Contains(word, "$("+s.name+")") {
+				c.variables[s.name] = s.value
+			}
+		}
+		words = append(words, word)
+	}
+	return words
+}

@@ -1,0 +1,226 @@
+package translate
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
+)
+
+// Prefixes of the pod labels for affinity.
+const (
+	claimLabel = "com.docker.compose.volume/"
+	groupLabel = "com.docker.compose.volume-group"
+)
+
+// claim is a PVC, and the pods that mount it.
+type claim struct {
+	Volume
+	object corev1.PersistentVolumeClaim
+	pods   []*pod
+}
+
+// listVolumes names the top-level volumes, and finds the local paths that services write to.
+func (t *translator) listVolumes() {
+	short := map[string]string{}
+	for _, key := range t.project.VolumeNames() {
+		name := t.project.Volumes[key].Name
+		if short[name] = name; name == t.project.Name+"_"+key {
+			short[name] = key
+		}
+	}
+	var wanted []string
+	for _, name := range sortedKeys(short) {
+		if slices.Contains(wanted, short[name]) {
+			short[name] = hashedName(short[name], name)
+		}
+		wanted = append(wanted, short[name])
+	}
+	unique := uniqueNames(wanted)
+	t.volumeNames = map[string]string{}
+	for name := range short {
+		t.volumeNames[name] = unique[short[name]]
+	}
+	for _, s := range t.all {
+		volumes := slices.Clone(s.Volumes)
+		for _, hook := range s.PreStart {
+			volumes = append(volumes, hook.Volumes...)
+		}
+		for _, volume := range volumes {
+			source := cmp.Or(t.project.Volumes[volume.Source].DriverOpts["device"], volume.Source)
+			if _, isLocal := t.project.Local[source]; isLocal && !volume.ReadOnly {
+				t.written = appendNew(t.written, source)
+			}
+		}
+	}
+	slices.Sort(t.written)
+}
+
+func (c *container) mountVolume(m mount) {
+	options := cmp.Or(m.Volume, &types.ServiceVolumeVolume{})
+	declared, at := c.project.Volumes[m.Source], project.Path{"volumes", m.Source}
+	device, flags := declared.DriverOpts["device"], strings.Split(declared.DriverOpts["o"], ",")
+	switch kind := declared.DriverOpts["type"]; {
+	case m.Source == "":
+		if c.service.GetScale() > 1 {
+			c.warn(m.at, "the replicas share the anonymous volume at %s; use tmpfs for a directory of each replica", m.Target)
+		}
+		c.mountClaim(m, Volume{Claim: hashedName(m.owner.Name+"-"+path.Base(m.Target), m.owner.Name, m.Target)}, m.Extensions, m.at, options.Subpath)
+	case cmp.Or(declared.Driver, "local") != "local":
+		c.reject(at.At("driver"), "the volume driver %s is not supported by this version of Muster; use x-muster.storage_class", declared.Driver)
+		return
+	case strings.Join(slices.Collect(maps.Values(declared.DriverOpts)), "") == "":
+		c.mountNamed(m, declared, options.Subpath)
+	case device != "" && (slices.Contains(flags, "bind") || slices.Contains(flags, "rbind")):
+		if m.Source = device; options.Subpath != "" {
+			c.reject(m.at, "subpath is not supported for a volume with o: bind; mount the subdirectory")
+		}
+		c.mountBind(m)
+		return
+	case kind == "nfs" || kind == "nfs4":
+		c.mountNFS(m, device, flags, options.Subpath)
+	case kind == "tmpfs":
+		c.warn(at.At("driver_opts"), "each container gets a separate tmpfs, which ends with its pod")
+		c.mountTmpfs(m.Target + ":" + declared.DriverOpts["o"])
+		return
+	default:
+		c.reject(at.At("driver_opts"), "driver_opts supports only bind, NFS and tmpfs; create a PVC, and set external: true")
+		return
+	}
+	if !options.NoCopy {
+		c.docker.FillVolumes = append(c.docker.FillVolumes, m.Target)
+	}
+}
+
+func (c *container) mountNamed(m mount, declared types.VolumeConfig, subPath string) {
+	at := project.Path{"volumes", m.Source}
+	volume := Volume{Claim: c.volumeNames[declared.Name], DockerName: declared.Name, External: bool(declared.External)}
+	if volume.Claim != Name(m.Source) && volume.Claim != Name(declared.Name) {
+		c.warn(at, "the PVC is %s, because another volume has a similar name; if this volume has data already, rename the other volume", volume.Claim)
+	}
+	if m.Extensions["x-muster"] != nil {
+		c.reject(m.at, "x-muster has no effect on the mount of a named volume; move it to the top-level volume %s", m.Source)
+	}
+	claim := c.mountClaim(m, volume, declared.Extensions, at, subPath)
+	c.copyLabels(at.At("labels"), declared.Labels, &claim.object.ObjectMeta)
+}
+
+func (c *container) mountNFS(m mount, device string, flags []string, subPath string) {
+	at := project.Path{"volumes", m.Source, "driver_opts"}
+	server, export, hasServer := strings.Cut(device, ":/")
+	if !hasServer {
+		server, export = "", strings.TrimPrefix(device, "/")
+	}
+	for _, flag := range flags {
+		switch name, value, _ := strings.Cut(flag, "="); {
+		case name == "addr":
+			server = value
+		case name == "ro":
+			m.ReadOnly = true
+		case strings.HasSuffix(name, "vers") && !strings.HasPrefix(value, "4"):
+			c.reject(at, "%s needs mount options; create a PersistentVolume and a PVC, and set external: true", flag)
+		case name != "" && name != "rw" && !strings.HasSuffix(name, "vers"):
+			c.warn(at, "the NFS option %s has no effect; for mount options, create a PersistentVolume and a PVC", flag)
+		}
+	}
+	if server == "" {
+		c.reject(at, "the NFS volume has no server; set o: addr=SERVER")
+	}
+	c.attach(m, corev1.VolumeSource{NFS: &corev1.NFSVolumeSource{Server: server, Path: "/" + export}}, subPath)
+	c.noteWrites(m, nil)
+}
+
+// mountClaim mounts a PVC. settings has its x-muster, and at is where they are.
+func (c *container) mountClaim(m mount, volume Volume, settings types.Extensions, at project.Path, subPath string) *claim {
+	if deployOf(c.pod.first()).Mode == "global" && !volume.External {
+		c.reject(m.at, "a global service cannot mount a PVC, which is on one node; mount an absolute path, or use deploy.mode replicated")
+	}
+	if c.claims[volume.Claim] == nil {
+		c.claims[volume.Claim] = &claim{Volume: volume, object: corev1.PersistentVolumeClaim{ObjectMeta: c.meta(volume.Claim, nil)}}
+	}
+	claim := c.claims[volume.Claim]
+	spec := &claim.object.Spec
+	spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+	if text := extension(settings, "size"); text != "" || spec.Resources.Requests == nil {
+		size, err := resource.ParseQuantity(cmp.Or(text, "1Gi"))
+		if err != nil || size.Value() < 1<<20 {
+			c.reject(at.At("x-muster", "size"), "x-muster.size %s is invalid; write a size such as 10Gi", text)
+		}
+		spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: size}
+	}
+	if class := extension(settings, "storage_class"); class != "" {
+		spec.StorageClassName = &class
+	}
+	claim.Services, claim.pods = appendNew(claim.Services, c.service.Name), appendNew(claim.pods, c.pod)
+	c.pod.claims = appendNew(c.pod.claims, claim)
+	c.attach(m, corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: volume.Claim}}, subPath)
+	c.noteWrites(m, claim)
+	return claim
+}
+
+// addClaims adds the PVCs, and keeps the pods that share them on one node.
+func (t *translator) addClaims(pods []*pod) {
+	for _, name := range sortedKeys(t.claims) {
+		claim := t.claims[name]
+		if claim.Group == "" {
+			colocate(claim)
+		}
+		if !claim.External {
+			t.add(corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"), &claim.object)
+		}
+		t.plan.Volumes = append(t.plan.Volumes, claim.Volume)
+	}
+	// A local volume draws its pods to its node. This does the same for a CSI volume that one node attaches.
+	for _, p := range pods {
+		for _, claim := range p.claims {
+			affinity, term := together(p, claimLabel+claim.Claim, "true")
+			affinity.PreferredDuringSchedulingIgnoredDuringExecution = append(affinity.PreferredDuringSchedulingIgnoredDuringExecution,
+				corev1.WeightedPodAffinityTerm{Weight: 100, PodAffinityTerm: term})
+		}
+	}
+}
+
+// colocate handles the PVCs that are connected with first through their pods. If two shared PVCs have different pods,
+// they could land on different nodes, and a pod that mounts both could never run. Only then is affinity required,
+// because adding it restarts the pods.
+func colocate(first *claim) {
+	claims := []*claim{first}
+	var pods, sharing []*pod
+	var node string
+	var needsAffinity bool
+	for i := 0; i < len(claims); i++ {
+		if len(claims[i].pods) > 1 {
+			needsAffinity = needsAffinity || sharing != nil && !slices.Equal(sharing, claims[i].pods)
+			sharing = claims[i].pods
+		}
+		for _, p := range claims[i].pods {
+			pods, claims, node = appendNew(pods, p), appendNew(claims, p.claims...), cmp.Or(node, p.node)
+		}
+	}
+	for _, claim := range claims {
+		claim.Group, claim.Node = first.Claim, node
+	}
+	for _, p := range pods {
+		if p.node = node; needsAffinity && node == "" {
+			affinity, term := together(p, groupLabel, first.Claim)
+			affinity.RequiredDuringSchedulingIgnoredDuringExecution = []corev1.PodAffinityTerm{term}
+		}
+	}
+}
+
+// together labels a pod, and returns the term for the nodes that run a pod with the label.
+func together(p *pod, key, value string) (*corev1.PodAffinity, corev1.PodAffinityTerm) {
+	p.Labels[key] = value
+	affinity := affinityOf(p)
+	affinity.PodAffinity = cmp.Or(affinity.PodAffinity, &corev1.PodAffinity{})
+	selector := &metav1.LabelSelector{MatchLabels: map[string]string{key: value}}
+	return affinity.PodAffinity, corev1.PodAffinityTerm{LabelSelector: selector, TopologyKey: corev1.LabelHostname}
+}
