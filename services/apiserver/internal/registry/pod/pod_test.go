@@ -59,6 +59,10 @@ func TestBinding(t *testing.T) {
 	if err := sub.Apply(pod.DeepCopy(), annotated); !apierrors.IsInvalid(err) {
 		t.Errorf("binding with a bad annotation: %v", err)
 	}
+	annotated.Annotations = map[string]string{"muster.io/container-options": "{}"}
+	if err := sub.Apply(pod.DeepCopy(), annotated); !apierrors.IsInvalid(err) {
+		t.Errorf("binding with an annotation that Pod Security has not seen: %v", err)
+	}
 	if err := sub.Apply(pod, to("n1")); err != nil {
 		t.Fatal(err)
 	}
