@@ -24,7 +24,8 @@ func TestCompletedPodIsAReplica(t *testing.T) {
 	o := replicaset.Observed{Set: rs, Pods: []*corev1.Pod{pod("a"), pod("b", completed)}, Now: now,
 		FailoverIn: func(*corev1.Pod) (time.Duration, bool) { return 0, true }}
 	plan := replicaset.Decide(o)
-	if s := plan.Status; plan.Create+len(plan.Replace)+len(plan.Delete) > 0 || s.Replicas != 2 || s.ReadyReplicas != 2 || s.AvailableReplicas != 2 {
+	s := plan.Status
+	if plan.Create+len(plan.Replace)+len(plan.Delete) > 0 || s.Replicas != 2 || s.ReadyReplicas != 2 || s.AvailableReplicas != 2 {
 		t.Errorf("plan: %+v", plan)
 	}
 	o.Set = set(1)

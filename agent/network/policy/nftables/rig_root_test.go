@@ -115,8 +115,8 @@ func (r *rig) serve() {
 			proxy.Service{Name: "x/web:" + string(p), Protocol: p, ClusterIP: vip.Addr(), Port: vip.Port(), NodePort: 30080, Endpoints: []netip.AddrPort{r.at["web"]}},
 			proxy.Service{Name: "x/remote:" + string(p), Protocol: p, ClusterIP: farVIP.Addr(), Port: farVIP.Port(), Endpoints: []netip.AddrPort{r.at["remote"]}})
 	}
-	rules.Services = append(rules.Services, proxy.Service{Name: "x/web:*", Protocol: proxy.AnyProtocol, ClusterIP: allPortsVIP.Addr(), Inside: true,
-		Endpoints: []netip.AddrPort{netip.AddrPortFrom(r.addressOf("web"), 0)}})
+	rules.Services = append(rules.Services, proxy.Service{Name: "x/web:*", Protocol: proxy.AnyProtocol, ClusterIP: allPortsVIP.Addr(),
+		Inside: true, Endpoints: []netip.AddrPort{netip.AddrPortFrom(r.addressOf("web"), 0)}})
 	r.at["all-ports"] = allPortsVIP
 	r.at["service"], r.at["far-service"], r.at["node-port"] = vip, farVIP, netip.AddrPortFrom(nodeIP, 30080)
 	r.node.Do(r.TB, func() error {
