@@ -120,7 +120,8 @@ func (p *Project) read(found *cli.ProjectOptions, stdin io.Reader) (details type
 			err = p.sources.add(found.ConfigPaths[i], text, details.WorkingDir)
 		}
 		errs = append(errs, err)
-		details.ConfigFiles = append(details.ConfigFiles, types.ConfigFile{Filename: found.ConfigPaths[i], Content: append([]byte{}, text...)})
+		file := types.ConfigFile{Filename: found.ConfigPaths[i], Content: append([]byte{}, text...)} // It must not be nil.
+		details.ConfigFiles = append(details.ConfigFiles, file)
 	}
 	return details, errors.Join(errs...)
 }

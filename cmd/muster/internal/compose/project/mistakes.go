@@ -40,7 +40,9 @@ func (l *loading) explain(ctx context.Context, first error) error {
 func (l *loading) invalidSettings(ctx context.Context) (messages []string) {
 	for _, config := range l.details.ConfigFiles {
 		file := l.project.sources.files[config.Filename]
-		inFile := &Project{sources: &sources{variables: l.project.sources.variables, merged: []*source{file}, files: l.project.sources.files}}
+		alone := *l.project.sources
+		alone.merged = []*source{file}
+		inFile := &Project{sources: &alone}
 		var check func(path Path, value any)
 		check = func(path Path, value any) {
 			err := l.try(ctx, path, value)
@@ -133,17 +135,31 @@ func (l *loading) missingReferences(loaded *types.Project) (messages []string) {
 
 // These match compose-go's errors.
 var (
-	validating     = regexp.MustCompile(`^validating .*?: +|^error while interpolating |: invalid compose project$`)
-	settingPath    = regexp.MustCompile(`(?:^|')((?:services|volumes|networks|secrets|configs|include|name)\b[^\s:']*)`)
-	quotedService  = regexp.MustCompile(`service "([^"]+)"`)
-	unknownKeys    = regexp.MustCompile(`^.*?additional properties '([^']*)'(.*) not allowed`)
-	excludedKey    = regexp.MustCompile(`^(.*)\.([^.]*) false schema$`)
-	missingValue   = regexp.MustCompile(`required variable (\w+)`)
-	unparsableFile = regexp.MustCompile(`^failed to parse (.*?): (.*)`)
+	validating      = regexp.MustCompile(`^validating .*?: +|^error while interpolating |: invalid compose project$`)
+	settingPath     = regexp.MustCompile(`(?:^|')((?:services|volumes|networks|secrets|configs|include|name)\b[^\s:']*)`)
+	quotedService   = regexp.MustCompile(`service "([^"]+)"`)
+	unknownKeys     = regexp.MustCompile(`^.*?additional properties '([^']*)'(.*) not allowed`)
+	excludedKey     = regexp.MustCompile(`^(.*)\.([^.]*) false schema$`)
+	missingValue    = regexp.MustCompile(`required variable (\w+)`)
+	unparsableFile  = regexp.MustCompile(`(?s)^failed to parse (.*?): (.*)`)
+	invalidTemplate = regexp.MustCompile(`invalid interpolation format for (.*)\.\n`)
 )
 
 // locateAll returns the messages in an error of compose-go. path is the setting that caused it, or nil.
 func (p *Project) locateAll(err error, path Path) (messages []string) {
+	if found := unparsableFile.FindStringSubmatch(err.Error()); found != nil {
+		line, message := userfile.SplitError(errors.New(found[2]), 1)
+		line, message = userfile.SplitError(errors.New(message), line) // The document's line may precede the mistake's.
+		message, _, _ = strings.Cut(message, "\n")
+		return []string{fmt.Sprintf("%s:%d: invalid YAML: %s", display(found[1]), line, message)}
+	}
+	// This error continues with the value, which may be a secret.
+	for _, found := range invalidTemplate.FindAllStringSubmatch(err.Error(), -1) {
+		messages = append(messages, p.Describe(splitPath(found[1]), found[1]+" has an invalid ${...}; write $$ for a literal $"))
+	}
+	if len(messages) > 0 {
+		return messages
+	}
 	for message := range strings.SplitSeq(err.Error(), "\n") {
 		if message != "" && !strings.HasPrefix(message, "decoding failed") {
 			messages = append(messages, p.locate(message, path))
@@ -154,10 +170,8 @@ func (p *Project) locateAll(err error, path Path) (messages []string) {
 
 // locate finds the setting that a message is about, and adds a remedy.
 func (p *Project) locate(message string, known Path) string {
-	if found := unparsableFile.FindStringSubmatch(message); found != nil {
-		return display(found[1]) + ": invalid YAML: " + strings.TrimPrefix(found[2], "yaml: ")
-	}
-	message = strings.ReplaceAll(validating.ReplaceAllString(message, ""), "be a array", "be a list")
+	message = validating.ReplaceAllString(message, "")
+	message = strings.NewReplacer("be a array", "be a list", "be a integer", "be an integer").Replace(message)
 	message = excludedKey.ReplaceAllString(message, "$1 additional properties '$2' not allowed")
 	var path Path
 	if found := settingPath.FindStringSubmatch(message); found != nil {

@@ -57,7 +57,8 @@ services:
 	if want := []string{"shop", "web:1", "shell", "'$x' # y", "b,c,web"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	want := []string{"compose.yaml: version has no effect; you can remove it", "the variable UNSET is not set, so its value is empty; set it in .env"}
+	want := []string{"compose.yaml: version has no effect; you can remove it",
+		"the variable UNSET is not set, so its value is empty; set it in .env"}
 	if !slices.Equal(p.Warnings, want) {
 		t.Errorf("got %q, want %q", p.Warnings, want)
 	}
@@ -137,12 +138,15 @@ func TestMistakes(t *testing.T) {
 		{web + "    prots: [80]\n  db:\n    image: db\n    ports: 80\n", "",
 			"compose.yaml:7: service db: services.db.ports must be|compose.yaml:4: service web: unknown key 'prots'"},
 		{web + "    volumes: [data:/a]\n    networks: [b]\n    depends_on: [c]\n    env_file: d.env\n", "",
-			":5: service web: b is not declared|:4: service web: data is not declared|:6: service web: it depends on c|:7: service web: d.env does not"},
-		{web + "    environment:\n      - A=1\n      - B=${B:?}\n    user: ${C:?}\n", "", ":6: service web: |set B in .env|:7: service web: "},
+			":5: service web: b is not declared|:4: service web: data is not declared|" +
+				":6: service web: it depends on c|:7: service web: d.env does not"},
+		{web + "    environment:\n      - A=1\n      - B=${B:?}\n    user: ${C:?}\n", "",
+			":6: service web: |set B in .env|:7: service web: "},
 		{web + "    ports:\n      - 80:http\n", "", "compose.yaml:5: "},
 		{web + "    mem_limit: much\n", "", "compose.yaml:4: service web: "},
 		{web + "\tuser: a\n", "", "indented with a tab"},
-		{web + "    image: other\n", "", "already defined"},
+		{web + "    image: other\n", "", "compose.yaml:4: invalid YAML: |already defined"},
+		{web + "    user: ${ hunter2}\n", "", "compose.yaml:4: service web: |write $$"},
 		{web + "    ulimits: {nofile: {soft: [], hard: 1}}\n", "", "compose.yaml:4: service web: "},
 		{"web:\n  image: web\n", "", "under the key services"},
 		{"", "", "compose.yaml: empty"},

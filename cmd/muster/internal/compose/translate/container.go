@@ -199,6 +199,7 @@ func (c *container) setMetadata() {
 	case "none", "journald":
 		c.warn(at, "the log driver %s has no effect; the logs are on the node, for muster compose logs", c.spec.Logging.Driver)
 	default:
-		c.reject(at, "the log driver %s is not supported by this version of Muster; remove it, and run a log collector", c.spec.Logging.Driver)
+		c.reject(at,
+			"the log driver %s is not supported by this version of Muster; remove it, and run a log collector", c.spec.Logging.Driver)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,9 +20,9 @@ import (
 
 var (
 	// fileName matches the names that have an extension, except directories such as conf.d and v1.2.
-	fileName = regexp.MustCompile(`([^/\\.]\.([a-zA-Z]\w+|[a-ce-zA-Z])|[/\\]\.env|[/\\]Caddyfile)$`)
+	fileName = pattern(`([^/\\.]\.([a-zA-Z]\w+|[a-ce-zA-Z])|[/\\]\.env|[/\\]Caddyfile)$`)
 	// stateFile matches the files that a service writes, rather than reads.
-	stateFile = regexp.MustCompile(`(\.(db|sqlite3?|log)|acme\.json)$`)
+	stateFile = pattern(`(\.(db|sqlite3?|log)|acme\.json)$`)
 )
 
 // mountLocal mounts the client's files. Files that no service writes go into a Secret, and follow every change. The
@@ -37,10 +36,10 @@ func (c *container) mountLocal(m mount) {
 	switch {
 	case !filepath.IsAbs(m.Source):
 		c.reject(m.at, "%s is a Windows path; use a relative path", short)
-	case missing && (m.Bind != nil && !bool(m.Bind.CreateHostPath) || fileName.MatchString(m.Source) && path.Ext(m.Target) != "" ||
+	case missing && (m.Bind != nil && !bool(m.Bind.CreateHostPath) || fileName().MatchString(m.Source) && path.Ext(m.Target) != "" ||
 		path.Base(short) == "Caddyfile"):
 		c.reject(m.at, "%s does not exist; create the file, or a directory", short)
-	case root != "" && (!isFile || stateFile.MatchString(m.Source)):
+	case root != "" && (!isFile || stateFile().MatchString(m.Source)):
 		c.mountUpload(m, root)
 	case missing:
 		c.mountFiles(m, nil)
@@ -71,7 +70,7 @@ func (t *translator) writtenRoot(source string) string {
 
 func (c *container) mountUpload(m mount, root string) {
 	short := c.project.Local[root]
-	volume := Volume{Claim: hashedName("bind-"+short, short)}
+	volume := Volume{Claim: hashedName("bind-"+sanitize(short), short)}
 	subPath := filepath.ToSlash(strings.TrimPrefix(m.Source, root))
 	if info, err := os.Stat(root); err == nil {
 		volume.Upload = root
@@ -79,7 +78,8 @@ func (c *container) mountUpload(m mount, root string) {
 			subPath = info.Name()
 		}
 		if c.claims[volume.Claim] == nil {
-			c.warn(m.at, "%s is copied to the PVC %s only once; a mount with :ro and at most 1 MiB follows your changes", short, volume.Claim)
+			c.warn(m.at,
+				"%s is copied to the PVC %s only once; a mount with :ro and at most 1 MiB follows your changes", short, volume.Claim)
 		}
 	}
 	c.mountClaim(m, volume, m.Extensions, m.at, subPath)
@@ -99,7 +99,7 @@ func (c *container) mountFiles(m mount, files []project.File) {
 		data[key] = file.Content
 		source.Items = append(source.Items, corev1.KeyToPath{Key: key, Path: path.Join(top, file.Path), Mode: new(int32(file.Mode))})
 		c.setOwner(m.Target, file.Owner)
-		if dockerResolver.Match(file.Content) {
+		if dockerResolver().Match(file.Content) {
 			c.warn(m.at, "%s names Docker's resolver 127.0.0.11, which pods do not have; use kube-dns.kube-system and names such as "+
 				"SERVICE.%s.svc.cluster.local, or remove the resolver", path.Join(m.Target, file.Path), c.options.Namespace)
 		}
@@ -108,7 +108,7 @@ func (c *container) mountFiles(m mount, files []project.File) {
 	c.attach(m, corev1.VolumeSource{Secret: source}, top)
 }
 
-var dockerResolver = regexp.MustCompile(`\b127\.0\.0\.11\b`)
+var dockerResolver = pattern(`\b127\.0\.0\.11\b`)
 
 // setOwner sets the owner of a mount's files, unless it is root.
 func (c *container) setOwner(target, owner string) {
@@ -154,7 +154,8 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 	}
 	const content = "content"
 	name := Name(object.Name)
-	c.warn(declared, "the Secret %s must exist: kubectl create secret generic %[1]s -n %s --from-file=%s=FILE", name, c.options.Namespace, content)
+	c.warn(declared,
+		"the Secret %s must exist: kubectl create secret generic %[1]s -n %s --from-file=%s=FILE", name, c.options.Namespace, content)
 	items := []corev1.KeyToPath{{Key: content, Path: content, Mode: new(int32(file.Mode))}}
 	c.attach(m, corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, Items: items}}, content)
 	c.setOwner(m.Target, file.Owner)

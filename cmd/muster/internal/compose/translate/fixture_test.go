@@ -25,7 +25,8 @@ func enterProject(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "shop")
 	for name, text := range files {
 		name = filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644), os.Chmod(name, 0o644)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644),
+			os.Chmod(name, 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -154,7 +154,8 @@ func (t *translator) addIngress(r *route) {
 	var hosts []string
 	for _, m := range r.matches {
 		rule := &networkingv1.HTTPIngressRuleValue{Paths: []networkingv1.HTTPIngressPath{t.ingressPath(r, m)}}
-		ingress.Spec.Rules = append(ingress.Spec.Rules, networkingv1.IngressRule{Host: m.host, IngressRuleValue: networkingv1.IngressRuleValue{HTTP: rule}})
+		ingress.Spec.Rules = append(ingress.Spec.Rules,
+			networkingv1.IngressRule{Host: m.host, IngressRuleValue: networkingv1.IngressRuleValue{HTTP: rule}})
 		if m.host != "" {
 			hosts = appendNew(hosts, m.host)
 			s.urls = appendNew(s.urls, map[bool]string{true: "https://", false: "http://"}[r.tls]+m.host+strings.TrimSuffix(m.path, "/"))
@@ -196,7 +197,8 @@ func (t *translator) ingressPath(r *route, m match) networkingv1.HTTPIngressPath
 	case r.strip == "":
 	case hasPrefix:
 		slash := map[bool]string{true: "/", false: "/?"}[strings.HasPrefix(rest, "/")]
-		path.Path = prefix + slash + "(" + regexp.QuoteMeta(strings.TrimPrefix(rest, "/")) + map[bool]string{true: ")$", false: ".*)"}[m.exact]
+		end := map[bool]string{true: ")$", false: ".*)"}[m.exact]
+		path.Path = prefix + slash + "(" + regexp.QuoteMeta(strings.TrimPrefix(rest, "/")) + end
 	case m.path == "/" && !m.exact:
 		path.Path = "/(?:" + prefix[1:] + "/?)?(.*)"
 	default:

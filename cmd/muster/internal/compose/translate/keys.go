@@ -50,7 +50,8 @@ var keyRules = []keyRule{
 		network_mode networks.aliases links hostname domainname extra_hosts dns dns_search dns_opt
 		volumes.type volumes.source volumes.target volumes.read_only volumes.volume.nocopy volumes.volume.subpath
 		volumes.bind.create_host_path volumes.bind.propagation volumes.tmpfs.size volumes.image.subpath volumes_from tmpfs shm_size
-		secrets.source secrets.target secrets.mode secrets.uid secrets.gid configs.source configs.target configs.mode configs.uid configs.gid
+		secrets.source secrets.target secrets.mode secrets.uid secrets.gid
+		configs.source configs.target configs.mode configs.uid configs.gid
 		privileged cap_add cap_drop read_only security_opt sysctls ulimits pid ipc uts cgroup userns_mode runtime
 		devices.source devices.target devices.permissions gpus cpus cpu_quota cpu_period mem_limit mem_reservation logging.driver
 		deploy.mode deploy.replicas deploy.labels deploy.endpoint_mode deploy.restart_policy.condition deploy.restart_policy.max_attempts
@@ -75,7 +76,8 @@ var keyRules = []keyRule{
 	{ignored, "services", "networks.use_service_name_alias", "a service's name always resolves"},
 	{ignored, "services", "volumes.consistency volumes.bind.selinux volumes.bind.recursive volumes.volume.labels", ""},
 	{ignored, "services", "volumes.tmpfs.mode", "every user can write to the directory"},
-	{rejected, "services", "mac_address networks.ipv4_address networks.ipv6_address networks.link_local_ips networks.mac_address", fixedAddress},
+	{rejected, "services", "mac_address networks.ipv4_address networks.ipv6_address networks.link_local_ips networks.mac_address",
+		fixedAddress},
 	{rejected, "services", "external_links", "join an external network, and use the name SERVICE.PROJECT"},
 	{rejected, "services", "use_api_socket", "Muster has no Docker API"},
 	{rejected, "services", "provider models", "run the dependency as a service"},

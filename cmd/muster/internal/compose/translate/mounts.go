@@ -3,7 +3,6 @@ package translate
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -130,7 +129,7 @@ func (c *container) noteWrites(m mount, claim *claim) {
 	if !m.ReadOnly {
 		repository, _, _ := strings.Cut(path.Base(c.spec.Image), ":")
 		c.pod.writes = append(c.pod.writes, claim)
-		c.pod.isDatabase = c.pod.isDatabase || database.MatchString(repository+" "+m.Target)
+		c.pod.isDatabase = c.pod.isDatabase || database().MatchString(repository+" "+m.Target)
 	}
 }
 
@@ -159,18 +158,18 @@ func (c *container) mountTmpfs(entry string) {
 }
 
 var (
-	dockerState = regexp.MustCompile(`(docker|podman)\.sock(\.raw)?$|/pipe/docker_engine$|^/var/lib/docker(/|$)`)
+	dockerState = pattern(`(docker|podman)\.sock(\.raw)?$|/pipe/docker_engine$|^/var/lib/docker(/|$)`)
 	// onEveryNode matches the paths that have the same meaning on all machines.
-	onEveryNode = regexp.MustCompile(`^/(etc/(localtime|timezone|ssl/certs)|usr/share/zoneinfo|(usr/)?lib/modules|sys/fs/cgroup|` +
+	onEveryNode = pattern(`^/(etc/(localtime|timezone|ssl/certs)|usr/share/zoneinfo|(usr/)?lib/modules|sys/fs/cgroup|` +
 		`dev/(null|zero|u?random|shm|fuse|net/tun))(/|$)`)
 )
 
 func (c *container) mountBind(m mount) {
 	_, isLocal := c.project.Local[m.Source]
 	switch {
-	case dockerState.MatchString(m.Source) && strings.Contains(c.spec.Image, "traefik"):
+	case dockerState().MatchString(m.Source) && strings.Contains(c.spec.Image, "traefik"):
 		c.reject(m.at, "Muster has no Docker API; use --skip %s, because the built-in ingress reads the Traefik labels", c.service.Name)
-	case dockerState.MatchString(m.Source):
+	case dockerState().MatchString(m.Source):
 		c.reject(m.at, "Muster has no Docker API; remove the mount of %s, or use --skip %s", m.Source, c.service.Name)
 	case isLocal:
 		c.mountLocal(m)
@@ -180,7 +179,7 @@ func (c *container) mountBind(m mount) {
 }
 
 func (c *container) mountHostPath(m mount) {
-	if !onEveryNode.MatchString(m.Source) {
+	if !onEveryNode().MatchString(m.Source) {
 		c.pin(m.at, m.Source)
 		c.noteWrites(m, nil)
 		if !m.ReadOnly && !strings.HasPrefix(m.Source, "/dev/") {

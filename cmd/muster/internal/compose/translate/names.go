@@ -6,12 +6,18 @@ import (
 	"encoding/json"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // maxName leaves space for a suffix within the 63 characters of a DNS label.
 const maxName = 50
 
-var notInLabel = regexp.MustCompile(`[^a-z0-9-]+`)
+// pattern compiles an expression on first use, so that the daemons in this binary do not.
+func pattern(expression string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
+}
+
+var notInLabel = pattern(`[^a-z0-9-]+`)
 
 // Name returns the DNS label for the name of a project, service or volume. It is a project's default namespace, and the
 // value of LabelProject.
@@ -24,7 +30,7 @@ func Name(name string) string {
 }
 
 func sanitize(name string) string {
-	return strings.Trim(notInLabel.ReplaceAllString(strings.ToLower(name), "-"), "-")
+	return strings.Trim(notInLabel().ReplaceAllString(strings.ToLower(name), "-"), "-")
 }
 
 // hashedName returns a DNS label that resembles name, and differs for each identity.

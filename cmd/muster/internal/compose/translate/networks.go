@@ -69,7 +69,8 @@ func (t *translator) addPolicy(p *pod) {
 		}
 		peers = append(peers, peer)
 	}
-	spec := networkingv1.NetworkPolicySpec{PodSelector: *t.selector(p), PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress}}
+	spec := networkingv1.NetworkPolicySpec{PodSelector: *t.selector(p),
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress}}
 	var routed []corev1.ServicePort
 	for _, s := range p.members {
 		for _, number := range s.routed {
@@ -92,7 +93,8 @@ func (t *translator) addPolicy(p *pod) {
 	}
 	if t.isInternal(p) && len(peers) > 0 {
 		dns := policyPorts(servicePort(corev1.ProtocolUDP, 53, 53), servicePort(corev1.ProtocolTCP, 53, 53))
-		spec.Egress = []networkingv1.NetworkPolicyEgressRule{{To: peers}, {To: podsIn(metav1.NamespaceSystem, "k8s-app", "kube-dns"), Ports: dns}}
+		spec.Egress = []networkingv1.NetworkPolicyEgressRule{{To: peers},
+			{To: podsIn(metav1.NamespaceSystem, "k8s-app", "kube-dns"), Ports: dns}}
 	}
 	t.add(networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy"), &networkingv1.NetworkPolicy{ObjectMeta: t.meta(p.name, p), Spec: spec})
 }
@@ -106,7 +108,8 @@ func podsIn(namespace, label, value string) []networkingv1.NetworkPolicyPeer {
 
 func policyPorts(ports ...corev1.ServicePort) (list []networkingv1.NetworkPolicyPort) {
 	for _, port := range ports {
-		list = append(list, networkingv1.NetworkPolicyPort{Protocol: new(port.Protocol), Port: new(intstr.FromInt32(port.TargetPort.IntVal))})
+		list = append(list,
+			networkingv1.NetworkPolicyPort{Protocol: new(port.Protocol), Port: new(intstr.FromInt32(port.TargetPort.IntVal))})
 	}
 	return list
 }
@@ -156,11 +159,14 @@ func (t *translator) addService(s *service) {
 	for _, other := range t.active {
 		for _, name := range t.allNames(other) {
 			if other != s && slices.Contains(aliases, name) {
-				t.warn(s.at, "the service %s also has the name %s; all networks of a project share their names, so rename one", other.Name, name)
+				t.warn(s.at,
+					"the service %s also has the name %s; all networks of a project share their names, so rename one", other.Name, name)
 			}
 		}
 	}
-	object.Annotations[dockercompat.DNSAliases] = strings.Join(aliases, ",")
+	if len(aliases) > 0 {
+		object.Annotations[dockercompat.DNSAliases] = strings.Join(aliases, ",")
+	}
 	switch mode := deployOf(s).EndpointMode; mode {
 	case "dnsrr":
 		object.Spec.ClusterIP, object.Spec.PublishNotReadyAddresses = corev1.ClusterIPNone, true

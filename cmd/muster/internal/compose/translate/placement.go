@@ -2,7 +2,6 @@ package translate
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"github.com/containerd/platforms"
@@ -46,18 +45,19 @@ func nodeLabel(attribute string) string {
 	}[attribute]
 }
 
-var constraintSyntax = regexp.MustCompile(`^\s*(\S+?)\s*(==|!=)\s*(\S+)\s*$`)
+var constraintSyntax = pattern(`^\s*(\S+?)\s*(==|!=)\s*(\S+)\s*$`)
 
 func (t *translator) place(s *service) {
 	placement, at := deployOf(s).Placement, s.at.At("deploy", "placement")
 	for i, constraint := range placement.Constraints {
-		found := constraintSyntax.FindStringSubmatch(constraint)
+		found := constraintSyntax().FindStringSubmatch(constraint)
 		if found != nil && found[1] == "node.role" {
 			t.warn(at.At("constraints", index(i)), "the constraint on node.role has no effect; label the nodes, and use node.labels.NAME")
 			continue
 		}
 		if found == nil || nodeLabel(found[1]) == "" || len(validation.IsValidLabelValue(found[3])) > 0 {
-			t.reject(at.At("constraints", index(i)), "the constraint %q is not supported; use node.hostname or node.labels.NAME", constraint)
+			t.reject(at.At("constraints", index(i)),
+				"the constraint %q is not supported; use node.hostname or node.labels.NAME", constraint)
 			continue
 		}
 		requirement := corev1.NodeSelectorRequirement{Key: nodeLabel(found[1]), Operator: corev1.NodeSelectorOpIn, Values: found[3:]}
@@ -81,7 +81,9 @@ func (t *translator) place(s *service) {
 	switch limit := placement.MaxReplicas; {
 	case limit == 1:
 		apart := corev1.PodAffinityTerm{LabelSelector: t.selector(s.pod), TopologyKey: corev1.LabelHostname}
-		affinityOf(s.pod).PodAntiAffinity = &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{apart}}
+		affinityOf(s.pod).PodAntiAffinity = &corev1.PodAntiAffinity{
+			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{apart},
+		}
 	case limit > 1:
 		t.warn(at.At("max_replicas_per_node"), "max_replicas_per_node has no effect above 1; the scheduler spreads the replicas")
 	}
@@ -93,7 +95,7 @@ func (c *container) pin(at []string, subject string) {
 		return
 	}
 	for _, constraint := range deployOf(c.pod.first()).Placement.Constraints {
-		if found := constraintSyntax.FindStringSubmatch(constraint); found != nil && found[1] == "node.hostname" && found[2] == "==" {
+		if found := constraintSyntax().FindStringSubmatch(constraint); found != nil && found[1] == "node.hostname" && found[2] == "==" {
 			return
 		}
 	}

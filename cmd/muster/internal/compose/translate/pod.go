@@ -98,7 +98,8 @@ func (t *translator) checkMember(s *service, key string) {
 		t.reject(s.at.At(key), "the service shares the pod of %s, so it cannot be scaled separately; scale %[1]s", first.Name)
 	}
 	if deploy := deployOf(s); deploy.Mode != "" || deploy.UpdateConfig != nil {
-		t.warn(s.at.At("deploy"), "deploy.mode and deploy.update_config have no effect, because the service shares the pod of %s", first.Name)
+		t.warn(s.at.At("deploy"),
+			"deploy.mode and deploy.update_config have no effect, because the service shares the pod of %s", first.Name)
 	}
 }
 
@@ -125,7 +126,8 @@ func (t *translator) buildPod(p *pod) {
 	p.isJob = !slices.ContainsFunc(p.members, func(s *service) bool { return !t.runsOnce(s) })
 	for _, s := range p.members {
 		for i := range s.PreStart {
-			c := t.newContainer(s, fmt.Sprintf("%s-pre-start-%d", s.object, i), &s.PreStart[i].ContainerSpec, s.at.At("pre_start", index(i)))
+			c := t.newContainer(s, fmt.Sprintf("%s-pre-start-%d", s.object, i), &s.PreStart[i].ContainerSpec,
+				s.at.At("pre_start", index(i)))
 			p.Spec.InitContainers = append(p.Spec.InitContainers, c.finish())
 		}
 		c := t.newContainer(s, s.object, &s.ContainerSpec, s.at)

@@ -44,7 +44,8 @@ func servicePort(protocol corev1.Protocol, number, target int32) corev1.ServiceP
 // declaredPorts returns the container's ports in expose and ports. A range in expose counts as its first port.
 func declaredPorts(s *service) (list []corev1.ServicePort) {
 	add := func(protocol corev1.Protocol, number int32) {
-		if number > 0 && number < 1<<16 && len(list) < maxListedPorts && (protocol == corev1.ProtocolTCP || protocol == corev1.ProtocolUDP) {
+		if number > 0 && number < 1<<16 && len(list) < maxListedPorts &&
+			(protocol == corev1.ProtocolTCP || protocol == corev1.ProtocolUDP) {
 			list = appendNew(list, servicePort(protocol, number, number))
 		}
 	}
@@ -89,7 +90,8 @@ func (c *container) publishPorts() {
 		c.warn(c.at.At("ports"), "ports has no effect, as in Docker, because the service has no network that is not internal")
 		return
 	case len(s.Ports) > maxPublishedPorts:
-		c.reject(c.at.At("ports"), "a service can publish at most %d ports; shorten the range, or use network_mode: host", maxPublishedPorts)
+		c.reject(c.at.At("ports"),
+			"a service can publish at most %d ports; shorten the range, or use network_mode: host", maxPublishedPorts)
 		return
 	}
 	var balanced, nodePorts []corev1.ServicePort
@@ -124,7 +126,8 @@ func (c *container) publishPorts() {
 
 // named gives a port its name from the Compose file, if that is valid and unique.
 func named(p corev1.ServicePort, name string, others []corev1.ServicePort) corev1.ServicePort {
-	if len(validation.IsDNS1123Label(name)) == 0 && !slices.ContainsFunc(others, func(o corev1.ServicePort) bool { return o.Name == name }) {
+	if len(validation.IsDNS1123Label(name)) == 0 &&
+		!slices.ContainsFunc(others, func(o corev1.ServicePort) bool { return o.Name == name }) {
 		p.Name = name
 	}
 	return p
@@ -168,10 +171,12 @@ func (c *container) reserve(entry types.ServicePortConfig) (p corev1.ContainerPo
 	case isWeb && len(c.service.urls) > 0:
 		c.warn(at, "port %d is not published, because the ingress serves the service on ports 80 and 443", p.HostPort)
 	case isWeb && hasIngress:
-		c.reject(at, "the ingress needs port %d; publish another port, or add --domain %s:%d=HOST", p.HostPort, c.service.Name, p.ContainerPort)
+		c.reject(at,
+			"the ingress needs port %d; publish another port, or add --domain %s:%d=HOST", p.HostPort, c.service.Name, p.ContainerPort)
 	default:
 		if isWeb {
-			c.warn(at, "the service and the cluster's ingress cannot both use ports 80 and 443; to share them, add --domain %s=HOST", c.service.Name)
+			c.warn(at,
+				"the service and the ingress cannot both use ports 80 and 443; to share them, add --domain %s=HOST", c.service.Name)
 		}
 		c.published = append(c.published, publishedPort{p, c.service})
 		return p, true

@@ -60,7 +60,8 @@ func TestChangesStayLocal(t *testing.T) {
 		_, text, _ := strings.Cut(object, "template:")
 		return text
 	}
-	for _, edit := range [][3]string{{"scale: 1", "scale: 3"}, {", profiles: [backup]", ""}, {"v1", "v2", "Job/migrate"}, {"my_db:database", "my_db:pg"}} {
+	for _, edit := range [][3]string{{"scale: 1", "scale: 3"}, {", profiles: [backup]", ""}, {"v1", "v2", "Job/migrate"},
+		{"my_db:database", "my_db:pg"}} {
 		after := run(t, strings.Replace(shop, edit[0], edit[1], 1), translate.Options{})
 		for name, object := range before {
 			if changed := template(object) != template(after[name]); changed != (name == edit[2]) {
@@ -97,7 +98,8 @@ func TestTraefik(t *testing.T) {
 	const rule, use = "routers.a.rule=Host('a.example')", "routers.a.middlewares=m@docker"
 	checkWeb(t, map[string]string{
 		labels(rule, "services.s.loadbalancer.server.port=3000"): "Ingress number:3000\nService port:3000\nservices http://a.example",
-		labels("routers.a.rule=(Host('a.example') || Host('b.example')) && PathPrefix('/api')", use, "middlewares.m.stripprefix.prefixes=/api"): `
+		labels("routers.a.rule=(Host('a.example') || Host('b.example')) && PathPrefix('/api')", use,
+			"middlewares.m.stripprefix.prefixes=/api"): `
 			Ingress host:b.example
 			Ingress path:/api/?(.*)
 			Ingress rewrite-target:/$1`,

@@ -18,7 +18,8 @@ func (c *container) setResources() {
 	c.Resources = corev1.ResourceRequirements{Limits: corev1.ResourceList{}, Requests: corev1.ResourceList{}}
 	quota := float32(c.spec.CPUQuota) / float32(cmp.Or(c.spec.CPUPeriod, 100_000))
 	c.setResource(corev1.ResourceCPU, cores(cmp.Or(c.spec.CPUS, limits.NanoCPUs.Value(), quota)), cores(reserved.NanoCPUs.Value()))
-	c.setResource(corev1.ResourceMemory, size(cmp.Or(c.spec.MemLimit, limits.MemoryBytes)), size(cmp.Or(c.spec.MemReservation, reserved.MemoryBytes)))
+	c.setResource(corev1.ResourceMemory, size(cmp.Or(c.spec.MemLimit, limits.MemoryBytes)),
+		size(cmp.Or(c.spec.MemReservation, reserved.MemoryBytes)))
 	for _, request := range c.spec.Gpus {
 		c.requestGPUs(c.at.At("gpus"), request)
 	}
@@ -46,7 +47,8 @@ func (c *container) setResource(name corev1.ResourceName, limit, request *resour
 	if !limit.IsZero() {
 		c.Resources.Limits[name] = *limit
 		if request.Cmp(*limit) > 0 {
-			c.reject(c.at.At("deploy", "resources", "reservations"), "the %s reservation %s exceeds the limit %s; lower it", name, request, limit)
+			c.reject(c.at.At("deploy", "resources", "reservations"),
+				"the %s reservation %s exceeds the limit %s; lower it", name, request, limit)
 		}
 	}
 	if !limit.IsZero() || !request.IsZero() {

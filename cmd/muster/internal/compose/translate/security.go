@@ -22,7 +22,8 @@ func (c *container) setSecurity() {
 		if c.docker.Ulimits == nil {
 			c.docker.Ulimits = map[string]dockercompat.Ulimit{}
 		}
-		c.docker.Ulimits[name] = dockercompat.Ulimit{Soft: int64(cmp.Or(limit.Single, limit.Soft)), Hard: int64(cmp.Or(limit.Single, limit.Hard))}
+		soft, hard := cmp.Or(limit.Single, limit.Soft), cmp.Or(limit.Single, limit.Hard)
+		c.docker.Ulimits[name] = dockercompat.Ulimit{Soft: int64(soft), Hard: int64(hard)}
 	}
 	var security corev1.SecurityContext
 	if c.spec.Privileged {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -62,11 +61,11 @@ func splitList(value string) []string {
 
 var (
 	// withoutMeaning matches the labels that tell Traefik how to find containers, and middlewares, which apply only by name.
-	withoutMeaning = regexp.MustCompile(`^(enable|tags|constraint.*|(docker|swarm)\.\w+|http\.middlewares\..*)$`)
+	withoutMeaning = pattern(`^(enable|tags|constraint.*|(docker|swarm)\.\w+|http\.middlewares\..*)$`)
 	// harmless matches the labels without which a route is neither broken nor more open.
-	harmless = regexp.MustCompile(`^http\.(routers\.[^.]+\.(priority|tls\.domains.*|observability.*)|services\..*)$`)
+	harmless = pattern(`^http\.(routers\.[^.]+\.(priority|tls\.domains.*|observability.*)|services\..*)$`)
 	// publicEntryPoint matches the usual names for ports 80 and 443. Its group is set for 443.
-	publicEntryPoint = regexp.MustCompile(`^(?:web|http|insecure|web-?insecure|(web-?secured?|https|secure))$`)
+	publicEntryPoint = pattern(`^(?:web|http|insecure|web-?insecure|(web-?secured?|https|secure))$`)
 )
 
 func (t *translator) traefikRoutes(s *service) (routes []*route) {
@@ -81,8 +80,8 @@ func (t *translator) traefikRoutes(s *service) (routes []*route) {
 	}
 	for _, key := range sortedKeys(labels) {
 		switch label := labels[key]; {
-		case label.used || withoutMeaning.MatchString(key):
-		case harmless.MatchString(key):
+		case label.used || withoutMeaning().MatchString(key):
+		case harmless().MatchString(key):
 			t.warn(label.at, "the label traefik.%s has no effect", key)
 		case strings.HasPrefix(key, "tcp.") || strings.HasPrefix(key, "udp."):
 			t.reject(label.at[:len(label.at)-1], "Traefik's TCP and UDP routers are not supported; remove their labels, and use ports")
@@ -90,9 +89,12 @@ func (t *translator) traefikRoutes(s *service) (routes []*route) {
 			t.reject(label.at, "the label traefik.%s is not supported, and the route would be served without it; remove it", key)
 		}
 	}
-	hasDomain := slices.ContainsFunc(t.options.Domains, func(d string) bool { return strings.HasPrefix(strings.Replace(d, "=", ":", 1), s.Name+":") })
+	hasDomain := slices.ContainsFunc(t.options.Domains, func(domain string) bool {
+		return strings.HasPrefix(domain, s.Name+":") || strings.HasPrefix(domain, s.Name+"=")
+	})
 	if labels["enable"] != nil && len(labels.names("http.routers.")) == 0 && !hasDomain {
-		t.warn(labels["enable"].at, "the Traefik labels have no rule, so the ingress does not serve the service; add --domain %s:PORT=HOST", s.Name)
+		t.warn(labels["enable"].at,
+			"the Traefik labels have no rule, so the ingress does not serve the service; add --domain %s:PORT=HOST", s.Name)
 	}
 	return routes
 }
@@ -105,7 +107,7 @@ func (t *translator) router(s *service, labels traefikLabels, name string) *rout
 	}
 	entryPoints := splitList(strings.ToLower(labels.take(prefix + "entrypoints")))
 	for _, entryPoint := range entryPoints {
-		if found := publicEntryPoint.FindStringSubmatch(entryPoint); found != nil {
+		if found := publicEntryPoint().FindStringSubmatch(entryPoint); found != nil {
 			r.tls, r.plain = r.tls || found[1] != "", r.plain || found[1] == ""
 		}
 	}

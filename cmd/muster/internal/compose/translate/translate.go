@@ -86,7 +86,8 @@ func (t *translator) listServices() {
 	}
 	for _, name := range t.options.Skip {
 		if t.byName[name] == nil {
-			t.errors = append(t.errors, fmt.Sprintf("--skip %s: the project has no such service; it has %s", name, strings.Join(names, ", ")))
+			t.errors = append(t.errors,
+				fmt.Sprintf("--skip %s: the project has no such service; it has %s", name, strings.Join(names, ", ")))
 		}
 	}
 }

@@ -2,7 +2,6 @@ package translate
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,15 +63,15 @@ func (c *container) addVariables() {
 type secret struct{ name, value string }
 
 var (
-	secretName      = regexp.MustCompile(`(?i)^\w*(pass(word|wd|phrase)?|secret|token|credentials?|(\b|_|api)key|_pwd?)(_\w*)?$`)
-	urlWithPassword = regexp.MustCompile(`://[^/@\s]*:[^/@\s]+@`)
+	secretName      = pattern(`(?i)^\w*(pass(word|wd|phrase)?|secret|token|credentials?|(\b|_|api)key|_pwd?)(_\w*)?$`)
+	urlWithPassword = pattern(`://[^/@\s]*:[^/@\s]+@`)
 )
 
 func secretValues(variables map[string]string) (secrets []secret) {
 	for _, name := range sortedKeys(variables) {
 		value := variables[name]
 		isSetting := len(value) < 5 || value == "false" || strings.HasSuffix(name, "_FILE")
-		if !isSetting && (secretName.MatchString(name) || urlWithPassword.MatchString(value) && !strings.Contains(name, ")")) {
+		if !isSetting && (secretName().MatchString(name) || urlWithPassword().MatchString(value) && !strings.Contains(name, ")")) {
 			secrets = append(secrets, secret{name, value})
 		}
 	}

@@ -73,9 +73,11 @@ func (c *container) mountVolume(m mount) {
 		if c.service.GetScale() > 1 {
 			c.warn(m.at, "the replicas share the anonymous volume at %s; use tmpfs for a directory of each replica", m.Target)
 		}
-		c.mountClaim(m, Volume{Claim: hashedName(m.owner.Name+"-"+path.Base(m.Target), m.owner.Name, m.Target)}, m.Extensions, m.at, options.Subpath)
+		name := hashedName(m.owner.Name+"-"+path.Base(m.Target), m.owner.Name, m.Target)
+		c.mountClaim(m, Volume{Claim: name}, m.Extensions, m.at, options.Subpath)
 	case cmp.Or(declared.Driver, "local") != "local":
-		c.reject(at.At("driver"), "the volume driver %s is not supported by this version of Muster; use x-muster.storage_class", declared.Driver)
+		c.reject(at.At("driver"),
+			"the volume driver %s is not supported by this version of Muster; use x-muster.storage_class", declared.Driver)
 		return
 	case strings.Join(slices.Collect(maps.Values(declared.DriverOpts)), "") == "":
 		c.mountNamed(m, declared, options.Subpath)
@@ -104,7 +106,8 @@ func (c *container) mountNamed(m mount, declared types.VolumeConfig, subPath str
 	at := project.Path{"volumes", m.Source}
 	volume := Volume{Claim: c.volumeNames[declared.Name], DockerName: declared.Name, External: bool(declared.External)}
 	if volume.Claim != Name(m.Source) && volume.Claim != Name(declared.Name) {
-		c.warn(at, "the PVC is %s, because another volume has a similar name; if this volume has data already, rename the other volume", volume.Claim)
+		c.warn(at,
+			"the PVC is %s, because another volume has a similar name; if it had data before, rename the other volume", volume.Claim)
 	}
 	if m.Extensions["x-muster"] != nil {
 		c.reject(m.at, "x-muster has no effect on the mount of a named volume; move it to the top-level volume %s", m.Source)

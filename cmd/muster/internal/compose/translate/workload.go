@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -165,13 +164,13 @@ func (t *translator) deployment(p *pod, meta metav1.ObjectMeta) *unstructured.Un
 	if !p.isDatabase && !usesHostPorts(p) {
 		drain(p)
 	}
-	return toUnstructured(appsv1.SchemeGroupVersion.WithKind("Deployment"), &appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{
-		Replicas: &replicas, Selector: t.selector(p), Template: p.PodTemplateSpec, Strategy: strategy, MinReadySeconds: seconds(update.Delay),
-	}})
+	spec := appsv1.DeploymentSpec{Replicas: &replicas, Selector: t.selector(p), Template: p.PodTemplateSpec, Strategy: strategy}
+	spec.MinReadySeconds = seconds(update.Delay)
+	return toUnstructured(appsv1.SchemeGroupVersion.WithKind("Deployment"), &appsv1.Deployment{ObjectMeta: meta, Spec: spec})
 }
 
 // database matches the images and data directories of programs that corrupt their files if two instances open them.
-var database = regexp.MustCompile(`postg|pgvector|pgdata|timescale|mysql|mariadb|percona|mongo|/data/db|mssql|redis|valkey|keydb|` +
+var database = pattern(`postg|pgvector|pgdata|timescale|mysql|mariadb|percona|mongo|/data/db|mssql|redis|valkey|keydb|` +
 	`clickhouse|elasticsearch|opensearch|cassandra|couchdb|influxdb|neo4j|etcd|rabbitmq|kafka|minio`)
 
 // canOverlap reports whether an update can start a new pod before it stops an old pod.
