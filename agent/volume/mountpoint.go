@@ -47,15 +47,15 @@ func realDirs(pod *corev1.Pod, volume string, files []file) map[string]bool {
 	real := map[string]bool{}
 	for _, c := range Containers(pod) {
 		for _, m := range c.VolumeMounts {
-			if m.Name != volume {
+			// A subPath mounts a part of the current generation. Links out of that part would dangle.
+			if m.Name != volume || m.SubPath != "" {
 				continue
 			}
 			for _, below := range c.VolumeMounts {
-				rel, err := filepath.Rel(filepath.Join("/", m.MountPath), filepath.Join("/", below.MountPath))
-				if err != nil || !filepath.IsLocal(rel) {
+				point, err := filepath.Rel(filepath.Join("/", m.MountPath), filepath.Join("/", below.MountPath))
+				if err != nil || !filepath.IsLocal(point) {
 					continue
 				}
-				point := filepath.Join(m.SubPath, rel)
 				if point != "." && filled[point] {
 					real[point] = true
 				}

@@ -330,6 +330,19 @@ func TestUsage(t *testing.T) {
 	check(true, 5)
 }
 
+// A container sees nothing above its subPath, so the directory must have the files, not links to them.
+func TestDirectoryOfAConfigMapAsSubPath(t *testing.T) {
+	pod := podWith(configMap("cfg", corev1.KeyToPath{Key: "a", Path: "site/css/a"}))
+	pod.Spec.Containers = []corev1.Container{{VolumeMounts: []corev1.VolumeMount{{Name: "v", MountPath: "/css", SubPath: "site/css"}}}}
+	paths, err := volume.Make(t.Context(), t.TempDir(), pod, source{map[string]string{"a": "1"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if st, err := os.Lstat(filepath.Join(paths["v"], "site/css/a")); err != nil || !st.Mode().IsRegular() {
+		t.Errorf("got %v, %v", st, err)
+	}
+}
+
 // A volume can be mounted below one that is read-only, beside and within its files.
 func TestMountPointsBelowAConfigMap(t *testing.T) {
 	dir := t.TempDir()
