@@ -85,9 +85,11 @@ func (c *container) mountUpload(m mount, root string) {
 	c.mountClaim(m, volume, m.Extensions, m.at, subPath)
 }
 
-// mountFiles mounts a file or a directory from a Secret. The subPath hides the symlinks of a Secret volume.
+// content is the file or directory in a Secret volume. Mounting it as a subPath hides the volume's symlinks.
+const content = "content"
+
+// mountFiles mounts a file or a directory from a Secret.
 func (c *container) mountFiles(m mount, files []project.File) {
-	const top = "content"
 	m.ReadOnly = true
 	if len(files) == 0 {
 		c.attach(m, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, "")
@@ -97,7 +99,7 @@ func (c *container) mountFiles(m mount, files []project.File) {
 	for i, file := range files {
 		key := strconv.Itoa(i)
 		data[key] = file.Content
-		source.Items = append(source.Items, corev1.KeyToPath{Key: key, Path: path.Join(top, file.Path), Mode: new(int32(file.Mode))})
+		source.Items = append(source.Items, corev1.KeyToPath{Key: key, Path: path.Join(content, file.Path), Mode: new(int32(file.Mode))})
 		c.setOwner(m.Target, file.Owner)
 		if dockerResolver().Match(file.Content) {
 			c.warn(m.at, "%s names Docker's resolver 127.0.0.11, which pods do not have; use kube-dns.kube-system and names such as "+
@@ -105,7 +107,23 @@ func (c *container) mountFiles(m mount, files []project.File) {
 		}
 	}
 	source.SecretName = c.addSecret(m.at, c.pod, c.Name+"-"+path.Base(m.Target), data)
-	c.attach(m, corev1.VolumeSource{Secret: source}, top)
+	c.attach(m, corev1.VolumeSource{Secret: source}, content)
+}
+
+// allowNestedMounts mounts a whole Secret volume if another mount is inside it, because only then does the agent keep
+// the mount point apart from the Secret's files.
+func (c *container) allowNestedMounts() {
+	for i, outer := range c.VolumeMounts {
+		isInside := func(m corev1.VolumeMount) bool { return strings.HasPrefix(m.MountPath, outer.MountPath+"/") }
+		volume := c.pod.Spec.Volumes[slices.IndexFunc(c.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == outer.Name })]
+		if volume.Secret == nil || !slices.ContainsFunc(c.VolumeMounts, isInside) {
+			continue
+		}
+		c.VolumeMounts[i].SubPath = ""
+		for j, item := range volume.Secret.Items {
+			volume.Secret.Items[j].Path = strings.TrimPrefix(item.Path, content+"/")
+		}
+	}
 }
 
 var dockerResolver = pattern(`\b127\.0\.0\.11\b`)
@@ -152,7 +170,6 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 		c.mountFiles(m, []project.File{file})
 		return
 	}
-	const content = "content"
 	name := Name(object.Name)
 	c.warn(declared,
 		"the Secret %s must exist: kubectl create secret generic %[1]s -n %s --from-file=%s=FILE", name, c.options.Namespace, content)

@@ -96,6 +96,7 @@ func (c *container) mountAll() {
 	for _, ref := range c.spec.Configs {
 		c.mountObject("configs", "/", types.FileReferenceConfig(ref), types.FileObjectConfig(c.project.Configs[ref.Source]))
 	}
+	c.allowNestedMounts()
 }
 
 // mountAt returns a mount for another key than volumes.

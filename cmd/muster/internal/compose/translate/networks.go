@@ -116,17 +116,18 @@ func policyPorts(ports ...corev1.ServicePort) (list []networkingv1.NetworkPolicy
 
 // ownNames returns the names that a service declares for itself, in lower case.
 func (t *translator) ownNames(s *service) (names []string) {
-	all := []string{s.Name, cmp.Or(s.ContainerName, t.project.Name+"-"+s.Name+"-1"), s.Hostname}
-	if s.Hostname != "" && s.DomainName != "" {
-		all = append(all, s.Hostname+"."+s.DomainName)
+	container := cmp.Or(s.ContainerName, t.project.Name+"-"+s.Name+"-1")
+	all := []string{s.Name, container, s.Hostname}
+	if s.Hostname != "" && s.DomainName != "" { // The first name is the canonical name in /etc/hosts.
+		all = slices.Insert(all, 0, s.Hostname+"."+s.DomainName)
 	}
 	for _, key := range sortedKeys(s.Networks) {
 		all = append(all, cmp.Or(s.Networks[key], &types.ServiceNetworkConfig{}).Aliases...)
 	}
-	for i, name := range all {
+	for _, name := range all {
 		if err := dockercompat.CheckName(name); err == nil && name != "localhost" {
 			names = appendNew(names, strings.ToLower(name))
-		} else if name != "" && i != 1 && s.pod != nil {
+		} else if name != "" && name != container && s.pod != nil {
 			t.warn(s.at, "the name %q does not resolve, because it is not a valid name for a service", name)
 		}
 	}

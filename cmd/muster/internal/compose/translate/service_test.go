@@ -47,14 +47,15 @@ func TestProcess(t *testing.T) {
 
 func TestNetwork(t *testing.T) {
 	checkWeb(t, map[string]string{
-		`tty: false`:                     "Service/web name:all\nService/web all-ports:true\nDeployment host-names:web,shop-web-1",
-		`hostname: My_Host`:              "Deployment hostnameOverride:my-host\nService dns-aliases:shop-web-1,my_host",
-		`extra_hosts: [A=::1]`:           "Deployment hostnames:[a],ip:::1",
-		`extra_hosts: {h: host-gateway}`: "error choose it with --node",
-		`dns_opt: ["ndots:1"]`:           "Deployment name:ndots,value:1",
-		`network_mode: none`:             "Service !web\nNetworkPolicy policyTypes:[Ingress,Egress]\nNetworkPolicy !ingress:",
-		`network_mode: host`:             "Deployment hostNetwork:true\nDeployment type:Recreate\nNetworkPolicy !web",
-		`deploy: {endpoint_mode: dnsrr}`: "Service clusterIP:None\nService !all-ports\nDeployment !host-names",
+		`tty: false`:                         "Service/web name:all\nService/web all-ports:true\nDeployment host-names:web,shop-web-1",
+		`hostname: My_Host`:                  "Deployment hostnameOverride:my-host\nService dns-aliases:shop-web-1,my_host",
+		`extra_hosts: [A=::1]`:               "Deployment hostnames:[a],ip:::1",
+		`extra_hosts: {h: host-gateway}`:     "error choose it with --node",
+		`hostname: a, domainname: b.example`: "Deployment host-names:a.b.example,web,",
+		`dns_opt: ["ndots:1"]`:               "Deployment name:ndots,value:1",
+		`network_mode: none`:                 "Service !web\nNetworkPolicy policyTypes:[Ingress,Egress]\nNetworkPolicy !ingress:",
+		`network_mode: host`:                 "Deployment hostNetwork:true\nDeployment type:Recreate\nNetworkPolicy !web",
+		`deploy: {endpoint_mode: dnsrr}`:     "Service clusterIP:None\nService !all-ports\nDeployment !host-names",
 		`ports: ["8080-8081:80-81", "53:53/udp", "[::]:8080:80"]`: `Service/web-published port:8081,protocol:TCP,targetPort:81
 			Service/web-published name:udp-53
 			NetworkPolicy {port:81,protocol:TCP}`,
@@ -77,9 +78,12 @@ func TestMounts(t *testing.T) {
 			Deployment mountPath:/b,name:data,subPath:x
 			Deployment type:Recreate
 			volumes Claim:data DockerName:shop_data`,
-		`volumes: ["./nginx.conf:/etc/nginx.conf"]`:                                       "Deployment mode:420\nwarnings 127.0.0.11\nwarnings read-only\nPersistent !shop",
-		`volumes: ["./html:/html:ro"]`:                                                    "Deployment path:content/css/a.css\nDeployment subPath:content\nDeployment maxSurge:1",
-		`volumes: ["./html:/a", "./html/css:/b:ro"]`:                                      "Deployment readOnly:true,subPath:css\nvolumes shop/html Group\nSecret !web",
+		`volumes: ["./nginx.conf:/etc/nginx.conf"]`:  "Deployment mode:420\nwarnings 127.0.0.11\nwarnings read-only\nPersistent !shop",
+		`volumes: ["./html:/html:ro"]`:               "Deployment path:content/css/a.css\nDeployment subPath:content\nDeployment maxSurge:1",
+		`volumes: ["./html:/a", "./html/css:/b:ro"]`: "Deployment readOnly:true,subPath:css\nvolumes shop/html Group\nSecret !web",
+		`volumes: ["./html:/html:ro", "./nginx.conf:/html/a.conf:ro"]`: `
+			Deployment path:css/a.css
+			Deployment readOnly:true},{mountPath:/html/a.conf`,
 		`volumes: ["./large:/a:ro"]`:                                                      "volumes shop/large Group\nwarnings only once",
 		`volumes: ["./app.db:/app.db"]`:                                                   "volumes shop/app.db Group\nDeployment subPath:app.db",
 		`volumes: ["./conf.d:/etc/conf.d"]`:                                               "volumes Upload: Group",
