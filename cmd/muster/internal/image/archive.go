@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -33,10 +34,19 @@ type Index struct {
 // images read their layers from the archive until it is closed. Unless onRead is nil, it is called
 // from any goroutine with the size of each read that may take long, and its error ends the read.
 func OpenArchive(path string, onRead func(bytes int) error) ([]Image, io.Closer, error) {
+	input, err := openInput(path)
+	if err != nil {
+		return nil, nil, fmt.Errorf("open image archive: %w", err)
+	}
+	return openArchive(input, path, onRead)
+}
+
+// openArchive is OpenArchive for an open file, which it closes.
+func openArchive(input *os.File, path string, onRead func(bytes int) error) ([]Image, io.Closer, error) {
 	if onRead == nil {
 		onRead = func(int) error { return nil }
 	}
-	file, err := openSeekable(path, onRead)
+	file, err := openSeekable(input, onRead)
 	if err != nil {
 		return nil, nil, fmt.Errorf("open image archive: %w", err)
 	}

@@ -12,11 +12,7 @@ import (
 
 // openSeekable opens an archive for random access. A compressed archive, or one from a pipe, is copied to a
 // temporary file.
-func openSeekable(path string, onRead func(int) error) (seekableFile, error) {
-	file, err := openInput(path)
-	if err != nil {
-		return nil, err
-	}
+func openSeekable(file *os.File, onRead func(int) error) (seekableFile, error) {
 	magic := make([]byte, 10)
 	if _, err := file.ReadAt(magic, 0); err == nil && compression.DetectCompression(magic) == compression.Uncompressed {
 		return file, nil // ReadAt fails on a pipe.

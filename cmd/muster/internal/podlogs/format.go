@@ -20,6 +20,13 @@ type Format struct {
 	// JSON prints one object for each line. The other fields apply only to text.
 	JSON                      bool
 	Timestamps, Prefix, Color bool
+	// Labeler may be nil.
+	Labeler Labeler
+}
+
+// Labeler returns the text that begins a line, or false to omit the line. Print calls it for each line in order.
+type Labeler interface {
+	Label(*logsv1.Line) (string, bool)
 }
 
 // jsonLine is a line in JSON.
@@ -42,6 +49,13 @@ func (f Format) write(out *bufio.Writer, l *logsv1.Line) {
 	if f.JSON {
 		writeJSON(out, l)
 		return
+	}
+	if f.Labeler != nil {
+		label, wanted := f.Labeler.Label(l)
+		if !wanted {
+			return
+		}
+		_, _ = out.WriteString(escape(label))
 	}
 	if f.Timestamps {
 		_, _ = out.WriteString(l.GetTime().AsTime().Local().Format("2006-01-02T15:04:05.000000Z07:00 "))

@@ -17,6 +17,9 @@ import (
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 )
 
+// ErrHasData means that an import without Overwrite has found data in the volume.
+var ErrHasData = errors.New("the volume already has data: to delete and replace it, add --overwrite")
+
 // Result describes a complete transfer.
 type Result struct {
 	Namespace string `json:"namespace"`
@@ -116,6 +119,8 @@ func explain(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
+	case s.Code() == codes.AlreadyExists && message == ErrHasData.Error():
+		return ErrHasData
 	case s.Code() == codes.Unimplemented:
 		return errors.New("the server's version cannot import or export volumes: upgrade all servers")
 	case s.Code() == codes.Unavailable && strings.HasPrefix(message, "error reading from server"), errors.Is(err, io.EOF):

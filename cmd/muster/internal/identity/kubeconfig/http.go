@@ -11,6 +11,15 @@ import (
 
 // HTTPClient returns a client for requests to a.Server as a's user. A user with a bearer token logs in first.
 func (a Access) HTTPClient(ctx context.Context) (*http.Client, error) {
+	config, err := a.RESTConfig(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return rest.HTTPClientFor(config)
+}
+
+// RESTConfig is HTTPClient for callers that need another transport.
+func (a Access) RESTConfig(ctx context.Context) (*rest.Config, error) {
 	config := &rest.Config{
 		Host:            a.Server,
 		TLSClientConfig: rest.TLSClientConfig{ServerName: a.ServerName, CAData: a.CA},
@@ -24,11 +33,11 @@ func (a Access) HTTPClient(ctx context.Context) (*http.Client, error) {
 	}
 	if a.ByToken == nil {
 		config.CAData, config.CertData, config.KeyData = a.KeyPair.CAPEM(), a.KeyPair.CertificatePEM(), a.KeyPair.KeyPEM()
-		return rest.HTTPClientFor(config)
+		return config, nil
 	}
 	var err error
 	if config.BearerToken, err = a.ByToken.Token(ctx); err != nil {
 		return nil, fmt.Errorf("log in: %w", err)
 	}
-	return rest.HTTPClientFor(config)
+	return config, nil
 }
