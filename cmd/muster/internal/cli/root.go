@@ -5,6 +5,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -19,6 +20,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/notify"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/podexec"
 	"github.com/musterhq/muster/internal/process/logging"
 	"github.com/musterhq/muster/internal/version"
 )
@@ -36,7 +38,7 @@ func Main(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	root.SetArgs(canonicalArguments(root, args, stderr))
+	root.SetArgs(canonicalArguments(root, ComposeArguments(root, args), stderr))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	cmdline.RejectUnknownShells(root)
@@ -46,6 +48,9 @@ func Main(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	}
 	if err == nil {
 		return exitOK
+	}
+	if status, ok := errors.AsType[podexec.ExitStatus](err); ok {
+		return int(status)
 	}
 	_, _ = fmt.Fprintf(logging.AtLevel(stderr, slog.LevelError), "muster: %s\n", grpccall.Simplify(err.Error()))
 	notify.Failed(grpccall.Simplify(err.Error()))
@@ -88,7 +93,7 @@ Find out what is wrong in a cluster:
 		SilenceErrors: true,
 		Version:       version.Version,
 	}
-	root.AddCommand(newApply(), newRollout(), newUndo(), newImage(), newIngress())
+	root.AddCommand(newApply(), newCompose(), newRollout(), newUndo(), newImage(), newIngress())
 	root.AddCommand(newDashboard(), newAlerts(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
 	root.AddCommand(newKubeconfig(), newToken(), newCertificate(), newRotate(), newEncryption())
 	root.AddCommand(newStatus(), newLogs(), newEvents(), newHistory(), newTop(), newExplain(), newVersion())
@@ -118,7 +123,7 @@ func withDefault(newDefault func() *cobra.Command, group *cobra.Command) *cobra.
 var helpGroups = []struct{ title, commands string }{
 	{"Run a cluster:", "start init server agent dev"},
 	{"Run control plane components separately:", "apiserver scheduler controller-manager"},
-	{"Deploy workloads:", "apply rollout undo image ingress"},
+	{"Deploy workloads:", "apply compose rollout undo image ingress"},
 	{"Manage the cluster:", "dashboard alerts member node upgrade backup volume firewall leave uninstall"},
 	{"Manage access and keys:", "kubeconfig token certificate rotate encryption"},
 	{"Troubleshoot:", "status logs events history top explain health doctor support"},

@@ -133,6 +133,7 @@ func checkWords(words []string) error {
 	c := cli.Command()
 	c.InitDefaultHelpCmd()
 	c.InitDefaultCompletionCmd()
+	words = cli.ComposeArguments(c, words)
 	for i, word := range words {
 		name, _, _ := strings.Cut(word, "=")
 		switch {

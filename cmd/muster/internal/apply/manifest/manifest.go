@@ -108,6 +108,9 @@ type head struct {
 		Created      any    `json:"creationTimestamp"` // the server reports an invalid time
 	} `json:"metadata"`
 	Items []json.RawMessage `json:"items"`
+	// Services and Include identify a Compose file.
+	Services json.RawMessage `json:"services"`
+	Include  json.RawMessage `json:"include"`
 }
 
 // typed adds apiVersion and kind to a list item. API responses set them only on the list.
@@ -131,6 +134,9 @@ func parse(raw []byte, from string) ([]Manifest, error) {
 	var h head
 	if err := kjson.UnmarshalCaseSensitivePreserveInts(raw, &h); err != nil { // as the API server does
 		return nil, fmt.Errorf("%s: not a Kubernetes object: %w", from, err)
+	}
+	if h.Kind == "" && (h.Services != nil || h.Include != nil) {
+		return nil, fmt.Errorf("%s: this is a Compose file: deploy it with `muster compose -f FILE up`", from)
 	}
 	if h.APIVersion == "" || h.Kind == "" {
 		return nil, fmt.Errorf("%s: not a Kubernetes object: apiVersion and kind are required", from)

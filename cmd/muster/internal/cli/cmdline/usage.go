@@ -3,6 +3,7 @@
 package cmdline
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -133,6 +134,25 @@ var foreignCommands = map[string]string{
 	"muster apply --grace-period": "muster apply does not delete objects",
 }
 
+// adviceAnnotation is the prefix of the annotations that Advise sets.
+const adviceAnnotation = "advice "
+
+// Advise sets what c says about subcommands or flags that it lacks. Each key lists their names, separated by spaces.
+func Advise(c *cobra.Command, advice map[string]string) {
+	if c.Annotations == nil {
+		c.Annotations = map[string]string{}
+	}
+	for words, text := range advice {
+		for word := range strings.FieldsSeq(words) {
+			c.Annotations[adviceAnnotation+word] = text
+		}
+	}
+}
+
+func foreignAdvice(c *cobra.Command, word string) string {
+	return cmp.Or(c.Annotations[adviceAnnotation+word], foreignCommands[c.CommandPath()+" "+word])
+}
+
 // RejectUnknownShells makes `completion` fail on an unknown shell. Call it after SetOut, because Cobra's
 // completion command captures the output stream when it is created.
 func RejectUnknownShells(root *cobra.Command) {
@@ -143,7 +163,7 @@ func RejectUnknownShells(root *cobra.Command) {
 }
 
 func unknownCommand(group *cobra.Command, word string) error {
-	if known := foreignCommands[group.CommandPath()+" "+word]; known != "" {
+	if known := foreignAdvice(group, word); known != "" {
 		return UsageError(fmt.Errorf("unknown command %q: %s", group.CommandPath()+" "+word, known))
 	}
 	advice := Suggestions(group, word, group.CommandPath()+" ")
@@ -180,7 +200,7 @@ func UnknownFlag(c *cobra.Command, err error) error {
 	if len(unknown.GetSpecifiedName()) == 1 {
 		dashes = "-"
 	}
-	if known := foreignCommands[c.CommandPath()+" "+dashes+unknown.GetSpecifiedName()]; known != "" {
+	if known := foreignAdvice(c, dashes+unknown.GetSpecifiedName()); known != "" {
 		return UsageError(fmt.Errorf("unknown flag %s%s: %s", dashes, unknown.GetSpecifiedName(), known))
 	}
 	return UsageError(fmt.Errorf("%w%s", err, Suggestions(FlagsAsCommands(c), unknown.GetSpecifiedName(), "--")))

@@ -1,0 +1,200 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/spf13/cobra"
+
+	"github.com/musterhq/muster/cmd/muster/internal/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+)
+
+func newCompose() *cobra.Command {
+	c := &cobra.Command{
+		Use:        "compose",
+		SuggestFor: []string{"stack", "docker-compose"},
+		Short:      "Run a Docker Compose project on the cluster",
+		Long: `Run a Docker Compose project on the cluster. The commands find and read the Compose files
+as Docker Compose does, and accept its flags before or after the verb.
+
+A project becomes ordinary objects in a namespace with the project's name. Only up and
+convert need the files: the other commands also work with just --project-name.`,
+	}
+	c.AddCommand(newComposeUp(), newComposeDown(), newComposePs(), newComposeLogs(),
+		newComposeExec(), newComposeRestart(), newComposeConvert())
+	cmdline.Advise(c, map[string]string{
+		"config":             "`docker compose config` prints the merged file, and `muster compose convert` prints its objects",
+		"build push":         "`muster compose up --build` builds, uploads and deploys the images",
+		"pull":               "`muster compose up --pull always` updates the services whose images have changed",
+		"create":             "`muster compose up --no-start` creates the volumes and the other objects without pods",
+		"start unpause":      "use `muster compose up`",
+		"stop kill rm pause": "`muster compose down [SERVICE]` stops services and keeps their volumes",
+		"run":                "use `muster compose exec`, or give the task a service with a profile and run `muster compose up SERVICE`",
+		"scale":              "use `muster compose up --scale SERVICE=NUMBER`",
+		"port images":        "`muster compose ps` shows the ports and images",
+		"top stats":          "use `muster top -n PROJECT`",
+		"events":             "use `muster events -n PROJECT`",
+		"volumes":            "use `muster volume list`",
+		"ls":                 "use `kubectl get configmaps -A -l " + translate.LabelManagedBy + "=" + translate.Manager + "`",
+		"cp attach wait":     "use kubectl with a pod from `muster compose ps`",
+		"watch":              "Muster does not synchronize files: run `muster compose up --build` after a change",
+		"version":            "use `muster version`",
+	})
+	return c
+}
+
+// composeFlags select a project and a cluster.
+type composeFlags struct {
+	access    accessFlags
+	project   project.Options
+	namespace string
+}
+
+// addProject adds the flags that need no cluster. Call it after the command's own flags, which may take -f.
+func (f *composeFlags) addProject(c *cobra.Command) {
+	flags, short := c.Flags(), "f"
+	if flags.ShorthandLookup(short) != nil {
+		short = ""
+	}
+	flags.StringArrayVarP(&f.project.Files, "file", short, nil,
+		"Compose `FILE`, or - for standard input (repeatable; default: $COMPOSE_FILE, then compose.yaml in this directory or a parent)")
+	flags.StringVarP(&f.project.Name, "project-name", "p", "",
+		"`NAME` of the project (default: $COMPOSE_PROJECT_NAME, then the file's name key, then its directory)")
+	flags.StringArrayVar(&f.project.EnvFiles, "env-file", nil, "`FILE` with variables for the Compose file (repeatable; default: .env)")
+	flags.StringArrayVar(&f.project.Profiles, "profile", nil,
+		"`NAME` of a Compose profile to enable (repeatable; default: $COMPOSE_PROFILES)")
+	flags.StringVar(&f.project.Directory, "project-directory", "",
+		"`DIRECTORY` for relative paths (default: that of the first Compose file)")
+	flags.StringVarP(&f.namespace, "namespace", "n", "", "`NAMESPACE` of the project (default: the project's name)")
+	for _, name := range []string{"ansi", "progress"} {
+		flags.String(name, "", "accepted for compatibility with Docker Compose; the output is always plain")
+		_ = flags.MarkHidden(name) // cannot fail: the flag exists
+	}
+	acceptFlags(c, "compatibility", "no-color")
+	cmdline.Advise(c, map[string]string{
+		"--parallel":      "Muster starts all services as soon as their dependencies allow: omit the flag",
+		"--all-resources": "Muster creates only the resources that services use: omit the flag",
+		"--dry-run":       "only up and down have a dry run",
+	})
+}
+
+func (f *composeFlags) add(c *cobra.Command) {
+	f.addProject(c)
+	f.access.AllowTokens = true
+	f.access.Add(c)
+}
+
+// acceptFlags adds boolean flags of Docker Compose that ask for what Muster always does.
+func acceptFlags(c *cobra.Command, names ...string) {
+	for _, name := range names {
+		c.Flags().Bool(name, false, "accepted for compatibility with Docker Compose")
+		_ = c.Flags().MarkHidden(name) // cannot fail: the flag exists
+	}
+}
+
+// load reads the project, and enables the services whatever their profiles.
+func (f *composeFlags) load(c *cobra.Command, services []string) (*compose.File, error) {
+	f.project.Stdin, f.project.Services = cmdline.Stdin(c), services
+	p, err := project.Load(c.Context(), f.project)
+	if err != nil {
+		return nil, err
+	}
+	plan := func(o translate.Options) (*translate.Plan, error) { return translate.Translate(p, o) }
+	return &compose.File{Project: p.Project, Translate: plan}, nil
+}
+
+// connect calls do with a client for a project.
+func (f *composeFlags) connect(c *cobra.Command, name string, do func(context.Context, *compose.Client) error) error {
+	access, api, err := f.access.Connect()
+	if err != nil {
+		return err
+	}
+	defer api.Close()
+	client := &compose.Client{
+		API: api, Access: access, Project: name, Namespace: f.namespace,
+		LastLines: apply.TailLogs(access), Out: c.OutOrStdout(), Err: c.ErrOrStderr(),
+	}
+	if err := client.Locate(c.Context()); err != nil {
+		return err
+	}
+	return do(c.Context(), client)
+}
+
+// deployed is connect for the commands that need only the project's name. As in Docker Compose, they read no file if
+// they get a name but no --file. The file that do receives may be nil.
+func (f *composeFlags) deployed(c *cobra.Command, do func(context.Context, *compose.Client, *compose.File) error) error {
+	name := cmp.Or(f.project.Name, os.Getenv(consts.ComposeProjectName))
+	var file *compose.File
+	if name == "" || len(f.project.Files) > 0 {
+		var err error
+		switch file, err = f.load(c, nil); {
+		case err == nil:
+			name = file.Name
+		case name == "":
+			return errors.Join(err, fmt.Errorf("`%s --project-name NAME` works without the file", c.CommandPath()))
+		default:
+			c.PrintErrln("Warning: the Compose file is ignored:", err)
+		}
+	}
+	return f.connect(c, name, func(ctx context.Context, client *compose.Client) error { return do(ctx, client, file) })
+}
+
+// ComposeArguments adapts Docker Compose's syntax to Cobra. It moves the flags before the verb to after it, where -f can
+// mean --follow, and it ends the flags of exec at the service.
+func ComposeArguments(root *cobra.Command, args []string) []string {
+	up := find(root, "compose up")
+	group := skipFlags(up, args, 0)
+	if group >= len(args) || args[group] != "compose" {
+		return args
+	}
+	verb := skipFlags(up, args, group+1)
+	if verb >= len(args) {
+		return args
+	}
+	global, rest := slices.Concat(args[:group], args[group+1:verb]), args[verb+1:]
+	for i, arg := range global {
+		if path, ok := strings.CutPrefix(arg, "-f"); ok {
+			global[i] = strings.TrimSuffix("--file="+strings.TrimPrefix(path, "="), "=")
+		} else if arg == "-v" { // After down, it would mean --volumes.
+			global[i] = "--verbose"
+		}
+	}
+	if args[verb] == "exec" {
+		if service := skipFlags(find(root, "compose exec"), rest, 0); service < len(rest) && rest[service] != "--" {
+			rest = slices.Insert(slices.Clone(rest), service, "--")
+		}
+	}
+	return slices.Concat([]string{"compose", args[verb]}, global, rest)
+}
+
+// skipFlags returns the index of the first argument from start on that is neither one of c's flags nor its value.
+func skipFlags(c *cobra.Command, args []string, start int) int {
+	i := start
+	for ; i < len(args) && len(args[i]) > 1 && args[i][0] == '-' && args[i] != "--"; i++ {
+		if name, isLong := strings.CutPrefix(args[i], "--"); isLong {
+			if f := c.Flags().Lookup(name); f != nil && f.NoOptDefVal == "" || name == "parallel" {
+				i++
+			}
+			continue
+		}
+		valued := strings.IndexFunc(args[i], func(r rune) bool {
+			return r < utf8.RuneSelf && c.Flags().ShorthandLookup(string(r)) != nil &&
+				c.Flags().ShorthandLookup(string(r)).NoOptDefVal == ""
+		})
+		if valued == len(args[i])-1 && !strings.Contains(args[i], "=") {
+			i++
+		}
+	}
+	return i
+}

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/compose"
+)
+
+func newComposeDown() *cobra.Command {
+	var f composeFlags
+	var options compose.DownOptions
+	var seconds uint32
+	confirm := cmdline.ConfirmFlags{TerminalOnly: true}
+	c := &cobra.Command{
+		Use:   "down [SERVICE...]",
+		Short: "Stop and remove a Compose project's services, and keep their data",
+		Long: `Stop and remove the services of a Compose project, each after the services that depend on it.
+The namespace and the volumes stay, so up continues with the same data.
+
+--volumes also deletes the project's named and anonymous volumes, and asks first on a
+terminal. It never deletes external volumes, or the volumes that hold bind mounts.`,
+		RunE: func(c *cobra.Command, services []string) error {
+			if c.Flags().Changed("timeout") {
+				options.Grace = new(int64(seconds))
+			}
+			options.Confirm = func(plan string, deletesData bool) error {
+				if !deletesData && !confirm.DryRun {
+					return nil
+				}
+				return confirm.AskAbout(c, plan)
+			}
+			return f.deployed(c, func(ctx context.Context, client *compose.Client, file *compose.File) error {
+				options.Services, options.RemoveOrphans = services, removesOrphans(c, file)
+				return client.Down(ctx, file, options)
+			})
+		},
+	}
+	c.Flags().BoolVarP(&options.Volumes, "volumes", "v", false, "also delete the project's volumes, with their data")
+	c.Flags().Bool(cmdline.VerboseFlag, false, "print each API call with its server and duration") // This frees -v.
+	c.Flags().Uint32VarP(&seconds, "timeout", "t", 0, "`SECONDS` after which containers are killed, if less than their stop_grace_period")
+	addRemoveOrphans(c, &options.RemoveOrphans)
+	confirm.Add(c)
+	f.add(c)
+	cmdline.Advise(c,
+		map[string]string{"--rmi": "nodes remove unused images automatically, and `muster image remove` removes built images"})
+	return c
+}
+
+func newComposeRestart() *cobra.Command {
+	var f composeFlags
+	var noDeps bool
+	c := &cobra.Command{
+		Use:   "restart [SERVICE...]",
+		Short: "Restart a Compose project's services",
+		Long: `Give services new pods, in the order of their dependencies, without reading changes from the
+Compose file. Volumes keep their data. Unlike in Docker, files outside volumes are lost.`,
+		RunE: func(c *cobra.Command, services []string) error {
+			return f.deployed(c, func(ctx context.Context, client *compose.Client, _ *compose.File) error {
+				return client.Restart(ctx, services, !noDeps)
+			})
+		},
+	}
+	c.Flags().BoolVar(&noDeps, "no-deps", false, "do not restart the services that depend on the named services with restart: true")
+	f.add(c)
+	cmdline.Advise(c, map[string]string{"-t --timeout": useGracePeriod})
+	return c
+}

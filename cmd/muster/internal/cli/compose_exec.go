@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"context"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/podexec"
+)
+
+func addIndexFlag(c *cobra.Command, to *int) {
+	c.Flags().IntVar(to, "index", 0, "`NUMBER` of a service's replica, counting from 1 for the oldest")
+}
+
+func newComposeExec() *cobra.Command {
+	var f composeFlags
+	var options podexec.Options
+	var variables []string
+	var index int
+	var noTTY, tty, interactive bool
+	c := &cobra.Command{
+		Use:   "exec SERVICE COMMAND [ARGUMENT...]",
+		Short: "Run a command in a container of a Compose service",
+		Long: `Run a command in a container of a Compose service, and exit with the command's status. The
+command gets a terminal if standard input and output are terminals.
+
+--env needs env in the image, and --workdir and --user need sh. Only a container that runs
+as root can change the user.`,
+		Example: `  muster compose exec db psql -U postgres
+  muster compose exec -T db pg_dump -U postgres shop > shop.sql`,
+		Args: cmdline.MinArgs(2),
+		RunE: func(c *cobra.Command, args []string) error {
+			command := args[1:]
+			if command[0] == "--" && len(command) > 1 {
+				command = command[1:]
+			}
+			for _, variable := range variables {
+				if value, isSet := os.LookupEnv(variable); isSet {
+					options.Env = append(options.Env, variable+"="+value)
+				} else if strings.Contains(variable, "=") {
+					options.Env = append(options.Env, variable)
+				}
+			}
+			streams := podexec.Streams{Out: c.OutOrStdout(), Err: c.Root().ErrOrStderr()}
+			if interactive {
+				streams.In = c.InOrStdin()
+				streams.TTY = tty && !noTTY && cmdline.IsTerminal(streams.In) && cmdline.IsTerminal(streams.Out)
+			}
+			return f.deployed(c, func(ctx context.Context, client *compose.Client, _ *compose.File) error {
+				pod, container, err := client.Replica(ctx, args[0], index)
+				if err != nil {
+					return err
+				}
+				return podexec.Run(ctx, client.Access, client.Namespace, pod, container, options.Wrap(command), streams)
+			})
+		},
+	}
+	flags := c.Flags()
+	flags.BoolVarP(&noTTY, "no-tty", "T", false, "do not give the command a terminal")
+	flags.BoolVar(&noTTY, "no-TTY", false, "the former name of --no-tty in Docker Compose")
+	flags.BoolVarP(&tty, "tty", "t", true, "accepted for compatibility with Docker Compose")
+	flags.BoolVarP(&interactive, "interactive", "i", true, "pass standard input to the command")
+	_, _ = flags.MarkHidden("no-TTY"), flags.MarkHidden("tty") // cannot fail: the flags exist
+	flags.StringArrayVarP(&variables, "env", "e", nil,
+		"variable for the command, as `NAME=VALUE`, or NAME for its local value (repeatable)")
+	flags.StringVarP(&options.Directory, "workdir", "w", "", "working `DIRECTORY` of the command in the container")
+	flags.StringVarP(&options.User, "user", "u", "", "`USER[:GROUP]` that runs the command, by name or ID")
+	addIndexFlag(c, &index)
+	f.add(c)
+	cmdline.Advise(c, map[string]string{
+		"-d --detach":  "start the command in the background with sh -c 'COMMAND >/dev/null 2>&1 &'",
+		"--privileged": "a command has its container's privileges: set privileged: true on the service, or use kubectl debug",
+	})
+	return c
+}

@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestComposeArguments(t *testing.T) {
+	root := Command()
+	for line, want := range map[string]string{
+		"compose -f a.yaml -fb.yaml -p up logs -f web":     "compose logs --file a.yaml --file=b.yaml -p up -f web",
+		"-v compose --dry-run down -v":                     "compose down --verbose --dry-run -v",
+		"compose exec -Te A=b -w /tmp db psql --user=x -T": "compose exec -Te A=b -w /tmp -- db psql --user=x -T",
+		"compose exec -uroot -- db ls":                     "compose exec -uroot -- db ls",
+		"compose --help":                                   "compose --help",
+		"apply -f compose":                                 "apply -f compose",
+	} {
+		if got := strings.Join(ComposeArguments(root, strings.Fields(line)), " "); got != want {
+			t.Errorf("%s: %s, want %s", line, got, want)
+		}
+	}
+}
+
+func TestComposeAdvice(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "compose.yaml")
+	if err := os.WriteFile(file, []byte("services: {web: {image: nginx}}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("KUBECONFIG", "/none")
+	for line, want := range map[string]string{
+		"compose -f FILE build web":       "`muster compose up --build`",
+		"compose up --exit-code-from web": "up does not attach",
+		"compose -f FILE up --scale db=2": "with one of web",
+		"compose restart -t 1":            "stop_grace_period",
+		"compose logs -n 5":               "use --tail 5",
+		"compose -f /missing.yaml ps":     "--project-name NAME` works without the file",
+		"compose -p shop -f FILE convert": "kind: Deployment",
+		"apply -f FILE":                   "this is a Compose file",
+	} {
+		var out bytes.Buffer
+		if Main(Command(), strings.Fields(strings.ReplaceAll(line, "FILE", file)), &out, &out); !strings.Contains(out.String(), want) {
+			t.Errorf("%s: %s", line, &out)
+		}
+	}
+}

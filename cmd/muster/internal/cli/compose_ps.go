@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"slices"
+	"strings"
+	"text/template"
+
+	"github.com/spf13/cobra"
+
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/compose"
+)
+
+// composePsFlags are the flags of `muster compose ps`.
+type composePsFlags struct {
+	composeFlags
+	output               cmdline.OutputFlag
+	all, quiet, services bool
+	format               string
+	states               []string
+}
+
+func newComposePs() *cobra.Command {
+	var f composePsFlags
+	c := &cobra.Command{Use: "ps [SERVICE...]", Short: "List a Compose project's containers", RunE: f.run}
+	flags := c.Flags()
+	flags.BoolVarP(&f.all, "all", "a", false, "include the containers that have exited or are stopping")
+	flags.BoolVarP(&f.quiet, cmdline.QuietFlag, "q", false, "print only the names of the pods")
+	flags.BoolVar(&f.services, "services", false, "print only the names of the services")
+	flags.StringVar(&f.format, "format", "table",
+		"Docker Compose's `FORMAT`: table, json for one object per line, or a Go template such as '{{.Name}}'")
+	flags.StringArrayVar(&f.states, "status", nil,
+		"list only containers in this `STATE`: created, running, restarting, exited or removing (repeatable)")
+	f.output.Add(c)
+	f.add(c)
+	acceptFlags(c, "no-trunc")
+	cmdline.Advise(c,
+		map[string]string{"--filter": "use --status", "--orphans": "ps always lists all deployed services: name those that you want"})
+	return c
+}
+
+func (f *composePsFlags) run(c *cobra.Command, services []string) error {
+	for _, state := range f.states {
+		err := cmdline.OneOf("status", state, compose.Created, compose.Running, compose.Restarting, compose.Exited, compose.Removing)
+		if err != nil {
+			return err
+		}
+	}
+	if len(f.states) == 0 && !f.all {
+		f.states = []string{compose.Created, compose.Running, compose.Restarting}
+	}
+	line, err := f.lineFormat()
+	if err != nil {
+		return err
+	}
+	return f.deployed(c, func(ctx context.Context, client *compose.Client, file *compose.File) error {
+		containers, err := client.Containers(ctx, nil)
+		if err != nil {
+			return err
+		}
+		for _, name := range services { // A service of the file may be down.
+			if file == nil || !file.Declares(name) {
+				if _, err := client.Containers(ctx, []string{name}); err != nil {
+					return err
+				}
+			}
+		}
+		containers = slices.DeleteFunc(containers, func(c compose.Container) bool {
+			return len(f.states) > 0 && !slices.Contains(f.states, c.State) || len(services) > 0 && !slices.Contains(services, c.Service)
+		})
+		if f.services {
+			containers = slices.CompactFunc(containers, func(a, b compose.Container) bool { return a.Service == b.Service })
+		}
+		return f.output.Print(c.OutOrStdout(), containers, func(out io.Writer) error {
+			if line == nil {
+				return compose.PrintContainers(cmdline.NewTable(out), containers)
+			}
+			for _, container := range containers {
+				if err := line.Execute(out, container); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// lineFormat returns the template for one container, or nil for a table.
+func (f *composePsFlags) lineFormat() (*template.Template, error) {
+	text := strings.ReplaceAll(strings.TrimPrefix(f.format, "table "), `\t`, "\t")
+	switch {
+	case f.services:
+		text = "{{.Service}}"
+	case f.quiet:
+		text = "{{.Name}}"
+	case text == "json":
+		text = "{{json .}}"
+	case text == "table":
+		return nil, nil
+	case !strings.Contains(text, "{{"):
+		return nil, cmdline.OneOf("format", text, "table", "json", "a Go template")
+	}
+	encode := func(value any) (string, error) {
+		encoded, err := json.Marshal(value)
+		return string(encoded), err
+	}
+	line, err := template.New("--format").Funcs(template.FuncMap{"json": encode}).Parse(text + "\n")
+	if err != nil {
+		return nil, cmdline.UsageError(err)
+	}
+	return line, nil
+}

@@ -1,0 +1,183 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/compose"
+)
+
+const useGracePeriod = "set stop_grace_period in the Compose file"
+
+func addTranslationFlags(c *cobra.Command, domains, skip *[]string, node *string) {
+	c.Flags().StringArrayVar(domains, "domain", nil,
+		"serve a service over HTTPS through the ingress, as `SERVICE[:PORT]=HOST` (repeatable)")
+	c.Flags().StringSliceVar(skip, "skip", nil, "`SERVICE` to omit, such as one that needs the Docker socket (repeatable)")
+	c.Flags().StringVar(node, "node", "", "`NAME` of the node that has the absolute paths that services mount")
+}
+
+// composeUpFlags are the flags of `muster compose up`.
+type composeUpFlags struct {
+	composeFlags
+	compose.UpOptions
+	detach      bool
+	waitSeconds uint
+	scale       []string
+	pull        string
+}
+
+func newComposeUp() *cobra.Command {
+	var f composeUpFlags
+	c := &cobra.Command{
+		Use:   "up [SERVICE...]",
+		Short: "Create or update a Compose project's services",
+		Long: `Create or update the services of a Compose project, and print their URLs. The whole project
+is checked first. Each service then starts as soon as its depends_on conditions hold.
+
+The command waits until the services are healthy, running or completed, and fails with
+the cause and the last log lines. It never attaches to the services, and they keep running
+when it ends. As in Docker Compose, unchanged services are not restarted, services that
+have exited run again, and an image is built only if it is missing or with --build.
+
+The project remembers --domain and --node, also after down. A new --domain replaces the
+hostnames of its service, and --domain none removes all.`,
+		Example: `  muster compose up
+
+  # Rebuild and update one service
+  muster compose up --build --no-deps web
+
+  # Move a project from Docker, with its data, and serve it over HTTPS
+  docker compose stop
+  muster compose up --docker-volumes import --domain web:8080=shop.example.com`,
+		RunE: f.run,
+	}
+	flags := c.Flags()
+	flags.BoolVarP(&f.detach, "detach", "d", false, "return when the services have started, without waiting until they are healthy")
+	flags.BoolVar(&f.Wait, "wait", false, "wait until the services are healthy, running or completed, even with --detach")
+	flags.UintVar(&f.waitSeconds, "wait-timeout", 0, "`SECONDS` to wait for the services; 0 disables the limit")
+	flags.BoolVar(&f.Build, "build", false, "build the images even if they exist")
+	flags.BoolVar(&f.NoBuild, "no-build", false, "do not build images, even if they are missing")
+	flags.BoolVar(&f.QuietBuild, "quiet-build", false, "print the output of a build only if it fails")
+	flags.StringVar((*string)(&f.Builder), "builder", "",
+		"`PROGRAM` that builds images: docker, podman or buildah (default: the first that is installed)")
+	flags.StringVar(&f.pull, "pull", "policy", "`POLICY` for images: always, missing, never, or policy for each service's pull_policy")
+	flags.BoolVar(&f.NoDeps, "no-deps", false, "do not start or update the dependencies of the named services")
+	flags.BoolVar(&f.NoStart, "no-start", false, "create the volumes and the other objects, but no workloads")
+	flags.BoolVar(&f.ForceRecreate, "force-recreate", false, "replace the services' pods even if nothing has changed")
+	flags.BoolVar(&f.AlwaysRecreateDeps, "always-recreate-deps", false, "replace the pods of the named services' dependencies")
+	flags.BoolVar(&f.NoRecreate, "no-recreate", false, "do not update the workloads that exist")
+	flags.StringArrayVar(&f.scale, "scale", nil, "replicas of a service, as `SERVICE=NUMBER` (repeatable)")
+	flags.BoolVar(&f.DryRun, "dry-run", false, "check the project and print the differences, without building or changing anything")
+	flags.StringVar(&f.DockerVolumes, "docker-volumes", "",
+		"`ACTION` for a new volume whose name also exists in Docker or Podman: "+
+			"import copies its data, and ignore starts empty (default: stop)")
+	addRemoveOrphans(c, &f.RemoveOrphans)
+	addTranslationFlags(c, &f.Domains, &f.Skip, &f.Node)
+	f.add(c)
+	acceptFlags(c, "quiet-pull", "yes")
+	cmdline.Advise(c, map[string]string{
+		"--abort-on-container-exit --abort-on-container-failure --exit-code-from": "up does not attach to services: " +
+			"it fails if a dependency with service_completed_successfully fails, and `muster compose exec` returns a command's status",
+		"--attach --no-attach --attach-dependencies --timestamps --no-log-prefix --menu": "up does not attach: " +
+			"use `muster compose logs -f`",
+
+		"-V --renew-anon-volumes": "`muster compose down --volumes SERVICE` deletes a service's volumes, including the named ones",
+		"-w --watch":              "Muster does not synchronize files: run `muster compose up --build` after a change",
+		"-t --timeout":            useGracePeriod + "; --wait-timeout limits the wait",
+		"-y":                      "up never asks for confirmation: omit the flag",
+	})
+	return c
+}
+
+func addRemoveOrphans(c *cobra.Command, to *bool) {
+	c.Flags().BoolVar(to, "remove-orphans", false,
+		"remove the services that are no longer in the Compose file (default: $COMPOSE_REMOVE_ORPHANS)")
+}
+
+// removesOrphans combines --remove-orphans with its variable, which may be in an env file.
+func removesOrphans(c *cobra.Command, file *compose.File) bool {
+	if file == nil || c.Flags().Changed("remove-orphans") {
+		return cmdline.IsSet(c, "remove-orphans")
+	}
+	on, _ := strconv.ParseBool(cmdline.Boolean(file.Environment["COMPOSE_REMOVE_ORPHANS"]))
+	return on
+}
+
+func (f *composeUpFlags) validate() error {
+	switch {
+	case f.Build && f.NoBuild:
+		return cmdline.UsageError(errors.New("--build cannot be combined with --no-build"))
+	case f.NoRecreate && (f.ForceRecreate || f.AlwaysRecreateDeps):
+		return cmdline.UsageError(errors.New("--no-recreate cannot be combined with --force-recreate or --always-recreate-deps"))
+	}
+	return cmp.Or(
+		cmdline.OneOf("pull", f.pull, "always", "missing", "never", "policy"),
+		cmdline.OneOf("builder", cmp.Or(string(f.Builder), "docker"), "docker", "podman", "buildah"),
+		cmdline.OneOf("docker-volumes", cmp.Or(f.DockerVolumes, compose.ImportVolumes), compose.ImportVolumes, compose.IgnoreVolumes))
+}
+
+func (f *composeUpFlags) run(c *cobra.Command, services []string) error {
+	if err := f.validate(); err != nil {
+		return err
+	}
+	file, err := f.load(c, services)
+	if err != nil {
+		return err
+	}
+	for _, entry := range f.scale {
+		name, number, _ := strings.Cut(entry, "=")
+		replicas, err := strconv.ParseUint(number, 10, 31)
+		service, exists := file.Services[name]
+		if err != nil || !exists {
+			return cmdline.UsageError(fmt.Errorf("--scale %s: use SERVICE=NUMBER, with one of %s",
+				entry, strings.Join(file.ServiceNames(), ", ")))
+		}
+		service.SetScale(int(replicas))
+		file.Services[name] = service
+	}
+	for name, service := range file.Services {
+		if f.pull == "missing" || f.pull == "never" {
+			service.PullPolicy = f.pull
+			file.Services[name] = service
+		}
+	}
+	f.Services, f.Command, f.RemoveOrphans = services, commandLine(c, services), removesOrphans(c, file)
+	f.Wait, f.WaitTimeout = f.Wait || !f.detach, time.Duration(f.waitSeconds)*time.Second
+	f.Pull, f.QuietBuild = f.pull == "always", f.QuietBuild || cmdline.IsSet(c, cmdline.QuietFlag)
+	f.access.KeepServer = f.DockerVolumes == compose.ImportVolumes
+	return f.connect(c, file.Name, func(ctx context.Context, client *compose.Client) error { return client.Up(ctx, *file, f.UpOptions) })
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// commandLine returns a command as the user could type it again.
+func commandLine(c *cobra.Command, args []string) string {
+	var words []string
+	c.Flags().Visit(func(f *pflag.Flag) {
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		for _, value := range values {
+			words = append(words, strings.TrimSuffix("--"+f.Name+"="+value, "="+f.NoOptDefVal))
+		}
+	})
+	line := c.CommandPath()
+	for _, word := range append(words, args...) {
+		if !plainWord.MatchString(word) {
+			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+		line += " " + word
+	}
+	return line
+}

@@ -1,0 +1,228 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"text/tabwriter"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	apimeta "k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/ports"
+	"github.com/musterhq/muster/internal/process/wait"
+)
+
+const (
+	// A new address may take this long to respond. Without --wait, the service need not listen yet.
+	responseLimit, quickResponseLimit = 3 * time.Second, 500 * time.Millisecond
+	retryInterval                     = 50 * time.Millisecond
+	// conflictPatience lets a pruned Service release its port.
+	conflictPatience = 2 * time.Second
+	// ingressPatience lets a cluster's first Ingress start the proxies.
+	ingressPatience = 5 * time.Minute
+)
+
+// Publisher is a published port. Its fields are those of Docker Compose: URL is only an address.
+type Publisher struct {
+	URL                       string
+	TargetPort, PublishedPort int32
+	Protocol                  corev1.Protocol
+}
+
+func (p Publisher) address() string {
+	return net.JoinHostPort(p.URL, strconv.Itoa(int(p.PublishedPort)))
+}
+
+// publishers returns the ports through which clients outside the cluster reach a pod.
+func publishers(s snapshot, pod *corev1.Pod) (published []Publisher) {
+	for _, svc := range all[*corev1.Service](s) {
+		if len(svc.Spec.Selector) == 0 || !labels.SelectorFromSet(svc.Spec.Selector).Matches(labels.Set(pod.Labels)) {
+			continue
+		}
+		for _, p := range svc.Spec.Ports {
+			if given := svc.Status.LoadBalancer.Ingress; len(given) > 0 {
+				published = append(published, Publisher{cmp.Or(given[0].IP, given[0].Hostname), p.TargetPort.IntVal, p.Port, p.Protocol})
+			} else if svc.Spec.Type == corev1.ServiceTypeNodePort {
+				published = append(published, Publisher{pod.Status.HostIP, p.TargetPort.IntVal, p.NodePort, p.Protocol})
+			}
+		}
+	}
+	for _, p := range ports.OfPod(pod) {
+		if ip := net.ParseIP(p.HostIP); ip == nil || ip.IsUnspecified() {
+			p.HostIP = pod.Status.HostIP
+		}
+		published = append(published, Publisher{p.HostIP, p.ContainerPort, p.HostPort, p.Protocol})
+	}
+	return published
+}
+
+// schemeOf guesses the protocol of a port, so that a terminal can open the URL.
+func schemeOf(p Publisher) string {
+	switch {
+	case p.Protocol == corev1.ProtocolUDP:
+		return "udp"
+	case slices.Contains([]int32{443, 8443, 9443}, p.TargetPort):
+		return "https"
+	case slices.Contains([]int32{21, 22, 25, 53, 389, 587, 993, 1433, 1883, 3306, 4222, 5432, 5672, 6379, 9092, 11211, 27017},
+		p.TargetPort):
+		return "tcp"
+	}
+	return "http"
+}
+
+// endpoint is a line of the result of `up`.
+type endpoint struct {
+	service, url, note string
+	// check returns nil once the URL responds. It is nil if this machine cannot tell.
+	check func(context.Context) error
+}
+
+// printAddresses waits until the project's load balancers and Ingresses are served, and prints their URLs.
+func (d *deployment) printAddresses(ctx context.Context) error {
+	if err := d.awaitAddresses(ctx); err != nil {
+		return err
+	}
+	limit := quickResponseLimit
+	if d.Wait {
+		limit = responseLimit
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	endpoints := d.endpoints(d.view.now())
+	var checks sync.WaitGroup
+	for _, e := range slices.DeleteFunc(slices.Clone(endpoints), func(e *endpoint) bool { return e.check == nil }) {
+		checks.Go(func() {
+			err := e.check(ctx)
+			for err != nil && wait.Sleep(ctx, retryInterval) {
+				err = e.check(ctx)
+			}
+			if err != nil {
+				e.note = "(no response to this machine yet) " + e.note
+			}
+		})
+	}
+	checks.Wait()
+	table := tabwriter.NewWriter(d.Out, 0, 0, 2, ' ', 0)
+	for _, e := range endpoints {
+		_, _ = fmt.Fprintln(table, strings.TrimSpace(e.service+"\t"+e.url+"\t"+e.note))
+	}
+	return table.Flush()
+}
+
+func (d *deployment) awaitAddresses(ctx context.Context) error {
+	var clock faultClock
+	return d.view.until(ctx, func(s snapshot) (bool, error) {
+		for _, m := range d.objects {
+			var v verdict
+			explain := fmt.Sprintf("has no address: run `muster explain %s %s -n %s`",
+				strings.ToLower(m.key().kind), m.key().name, d.Namespace)
+			switch o := s[m.key()].(type) {
+			case *corev1.Service:
+				if problem := apimeta.FindStatusCondition(o.Status.Conditions, lbpool.Served); problem != nil {
+					v = stalled("", conflictPatience, "is not served: "+problem.Message)
+				} else if o.Spec.Type == corev1.ServiceTypeLoadBalancer && len(o.Status.LoadBalancer.Ingress) == 0 {
+					v = stalled("", atLength, explain)
+				}
+			case *networkingv1.Ingress:
+				if len(o.Status.LoadBalancer.Ingress) == 0 {
+					v = stalled("waiting for the ingress", ingressPatience, explain)
+				}
+			}
+			if v.fault == nil {
+				continue
+			}
+			if d.report(serviceLabel(m.typed), v.text); clock.expired(v.fault, time.Now()) {
+				return false, fmt.Errorf("the services have started, but %s %s", m.key(), v.fault.text)
+			}
+			return false, nil
+		}
+		return true, nil
+	})
+}
+
+func (d *deployment) endpoints(s snapshot) (endpoints []*endpoint) {
+	for _, u := range d.units {
+		pods := podsOf(s, u.workload)
+		i := slices.IndexFunc(pods, podstate.Active)
+		if i < 0 {
+			continue
+		}
+		for _, planned := range d.plan.Services {
+			for _, address := range planned.URLs {
+				if u.hasAny([]string{planned.Name}) {
+					endpoints = append(endpoints, d.ingressEndpoint(s, planned.Name, address))
+				}
+			}
+		}
+		for _, p := range publishers(s, pods[i]) {
+			e := &endpoint{service: u.name(), url: schemeOf(p) + "://" + p.address()}
+			if net.ParseIP(p.URL).IsLoopback() {
+				e.note = "(only on node " + pods[i].Spec.NodeName + ")"
+			} else if p.Protocol == corev1.ProtocolTCP {
+				e.check = func(ctx context.Context) error { return connects(ctx, p.address()) }
+			}
+			endpoints = append(endpoints, e)
+		}
+	}
+	return endpoints
+}
+
+func connects(ctx context.Context, address string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+// ingressEndpoint checks a URL at the address of the ingress, because its DNS record may not exist yet.
+func (d *deployment) ingressEndpoint(s snapshot, service, address string) *endpoint {
+	e, ip := &endpoint{service: service, url: address}, ""
+	for _, ing := range all[*networkingv1.Ingress](s) {
+		if given := ing.Status.LoadBalancer.Ingress; d.owns(ing) && len(given) > 0 {
+			ip = cmp.Or(given[0].IP, given[0].Hostname)
+		}
+	}
+	at, err := url.Parse(address)
+	if err != nil || ip == "" {
+		return e
+	}
+	e.note = "(at " + ip + ")"
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, network, target string) (net.Conn, error) {
+		_, port, _ := net.SplitHostPort(target)
+		return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(ip, port))
+	}}
+	first := time.Now()
+	e.check = func(ctx context.Context) error {
+		response, err := transport.RoundTrip((&http.Request{Method: http.MethodHead, URL: at, Header: http.Header{}}).WithContext(ctx))
+		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+			e.note = fmt.Sprintf("(at %s; no trusted certificate yet: see `muster status -n %s`)", ip, d.Namespace)
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		// The proxy also returns 404 until it has a new route.
+		if code := response.StatusCode; code >= http.StatusBadGateway || code == http.StatusNotFound &&
+			time.Since(first) < quickResponseLimit/2 {
+			err = errors.New(response.Status)
+		}
+		return errors.Join(err, response.Body.Close())
+	}
+	return e
+}

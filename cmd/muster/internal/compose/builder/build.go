@@ -1,0 +1,133 @@
+package builder
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// ImageName returns the name that Docker Compose gives a service's image.
+func ImageName(p *types.Project, s types.ServiceConfig) string {
+	return cmp.Or(s.Image, strings.ToLower(p.Name+"-"+s.Name))
+}
+
+// Bases returns the services whose images a build uses as additional contexts.
+func Bases(b *types.BuildConfig) (services []string) {
+	for _, name := range slices.Sorted(maps.Keys(b.AdditionalContexts)) {
+		if service, ok := strings.CutPrefix(b.AdditionalContexts[name], types.ServicePrefix); ok {
+			services = append(services, service)
+		}
+	}
+	return services
+}
+
+// buildKitSyntax matches what Docker's classic builder rejects.
+var buildKitSyntax = regexp.MustCompile(`(?m)--(mount|chmod|link)\b|<<-?["']?\w|^#\s*syntax\s*=|BUILDPLATFORM`)
+
+// Build builds a service's image for a platform, such as linux/arm64. The tool's output goes to log.
+func (t Tool) Build(ctx context.Context, p *types.Project, s types.ServiceConfig, platform string, log io.Writer) error {
+	c := t.command(ctx, t.buildArguments(p, s, platform)...)
+	c.Stdin, c.Stdout, c.Stderr = strings.NewReader(s.Build.DockerfileInline), log, log
+	// Attestations have timestamps, which would give every build a new ID. Later entries override earlier ones.
+	c.Env = []string{"BUILDX_NO_DEFAULT_ATTESTATIONS=1"}
+	if needsBuildKit(s.Build) { // Before version 23, Docker defaults to the classic builder, unlike Docker Compose.
+		c.Env = append(c.Env, "DOCKER_BUILDKIT=1")
+	}
+	c.Env = append(c.Env, os.Environ()...)
+	for _, secret := range s.Build.Secrets {
+		if name := p.Secrets[secret.Source].Environment; name != "" {
+			c.Env = append(c.Env, name+"="+p.Environment[name])
+		}
+	}
+	if err := c.Run(); err != nil {
+		return fmt.Errorf("%s build: %w", t, err)
+	}
+	return nil
+}
+
+func needsBuildKit(b *types.BuildConfig) bool {
+	text, _ := os.ReadFile(dockerfile(b)) // The tool reports a missing file.
+	return len(b.Secrets)+len(b.SSH)+len(b.AdditionalContexts) > 0 || buildKitSyntax.Match(append(text, b.DockerfileInline...))
+}
+
+// dockerfile returns the value of --file. Compose resolves the path in the context, and the tools do so only for a URL.
+func dockerfile(b *types.BuildConfig) string {
+	switch {
+	case b.DockerfileInline != "":
+		return "-"
+	case filepath.IsAbs(b.Context) && !filepath.IsAbs(b.Dockerfile):
+		return filepath.Join(b.Context, cmp.Or(b.Dockerfile, "Dockerfile"))
+	}
+	return b.Dockerfile
+}
+
+func (t Tool) buildArguments(p *types.Project, s types.ServiceConfig, platform string) []string {
+	b, args := s.Build, []string{"build"}
+	if t != Docker { // The OCI format has no HEALTHCHECK.
+		args = append(args, "--format=docker", "--layers")
+	}
+	add := func(flag string, values ...string) {
+		for _, value := range values {
+			if value != "" {
+				args = append(args, "--"+flag+"="+value)
+			}
+		}
+	}
+	add("tag", append([]string{ImageName(p, s)}, b.Tags...)...)
+	add("file", dockerfile(b))
+	add("platform", platform)
+	add("target", b.Target)
+	add("network", b.Network)
+	add("build-arg", b.Args.ToMapping().Values()...)
+	add("label", types.Mapping(b.Labels).Values()...)
+	add("cache-from", b.CacheFrom...)
+	add("cache-to", b.CacheTo...)
+	add("no-cache-filter", b.NoCacheFilter...)
+	add("add-host", slices.Sorted(slices.Values(b.ExtraHosts.AsList(":")))...)
+	add("allow", b.Entitlements...)
+	if b.Privileged {
+		add("allow", "security.insecure")
+	}
+	if b.NoCache {
+		add("no-cache", "true")
+	}
+	if b.Pull {
+		add("pull", "true")
+	}
+	if b.ShmSize > 0 {
+		add("shm-size", strconv.FormatInt(int64(b.ShmSize), 10))
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.Ulimits)) {
+		limit := b.Ulimits[name]
+		add("ulimit", fmt.Sprintf("%s=%d:%d", name, cmp.Or(limit.Single, limit.Soft), cmp.Or(limit.Single, limit.Hard)))
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.AdditionalContexts)) {
+		source := b.AdditionalContexts[name]
+		if service, ok := strings.CutPrefix(source, types.ServicePrefix); ok {
+			source = "docker-image://" + ImageName(p, p.AllServices()[service])
+		}
+		add("build-context", name+"="+source)
+	}
+	for _, key := range b.SSH {
+		add("ssh", strings.TrimSuffix(key.ID+"="+key.Path, "="))
+	}
+	for _, secret := range b.Secrets {
+		id, from := "id="+cmp.Or(secret.Target, secret.Source), p.Secrets[secret.Source]
+		if from.Environment != "" {
+			add("secret", id+",env="+from.Environment)
+		} else {
+			add("secret", id+",src="+from.File)
+		}
+	}
+	return append(args, b.Context)
+}

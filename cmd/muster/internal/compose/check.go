@@ -1,0 +1,208 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/sdk"
+)
+
+const (
+	// maxSamplePods limits the replicas of one service that a dry run charges to the quotas.
+	maxSamplePods = 50
+	// standInSuffix ends the name under which a dry run creates the replacement of an object.
+	standInSuffix = "-dry-run"
+)
+
+// checkOwners reports the objects that have the name of a planned object, but belong to something else.
+func (d *deployment) checkOwners() error {
+	keys := []key{d.recordKey()}
+	for _, m := range d.objects {
+		keys = append(keys, m.key())
+	}
+	for _, u := range d.units {
+		keys = append(keys, keyOf(u.workload))
+	}
+	var errs []error
+	for _, k := range keys {
+		switch live := d.before[k]; {
+		case live == nil:
+		case live.GetDeletionTimestamp() != nil && templateOf(live) == nil:
+			errs = append(errs, fmt.Errorf("%s is being deleted: wait until it is gone", k))
+		case d.owns(live), k.kind == claimKind && wasImported(live):
+		case live.GetLabels()[translate.LabelManagedBy] == translate.Manager:
+			errs = append(errs,
+				fmt.Errorf("%s belongs to project %s: choose another --namespace", k, live.GetLabels()[translate.LabelProject]))
+		default:
+			errs = append(errs, fmt.Errorf("%s exists, but is not part of this project: choose another --namespace, or adopt it with "+
+				"`kubectl label --overwrite -n %s %[1]s %[3]s`", k, d.Namespace, strings.ReplaceAll(d.labels().String(), ",", " ")))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// checkPorts reports the published ports that other Services hold. A user who may not list the Services of all
+// namespaces learns of the other conflicts from the load balancer, after the services have started.
+func (d *deployment) checkPorts(ctx context.Context) error {
+	wanted := map[string]manifest{}
+	for _, m := range d.objects {
+		if s, ok := m.typed.(*corev1.Service); ok && s.Spec.Type == corev1.ServiceTypeLoadBalancer {
+			for _, p := range s.Spec.Ports {
+				wanted[portName(p.Port, p.Protocol)] = m
+			}
+		} else if m.key().kind == "Ingress" {
+			wanted[portName(80, "")], wanted[portName(443, "")] = m, m
+		}
+	}
+	if len(wanted) == 0 {
+		return nil
+	}
+	services := all[*corev1.Service](d.before)
+	if page, err := sdk.List[*corev1.Service](ctx, d.API, sdk.ListOptions{}); err == nil {
+		services = page.Items
+	} else if !apierrors.IsForbidden(err) {
+		return err
+	}
+	if slices.ContainsFunc(services, func(s *corev1.Service) bool { return lbpool.FromPool(&s.Status) }) {
+		return nil // Each load balancer has its own address.
+	}
+	var errs []error
+	for _, s := range services {
+		if len(s.Status.LoadBalancer.Ingress) == 0 || s.Namespace == d.Namespace && d.owns(s) && d.updates(serviceLabel(s)) {
+			continue
+		}
+		isIngress := s.Namespace == ingressconfig.Namespace
+		for _, p := range s.Status.LoadBalancer.Ingress[0].Ports {
+			port := portName(p.Port, p.Protocol)
+			switch m, conflicts := wanted[port]; {
+			case !conflicts, p.Error != nil, isIngress && m.key().kind == "Ingress":
+			case m.key().kind == "Ingress":
+				errs = append(errs,
+					fmt.Errorf("service %s: the ingress needs port %s, which belongs to %s: publish that Service on another port",
+						serviceLabel(m.typed), port, ingressconfig.Holder(s)))
+			default:
+				errs = append(errs,
+					fmt.Errorf("service %s: port %s of the nodes belongs to %s: publish another port, or route a hostname with --domain",
+						serviceLabel(m.typed), port, ingressconfig.Holder(s)))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func portName(port int32, protocol corev1.Protocol) string {
+	return fmt.Sprintf("%d/%s", port, cmp.Or(protocol, corev1.ProtocolTCP))
+}
+
+// updates reports whether the objects with a service label will be updated or pruned.
+func (d *deployment) updates(label string) bool {
+	has := func(u *unit) bool { return serviceLabel(u.workload) == label }
+	return slices.ContainsFunc(slices.Concat(d.units, d.orphans), has) || !slices.ContainsFunc(d.deployed(d.before), has)
+}
+
+// result is an object as the server would store it.
+type result struct {
+	manifest
+	done  *sdk.Done
+	index int
+}
+
+// dryRun has the server check all writes together, and the pods that they would cause. Only pods are subject to Pod
+// Security, limit ranges and most quotas.
+func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
+	steps, err := d.objectSteps()
+	if err != nil {
+		return nil, err
+	}
+	var pods, spare []step
+	for _, u := range d.units {
+		steps = append(steps, d.manifests[keyOf(u.workload)].step())
+		if s := d.samplePods(u); s.spare {
+			spare = append(spare, s)
+		} else {
+			pods = append(pods, s)
+		}
+	}
+	for i, s := range steps {
+		if s.applied.typed != nil && d.obstacle(s.applied) != nil { // A transaction cannot delete and create one object.
+			standIn := manifest{s.applied.fields.DeepCopy(), s.applied.typed}
+			standIn.fields.SetName(s.applied.key().name + standInSuffix)
+			steps[i].ops, steps[i].spare = []sdk.Operation{standIn.apply()}, true
+		}
+	}
+	var foundation []step
+	if d.newNamespace {
+		account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: "default"}}
+		foundation = []step{{subject: "namespace " + d.Namespace, ops: []sdk.Operation{sdk.CreateOp(d.namespace()), sdk.CreateOp(account)}}}
+	}
+	return d.rehearse(ctx, foundation, slices.Concat(steps, pods, spare))
+}
+
+// rehearse returns the rejections of all steps. Each transaction begins with the foundation.
+func (d *deployment) rehearse(ctx context.Context, foundation, steps []step) (results []result, _ error) {
+	var errs []error
+	for len(steps) > 0 {
+		some := slices.Concat(foundation, steps)
+		tx, stepOf := batch(some, len(foundation)+1)
+		done, err := tx.DryRun(ctx, d.API)
+		if err == nil {
+			for _, warning := range done.Warnings {
+				d.warn("%s", warning)
+			}
+			for op, i := range stepOf {
+				if some[i].applied.fields != nil {
+					results = append(results, result{some[i].applied, done, op})
+				}
+			}
+			steps = some[stepOf[len(stepOf)-1]+1:]
+			continue
+		}
+		op, named := sdk.RefusedOperation(err)
+		i, reason := stepOf[op], sdk.Reason(err)
+		switch {
+		case strings.Contains(reason, "raise-level"):
+			return nil, errors.New("the cluster needs feature level 4: upgrade it, and run `muster member raise-level`")
+		case !named && tx.Len() > 1, ctx.Err() != nil:
+			return nil, err
+		case i < len(foundation):
+			return nil, fmt.Errorf("%s: %s: choose an existing namespace with --namespace", some[i].subject, reason)
+		case !some[i].spare || !strings.Contains(reason, "exceeded quota"):
+			errs = append(errs, fmt.Errorf("%s: %s", some[i].subject, reason))
+		}
+		steps = slices.Delete(some, i, i+1)[len(foundation):]
+	}
+	return results, errors.Join(errs...)
+}
+
+// samplePods creates the pods that a unit adds. A pod that replaces others, or that will terminate, may exceed a quota.
+func (d *deployment) samplePods(u *unit) step {
+	count, template := 1, templateOf(u.workload)
+	if w, ok := u.workload.(*appsv1.Deployment); ok {
+		count = int(ptr.Deref(w.Spec.Replicas, 1))
+	}
+	if live := d.before[keyOf(u.workload)]; live != nil {
+		count -= podstate.Count(podsOf(d.before, live), podstate.Active)
+	}
+	s := step{subject: "service " + u.name()}
+	s.spare = count <= 0 || keyOf(u.workload).kind == "Job" || len(d.orphans)+len(u.predecessors) > 0
+	for range min(max(count, 1), maxSamplePods) {
+		pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: template.Spec}
+		pod.Namespace, pod.GenerateName = d.Namespace, u.workload.GetName()+"-"
+		s.ops, s.bytes = append(s.ops, sdk.CreateOp(pod)), s.bytes+pod.Size()
+	}
+	return s
+}

@@ -1,0 +1,147 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/internal/model/podstate"
+)
+
+// The states of a Container.
+const (
+	Created, Running, Restarting, Exited, Removing = "created", "running", "restarting", "exited", "removing"
+)
+
+// Container is one replica of a service. Its fields have the names that Docker Compose prints.
+type Container struct {
+	// ID is the pod's UID, and Name is the pod's name.
+	ID, Name         string
+	Project, Service string
+	Image            string
+	// Health is starting, healthy, unhealthy or "". Status is for people.
+	State, Health, Status string
+	ExitCode              int32
+	Ports                 string
+	Publishers            []Publisher
+	Node                  string
+
+	container string
+	// index counts a service's replicas from 1, oldest first.
+	index   int
+	created time.Time
+}
+
+// Containers returns the replicas of the services, or of all services if there are no names.
+func (c *Client) Containers(ctx context.Context, names []string) (containers []Container, err error) {
+	err = c.watch(ctx, runningKinds, func(_ context.Context, v *view) error {
+		_, err := c.named(v.now(), names)
+		containers = c.containers(v.now(), names)
+		return err
+	})
+	return containers, err
+}
+
+func (c *Client) containers(s snapshot, names []string) []Container {
+	containers := []Container{}
+	for _, u := range c.deployed(s) {
+		pods := podsOf(s, u.workload)
+		leaving := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !terminating(pod) })
+		pods = append(slices.DeleteFunc(pods, terminating), leaving...)
+		for _, of := range u.services {
+			for i, pod := range pods {
+				if len(names) == 0 || slices.Contains(names, of.Name) {
+					containers = append(containers, c.describe(s, pod, of, i+1))
+				}
+			}
+		}
+	}
+	return containers
+}
+
+func (c *Client) describe(s snapshot, pod *corev1.Pod, of service, index int) Container {
+	out := Container{
+		ID: string(pod.UID), Name: pod.Name, Project: c.Project, Service: of.Name, Node: pod.Spec.NodeName,
+		Publishers: append([]Publisher{},
+			publishers(s, pod)...), container: of.Container, index: index, created: pod.CreationTimestamp.Time,
+	}
+	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		if container.Name == of.Container {
+			out.Image = container.Image
+		}
+	}
+	var ports []string
+	for i, p := range out.Publishers {
+		out.Publishers[i].Protocol = corev1.Protocol(strings.ToLower(string(p.Protocol)))
+		ports = append(ports, fmt.Sprintf("%s->%d/%s", p.address(), p.TargetPort, out.Publishers[i].Protocol))
+	}
+	out.Ports = strings.Join(ports, ", ")
+	status, failure := statusOf(pod, of.Container), podstate.FailureOf(pod)
+	switch exit := podstate.LastExit(status); {
+	case terminating(pod):
+		out.State, out.Status = Removing, "Stopping"
+	case status.State.Terminated != nil:
+		out.State, out.ExitCode = Exited, exit.ExitCode
+		out.Status = fmt.Sprintf("Exited (%d) %s ago", exit.ExitCode, duration.HumanDuration(time.Since(exit.FinishedAt.Time)))
+	case podstate.Terminal(pod):
+		out.State, out.Status = Exited, "Exited: "+failure.Reason
+	case podstate.BackingOff(status) && exit != nil:
+		out.State, out.ExitCode, out.Status = Restarting, exit.ExitCode, fmt.Sprintf("Restarting (%d)", exit.ExitCode)
+	case podstate.MarkedLost(pod):
+		out.State, out.Status = Created, "Unknown: "+failure.Message
+	case status.State.Running == nil:
+		out.State, out.Status = Created, "Created: "+cmp.Or(failure.Reason, "starting")
+	default:
+		out.State, out.Status = Running, "Up "+duration.HumanDuration(time.Since(status.State.Running.StartedAt.Time))
+		if health := podstate.Condition(pod, dockercompat.Healthy); health != nil {
+			words := map[corev1.ConditionStatus]string{corev1.ConditionTrue: "healthy", corev1.ConditionFalse: "unhealthy"}
+			out.Health = cmp.Or(words[health.Status], "starting")
+			out.Status += " (" + cmp.Or(words[health.Status], "health: starting") + ")"
+		}
+	}
+	return out
+}
+
+// label is the container's name in Docker Compose's logs.
+func (c Container) label() string { return c.Service + "-" + strconv.Itoa(c.index) }
+
+// PrintContainers prints a table.
+func PrintContainers(table *tabwriter.Writer, containers []Container) error {
+	_, _ = io.WriteString(table, "NAME\tIMAGE\tSERVICE\tNODE\tSTATUS\tPORTS\n")
+	for _, c := range containers {
+		image, _, _ := strings.Cut(c.Image, "@")
+		cells := []string{c.Name, image, c.Service, c.Node, c.Status, c.Ports}
+		for i := range cells {
+			cells[i] = objectdiff.Printable(cells[i])
+		}
+		_, _ = io.WriteString(table, strings.Join(cells, "\t")+"\n")
+	}
+	return table.Flush()
+}
+
+// Replica returns the pod and the container of a running replica. An index of 0 selects the first that runs.
+func (c *Client) Replica(ctx context.Context, service string, index int) (pod, container string, err error) {
+	containers, err := c.Containers(ctx, []string{service})
+	if err != nil {
+		return "", "", err
+	}
+	containers = slices.DeleteFunc(containers, func(c Container) bool { return index > 0 && c.index != index })
+	if i := slices.IndexFunc(containers, func(c Container) bool { return c.State == Running }); i >= 0 {
+		return containers[i].Name, containers[i].container, nil
+	}
+	if len(containers) == 0 {
+		return "", "", fmt.Errorf("service %s has no replica %d", service, max(index, 1))
+	}
+	return "", "", fmt.Errorf("service %s is not running (%s): see `muster compose logs %[1]s`", service, containers[0].Status)
+}

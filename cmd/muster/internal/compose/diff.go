@@ -1,0 +1,160 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/sdk"
+)
+
+const (
+	hidden = "(hidden)"
+	// minHidden is the length of the shortest value that is hidden outside Secrets. Shorter ones occur by chance.
+	minHidden = 4
+)
+
+// sensitive matches the names of variables whose values may have been interpolated into commands.
+var sensitive = regexp.MustCompile(`(?i)pass|secret|token|key|credential|auth|_pwd?$`)
+
+// printDiff prints what `up` would do.
+func (d *deployment) printDiff(results []result) error {
+	sdk.RegisterTypes(scheme.Scheme)
+	var out strings.Builder
+	if d.newNamespace {
+		fmt.Fprintf(&out, "Would create namespace/%s\n", d.Namespace)
+	}
+	mask := d.masker()
+	for _, r := range results {
+		verb, before, after := "create", objectdiff.Object(nil), r.fields.Object
+		if live := d.before[r.key()]; live != nil {
+			stored, err := sdk.Stored[*unstructured.Unstructured](r.done, r.index)
+			if err != nil {
+				return err
+			}
+			if before, err = runtime.DefaultUnstructuredConverter.ToUnstructured(live); err != nil {
+				return err
+			}
+			verb, after = "update", stored.Object
+			if d.obstacle(r.manifest) != nil {
+				asLive := strings.NewReplacer(stored.GetName(), live.GetName(), string(stored.GetUID()), string(live.GetUID()))
+				verb, after = "replace", masked(after, asLive.Replace).(objectdiff.Object)
+			}
+		}
+		diff := objectdiff.Unified(visible(before, r.key(), mask), visible(after, r.key(), mask))
+		switch {
+		case r.key().kind == "Job" && d.obstacle(r.manifest) != nil && !jobChanged(d.before[r.key()], r.typed):
+			fmt.Fprintf(&out, "Would run %s again\n", r.key())
+		case diff != "":
+			fmt.Fprintf(&out, "Would %s %s\n%s", verb, r.key(), diff)
+		}
+	}
+	d.describeActions(&out)
+	_, err := fmt.Fprint(d.Out, cmp.Or(out.String(), "No changes\n"))
+	return err
+}
+
+// describeActions lists what the differences between objects do not show.
+func (d *deployment) describeActions(out *strings.Builder) {
+	removed, remaining := slices.Clone(d.orphans), maps.Clone(d.before)
+	var updated []string
+	for _, u := range d.units {
+		removed, updated = append(removed, u.predecessors...), append(updated, serviceLabel(u.workload))
+		if d.recreates(u) && d.before[keyOf(u.workload)] != nil {
+			fmt.Fprintf(out, "Would restart %s\n", keyOf(u.workload))
+		}
+		for _, s := range u.services {
+			if d.file.Services[s.Name].Build != nil && !d.NoBuild {
+				d.report(s.Name, "a dry run builds nothing, so the diff omits any new image")
+			}
+		}
+	}
+	for _, claim := range slices.Sorted(maps.Keys(d.fills)) {
+		fmt.Fprintf(out, "Would copy %s into %s\n", d.fills[claim], key{claimKind, claim})
+	}
+	for _, u := range removed {
+		delete(remaining, keyOf(u.workload))
+		fmt.Fprintf(out, "Would delete %s\n", keyOf(u.workload))
+	}
+	for _, o := range d.outdated(remaining, updated) {
+		fmt.Fprintf(out, "Would delete %s\n", keyOf(o))
+	}
+}
+
+// visible returns a copy of an object without its type and without secret values.
+func visible(o objectdiff.Object, k key, mask *strings.Replacer) objectdiff.Object {
+	if o == nil {
+		return nil
+	}
+	o = masked(o, mask.Replace).(objectdiff.Object)
+	delete(o, "apiVersion")
+	delete(o, "kind")
+	if k.kind == "Secret" {
+		unstructured.RemoveNestedField(o, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
+		for _, field := range []string{"data", "stringData"} {
+			if o[field] != nil {
+				o[field] = masked(o[field], func(string) string { return hidden })
+			}
+		}
+	}
+	return o
+}
+
+// masked returns a copy of a JSON value in which each string has been replaced.
+func masked(value any, replace func(string) string) any {
+	switch value := value.(type) {
+	case string:
+		return replace(value)
+	case []any:
+		items := make([]any, len(value))
+		for i, item := range value {
+			items[i] = masked(item, replace)
+		}
+		return items
+	case map[string]any:
+		fields := map[string]any{}
+		for name, field := range value {
+			fields[name] = masked(field, replace)
+		}
+		return fields
+	}
+	return value
+}
+
+// masker hides the values of sensitive variables, in the project's environment and in its old and new Secrets.
+func (d *deployment) masker() *strings.Replacer {
+	var values, pairs []string
+	add := func(name, value string) {
+		if sensitive.MatchString(name) && len(value) >= minHidden && value != "true" && value != "false" {
+			values = append(values, value, strings.ReplaceAll(value, "$", "$$"))
+		}
+	}
+	for name, value := range d.file.Environment {
+		add(name, value)
+	}
+	secrets := all[*corev1.Secret](d.before)
+	for _, m := range d.objects {
+		if s, ok := m.typed.(*corev1.Secret); ok {
+			secrets = append(secrets, s)
+		}
+	}
+	for _, s := range slices.DeleteFunc(secrets, func(s *corev1.Secret) bool { return !d.owns(s) }) {
+		for name, value := range s.Data {
+			add(name, string(value))
+		}
+	}
+	slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) })
+	for _, value := range values {
+		pairs = append(pairs, value, hidden)
+	}
+	return strings.NewReplacer(pairs...)
+}

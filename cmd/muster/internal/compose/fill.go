@@ -1,0 +1,166 @@
+package compose
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/volumetransfer"
+	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
+)
+
+const blockSize, gibibyte = 4096, 1 << 30
+
+// fill is the first data of a PVC: a local file or directory, or a tool's volume.
+type fill struct {
+	path   string
+	tool   builder.Tool
+	volume string
+	// files excludes the top directory, and bytes is the disk space. measure sets both.
+	files, bytes int64
+	isDirectory  bool
+	copied       bool
+}
+
+func (f *fill) String() string {
+	if f.tool != "" {
+		return fmt.Sprintf("the %s volume %s", f.tool, f.volume)
+	}
+	return f.path
+}
+
+// measure reads the sizes, because an import must fit into its PVC.
+func (f *fill) measure(ctx context.Context) error {
+	count := func(size int64) { f.files, f.bytes = f.files+1, f.bytes+(size/blockSize+1)*blockSize }
+	if f.tool != "" {
+		f.files--
+		return f.pipe(ctx, func(archive io.Reader) error {
+			for entries := tar.NewReader(archive); ; {
+				header, err := entries.Next()
+				if err != nil {
+					return ignore(err, func(err error) bool { return errors.Is(err, io.EOF) })
+				}
+				count(header.Size)
+			}
+		})
+	}
+	root, err := filepath.EvalSymlinks(f.path)
+	if err != nil {
+		return ignore(err, os.IsNotExist) // Docker creates a missing directory.
+	}
+	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := entry.Info()
+		if path == root && entry.IsDir() {
+			f.isDirectory = true
+		} else if err == nil {
+			count(info.Size())
+		}
+		return err
+	})
+}
+
+// claimSize returns the planned size, or more if that would leave the data too little free space.
+func (f *fill) claimSize(planned int64) int64 {
+	if needed := f.bytes + f.bytes/4; needed > planned {
+		return (needed/gibibyte + 1) * gibibyte
+	}
+	return planned
+}
+
+// pipe passes a volume or a single file to read, as a tar archive.
+func (f *fill) pipe(ctx context.Context, read func(io.Reader) error) error {
+	from, to := io.Pipe()
+	written := make(chan error, 1)
+	go func() {
+		var err error
+		if f.tool != "" {
+			err = f.tool.ReadVolume(ctx, f.volume, to)
+		} else {
+			err = packFile(f.path, to)
+		}
+		_ = to.CloseWithError(err)
+		written <- err
+	}()
+	err := read(from)
+	if err == nil {
+		_, err = io.Copy(io.Discard, from) // The end has the tool's exit status.
+	}
+	_ = from.Close()
+	<-written
+	return err
+}
+
+func packFile(path string, to io.Writer) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	header, err := tar.FileInfoHeader(info, "")
+	if err != nil {
+		return err
+	}
+	archive := tar.NewWriter(to)
+	if err := archive.WriteHeader(header); err != nil {
+		return err
+	}
+	if _, err := io.Copy(archive, file); err != nil {
+		return err
+	}
+	return archive.Close()
+}
+
+// copy fills a PVC on a node, or on any node if that is "", and returns the node. It never overwrites data.
+func (d *deployment) copy(ctx context.Context, f *fill, claim, node string) (string, error) {
+	start := &transferv1.ImportStart{Namespace: d.Namespace, Claim: claim, Node: node}
+	start.Size = resource.NewQuantity(f.claimSize(gibibyte), resource.BinarySI).String() // Only an external PVC can be missing.
+	if f.tool != "" {
+		start.StripComponents = 1
+	}
+	progress, stop := volumetransfer.StartProgress(d.Err, false)
+	defer stop()
+	var result volumetransfer.Result
+	send := func(path string, archive io.Reader) error {
+		source, err := volumetransfer.OpenSource(path, archive, progress)
+		if err != nil {
+			return err
+		}
+		defer source.Close()
+		result, err = volumetransfer.Import(ctx, transferv1.NewTransferServiceClient(d.API.Conn()), start, source, progress)
+		return err
+	}
+	var err error
+	if f.isDirectory {
+		err = send(f.path, nil)
+	} else {
+		err = f.pipe(ctx, func(archive io.Reader) error { return send(volumetransfer.Standard, archive) })
+	}
+	if f.copied = true; errors.Is(err, volumetransfer.ErrHasData) { // An import is atomic, so an earlier one has succeeded.
+		d.report("volume "+claim, "already has its data")
+		return node, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	for _, warning := range result.Warnings {
+		d.warn("volume %s: %s", claim, warning)
+	}
+	d.report("volume "+claim, fmt.Sprintf("copied %s from %s", bytesize.Format(result.Bytes), f))
+	return result.Node, nil
+}

@@ -1,0 +1,225 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/image"
+	"github.com/musterhq/muster/internal/model/podstate"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+)
+
+// buildRegistry is the registry in the names of built images. The domain is private, so only the built-in registry has them.
+const buildRegistry = "muster.internal"
+
+// supplier provides the images of one run.
+type supplier struct {
+	*deployment
+	targets []image.Target
+	// local has the images that are known to be in the builder, by name.
+	local map[string]*builder.Image
+}
+
+// provideImages builds or resolves the images of the selected services, and remembers their digests.
+func (d *deployment) provideImages(ctx context.Context) error {
+	s := &supplier{deployment: d, local: map[string]*builder.Image{}}
+	for _, u := range d.units {
+		for _, of := range u.services {
+			if err := s.supply(ctx, u, of); err != nil {
+				return unchanged(err)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *supplier) supply(ctx context.Context, u *unit, of service) (err error) {
+	config := s.file.Services[of.Name]
+	isBuilt := slices.ContainsFunc(s.file.ServicesWithBuild(), func(name string) bool {
+		return builder.ImageName(s.file.Project, s.file.Services[name]) == builder.ImageName(s.file.Project, config)
+	})
+	pulls := (s.Pull || config.PullPolicy == types.PullPolicyAlways) && config.Image != "" && !(s.Build && isBuilt)
+	if !pulls && config.Build == nil {
+		return nil
+	}
+	if s.targets == nil {
+		if s.targets, err = image.UserTargets(ctx, clusterv1.NewClusterServiceClient(s.API.Conn()), s.Access); err != nil {
+			return err
+		}
+	}
+	if pulls {
+		switch err := s.pull(ctx, u, of); {
+		case err == nil:
+			return nil
+		case s.Pull && !isBuilt:
+			return fmt.Errorf("service %s: %w: log in with `docker login`, or change the image's tag instead of using --pull", of.Name, err)
+		case !isBuilt:
+			s.warn("service %s: %v", of.Name, err)
+		}
+	}
+	if config.Build == nil {
+		return nil
+	}
+	if err := s.provide(ctx, config); err != nil {
+		return fmt.Errorf("service %s has build:, but %w", of.Name, err)
+	}
+	return nil
+}
+
+// pull pins the digest that a service's tag has now, so that only a new image restarts the service.
+func (s *supplier) pull(ctx context.Context, u *unit, of service) error {
+	tag := s.file.Services[of.Name].Image
+	if strings.Contains(tag, "@") {
+		return nil
+	}
+	digest, err := s.resolve(ctx, tag)
+	if err != nil {
+		return fmt.Errorf("this machine cannot check for a new image %s: %w", tag, err)
+	}
+	var pods []*corev1.Pod
+	if live := s.before[keyOf(u.workload)]; live != nil {
+		pods = podsOf(s.before, live)
+	}
+	current := podstate.Count(pods, func(pod *corev1.Pod) bool { return strings.HasSuffix(statusOf(pod, of.Container).ImageID, digest) })
+	if _, wasPinned := s.remembered.Images[tag]; wasPinned || len(pods) == 0 || current < len(pods) {
+		s.remembered.Images[tag] = pinned{Reference: tag + "@" + digest}
+	}
+	return nil
+}
+
+// resolve looks a tag up as a node does: in the built-in registry, and then in the image's own.
+func (s *supplier) resolve(ctx context.Context, tag string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
+	defer cancel()
+	if digest, err := image.Digest(ctx, s.targets, tag); digest != "" || err != nil && !errors.Is(err, image.ErrDenied) {
+		return digest, err
+	}
+	reference, err := name.ParseReference(tag)
+	if err != nil {
+		return "", err
+	}
+	found, err := remote.Head(reference, remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain))
+	if err != nil {
+		return "", err
+	}
+	return found.Digest.String(), nil
+}
+
+func (s *supplier) rebuilds(config types.ServiceConfig) bool {
+	return !s.NoBuild && (s.Build || config.PullPolicy == types.PullPolicyBuild)
+}
+
+// provide uploads a service's local image, and builds it first if Docker Compose would.
+func (s *supplier) provide(ctx context.Context, config types.ServiceConfig) error {
+	tag := builder.ImageName(s.file.Project, config)
+	if s.local[tag] != nil && s.remembered.Images[tag].Created.Equal(s.local[tag].Created) {
+		return nil // Another service has the same image.
+	}
+	deployed, isDeployed := s.remembered.Images[tag]
+	var local *builder.Image
+	tool, err := builder.Find(s.Builder)
+	if err == nil {
+		local, err = s.build(ctx, tool, config)
+	}
+	_, buildFailed := errors.AsType[buildError](err)
+	switch {
+	case local == nil && s.NoBuild && (isDeployed || config.Image != ""):
+		return nil
+	case local == nil && isDeployed && !s.rebuilds(config) && !buildFailed:
+		s.warn("service %s keeps its deployed image: %v", config.Name, err)
+		return nil
+	case local == nil:
+		return cmp.Or(err, fmt.Errorf("its image %s does not exist: omit --no-build", tag))
+	case !s.rebuilds(config) && deployed.Created.After(local.Created):
+		s.warn("service %s keeps its deployed image, which is newer than the local image %s: add --build to replace it", config.Name, tag)
+		return nil
+	}
+	reference, err := s.upload(ctx, tool, config, local)
+	s.remembered.Images[tag] = pinned{Reference: reference, Created: local.Created}
+	return err
+}
+
+type buildError struct{ error }
+
+// build returns a service's local image, or nil if it is missing and may not be built.
+func (s *supplier) build(ctx context.Context, tool builder.Tool, config types.ServiceConfig) (*builder.Image, error) {
+	tag := builder.ImageName(s.file.Project, config)
+	if s.local[tag] != nil {
+		return s.local[tag], nil
+	}
+	platform := cmp.Or(config.Platform, s.platform(ctx))
+	local, err := tool.Inspect(ctx, tag)
+	if local != nil && platform != "" && !slices.Contains(strings.Split(platform, "/"), local.Architecture) {
+		local = nil
+	}
+	if err != nil || s.NoBuild || local != nil && !s.rebuilds(config) {
+		s.local[tag] = local
+		return local, err
+	}
+	for _, base := range builder.Bases(config.Build) { // The loader has rejected cycles.
+		if _, err := s.build(ctx, tool, s.file.AllServices()[base]); err != nil {
+			return nil, err
+		}
+	}
+	s.report(config.Name, "building with "+string(tool))
+	var captured strings.Builder
+	log := s.Err
+	if s.QuietBuild {
+		log = &captured
+	}
+	if err := tool.Build(ctx, s.file.Project, config, platform, log); err != nil {
+		return nil, buildError{errors.New(strings.TrimSpace(fmt.Sprintf("the build failed: %v\n%s", err, &captured)))}
+	}
+	if s.local[tag], err = tool.Inspect(ctx, tag); err == nil && s.local[tag] == nil {
+		err = buildError{fmt.Errorf("%s has not stored the image %s: select a builder that loads its results", tool, tag)}
+	}
+	return s.local[tag], err
+}
+
+// upload returns the image's name with its digest. The tag is the local ID, so a known image is not even saved.
+func (s *supplier) upload(ctx context.Context, tool builder.Tool, config types.ServiceConfig, local *builder.Image) (string, error) {
+	repository := buildRegistry + "/" + s.Namespace + "/" + translate.Name(config.Name)
+	tag := repository + ":" + local.ID
+	digest, err := image.Digest(ctx, s.targets, tag)
+	if err == nil && digest == "" {
+		s.report(config.Name, "uploading the image")
+		save := func(to io.Writer) error { return tool.Save(ctx, builder.ImageName(s.file.Project, config), to) }
+		if err = image.LoadAs(ctx, tag, save, s.targets, &image.Progress{Out: s.Err}); err == nil {
+			digest, err = image.Digest(ctx, s.targets, tag)
+		}
+	}
+	switch {
+	case errors.Is(err, image.ErrDenied):
+		return "", fmt.Errorf("%w: an administrator must bind you to a ClusterRole with nonResourceURLs [/v2/%s/%s/*] and "+
+			"verbs [get, head, post, put]", err, buildRegistry, s.Namespace)
+	case err != nil || digest == "":
+		return "", fmt.Errorf("the upload failed: %w", cmp.Or(err, errors.New("the registry does not have the image")))
+	}
+	return repository + "@" + digest, nil
+}
+
+// adviseLocalImage says how to load an image that the nodes cannot pull, if it exists on this machine.
+func (d *deployment) adviseLocalImage(ctx context.Context, service string) error {
+	tag := d.file.Services[service].Image
+	if tool, err := builder.Find(d.Builder); err == nil && tag != "" {
+		if local, _ := tool.Inspect(ctx, tag); local != nil {
+			return fmt.Errorf("the image exists on this machine: run `%s %s | muster image load -`, and repeat the command",
+				tool, strings.Join(tool.SaveCommand(tag), " "))
+		}
+	}
+	return nil
+}

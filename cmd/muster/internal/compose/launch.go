@@ -1,0 +1,164 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/sdk"
+)
+
+// startUnits starts the selected services, and returns the labels of those that it has brought up to date.
+func (d *deployment) startUnits(parent context.Context) (updated []string, err error) {
+	ctx, g := parent, started
+	if d.Wait {
+		g = working
+	}
+	if d.WaitTimeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(parent, d.WaitTimeout)
+		defer cancel()
+	}
+	err = d.start(ctx, d.view, d.units, g, d.launch)
+	var late []error
+	for _, u := range slices.DeleteFunc(slices.Clone(d.units), func(u *unit) bool { return !u.launched() }) {
+		if !u.kept && evaluate(d.view.now(), u.workload, u.services[0], started).done {
+			updated = append(updated, serviceLabel(u.workload))
+		}
+		if err != nil && ctx.Err() != nil && parent.Err() == nil {
+			late = append(late, d.explainDelay(parent, d.view.now(), u))
+		}
+	}
+	if len(late) > 0 {
+		return updated, fmt.Errorf("timed out after %v:\n%w", d.WaitTimeout, errors.Join(append(late, notLaunched(d.units))...))
+	}
+	if name := pullFailure(err); name != "" {
+		err = errors.Join(err, d.adviseLocalImage(parent, name))
+	}
+	return updated, err
+}
+
+// obstacle returns the existing object that must be deleted before a manifest can be applied, or nil.
+func (d *deployment) obstacle(m manifest) sdk.Object {
+	switch live := d.before[m.key()].(type) {
+	case *corev1.Service:
+		headless := func(s *corev1.Service) bool { return s.Spec.ClusterIP == corev1.ClusterIPNone }
+		if d.owns(live) && headless(live) != headless(m.typed.(*corev1.Service)) {
+			return live
+		}
+	case *batchv1.Job: // As in Docker, a service that has exited runs again.
+		ended := !slices.ContainsFunc(podsOf(d.before, live), podstate.Active)
+		if d.owns(live) && (ended || jobChanged(live, m.typed)) {
+			return live
+		}
+	}
+	return nil
+}
+
+func jobChanged(live, planned sdk.Object) bool {
+	return live.GetAnnotations()[translate.AnnotationHash] != planned.GetAnnotations()[translate.AnnotationHash]
+}
+
+// recreates reports whether a unit needs new pods even if its template is unchanged.
+func (d *deployment) recreates(u *unit) bool {
+	named := len(d.Services) == 0 || u.hasAny(d.Services)
+	return d.ForceRecreate && named || d.AlwaysRecreateDeps && !named ||
+		slices.ContainsFunc(u.needs, func(n need) bool { return n.Restart && n.unit.replaced })
+}
+
+// launch creates or updates a unit's workload.
+func (d *deployment) launch(ctx context.Context, u *unit) error {
+	m := d.manifests[keyOf(u.workload)]
+	live, recreate := d.view.now()[m.key()], d.recreates(u)
+	if live != nil && live.GetDeletionTimestamp() == nil && d.NoRecreate {
+		u.workload, u.kept = live, true
+		return d.retryPods(ctx, u)
+	}
+	obsolete, isJob := u.predecessors, m.key().kind == "Job"
+	if live != nil && (live.GetDeletionTimestamp() != nil || isJob && (recreate || d.obstacle(m) != nil)) {
+		obsolete = append(obsolete, &unit{workload: live, services: u.services})
+		u.replaced, live = recreate || jobChanged(live, m.typed), nil
+	}
+	for _, old := range obsolete {
+		if err := d.remove(ctx, d.view, old, nil); err != nil {
+			return err
+		}
+	}
+	ops := []sdk.Operation{m.apply()}
+	if live != nil && recreate {
+		ops = append(ops, restartOp(live))
+	}
+	if err := d.write(ctx, d.view, u, ops...); err != nil {
+		return err
+	}
+	u.replaced = u.replaced || len(u.predecessors) > 0 || live != nil &&
+		!equality.Semantic.DeepEqual(templateOf(live), templateOf(u.workload))
+	if u.fresh = live == nil || u.replaced; u.fresh || isJob {
+		return nil
+	}
+	return d.retryPods(ctx, u)
+}
+
+// write commits operations on a unit's workload, and sets the workload once the view has the result.
+func (c *Client) write(ctx context.Context, v *view, u *unit, ops ...sdk.Operation) error {
+	done, err := new(sdk.Transaction).Add(ops...).Commit(ctx, c.API)
+	if err != nil {
+		return errors.New(sdk.Reason(err))
+	}
+	written, err := done.Metadata(len(ops) - 1)
+	if err != nil {
+		return err
+	}
+	seen, err := v.within(ctx, atLength, func(s snapshot) bool {
+		w := s[keyOf(u.workload)]
+		if w == nil || w.GetUID() != written.UID || w.GetGeneration() < written.Generation {
+			return false
+		}
+		u.workload = w
+		return true
+	})
+	if err == nil && !seen {
+		return fmt.Errorf("%s was deleted by another client", keyOf(u.workload))
+	}
+	return err
+}
+
+// restartOp replaces a workload's pods. Its field manager differs from that of `up`, which therefore keeps the change.
+func restartOp(w sdk.Object) sdk.Operation {
+	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":%q}}}}}`,
+		time.Now().UTC().Format(time.RFC3339Nano))
+	return sdk.MetadataOf(nil, sdk.TypeName(w)).
+		PatchOp(w.GetNamespace(), w.GetName(), types.MergePatchType, patch, sdk.FieldManager(translate.Manager+"-restart"))
+}
+
+// retryPods replaces the pods that have exited or wait in a backoff, as Docker starts stopped containers. Otherwise
+// `up` would report a failure whose cause the user has just removed.
+func (d *deployment) retryPods(ctx context.Context, u *unit) error {
+	for _, pod := range rolloutOf(d.view.now(), u.workload).current {
+		if pod.Status.Phase != corev1.PodSucceeded && !podstate.FailureOf(pod).Persistent() || keyOf(u.workload).kind == "Job" {
+			continue
+		}
+		u.fresh = true
+		err := sdk.Delete[*corev1.Pod](ctx, d.API, d.Namespace, pod.Name, sdk.DeleteOptions{})
+		if ignore(err, apierrors.IsNotFound) != nil {
+			return err
+		}
+		_, err = d.view.within(ctx, briefly, func(s snapshot) bool {
+			return s[keyOf(pod)] == nil || s[keyOf(pod)].GetDeletionTimestamp() != nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

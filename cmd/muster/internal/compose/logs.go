@@ -1,0 +1,142 @@
+package compose
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/podlogs"
+	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
+)
+
+// clockSkew is the difference between the clocks of two machines that a search allows for.
+const clockSkew = time.Minute
+
+// LogOptions are the arguments and flags of `muster compose logs`.
+type LogOptions struct {
+	Services []string
+	// Index selects one replica, unless it is 0.
+	Index int
+	// Since and Until are ignored if they are zero.
+	Since, Until time.Time
+	// Tail is the number of lines of each container, or nil for all.
+	Tail                         *int32
+	Follow, Timestamps, NoPrefix bool
+}
+
+// logPrinter selects and labels the lines of the current pods. The servers also have the lines of deleted pods.
+type logPrinter struct {
+	*Client
+	LogOptions
+	view *view
+	// known has the containers by pod UID and name, and seen the time of the last line that a tail has covered.
+	known map[[2]string]Container
+	seen  map[[2]string]time.Time
+	width int
+	// tailing is true during the search for one container's tail.
+	tailing bool
+	// unwanted has the containers that are not selected.
+	unwanted map[[2]string]bool
+}
+
+// Logs prints the logs of the services' current pods.
+func (c *Client) Logs(ctx context.Context, o LogOptions) error {
+	return c.watch(ctx, runningKinds, func(watching context.Context, v *view) error {
+		if _, err := c.named(v.now(), o.Services); err != nil {
+			return err
+		}
+		p := &logPrinter{Client: c, LogOptions: o, view: v}
+		p.known, p.seen, p.unwanted = map[[2]string]Container{}, map[[2]string]time.Time{}, map[[2]string]bool{}
+		if err := p.print(watching); ctx.Err() == nil || !o.Follow {
+			return cmp.Or(err, context.Cause(watching))
+		}
+		return nil
+	})
+}
+
+func (p *logPrinter) refresh() []Container {
+	containers := slices.DeleteFunc(p.containers(p.view.now(), p.Services), func(c Container) bool {
+		return p.Index > 0 && c.index != p.Index
+	})
+	for _, c := range containers {
+		if id := [2]string{c.ID, c.container}; p.known[id].ID == "" {
+			p.known[id], p.width = c, max(p.width, len(c.label()))
+		}
+	}
+	return containers
+}
+
+func (p *logPrinter) print(ctx context.Context) error {
+	containers, since := p.refresh(), time.Now()
+	query := &logsv1.Query{Namespace: p.Namespace, Since: timestamp(p.Since), Until: timestamp(p.Until)}
+	for _, c := range containers {
+		if p.Tail == nil {
+			since = slices.MinFunc([]time.Time{since, c.created}, time.Time.Compare)
+			continue
+		}
+		one := proto.CloneOf(query) // The servers count a tail for all pods together.
+		one.Pod, one.Container, one.Tail = c.Name, c.container, new(max(*p.Tail, 1))
+		if err := p.search(ctx, one); err != nil {
+			return err
+		}
+	}
+	if !p.Follow && (p.Tail != nil || len(containers) == 0) {
+		return nil
+	}
+	if since = since.Add(-clockSkew); since.After(p.Since) {
+		query.Since = timestamp(since)
+	}
+	query.Follow, query.LabelSelector = p.Follow, translate.LabelProject+"="+translate.Name(p.Project)
+	if units, _ := p.named(p.view.now(), p.Services); len(p.Services) > 0 && len(units) == 1 {
+		query.LabelSelector += "," + translate.LabelService + "=" + serviceLabel(units[0].workload)
+	}
+	return p.search(ctx, query)
+}
+
+func (p *logPrinter) search(ctx context.Context, q *logsv1.Query) error {
+	p.tailing = q.Tail != nil
+	format := podlogs.Format{Timestamps: p.Timestamps, Labeler: p}
+	return podlogs.Print(ctx, logsv1.NewLogServiceClient(p.API.Conn()), q, format, p.Out, onlyWarnings{p.Err})
+}
+
+// Label implements podlogs.Labeler.
+func (p *logPrinter) Label(l *logsv1.Line) (string, bool) {
+	id, at := [2]string{l.GetPodUid(), l.GetContainer()}, l.GetTime().AsTime()
+	if p.known[id].ID == "" && !p.unwanted[id] {
+		p.refresh()
+		p.unwanted[id] = p.known[id].ID == ""
+	}
+	wanted := !p.unwanted[id] && at.After(p.seen[id])
+	if p.tailing {
+		p.seen[id], wanted = at, !p.unwanted[id] && *p.Tail > 0
+	}
+	if p.NoPrefix {
+		return "", wanted
+	}
+	return fmt.Sprintf("%-*s  | ", p.width, p.known[id].label()), wanted
+}
+
+func timestamp(t time.Time) *timestamppb.Timestamp {
+	if t.IsZero() {
+		return nil
+	}
+	return timestamppb.New(t)
+}
+
+// onlyWarnings drops the hints of `muster logs`, which are about its flags.
+type onlyWarnings struct{ io.Writer }
+
+func (w onlyWarnings) Write(line []byte) (int, error) {
+	if !bytes.HasPrefix(line, []byte("Warning: ")) {
+		return len(line), nil
+	}
+	return w.Writer.Write(line)
+}

@@ -1,0 +1,173 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/sdk"
+)
+
+// prepare reads the facts about the cluster, and translates the project.
+func (d *deployment) prepare(ctx context.Context) (err error) {
+	if d.remembered, err = d.record(d.before); err != nil {
+		return err
+	}
+	_, err = sdk.Get[*corev1.Namespace](ctx, d.API, "", d.Namespace)
+	if d.newNamespace = apierrors.IsNotFound(err); err != nil && !d.newNamespace && !apierrors.IsForbidden(err) {
+		return err
+	}
+	if nodes, err := sdk.List[*corev1.Node](ctx, d.API, sdk.ListOptions{}); err == nil {
+		d.nodes = nodes.Items
+	} else if !apierrors.IsForbidden(err) {
+		return err
+	}
+	if d.Node != "" && d.nodes != nil && d.node(d.Node) == nil {
+		return fmt.Errorf("--node %s: the cluster has no such node (`kubectl get nodes` lists them)", d.Node)
+	}
+	if old := d.remembered.Node; d.Node == "" {
+		d.Node = old
+	} else if old != "" && old != d.Node {
+		d.warn("the files at the absolute paths stay on node %s: copy them to node %s", old, d.Node)
+	}
+	if d.Node == "" && len(d.nodes) == 1 {
+		d.Node = d.nodes[0].Name
+	}
+	d.remembered.Domains = slices.DeleteFunc(mergeDomains(d.remembered.Domains, d.Domains), func(domain string) bool {
+		gone := !d.file.Declares(domainService(domain)) && !slices.Contains(d.Domains, domain)
+		if gone {
+			d.warn("--domain %s no longer applies, because the project has no such service", domain)
+		}
+		return gone
+	})
+	d.pinArchitecture()
+	return d.translate()
+}
+
+// Declares reports whether the file has a service, in any profile.
+func (f File) Declares(service string) bool {
+	_, enabled := f.Services[service]
+	_, disabled := f.DisabledServices[service]
+	return enabled || disabled
+}
+
+func (d *deployment) node(name string) *corev1.Node {
+	if i := slices.IndexFunc(d.nodes, func(n *corev1.Node) bool { return n.Name == name }); i >= 0 {
+		return d.nodes[i]
+	}
+	return nil
+}
+
+// translateOptions returns the options for a translation with what the project remembers.
+func (c *Client) translateOptions(f File, r record, skip []string) translate.Options {
+	options := translate.Options{Namespace: c.Namespace, Skip: skip, Node: r.Node, Images: map[string]string{}}
+	options.Domains = slices.DeleteFunc(slices.Clone(r.Domains), func(domain string) bool {
+		_, disabled := f.DisabledServices[domainService(domain)]
+		return disabled || slices.Contains(skip, domainService(domain))
+	})
+	for name, s := range f.Services {
+		if image, ok := r.Images[builder.ImageName(f.Project, s)]; ok {
+			options.Images[name] = image.Reference
+		}
+	}
+	return options
+}
+
+// translate sets the plan, and selects from it.
+func (d *deployment) translate() (err error) {
+	options := d.translateOptions(d.file, d.remembered, d.Skip)
+	if options.Node = d.Node; d.node(d.Node) != nil {
+		for _, address := range slices.Backward(d.node(d.Node).Status.Addresses) {
+			if address.Type == corev1.NodeInternalIP {
+				options.NodeIP = address.Address
+			}
+		}
+	}
+	if d.plan, err = d.file.Translate(options); err != nil {
+		return err
+	}
+	if d.plan.Pinned {
+		d.remembered.Node = d.Node
+	}
+	d.manifests, d.objects, d.units, d.orphans, d.strays = map[key]manifest{}, nil, nil, nil, nil
+	if err := d.selectUnits(); err != nil {
+		return err
+	}
+	for _, object := range d.plan.Objects {
+		m, err := newManifest(object)
+		if err != nil {
+			return err
+		}
+		if d.manifests[m.key()] = m; d.selects(m) {
+			d.objects = append(d.objects, m)
+		}
+	}
+	d.findOrphans()
+	return nil
+}
+
+func (d *deployment) selectUnits() error {
+	for _, s := range d.plan.Services {
+		m, err := newManifest(s.Workload)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(d.units, func(u *unit) bool { return keyOf(u.workload) == m.key() })
+		if i < 0 {
+			i, d.units = len(d.units), append(d.units, &unit{workload: m.typed})
+		}
+		config, u := d.file.Services[s.Name], d.units[i]
+		retries := config.Restart != "" && config.Restart != types.RestartPolicyNo ||
+			config.Deploy != nil && config.Deploy.RestartPolicy != nil
+		u.services = append(u.services, service{Name: s.Name, Container: s.Container, DependsOn: s.DependsOn, Retries: retries})
+		m.annotate(servicesAnnotation, toJSON(u.services))
+		d.manifests[m.key()] = m
+	}
+	for _, name := range d.Services {
+		if !slices.ContainsFunc(d.units, func(u *unit) bool { return u.hasAny([]string{name}) }) {
+			return fmt.Errorf("the project has no service %s to start", name)
+		}
+	}
+	if len(d.units) == 0 {
+		return errors.New("no service is selected: name one, or enable its profile with --profile")
+	}
+	link(d.units)
+	named := slices.DeleteFunc(slices.Clone(d.units), func(u *unit) bool { return len(d.Services) > 0 && !u.hasAny(d.Services) })
+	d.units = slices.DeleteFunc(d.units, func(u *unit) bool {
+		return !slices.ContainsFunc(named, func(n *unit) bool { return n == u || !d.NoDeps && n.reaches(u) })
+	})
+	return nil
+}
+
+// selects reports whether the selected services need an object.
+func (d *deployment) selects(m manifest) bool {
+	if m.key().kind == claimKind {
+		return slices.ContainsFunc(d.volumes(), func(v translate.Volume) bool { return v.Claim == m.key().name })
+	}
+	label := serviceLabel(m.typed)
+	return label == "" || slices.ContainsFunc(d.units, func(u *unit) bool { return serviceLabel(u.workload) == label })
+}
+
+// findOrphans looks for workloads whose services have left the file, or now run in another service's pod.
+func (d *deployment) findOrphans() {
+	for _, u := range d.deployed(d.before) {
+		successor := slices.IndexFunc(d.units, func(next *unit) bool { return next.hasAny([]string{u.name()}) })
+		_, planned := d.manifests[keyOf(u.workload)]
+		switch declared := d.file.Declares(u.name()); {
+		case planned, declared && successor < 0:
+		case declared:
+			d.units[successor].predecessors = append(d.units[successor].predecessors, u)
+		case d.RemoveOrphans:
+			d.orphans = append(d.orphans, u)
+		default:
+			d.strays = append(d.strays, u)
+		}
+	}
+}

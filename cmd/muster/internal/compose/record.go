@@ -1,0 +1,77 @@
+package compose
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+)
+
+const (
+	recordField = "record.json"
+	// NoDomains is the value of --domain that discards the remembered domains.
+	NoDomains = "none"
+)
+
+// record is what `up` remembers besides the project's objects. It is in a ConfigMap that `down` keeps.
+type record struct {
+	Domains []string `json:"domains,omitempty"`
+	Node    string   `json:"node,omitempty"`
+	// Images has the images that were built or pulled, by their names in the Compose file.
+	Images map[string]pinned `json:"images,omitempty"`
+}
+
+// pinned is an image with a digest. Created is set if the image was built.
+type pinned struct {
+	Reference string    `json:"reference"`
+	Created   time.Time `json:"created,omitzero"`
+}
+
+func (c *Client) recordKey() key { return key{"ConfigMap", "compose-" + translate.Name(c.Project)} }
+
+func (c *Client) record(s snapshot) (record, error) {
+	r := record{Images: map[string]pinned{}}
+	stored, ok := s[c.recordKey()].(*corev1.ConfigMap)
+	if !ok || !c.owns(stored) {
+		return r, nil
+	}
+	if err := json.Unmarshal([]byte(stored.Data[recordField]), &r); err != nil {
+		return r, fmt.Errorf("read %s: %w: delete the ConfigMap, and repeat your --domain and --node flags", c.recordKey(), err)
+	}
+	return r, nil
+}
+
+func (c *Client) recordManifest(r record) *unstructured.Unstructured {
+	u := &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "v1", "kind": "ConfigMap", "data": map[string]any{recordField: toJSON(r)},
+	}}
+	u.SetNamespace(c.Namespace)
+	u.SetName(c.recordKey().name)
+	u.SetLabels(c.labels())
+	return u
+}
+
+// mergeDomains returns the values of --domain, and the remembered domains of all other services.
+func mergeDomains(remembered, given []string) []string {
+	merged := slices.DeleteFunc(slices.Clone(remembered), func(old string) bool {
+		return slices.ContainsFunc(given, func(d string) bool { return d == NoDomains || domainService(d) == domainService(old) })
+	})
+	merged = append(merged, given...)
+	slices.Sort(merged)
+	return slices.DeleteFunc(slices.Compact(merged), func(d string) bool { return d == NoDomains })
+}
+
+// domainService returns the service of SERVICE:PORT=HOST or SERVICE=HOST.
+func domainService(domain string) string { return domain[:strings.IndexAny(domain+"=", ":=")] }
+
+// toJSON encodes a value whose type always has an encoding.
+func toJSON(value any) string {
+	encoded, _ := json.Marshal(value)
+	return string(encoded)
+}

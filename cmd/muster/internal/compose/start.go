@@ -1,0 +1,233 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/musterhq/muster/cmd/muster/internal/explain/ingress"
+	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/sdk"
+)
+
+const (
+	// eventInterval is how often the events of a delayed object are read.
+	eventInterval = 2 * time.Second
+	// eventPatience is how long a warning event may delay a pod.
+	eventPatience = 30 * time.Second
+)
+
+// serviceError is the failure of a service.
+type serviceError struct {
+	service string
+	fault   *fault
+	logs    []string
+}
+
+func (e *serviceError) Error() string {
+	text := objectdiff.Printable("service " + e.service + ": " + e.fault.text)
+	for _, line := range e.logs {
+		text += "\n    | " + objectdiff.Printable(strings.TrimSuffix(line, "\r"))
+	}
+	return text
+}
+
+// start launches each unit as soon as its dependencies allow, and waits until all have reached the goal. launch sets
+// the unit's workload to the stored object.
+func (c *Client) start(ctx context.Context, v *view, units []*unit, g goal, launch func(context.Context, *unit) error) error {
+	link(units)
+	group, running := errgroup.WithContext(ctx)
+	for _, u := range units {
+		group.Go(func() error {
+			if err := c.awaitNeeds(running, v, u); err != nil {
+				return err
+			}
+			if err := launch(running, u); err != nil {
+				return fmt.Errorf("service %s: %w", u.name(), err)
+			}
+			close(u.done)
+			return c.awaitAll(running, v, u, g, u.fresh)
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return errors.Join(err, notLaunched(units))
+	}
+	for _, u := range units { // A service may have failed while others were starting.
+		if g == started {
+			c.warnOfFailure(ctx, v.now(), u)
+		} else if err := c.awaitAll(ctx, v, u, g, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u *unit) launched() bool {
+	select {
+	case <-u.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (u *unit) wait(ctx context.Context) error {
+	select {
+	case <-u.done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func notLaunched(units []*unit) error {
+	var names []string
+	for _, u := range slices.DeleteFunc(slices.Clone(units), (*unit).launched) {
+		names = append(names, u.name())
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return errors.New("not started or updated: " + strings.Join(names, ", "))
+}
+
+// awaitNeeds waits for all dependencies at once, so that a slow dependency does not hide the failure of another.
+func (c *Client) awaitNeeds(ctx context.Context, v *view, u *unit) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for _, n := range u.needs {
+		group.Go(func() error {
+			if err := n.unit.wait(ctx); err != nil {
+				return err
+			}
+			dependency, _ := n.unit.service(n.Service)
+			err := c.await(ctx, v, n.unit, dependency, goal(n.Condition), false)
+			if err != nil && !n.Required && ctx.Err() == nil {
+				c.warn("%s starts without an optional dependency: %v", u.name(), err)
+				return nil
+			}
+			return err
+		})
+	}
+	return group.Wait()
+}
+
+func (c *Client) awaitAll(ctx context.Context, v *view, u *unit, g goal, hold bool) error {
+	for _, s := range u.services {
+		if err := c.await(ctx, v, u, s, g, hold); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// await waits until a service has reached a goal, or has a fault that outlasts its patience.
+func (c *Client) await(ctx context.Context, v *view, u *unit, of service, g goal, hold bool) error {
+	var clock faultClock
+	var event string
+	lastUndone, lastRead := time.Now(), time.Now()
+	return v.until(ctx, func(s snapshot) (bool, error) {
+		at := evaluate(s, u.workload, of, g)
+		if at.pending == nil {
+			event, lastRead = "", time.Now()
+		} else if time.Since(lastRead) >= eventInterval {
+			event, lastRead = c.warning(ctx, at.pending), time.Now()
+		}
+		if event != "" {
+			at = failing(eventPatience, "cannot start: %s", event)
+		}
+		if !at.done {
+			if lastUndone = time.Now(); clock.expired(at.fault, lastUndone) {
+				return false, c.failure(ctx, of, at.fault)
+			}
+		}
+		c.report(of.Name, at.text)
+		return at.done && (!hold || time.Since(lastUndone) >= at.hold), nil
+	})
+}
+
+// faultClock measures how long a service has had faults of one kind.
+type faultClock struct {
+	patience          time.Duration
+	since, firstCrash time.Time
+}
+
+func (c *faultClock) expired(f *fault, now time.Time) bool {
+	switch {
+	case f == nil:
+		c.since = time.Time{}
+		return false
+	case f.Exit != nil: // A crash loop alternates with running.
+		if c.firstCrash.IsZero() {
+			c.firstCrash = now
+		}
+		return now.Sub(c.firstCrash) >= f.patience
+	case c.since.IsZero() || f.patience != c.patience:
+		c.since, c.patience = now, f.patience
+	}
+	return now.Sub(c.since) >= f.patience
+}
+
+// warning returns an object's latest active warning event, or "". The pod's status covers scheduling.
+func (c *Client) warning(ctx context.Context, o sdk.Object) string {
+	events, _ := ingress.Warnings(ctx, c.API, keyOf(o).kind, o) // The events only add detail.
+	for _, e := range events {
+		if e.Reason != "FailedScheduling" {
+			return e.Message
+		}
+	}
+	return ""
+}
+
+func (c *Client) failure(ctx context.Context, of service, f *fault) error {
+	err := &serviceError{service: of.Name, fault: f}
+	if f.pod != "" {
+		// The container may have been restarted since its status was written.
+		for _, previous := range []bool{f.Persistent(), !f.Persistent()} {
+			if len(err.logs) == 0 {
+				err.logs = c.LastLines(ctx, c.Namespace, f.pod, f.container, previous)
+			}
+		}
+	}
+	return err
+}
+
+// warnOfFailure reports a service that has started and then failed, which is not an error without --wait.
+func (c *Client) warnOfFailure(ctx context.Context, s snapshot, u *unit) {
+	for _, of := range u.services {
+		if f := evaluate(s, u.workload, of, working).fault; f != nil && f.pod != "" {
+			c.warn("%v", c.failure(ctx, of, f))
+		}
+	}
+}
+
+// explainDelay describes the services of a unit that do not work yet.
+func (c *Client) explainDelay(ctx context.Context, s snapshot, u *unit) error {
+	var errs []error
+	for _, of := range u.services {
+		at := evaluate(s, u.workload, of, working)
+		f := cmp.Or(at.fault, &fault{text: at.text})
+		pods := rolloutOf(s, cmp.Or(s[keyOf(u.workload)], u.workload)).current
+		if at.fault == nil && len(pods) > 0 && statusOf(pods[0], of.Container).State.Running != nil {
+			f = &fault{text: "is running, but not healthy yet", pod: pods[0].Name, container: of.Container}
+		}
+		if !at.done {
+			errs = append(errs, c.failure(ctx, of, f))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// pullFailure returns the service whose image could not be pulled, or "".
+func pullFailure(err error) string {
+	if failed, ok := errors.AsType[*serviceError](err); ok && failed.fault.Cause == podstate.ImagePull {
+		return failed.service
+	}
+	return ""
+}

@@ -1,0 +1,161 @@
+package compose
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/model/workload"
+	"github.com/musterhq/muster/sdk"
+)
+
+// servicesAnnotation lists the services of a workload in JSON, so that only `up` needs the Compose file.
+const servicesAnnotation = "muster-compose/services"
+
+// service is one service of a workload.
+type service struct {
+	Name      string                 `json:"name"`
+	Container string                 `json:"container"`
+	DependsOn []translate.Dependency `json:"dependsOn,omitempty"`
+	// Retries is true if Docker would restart the service after a failure.
+	Retries bool `json:"retries,omitempty"`
+}
+
+// unit is a workload with its services. It has several if they share a pod.
+type unit struct {
+	// workload is the planned object until the unit is launched, and then the stored object.
+	workload sdk.Object
+	services []service
+	needs    []need
+	// predecessors ran the unit's services as workloads of another kind or name.
+	predecessors []*unit
+	// done is closed when the unit has been launched or stopped. Other goroutines read its fields only afterwards.
+	done chan struct{}
+	// fresh is true if the command has started pods, and replaced if they replace those of an existing workload.
+	fresh, replaced bool
+	// kept is true if --no-recreate has left the workload as it was.
+	kept bool
+}
+
+// need is a dependency on a service of another unit.
+type need struct {
+	translate.Dependency
+	unit *unit
+}
+
+func (u *unit) name() string { return u.services[0].Name }
+
+func (u *unit) service(name string) (service, bool) {
+	i := slices.IndexFunc(u.services, func(s service) bool { return s.Name == name })
+	return u.services[max(i, 0)], i >= 0
+}
+
+// hasAny reports whether the unit has one of the services.
+func (u *unit) hasAny(names []string) bool {
+	return slices.ContainsFunc(u.services, func(s service) bool { return slices.Contains(names, s.Name) })
+}
+
+func (u *unit) reaches(other *unit) bool {
+	seen := map[*unit]bool{}
+	var visit func(need) bool
+	visit = func(n need) bool {
+		first := !seen[n.unit]
+		seen[n.unit] = true
+		return n.unit == other || first && slices.ContainsFunc(n.unit.needs, visit)
+	}
+	return visit(need{unit: u})
+}
+
+// link resolves the dependencies among units, and ignores those on other services. It also ignores a dependency that
+// would close a cycle, which is possible if services share a pod.
+func link(units []*unit) {
+	for _, u := range units {
+		u.done, u.needs = make(chan struct{}), nil
+	}
+	for _, u := range units {
+		for _, s := range u.services {
+			for _, d := range s.DependsOn {
+				i := slices.IndexFunc(units, func(other *unit) bool { return other.hasAny([]string{d.Service}) })
+				if i >= 0 && !units[i].reaches(u) {
+					u.needs = append(u.needs, need{d, units[i]})
+				}
+			}
+		}
+	}
+}
+
+// deployed returns the project's workloads.
+func (c *Client) deployed(s snapshot) (units []*unit) {
+	for _, o := range all[sdk.Object](s) {
+		template := templateOf(o)
+		if template == nil || !c.owns(o) {
+			continue
+		}
+		u := &unit{workload: o}
+		if json.Unmarshal([]byte(o.GetAnnotations()[servicesAnnotation]), &u.services) != nil || len(u.services) == 0 {
+			u.services = nil // The workload is from `muster compose convert`.
+			for _, container := range template.Spec.Containers {
+				u.services = append(u.services, service{Name: container.Name, Container: container.Name})
+			}
+		}
+		units = append(units, u)
+	}
+	return units
+}
+
+// named returns the deployed units that have the services, or all units if there are no names.
+func (c *Client) named(s snapshot, names []string) ([]*unit, error) {
+	units := c.deployed(s)
+	var known []string
+	for _, u := range units {
+		for _, s := range u.services {
+			known = append(known, s.Name)
+		}
+	}
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return nil, fmt.Errorf("service %s is not deployed: project %s in namespace %s has %s",
+				name, c.Project, c.Namespace, cmp.Or(strings.Join(known, ", "), "no services"))
+		}
+	}
+	return slices.DeleteFunc(units, func(u *unit) bool { return len(names) > 0 && !u.hasAny(names) }), nil
+}
+
+// templateOf returns nil for an object that is not a workload.
+func templateOf(o sdk.Object) *corev1.PodTemplateSpec {
+	switch w := o.(type) {
+	case *appsv1.Deployment:
+		return &w.Spec.Template
+	case *appsv1.DaemonSet:
+		return &w.Spec.Template
+	case *batchv1.Job:
+		return &w.Spec.Template
+	}
+	return nil
+}
+
+// podsOf returns a workload's pods, oldest first.
+func podsOf(s snapshot, w sdk.Object) []*corev1.Pod {
+	pods := slices.DeleteFunc(all[*corev1.Pod](s), func(pod *corev1.Pod) bool {
+		if _, viaReplicaSet := w.(*appsv1.Deployment); !viaReplicaSet {
+			return !metav1.IsControlledBy(pod, w)
+		}
+		kind, name := workload.Of(pod)
+		return keyOf(w) != key{kind, name}
+	})
+	slices.SortStableFunc(pods, func(a, b *corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+	return pods
+}
+
+func terminating(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil }
+
+// serviceLabel returns the label that a service's objects share, or "" for an object of the whole project.
+func serviceLabel(o metav1.Object) string { return o.GetLabels()[translate.LabelService] }

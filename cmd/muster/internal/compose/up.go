@@ -1,0 +1,165 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/sdk"
+)
+
+// File is a loaded project.
+type File struct {
+	*types.Project
+	Translate func(translate.Options) (*translate.Plan, error)
+}
+
+// UpOptions are the arguments and flags of `muster compose up`.
+type UpOptions struct {
+	Services, Domains, Skip []string
+	Node                    string
+	// DockerVolumes is ImportVolumes, IgnoreVolumes, or "" if the user has not decided.
+	DockerVolumes string
+	// Command is the user's command line, for advice.
+	Command string
+	Builder builder.Tool
+	// Wait waits until the services work, and not only until they have started. WaitTimeout limits both, unless it is 0.
+	Wait        bool
+	WaitTimeout time.Duration
+
+	Build, NoBuild, QuietBuild, Pull              bool
+	ForceRecreate, NoRecreate, AlwaysRecreateDeps bool
+	NoDeps, NoStart, RemoveOrphans, DryRun        bool
+}
+
+// deployment is one run of `up`.
+type deployment struct {
+	*Client
+	UpOptions
+	file File
+	view *view
+	// before is the namespace at the start.
+	before snapshot
+	// nodes is nil if the user may not list them.
+	nodes []*corev1.Node
+	// newNamespace is true if the namespace must be created.
+	newNamespace bool
+	remembered   record
+
+	plan *translate.Plan
+	// manifests has all objects of the plan. objects and units are those of the selected services.
+	manifests map[key]manifest
+	objects   []manifest
+	units     []*unit
+	// orphans and strays are the workloads that have left the file. Only orphans are removed.
+	orphans, strays []*unit
+	// fills has the data for the volumes that have none yet, by PVC.
+	fills map[string]*fill
+}
+
+// Up creates or updates a project. It is safe to interrupt at any point, and to run again.
+func (c *Client) Up(ctx context.Context, file File, options UpOptions) error {
+	err := c.watch(ctx, allKinds, func(ctx context.Context, v *view) error {
+		d := &deployment{Client: c, UpOptions: options, file: file, view: v, before: v.now()}
+		return d.run(ctx)
+	})
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted: the services that have started keep running; repeat the command to continue")
+	}
+	return err
+}
+
+func (d *deployment) run(ctx context.Context) error {
+	if err := d.prepare(ctx); err != nil {
+		return unchanged(err)
+	}
+	for _, warning := range d.plan.Warnings {
+		d.warn("%s", warning)
+	}
+	for _, u := range d.strays {
+		d.warn("service %s is no longer in the Compose file, but keeps running: remove it with --remove-orphans", u.name())
+	}
+	undecided := d.planVolumes(ctx)
+	results, rejected := d.dryRun(ctx)
+	if err := unchanged(d.checkOwners(), d.checkPorts(ctx), rejected, undecided); err != nil {
+		return err
+	}
+	if d.DryRun {
+		return d.printDiff(results)
+	}
+	if err := d.provideImages(ctx); err != nil {
+		return err
+	}
+	if err := d.translate(); err != nil {
+		return err
+	}
+	if err := d.applyObjects(ctx); err != nil {
+		return err
+	}
+	if err := d.fillVolumes(ctx); err != nil || d.NoStart {
+		return err
+	}
+	updated, err := d.startUnits(ctx)
+	if err := errors.Join(err, d.prune(ctx, d.outdated(d.view.now(), updated))); err != nil {
+		return err
+	}
+	return d.printAddresses(ctx)
+}
+
+// objectSteps returns the writes that precede the workloads.
+func (d *deployment) objectSteps() ([]step, error) {
+	names := map[string]bool{}
+	for _, s := range d.file.AllServices() {
+		names[builder.ImageName(d.file.Project, s)] = true
+	}
+	maps.DeleteFunc(d.remembered.Images, func(name string, _ pinned) bool { return !names[name] })
+	record, err := newManifest(d.recordManifest(d.remembered))
+	if err != nil {
+		return nil, err
+	}
+	steps := []step{record.step()}
+	for _, m := range d.objects {
+		if m.key().kind == claimKind {
+			d.completeClaim(m)
+		}
+		steps = append(steps, m.step())
+	}
+	return append(steps, d.releaseExternal()...), nil
+}
+
+func (d *deployment) namespace() *corev1.Namespace {
+	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: d.Namespace}}
+}
+
+func (d *deployment) applyObjects(ctx context.Context) error {
+	if d.newNamespace {
+		if _, err := sdk.Create(ctx, d.API, d.namespace()); ignore(err, apierrors.IsAlreadyExists) != nil {
+			return err
+		}
+	}
+	if err := d.stop(ctx, d.view, d.orphans, nil); err != nil {
+		return err
+	}
+	var obstacles []sdk.Object
+	for _, m := range d.objects {
+		if o := d.obstacle(m); o != nil {
+			obstacles = append(obstacles, o)
+		}
+	}
+	if err := d.prune(ctx, obstacles); err != nil {
+		return err
+	}
+	steps, err := d.objectSteps()
+	if err != nil {
+		return err
+	}
+	return d.commit(ctx, steps)
+}

@@ -1,0 +1,255 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	volumehelper "k8s.io/component-helpers/storage/volume"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/sdk"
+)
+
+// The values of --docker-volumes.
+const (
+	ImportVolumes = "import"
+	IgnoreVolumes = "ignore"
+)
+
+const (
+	claimKind = "PersistentVolumeClaim"
+	// unfilledAnnotation marks a PVC from before its first copy until after it. An interrupted copy leaves the PVC
+	// bound and empty, like one that a pod has used.
+	unfilledAnnotation = "muster-compose/unfilled"
+	// bindAnnotation marks the PVC of a bind mount.
+	bindAnnotation = "muster-compose/bind-mount"
+)
+
+// volumes returns the volumes of the selected services.
+func (d *deployment) volumes() []translate.Volume {
+	return slices.DeleteFunc(slices.Clone(d.plan.Volumes), func(v translate.Volume) bool {
+		return !slices.ContainsFunc(d.units, func(u *unit) bool { return u.hasAny(v.Services) })
+	})
+}
+
+func claimIn(s snapshot, name string) *corev1.PersistentVolumeClaim {
+	claim, _ := s[key{claimKind, name}].(*corev1.PersistentVolumeClaim)
+	return claim
+}
+
+// blank reports whether a PVC is missing, or neither has data nor waits for a restore.
+func blank(claim *corev1.PersistentVolumeClaim) bool {
+	return claim == nil || claim.Annotations[unfilledAnnotation] != "" ||
+		claim.Spec.VolumeName == "" && claim.Spec.DataSourceRef == nil && !volumebinding.Restores(claim)
+}
+
+// wasImported reports whether `muster volume import` has created an unlabelled PVC, which the project then adopts.
+func wasImported(claim sdk.Object) bool {
+	return claim.GetLabels()[translate.LabelManagedBy] == "" &&
+		slices.ContainsFunc(claim.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == "muster-volume-import" })
+}
+
+// planVolumes finds the data for blank volumes. It fails if a service would start without data that the user has.
+func (d *deployment) planVolumes(ctx context.Context) error {
+	d.fills = map[string]*fill{}
+	var local map[string]builder.Tool
+	var errs, undecided []error
+	for _, v := range d.volumes() {
+		claim := claimIn(d.before, v.Claim)
+		if !blank(claim) {
+			continue
+		}
+		if local == nil && v.DockerName != "" && d.DockerVolumes != IgnoreVolumes {
+			var err error
+			if local, err = builder.Volumes(ctx); err != nil && d.DockerVolumes == ImportVolumes {
+				return err
+			} else if err != nil {
+				d.warn("new volumes start empty, and it is unknown whether Docker has their data: %v", err)
+			}
+		}
+		f := &fill{path: v.Upload, tool: local[v.DockerName], volume: v.DockerName}
+		switch {
+		case f.tool != "" && d.DockerVolumes == "":
+			undecided = append(undecided, fmt.Errorf("volume %s would start empty, but %s exists", v.Claim, f))
+		case f.tool != "" && d.DryRun:
+			d.fills[v.Claim] = f
+		case f.tool != "" || f.path != "":
+			if err := f.measure(ctx); err != nil {
+				errs = append(errs, fmt.Errorf("read %s: %w", f, err))
+			} else if f.files > 0 || v.External && claim == nil {
+				d.fills[v.Claim] = f
+			}
+		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.DockerVolumes != IgnoreVolumes:
+			undecided = append(undecided,
+				fmt.Errorf("the import of the Docker volume %s into volume %s was interrupted", v.DockerName, v.Claim))
+		case v.External && claim == nil:
+			errs = append(errs, fmt.Errorf("external volume %s does not exist in namespace %s: create the PVC, for example with "+
+				"`muster volume import %[1]s DIRECTORY -n %[2]s --size 10Gi`, or remove external: true", v.Claim, d.Namespace))
+		}
+	}
+	if len(undecided) > 0 {
+		errs = append(append(errs, undecided...), fmt.Errorf("to copy the data, stop the containers that use it, and run:\n"+
+			"  %s --docker-volumes %s\n"+
+			"to start empty on purpose, run:\n  %[1]s --docker-volumes %[3]s", d.Command, ImportVolumes, IgnoreVolumes))
+	} else if d.DockerVolumes == ImportVolumes {
+		d.warnOfUnimported(local)
+	}
+	return errors.Join(errs...)
+}
+
+func (d *deployment) warnOfUnimported(local map[string]builder.Tool) {
+	for _, v := range d.volumes() {
+		switch {
+		case v.DockerName == "":
+		case !blank(claimIn(d.before, v.Claim)):
+			d.warn("volume %s is already in use, so nothing is imported: `muster volume import --overwrite` replaces its data", v.Claim)
+		case local[v.DockerName] == "":
+			d.warn("volume %s starts empty, because Docker has no volume %s", v.Claim, v.DockerName)
+		}
+	}
+}
+
+// completeClaim gives a PVC's manifest its annotations, and a size for the data that it has or will get.
+func (d *deployment) completeClaim(m manifest) {
+	name := m.key().name
+	size := volumebinding.Size(m.typed.(*corev1.PersistentVolumeClaim).Spec.Resources.Requests)
+	if live := claimIn(d.before, name); live != nil {
+		size = max(size, volumebinding.Size(live.Spec.Resources.Requests))
+	}
+	m.annotate(unfilledAnnotation, "")
+	if f := d.fills[name]; f != nil {
+		if size = f.claimSize(size); !f.copied {
+			m.annotate(unfilledAnnotation, "true")
+		}
+	}
+	if slices.ContainsFunc(d.plan.Volumes, func(v translate.Volume) bool { return v.Claim == name && v.Upload != "" }) {
+		m.annotate(bindAnnotation, "true")
+	}
+	request := resource.NewQuantity(size, resource.BinarySI).String()
+	_ = unstructured.SetNestedField(m.fields.Object, request, "spec", "resources", "requests", "storage") // The spec has been decoded.
+}
+
+// releaseExternal removes the project's labels from the PVCs that have become external, so that `down` keeps them.
+func (d *deployment) releaseExternal() (steps []step) {
+	for _, v := range d.plan.Volumes {
+		if claim := claimIn(d.before, v.Claim); v.External && claim != nil && d.owns(claim) {
+			steps = append(steps,
+				d.patchClaim(v.Claim, "labels", map[string]any{translate.LabelManagedBy: nil, translate.LabelProject: nil}))
+		}
+	}
+	return steps
+}
+
+func (d *deployment) patchClaim(name, field string, values map[string]any) step {
+	patch := toJSON(map[string]any{"metadata": map[string]any{field: values}})
+	op := sdk.PatchOp[*corev1.PersistentVolumeClaim](d.Namespace, name, "", types.MergePatchType, []byte(patch))
+	return step{subject: key{claimKind, name}.String(), ops: []sdk.Operation{op}}
+}
+
+// fillVolumes copies the data, one group of volumes that must share a node at a time.
+func (d *deployment) fillVolumes(ctx context.Context) error {
+	groups := map[string][]translate.Volume{}
+	for _, v := range d.volumes() {
+		name := cmp.Or(v.Group, "/"+v.Claim)
+		groups[name] = append(groups[name], v)
+	}
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		if err := d.fillGroup(ctx, groups[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) (err error) {
+	unbound := func(s snapshot, v translate.Volume) bool {
+		claim := claimIn(s, v.Claim)
+		return claim == nil || claim.Spec.VolumeName == ""
+	}
+	if !slices.ContainsFunc(group, func(v translate.Volume) bool { return blank(claimIn(d.before, v.Claim)) }) {
+		return nil
+	}
+	node := d.nodeOfData(ctx, group[0])
+	var pins, marks []step
+	for _, v := range group {
+		if f := d.fills[v.Claim]; f != nil {
+			if node, err = d.copy(ctx, f, v.Claim, cmp.Or(node, d.allowedNode(group))); err != nil {
+				return fmt.Errorf("copy %s into volume %s: %w", f, v.Claim, err)
+			}
+			if m, planned := d.manifests[key{claimKind, v.Claim}]; planned {
+				d.completeClaim(m)
+				marks = append(marks, m.step())
+			}
+		}
+	}
+	// The first pod could take an empty volume to another node than the data.
+	empty := slices.DeleteFunc(slices.Clone(group), func(v translate.Volume) bool {
+		return node == "" || d.fills[v.Claim] != nil || !unbound(d.before, v) || !blank(claimIn(d.before, v.Claim)) || !d.isLocal(v.Claim)
+	})
+	for _, v := range empty {
+		pins = append(pins, d.patchClaim(v.Claim, "annotations", map[string]any{localvolume.AnnotationProvisionOn: access.HostLabel(node)}))
+	}
+	if err := d.commit(ctx, append(pins, marks...)); err != nil {
+		return err
+	}
+	// If a PVC stays unbound, its pod reports why.
+	_, err = d.view.within(ctx, briefly, func(s snapshot) bool {
+		return !slices.ContainsFunc(empty, func(v translate.Volume) bool { return unbound(s, v) })
+	})
+	return err
+}
+
+// isLocal reports whether a planned PVC leaves the choice of its volume to the default StorageClass, or names the local one.
+func (d *deployment) isLocal(claim string) bool {
+	planned, ok := d.manifests[key{claimKind, claim}].typed.(*corev1.PersistentVolumeClaim)
+	return ok && (planned.Spec.StorageClassName == nil || *planned.Spec.StorageClassName == volumebinding.LocalClass)
+}
+
+// nodeOfData returns the node of the existing volumes in a volume's group, or "".
+func (d *deployment) nodeOfData(ctx context.Context, of translate.Volume) string {
+	for _, v := range d.plan.Volumes {
+		claim := claimIn(d.before, v.Claim)
+		if claim == nil || claim.Spec.VolumeName == "" || v.Claim != of.Claim && (v.Group == "" || v.Group != of.Group) {
+			continue
+		}
+		node := claim.Annotations[volumehelper.AnnSelectedNode] // This is all that the user of one namespace can read.
+		if volume, err := sdk.Get[*corev1.PersistentVolume](ctx, d.API, "", claim.Spec.VolumeName); err == nil {
+			node = volumebinding.LocalHost(volume)
+		}
+		if node != "" {
+			return node
+		}
+	}
+	return ""
+}
+
+// allowedNode returns a node for the pods of a group of volumes, or "" if they accept any node.
+func (d *deployment) allowedNode(group []translate.Volume) string {
+	if group[0].Node != "" {
+		return group[0].Node
+	}
+	allowed := slices.DeleteFunc(slices.Clone(d.nodes), func(node *corev1.Node) bool {
+		return slices.ContainsFunc(d.units, func(u *unit) bool {
+			matches, _ := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: templateOf(u.workload).Spec}).Match(node)
+			return !matches && slices.ContainsFunc(group, func(v translate.Volume) bool { return u.hasAny(v.Services) })
+		})
+	})
+	if i := slices.IndexFunc(allowed, func(n *corev1.Node) bool { return len(n.Spec.Taints) == 0 }); i >= 0 && len(allowed) < len(d.nodes) {
+		return allowed[i].Name
+	}
+	return ""
+}
