@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
@@ -104,6 +105,48 @@ func TestVolumeIsFilledBeforeItsMountPointsExist(t *testing.T) {
 		}
 		if _, err := os.Stat(filepath.Join(r.dir, "pods", "uid-a", "fill")); err == nil {
 			t.Error("the image is still mounted")
+		}
+	})
+}
+
+func keepingCompleted(p *corev1.Pod) *corev1.Pod {
+	p.Annotations = map[string]string{dockercompat.KeepCompleted: "true"}
+	p.Spec.Containers[0].RestartPolicy = new(corev1.ContainerRestartPolicyOnFailure)
+	return p
+}
+
+func TestOnlyAContainerThatExitsByItselfHasCompleted(t *testing.T) {
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		r.apply(keepingCompleted(simple("seed", "exit", "0")))
+		r.apply(keepingCompleted(simple("server", "linger", "1"))) // It exits with 0 on SIGTERM.
+		r.after(time.Second)
+		r.end()
+		if err := pod.Halt(t.Context(), r.config(), r.cluster.all(), nil); err != nil {
+			t.Fatal(err)
+		}
+		r.start() // The machine has not rebooted.
+		r.after(time.Minute)
+		if server := r.main("server"); server.State.Running == nil || server.LastTerminationState.Terminated.ExitCode != 143 {
+			t.Errorf("the server is %+v", server)
+		}
+		if seed := r.pod("seed"); seed.Status.Phase != corev1.PodSucceeded || r.main("seed").RestartCount != 0 {
+			t.Errorf("the seed is %+v", seed.Status)
+		}
+	})
+}
+
+func TestContainerThatFailsItsLivenessProbeNeverCompletes(t *testing.T) {
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		p := keepingCompleted(simple("a", "linger", "1"))
+		failing := corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"exit", "1"}}}
+		p.Spec.Containers[0].LivenessProbe = &corev1.Probe{ProbeHandler: failing, PeriodSeconds: 1, FailureThreshold: 1}
+		r.apply(p)
+		r.after(5 * time.Minute)
+		if got := r.pod("a").Status; got.Phase != corev1.PodRunning || r.main("a").RestartCount < 4 {
+			t.Errorf("the pod is %+v", got)
+		}
+		if markers, err := os.ReadDir(filepath.Join(r.dir, "pods", "uid-a", "interrupted")); len(markers) > 2 {
+			t.Errorf("removed instances have left %v, %v", markers, err)
 		}
 	})
 }

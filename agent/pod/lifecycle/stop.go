@@ -47,8 +47,11 @@ func (r *Runner) Announce(pod *corev1.Pod, instances []runtime.Container) {
 // Created signals that a container has a new instance, which may have the attempt of the previous one.
 func (r *Runner) Created(name string) { r.announced.Delete(name) }
 
-// Forget forgets the preStop hook of an instance that was removed, or that resumes.
-func (r *Runner) Forget(id string) { r.preStopped.Delete(id) }
+// Forget forgets the stop of an instance that was removed, or that resumes.
+func (r *Runner) Forget(id string) {
+	r.preStopped.Delete(id)
+	r.ForgetInterrupted(id)
+}
 
 // StopAll stops groups of containers, one after the other, within the grace period. Ephemeral containers, such as a shell
 // that ignores SIGTERM, delay no group. All preStop hooks start immediately. After the grace period, the order no longer
@@ -63,6 +66,7 @@ func (r *Runner) StopAll(ctx context.Context, pod *corev1.Pod, order [][]runtime
 	defer cancel()
 	hooks := map[string]chan struct{}{} // closed when a container's hook has finished
 	for _, c := range slices.Concat(order...) {
+		r.MarkInterrupted(pod, c)
 		over := make(chan struct{})
 		hooks[c.ID] = over
 		group.Go(func() error {
@@ -96,6 +100,7 @@ func (r *Runner) Stop(ctx context.Context, pod *corev1.Pod, c runtime.Container,
 	deadline := time.Now().Add(grace)
 	graceCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+	r.MarkInterrupted(pod, c)
 	r.preStop(graceCtx, pod, c)
 	return r.signal(ctx, c.ID, deadline)
 }
