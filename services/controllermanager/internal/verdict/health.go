@@ -20,8 +20,8 @@ const crashWindow = time.Minute
 // Health checks the readiness and the restarts of the new pods. since is when the rollout's attempt began. recheck
 // is when the results can change even if no pod does, or 0.
 //
-// Terminating, terminated and Unreported pods are ignored. A check is Unknown instead of Failing
-// while the stable pods have the same problem.
+// Terminating, terminated and Unreported pods are ignored, except for a new pod that has completed while stable pods
+// serve. A check is Unknown instead of Failing while the stable pods have the same problem.
 func Health(checks rollout.Checks, newPods, stablePods []*corev1.Pod, since, now time.Time) (results []rollout.Result, recheck time.Duration) {
 	h := &health{Checks: checks, fresh: relevant(newPods), stable: relevant(stablePods), since: since, now: now}
 	results = []rollout.Result{h.readiness(), h.restarts()}
@@ -32,6 +32,10 @@ func Health(checks rollout.Checks, newPods, stablePods []*corev1.Pod, since, now
 		if slices.ContainsFunc(newPods, podstate.Active) {
 			results[0].Outcome, results[0].New = rollout.Unknown, "no node has reported on its pods"
 		}
+	}
+	// A completed pod counts as available, and would replace a server.
+	if slices.ContainsFunc(newPods, podstate.KeptCompleted) && slices.ContainsFunc(h.stable, podstate.Ready) {
+		results[0].Outcome, results[0].New = rollout.Failing, "a pod exited with code 0, while the stable pods keep running"
 	}
 	return results, h.recheck
 }

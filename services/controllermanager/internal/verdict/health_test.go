@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
@@ -56,6 +57,9 @@ func TestHealth(t *testing.T) {
 	readyAgain.Status.Conditions[0].LastTransitionTime = at(18)
 	rebooted := restarted(2, 10, 400)
 	rebooted.LastTerminationState.Terminated.Reason = "Unknown"
+	completed := unready(5)
+	completed.Annotations, completed.Status.Phase = map[string]string{dockercompat.KeepCompleted: "true"}, corev1.PodSucceeded
+	completed.OwnerReferences = []metav1.OwnerReference{{Kind: "ReplicaSet", Controller: new(true)}}
 	for name, c := range map[string]struct {
 		fresh, stable pods
 		now           int
@@ -63,6 +67,8 @@ func TestHealth(t *testing.T) {
 		recheck       time.Duration
 	}{
 		"no pods":                       {nil, pods{good}, 9, "NoData NoData", 0},
+		"a server exits with 0":         {pods{completed}, pods{good}, 9, "Failing NoData", 0},
+		"both have completed":           {pods{completed}, pods{completed}, 9, "NoData NoData", 0},
 		"healthy":                       {pods{ready(5)}, pods{good}, 500, "Passing Passing", 0},
 		"starting":                      {pods{unready(10)}, pods{good}, 100, "Unknown Passing", 30 * time.Second},
 		"never ready":                   {pods{unready(10)}, pods{good}, 130, "Failing Passing", 0},
