@@ -40,6 +40,7 @@ func (c *container) setSecurity() {
 	for _, option := range c.spec.SecurityOpt {
 		c.setSecurityOption(option, &security)
 	}
+	c.declareRestricted(&security)
 	if security != (corev1.SecurityContext{}) {
 		c.SecurityContext = &security
 	}
@@ -50,6 +51,19 @@ func (c *container) setSecurity() {
 	default:
 		c.reject(c.at.At("runtime"), "the runtime %s is not supported by this version of Muster; name a RuntimeClass", runtime)
 	}
+}
+
+// declareRestricted adds the fields that the Pod Security level "restricted" requires, and for which Compose has no key, to a
+// container that meets the level otherwise. They state what is already true.
+func (c *container) declareRestricted(security *corev1.SecurityContext) {
+	user, _, _ := strings.Cut(c.spec.User, ":")
+	mayBeRoot := user == "root" || strings.Trim(user, "+-0") == ""
+	dropsAll := security.Capabilities != nil && slices.Contains(security.Capabilities.Drop, "ALL")
+	if mayBeRoot || !dropsAll || security.AllowPrivilegeEscalation == nil {
+		return
+	}
+	security.RunAsNonRoot = new(true)
+	security.SeccompProfile = cmp.Or(security.SeccompProfile, &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault})
 }
 
 func capabilities(names []string) (list []corev1.Capability) {

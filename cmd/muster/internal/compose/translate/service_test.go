@@ -97,3 +97,13 @@ func TestMounts(t *testing.T) {
 		`volumes: ["data:/var/lib/mysql"], deploy: {update_config: {order: start-first}}`: "Deployment Recreate\nwarnings start-first",
 	})
 }
+
+func TestRestrictedLevel(t *testing.T) {
+	const hardened = `cap_drop: [ALL], security_opt: [no-new-privileges], `
+	checkWeb(t, map[string]string{
+		hardened + `user: app`:   "Deployment runAsNonRoot:true\nDeployment seccompProfile:{type:RuntimeDefault}",
+		hardened + `user: "0:9"`: "Deployment !runAsNonRoot",
+		hardened + `user: root`:  "Deployment !runAsNonRoot",
+		`user: app`:              "Deployment !runAsNonRoot",
+	})
+}
