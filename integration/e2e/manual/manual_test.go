@@ -29,6 +29,9 @@ var order = []string{
 	"disaster-recovery", "backup-and-restore", "disaster-recovery#recover-from-a-full-disk", "uninstall",
 }
 
+// elsewhere lists the pages that the tests in ../rollout and ../../thirdparty/dockercompose run.
+var elsewhere = []string{"tutorials/rollouts.md", "tutorials/compose.md", "how-to/migrate-from-compose.md", "how-to/deploy-from-ci.md"}
+
 // addresses lists the machines that the pages name.
 var addresses = map[string]string{"first": "10.0.0.1", "second": "10.0.0.2", "third": "10.0.0.3", "fourth": "10.0.0.4"}
 
@@ -96,7 +99,7 @@ func read(t *testing.T) []passage {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if name == "tutorials/rollouts.md" { // TestTutorial in ../rollout runs it.
+		if slices.Contains(elsewhere, name) {
 			continue
 		}
 		p, err := page.Read(filepath.Join(docs, name))

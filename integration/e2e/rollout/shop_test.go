@@ -18,7 +18,7 @@ import (
 type shop struct {
 	testing.TB
 	cluster *harness.Cluster
-	shell   tutorialShell
+	shell   harness.Shell
 	// ingress and service are URLs. Only nodes can reach the Service.
 	ingress, service string
 }
@@ -41,7 +41,7 @@ func (s shop) in(t testing.TB) shop {
 
 func (s shop) run(command string) string {
 	s.Helper()
-	out, err := s.shell.run(s.Context(), command)
+	out, err := s.shell.Run(s.Context(), command)
 	if err != nil {
 		s.Fatalf("%s: %v\n%s", command, err, out)
 	}
@@ -52,7 +52,7 @@ func (s shop) run(command string) string {
 func (s shop) await(command string, texts ...string) (out string) {
 	s.Helper()
 	poll.NoError(s, func() error {
-		out, _ = s.shell.run(s.Context(), command)
+		out, _ = s.shell.Run(s.Context(), command)
 		for _, text := range texts {
 			if !strings.Contains(out, text) {
 				return fmt.Errorf("%s: no %q in\n%s", command, text, out)
