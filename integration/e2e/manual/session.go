@@ -22,8 +22,8 @@ type Step struct {
 
 var number = regexp.MustCompile(`[0-9]+`)
 
-// prompt is that of root on a machine.
-var prompt = regexp.MustCompile(`^([a-z]+)# (.+)$`)
+// prompt is that of root on a machine. A block in a list is indented.
+var prompt = regexp.MustCompile(`^ *([a-z]+)# (.+)$`)
 
 // Steps reads a block of the language console. Other blocks are for commands that only run
 // elsewhere, such as those of a package manager.
