@@ -94,6 +94,7 @@ func fileEquals(name, text string) (bool, error) {
 
 func hostsFile(pod *corev1.Pod, ips []netip.Addr, host, domain string) (string, error) {
 	var b strings.Builder
+	additional := ownNames(pod, host)
 	if pod.Spec.HostNetwork {
 		own, err := os.ReadFile("/etc/hosts")
 		if err != nil {
@@ -107,6 +108,8 @@ func hostsFile(pod *corev1.Pod, ips []netip.Addr, host, domain string) (string, 
 		names := host
 		if domain != "" {
 			names = host + "." + domain + "\t" + host
+		} else if first := strings.TrimSpace(pod.Annotations[dockercompat.HostNames]); len(additional) > 0 && strings.HasPrefix(first, host+".") {
+			names, additional = additional[0]+"\t"+host, additional[1:]
 		}
 		for _, ip := range ips {
 			fmt.Fprintf(&b, "%s\t%s\n", ip, names)
@@ -118,7 +121,7 @@ func hostsFile(pod *corev1.Pod, ips []netip.Addr, host, domain string) (string, 
 			fmt.Fprintf(&b, "%s\t%s\n", a.IP, strings.Join(a.Hostnames, "\t"))
 		}
 	}
-	for _, name := range ownNames(pod, host) {
+	for _, name := range additional {
 		for _, ip := range ips { // One name per line, because musl limits the length of a line.
 			fmt.Fprintf(&b, "%s\t%s\n", ip, name)
 		}

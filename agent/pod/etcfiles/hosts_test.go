@@ -19,3 +19,18 @@ func TestHostNames(t *testing.T) {
 		t.Errorf("got %q, %v; want the suffix %q", got, err, want)
 	}
 }
+
+func TestFirstHostNameCanBeCanonical(t *testing.T) {
+	for names, want := range map[string]string{
+		"mail.example.test,smtp": "10.244.0.1\tmail.example.test\tmail\n10.244.0.1\tsmtp\n",
+		"smtp,mail.example.test": "10.244.0.1\tmail\n10.244.0.1\tsmtp\n10.244.0.1\tmail.example.test\n",
+		"mail,mail.example.test": "10.244.0.1\tmail\n10.244.0.1\tmail.example.test\n",
+	} {
+		pod := &corev1.Pod{}
+		pod.Annotations = map[string]string{dockercompat.HostNames: names}
+		got, err := hostsFile(pod, []netip.Addr{netip.MustParseAddr("10.244.0.1")}, "mail", "")
+		if err != nil || !strings.HasSuffix(got, want) {
+			t.Errorf("%s: got %q, %v; want the suffix %q", names, got, err, want)
+		}
+	}
+}
