@@ -83,7 +83,7 @@ func (l *loading) model(ctx context.Context) (model map[string]any, err error) {
 		o.Interpolate.Substitute = func(text string, variables template.Mapping) (string, error) {
 			value, err := template.Substitute(text, func(name string) (value string, isSet bool) {
 				value, isSet = variables(name)
-				l.project.Interpolated[name] = value
+				l.project.interpolated[name] = value
 				return value, isSet
 			})
 			if strings.HasPrefix(text, "$PWD") || strings.HasPrefix(text, "${PWD") {

@@ -40,15 +40,15 @@ type Project struct {
 	// Local has the sources of the bind mounts that mean the client's files: paths that are relative, or begin with ~ or
 	// $PWD. The value is the path's short form, which is the same on every client. Other sources are paths on a node.
 	Local map[string]string
-	// Interpolated has the variables that the Compose files use.
-	Interpolated map[string]string
 
-	sources *sources
+	// interpolated has the variables that the Compose files use.
+	interpolated map[string]string
+	sources      *sources
 }
 
 // Load reads a project. If the files are not valid Compose, each line of the error has one mistake.
 func Load(ctx context.Context, options Options) (*Project, error) {
-	p := &Project{Local: map[string]string{}, Interpolated: map[string]string{}}
+	p := &Project{Local: map[string]string{}, interpolated: map[string]string{}}
 	defer p.captureLibrary()()
 	found, err := p.discover(options)
 	if err != nil {

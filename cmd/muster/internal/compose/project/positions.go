@@ -29,6 +29,27 @@ func (p *Project) Describe(path Path, message string) string {
 	return fmt.Sprintf("%s: %s", p.sources.find(path), message)
 }
 
+var variableReference = regexp.MustCompile(`\$\$|\$\{?(\w+)`)
+
+// Variables returns the variables that a setting refers to, or all variables if it cannot find the setting.
+func (p *Project) Variables(path Path) map[string]string {
+	found := p.sources.find(path)
+	if found.depth < len(path) {
+		return p.interpolated
+	}
+	variables := map[string]string{}
+	for queue := []*yaml.Node{found.value}; len(queue) > 0; queue = queue[1:] {
+		node := dealias(queue[0])
+		queue = append(queue, node.Content...)
+		for _, reference := range variableReference.FindAllStringSubmatch(node.Value, -1) {
+			if value, isUsed := p.interpolated[reference[1]]; isUsed {
+				variables[reference[1]] = value
+			}
+		}
+	}
+	return variables
+}
+
 func isSection(key string) bool {
 	return slices.Contains([]string{"services", "volumes", "networks", "secrets", "configs"}, key)
 }
@@ -111,6 +132,7 @@ func (s *sources) value(node *yaml.Node) string {
 type position struct {
 	file        *source
 	line, depth int
+	value       *yaml.Node
 }
 
 func (p position) String() string {
@@ -141,7 +163,7 @@ func (s *sources) search(file *source, path Path, hops int, best *position) {
 				break
 			}
 			if depth+1 > best.depth {
-				*best = position{file, start.Line, depth + 1}
+				*best = position{file, start.Line, depth + 1, node}
 			}
 			if depth == 1 && path[0] == "services" {
 				_, extends = child(node, "extends")

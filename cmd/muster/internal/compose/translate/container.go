@@ -81,9 +81,9 @@ func (c *container) setCommand() {
 	entrypoint, command := c.spec.Entrypoint, c.spec.Command
 	switch isCleared := entrypoint != nil && (len(entrypoint) == 0 || slices.Equal(entrypoint, []string{""})); {
 	case !isCleared:
-		c.Command, c.Args = c.escape(entrypoint), c.escape(command)
+		c.Command, c.Args = c.escape(entrypoint, "entrypoint"), c.escape(command, "command")
 	case len(command) > 0:
-		c.Command = c.escape(command)
+		c.Command = c.escape(command, "command")
 	case len(entrypoint) == 0:
 		c.docker.ClearEntrypoint = true
 	default:
@@ -114,7 +114,8 @@ func (c *container) setHealthcheck() {
 	if test[0] == "CMD-SHELL" {
 		command = slices.Concat([]string{"/bin/sh", "-c"}, command)
 	}
-	c.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: c.escape(command)}}}
+	command = c.escape(command, "healthcheck", "test")
+	c.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}}
 }
 
 // signals are Linux's signals from 1 to 31.
@@ -160,7 +161,7 @@ func (c *container) hook(key string, hooks []types.ServiceHook) *corev1.Lifecycl
 		steps = append(steps, "("+step+")")
 	}
 	command := []string(hooks[0].Command)
-	if len(hooks) > 1 || !strings.HasPrefix(steps[0], "(exec ") || containsSecret(strings.Join(command, " "), c.secrets()) {
+	if len(hooks) > 1 || !strings.HasPrefix(steps[0], "(exec ") || c.hasSecret(c.at.At(key), strings.Join(command, " ")) {
 		name := "COMPOSE_" + strings.ToUpper(key)
 		c.variables[name] = strings.Join(steps, " && ")
 		command = []string{"/bin/sh", "-c", `eval "$` + name + `"`}

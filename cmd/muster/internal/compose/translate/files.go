@@ -82,7 +82,8 @@ func (c *container) mountUpload(m mount, root string) {
 				"%s is copied to the PVC %s only once; a mount with :ro and at most 1 MiB follows your changes", short, volume.Claim)
 		}
 	}
-	c.mountClaim(m, volume, m.Extensions, m.at, subPath)
+	claim := c.mountClaim(m, volume, m.Extensions, m.at, subPath)
+	claim.object.Annotations[AnnotationMount] = MountBind
 }
 
 // content is the file or directory in a Secret volume. Mounting it as a subPath hides the volume's symlinks.

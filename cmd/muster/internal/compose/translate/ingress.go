@@ -52,7 +52,10 @@ func (t *translator) addIngresses() {
 		}
 	}
 	for _, s := range t.active {
-		routes = append(routes, t.traefikRoutes(s)...)
+		if labelled := t.traefikRoutes(s); len(labelled) > 0 {
+			t.checkProxies()
+			routes = append(routes, labelled...)
+		}
 	}
 	// One Ingress serves both HTTPS and HTTP, so a route for HTTPS replaces its twin for HTTP.
 	slices.SortStableFunc(routes, func(a, b *route) int {

@@ -84,7 +84,7 @@ func (c *container) mountAll() {
 	}
 	for _, device := range c.spec.Devices {
 		m := c.mountAt(cmp.Or(device.Target, device.Source), false, "devices", device.Source)
-		if m.Source = device.Source; c.spec.Privileged && path.IsAbs(m.Source) {
+		if m.Source = device.Source; c.spec.Privileged && path.IsAbs(m.Source) || openDevice().MatchString(m.Source) {
 			c.mountHostPath(m)
 		} else {
 			c.reject(m.at, "%s: host devices need privileged: true or a device plugin", m.Source)
@@ -128,9 +128,22 @@ func (c *container) attach(m mount, source corev1.VolumeSource, subPath string) 
 // noteWrites records that the pod can change persistent files. claim is nil if they are not in a PVC.
 func (c *container) noteWrites(m mount, claim *claim) {
 	if !m.ReadOnly {
-		repository, _, _ := strings.Cut(path.Base(c.spec.Image), ":")
 		c.pod.writes = append(c.pod.writes, claim)
-		c.pod.isDatabase = c.pod.isDatabase || database().MatchString(repository+" "+m.Target)
+		c.pod.isDatabase = c.pod.isDatabase || database().MatchString(program(c.spec.Image)+" "+m.Target)
+	}
+}
+
+// program returns the last element of an image's repository, such as postgres.
+func program(image string) string {
+	name := path.Base(image)
+	return name[:strings.IndexAny(name+":", ":@")]
+}
+
+// warnOfTemporaryData reports a database that relies on its image's VOLUME, which Docker passes on to a new container.
+func (c *container) warnOfTemporaryData() {
+	isServer := slices.Contains([]string{"postgres", "postgis", "mysql", "mariadb", "mongo"}, program(c.spec.Image)) && !c.pod.isJob
+	if isServer && len(c.pod.writes)+len(c.spec.Tmpfs) == 0 {
+		c.warn(c.at.At("image"), "the database has no volume, so an update or a restart loses its data; add one to volumes")
 	}
 }
 
@@ -160,6 +173,8 @@ func (c *container) mountTmpfs(entry string) {
 
 var (
 	dockerState = pattern(`(docker|podman)\.sock(\.raw)?$|/pipe/docker_engine$|^/var/lib/docker(/|$)`)
+	// openDevice matches the devices that the runtime allows in every container.
+	openDevice = pattern(`^/dev/(null|zero|u?random|net/tun)$`)
 	// onEveryNode matches the paths that have the same meaning on all machines.
 	onEveryNode = pattern(`^/(etc/(localtime|timezone|ssl/certs)|usr/share/zoneinfo|(usr/)?lib/modules|sys/fs/cgroup|` +
 		`dev/(null|zero|u?random|shm|fuse|net/tun))(/|$)`)
@@ -168,7 +183,7 @@ var (
 func (c *container) mountBind(m mount) {
 	_, isLocal := c.project.Local[m.Source]
 	switch {
-	case dockerState().MatchString(m.Source) && strings.Contains(c.spec.Image, "traefik"):
+	case dockerState().MatchString(m.Source) && program(c.spec.Image) == "traefik":
 		c.reject(m.at, "Muster has no Docker API; use --skip %s, because the built-in ingress reads the Traefik labels", c.service.Name)
 	case dockerState().MatchString(m.Source):
 		c.reject(m.at, "Muster has no Docker API; remove the mount of %s, or use --skip %s", m.Source, c.service.Name)

@@ -20,6 +20,12 @@ const (
 // AnnotationHash is on Jobs, whose spec cannot be updated. It changes when the spec does.
 const AnnotationHash = "com.docker.compose.config-hash"
 
+// AnnotationMount is on the PVCs that are not named volumes, with one of the two values.
+const (
+	AnnotationMount           = "muster-compose/mount"
+	MountBind, MountAnonymous = "bind", "anonymous"
+)
+
 // Options are the facts that a translation needs besides the project.
 type Options struct {
 	// Namespace defaults to the project's Name.

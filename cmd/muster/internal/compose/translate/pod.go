@@ -135,6 +135,7 @@ func (t *translator) buildPod(p *pod) {
 		c.setHealthcheck()
 		c.setLifecycle()
 		c.publishPorts()
+		c.warnOfTemporaryData()
 		p.Spec.Containers = append(p.Spec.Containers, c.finish())
 		t.addService(s)
 		t.place(s)
@@ -167,14 +168,13 @@ func (t *translator) rejectOption(p *pod, field, message string) {
 
 // copyLabels adds Docker's labels to an object, as labels if they are valid ones and otherwise as annotations.
 func (t *translator) copyLabels(at project.Path, labels types.Labels, to *metav1.ObjectMeta) {
-	secrets := secretValues(t.project.Interpolated)
 	for _, key := range sortedKeys(labels) {
 		value := labels[key]
 		switch {
 		case isTraefikLabel(key):
 		case len(validation.IsQualifiedName(key)) > 0 || slices.Contains([]string{LabelManagedBy, LabelProject, LabelService}, key):
 			t.warn(at.At(key), "the label %s has no effect, because its name is invalid or reserved in Kubernetes", key)
-		case containsSecret(value, secrets):
+		case t.hasSecret(at.At(key), value):
 			t.warn(at.At(key), "the label %s is omitted, because its value has a secret", key)
 		case len(validation.IsValidLabelValue(value)) == 0:
 			to.Labels[key] = value

@@ -117,3 +117,34 @@ func TestTraefik(t *testing.T) {
 		`labels: [traefik.enable=false, traefik.port=80]`:                                                                     "Ingress !web",
 	})
 }
+
+func TestIngressServesNoMoreThanTraefik(t *testing.T) {
+	enterProject(t)
+	for proxy, want := range map[string]string{
+		`ports: ["80:80", "127.0.0.1:8080:8080"]`:                           "Ingress a.example",
+		`ports: ["127.0.0.1:80:80"]`:                                        "error only on 127.0.0.1",
+		`command: [--entryPoints.web.http.middlewares=auth]`:                "error middlewares of Traefik's entry points",
+		`command: [--providers.docker.exposedByDefault=false]`:              "Ingress !a.example\nwarnings traefik.enable=true",
+		`environment: {TRAEFIK_PROVIDERS_DOCKER_EXPOSEDBYDEFAULT: "false"}`: "Ingress !a.example",
+	} {
+		compose := `
+services:
+  web: {image: traefik/whoami, expose: [80], labels: ['traefik.http.routers.a.rule=Host("a.example")']}
+  proxy: {image: "traefik:v3", ` + proxy + "}"
+		run(t, compose, translate.Options{Skip: []string{"proxy"}}).expect(t, compose, want)
+	}
+}
+
+func TestStorageWarnings(t *testing.T) {
+	enterProject(t)
+	const compose = `
+volumes: {data: {driver_opts: {size: 1g}}}
+services:
+  a: {image: "postgres:17"}
+  b: {image: "postgres:17", volumes: ["data:/data"]}`
+	run(t, compose, translate.Options{}).expect(t, compose, `
+		warnings service a: the database has no volume
+		warnings !service b
+		warnings volume data: driver_opts has no effect
+		volumes Claim:data`)
+}

@@ -13,13 +13,18 @@ func TestProcess(t *testing.T) {
 			Deployment name:l[0],valueFrom`,
 		`command: "run -p${DB_PASSWORD}"`: "Deployment -p$(COMPOSE_DB_PASSWORD)\nDeployment !hunter2\nSecret COMPOSE_DB_PASSWORD:",
 		`environment: {PASS: "${DB_PASSWORD}"}, healthcheck: {test: "ping -a ${DB_PASSWORD}", interval: 500ms}`: `
-			Deployment command:[/bin/sh,-c,ping -a $(PASS)]
+			Deployment command:[/bin/sh,-c,ping -a $(COMPOSE_DB_PASSWORD)]
 			Deployment interval:500ms`,
 		`labels: {a: "${DB_PASSWORD}", b: c, d: "e f", "g h": i}`: "Deployment !hunter2\nDeployment b:c\nDeployment d:e f\nwarnings label g h",
-		`healthcheck: {disable: true}`:                            "Deployment !healthcheck",
-		`user: "app:1", ulimits: {nofile: 9}`:                     "Deployment user:app:1,ulimits:{nofile:{soft:9,hard:9}}",
-		`ulimits: {files: 9}`:                                     "error :2: service web: ulimits: ",
-		`stop_signal: "2", stop_grace_period: 1500ms`:             "Deployment stopSignal:SIGINT\nDeployment terminationGracePeriodSeconds:4",
+		`environment: {PASS: "${DB_PASSWORD}"}, command: "psql -U hunter2 $$DB_PASSWORD", labels: [a=hunter2]`: `
+			Deployment args:[psql,-U,hunter2,$$DB_PASSWORD]
+			Deployment a:hunter2
+			Secret !COMPOSE`,
+		`x-a: &a ["${NONE:-$DB_PASSWORD}"], entrypoint: *a, labels: ["a=$DB_PASSWORD"]`: "Deployment !hunter2",
+		`healthcheck: {disable: true}`:                "Deployment !healthcheck",
+		`user: "app:1", ulimits: {nofile: 9}`:         "Deployment user:app:1,ulimits:{nofile:{soft:9,hard:9}}",
+		`ulimits: {files: 9}`:                         "error :2: service web: ulimits: ",
+		`stop_signal: "2", stop_grace_period: 1500ms`: "Deployment stopSignal:SIGINT\nDeployment terminationGracePeriodSeconds:4",
 		`post_start: [{command: a}], pre_stop: [{command: "b ${DB_PASSWORD}"}]`: `Deployment postStart:{exec:{command:[a]}}
 			Deployment eval $COMPOSE_PRE_STOP
 			Deployment !hunter2`,
@@ -91,6 +96,7 @@ func TestMounts(t *testing.T) {
 		`volumes: ["/srv:/srv"]`:                                                          "error /srv is on one machine",
 		`volumes: ["/etc/localtime:/etc/localtime"]`:                                      "Deployment hostPath",
 		`volumes: ["/var/run/docker.sock:/s"]`:                                            "error no Docker API",
+		`devices: [/dev/net/tun]`:                                                         "Deployment path:/dev/net/tun",
 		`devices: [/dev/dri]`:                                                             "error privileged: true",
 		`tmpfs: ["/run:size=1m"], shm_size: 1g`:                                           "Deployment medium:Memory,sizeLimit:1Mi\nDeployment mountPath:/dev/shm",
 		`volumes: ["data:/uploads"], deploy: {update_config: {order: start-first}}`:       "Deployment maxSurge:1",

@@ -70,7 +70,7 @@ var (
 
 func (t *translator) traefikRoutes(s *service) (routes []*route) {
 	labels := labelsOf(s)
-	if strings.EqualFold(labels.take("enable"), "false") {
+	if !t.isExposed(labels) {
 		return nil
 	}
 	for _, name := range labels.names("http.routers.") {

@@ -59,7 +59,7 @@ func (c *container) addVariables() {
 	}
 }
 
-// secret is a variable that seems to have a password or a key.
+// secret is a variable that seems to have a password or a key. Its name is the one in the container.
 type secret struct{ name, value string }
 
 var (
@@ -67,48 +67,38 @@ var (
 	urlWithPassword = pattern(`://[^/@\s]*:[^/@\s]+@`)
 )
 
-func secretValues(variables map[string]string) (secrets []secret) {
+// secretsIn returns the secrets that are interpolated into a setting, the longest first.
+func (t *translator) secretsIn(at project.Path) (secrets []secret) {
+	variables := t.project.Variables(at)
 	for _, name := range sortedKeys(variables) {
 		value := variables[name]
 		isSetting := len(value) < 5 || value == "false" || strings.HasSuffix(name, "_FILE")
-		if !isSetting && (secretName().MatchString(name) || urlWithPassword().MatchString(value) && !strings.Contains(name, ")")) {
-			secrets = append(secrets, secret{name, value})
+		if !isSetting && (secretName().MatchString(name) || urlWithPassword().MatchString(value)) {
+			secrets = append(secrets, secret{"COMPOSE_" + name, value})
 		}
-	}
-	return secrets
-}
-
-func containsSecret(text string, secrets []secret) bool {
-	return slices.ContainsFunc(secrets, func(s secret) bool { return strings.Contains(text, s.value) })
-}
-
-// secrets returns the container's own secrets and those of the Compose files, the longest first.
-func (c *container) secrets() []secret {
-	secrets := secretValues(c.spec.Environment.ToMapping())
-	for _, s := range secretValues(c.project.Interpolated) {
-		secrets = append(secrets, secret{"COMPOSE_" + s.name, s.value})
 	}
 	slices.SortStableFunc(secrets, func(a, b secret) int { return cmp.Compare(len(b.value), len(a.value)) })
 	return secrets
 }
 
-// escape returns the words that Kubernetes expands to a command. Each secret becomes a reference to a variable, so that
-// it is not in the pod's spec.
-func (c *container) escape(command []string) (words []string) {
-	secrets := c.secrets()
+// hasSecret reports whether a secret was interpolated into text, which is a part of a setting.
+func (t *translator) hasSecret(at project.Path, text string) bool {
+	return slices.ContainsFunc(t.secretsIn(at), func(s secret) bool { return strings.Contains(text, s.value) })
+}
+
+// escape returns the words that Kubernetes expands to the command in a key. Each secret becomes a reference to a
+// variable, so that it is not in the pod's spec.
+func (c *container) escape(command []string, key ...string) (words []string) {
 	var pairs []string
-	for _, s := range secrets {
-		pairs = append(pairs, s.value, "$("+s.name+")")
+	for _, s := range c.secretsIn(c.at.At(key...)) {
+		if slices.ContainsFunc(command, func(word string) bool { return strings.Contains(word, s.value) }) {
+			pairs = append(pairs, s.value, "$("+s.name+")")
+			c.variables[s.name] = s.value
+		}
 	}
 	replacer := strings.NewReplacer(append(pairs, "$", "$$")...)
 	for _, word := range command {
-		word = replacer.Replace(word)
-		for _, s := range secrets {
-			if strings.Contains(word, "$("+s.name+")") {
-				c.variables[s.name] = s.value
-			}
-		}
-		words = append(words, word)
+		words = append(words, replacer.Replace(word))
 	}
 	return words
 }

@@ -2,7 +2,6 @@ package translate
 
 import (
 	"cmp"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -28,12 +27,12 @@ type claim struct {
 	pods   []*pod
 }
 
-// listVolumes names the top-level volumes, and finds the local paths that services write to.
-func (t *translator) listVolumes() {
+// ClaimNames returns the PVCs of the top-level volumes, by Docker's name.
+func ClaimNames(p *types.Project) map[string]string {
 	short := map[string]string{}
-	for _, key := range t.project.VolumeNames() {
-		name := t.project.Volumes[key].Name
-		if short[name] = name; name == t.project.Name+"_"+key {
+	for _, key := range p.VolumeNames() {
+		name := p.Volumes[key].Name
+		if short[name] = name; name == p.Name+"_"+key {
 			short[name] = key
 		}
 	}
@@ -45,10 +44,15 @@ func (t *translator) listVolumes() {
 		wanted = append(wanted, short[name])
 	}
 	unique := uniqueNames(wanted)
-	t.volumeNames = map[string]string{}
 	for name := range short {
-		t.volumeNames[name] = unique[short[name]]
+		short[name] = unique[short[name]]
 	}
+	return short
+}
+
+// listVolumes names the top-level volumes, and finds the local paths that services write to.
+func (t *translator) listVolumes() {
+	t.volumeNames = ClaimNames(t.project.Project)
 	for _, s := range t.all {
 		volumes := slices.Clone(s.Volumes)
 		for _, hook := range s.PreStart {
@@ -74,12 +78,16 @@ func (c *container) mountVolume(m mount) {
 			c.warn(m.at, "the replicas share the anonymous volume at %s; use tmpfs for a directory of each replica", m.Target)
 		}
 		name := hashedName(m.owner.Name+"-"+path.Base(m.Target), m.owner.Name, m.Target)
-		c.mountClaim(m, Volume{Claim: name}, m.Extensions, m.at, options.Subpath)
+		claim := c.mountClaim(m, Volume{Claim: name}, m.Extensions, m.at, options.Subpath)
+		claim.object.Annotations[AnnotationMount] = MountAnonymous
 	case cmp.Or(declared.Driver, "local") != "local":
 		c.reject(at.At("driver"),
 			"the volume driver %s is not supported by this version of Muster; use x-muster.storage_class", declared.Driver)
 		return
-	case strings.Join(slices.Collect(maps.Values(declared.DriverOpts)), "") == "":
+	case kind == "" && device == "":
+		if slices.ContainsFunc(sortedKeys(declared.DriverOpts), func(key string) bool { return declared.DriverOpts[key] != "" }) {
+			c.warn(at.At("driver_opts"), "driver_opts has no effect without type and device; for a size, set x-muster.size")
+		}
 		c.mountNamed(m, declared, options.Subpath)
 	case device != "" && (slices.Contains(flags, "bind") || slices.Contains(flags, "rbind")):
 		if m.Source = device; options.Subpath != "" {
