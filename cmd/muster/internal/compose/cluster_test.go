@@ -170,6 +170,8 @@ func behaviour(pod *corev1.Pod, age time.Duration) corev1.PodStatus {
 		status.Phase, c.State = corev1.PodFailed, exited(3)
 	case image == "crashes" && age > 300*time.Millisecond, image == "recovers" && age < 10*time.Second:
 		c.State, c.LastTerminationState = waiting("CrashLoopBackOff"), exited(2)
+	case image == "forbidden":
+		return corev1.PodStatus{Phase: corev1.PodFailed, Reason: "SysctlForbidden", Message: "forbidden sysctl"}
 	case image == "missing":
 		c.State = waiting("ErrImagePull")
 	case image == "huge":

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/compose-spec/compose-go/v2/types"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -33,6 +34,9 @@ type DownOptions struct {
 func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
 	return c.watch(ctx, allKinds, func(ctx context.Context, v *view) error {
 		before := v.now()
+		if err := c.checkName(before); err != nil {
+			return err
+		}
 		units, err := c.toRemove(before, file, o)
 		if err != nil {
 			return err
@@ -94,28 +98,32 @@ func (c *Client) claims(s snapshot) []*corev1.PersistentVolumeClaim {
 	})
 }
 
+// claimsToDelete needs no translation, which fails for a project that runs only with --skip.
 func (c *Client) claimsToDelete(s snapshot, file *File, removed []*unit, o DownOptions) (claims []sdk.Object) {
-	var plan *translate.Plan
-	if r, err := c.record(s); err == nil && file != nil {
-		plan, _ = file.Translate(c.translateOptions(*file, r, nil)) // Without a plan, the labels decide.
+	declared, enabled := map[string]types.VolumeConfig{}, map[string]bool{}
+	if file != nil {
+		names, mounted := translate.ClaimNames(file.Project), file.WithoutUnnecessaryResources().Volumes
+		for key, volume := range file.Volumes {
+			name := names[volume.Name]
+			if !declared[name].External {
+				declared[name] = volume
+			}
+			enabled[name] = enabled[name] || mounted[key].Name != ""
+		}
 	}
 	for _, claim := range c.claims(s) {
 		goes, stays := usersOf(s, claim.Name, removed)
-		listed, external := plan == nil, false
-		if plan != nil {
-			i := slices.IndexFunc(plan.Volumes, func(v translate.Volume) bool { return v.Claim == claim.Name })
-			listed, external = i >= 0, i >= 0 && plan.Volumes[i].External
-		}
-		switch {
-		case external, len(o.Services) > 0 && !goes:
+		volume, isDeclared := declared[claim.Name]
+		switch mount := claim.Annotations[translate.AnnotationMount]; {
+		case bool(volume.External), len(o.Services) > 0 && !goes:
 		case stays != "":
 			c.warn("volume %s is kept, because %s uses it", claim.Name, stays)
-		case claim.Annotations[bindAnnotation] != "":
+		case mount == translate.MountBind:
 			c.warn("volume %s is kept, because it has the files of a bind mount, which Docker also keeps", claim.Name)
-		case !listed && !goes && !o.RemoveOrphans:
-			c.warn("volume %s is kept, because no enabled service of the Compose file has it: add --remove-orphans", claim.Name)
-		default:
+		case file == nil, mount == translate.MountAnonymous, enabled[claim.Name], isDeclared && goes:
 			claims = append(claims, claim)
+		default:
+			c.warn("volume %s is kept, because no enabled service of the Compose file mounts it", claim.Name)
 		}
 	}
 	return claims

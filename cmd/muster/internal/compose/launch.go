@@ -141,11 +141,12 @@ func restartOp(w sdk.Object) sdk.Operation {
 		PatchOp(w.GetNamespace(), w.GetName(), types.MergePatchType, patch, sdk.FieldManager(translate.Manager+"-restart"))
 }
 
-// retryPods replaces the pods that have exited or wait in a backoff, as Docker starts stopped containers. Otherwise
-// `up` would report a failure whose cause the user has just removed.
+// retryPods replaces the pods that have exited, were rejected or wait in a backoff, as Docker starts stopped containers.
+// Otherwise `up` would report a failure whose cause the user has just removed.
 func (d *deployment) retryPods(ctx context.Context, u *unit) error {
-	for _, pod := range rolloutOf(d.view.now(), u.workload).current {
-		if pod.Status.Phase != corev1.PodSucceeded && !podstate.FailureOf(pod).Persistent() || keyOf(u.workload).kind == "Job" {
+	r := rolloutOf(d.view.now(), u.workload)
+	for _, pod := range slices.Concat(r.current, r.rejected) {
+		if !podstate.Terminal(pod) && !podstate.FailureOf(pod).Persistent() || keyOf(u.workload).kind == "Job" {
 			continue
 		}
 		u.fresh = true

@@ -17,6 +17,9 @@ import (
 
 // prepare reads the facts about the cluster, and translates the project.
 func (d *deployment) prepare(ctx context.Context) (err error) {
+	if err := d.checkName(d.before); err != nil {
+		return err
+	}
 	if d.remembered, err = d.record(d.before); err != nil {
 		return err
 	}
@@ -65,15 +68,14 @@ func (d *deployment) node(name string) *corev1.Node {
 	return nil
 }
 
-// translateOptions returns the options for a translation with what the project remembers.
-func (c *Client) translateOptions(f File, r record, skip []string) translate.Options {
-	options := translate.Options{Namespace: c.Namespace, Skip: skip, Node: r.Node, Images: map[string]string{}}
-	options.Domains = slices.DeleteFunc(slices.Clone(r.Domains), func(domain string) bool {
-		_, disabled := f.DisabledServices[domainService(domain)]
-		return disabled || slices.Contains(skip, domainService(domain))
+func (d *deployment) translateOptions() translate.Options {
+	options := translate.Options{Namespace: d.Namespace, Skip: d.Skip, Node: d.Node, Images: map[string]string{}}
+	options.Domains = slices.DeleteFunc(slices.Clone(d.remembered.Domains), func(domain string) bool {
+		_, disabled := d.file.DisabledServices[domainService(domain)]
+		return disabled || slices.Contains(d.Skip, domainService(domain))
 	})
-	for name, s := range f.Services {
-		if image, ok := r.Images[builder.ImageName(f.Project, s)]; ok {
+	for name, s := range d.file.Services {
+		if image, ok := d.remembered.Images[builder.ImageName(d.file.Project, s)]; ok {
 			options.Images[name] = image.Reference
 		}
 	}
@@ -82,8 +84,8 @@ func (c *Client) translateOptions(f File, r record, skip []string) translate.Opt
 
 // translate sets the plan, and selects from it.
 func (d *deployment) translate() (err error) {
-	options := d.translateOptions(d.file, d.remembered, d.Skip)
-	if options.Node = d.Node; d.node(d.Node) != nil {
+	options := d.translateOptions()
+	if d.node(d.Node) != nil {
 		for _, address := range slices.Backward(d.node(d.Node).Status.Addresses) {
 			if address.Type == corev1.NodeInternalIP {
 				options.NodeIP = address.Address

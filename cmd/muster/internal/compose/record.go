@@ -21,6 +21,7 @@ const (
 
 // record is what `up` remembers besides the project's objects. It is in a ConfigMap that `down` keeps.
 type record struct {
+	Project string   `json:"project,omitempty"`
 	Domains []string `json:"domains,omitempty"`
 	Node    string   `json:"node,omitempty"`
 	// Images has the images that were built or pulled, by their names in the Compose file.
@@ -47,7 +48,17 @@ func (c *Client) record(s snapshot) (record, error) {
 	return r, nil
 }
 
+// checkName rejects a project such as my_app, if my-app already has its labels and would share its volumes.
+func (c *Client) checkName(s snapshot) error {
+	if r, _ := c.record(s); r.Project != "" && r.Project != c.Project { // Only `up` needs a readable record.
+		return fmt.Errorf("namespace %s has the project %s, whose objects have the same names as those of %s: "+
+			"add --project-name %[2]s for that project, or choose another name or --namespace", c.Namespace, r.Project, c.Project)
+	}
+	return nil
+}
+
 func (c *Client) recordManifest(r record) *unstructured.Unstructured {
+	r.Project = c.Project
 	u := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap", "data": map[string]any{recordField: toJSON(r)},
 	}}

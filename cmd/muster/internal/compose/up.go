@@ -87,9 +87,10 @@ func (d *deployment) run(ctx context.Context) error {
 	for _, u := range d.strays {
 		d.warn("service %s is no longer in the Compose file, but keeps running: remove it with --remove-orphans", u.name())
 	}
+	d.warnOfAbandonedVolumes()
 	undecided := d.planVolumes(ctx)
 	results, rejected := d.dryRun(ctx)
-	if err := unchanged(d.checkOwners(), d.checkPorts(ctx), rejected, undecided); err != nil {
+	if err := unchanged(d.checkOwners(), d.checkRenames(), d.checkPorts(ctx), rejected, undecided); err != nil {
 		return err
 	}
 	if d.DryRun {

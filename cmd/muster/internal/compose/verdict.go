@@ -136,6 +136,8 @@ type progress struct {
 	observed, surplus bool
 	desired           int
 	current, old      []*corev1.Pod
+	// rejected has the pods of the current template that their nodes have failed, for example for a sysctl.
+	rejected []*corev1.Pod
 	// state is set during and after a checked rollout.
 	state *rollout.State
 	// failure is final, whereas the controller retries after a rejection.
@@ -180,11 +182,23 @@ func rolloutOf(s snapshot, w sdk.Object) (p progress) {
 	if revision == nil {
 		return p
 	}
-	for _, pod := range slices.DeleteFunc(pods, failed) {
-		if isCurrent(pod) {
+	for _, pod := range pods {
+		switch {
+		case isCurrent(pod) && !failed(pod):
 			p.current = append(p.current, pod)
-		} else if podstate.Active(pod) {
+		case isCurrent(pod) && pod.Status.Reason != "":
+			p.rejected = append(p.rejected, pod)
+		case podstate.Active(pod):
 			p.old = append(p.old, pod)
+		}
+	}
+	if n := len(p.rejected); n > 0 { // The controller replaces such pods forever, so only an accepted replacement is progress.
+		last := p.rejected[n-1]
+		replaces := func(pod *corev1.Pod) bool {
+			return len(podstate.Containers(pod)) > 0 && !pod.CreationTimestamp.Before(&last.CreationTimestamp)
+		}
+		if !slices.ContainsFunc(p.current, replaces) {
+			p.rejection = fmt.Sprintf("cannot run on node %s: %s", last.Spec.NodeName, cmp.Or(last.Status.Message, last.Status.Reason))
 		}
 	}
 	p.observed, p.state, p.surplus = true, revision.State, podstate.Count(p.current, podstate.Active) > p.desired

@@ -35,8 +35,6 @@ const (
 	// unfilledAnnotation marks a PVC from before its first copy until after it. An interrupted copy leaves the PVC
 	// bound and empty, like one that a pod has used.
 	unfilledAnnotation = "muster-compose/unfilled"
-	// bindAnnotation marks the PVC of a bind mount.
-	bindAnnotation = "muster-compose/bind-mount"
 )
 
 // volumes returns the volumes of the selected services.
@@ -95,7 +93,7 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 			}
 		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.DockerVolumes != IgnoreVolumes:
 			undecided = append(undecided,
-				fmt.Errorf("the import of the Docker volume %s into volume %s was interrupted", v.DockerName, v.Claim))
+				fmt.Errorf("the first copy into volume %s was interrupted, and its source is not on this machine", v.Claim))
 		case v.External && claim == nil:
 			errs = append(errs, fmt.Errorf("external volume %s does not exist in namespace %s: create the PVC, for example with "+
 				"`muster volume import %[1]s DIRECTORY -n %[2]s --size 10Gi`, or remove external: true", v.Claim, d.Namespace))
@@ -135,9 +133,6 @@ func (d *deployment) completeClaim(m manifest) {
 		if size = f.claimSize(size); !f.copied {
 			m.annotate(unfilledAnnotation, "true")
 		}
-	}
-	if slices.ContainsFunc(d.plan.Volumes, func(v translate.Volume) bool { return v.Claim == name && v.Upload != "" }) {
-		m.annotate(bindAnnotation, "true")
 	}
 	request := resource.NewQuantity(size, resource.BinarySI).String()
 	_ = unstructured.SetNestedField(m.fields.Object, request, "spec", "resources", "requests", "storage") // The spec has been decoded.

@@ -1,0 +1,69 @@
+package compose
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+)
+
+// checkRenames rejects a new service that would run alongside its former self, on the same files. A database's lock
+// file does not prevent that, because the two have separate PID namespaces.
+func (d *deployment) checkRenames() error {
+	var errs []error
+	for _, u := range d.units {
+		written := writes(&templateOf(u.workload).Spec)
+		conflicts := func(w write) bool { return slices.Contains(written, w) }
+		for _, old := range d.strays {
+			if d.before[keyOf(u.workload)] == nil && slices.ContainsFunc(writes(&templateOf(old.workload).Spec), conflicts) {
+				errs = append(errs, fmt.Errorf("service %s would run the same image on the same volume as service %s: "+
+					"add --remove-orphans, or run `muster compose down %[2]s`", u.name(), old.name()))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// write is an image's writable mount of a PVC or of a path on the node.
+type write struct{ repository, source, subPath, target string }
+
+func writes(pod *corev1.PodSpec) (list []write) {
+	sources := map[string]string{}
+	for _, v := range pod.Volumes {
+		if v.PersistentVolumeClaim != nil {
+			sources[v.Name] = v.PersistentVolumeClaim.ClaimName
+		} else if v.HostPath != nil {
+			sources[v.Name] = v.HostPath.Path
+		}
+	}
+	for _, c := range pod.Containers {
+		repository, _, _ := strings.Cut(c.Image, "@")
+		if tag := strings.LastIndex(repository, ":"); tag > strings.LastIndex(repository, "/") {
+			repository = repository[:tag]
+		}
+		for _, m := range c.VolumeMounts {
+			if !m.ReadOnly && sources[m.Name] != "" {
+				list = append(list, write{repository, sources[m.Name], m.SubPath, m.MountPath})
+			}
+		}
+	}
+	return list
+}
+
+// warnOfAbandonedVolumes reports the data that a renamed volume, directory or service leaves behind. It does so when
+// the last service stops mounting a PVC, or when a new PVC may be taking its place.
+func (d *deployment) warnOfAbandonedVolumes() {
+	addsVolume := slices.ContainsFunc(d.volumes(), func(v translate.Volume) bool { return claimIn(d.before, v.Claim) == nil })
+	changing := slices.DeleteFunc(d.deployed(d.before), func(u *unit) bool { return !d.updates(serviceLabel(u.workload)) })
+	for _, claim := range d.claims(d.before) {
+		planned := slices.ContainsFunc(d.plan.Volumes, func(v translate.Volume) bool { return v.Claim == claim.Name })
+		if goes, stays := usersOf(d.before, claim.Name, changing); !planned && stays == "" && (goes || addsVolume) {
+			d.warn("no enabled service mounts volume %s, and its data is not copied to another volume: "+
+				"after a rename, move the data with `muster volume export` and `muster volume import`", claim.Name)
+		}
+	}
+}
