@@ -24,6 +24,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -101,7 +102,7 @@ func (c *cluster) reconcile(ctx context.Context) {
 	collect := func(w sdk.Object) bool {
 		if w.GetDeletionTimestamp() != nil {
 			w.SetFinalizers(nil)
-			c.api.Transact(ctx, sdk.UpdateOp(w))
+			_, _ = c.api.Transact(ctx, sdk.UpdateOp(w))
 		}
 		return w.GetDeletionTimestamp() != nil
 	}
@@ -113,13 +114,13 @@ func (c *cluster) reconcile(ctx context.Context) {
 		set := &appsv1.ReplicaSet{Spec: appsv1.ReplicaSetSpec{Template: *d.Spec.Template.DeepCopy()}}
 		set.Namespace, set.Name, set.OwnerReferences = namespace, d.Name+"-"+hash, ownedBy(d, "Deployment")
 		set.Spec.Template.Labels[appsv1.DefaultDeploymentUniqueLabelKey] = hash
-		sdk.Create(ctx, c.api, set)
+		_, _ = sdk.Create(ctx, c.api, set)
 		if set, err := sdk.Get[*appsv1.ReplicaSet](ctx, c.api, namespace, set.Name); err == nil {
 			ensure(set, "ReplicaSet", set.Spec.Template)
 		}
 		if wanted[d.UID] = true; d.Status.ObservedGeneration != d.Generation {
 			d.Status.ObservedGeneration = d.Generation
-			sdk.UpdateStatus(ctx, c.api, d)
+			_, _ = sdk.UpdateStatus(ctx, c.api, d)
 		}
 	}
 	for _, job := range list[*batchv1.Job](ctx, c) {
@@ -129,16 +130,16 @@ func (c *cluster) reconcile(ctx context.Context) {
 	}
 	for _, set := range list[*appsv1.ReplicaSet](ctx, c) {
 		if !wanted[set.OwnerReferences[0].UID] {
-			sdk.Delete[*appsv1.ReplicaSet](ctx, c.api, namespace, set.Name, sdk.DeleteOptions{})
+			_ = sdk.Delete[*appsv1.ReplicaSet](ctx, c.api, namespace, set.Name, sdk.DeleteOptions{})
 		}
 	}
 	for _, pod := range pods {
 		if !wanted[pod.OwnerReferences[0].UID] {
 			c.record("-", pod)
-			sdk.Delete[*corev1.Pod](ctx, c.api, namespace, pod.Name, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))})
+			_ = sdk.Delete[*corev1.Pod](ctx, c.api, namespace, pod.Name, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))})
 		} else if status := behaviour(pod, time.Since(c.born[pod.UID])); status.String() != pod.Status.String() {
 			pod.Status = status
-			sdk.UpdateStatus(ctx, c.api, pod)
+			_, _ = sdk.UpdateStatus(ctx, c.api, pod)
 		}
 	}
 }
@@ -172,6 +173,9 @@ func behaviour(pod *corev1.Pod, age time.Duration) corev1.PodStatus {
 		c.State, c.LastTerminationState = waiting("CrashLoopBackOff"), exited(2)
 	case image == "forbidden":
 		return corev1.PodStatus{Phase: corev1.PodFailed, Reason: "SysctlForbidden", Message: "forbidden sysctl"}
+	case image == "sleeps":
+		c.State = waiting(podsleep.WaitingReason)
+		status.Conditions = []corev1.PodCondition{{Type: podsleep.Condition, Status: "True"}}
 	case image == "missing":
 		c.State = waiting("ErrImagePull")
 	case image == "huge":

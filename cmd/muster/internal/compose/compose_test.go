@@ -84,6 +84,14 @@ func TestServiceMayRecoverIfDockerWouldRestartIt(t *testing.T) {
 	simulate(t, func(c *cluster) { c.must(c.up("services: {web: {image: recovers, restart: always}}", options{})) })
 }
 
+func TestSleepingServiceIsRunning(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.must(c.up("services: {web: {image: sleeps}}", options{WaitTimeout: time.Minute}))
+		_, _, err := c.client().Replica(c.Context(), "web", 0)
+		c.must(err)
+	})
+}
+
 func TestWithoutWait(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		file := c.load(`
@@ -133,10 +141,10 @@ func TestPruning(t *testing.T) {
 
 func TestChecksChangeNothing(t *testing.T) {
 	simulate(t, func(c *cluster) {
-		sdk.Create(c.Context(), c.api, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "web"}})
+		_, _ = sdk.Create(c.Context(), c.api, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "web"}})
 		other, _ := sdk.Create(c.Context(), c.api, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "blog", Name: "site"}})
 		other.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1", Ports: []corev1.PortStatus{{Port: 8080}}}}
-		sdk.UpdateStatus(c.Context(), c.api, other)
+		_, _ = sdk.UpdateStatus(c.Context(), c.api, other)
 		c.write("docker", "#!/bin/sh\necho shop_data")
 		err := c.up(`
 services: {web: {image: runs, ports: ["8080:80"], volumes: ["data:/data", "media:/media"]}}
@@ -163,10 +171,10 @@ func TestNodeIsRememberedAfterDown(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		const file = "services: {web: {image: runs, volumes: ['/srv/data:/data']}}"
 		c.fails(c.up(file, options{}), "--node")
-		sdk.Create(c.Context(), c.api, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}})
+		_, _ = sdk.Create(c.Context(), c.api, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}})
 		c.must(c.up(file, options{}))
 		c.down(nil, compose.DownOptions{Volumes: true})
-		sdk.Create(c.Context(), c.api, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n0"}})
+		_, _ = sdk.Create(c.Context(), c.api, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n0"}})
 		c.must(c.up(file, options{}))
 		if affinity := list[*appsv1.Deployment](c.Context(), c)[0].Spec.Template.Spec.Affinity.String(); !strings.Contains(affinity, "n1") {
 			c.Error(affinity)

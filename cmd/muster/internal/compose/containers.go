@@ -16,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
@@ -100,6 +101,8 @@ func (c *Client) describe(s snapshot, pod *corev1.Pod, of service, index int) Co
 		out.State, out.ExitCode, out.Status = Restarting, exit.ExitCode, fmt.Sprintf("Restarting (%d)", exit.ExitCode)
 	case podstate.MarkedLost(pod):
 		out.State, out.Status = Created, "Unknown: "+failure.Message
+	case podsleep.Sleeping(pod):
+		out.State, out.Status = Running, "Sleeping"
 	case status.State.Running == nil:
 		out.State, out.Status = Created, "Created: "+cmp.Or(failure.Reason, "starting")
 	default:

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
@@ -227,12 +228,12 @@ func evaluatePod(pod *corev1.Pod, of service, g goal) verdict {
 		v = failing(0, "exited with code 0, so it will not become healthy")
 	case c.State.Terminated != nil:
 		return verdict{done: true, text: "completed"}
-	case c.State.Running == nil:
+	case c.State.Running == nil && !podsleep.Sleeping(pod):
 		return verdict{text: "starting", pending: pod}
 	case g == started || g == completed:
 		return verdict{done: g == started, text: "started"}
 	case health != nil && health.Status == corev1.ConditionFalse:
-		v = failing(0, "unhealthy: %s", strings.TrimSpace(health.Message))
+		v = failing(0, "unhealthy: %s", strings.TrimSuffix(strings.TrimSpace(health.Message), ":"))
 	case !c.Ready || health != nil && health.Status != corev1.ConditionTrue:
 		return verdict{text: "started"}
 	case health != nil:
