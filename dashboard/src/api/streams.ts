@@ -92,7 +92,11 @@ export function stream<T>({ path, body }: StreamRequest, receive: (message: T) =
     connection ??= new Connection()
     const { subscribers, ready } = connection
     const id = ++lastId
-    const send = (frame: object) => ready.then((socket) => socket.send(JSON.stringify({ id, ...frame })))
+    const send = async (frame: object) => {
+      const socket = await ready
+      // A socket that is closing ends all of its streams once it has closed.
+      if (socket.readyState === WebSocket.OPEN) socket.send(JSON.stringify({ id, ...frame }))
+    }
     const abort = () => {
       if (subscribers.delete(id)) send({ cancel: true })
       resolve()
