@@ -25,6 +25,8 @@ import (
 type cluster struct {
 	requests []*certificatesv1.PodCertificateRequest
 	events   []string
+	// issueAt is when the signer issues the last request, unless it is zero.
+	issueAt time.Time
 }
 
 func (c *cluster) RequestCertificate(_ context.Context, pod *corev1.Pod, p *corev1.PodCertificateProjection, proof []byte) (*certificatesv1.PodCertificateRequest, error) {
@@ -35,6 +37,10 @@ func (c *cluster) RequestCertificate(_ context.Context, pod *corev1.Pod, p *core
 }
 
 func (c *cluster) CertificateRequest(_ context.Context, _ *corev1.Pod, name string) (*certificatesv1.PodCertificateRequest, error) {
+	if !c.issueAt.IsZero() && !time.Now().Before(c.issueAt) {
+		c.issueAt = time.Time{}
+		c.answer("Issued")
+	}
 	for _, r := range c.requests {
 		if r != nil && r.Name == name {
 			return r, nil
@@ -88,11 +94,8 @@ func check(t *testing.T, what, got, want string) {
 
 func TestCertificateIsRenewed(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster, get func() string) {
-		go func() {
-			time.Sleep(300 * time.Millisecond)
-			c.answer("Issued")
-		}()
 		began := time.Now()
+		c.issueAt = began.Add(300 * time.Millisecond)
 		check(t, "at first", get(), chain(0))
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("the signer's answer was seen after %s", took)
