@@ -82,7 +82,7 @@ func (f *fill) claimSize(planned int64) int64 {
 // pipe passes a volume or a single file to read, as a tar archive.
 func (f *fill) pipe(ctx context.Context, read func(io.Reader) error) error {
 	from, to := io.Pipe()
-	written := make(chan error, 1)
+	written := make(chan struct{})
 	go func() {
 		var err error
 		if f.tool != "" {
@@ -91,7 +91,7 @@ func (f *fill) pipe(ctx context.Context, read func(io.Reader) error) error {
 			err = packFile(f.path, to)
 		}
 		_ = to.CloseWithError(err)
-		written <- err
+		close(written)
 	}()
 	err := read(from)
 	if err == nil {
