@@ -33,8 +33,8 @@ export KUBECONFIG := $(DATA_DIR)/kubeconfig
 # Where Go and Node.js are installed when the machine has none that is new enough.
 export PATH := $(CURDIR)/build/go/bin:$(CURDIR)/build/node/bin:$(PATH)
 # VCS stamping fails in another user's clone, and LDFLAGS sets the version anyway. Binaries, tests
-# and linters use the same flags, so that they share the build cache.
-export GOFLAGS := $(strip $(GOFLAGS) -buildvcs=false -trimpath)
+# and linters use the same flags, so that they share the build cache. The linker would strip the debug information.
+export GOFLAGS := $(strip $(GOFLAGS) -buildvcs=false -trimpath -gcflags=all=-dwarf=false)
 export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
