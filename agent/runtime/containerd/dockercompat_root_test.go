@@ -38,3 +38,17 @@ func TestDockerOptionsApplyToExec(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Docker's default timeout is longer than the 10 seconds that the runtime allows for killing a command.
+func TestLongTimeLimitIsATimeout(t *testing.T) {
+	r := startDaemon(t).runtime(t)
+	importBusybox(t, r)
+	sandbox(t, r, "slow")
+	c := run(t, r, "slow", runtime.ContainerConfig{Command: []string{"serve"}})
+	if _, _, err := r.Exec(t.Context(), "slow", c.ID, []string{"sleep", "100"}, 10*time.Second); !errors.Is(err, runtime.ErrTimeout) {
+		t.Errorf("got %v", err)
+	}
+	if err := r.RemoveSandbox(t.Context(), "slow"); err != nil {
+		t.Error(err)
+	}
+}

@@ -66,8 +66,6 @@ func (c *running) opts(dir string) []cio.Opt {
 // finish starts the process, waits for it to exit, and deletes it. It kills the process when ctx ends or the
 // limit is reached.
 func (c *running) finish(ctx context.Context, p client.Process) (code int, err error) {
-	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
-	defer cancel()
 	// Also wait for the exit of a killed process.
 	waiting, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -77,7 +75,7 @@ func (c *running) finish(ctx context.Context, p client.Process) (code int, err e
 	}
 	if err != nil {
 		p.IO().Cancel()
-		return 0, c.cleanup(cleanup, p, err)
+		return 0, c.cleanup(ctx, p, err)
 	}
 	c.begin(p)
 	if c.limit > 0 {
@@ -97,17 +95,17 @@ func (c *running) finish(ctx context.Context, p client.Process) (code int, err e
 	case <-ctx.Done():
 		end()
 		group.Wait()
-		err = c.kill(cleanup, exited)
+		err = c.kill(ctx, exited)
 		if err == nil {
 			err = context.Cause(ctx)
 		}
 	}
-	return code, c.cleanup(context.WithoutCancel(cleanup), p, err)
+	return code, c.cleanup(ctx, p, err)
 }
 
 // cleanup deletes the process. It waits for the output first, because deleting closes the pipes.
 func (c *running) cleanup(ctx context.Context, p client.Process, err error) error {
-	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	p.IO().Wait()
 	if _, deleteErr := p.Delete(ctx, client.WithProcessKill); deleteErr != nil && !errdefs.IsNotFound(deleteErr) && err == nil {
@@ -116,12 +114,14 @@ func (c *running) cleanup(ctx context.Context, p client.Process, err error) erro
 	return err
 }
 
-func (c *running) kill(cleanup context.Context, exited <-chan client.ExitStatus) error {
+func (c *running) kill(ctx context.Context, exited <-chan client.ExitStatus) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
 	killGroup(c.process.Pid())
-	if err := c.process.Kill(cleanup, syscall.SIGKILL); err != nil && !errdefs.IsNotFound(err) {
+	if err := c.process.Kill(ctx, syscall.SIGKILL); err != nil && !errdefs.IsNotFound(err) {
 		return fmt.Errorf("kill: %w", err)
 	}
-	wait.For(cleanup, exited, wait.Forever)
+	wait.For(ctx, exited, wait.Forever)
 	c.process.IO().Cancel()
 	return nil
 }
