@@ -50,10 +50,10 @@ func (p *Prober) setHealth(h Health) {
 // checkHealth runs the health check on Docker's schedule until ctx ends. Only the failures of that schedule count.
 func (p *Prober) checkHealth(ctx context.Context) {
 	h, check := p.cfg.Healthcheck, p.healthAction()
-	failures := 0
+	failures, took := 0, time.Duration(0)
 	for last := p.cfg.StartedAt; ; last = time.Now() {
 		due := last.Add(p.healthInterval(last))
-		if p.Health().Status == Starting && p.checkEarly(ctx, check, due) {
+		if p.Health().Status == Starting && p.checkEarly(ctx, check, due, took) {
 			failures = 0
 			p.setHealth(Health{Status: Healthy})
 			continue
@@ -66,8 +66,8 @@ func (p *Prober) checkHealth(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if p.cfg.Counted != nil {
-			p.cfg.Counted(Readiness, resultOf(err), time.Since(sent))
+		if took = time.Since(sent); p.cfg.Counted != nil {
+			p.cfg.Counted(Readiness, resultOf(err), took)
 		}
 		switch {
 		case passed(err):
@@ -106,18 +106,19 @@ func (p *Prober) healthInterval(at time.Time) time.Duration {
 	return max(p.cfg.Healthcheck.Interval, minInterval)
 }
 
-// checkEarly repeats the check until it passes or the scheduled check is due, which it therefore never delays.
-func (p *Prober) checkEarly(ctx context.Context, check action, due time.Time) bool {
-	ctx, cancel := context.WithDeadline(ctx, due)
-	defer cancel()
-	for ctx.Err() == nil {
+// checkEarly repeats the check until it passes or the scheduled check is due. It never kills a check before its timeout,
+// which would leave orphans to the container's PID 1. Instead, it omits a check that would not end in time if it took as
+// long as the previous one.
+func (p *Prober) checkEarly(ctx context.Context, check action, due time.Time, took time.Duration) bool {
+	for ctx.Err() == nil && time.Until(due) > took {
 		sent := time.Now()
 		if !p.mayBeInitializing() && passed(p.once(ctx, check)) {
 			return true
 		}
+		took = time.Since(sent)
 		delay := min(max(time.Since(p.cfg.StartedAt)/10, minEarlyInterval), maxEarlyInterval)
 		// An expensive check must leave the container time to start.
-		wait.Sleep(ctx, max(delay, time.Since(sent)))
+		wait.Sleep(ctx, min(max(delay, took), time.Until(due)))
 	}
 	return false
 }

@@ -42,7 +42,10 @@ func (c healthCase) transitions(t *testing.T) string {
 			if age() < c.hangsUntil {
 				ctx, cancel := context.WithTimeout(ctx, limit)
 				defer cancel()
-				<-ctx.Done()
+				sent := time.Now()
+				if <-ctx.Done(); time.Since(sent) < limit && age() < 120 {
+					t.Errorf("a check was killed after %v, before its timeout", time.Since(sent))
+				}
 				return nil, 0, runtime.ErrTimeout
 			}
 			if c.passes != nil && c.passes(age()) {
@@ -72,7 +75,7 @@ func TestHealthcheck(t *testing.T) {
 		"a success ends the start period": {check: patient, passes: func(age float64) bool { return age < 1 }, want: "0:true 30:false"},
 		"one success recovers":            {check: plain, passes: from(35), want: "30:false 40:true"},
 		"a success resets the failures":   {check: plain, passes: func(age float64) bool { return int(age)%30 == 0 }, want: "0:true"},
-		"an early check hangs":            {check: plain, hangsUntil: 1, passes: from(0), want: "10:true"},
+		"an early check hangs":            {check: plain, hangsUntil: 1, passes: from(0), want: "60:true"},
 		"timeouts count":                  {check: hasty, hangsUntil: 200, want: "31:false"},
 		"a missing program counts":        {check: plain, err: missing, want: "30:false"},
 		"the runtime's errors do not":     {check: plain, err: errors.New("containerd is down"), want: ""},
