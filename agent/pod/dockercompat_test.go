@@ -109,6 +109,17 @@ func TestVolumeIsFilledBeforeItsMountPointsExist(t *testing.T) {
 	})
 }
 
+func TestImageVolumeHasTheImagesFiles(t *testing.T) {
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		r.runtime.Publish("app")
+		r.runtime.SetVolumes("app", "/")
+		r.apply(with(simple("a"), func(p *corev1.Pod) { p.Spec.Containers[0].Image = "app" }))
+		if _, err := os.Stat(filepath.Join(r.runtime.Config("uid-a", "main").Mounts[0].Host, "id")); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func keepingCompleted(p *corev1.Pod) *corev1.Pod {
 	p.Annotations = map[string]string{dockercompat.KeepCompleted: "true"}
 	p.Spec.Containers[0].RestartPolicy = new(corev1.ContainerRestartPolicyOnFailure)

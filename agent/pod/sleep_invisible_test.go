@@ -21,7 +21,7 @@ func probedSleeper() *corev1.Pod {
 
 func (r *rig) writeToImageVolume() (file string) {
 	mounts := r.runtime.Config("uid-web", "main").Mounts
-	file = filepath.Join(mounts[slices.IndexFunc(mounts, func(m runtime.Mount) bool { return m.FromImage })].Host, "table")
+	file = filepath.Join(mounts[slices.IndexFunc(mounts, func(m runtime.Mount) bool { return m.Container == "/data" })].Host, "table")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		r.t.Fatal(err)
 	}

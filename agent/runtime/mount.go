@@ -15,10 +15,8 @@ type Mount struct {
 	// Memory first mounts a tmpfs on Host unless there is one, for memory that a pod's containers share. The
 	// caller must unmount it.
 	Memory bool
-	// FromImage fills Host, an empty directory, with the image's files at Container.
-	FromImage bool
-	// Kept accompanies FromImage for a container that wakes. Host is then used as it is.
-	Kept bool
+	// Shifted means that the files' owners are already those of the pod's user namespace, so the mount is not ID-mapped.
+	Shifted bool
 }
 
 // RecursiveReadOnly is the mode of recursive read-only mounts.

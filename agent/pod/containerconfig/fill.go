@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
+	"strconv"
 
+	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
@@ -22,28 +25,34 @@ type Images interface {
 }
 
 // fill gives an empty volume the image's files. As in Docker, a restarted container finds the volume as it left it.
-//
-// Mount.FromImage would come too late, after the mount points of nested mounts exist. It also copies from the
-// container's root, whose owners are shifted in a user namespace.
-func (b *Builder) fill(ctx context.Context, pod *corev1.Pod, in Instance, volume string, mount runtime.Mount) error {
+func (b *Builder) fill(ctx context.Context, pod *corev1.Pod, in Instance, volume string, mount runtime.Mount, image imagefill.Image) error {
 	if in.Attempt > 0 || in.Resumes {
 		return nil
 	}
-	r := imagefill.Request{
-		Dir: mount.Host, Path: mount.Container, Size: b.Volumes.Size(b.UID, volume),
-		MountImage: func() (string, error) { return b.mountImage(ctx, in.Image) },
-	}
+	r := imagefill.Request{Dir: mount.Host, Path: mount.Container, Size: b.Volumes.Size(b.UID, volume), Image: image}
 	if sc := pod.Spec.SecurityContext; sc != nil {
 		r.FSGroup = sc.FSGroup
 	}
 	if sc := in.Container.SecurityContext; sc != nil {
 		r.NoPrivileges = !ptr.Deref(sc.AllowPrivilegeEscalation, true)
 	}
-	err := b.Filler.Fill(ctx, r)
-	if err := errors.Join(err, b.ReleaseImage(context.WithoutCancel(ctx))); err != nil {
+	if err := b.Filler.Fill(ctx, r); err != nil {
 		return fmt.Errorf("fill volume %q with the image's files at %s: %w", volume, mount.Container, err)
 	}
 	return nil
+}
+
+// imageMount returns a private directory with the files of a VOLUME of the image. A container that wakes keeps its directory.
+func (b *Builder) imageMount(ctx context.Context, in Instance, index int, path string, image imagefill.Image) (runtime.Mount, error) {
+	mount := runtime.Mount{Host: filepath.Join(b.ImageVolumesDir(in.Container.Name, in.Attempt), strconv.Itoa(index)), Container: path}
+	if in.KeepsImageVolumes {
+		// Agents before feature level 4 copied the files with their owners in the user namespace's range.
+		var st unix.Stat_t
+		mount.Shifted = unix.Stat(mount.Host, &st) == nil && st.Uid > math.MaxUint16
+	} else if err := imagefill.Replace(ctx, mount.Host, image, path); err != nil {
+		return mount, fmt.Errorf("copy the image's files at %s: %w", path, err)
+	}
+	return mount, nil
 }
 
 // imageRoot is where the image is mounted. Its parent exists for as long as the runtime may have a view of the image.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
@@ -17,6 +18,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/env"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume"
+	"github.com/musterhq/muster/agent/volume/imagefill"
 	"github.com/musterhq/muster/internal/linux/safedir"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
@@ -31,9 +33,11 @@ const (
 // mounts returns a container's mounts: volumes, the files in /etc, the termination message file, shared
 // memory, and the image's VOLUMEs. The pod's own volumeMounts override the others.
 func (b *Builder) mounts(ctx context.Context, pod *corev1.Pod, in Instance, options dockercompat.Options,
-	vars *env.Variables) ([]runtime.Mount, error) {
+	vars *env.Variables) (out []runtime.Mount, err error) {
 	c := in.Container
-	out, err := b.volumeMounts(ctx, pod, in, options, vars)
+	image := sync.OnceValues(func() (string, error) { return b.mountImage(ctx, in.Image) })
+	defer func() { err = errors.Join(err, b.ReleaseImage(context.WithoutCancel(ctx))) }()
+	out, err = b.volumeMounts(ctx, pod, in, options, vars, image)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +66,7 @@ func (b *Builder) mounts(ctx context.Context, pod *corev1.Pod, in Instance, opti
 		if taken[path] {
 			continue
 		}
-		mount, err := b.imageMount(in, i, path)
+		mount, err := b.imageMount(ctx, in, i, path, image)
 		if err != nil {
 			return nil, err
 		}
@@ -146,25 +150,9 @@ func (b *Builder) messageMount(c *corev1.Container, attempt int) (runtime.Mount,
 	return runtime.Mount{Host: message, Container: filepath.Join("/", target)}, nil
 }
 
-// imageMount returns a private directory for a VOLUME of the image, which the runtime fills with the image's
-// files. A container that wakes keeps its directory.
-func (b *Builder) imageMount(in Instance, index int, path string) (runtime.Mount, error) {
-	dir := filepath.Join(b.ImageVolumesDir(in.Container.Name, in.Attempt), strconv.Itoa(index))
-	if in.KeepsImageVolumes {
-		return runtime.Mount{Host: dir, Container: path, FromImage: true, Kept: true}, nil
-	}
-	if err := safedir.Remove(dir); err != nil { // An interrupted start may have left half of it.
-		return runtime.Mount{}, err
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return runtime.Mount{}, err
-	}
-	return runtime.Mount{Host: dir, Container: path, FromImage: true}, nil
-}
-
 // volumeMounts prepares the container's own mounts. It fills whole volumes first, because a subPath creates a directory.
 func (b *Builder) volumeMounts(ctx context.Context, pod *corev1.Pod, in Instance, options dockercompat.Options,
-	vars *env.Variables) ([]runtime.Mount, error) {
+	vars *env.Variables, image imagefill.Image) ([]runtime.Mount, error) {
 	c := in.Container
 	out := make([]runtime.Mount, len(c.VolumeMounts))
 	for _, withSubPath := range []bool{false, true} {
@@ -178,7 +166,7 @@ func (b *Builder) volumeMounts(ctx context.Context, pod *corev1.Pod, in Instance
 				out[i], err = b.volumeMount(pod, c, i, vars)
 			}
 			if err == nil && options.Fills(m.MountPath) {
-				err = b.fill(ctx, pod, in, m.Name, out[i])
+				err = b.fill(ctx, pod, in, m.Name, out[i], image)
 			}
 			if err != nil {
 				return nil, err

@@ -97,7 +97,6 @@ func (r *Runtime) create(ctx context.Context, s sandboxRecord, id string, c runt
 		client.WithImage(img),
 		client.WithSnapshotter(r.cfg.Snapshotter),
 		replaceStale(id, withSnapshot(s, id, parsed.image)),
-		withImageFiles(c.Mounts),
 		client.WithRuntime(runcRuntime, runtimeOptions),
 		client.WithContainerLabels(labels),
 		client.WithNewSpec(specOpts...),

@@ -11,11 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/core/containers"
 	"github.com/containerd/containerd/v2/core/mount"
 	"github.com/containerd/containerd/v2/pkg/oci"
-	"github.com/containerd/continuity/fs"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
 	"github.com/musterhq/muster/agent/host/tmpfs"
@@ -129,38 +127,4 @@ func allowPropagation(s *oci.Spec, m runtime.Mount) error {
 		s.Linux.RootfsPropagation = m.Propagation
 	}
 	return nil
-}
-
-// withImageFiles copies the image's files into the mounts with FromImage. It must be applied after the
-// snapshot.
-func withImageFiles(mounts []runtime.Mount) client.NewContainerOpts {
-	wanted := slices.DeleteFunc(slices.Clone(mounts), func(m runtime.Mount) bool { return !m.FromImage || m.Kept })
-	return func(ctx context.Context, c *client.Client, ctr *containers.Container) error {
-		if len(wanted) == 0 {
-			return nil
-		}
-		root, err := c.SnapshotService(ctr.Snapshotter).Mounts(ctx, ctr.SnapshotKey)
-		if err != nil {
-			return err
-		}
-		return mount.WithReadonlyTempMount(ctx, mount.RemoveVolatileOption(root), func(root string) error {
-			for _, m := range wanted {
-				if err := copyFrom(root, m); err != nil {
-					return fmt.Errorf("copy the image's files at %s: %w", m.Container, err)
-				}
-			}
-			return nil
-		})
-	}
-}
-
-func copyFrom(root string, m runtime.Mount) error {
-	source, err := fs.RootPath(root, m.Container) // Symlinks cannot escape the image.
-	if err != nil {
-		return err
-	}
-	if _, err := os.Stat(source); errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	return fs.CopyDir(m.Host, source, fs.WithXAttrExclude("security.selinux"))
 }

@@ -43,7 +43,7 @@ func TestVolumesOfAContainer(t *testing.T) {
 	}
 	sandbox(t, r, "volumes")
 	dir := t.TempDir()
-	parent, child, memory, image := directory(t, dir, "parent"), directory(t, dir, "child"), directory(t, dir, "memory"), directory(t, dir, "image")
+	parent, child, memory := directory(t, dir, "parent"), directory(t, dir, "child"), directory(t, dir, "memory")
 	if err := os.WriteFile(filepath.Join(child, "mark"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -63,8 +63,6 @@ func TestVolumesOfAContainer(t *testing.T) {
 			runtime.ContainerConfig{Mounts: []runtime.Mount{{Host: child, Container: "/data/below"}, {Host: parent, Container: "/data"}}}},
 		{"memory", "echo shared >/dev/shm/x; busybox grep -c 'shm.*noexec.*size=65536k' /proc/mounts", "1", runtime.ContainerConfig{Mounts: shared}},
 		{"the same memory", "cat /dev/shm/x", "shared", runtime.ContainerConfig{Mounts: shared}},
-		{"the image's files", "echo new >/etc/new && busybox head -n1 /etc/passwd && cat /etc/new", "root:x:0:0::/:/bin/sh\nnew",
-			runtime.ContainerConfig{ReadOnlyRoot: true, Mounts: []runtime.Mount{{Host: image, Container: "/etc", FromImage: true}}}},
 		{"what is mounted below a read-only volume", "touch /data/below/x 2>/dev/null || echo refused", "refused",
 			runtime.ContainerConfig{Mounts: []runtime.Mount{{Host: parent, Container: "/data", ReadOnly: true, RecursiveReadOnly: runtime.ReadOnlyAlways}}}},
 		{"the same where nobody asks for it", "touch /data/below/x && echo written", "written",

@@ -135,13 +135,13 @@ func (r *Runtime) mapMounts(s sandboxRecord, id string, mounts []runtime.Mount) 
 	if err := mountMemory(mounts); err != nil {
 		return nil, nil, err
 	}
-	if mapped, err = mapAll(mounts, dir, r.state.nsPath(s.PodUID, "user"), int(s.FirstUser)); err != nil {
+	if mapped, err = mapAll(mounts, dir, r.state.nsPath(s.PodUID, "user")); err != nil {
 		return nil, nil, errors.Join(err, release())
 	}
 	return mapped, release, nil
 }
 
-func mapAll(mounts []runtime.Mount, dir, namespace string, root int) ([]runtime.Mount, error) {
+func mapAll(mounts []runtime.Mount, dir, namespace string) ([]runtime.Mount, error) {
 	users, err := os.Open(namespace)
 	if err != nil {
 		return nil, err
@@ -149,11 +149,7 @@ func mapAll(mounts []runtime.Mount, dir, namespace string, root int) ([]runtime.
 	defer users.Close()
 	var mapped []runtime.Mount
 	for i, m := range mounts {
-		switch {
-		case m.Kept:
-		case m.FromImage: // The files come from the container's root, which is already mapped.
-			err = os.Chown(m.Host, root, root)
-		case m.Host != "":
+		if m.Host != "" && !m.Shifted {
 			m.Host, err = mapMount(m.Host, filepath.Join(dir, strconv.Itoa(i)), users)
 		}
 		if err != nil {

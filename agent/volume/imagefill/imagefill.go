@@ -37,12 +37,32 @@ type Filler struct {
 	locks keylock.Locks
 }
 
+// Image mounts an image, and returns its root.
+type Image func() (root string, err error)
+
+// directory returns where the node has a directory of the image, or "" if the image lacks that directory.
+func (mount Image) directory(path string) (string, error) {
+	root, err := mount()
+	if err != nil {
+		return "", err
+	}
+	source, err := fs.RootPath(root, path) // Symlinks cannot escape the image.
+	if err != nil {
+		return "", err
+	}
+	info, err := os.Stat(source)
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) || err == nil && !info.IsDir() {
+		return "", nil
+	}
+	return source, err
+}
+
 // Request describes one mount of a container.
 type Request struct {
 	// Dir is the volume or its subPath on the node, and Path is the mount path.
 	Dir, Path string
-	// MountImage returns the image's root. It is called only if Dir is empty.
-	MountImage func() (root string, err error)
+	// Image is called only if Dir is empty.
+	Image Image
 	// Size is the volume's size in bytes, or 0 if only its file system limits it.
 	Size int64
 	// FSGroup is the pod's fsGroup. If Dir belongs to that group, so do the files.
@@ -87,29 +107,25 @@ func (f *Filler) Fill(ctx context.Context, r Request) error {
 	if empty, err := v.isEmpty(); !empty {
 		return err
 	}
-	return errors.Join(v.fill(ctx, r), v.remove(v.staging))
+	err = v.fill(ctx, r)
+	if errors.Is(err, os.ErrPermission) || errors.Is(err, errors.ErrUnsupported) { // NFS with root_squash is the usual cause.
+		err = fmt.Errorf("%w: to leave the volume empty, set nocopy in the Compose file, or remove the path from fillVolumes", err)
+	}
+	return errors.Join(err, v.remove(v.staging))
 }
 
 func (v volume) fill(ctx context.Context, r Request) error {
-	root, err := r.MountImage()
+	source, err := r.Image.directory(r.Path)
 	if err != nil {
 		return err
 	}
-	source, err := fs.RootPath(root, r.Path) // Symlinks cannot escape the image.
-	if err != nil {
-		return err
+	if source == "" {
+		return v.applyDefaultMode()
 	}
 	if r.FSGroup != nil {
 		if in, _ := safedir.InGroup(pathOf(v.File), int(*r.FSGroup)); !in { // fsGroup does not apply to every volume.
 			r.FSGroup = nil
 		}
-	}
-	info, err := os.Stat(source)
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) || err == nil && !info.IsDir() {
-		return v.applyDefaultMode()
-	}
-	if err != nil {
-		return err
 	}
 	if err := v.stage(ctx, source, r); err != nil {
 		return err

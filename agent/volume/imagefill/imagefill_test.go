@@ -56,7 +56,7 @@ func list(t *testing.T, root string) string {
 }
 
 func request(dir, image string) imagefill.Request {
-	return imagefill.Request{Dir: dir, Path: "/data", MountImage: func() (string, error) { return image, nil }}
+	return imagefill.Request{Dir: dir, Path: "/data", Image: func() (string, error) { return image, nil }}
 }
 
 func TestFill(t *testing.T) {
@@ -106,7 +106,7 @@ func TestConcurrentFillsCopyOneImage(t *testing.T) {
 func TestAnotherNodeFillsFirst(t *testing.T) {
 	dir := t.TempDir()
 	r := request(dir, "")
-	r.MountImage = func() (string, error) {
+	r.Image = func() (string, error) {
 		other := &imagefill.Filler{Node: "b"}
 		return tree(t, "data/ data/a=1"), other.Fill(t.Context(), request(dir, tree(t, "data/ data/b=1")))
 	}

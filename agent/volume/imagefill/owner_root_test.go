@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -70,4 +71,31 @@ func TestAContainerKeepsItsChangeOfAnEmptyVolume(t *testing.T) {
 	own(t, dir, 0, 0o777)
 	fill(without, "0:0 777")
 	fill(with, "0:0 777")
+}
+
+func TestReplaceKeepsEverythingOfTheImage(t *testing.T) {
+	image := tree(t, "data/ data/tool=1")
+	own(t, filepath.Join(image, "data"), 70, 0o1770)
+	own(t, filepath.Join(image, "data/tool"), 5, 0o4711)
+	must(t, unix.Mknod(filepath.Join(image, "data/null"), unix.S_IFCHR|0o600, int(unix.Mkdev(1, 3))))
+	r := request(t.TempDir(), image)
+	must(t, imagefill.Replace(t.Context(), r.Dir, r.Image, "/data"))
+	expectOwner(t, r.Dir, "70:70 1770")
+	expectOwner(t, filepath.Join(r.Dir, "tool"), "5:5 4711")
+	expectOwner(t, filepath.Join(r.Dir, "null"), "0:0 600")
+	must(t, imagefill.Replace(t.Context(), r.Dir, r.Image, "/missing"))
+	if got := list(t, r.Dir); got != "" {
+		t.Errorf("the directory still has %q", got)
+	}
+}
+
+func TestFileSystemWithoutAttributesGetsAdvice(t *testing.T) {
+	dir, image := t.TempDir(), tree(t, "data/ data/a=1")
+	must(t, unix.Setxattr(filepath.Join(image, "data/a"), "user.a", []byte("a"), 0))
+	must(t, unix.Mount("ramfs", dir, "ramfs", 0, ""))
+	t.Cleanup(func() { must(t, unix.Unmount(dir, 0)) })
+	err := new(imagefill.Filler).Fill(t.Context(), request(dir, image))
+	if got := list(t, dir); err == nil || !strings.Contains(err.Error(), "nocopy") || got != "" {
+		t.Errorf("got %v, and the volume has %q", err, got)
+	}
 }

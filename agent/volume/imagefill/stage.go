@@ -81,6 +81,23 @@ func createDir(parent *os.File, name string) (*os.File, error) {
 	return openDir(parent, name)
 }
 
+// Replace recreates dir with the image's files at path, for a VOLUME that lasts only as long as its container. The copy is
+// neither staged nor synced. Like the container's root, it keeps device files and all attributes.
+func Replace(ctx context.Context, dir string, image Image, path string) error {
+	if err := safedir.Remove(dir); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	source, err := image.directory(path)
+	if err != nil || source == "" {
+		return err
+	}
+	_, err = copyTree(ctx, source, dir, archive.Options{Level: archive.Privileged})
+	return err
+}
+
 // copyTree uses an archive, so that the rules of an import apply: those for symlinks, sizes and Pod Security.
 func copyTree(ctx context.Context, from, to string, options archive.Options) (archive.Summary, error) {
 	in, out := io.Pipe()
