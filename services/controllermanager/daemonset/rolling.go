@@ -115,7 +115,7 @@ func (d *decision) rollBySurge(nodes []nodePods, b budget) {
 		}
 		switch {
 		case p.old == nil:
-		case p.new != nil && (d.available(p.new) || !podstate.Ready(p.old)):
+		case p.new != nil && (d.available(p.new) || !podstate.ReadyReplica(p.old)):
 			d.delete(p.old)
 		case p.new != nil || p.waits:
 			left--
