@@ -35,6 +35,8 @@ var scripts = []string{
 	"deployment blue-green single sleep: apply good, promote-full, wait 1, apply late, wait 1, rollout-undo, wait 3",
 	"deployment canary slow-failover manual single sleep: apply good, wait 4, power-off 2, wait 5, repair, wait 8, power-off 2, wait 5, repair, wait 5",
 	"deployment rolling single sleep: apply crash, wait 160",
+	"daemonset one-shot: apply crash, wait 10",
+	"deployment rolling healthcheck fallback keep-completed: apply late, wait 30, power-off 2, wait 5, repair, apply unready, wait 10",
 }
 
 func TestScripts(t *testing.T) {

@@ -33,6 +33,8 @@ func (w *world) check() {
 	}
 	w.checkReturn()
 	w.checkTraffic()
+	w.checkFallback()
+	w.checkCompleted()
 	w.checkFailover()
 	w.checkStatus()
 }
@@ -83,7 +85,7 @@ func (w *world) checkAvailability(deleted podView) {
 		return
 	}
 	// A pod is not available while a rollout has withdrawn it, or before minReadySeconds.
-	if !deleted.serves && w.has("canary", "blue-green") || w.unproven(deleted) {
+	if !deleted.serves && !(deleted.completed && deleted.version == w.stable) && w.has("canary", "blue-green") || w.unproven(deleted) {
 		return
 	}
 	stable := func(p podView) bool { return p.serves && p.version == w.stable }
@@ -158,7 +160,9 @@ func (w *world) checkVerdict(stable release) {
 func (w *world) checkTraffic() {
 	now := w.now
 	serving := now.count(func(p podView) bool { return p.serves })
-	idle := now.count(func(p podView) bool { return p.healthy() && p.version == w.stable && p.node != w.broken })
+	idle := now.count(func(p podView) bool {
+		return p.healthy() && !p.completed && p.version == w.stable && p.node != w.broken
+	})
 	if w.lasts("outage", serving == 0 && idle > 0, 15*time.Second) {
 		w.violate("outage", "the Service has no endpoint, although the stable version has %d healthy pods", idle)
 	}
@@ -174,6 +178,26 @@ func (w *world) checkTraffic() {
 	}
 }
 
+// checkFallback: running pods that are not ready get traffic while no pod is ready, and only then.
+func (w *world) checkFallback() {
+	serving := w.now.count(func(p podView) bool { return p.serves })
+	fallbacks := w.now.count(func(p podView) bool { return p.fallback })
+	running := w.now.count(func(p podView) bool { return p.running && p.node != w.broken })
+	if w.lasts("needless fallback", fallbacks > 0 && (serving > 0 || !w.has("fallback")), 2*time.Second) {
+		w.violate("fallback", "%d unready pods get traffic alongside %d ready pods", fallbacks, serving)
+	}
+	if w.lasts("no fallback", w.has("fallback") && running > 0 && serving+fallbacks == 0, 15*time.Second) {
+		w.violate("fallback", "the Service has no endpoint, although %d pods run", running)
+	}
+}
+
+// checkCompleted: a server that exits with code 0 on SIGTERM has not completed.
+func (w *world) checkCompleted() {
+	if !w.has("one-shot") && w.now.count(func(p podView) bool { return p.completed && p.healthy() }) > 0 {
+		w.violate("completed", "a server stays stopped")
+	}
+}
+
 // checkFailover: a stateless pod on a node without power gets a replacement.
 func (w *world) checkFailover() {
 	if !w.has("deployment") || w.has("no-surge", "recreate", "slow-failover", "quota") {
@@ -183,7 +207,7 @@ func (w *world) checkFailover() {
 		replaced := w.now.count(func(other podView) bool { return other.replaces == p.name }) > 0
 		successors := w.now.count(func(other podView) bool { return other.live && !other.surging && other.version == p.version })
 		replaced = replaced || p.surging && successors >= w.now.replicas
-		lost := p.live && p.node == w.broken && w.powerless && p.replaces == ""
+		lost := p.live && !p.completed && p.node == w.broken && w.powerless && p.replaces == ""
 		if w.lasts("lost "+string(p.uid), lost && !replaced, 20*time.Second) {
 			w.violate("failover", "%s has no replacement", p.name)
 		}

@@ -15,6 +15,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 
 	"github.com/musterhq/muster/integration/sim"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
 )
@@ -107,6 +108,7 @@ func (w *world) template(version release) corev1.PodTemplateSpec {
 	if s.has("sleep") {
 		t.Annotations = map[string]string{"muster.io/sleep-after": "3s"}
 	}
+	s.addComposeFeatures(&t)
 	if s.has("slow-failover") {
 		t.Spec.Tolerations = []corev1.Toleration{{
 			Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists,
@@ -114,6 +116,21 @@ func (w *world) template(version release) corev1.PodTemplateSpec {
 		}}
 	}
 	return t
+}
+
+// addComposeFeatures changes a template as "muster compose" does. With keep-completed, a late release completes.
+func (s script) addComposeFeatures(t *corev1.PodTemplateSpec) {
+	c := &t.Spec.Containers[0]
+	if s.has("healthcheck") {
+		metav1.SetMetaDataAnnotation(&t.ObjectMeta, dockercompat.ContainerOptions, `{"c":{"healthcheck":{"interval":"5s"}}}`)
+	}
+	if s.has("keep-completed", "one-shot") {
+		metav1.SetMetaDataAnnotation(&t.ObjectMeta, dockercompat.KeepCompleted, "true")
+		c.RestartPolicy = ptr.To(corev1.ContainerRestartPolicyOnFailure)
+	}
+	if s.has("one-shot") {
+		c.Env = append(c.Env, corev1.EnvVar{Name: "ONE_SHOT", Value: "true"})
+	}
 }
 
 func (w *world) workload(version release) sdk.Object {
@@ -159,6 +176,9 @@ func (w *world) companions(config release) []sdk.Object {
 	s := w.script
 	service := sim.Service(name)
 	service.Spec.Type, service.Spec.Ports[0].Port = corev1.ServiceTypeNodePort, 8000
+	if s.has("fallback") {
+		service.Annotations = map[string]string{dockercompat.NotReadyFallback: "true", dockercompat.AllPorts: "true"}
+	}
 	objects := []sdk.Object{service, &corev1.ConfigMap{ObjectMeta: meta, Data: map[string]string{"config": string(config)}}}
 	if s.has("ingress") {
 		backend := &networkingv1.IngressServiceBackend{Name: name, Port: networkingv1.ServiceBackendPort{Number: 8000}}

@@ -66,6 +66,7 @@ const program = `trap 'sleep 1; exit 0' TERM
 echo "config $CONFIG"; rm -f /ready; mkdir -p /www/cgi-bin /data
 is() { case "$VERSION $CONFIG" in *$1*) ;; *) false; esac; }
 is crash && exit 1
+if [ "$ONE_SHOT" ]; then is late && exit 1; is unready || exec sleep 1; fi
 write="echo \$QUERY_STRING >>/data/records; echo; echo $STORE; wc -l </data/records"
 is errors && write="echo Status: 500 Failed; echo"
 printf '#!/bin/sh\n%s\n' "$write" >/www/cgi-bin/write; chmod +x /www/cgi-bin/write

@@ -3,6 +3,7 @@ package combined_test
 import (
 	"context"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,9 +30,11 @@ func behaves(config runtime.ContainerConfig, behaviour string) bool {
 }
 
 func (a application) CreateAndStart(ctx context.Context, uid string, config runtime.ContainerConfig) (runtime.Container, error) {
-	switch {
-	case behaves(config, "crash"):
+	switch oneShot := variable(config, "ONE_SHOT") != ""; {
+	case behaves(config, "crash"), oneShot && behaves(config, "late"):
 		config.Command = []string{"exit", "1"}
+	case oneShot && !behaves(config, "unready"):
+		config.Command = []string{"sleep", "1"}
 	case behaves(config, "late"):
 		config.Command = []string{"sleep", "7"}
 	case variable(config, "VERSION") != "":
@@ -42,7 +45,12 @@ func (a application) CreateAndStart(ctx context.Context, uid string, config runt
 
 // Exec is the readiness probe.
 func (a application) Exec(ctx context.Context, uid, id string, _ []string, limit time.Duration) ([]byte, int, error) {
-	code := "0"
+	// A health check has no initial delay, and no pod may become ready within a tick.
+	pod, _ := a.Pod(ctx, uid)
+	starting := slices.ContainsFunc(pod.Containers, func(c runtime.Container) bool {
+		return c.ID == id && c.Healthcheck != nil && time.Since(c.StartedAt) < 2*time.Second
+	})
+	code := when(starting, "1", "0")
 	if config := a.Config(uid, "c"); behaves(config, "unready") || behaves(config, "crash") {
 		code = "1"
 	}

@@ -132,6 +132,12 @@ func generateFeatures(r *rand.Rand) []string {
 	oneOf("", "", "", "min-ready")
 	oneOf("", "", "", "budget")
 	oneOf("", "", "quota")
+	oneOf("", "", "healthcheck")
+	oneOf("", "", "fallback")
+	if !s.has("statefulset", "sleep") {
+		// A one-shot program exits with code 0, so it has no traffic.
+		oneOf("", "keep-completed", when(s.has("ingress", "autoscaler", "budget"), "", "one-shot"))
+	}
 	return s.features
 }
 

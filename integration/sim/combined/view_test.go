@@ -44,6 +44,8 @@ type podView struct {
 	version, config release
 	// A pod is live until it is deleted. Only a live pod is ready, and it serves if it is a ready endpoint.
 	live, ready, serves, asleep bool
+	// A completed pod is kept as a ready replica. A fallback is an endpoint although the pod is not ready.
+	completed, fallback, running bool
 	// ended is set once the containers of a deleted pod have stopped.
 	ended      bool
 	readySince time.Time
@@ -91,8 +93,9 @@ func (v view) runs(version release) bool {
 func (v view) String() string {
 	text := fmt.Sprintf("%d of %s/%s %s", v.replicas, v.version, v.config, v.state.Phase)
 	for _, p := range v.pods {
-		text += fmt.Sprintf(" [%s %s/%s%s%s%s%s]", p.node, p.version, p.config,
-			when(p.live, "", " terminating"), when(p.ready, " ready", ""), when(p.serves, " serves", ""), when(p.asleep, " asleep", ""))
+		text += fmt.Sprintf(" [%s %s/%s%s%s%s%s%s%s]", p.node, p.version, p.config,
+			when(p.live, "", " terminating"), when(p.ready, " ready", ""), when(p.serves, " serves", ""), when(p.asleep, " asleep", ""),
+			when(p.completed, " completed", ""), when(p.fallback, " fallback", ""))
 	}
 	return text
 }
@@ -211,8 +214,14 @@ func (o *observer) podView(p *corev1.Pod, slice *discoveryv1.EndpointSlice) podV
 	if result.node != "" {
 		result.config = o.world.configOf(p)
 	}
+	result.completed = live && p.Status.Phase == corev1.PodSucceeded && o.world.has("keep-completed", "one-shot")
+	result.ready = result.ready || result.completed
+	result.running = live && len(p.Status.ContainerStatuses) > 0 && p.Status.ContainerStatuses[0].State.Running != nil
 	if slice != nil {
-		result.side = rollout.SideOf(slice)
+		result.fallback = slices.ContainsFunc(slice.Endpoints, func(e discoveryv1.Endpoint) bool {
+			return e.TargetRef.UID == p.UID && !*e.Conditions.Serving
+		})
+		result.side, result.serves = rollout.SideOf(slice), !result.fallback
 	}
 	return result
 }
