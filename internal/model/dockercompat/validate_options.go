@@ -64,15 +64,18 @@ func (o Options) validate(name string, spec *corev1.PodSpec, at *field.Path) fie
 }
 
 var (
-	accountName = regexp.MustCompile(`^[^\x00-\x20:,]{1,256}$`)
+	accountName = regexp.MustCompile(`^[^\x00-\x20:,]+$`)
 	number      = regexp.MustCompile(`^[+-]?[0-9]+$`)
 )
+
+// maxAccount is not in accountName, where the repetition would allocate 200 KB in every process.
+const maxAccount = 256
 
 const accountFormat = "a name without spaces, commas and colons, or a number from 0 to 2147483647"
 
 func validAccount(nameOrID string) bool {
 	if !number.MatchString(nameOrID) {
-		return accountName.MatchString(nameOrID)
+		return len(nameOrID) <= maxAccount && accountName.MatchString(nameOrID)
 	}
 	id, err := strconv.ParseInt(nameOrID, 10, 64)
 	return err == nil && id >= 0 && id <= math.MaxInt32
