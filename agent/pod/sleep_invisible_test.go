@@ -52,6 +52,28 @@ func TestWakeKeepsFilesAndEnvironment(t *testing.T) {
 	})
 }
 
+func TestWakeDoesNotMapTheOwnersOfAnOlderAgentAgain(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("changing a directory's owner needs root")
+	}
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		r.runtime.Publish("app")
+		r.runtime.SetVolumes("app", "/data")
+		r.apply(with(sleepy("serve"), func(p *corev1.Pod) { p.Spec.Containers[0].Image = "app" }))
+		for _, uid := range []int{65535, 65536} {
+			if err := os.Chown(filepath.Dir(r.writeToImageVolume()), uid, uid); err != nil {
+				t.Fatal(err)
+			}
+			r.after(10 * time.Minute)
+			r.connect()
+			mounts := r.runtime.Config("uid-web", "main").Mounts
+			if slices.ContainsFunc(mounts, func(m runtime.Mount) bool { return m.Shifted }) != (uid == 65536) {
+				t.Errorf("owner %d: the mounts are %+v", uid, mounts)
+			}
+		}
+	})
+}
+
 func TestFailedResumeIsNoRestartAndKeepsImageVolumes(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.runtime.Publish("app")
