@@ -216,6 +216,11 @@ func (n *Network) Detach(ctx context.Context, podUID, netnsPath string) error {
 	if err := deleteLink(podLinkName(podUID)); err != nil {
 		return fmt.Errorf("detach pod %s: %w", podUID, err)
 	}
+	if addr, ok := n.addresses.all()[podUID]; ok {
+		if err := n.detached.Delete(addr, n.SecondAddress(addr)); err != nil { // The entries also expire.
+			n.logger.Warn("deleting a removed pod's conntrack entries failed", "address", addr, "error", err)
+		}
+	}
 	if err := n.addresses.release(podUID); err != nil {
 		return fmt.Errorf("detach pod %s: %w", podUID, err)
 	}

@@ -22,6 +22,7 @@ import (
 	"sync/atomic"
 
 	"github.com/google/nftables"
+	"github.com/musterhq/muster/agent/network/flows"
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/network/sysctl"
 	"github.com/musterhq/muster/agent/network/wireguard"
@@ -93,6 +94,7 @@ type Network struct {
 	// tracked maps the name of a pod's link to its Attachment. reconnecting is held while Repair uses them.
 	tracked      sync.Map
 	reconnecting sync.Mutex
+	detached     flows.Pods
 
 	mu                sync.Mutex // guards the fields below, which Setup sets
 	mtu               int

@@ -9,11 +9,10 @@
 package conntrack
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
 
+	"github.com/musterhq/muster/agent/network/flows"
 	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -24,6 +23,10 @@ const (
 	synSent = 1
 	closed  = 8
 )
+
+// resetTimeout is the most seconds that an entry has left after a reset. If the reset's sequence number is not exactly the
+// expected one, the entry keeps its state, and only this timeout shows that the connection is over.
+const resetTimeout = 10
 
 // DeleteStale deletes flows to the Services in old and rules whose endpoint is not in rules. It does nothing
 // if no endpoint was removed. Pass the zero Rules as old if the previous rules are unknown.
@@ -45,11 +48,7 @@ func DeleteStale(old, rules proxy.Rules) error {
 	if rules.ServiceCIDR.Addr().Is6() {
 		family = unix.AF_INET6
 	}
-	_, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, family, stale(now))
-	if err != nil && !errors.Is(err, unix.ENOENT) {
-		return fmt.Errorf("delete stale conntrack entries: %w", err)
-	}
-	return nil
+	return flows.Delete(family, stale(now).matches)
 }
 
 // frontend is an address on which a Service is served. Port 0 stands for all other ports of the address, and with UDP also
@@ -158,9 +157,8 @@ func mayBeStale(before, now map[frontend]endpoints) bool {
 // stale matches flows to a frontend whose reply source is not a current endpoint.
 type stale map[frontend]endpoints
 
-// MatchConntrackFlow implements netlink.CustomConntrackFilter.
-func (s stale) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
-	if tcp, ok := flow.ProtoInfo.(*netlink.ProtoInfoTCP); ok && tcp.State != synSent && tcp.State != closed {
+func (s stale) matches(flow *netlink.ConntrackFlow) bool {
+	if tcp, ok := flow.ProtoInfo.(*netlink.ProtoInfoTCP); ok && tcp.State != synSent && tcp.State != closed && flow.TimeOut > resetTimeout {
 		return false
 	}
 	to, ok := netip.AddrFromSlice(flow.Forward.DstIP)

@@ -55,6 +55,7 @@ func TestStaleFlows(t *testing.T) {
 		f := &netlink.ConntrackFlow{
 			Forward: netlink.IPTuple{Protocol: protocol, DstIP: to.Addr().AsSlice(), DstPort: to.Port()},
 			Reverse: netlink.IPTuple{SrcIP: from.Addr().AsSlice(), SrcPort: from.Port()},
+			TimeOut: 120,
 		}
 		if protocol == unix.IPPROTO_TCP {
 			f.ProtoInfo = &netlink.ProtoInfoTCP{State: state}
@@ -62,6 +63,8 @@ func TestStaleFlows(t *testing.T) {
 		return f
 	}
 	const established = 3
+	inexactReset := flow(unix.IPPROTO_TCP, established, vip, one)
+	inexactReset.TimeOut = 9
 	tcp, udp := stale(frontends(rules(proxy.TCP, two))), stale(frontends(rules(proxy.UDP, two)))
 	for _, test := range []struct {
 		name   string
@@ -73,6 +76,7 @@ func TestStaleFlows(t *testing.T) {
 		{"an attempt to what is there", tcp, flow(unix.IPPROTO_TCP, synSent, vip, two), false},
 		{"a connection to what left", tcp, flow(unix.IPPROTO_TCP, established, vip, one), false},
 		{"a reset connection to what left", tcp, flow(unix.IPPROTO_TCP, closed, vip, one), true},
+		{"a reset that left the entry established", tcp, inexactReset, true},
 		{"an attempt to somebody else", tcp, flow(unix.IPPROTO_TCP, synSent, one, one), false},
 		{"a UDP flow to what left", udp, flow(unix.IPPROTO_UDP, 0, vip, one), true},
 		{"a UDP flow to what drains", stale(frontends(drained(proxy.UDP))), flow(unix.IPPROTO_UDP, 0, vip, one), false},
@@ -80,7 +84,7 @@ func TestStaleFlows(t *testing.T) {
 		{"a UDP flow to what is there", udp, flow(unix.IPPROTO_UDP, 0, vip, two), false},
 		{"an attempt where only UDP is served", udp, flow(unix.IPPROTO_TCP, synSent, vip, one), false},
 	} {
-		if got := test.filter.MatchConntrackFlow(test.flow); got != test.want {
+		if got := test.filter.matches(test.flow); got != test.want {
 			t.Errorf("%s: %t, want %t", test.name, got, test.want)
 		}
 	}
