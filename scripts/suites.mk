@@ -42,7 +42,7 @@ test-hosts: images debian-docker ## The quick start and a traffic matrix on each
 test-all: setup ## Every test target, including QEMU and third-party suites; takes hours, needs root
 	@scripts/stages lint check-generated check-compatibility test test-kernel test-e2e test-long chaos-sim chaos fuzz \
 		test-wan test-vm test-hosts test-power test-package compose-check chaos-compose test-compose-vm \
-		test-databases test-docker-compose test-helm test-login test-monitoring test-operators test-plugins test-promql test-differential conformance conformance-ipvs gateway-conformance cyclonus
+		test-databases test-docker-compose test-envtest test-helm test-login test-monitoring test-operators test-plugins test-promql test-differential conformance conformance-ipvs gateway-conformance cyclonus
 
 test-power: ## Cut the power of a machine in QEMU that runs a cluster, and check what remains
 	scripts/test-vm power
@@ -67,6 +67,9 @@ test-plugins: ## Build and run third-party CSI drivers, a device plugin, csi-san
 test-docker-compose: images debian-docker ## Run the same Compose projects with Docker Compose and with Muster; needs root, docker-compose and traefik
 	@scripts/debian-unpack servers postgresql-15 postgresql-client-15 redis-server redis-tools nginx
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/dockercompose -- -tags long -parallel 4 -count 1 -timeout 60m $(ARGS)
+
+test-envtest: build ## Run other projects' envtest suites on Muster and on Kubernetes, and compare results, time and memory; ONLY=jobset; needs root and micromamba
+	go test -tags long -count 1 -parallel 1 -v -bench Start -benchtime 9x -timeout 120m ./integration/thirdparty/envtest $(ARGS)
 
 test-promql: ## Run Prometheus' PromQL test suite against the metrics history store
 	GOWORK=off go -C integration/conformance/promql test -count 1 . $(ARGS)

@@ -1,4 +1,7 @@
-// Package sdktest provides a fake cluster for tests. It serves ObjectService over in-memory connections
+// Package sdktest provides clusters for tests. Use [StartControlPlane], which runs the real API server, unless a
+// test needs virtual time or injected faults.
+//
+// For those tests, [New] returns a fake cluster. It serves ObjectService over in-memory connections
 // with the real semantics of revisions, conditional writes, watches with initial events and expiry,
 // transactions, bindings and graceful deletion. It stores any type that client-go knows, performs no
 // validation, and works inside testing/synctest bubbles.

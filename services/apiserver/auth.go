@@ -30,7 +30,7 @@ func (s *Server) wireAccess() (err error) {
 		if err != nil {
 			return err
 		}
-		if s.accounts, err = serviceaccount.New(serviceaccount.Config{Replica: s.replica, Keys: keys, Issuer: s.config.Networking.Issuer(), Now: s.config.Now}); err != nil {
+		if s.accounts, err = serviceaccount.New(serviceaccount.Config{Replica: s.replica, Keys: keys, Issuer: s.config.issuer(), Now: s.config.Now}); err != nil {
 			return err
 		}
 		config.ServiceAccounts = s.accounts

@@ -120,6 +120,8 @@ type Config struct {
 	SnapshotInterval time.Duration
 	// InMemory keeps the log in memory, for tests.
 	InMemory bool
+	// TestCluster is the zero value in a real cluster.
+	TestCluster TestCluster
 	// ActedOn lists the resources that controllers and nodes act on. Creating an object of another resource
 	// returns a warning. nil disables the warnings.
 	ActedOn []string
@@ -174,6 +176,7 @@ func (c Config) withDefaults() (Config, error) {
 
 func (c Config) registryOptions() registry.Options {
 	o := registry.Options{ServiceCIDRs: c.Networking.ServiceCIDRs(), PodCIDRs: c.Networking.PodCIDRs(), RootCA: c.KeyPair.CAPEM}
+	o.EmptyNamespaces = c.TestCluster.EmptyNamespaces
 	if c.ActedOn != nil {
 		o.ActedOn = map[string]bool{ // by the server itself
 			csrsigner.Resource: true, "validatingadmissionpolicies": true, "flowschemas": true, "prioritylevelconfigurations": true, "servicecidrs": true,

@@ -17,7 +17,7 @@ func (s *Server) wireOIDC(to *auth.AuthenticatorConfig) (err error) {
 	if s.config.AuthenticationFile == "" {
 		return nil
 	}
-	s.issuers, err = oidc.Open(oidc.Config{File: s.config.AuthenticationFile, SecretsFile: s.config.DashboardSecretsFile, Own: s.config.Networking.Issuer(), Logger: s.config.Logger})
+	s.issuers, err = oidc.Open(oidc.Config{File: s.config.AuthenticationFile, SecretsFile: s.config.DashboardSecretsFile, Own: s.config.issuer(), Logger: s.config.Logger})
 	if err != nil {
 		return err
 	}

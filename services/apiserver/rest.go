@@ -30,6 +30,9 @@ func (s *Server) wireREST() error {
 	s.api = s.withRPC(handler)
 	s.rest = newHTTPServer(s.api, s.logger)
 	s.rest.TLSConfig = s.config.KeyPair.ServerTLS(tls.RequestClientCert, "h2", "http/1.1") // The authenticator verifies the certificate.
+	if own := s.config.TestCluster.Certificate; own != nil {
+		s.rest.TLSConfig.Certificates, s.rest.TLSConfig.GetCertificate = []tls.Certificate{*own}, nil
+	}
 	s.handover = serve.HandOver(s.rest, sdk.ALPN, s.config.RESTListener.Addr())
 	s.rest.ConnState = s.callers.ConnState
 	enableDraining(s.rest)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/health"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/serve"
 	"github.com/musterhq/muster/internal/transport/tunnel"
 	"github.com/musterhq/muster/services/apiserver/internal/admission/typecheck"
@@ -121,7 +122,12 @@ func (s *Server) Run(ctx context.Context) error {
 
 	group, open := errgroup.WithContext(ctx)
 	defer context.AfterFunc(open, s.rpc.Stop)()
-	group.Go(func() error { return serve.HTTP(open, s.logger, s.config.RESTListener, s.rest) })
+	group.Go(func() error {
+		if ready := s.config.TestCluster.Ready; ready != nil {
+			wait.For(open, ready, wait.Forever)
+		}
+		return serve.HTTP(open, s.logger, s.config.RESTListener, s.rest)
+	})
 	group.Go(func() error {
 		return serve.GRPC(open, s.logger, s.readers.Listen(s.config.GRPCListener), s.grpc.Server)
 	})

@@ -98,7 +98,7 @@ func (s *Server) wireObjects(kinds *registry.Table) error {
 		VirtualHandlers: virtual, Fields: fields, Now: s.config.Now, Logger: s.logger,
 		Admission: admission.Options{
 			TokenVolume: s.accounts != nil, DefaultTolerations: s.config.DefaultTolerations, Hooks: hooks,
-			DashboardPort: admission.DashboardPort(s.config.DashboardPort),
+			DashboardPort: admission.DashboardPort(s.config.DashboardPort), Disabled: s.config.TestCluster.DisabledPlugins,
 		},
 	}
 	s.features.extendObjects(&config)
@@ -130,6 +130,7 @@ func (s *Server) wireControllers() (err error) {
 		Objects: s.objects, Name: s.config.Name, ServiceCIDRs: s.config.Networking.ServiceCIDRs(), Addresses: s.addresses, Leading: s.replica.IsLeader,
 		Roles: s.roles.Ensure, Flows: s.flows.TryReconcile, Level: s.storageLevel(), Authority: s.config.Authority, Logger: s.config.Logger,
 		ExternalIPs: func() nodelink.ExternalIPs { return s.cluster.ExternalIPs() },
+		NoDNS:       s.config.TestCluster.NoDNS,
 		Dashboard:   bootstrap.Dashboard{Host: s.config.DashboardHost, Issuer: s.config.DashboardIssuer, Port: cmp.Or(s.config.DashboardPort, PortDashboard)},
 	})
 	if err != nil {

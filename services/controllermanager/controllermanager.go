@@ -108,6 +108,9 @@ type Config struct {
 	API http.RoundTripper
 	// Disable lists the disabled components; see Components.
 	Disable []string
+	// Controllers selects controllers by name, for test clusters: "all" selects every controller, and "-NAME" excludes one.
+	// If it is nil, all controllers run.
+	Controllers []string
 	// LoadBalancerPool is the address pool for Services of type LoadBalancer. If it is empty, they get the
 	// nodes' addresses.
 	LoadBalancerPool lbpool.Pool
@@ -165,9 +168,12 @@ func New(cfg Config) (*Manager, error) {
 	m.liveness = node.NewLiveness(cfg.Client, cfg.Logger)
 	m.monitor = node.NewMonitor(m.client(nodeAccount), m.caches, m.recorder(nodeAccount), prober, cfg.Logger).WithLiveness(m.liveness).WithTunnels(agents)
 	m.recorder(collectorAccount) // The collector starts later, but Run starts only the recorders that exist.
-	var err error
+	selected, err := selectControllers(cfg.Controllers, m.controllers())
+	if err != nil {
+		return nil, err
+	}
 	m.runner, err = controller.NewRunner(controller.RunnerConfig{
-		Controllers: m.controllers(), Caches: m.caches, SpareWorkers: spareWorkers, Logger: cfg.Logger,
+		Controllers: selected, Caches: m.caches, SpareWorkers: spareWorkers, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("controller manager: %w", err)
@@ -284,10 +290,14 @@ func (m *Manager) lead(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.ingress.Lead(ctx, m.runner.Run) })
 	g.Go(func() error { return m.measurer.Run(ctx) })
-	g.Go(func() error { return m.snapshots.Run(ctx) })
-	g.Go(func() error { return m.monitor.Run(ctx) })
+	if Selects(m.cfg.Controllers, m.volumes.Name()) {
+		g.Go(func() error { return m.snapshots.Run(ctx) })
+	}
+	if Selects(m.cfg.Controllers, m.nodes.Name()) {
+		g.Go(func() error { return m.monitor.Run(ctx) })
+	}
 	// After a restart, nothing is scheduled until the pods are cached, and the collector's lists would delay that.
-	if controller.Cache[*corev1.Pod](m.caches).WaitSynced(ctx) == nil {
+	if Selects(m.cfg.Controllers, collectorName) && controller.Cache[*corev1.Pod](m.caches).WaitSynced(ctx) == nil {
 		g.Go(func() error { return m.collect(ctx) })
 	}
 	return g.Wait()

@@ -45,12 +45,17 @@ func (b *backlog) waiting() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	// macOS has no SOCK_CLOEXEC, so no child process may start until the descriptor is marked.
+	syscall.ForkLock.RLock()
 	fd, accepting := -1, error(syscall.EINTR)
 	for err == nil && (errors.Is(accepting, syscall.EINTR) || errors.Is(accepting, syscall.ECONNABORTED)) {
 		err = raw.Control(func(listening uintptr) {
-			fd, _, accepting = syscall.Accept4(int(listening), syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC)
+			if fd, _, accepting = syscall.Accept(int(listening)); accepting == nil {
+				syscall.CloseOnExec(fd)
+			}
 		})
 	}
+	syscall.ForkLock.RUnlock()
 	if err := errors.Join(err, accepting); err != nil {
 		return nil, err
 	}

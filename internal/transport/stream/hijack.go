@@ -123,9 +123,9 @@ func (l *clientConn) pollHangup() {
 		}
 		left := false
 		err := raw.Control(func(fd uintptr) {
-			poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
+			poll := []unix.PollFd{{Fd: int32(fd), Events: pollPeerClosed}}
 			n, err := unix.Poll(poll, 0)
-			left = err == nil && n > 0 && poll[0].Revents&(unix.POLLRDHUP|unix.POLLHUP|unix.POLLERR) != 0
+			left = err == nil && n > 0 && poll[0].Revents&(pollPeerClosed|unix.POLLHUP|unix.POLLERR) != 0
 		})
 		if err != nil || left {
 			l.gone()

@@ -23,16 +23,20 @@ func linuxOnlyPlaceholders() map[string][]*cobra.Command {
 	out := map[string][]*cobra.Command{}
 	for parent, names := range linuxOnly {
 		for _, name := range names {
-			out[parent] = append(out[parent], &cobra.Command{
-				Use:                name,
-				Short:              "Available on Linux only",
-				Hidden:             true,
-				DisableFlagParsing: true,
-				RunE:               func(c *cobra.Command, _ []string) error { return errNeedsLinux("`" + c.CommandPath() + "`") },
-			})
+			out[parent] = append(out[parent], linuxOnlyPlaceholder(name))
 		}
 	}
 	return out
+}
+
+func linuxOnlyPlaceholder(name string) *cobra.Command {
+	return &cobra.Command{
+		Use:                name,
+		Short:              "Available on Linux only",
+		Hidden:             true,
+		DisableFlagParsing: true,
+		RunE:               func(c *cobra.Command, _ []string) error { return errNeedsLinux("`" + c.CommandPath() + "`") },
+	}
 }
 
 func errNeedsLinux(what string) error {

@@ -49,19 +49,20 @@ func TestPlaceholderNamesLinux(t *testing.T) {
 
 func TestClientLinksNoDaemons(t *testing.T) {
 	const module = "github.com/musterhq/muster/"
-	list := exec.CommandContext(t.Context(), "go", "list", "-e", "-deps", module+"cmd/muster")
-	list.Env = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64")
-	out, err := list.Output()
-	deps := strings.Fields(strings.ReplaceAll(string(out), module, ""))
-	if err != nil || !slices.Contains(deps, "cmd/muster/internal/cli") {
-		t.Fatalf("go list: %v\n%s", err, out)
-	}
-	for _, daemon := range []string{
-		"agent", "agent/network/podnetwork", "services/apiserver", "services/apiserver/internal/store/replica", "services/controllermanager",
-		"services/ingress", "cmd/muster/internal/cli/host", "github.com/vishvananda/netlink",
-	} {
-		if slices.Contains(deps, daemon) {
-			t.Errorf("the macOS client imports %s", daemon)
+	node := []string{"agent", "agent/network/podnetwork", "services/ingress", "cmd/muster/internal/cli/host", "github.com/vishvananda/netlink"}
+	controlPlane := []string{"services/apiserver", "services/apiserver/internal/store/replica", "services/controllermanager"}
+	for system, daemons := range map[string][]string{"darwin": node, "windows": slices.Concat(node, controlPlane)} {
+		list := exec.CommandContext(t.Context(), "go", "list", "-e", "-deps", module+"cmd/muster")
+		list.Env = append(os.Environ(), "GOOS="+system, "GOARCH=amd64")
+		out, err := list.Output()
+		deps := strings.Fields(strings.ReplaceAll(string(out), module, ""))
+		if err != nil || !slices.Contains(deps, "cmd/muster/internal/cli") {
+			t.Fatalf("go list: %v\n%s", err, out)
+		}
+		for _, daemon := range daemons {
+			if slices.Contains(deps, daemon) {
+				t.Errorf("the client for %s imports %s", system, daemon)
+			}
 		}
 	}
 }

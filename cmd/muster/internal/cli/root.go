@@ -93,7 +93,7 @@ Find out what is wrong in a cluster:
 		SilenceErrors: true,
 		Version:       version.Version,
 	}
-	root.AddCommand(newApply(), newCompose(), newRollout(), newUndo(), newImage(), newIngress())
+	root.AddCommand(newApply(), newCompose(), newRollout(), newUndo(), newImage(), newIngress(), newTestCluster())
 	root.AddCommand(newDashboard(), newAlerts(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
 	root.AddCommand(newKubeconfig(), newToken(), newCertificate(), newRotate(), newEncryption())
 	root.AddCommand(newStatus(), newLogs(), newEvents(), newHistory(), newTop(), newExplain(), newVersion())
@@ -121,7 +121,7 @@ func withDefault(newDefault func() *cobra.Command, group *cobra.Command) *cobra.
 
 // helpGroups are the sections of the root command's help.
 var helpGroups = []struct{ title, commands string }{
-	{"Run a cluster:", "start init server agent dev"},
+	{"Run a cluster:", "start init server agent dev test-cluster"},
 	{"Run control plane components separately:", "apiserver scheduler controller-manager"},
 	{"Deploy workloads:", "apply compose rollout undo image ingress"},
 	{"Manage the cluster:", "dashboard alerts member node upgrade backup volume firewall leave uninstall"},

@@ -122,6 +122,8 @@ type plugin struct {
 
 // Options configure the plugins and hooks.
 type Options struct {
+	// Disabled names the plugins that do not run.
+	Disabled []string
 	// TokenVolume gives every pod the volume with its service account's token.
 	TokenVolume bool
 	// DefaultTolerations sets how long pods tolerate a failed node.
@@ -153,7 +155,7 @@ type Chain struct {
 // New returns the chain for the served kinds.
 func New(kinds *registry.Table, o Options) *Chain {
 	c := &Chain{byKind: map[*registry.Kind]map[string]Plugins{}, checks: o.Checks}
-	all := plugins(o)
+	all := slices.DeleteFunc(plugins(o), func(p plugin) bool { return slices.Contains(o.Disabled, p.name) })
 	for _, k := range kinds.Kinds() {
 		c.add(k, "", all.named(k.Admission, k.Template != nil))
 		for _, sub := range k.Subresources {

@@ -26,3 +26,14 @@ func plugins(o Options) Plugins {
 		{name: "PolicyParameters", check: parameters{o.Authorizer}.check},
 	}
 }
+
+// Names returns the plugins that Options can disable, and those of Kubernetes that are implemented elsewhere and always apply.
+func Names() (optional, fixed []string) {
+	for _, p := range plugins(Options{}) {
+		optional = append(optional, p.name)
+	}
+	return optional, []string{
+		"NamespaceLifecycle", "ResourceQuota", "StorageObjectInUseProtection", "NodeRestriction", "CertificateApproval", "CertificateSigning",
+		"MutatingAdmissionPolicy", "ValidatingAdmissionPolicy", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook",
+	}
+}

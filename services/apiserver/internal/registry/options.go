@@ -21,6 +21,8 @@ type Options struct {
 	// RootCA returns the cluster's CA bundle in PEM, which every new namespace gets in a ConfigMap. It is
 	// optional.
 	RootCA func() []byte
+	// EmptyNamespaces creates namespaces without that ConfigMap and the default ServiceAccount.
+	EmptyNamespaces bool
 	// EventTTL is how long an event is kept after its last write. The default is 1 h, like Kubernetes'
 	// --event-ttl.
 	EventTTL time.Duration

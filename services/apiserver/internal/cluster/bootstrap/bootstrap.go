@@ -38,6 +38,8 @@ type Config struct {
 	Name string
 	// ServiceCIDRs are the CIDRs of cluster IPs. The fixed addresses come from the first.
 	ServiceCIDRs []netip.Prefix
+	// NoDNS omits the Service kube-dns.
+	NoDNS bool
 	// Addresses returns the REST addresses of all live servers. It does not block.
 	Addresses func() []netip.AddrPort
 	// ExternalIPs returns the servers' external addresses. It does not block, and may be nil.
@@ -156,7 +158,9 @@ func (c *Controller) reconcile(ctx context.Context) error {
 func (c *Controller) fixed() []registry.Object {
 	list := []registry.Object{c.serviceCIDR()}
 	for _, service := range c.services() {
-		list = append(list, service)
+		if service.Name != "kube-dns" || !c.config.NoDNS {
+			list = append(list, service)
+		}
 	}
 	for _, class := range scheduling.SystemPriorityClasses() {
 		list = append(list, class)

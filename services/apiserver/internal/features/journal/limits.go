@@ -67,7 +67,7 @@ func (j *Journal) limit(size int64) int64 {
 func diskOf(dir string) (free, total int64, err error) {
 	var stat unix.Statfs_t
 	err = unix.Statfs(filepath.Dir(dir), &stat)
-	return int64(stat.Bavail) * stat.Bsize, int64(stat.Blocks) * stat.Bsize, err
+	return int64(stat.Bavail * uint64(stat.Bsize)), int64(stat.Blocks * uint64(stat.Bsize)), err
 }
 
 // tidy rewrites files until all have the current key and only the records to keep. It records new events in

@@ -21,7 +21,7 @@ func Namespace(o registry.Options) *registry.Kind {
 		// As in Kubernetes, there is no deletecollection.
 		Verbs: []string{"create", "delete", "get", "list", "patch", "update", "watch"},
 
-		Companions: func(obj *corev1.Namespace) []registry.Companion { return defaultObjects(obj.Name, o.RootCA) },
+		Companions: func(obj *corev1.Namespace) []registry.Companion { return defaultObjects(obj.Name, o) },
 		Admission:  []string{"PodSecurity"},
 
 		Default:         defaultNamespace,

@@ -14,10 +14,13 @@ const rootCADescription = "Contains a CA bundle that can be used to verify the k
 // defaultObjects returns the default ServiceAccount and the kube-root-ca.crt ConfigMap. They are created with
 // the namespace, so that pods can be created in it immediately. The namespace controller restores them if
 // they are deleted.
-func defaultObjects(namespace string, rootCA func() []byte) []registry.Companion {
+func defaultObjects(namespace string, o registry.Options) []registry.Companion {
+	if o.EmptyNamespaces {
+		return nil
+	}
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "default"}}
 	companions := []registry.Companion{{Object: account, Controller: "service-account-controller"}}
-	if rootCA == nil {
+	if o.RootCA == nil {
 		return companions
 	}
 	return append(companions, registry.Companion{Controller: "root-ca-cert-publisher", Object: &corev1.ConfigMap{
@@ -25,6 +28,6 @@ func defaultObjects(namespace string, rootCA func() []byte) []registry.Companion
 			Namespace: namespace, Name: "kube-root-ca.crt",
 			Annotations: map[string]string{"kubernetes.io/description": rootCADescription},
 		},
-		Data: map[string]string{"ca.crt": string(rootCA())},
+		Data: map[string]string{"ca.crt": string(o.RootCA())},
 	}})
 }

@@ -49,6 +49,6 @@ func preallocate(path string) {
 	if err != nil {
 		return
 	}
-	_ = unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, 1<<20)
+	_ = fallocate(fd, keepSize, 1<<20)
 	_ = unix.Close(fd)
 }

@@ -12,7 +12,6 @@ import (
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
-	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/process/failpoint"
@@ -130,7 +129,7 @@ func (w *segmentWriter) clear(offset int64) error {
 	}
 	// Preallocate the space again, if it is available.
 	w.fill = zeroFill{}
-	if unix.Fallocate(int(w.Fd()), 0, 0, info.Size()) == nil {
+	if fallocate(int(w.Fd()), 0, info.Size()) == nil {
 		w.fill.size = info.Size()
 	}
 	return nil

@@ -1,0 +1,100 @@
+package testcluster
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/version"
+	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/sdk/controller"
+)
+
+// MaxNodes is the limit of simulated nodes, whose addresses are in 192.0.2.0/24 (RFC 5737).
+const MaxNodes = 250
+
+const kubelet = "kubelet"
+
+// startNodes registers the simulated nodes. They pass for kubelets, so that the node controller reads their Leases and sends no probes.
+func (c *cluster) startNodes(ctx context.Context) error {
+	if c.Nodes == 0 {
+		return nil
+	}
+	client, err := c.dial(pki.AdminIdentity(), kubelet)
+	if err != nil {
+		return err
+	}
+	addresses := map[string]string{}
+	for i := 1; i <= c.Nodes; i++ {
+		name, address := fmt.Sprint("node", i), fmt.Sprint("192.0.2.", i)
+		addresses[name] = address
+		node, err := sdk.Create(ctx, client, newNode(name, address))
+		if err == nil { // Admission has added the taint not-ready, and the node controller may be off.
+			node.Spec.Taints = nil
+			_, err = sdk.Update(ctx, client, node)
+		}
+		if err == nil && !c.server.NoLocalStorage {
+			_, err = sdk.Create(ctx, client, &storagev1.CSIStorageCapacity{
+				ObjectMeta:       metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: volumebinding.CapacityName(name)},
+				StorageClassName: volumebinding.LocalClass, Capacity: node.Status.Capacity.StorageEphemeral(),
+				NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: name}},
+			})
+		}
+		if err != nil {
+			return fmt.Errorf("register %s: %w", name, err)
+		}
+	}
+	c.run(ctx, func(ctx context.Context) error {
+		for ok := true; ok; ok = wait.Sleep(ctx, 10*time.Second) {
+			for name := range addresses {
+				c.renewLease(ctx, client, name)
+			}
+		}
+		return nil
+	})
+	caches := controller.NewCaches(controller.CachesConfig{Client: client, Logger: c.Logger})
+	return c.runControllers(ctx, caches, &simulator{client: client, caches: caches, nodes: addresses, podCIDR: c.server.Networking.PodCIDR})
+}
+
+func (c *cluster) renewLease(ctx context.Context, client *sdk.Client, node string) {
+	_, err := sdk.Apply[*coordinationv1.Lease](ctx, client, kubelet, &coordinationv1.Lease{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: corev1.NamespaceNodeLease, Name: node},
+		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &node, LeaseDurationSeconds: new(int32(40)), RenewTime: new(metav1.NowMicro())},
+	}, sdk.Force())
+	if err != nil {
+		c.Logger.Warn("renewing the Lease of a simulated node failed", "node", node, "error", err)
+	}
+}
+
+func newNode(name, address string) *corev1.Node {
+	now := metav1.Now()
+	return &corev1.Node{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{
+			corev1.LabelHostname: name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: runtime.GOARCH,
+		}},
+		Status: corev1.NodeStatus{
+			Capacity: corev1.ResourceList{
+				corev1.ResourceCPU: resource.MustParse("64"), corev1.ResourceMemory: resource.MustParse("256Gi"),
+				corev1.ResourceEphemeralStorage: resource.MustParse("1Ti"), corev1.ResourcePods: resource.MustParse("250"),
+			},
+			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}, {Type: corev1.NodeHostName, Address: name}},
+			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "KubeletReady", LastHeartbeatTime: now, LastTransitionTime: now}},
+			NodeInfo: corev1.NodeSystemInfo{
+				KubeletVersion: "v" + version.KubernetesMajor + "." + version.KubernetesMinor + ".0+simulated", OperatingSystem: "linux", Architecture: runtime.GOARCH,
+			},
+			DeclaredFeatures: nodefeatures.Declared(),
+		},
+	}
+}

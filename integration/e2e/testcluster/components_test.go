@@ -1,0 +1,94 @@
+//go:build e2e
+
+package testcluster_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/envtest"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/testing/poll"
+	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/sdk/sdktest"
+)
+
+func session(t *testing.T, kubeconfig string, steps ...harness.Step) {
+	t.Helper()
+	for _, step := range steps {
+		harness.Kubectl{Path: harness.OwnKubectl(), Args: []string{"--kubeconfig", kubeconfig, "--cache-dir", filepath.Dir(kubeconfig)}}.Do(t, step)
+	}
+}
+
+// startEnvtest returns the kubeconfig files of the administrator and of the user "reader".
+func startEnvtest(t *testing.T, flags string) (admin, reader string) {
+	dir := t.TempDir()
+	environment := envtest.Environment{BinaryAssetsDirectory: shell(t, dir, "muster test-cluster assets assets "+flags), ControlPlaneStartTimeout: poll.Limit}
+	_, err := environment.Start()
+	must(t, err)
+	t.Cleanup(func() { must(t, environment.Stop()) })
+	user, err := environment.AddUser(envtest.User{Name: "reader"}, nil)
+	must(t, err)
+	config, err := user.KubeConfig()
+	must(t, err)
+	must(t, os.WriteFile(dir+"/admin", environment.KubeConfig, 0o600))
+	must(t, os.WriteFile(dir+"/reader", config, 0o600))
+	return dir + "/admin", dir + "/reader"
+}
+
+func TestEnvtestGetsOnlyAnAPIServer(t *testing.T) {
+	admin, reader := startEnvtest(t, "")
+	session(t, reader, harness.Step{Args: "get pods", Want: `User "reader" cannot list`, Fails: true})
+	session(t, admin,
+		harness.Step{Args: "create namespace a"},
+		harness.Step{Args: "get serviceaccounts,configmaps,storageclasses,nodes -n a", Want: "^No resources found"},
+		harness.Step{Args: "run web --image web -o jsonpath=[{.spec.serviceAccountName}{.spec.volumes}]", Want: `^\[\]$`},
+		harness.Step{Args: "get services -A -o jsonpath={..clusterIP}", Want: `^10.0.0.1$`},
+		harness.Step{Args: "get --raw /.well-known/openid-configuration", Want: `"issuer":"https://127.0.0.1:`},
+		harness.Step{Args: "create rolebinding reader --clusterrole view --user reader"},
+		harness.Step{Args: "create -f testdata/crd.yaml"},
+		harness.Step{Args: "delete -f testdata/crd.yaml", Want: "deleted"},
+	)
+	session(t, reader, harness.Step{Args: "get pods", Want: "web .* Pending"})
+}
+
+func TestEnvtestWithSelectedControllers(t *testing.T) {
+	admin, _ := startEnvtest(t, "--controllers garbagecollector,namespace,deployment")
+	session(t, admin,
+		harness.Step{Args: "create namespace a"},
+		harness.Step{Args: "-n a create deployment web --image web"},
+		harness.Step{Args: "-n a get replicasets -o name", Want: "web-", Poll: true},
+		harness.Step{Args: "-n a get pods", Want: "^No resources found"},
+		harness.Step{Args: "-n a delete deployment web"},
+		harness.Step{Args: "-n a get replicasets", Want: "^No resources found", Poll: true},
+		harness.Step{Args: "delete namespace a", Want: "deleted"},
+	)
+}
+
+func TestSimulatedNodes(t *testing.T) {
+	plane := sdktest.StartControlPlane(t, "--controllers=all", "--scheduler", "--nodes=2")
+	_, err := sdk.Get[*corev1.Node](t.Context(), plane.Client, "", "node2")
+	must(t, err)
+	session(t, plane.Kubeconfig,
+		harness.Step{Args: "create -f testdata/workloads.yaml"},
+		harness.Step{Args: "-n a get statefulset db", Want: "2/2", Poll: true},
+		harness.Step{Args: "-n a rollout restart statefulset/db"},
+		harness.Step{Args: "-n a rollout status statefulset/db", Want: "complete"},
+		harness.Step{Args: "-n a logs db-0", Want: "simulated, and run no containers", Fails: true},
+		harness.Step{Args: `-n a get pod gated -o jsonpath={.status.conditions[*].reason}`, Want: "ReadinessGatesNotReady", Poll: true},
+		harness.Step{Args: `-n a patch pod gated --subresource status -p '{"status":{"conditions":[{"type":"example.com/gate","status":"True"}]}}'`},
+		harness.Step{Args: "-n a wait --for condition=Ready pod/gated"},
+		harness.Step{Args: "-n a create job once --image once"},
+		harness.Step{Args: "-n a get pods -l job-name=once", Want: "Running", Poll: true},
+	)
+	shell(t, t.TempDir(), "export KUBECONFIG="+plane.Kubeconfig+`
+		kubectl -n a patch $(kubectl -n a get pods -l job-name=once -o name) --subresource status -p '{"status":{"phase":"Succeeded"}}'`)
+	session(t, plane.Kubeconfig,
+		harness.Step{Args: "-n a get job once", Want: "Complete", Poll: true},
+		harness.Step{Args: "delete namespace a", Want: "deleted"},
+		harness.Step{Args: "get persistentvolumes", Want: "^No resources found", Poll: true},
+	)
+}

@@ -1,0 +1,29 @@
+package apiserver
+
+import (
+	"cmp"
+	"crypto/tls"
+
+	"github.com/musterhq/muster/services/apiserver/internal/admission"
+)
+
+// TestCluster makes a server behave like a kube-apiserver that a test suite has started without the rest of a cluster.
+type TestCluster struct {
+	// Certificate, if not nil, is served on the REST port instead of the server's certificate.
+	Certificate *tls.Certificate
+	// Issuer, if not empty, is the issuer of ServiceAccount tokens.
+	Issuer string
+	// DisabledPlugins names admission plugins; see AdmissionPlugins.
+	DisabledPlugins []string
+	// EmptyNamespaces creates namespaces without the default ServiceAccount and kube-root-ca.crt.
+	EmptyNamespaces bool
+	// NoDNS omits the Service kube-dns.
+	NoDNS bool
+	// Ready, if not nil, makes REST clients wait until it is closed. A suite begins when its first health check succeeds.
+	Ready <-chan struct{}
+}
+
+// AdmissionPlugins returns the admission plugins that a test cluster can disable, and those that always apply.
+func AdmissionPlugins() (optional, fixed []string) { return admission.Names() }
+
+func (c Config) issuer() string { return cmp.Or(c.TestCluster.Issuer, c.Networking.Issuer()) }
