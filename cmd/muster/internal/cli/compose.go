@@ -132,18 +132,18 @@ func (f *composeFlags) connect(c *cobra.Command, name string, do func(context.Co
 }
 
 // deployed is connect for the commands that need only the project's name. As in Docker Compose, they read no file if
-// they get a name but no --file. The file that do receives may be nil.
+// they get --project-name but no --file. The file that do receives may be nil.
 func (f *composeFlags) deployed(c *cobra.Command, do func(context.Context, *compose.Client, *compose.File) error) error {
 	name := cmp.Or(f.project.Name, os.Getenv(consts.ComposeProjectName))
 	var file *compose.File
-	if name == "" || len(f.project.Files) > 0 {
+	if f.project.Name == "" || len(f.project.Files) > 0 {
 		var err error
 		switch file, err = f.load(c, nil); {
 		case err == nil:
 			name = file.Name
 		case name == "":
 			return errors.Join(err, fmt.Errorf("`%s --project-name NAME` works without the file", c.CommandPath()))
-		default:
+		case !errors.Is(err, project.ErrNotFound):
 			c.PrintErrln("Warning: the Compose file is ignored:", err)
 		}
 	}
