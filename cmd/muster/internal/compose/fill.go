@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
@@ -42,14 +43,15 @@ func (f *fill) String() string {
 func (f *fill) measure(ctx context.Context) error {
 	count := func(size int64) { f.files, f.bytes = f.files+1, f.bytes+(size/blockSize+1)*blockSize }
 	if f.tool != "" {
-		f.files--
 		return f.pipe(ctx, func(archive io.Reader) error {
 			for entries := tar.NewReader(archive); ; {
 				header, err := entries.Next()
 				if err != nil {
 					return ignore(err, func(err error) bool { return errors.Is(err, io.EOF) })
 				}
-				count(header.Size)
+				if strings.Trim(header.Name, "./") != "" {
+					count(header.Size)
+				}
 			}
 		})
 	}
@@ -130,9 +132,6 @@ func packFile(path string, to io.Writer) error {
 func (d *deployment) copy(ctx context.Context, f *fill, claim, node string) (string, error) {
 	start := &transferv1.ImportStart{Namespace: d.Namespace, Claim: claim, Node: node}
 	start.Size = resource.NewQuantity(f.claimSize(gibibyte), resource.BinarySI).String() // Only an external PVC can be missing.
-	if f.tool != "" {
-		start.StripComponents = 1
-	}
 	progress, stop := volumetransfer.StartProgress(d.Err, false)
 	defer stop()
 	var result volumetransfer.Result
@@ -157,6 +156,9 @@ func (d *deployment) copy(ctx context.Context, f *fill, claim, node string) (str
 	}
 	if err != nil {
 		return "", err
+	}
+	if f.tool == builder.Podman {
+		d.warn("volume %s: its top directory belongs to root and has mode 0777, because Podman exports only the contents", claim)
 	}
 	for _, warning := range result.Warnings {
 		d.warn("volume %s: %s", claim, warning)

@@ -176,6 +176,9 @@ func (s *supplier) build(ctx context.Context, tool builder.Tool, config types.Se
 		}
 	}
 	s.report(config.Name, "building with "+string(tool))
+	if tool != builder.Docker && len(config.Build.CacheFrom)+len(config.Build.CacheTo) > 0 {
+		s.warn("service %s: cache_from and cache_to have no effect with %s", config.Name, tool)
+	}
 	var captured strings.Builder
 	log := s.Err
 	if s.QuietBuild {

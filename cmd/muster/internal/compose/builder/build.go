@@ -40,7 +40,8 @@ func (t Tool) Build(ctx context.Context, p *types.Project, s types.ServiceConfig
 	c.Stdin, c.Stdout, c.Stderr = strings.NewReader(s.Build.DockerfileInline), log, log
 	// Attestations have timestamps, which would give every build a new ID. Later entries override earlier ones.
 	c.Env = []string{"BUILDX_NO_DEFAULT_ATTESTATIONS=1"}
-	if needsBuildKit(s.Build) { // Before version 23, Docker defaults to the classic builder, unlike Docker Compose.
+	c.Env = append(c.Env, "BUILDAH_FORMAT=docker") // The OCI format has no HEALTHCHECK, and `docker` may be Podman.
+	if needsBuildKit(s.Build) {                    // Before version 23, Docker defaults to the classic builder, unlike Docker Compose.
 		c.Env = append(c.Env, "DOCKER_BUILDKIT=1")
 	}
 	c.Env = append(c.Env, os.Environ()...)
@@ -71,10 +72,18 @@ func dockerfile(b *types.BuildConfig) string {
 	return b.Dockerfile
 }
 
+// withoutBuildKit returns the settings that give the same image with Podman or Buildah. These have no entitlements, and
+// cannot use BuildKit's caches.
+func withoutBuildKit(b types.BuildConfig) *types.BuildConfig {
+	b.NoCache = b.NoCache || len(b.NoCacheFilter) > 0
+	b.NoCacheFilter, b.CacheFrom, b.CacheTo, b.Entitlements, b.Privileged = nil, nil, nil, nil, false
+	return &b
+}
+
 func (t Tool) buildArguments(p *types.Project, s types.ServiceConfig, platform string) []string {
 	b, args := s.Build, []string{"build"}
-	if t != Docker { // The OCI format has no HEALTHCHECK.
-		args = append(args, "--format=docker", "--layers")
+	if t != Docker {
+		b, args = withoutBuildKit(*b), append(args, "--layers")
 	}
 	add := func(flag string, values ...string) {
 		for _, value := range values {

@@ -18,7 +18,7 @@ func TestBuildArguments(t *testing.T) {
 		AdditionalContexts: types.Mapping{"from": "service:base"},
 		Secrets:            []types.ServiceSecretConfig{{Source: "npm"}, {Source: "ca", Target: "cert"}},
 	}
-	want := "build --format=docker --layers --tag=shop-web --file=/src/prod/Dockerfile --platform=linux/arm64 --target=run " +
+	want := "build --layers --tag=shop-web --file=/src/prod/Dockerfile --platform=linux/arm64 --target=run " +
 		"--build-arg=A= --build-context=from=docker-image://shop-base --secret=id=npm,env=NPM_TOKEN --secret=id=cert,src=/ca.pem /src"
 	if got := strings.Join(Buildah.buildArguments(p, s, "linux/arm64"), " "); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)

@@ -84,7 +84,7 @@ var noSuchImage = regexp.MustCompile(`(?i)no such (image|object)|image not known
 
 // Inspect returns a local image, or nil if it does not exist.
 func (t Tool) Inspect(ctx context.Context, name string) (*Image, error) {
-	args := []string{"image", "inspect", "--format", "{{json .}}", "--", name}
+	args := []string{"image", "inspect", "--", name}
 	if t == Buildah {
 		args = []string{"inspect", "--type", "image", name}
 	}
@@ -101,7 +101,8 @@ func (t Tool) Inspect(ctx context.Context, name string) (*Image, error) {
 		FromImageID string
 		OCIv1       Image
 	}
-	if err := json.Unmarshal([]byte(text), &found); err != nil {
+	// Docker and Podman print a list with one image.
+	if err := json.Unmarshal([]byte(strings.Trim(text, "[]")), &found); err != nil {
 		return nil, fmt.Errorf("read the output of %s inspect: %w", t, err)
 	}
 	if t == Buildah {

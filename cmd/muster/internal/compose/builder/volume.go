@@ -30,7 +30,7 @@ func Volumes(ctx context.Context) (map[string]Tool, error) {
 	return volumes, errors.Join(errs...)
 }
 
-// ReadVolume writes a volume as a tar archive whose entries are in one directory. It works without root, and with a
+// ReadVolume writes a volume as a tar archive. It works without root, and with a
 // daemon on another machine. It fails if a running container uses the volume.
 func (t Tool) ReadVolume(ctx context.Context, name string, to io.Writer) error {
 	users, err := t.query(ctx, "ps", "--filter", "volume="+name, "--format", "{{.Names}}")
@@ -40,6 +40,10 @@ func (t Tool) ReadVolume(ctx context.Context, name string, to io.Writer) error {
 	if users != "" {
 		return fmt.Errorf("running containers could change the volume during the copy: first run `%s stop %s`",
 			t, strings.Join(strings.Fields(users), " "))
+	}
+	// `podman cp` would lose the owners, and `docker` may be Podman.
+	if version, _ := t.query(ctx, "--version"); t == Podman || strings.HasPrefix(version, string(Podman)) {
+		return t.run(ctx, nil, to, "volume", "export", name)
 	}
 	const emptyArchive = 1024
 	if err := t.run(ctx, bytes.NewReader(make([]byte, emptyArchive)), nil, "import", "-", readerImage); err != nil {
@@ -53,5 +57,5 @@ func (t Tool) ReadVolume(ctx context.Context, name string, to io.Writer) error {
 		return err
 	}
 	defer cleanup("rm", container)
-	return t.run(ctx, nil, to, "cp", container+":/volume", "-")
+	return t.run(ctx, nil, to, "cp", container+":/volume/.", "-")
 }
