@@ -159,8 +159,7 @@ func (d *deployment) patchClaim(name, field string, values map[string]any) step 
 func (d *deployment) fillVolumes(ctx context.Context) error {
 	groups := map[string][]translate.Volume{}
 	for _, v := range d.volumes() {
-		name := cmp.Or(v.Group, "/"+v.Claim)
-		groups[name] = append(groups[name], v)
+		groups[v.Group] = append(groups[v.Group], v)
 	}
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		if err := d.fillGroup(ctx, groups[name]); err != nil {
@@ -179,10 +178,14 @@ func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) (e
 		return nil
 	}
 	node := d.nodeOfData(ctx, group[0])
+	allowed, disputed := d.allowedNode(group)
+	if disputed && !d.NoStart { // The first pod could choose a node that another pod does not accept.
+		node = cmp.Or(node, allowed)
+	}
 	var pins, marks []step
 	for _, v := range group {
 		if f := d.fills[v.Claim]; f != nil {
-			if node, err = d.copy(ctx, f, v.Claim, cmp.Or(node, d.allowedNode(group))); err != nil {
+			if node, err = d.copy(ctx, f, v.Claim, cmp.Or(node, allowed)); err != nil {
 				return fmt.Errorf("copy %s into volume %s: %w", f, v.Claim, err)
 			}
 			if m, planned := d.manifests[key{claimKind, v.Claim}]; planned {
@@ -218,7 +221,7 @@ func (d *deployment) isLocal(claim string) bool {
 func (d *deployment) nodeOfData(ctx context.Context, of translate.Volume) string {
 	for _, v := range d.plan.Volumes {
 		claim := claimIn(d.before, v.Claim)
-		if claim == nil || claim.Spec.VolumeName == "" || v.Claim != of.Claim && (v.Group == "" || v.Group != of.Group) {
+		if claim == nil || claim.Spec.VolumeName == "" || v.Group != of.Group {
 			continue
 		}
 		node := claim.Annotations[volumehelper.AnnSelectedNode] // This is all that the user of one namespace can read.
@@ -232,19 +235,26 @@ func (d *deployment) nodeOfData(ctx context.Context, of translate.Volume) string
 	return ""
 }
 
-// allowedNode returns a node for the pods of a group of volumes, or "" if they accept any node.
-func (d *deployment) allowedNode(group []translate.Volume) string {
+// allowedNode returns a node for the pods of a group of volumes, or "" if they accept any node. disputed is true if only
+// some of the pods accept a node. The services that are not selected count too.
+func (d *deployment) allowedNode(group []translate.Volume) (name string, disputed bool) {
 	if group[0].Node != "" {
-		return group[0].Node
+		return group[0].Node, false
 	}
 	allowed := slices.DeleteFunc(slices.Clone(d.nodes), func(node *corev1.Node) bool {
-		return slices.ContainsFunc(d.units, func(u *unit) bool {
-			matches, _ := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: templateOf(u.workload).Spec}).Match(node)
-			return !matches && slices.ContainsFunc(group, func(v translate.Volume) bool { return u.hasAny(v.Services) })
-		})
+		var accepted, rejected bool
+		for _, s := range d.plan.Services {
+			if slices.ContainsFunc(group, func(v translate.Volume) bool { return slices.Contains(v.Services, s.Name) }) {
+				template := templateOf(d.manifests[key{s.Workload.GetKind(), s.Workload.GetName()}].typed)
+				matches, _ := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: template.Spec}).Match(node)
+				accepted, rejected = accepted || matches, rejected || !matches
+			}
+		}
+		disputed = disputed || accepted && rejected
+		return rejected
 	})
 	if i := slices.IndexFunc(allowed, func(n *corev1.Node) bool { return len(n.Spec.Taints) == 0 }); i >= 0 && len(allowed) < len(d.nodes) {
-		return allowed[i].Name
+		return allowed[i].Name, disputed
 	}
-	return ""
+	return "", false
 }
