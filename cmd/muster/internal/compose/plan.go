@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 	"github.com/musterhq/muster/sdk"
 )
@@ -74,10 +73,8 @@ func (d *deployment) translateOptions() translate.Options {
 		_, disabled := d.file.DisabledServices[domainService(domain)]
 		return disabled || slices.Contains(d.Skip, domainService(domain))
 	})
-	for name, s := range d.file.Services {
-		if image, ok := d.remembered.Images[builder.ImageName(d.file.Project, s)]; ok {
-			options.Images[name] = image.Reference
-		}
+	for name, image := range d.remembered.Images {
+		options.Images[name] = image.Reference
 	}
 	return options
 }

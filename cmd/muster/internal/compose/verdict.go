@@ -271,7 +271,9 @@ func podFault(pod *corev1.Pod, f podstate.Failure, retries bool) (v verdict) {
 	}
 	if v.fault.Failure = f; ran(f.Exit) {
 		v.fault.pod, v.fault.container = pod.Name, f.Container.Name
-		if retries {
+		if retries && pod.Spec.RestartPolicy == corev1.RestartPolicyNever { // A Job backs off for longer than a node does.
+			v.fault.patience = atLength
+		} else if retries {
 			v.fault.patience = crashPatience
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
@@ -59,7 +60,7 @@ func (c *container) finish() corev1.Container {
 func (c *container) setImage() {
 	// Docker pulls an image only if it is missing, even with the tag latest.
 	c.Image, c.ImagePullPolicy = cmp.Or(c.spec.Image, strings.ToLower(c.project.Name+"-"+c.service.object)), corev1.PullIfNotPresent
-	if built := c.options.Images[c.service.Name]; built != "" && c.spec.Image == c.service.Image {
+	if built := c.options.Images[cmp.Or(c.spec.Image, builder.ImageName(c.project.Project, c.service.ServiceConfig))]; built != "" {
 		c.Image = built
 		return
 	}

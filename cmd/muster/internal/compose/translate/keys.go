@@ -146,10 +146,18 @@ func (t *translator) checkKeys() {
 	used := *t.project.Project
 	used.Services = types.Services{}
 	for _, s := range t.active {
-		used.Services[s.Name] = s.ServiceConfig
+		used.Services[s.Name] = withoutImplied(s.ServiceConfig)
 	}
 	checker := keyChecker{t, rulesByKey(), map[string]bool{}}
 	checker.check("", nil, reflect.ValueOf(used.WithoutUnnecessaryResources()))
+}
+
+// withoutImplied removes the rules for devices from a privileged service, which may use every device.
+func withoutImplied(s types.ServiceConfig) types.ServiceConfig {
+	if s.Privileged {
+		s.DeviceCgroupRules = nil
+	}
+	return s
 }
 
 func (c keyChecker) check(key string, at project.Path, value reflect.Value) {
@@ -165,7 +173,7 @@ func (c keyChecker) check(key string, at project.Path, value reflect.Value) {
 		c.check(key, at, value.Elem())
 	case reflect.Slice:
 		for i := range value.Len() {
-			c.check(key, at.At(fmt.Sprintf("[%d]", i)), value.Index(i))
+			c.check(key, at.At(index(i)), value.Index(i))
 		}
 	case reflect.Map:
 		names := value.MapKeys()

@@ -9,6 +9,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
 )
 
@@ -70,8 +71,7 @@ func (c *container) mountAll() {
 		case types.VolumeTypeTmpfs:
 			c.attach(m, memory(cmp.Or(m.Tmpfs, &types.ServiceVolumeTmpfs{}).Size), "")
 		case types.VolumeTypeImage:
-			image := &corev1.ImageVolumeSource{Reference: m.Source, PullPolicy: corev1.PullIfNotPresent}
-			c.attach(m, corev1.VolumeSource{Image: image}, cmp.Or(m.Image, &types.ServiceVolumeImage{}).SubPath)
+			c.mountImage(m)
 		default:
 			c.reject(m.at, "the mount type %s is not supported by this version of Muster; use a volume", m.Type)
 		}
@@ -84,10 +84,10 @@ func (c *container) mountAll() {
 	}
 	for _, device := range c.spec.Devices {
 		m := c.mountAt(cmp.Or(device.Target, device.Source), false, "devices", device.Source)
-		if m.Source = device.Source; c.spec.Privileged && path.IsAbs(m.Source) || openDevice().MatchString(m.Source) {
-			c.mountHostPath(m)
-		} else {
+		if m.Source = device.Source; !(c.spec.Privileged && path.IsAbs(m.Source)) && !openDevice().MatchString(m.Source) {
 			c.reject(m.at, "%s: host devices need privileged: true or a device plugin", m.Source)
+		} else if !c.isMounted(m.Target) { // Files often list a device in volumes too.
+			c.mountHostPath(m)
 		}
 	}
 	for _, ref := range c.spec.Secrets {
@@ -97,6 +97,15 @@ func (c *container) mountAll() {
 		c.mountObject("configs", "/", types.FileReferenceConfig(ref), types.FileObjectConfig(c.project.Configs[ref.Source]))
 	}
 	c.allowNestedMounts()
+}
+
+// mountImage mounts an image, which the source can also name by the service that builds it.
+func (c *container) mountImage(m mount) {
+	if s := c.byName[m.Source]; s != nil && s.Build != nil {
+		m.Source = builder.ImageName(c.project.Project, s.ServiceConfig)
+	}
+	image := &corev1.ImageVolumeSource{Reference: cmp.Or(c.options.Images[m.Source], m.Source), PullPolicy: corev1.PullIfNotPresent}
+	c.attach(m, corev1.VolumeSource{Image: image}, cmp.Or(m.Image, &types.ServiceVolumeImage{}).SubPath)
 }
 
 // mountAt returns a mount for another key than volumes.
@@ -203,12 +212,13 @@ func (c *container) mountHostPath(m mount) {
 		}
 	}
 	mounted := c.attach(m, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: m.Source}}, "")
+	added := capabilities(c.spec.CapAdd)
 	switch propagation := cmp.Or(m.Bind, &types.ServiceVolumeBind{}).Propagation; {
-	case strings.HasSuffix(propagation, "slave"):
-		mounted.MountPropagation = new(corev1.MountPropagationHostToContainer)
 	case strings.HasSuffix(propagation, "shared") && c.spec.Privileged:
 		mounted.MountPropagation = new(corev1.MountPropagationBidirectional)
-	case strings.HasSuffix(propagation, "shared"):
+	case strings.HasSuffix(propagation, "shared") && (slices.Contains(added, "SYS_ADMIN") || slices.Contains(added, "ALL")):
 		c.reject(m.at, "the propagation %s needs privileged: true; set it, or use rslave", propagation)
+	case strings.HasSuffix(propagation, "slave"), strings.HasSuffix(propagation, "shared"): // The container has no mounts to share.
+		mounted.MountPropagation = new(corev1.MountPropagationHostToContainer)
 	}
 }

@@ -64,13 +64,19 @@ func (t *translator) place(s *service) {
 		if found[2] == "!=" {
 			requirement.Operator = corev1.NodeSelectorOpNotIn
 		}
-		if requirement.Key == corev1.LabelArchStable {
+		switch requirement.Key {
+		case corev1.LabelHostname, corev1.LabelOSStable: // Swarm ignores case.
+			requirement.Values[0] = strings.ToLower(found[3])
+		case corev1.LabelArchStable:
 			requirement.Values[0] = platforms.Normalize(platforms.Platform{OS: "linux", Architecture: found[3]}).Architecture
 		}
 		term := requireNode(s.pod)
 		term.MatchExpressions = append(term.MatchExpressions, requirement)
 	}
 	for _, preference := range placement.Preferences {
+		if preference.Spread == "node.id" {
+			preference.Spread = "node.hostname"
+		}
 		if nodeLabel(preference.Spread) == "" {
 			t.reject(at.At("preferences"), "spread: %s is not supported; use node.labels.NAME", preference.Spread)
 		}

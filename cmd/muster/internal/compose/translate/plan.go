@@ -38,7 +38,7 @@ type Options struct {
 	Node string
 	// NodeIP is the address of Node, which host-gateway stands for.
 	NodeIP string
-	// Images maps the services that were built to the images to run.
+	// Images has the references with digests of the built and pulled images, by their names in the project.
 	Images map[string]string
 }
 

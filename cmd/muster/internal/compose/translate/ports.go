@@ -101,7 +101,7 @@ func (c *container) publishPorts() {
 			continue
 		}
 		forwarded := servicePort(p.Protocol, cmp.Or(p.HostPort, p.ContainerPort), p.ContainerPort)
-		if entry.AppProtocol != "" {
+		if len(validation.IsQualifiedName(entry.AppProtocol)) == 0 { // It is only a hint.
 			forwarded.AppProtocol = &entry.AppProtocol
 		}
 		if p.HostIP != loopback {

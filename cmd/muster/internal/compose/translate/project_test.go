@@ -29,7 +29,7 @@ secrets: {password: {environment: DB_PASSWORD}}`
 
 func TestProject(t *testing.T) {
 	enterProject(t)
-	options := translate.Options{Domains: []string{"proxy=shop.example.com"}, Images: map[string]string{"web": "web@sha256:1"}}
+	options := translate.Options{Domains: []string{"proxy=shop.example.com"}, Images: map[string]string{"shop-web": "web@sha256:1"}}
 	run(t, shop, options).expect(t, shop, `
 		services my_db[][] my-db[][] migrate[{my_db service_healthy true false}][] web[
 		services [https://shop.example.com]
@@ -147,4 +147,10 @@ services:
 		warnings !service b
 		warnings volume data: driver_opts has no effect
 		volumes Claim:data`)
+}
+
+func TestSwarmTemplates(t *testing.T) {
+	checkWeb(t, map[string]string{`environment: {A: "{{.Task.Slot}}", B: "{{.Text}}"}`: "warnings template in A\nwarnings !in B"})
+	const slots = `{services: {db: {image: app, volumes: ["db:/db"]}}, volumes: {db: {name: "db-{{.Task.Slot}}"}}}`
+	run(t, slots, translate.Options{}).expect(t, slots, "error all replicas would share")
 }

@@ -27,7 +27,9 @@ func (c *container) setHosts() {
 	}
 	for _, name := range sortedKeys(c.spec.ExtraHosts) {
 		for _, address := range c.spec.ExtraHosts[name] {
-			c.addHost(name, address)
+			for host := range strings.FieldsSeq(name) { // Docker copies the text to /etc/hosts.
+				c.addHost(host, address)
+			}
 		}
 	}
 }

@@ -81,6 +81,7 @@ func (c *container) setSecurityOption(option string, security *corev1.SecurityCo
 	}
 	switch {
 	case name == "no-new-privileges" && value == "false", name == "apparmor" && value == "docker-default":
+	case name == "systempaths" && c.spec.Privileged:
 	case name == "no-new-privileges" && !c.spec.Privileged:
 		security.AllowPrivilegeEscalation = new(false)
 	case name == "no-new-privileges", name == "label", strings.HasPrefix(name, "label:"):

@@ -113,3 +113,25 @@ func TestRestrictedLevel(t *testing.T) {
 		`user: app`:              "Deployment !runAsNonRoot",
 	})
 }
+
+func TestSettingsWithAnEquivalent(t *testing.T) {
+	const router = `expose: [80], labels: ['traefik.http.routers.a.rule=Host("a.example")', traefik.http.routers.a.tls=true,
+  traefik.http.routers.a.middlewares=m, traefik.http.middlewares.m.`
+	checkWeb(t, map[string]string{
+		`privileged: true, device_cgroup_rules: [a], security_opt: [systempaths=unconfined]`: "Deployment privileged:true",
+
+		`device_cgroup_rules: [a]`:                                        "error use privileged: true",
+		`devices: [/dev/net/tun], volumes: ["/dev/net/tun:/dev/net/tun"]`: "Deployment path:/dev/net/tun",
+		`volumes: ["/dev/shm:/a:rshared"]`:                                "Deployment HostToContainer",
+		`volumes: ["/dev/shm:/a:rshared"], cap_add: [SYS_ADMIN]`:          "error needs privileged",
+		`extra_hosts: ["a b:192.0.2.1"]`:                                  "Deployment hostnames:[b]",
+		`ports: [{target: 80, app_protocol: HTTP 2}]`:                     "Service !appProtocol",
+		`deploy: {update_config: {delay: 20m}}`:                           "Deployment progressDeadlineSeconds:1800",
+		`deploy: {placement: {preferences: [spread: node.id]}}`:           "Deployment topologyKey:kubernetes.io/hostname",
+		`deploy: {placement: {constraints: [node.hostname == Big]}}`:      "Deployment values:[big]",
+		`deploy: {mode: replicated-job}, restart: "on-failure:2"`:         "Job backoffLimit:2\nJob restartPolicy:Never",
+		router + `buffering.maxRequestBodyBytes=100]`:                     "Ingress proxy-body-size:100",
+		router + `headers.customRequestHeaders.X-Forwarded-Proto=https]`:  "Ingress host:a.example",
+		router + `headers.frameDeny=true]`:                                "error middleware m is not supported",
+	})
+}

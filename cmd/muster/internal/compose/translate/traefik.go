@@ -220,6 +220,11 @@ func (t *translator) setMiddleware(r *route, kind string, take func(key string) 
 		take("permanent")
 		r.plain = false
 		return take("scheme") == "https" && cmp.Or(take("port"), "443") == "443" && (r.tls || set("force-ssl-redirect", "true"))
+	case "headers": // The ingress sets this header anyway.
+		return r.tls && !r.plain && take("customrequestheaders.x-forwarded-proto") == "https"
+	case "buffering":
+		take("memrequestbodybytes")
+		return set("proxy-request-buffering", "on") && set("proxy-body-size", cmp.Or(take("maxrequestbodybytes"), "0"))
 	case "ipallowlist", "ipwhitelist":
 		return set("allowlist-source-range", strings.Join(splitList(take("sourcerange")), ","))
 	case "basicauth":

@@ -31,12 +31,17 @@ func (t *translator) addSecret(at project.Path, owner *pod, name string, data ma
 	return name
 }
 
+var swarmTemplate = pattern(`\{\{[^}]*\.(Service|Node|Task)\.`)
+
 // addVariables puts the environment in Secrets, where $ has no meaning. A name that is not a valid key of a Secret,
 // such as list[0], is in the pod's spec and refers to a second Secret.
 func (c *container) addVariables() {
 	plain, others := map[string][]byte{}, map[string][]byte{}
 	var renamed []string
 	for _, name := range sortedKeys(c.variables) {
+		if swarmTemplate().MatchString(c.variables[name]) {
+			c.warn(c.at.At("environment", name), "the Swarm template in %s is not expanded, as in Docker Compose", name)
+		}
 		switch {
 		case len(validation.IsRelaxedEnvVarName(name)) > 0:
 			c.reject(c.at.At("environment", name), "the name of the variable %q is empty or not printable ASCII; rename the variable", name)

@@ -84,9 +84,12 @@ func (t *translator) job(p *pod, meta metav1.ObjectMeta) *unstructured.Unstructu
 	replicas := int32(p.first().GetScale())
 	spec := batchv1.JobSpec{Completions: &replicas, Parallelism: &replicas, BackoffLimit: new(int32(0))}
 	p.Spec.RestartPolicy = corev1.RestartPolicyNever
-	if policy, attempts := restartOf(p.first()); policy != "" && policy != "no" {
-		p.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
-		spec.BackoffLimit = new(cmp.Or(attempts, 6))
+	switch policy, attempts := restartOf(p.first()); {
+	case policy == "" || policy == "no":
+	case attempts > 0: // With OnFailure, the Job would fail as soon as its last attempt starts.
+		spec.BackoffLimit = &attempts
+	default:
+		p.Spec.RestartPolicy, spec.BackoffLimit = corev1.RestartPolicyOnFailure, new(int32(6))
 	}
 	if deployOf(p.first()).UpdateConfig != nil {
 		t.warn(p.first().at.At("deploy", "update_config"), "deploy.update_config has no effect on a service that runs once")
@@ -165,7 +168,9 @@ func (t *translator) deployment(p *pod, meta metav1.ObjectMeta) *unstructured.Un
 		drain(p)
 	}
 	spec := appsv1.DeploymentSpec{Replicas: &replicas, Selector: t.selector(p), Template: p.PodTemplateSpec, Strategy: strategy}
-	spec.MinReadySeconds = seconds(update.Delay)
+	if spec.MinReadySeconds = seconds(update.Delay); update.Delay > 0 { // The delay must not use up the default deadline.
+		spec.ProgressDeadlineSeconds = new(seconds(update.Delay + types.Duration(10*time.Minute)))
+	}
 	return toUnstructured(appsv1.SchemeGroupVersion.WithKind("Deployment"), &appsv1.Deployment{ObjectMeta: meta, Spec: spec})
 }
 
