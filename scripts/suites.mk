@@ -64,8 +64,10 @@ test-monitoring: ARGS += $(if $(RULES),-args -rules '$(abspath $(RULES))')
 test-operators: ## Build and run third-party operators; slow, needs root
 test-plugins: ## Build and run third-party CSI drivers, a device plugin, csi-sanity and crictl; slow, needs root
 
-test-docker-compose: images debian-docker ## Run the same Compose projects with Docker Compose and with Muster; needs root, docker-compose and traefik
+test-docker-compose: images ## Run the same Compose projects with Docker Compose and with Muster; needs root, docker-compose and traefik
 	@scripts/debian-unpack servers postgresql-15 postgresql-client-15 redis-server redis-tools nginx
+	@scripts/debian-unpack builders podman buildah iptables
+	@integration/thirdparty/dockercompose/testdata/unpack-docker build/hosts/docker-sid
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/dockercompose -- -tags long -parallel 4 -count 1 -timeout 60m $(ARGS)
 
 test-envtest: build ## Run other projects' envtest suites on Muster and on Kubernetes, and compare results, time and memory; ONLY=jobset; needs root and micromamba
