@@ -109,7 +109,7 @@ type Config struct {
 	// Disable lists the disabled components; see Components.
 	Disable []string
 	// Controllers selects controllers by name, for test clusters: "all" selects every controller, and "-NAME" excludes one.
-	// If it is nil, all controllers run.
+	// If it is nil, all controllers run. Otherwise nodes are not monitored, and keep the conditions that tests give them.
 	Controllers []string
 	// LoadBalancerPool is the address pool for Services of type LoadBalancer. If it is empty, they get the
 	// nodes' addresses.
@@ -293,7 +293,7 @@ func (m *Manager) lead(ctx context.Context) error {
 	if Selects(m.cfg.Controllers, m.volumes.Name()) {
 		g.Go(func() error { return m.snapshots.Run(ctx) })
 	}
-	if Selects(m.cfg.Controllers, m.nodes.Name()) {
+	if m.cfg.Controllers == nil {
 		g.Go(func() error { return m.monitor.Run(ctx) })
 	}
 	// After a restart, nothing is scheduled until the pods are cached, and the collector's lists would delay that.

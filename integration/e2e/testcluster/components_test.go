@@ -5,6 +5,7 @@ package testcluster_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,9 +25,16 @@ func session(t *testing.T, kubeconfig string, steps ...harness.Step) {
 }
 
 // startEnvtest returns the kubeconfig files of the administrator and of the user "reader".
-func startEnvtest(t *testing.T, flags string) (admin, reader string) {
+func startEnvtest(t *testing.T, flags string, serverFlags ...string) (admin, reader string) {
 	dir := t.TempDir()
 	environment := envtest.Environment{BinaryAssetsDirectory: shell(t, dir, "muster test-cluster assets assets "+flags), ControlPlaneStartTimeout: poll.Limit}
+	for _, flag := range serverFlags {
+		if name, value, ok := strings.Cut(flag, "="); ok {
+			environment.ControlPlane.GetAPIServer().Configure().Set(name, value)
+		} else {
+			environment.ControlPlane.GetAPIServer().Configure().Enable(name)
+		}
+	}
 	_, err := environment.Start()
 	must(t, err)
 	t.Cleanup(func() { must(t, environment.Stop()) })
@@ -68,6 +76,34 @@ func TestEnvtestWithSelectedControllers(t *testing.T) {
 	)
 }
 
+func TestEnvtestWithServerFlags(t *testing.T) {
+	admin, _ := startEnvtest(t, "--controllers node --scheduler --nodes 1", "service-cluster-ip-range=10.0.0.1/24,fd00::/108",
+		"endpoint-reconciler-type=none", "enable-garbage-collector", "shutdown-send-retry-after", "watch-cache=false", "audit-log-path=-")
+	session(t, admin,
+		harness.Step{Args: "run web --image web"},
+		harness.Step{Args: "get pod web -o jsonpath={.status.podIPs[*].ip}", Want: "^198.18.0.1 2001:2::1$", Poll: true},
+		harness.Step{Args: "get node node1 -o jsonpath={.spec.podCIDRs[*]}", Want: "^198.18.0.0/24 2001:2::/", Poll: true},
+	)
+}
+
+// The pause is longer than Kubernetes' grace period for heartbeats.
+func TestNodesStayReadyAfterAPause(t *testing.T) {
+	got := shell(t, t.TempDir(), `muster test-cluster run --controllers all --nodes 2 -- sh -c '
+		sleep 2; kill -STOP $PPID; sleep 55; kill -CONT $PPID; sleep 8
+		kubectl get nodes -o "jsonpath={..conditions[*].status}"'`)
+	if !strings.HasSuffix(got, "True True") {
+		t.Errorf("the conditions are %q", got)
+	}
+}
+
+func TestSimulatedNodeFailure(t *testing.T) {
+	plane := sdktest.StartControlPlane(t, "--controllers=all", "--nodes=2")
+	session(t, plane.Kubeconfig,
+		harness.Step{Args: `patch node node1 --subresource status -p '{"status":{"conditions":[{"type":"Ready","status":"False"}]}}'`},
+		harness.Step{Args: "get node node1 -o jsonpath={.spec.taints}", Want: "NoExecute", Poll: true},
+	)
+}
+
 func TestSimulatedNodes(t *testing.T) {
 	plane := sdktest.StartControlPlane(t, "--controllers=all", "--scheduler", "--nodes=2")
 	_, err := sdk.Get[*corev1.Node](t.Context(), plane.Client, "", "node2")
@@ -88,6 +124,7 @@ func TestSimulatedNodes(t *testing.T) {
 		kubectl -n a patch $(kubectl -n a get pods -l job-name=once -o name) --subresource status -p '{"status":{"phase":"Succeeded"}}'`)
 	session(t, plane.Kubeconfig,
 		harness.Step{Args: "-n a get job once", Want: "Complete", Poll: true},
+		harness.Step{Args: "-n a get pods -l job-name=once", Want: "0/1 +Completed", Poll: true},
 		harness.Step{Args: "delete namespace a", Want: "deleted"},
 		harness.Step{Args: "get persistentvolumes", Want: "^No resources found", Poll: true},
 	)

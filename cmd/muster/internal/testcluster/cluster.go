@@ -146,7 +146,8 @@ func (c *cluster) startControllers(ctx context.Context) error {
 	network := c.server.Networking
 	manager, err := controllermanager.New(controllermanager.Config{
 		Client: client, Identity: name, Peers: c, Controllers: c.selection(), RootCA: c.server.KeyPair.CAPEM(), ProbeDial: dialNode, Logger: c.Logger,
-		PodCIDR: network.PodCIDR, NodeMaskSize: network.NodeMaskSize, Disable: []string{controllermanager.Ingress, controllermanager.LoadBalancer},
+		PodCIDR: network.PodCIDR, NodeMaskSize: network.NodeMaskSize, SecondPart: network.SecondPart,
+		Disable: []string{controllermanager.Ingress, controllermanager.LoadBalancer},
 	})
 	if err == nil {
 		c.run(ctx, manager.Run)

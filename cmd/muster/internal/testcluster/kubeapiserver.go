@@ -6,11 +6,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -34,7 +34,6 @@ func RunKubeAPIServer(ctx context.Context, o Options, args []string) error {
 
 func (c *cluster) parseFlags(args []string) error {
 	s, flags := &c.server, pflag.NewFlagSet("kube-apiserver", pflag.ContinueOnError)
-	flags.SetOutput(io.Discard)
 	host, port := flags.String("bind-address", loopback, ""), flags.String("secure-port", "6443", "")
 	certDir, certFile, keyFile := flags.String("cert-dir", "", ""), flags.String("tls-cert-file", "", ""), flags.String("tls-private-key-file", "", "")
 	signingKey, publicKeys := flags.String("service-account-signing-key-file", "", ""), flags.StringArray("service-account-key-file", nil, "")
@@ -57,8 +56,11 @@ func (c *cluster) parseFlags(args []string) error {
 		return err
 	})
 	c.addListFlags(flags)
-	if err := flags.Parse(slices.DeleteFunc(args, func(arg string) bool { return arg == "" })); err != nil {
+	if err := flags.Parse(args); err != nil {
 		return err
+	}
+	if s.Audit.PolicyFile == "" || s.Audit.Path == "" { // kube-apiserver then records nothing.
+		s.Audit = apiserver.AuditConfig{}
 	}
 	certificate, err := tls.LoadX509KeyPair(cmp.Or(*certFile, filepath.Join(*certDir, "apiserver.crt")), cmp.Or(*keyFile, filepath.Join(*certDir, "apiserver.key")))
 	if err != nil {
@@ -104,31 +106,43 @@ func (c *cluster) addListFlags(flags *pflag.FlagSet) {
 	})
 	each("authorization-mode", oneOf("RBAC", "Node"))
 	each("audit-log-format", oneOf("json"))
-	each("allow-privileged", oneOf("true"))
-	flags.Lookup("allow-privileged").NoOptDefVal = "true"
+	for _, name := range []string{"allow-privileged", "anonymous-auth", "enable-garbage-collector"} {
+		flags.BoolFunc(name, "", oneOf("true"))
+	}
 	for _, name := range []string{"feature-gates", "runtime-config"} {
 		each(name, func(item string) error { // A request for an API or a field that Muster lacks is rejected.
-			if strings.HasSuffix(strings.ToLower(item), "=false") {
+			_, value, _ := strings.Cut(item, "=")
+			if enabled, err := strconv.ParseBool(value); err == nil && !enabled {
 				return errors.New("APIs and features cannot be disabled")
 			}
 			return nil
 		})
 	}
-	for _, name := range []string{"etcd-servers", "advertise-address", "max-requests-inflight", "max-mutating-requests-inflight", "vmodule"} {
+	for _, name := range []string{
+		"advertise-address", "endpoint-reconciler-type", "etcd-prefix", "etcd-servers", "logging-format", "max-mutating-requests-inflight",
+		"max-requests-inflight", "shutdown-delay-duration", "shutdown-watch-termination-grace-period", "storage-media-type", "vmodule",
+	} {
 		flags.String(name, "", "")
+	}
+	for _, name := range []string{"profiling", "shutdown-send-retry-after", "watch-cache"} {
+		flags.Bool(name, false, "")
 	}
 	flags.IntP("v", "v", 0, "")
 }
 
 // networking adds a pod CIDR to each Service CIDR. The pod CIDRs are reserved for benchmarks (RFC 2544, RFC 5180).
 func networking(serviceCIDRs string) (clusternetwork.Plan, error) {
-	var pods []string
+	var services, pods []string
 	for cidr := range strings.SplitSeq(serviceCIDRs, ",") {
+		if _, aligned, err := net.ParseCIDR(cidr); err == nil { // kube-apiserver accepts 10.0.0.1/24.
+			cidr = aligned.String()
+		}
+		services = append(services, cidr)
 		if strings.Contains(cidr, ":") {
 			pods = append(pods, "2001:2::/56")
 		} else {
 			pods = append(pods, "198.18.0.0/16")
 		}
 	}
-	return clusternetwork.Choice{ServiceCIDR: serviceCIDRs, PodCIDR: strings.Join(pods, ",")}.Plan()
+	return clusternetwork.Choice{ServiceCIDR: strings.Join(services, ","), PodCIDR: strings.Join(pods, ",")}.Plan()
 }

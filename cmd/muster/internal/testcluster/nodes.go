@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
-	"time"
 
-	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -14,7 +12,6 @@ import (
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/sdk"
@@ -26,7 +23,7 @@ const MaxNodes = 250
 
 const kubelet = "kubelet"
 
-// startNodes registers the simulated nodes. They pass for kubelets, so that the node controller reads their Leases and sends no probes.
+// startNodes registers the simulated nodes. They send no heartbeats, because a test cluster has no node monitor.
 func (c *cluster) startNodes(ctx context.Context) error {
 	if c.Nodes == 0 {
 		return nil
@@ -55,27 +52,8 @@ func (c *cluster) startNodes(ctx context.Context) error {
 			return fmt.Errorf("register %s: %w", name, err)
 		}
 	}
-	c.run(ctx, func(ctx context.Context) error {
-		for ok := true; ok; ok = wait.Sleep(ctx, 10*time.Second) {
-			for name := range addresses {
-				c.renewLease(ctx, client, name)
-			}
-		}
-		return nil
-	})
 	caches := controller.NewCaches(controller.CachesConfig{Client: client, Logger: c.Logger})
-	return c.runControllers(ctx, caches, &simulator{client: client, caches: caches, nodes: addresses, podCIDR: c.server.Networking.PodCIDR})
-}
-
-func (c *cluster) renewLease(ctx context.Context, client *sdk.Client, node string) {
-	_, err := sdk.Apply[*coordinationv1.Lease](ctx, client, kubelet, &coordinationv1.Lease{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: corev1.NamespaceNodeLease, Name: node},
-		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &node, LeaseDurationSeconds: new(int32(40)), RenewTime: new(metav1.NowMicro())},
-	}, sdk.Force())
-	if err != nil {
-		c.Logger.Warn("renewing the Lease of a simulated node failed", "node", node, "error", err)
-	}
+	return c.runControllers(ctx, caches, &simulator{client: client, caches: caches, nodes: addresses, network: c.server.Networking})
 }
 
 func newNode(name, address string) *corev1.Node {

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
@@ -19,13 +20,13 @@ import (
 
 const gatesNotReady = "ReadinessGatesNotReady"
 
-// simulator writes what the simulated nodes would report about their pods and volumes. It leaves the status of a started pod
+// simulator writes what the simulated nodes would report about their pods and volumes. It leaves the status of a running pod
 // alone, so that a test can make the pod fail or complete.
 type simulator struct {
 	client  *sdk.Client
 	caches  *controller.Caches
 	nodes   map[string]string // addresses by name
-	podCIDR netip.Prefix
+	network clusternetwork.Plan
 
 	mu     sync.Mutex
 	lastIP netip.Addr
@@ -59,13 +60,17 @@ func (s *simulator) syncPod(ctx context.Context, pod *corev1.Pod) error {
 	case pod.DeletionTimestamp != nil && podstate.Terminal(pod):
 		return sdk.Delete[*corev1.Pod](ctx, s.client, pod.Namespace, pod.Name, sdk.DeleteOptions{UID: pod.UID, GracePeriodSeconds: new(int64(0))})
 	case pod.DeletionTimestamp != nil:
-		killed := &corev1.ContainerStateTerminated{ExitCode: 143, Reason: "Error", FinishedAt: metav1.Now()}
-		setPhase(pod, corev1.PodFailed, corev1.ContainerState{Terminated: killed})
+		terminate(pod, corev1.PodFailed, 143, "Error")
+	case pod.Status.Phase == corev1.PodFailed && allRunning(pod):
+		terminate(pod, corev1.PodFailed, 1, "Error")
+	case pod.Status.Phase == corev1.PodSucceeded && allRunning(pod):
+		terminate(pod, corev1.PodSucceeded, 0, "Completed")
 	case pod.Status.Phase == corev1.PodPending && pod.Status.StartTime == nil:
 		status, hostIP := &pod.Status, s.nodes[pod.Spec.NodeName]
 		status.StartTime, status.HostIP, status.HostIPs, status.PodIP = new(metav1.Now()), hostIP, []corev1.HostIP{{IP: hostIP}}, hostIP
 		if !pod.Spec.HostNetwork {
-			status.PodIP = s.nextIP()
+			status.PodIPs = s.nextIPs()
+			status.PodIP = status.PodIPs[0].IP
 		}
 		setPhase(pod, corev1.PodRunning, corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}})
 	case ready != nil && ready.Reason == gatesNotReady && gatesPass(pod):
@@ -77,13 +82,25 @@ func (s *simulator) syncPod(ctx context.Context, pod *corev1.Pod) error {
 	return err
 }
 
-func (s *simulator) nextIP() string {
+func (s *simulator) nextIPs() (ips []corev1.PodIP) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lastIP = s.lastIP.Next(); !s.podCIDR.Contains(s.lastIP) {
-		s.lastIP = s.podCIDR.Addr().Next()
+	if s.lastIP = s.lastIP.Next(); !s.network.PodCIDR.Contains(s.lastIP) {
+		s.lastIP = s.network.PodCIDR.Addr().Next()
 	}
-	return s.lastIP.String()
+	for _, cidr := range s.network.PodCIDRs() {
+		ips = append(ips, corev1.PodIP{IP: clusternetwork.SecondAddress(s.lastIP, s.network.PodCIDR, cidr).String()})
+	}
+	return ips
+}
+
+// allRunning is false if a test has chosen the state of a container.
+func allRunning(pod *corev1.Pod) bool {
+	return !slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running == nil })
+}
+
+func terminate(pod *corev1.Pod, phase corev1.PodPhase, code int32, reason string) {
+	setPhase(pod, phase, corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Reason: reason, FinishedAt: metav1.Now()}})
 }
 
 // setPhase gives the containers and sidecars a state. The other init containers have completed.
