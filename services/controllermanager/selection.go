@@ -26,6 +26,9 @@ func selectControllers(selection []string, all []controller.Controller) ([]contr
 		if name != "all" && !slices.Contains(known, strings.TrimPrefix(name, "-")) {
 			return nil, fmt.Errorf("unknown controller %q: use all, or any of %s", name, strings.Join(known, ", "))
 		}
+		if strings.HasPrefix(name, "-") && !slices.Contains(selection, "all") {
+			return nil, fmt.Errorf("%s omits a controller from all: use all,%[1]s", name)
+		}
 	}
 	return slices.DeleteFunc(all, func(c controller.Controller) bool { return !Selects(selection, c.Name()) }), nil
 }

@@ -115,6 +115,27 @@ func startSixteen(t *testing.T) {
 	}
 }
 
+// interruptInTerminal runs a command in a terminal, and presses Ctrl-C when the file "ready" exists.
+func interruptInTerminal(t *testing.T, dir, command string) string {
+	return shell(t, dir, `(timeout 60 sh -c 'until [ -e ready ]; do sleep 0.1; done'; printf '\003') | script -qec "exec `+command+`" /dev/null; echo status $?`)
+}
+
+func TestCommandHandlesCtrlC(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(dir+"/suite", []byte(`trap 'kubectl get services -o name; exit 3' INT; : >ready; while :; do sleep 0.1; done`), 0o600))
+	if got := interruptInTerminal(t, dir, "muster test-cluster run sh suite"); !strings.HasSuffix(got, "service/kubernetes\r\nstatus 3") {
+		t.Errorf("the command did not finish its cleanup: %q", got)
+	}
+}
+
+func TestExportLineIsQuoted(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "my tests")
+	must(t, os.Mkdir(dir, 0o700))
+	if got, want := interruptInTerminal(t, dir, "muster test-cluster run --write-kubeconfig ready"), "KUBECONFIG='"+dir+"/ready'"; !strings.Contains(got, want) {
+		t.Errorf("printed %q, want %q", got, want)
+	}
+}
+
 func TestCommandLine(t *testing.T) {
 	for script, want := range map[string]string{
 		`muster test-cluster run -- sh -c 'exit 7'; echo $? $(ls)`:                                            "^7$",
@@ -126,6 +147,10 @@ func TestCommandLine(t *testing.T) {
 		`(exec $(muster test-cluster assets a)/kube-apiserver --token-auth-file=x 2>/dev/null); echo $?`:      "unknown flag: --token-auth-file\n1$",
 		`$(muster test-cluster assets a)/kube-apiserver --disable-admission-plugins=ResourceQuota; echo $?`:   "supported values are .*ServiceAccount.*\n1$",
 		`$(muster test-cluster assets a)/etcd --listen-client-urls=http://0.0.0.0:2379; echo $?`:              "only on a loopback address.*\n1$",
+		`$(muster test-cluster assets a)/kube-apiserver --feature-gates=WatchList=0; echo $?`:                 "cannot be disabled\n1$",
+		`muster test-cluster run --controllers=-job true; echo $?`:                                            "use all,-job\n1$",
+		`muster test-cluster run --parent $(sh -c 'echo $$'); echo $? $(ls)`:                                  `before it was ready: the parent process \d+ has exited\n1$`,
+		`TMPDIR=. muster test-cluster run printenv TEST_ASSET_ETCD`:                                           "^/",
 	} {
 		if got := shell(t, t.TempDir(), script); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%s\nprinted %q, want %q", script, got, want)

@@ -31,10 +31,8 @@ func newTestCluster() *cobra.Command {
 cluster needs no privileges, listens on free loopback ports and keeps its objects in
 memory. It runs no containers; for those, use muster dev.`,
 	}
-	etcd := func(ctx context.Context, _ testcluster.Options, args []string) error {
-		return testcluster.RunEtcd(ctx, args)
-	}
-	c.AddCommand(newTestClusterRun(), newTestClusterAssets(), newEnvtestProgram("etcd", etcd), newEnvtestProgram("kube-apiserver", testcluster.RunKubeAPIServer))
+	c.AddCommand(newTestClusterRun(), newTestClusterAssets(),
+		newEnvtestProgram("etcd", testcluster.RunEtcd), newEnvtestProgram("kube-apiserver", testcluster.RunKubeAPIServer))
 	return c
 }
 
@@ -107,7 +105,7 @@ until you interrupt the cluster or its parent process exits.`,
 				return runWithVariables(ctx, c, args, append(variables, "KUBECONFIG="+kubeconfig))
 			}
 			if cmdline.IsTerminal(c.OutOrStdout()) {
-				kubeconfig = "The test cluster is ready. Press Ctrl-C to delete it. In another terminal, run:\n\n  export KUBECONFIG=" + kubeconfig
+				kubeconfig = "The test cluster is ready. Press Ctrl-C to delete it. In another terminal, run:\n\n  export KUBECONFIG=" + testcluster.ShellQuote(kubeconfig)
 			}
 			_, _ = fmt.Fprintln(c.OutOrStdout(), kubeconfig)
 			<-ctx.Done()
@@ -121,6 +119,11 @@ func runWithVariables(ctx context.Context, c *cobra.Command, args, variables []s
 	command := exec.CommandContext(ctx, args[0], args[1:]...)
 	command.Env, command.Stdin, command.Stdout, command.Stderr = append(os.Environ(), variables...), c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()
 	command.Cancel, command.WaitDelay = func() error { return command.Process.Signal(syscall.SIGTERM) }, 10*time.Second
+	if cmdline.IsTerminal(command.Stdin) {
+		// Ctrl-C and Ctrl-\ reach the command too. A debugger continues after them, and a suite cleans up.
+		signal.Ignore(syscall.SIGINT)                                           // Removes the handler of Main.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGQUIT) // The command would inherit an ignored signal.
+	}
 	err := command.Run()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		if status := exit.Sys().(syscall.WaitStatus); status.Signaled() {

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
@@ -19,17 +17,22 @@ import (
 
 const scriptHeader = "#!/bin/sh\n# Written by muster test-cluster.\n"
 
-// WriteAssets writes the programs that envtest runs to an absolute directory. It returns the variables that select them, even if a
+// ShellQuote returns s as one word of a shell command.
+func ShellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+
+// WriteAssets writes the programs that envtest runs to a directory. It returns the variables that select them, even if a
 // Makefile sets KUBEBUILDER_ASSETS again.
 func WriteAssets(dir string, o Options) (environment []string, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+	if dir, err = filepath.Abs(dir); err != nil { // The tests of each package run in its directory.
+		return nil, err
+	}
 	// envtest first searches the help for flags of old versions, which is not worth starting the binary.
-	run := `[ "$1" != --help ] || { echo 'See muster test-cluster assets --help.'; exit; }` + "\nexec " + quote(self) + " test-cluster "
-	options := fmt.Sprintf("--controllers=%s --scheduler=%t --nodes=%d", quote(strings.Join(o.Controllers, ",")), o.Scheduler, o.Nodes)
+	run := `[ "$1" != --help ] || { echo 'See muster test-cluster assets --help.'; exit; }` + "\nexec " + ShellQuote(self) + " test-cluster "
+	options := fmt.Sprintf("--controllers=%s --scheduler=%t --nodes=%d", ShellQuote(strings.Join(o.Controllers, ",")), o.Scheduler, o.Nodes)
 	scripts := map[string]string{"etcd": run + "etcd", "kube-apiserver": run + "kube-apiserver " + options}
 	for name := range scripts {
 		if old, err := os.ReadFile(filepath.Join(dir, name)); err == nil && !strings.HasPrefix(string(old), scriptHeader) {
@@ -51,28 +54,21 @@ func WriteAssets(dir string, o Options) (environment []string, err error) {
 }
 
 // RunEtcd takes etcd's arguments, and passes envtest's health check until ctx ends. The API server has its own store.
-func RunEtcd(ctx context.Context, args []string) error {
+func RunEtcd(ctx context.Context, _ Options, args []string) error {
 	flags := pflag.NewFlagSet("etcd", pflag.ContinueOnError)
 	flags.ParseErrorsAllowlist.UnknownFlags = true
-	urls := flags.String("listen-client-urls", "", "")
+	url := flags.String("listen-client-urls", "", "")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	address, err := url.Parse(*urls)
-	if err != nil {
-		return err
-	}
-	listener, err := listenOnLoopback(address.Host)
+	listener, err := listenOnLoopback(strings.TrimPrefix(*url, "http://"))
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
-	server := http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/health" {
-			http.Error(w, "a Muster test cluster has no etcd", http.StatusNotFound)
-		}
-	})}
-	if err := server.Serve(listener); ctx.Err() == nil {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/health", func(http.ResponseWriter, *http.Request) {})
+	if err := http.Serve(listener, mux); ctx.Err() == nil {
 		return err
 	}
 	return nil

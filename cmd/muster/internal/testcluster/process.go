@@ -56,6 +56,8 @@ func (c *cluster) serve(parent context.Context, use func(context.Context) error)
 	c.fail, c.server.DataDir = fail, dir.Name()
 	if err = c.start(ctx); err == nil {
 		err = use(ctx)
+	} else if parent.Err() != nil {
+		return fmt.Errorf("the test cluster stopped before it was ready: %w", context.Cause(parent))
 	}
 	if ctx.Err() != nil && parent.Err() == nil {
 		return fmt.Errorf("the test cluster failed: %w", context.Cause(ctx))
