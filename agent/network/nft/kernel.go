@@ -12,6 +12,8 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/internal/linux/netlist"
 )
 
 // chunk is the number of elements per message: a netlink attribute holds at most 64 KiB.
@@ -176,6 +178,7 @@ func countRules(t *nftables.Table, chain string) (int, error) {
 	if chain != "" {
 		req.AddData(nl.NewRtAttr(unix.NFTA_RULE_CHAIN, nl.ZeroTerminated(chain)))
 	}
-	messages, err := req.Execute(unix.NETLINK_NETFILTER, 0)
+	// A change to any table, such as Docker's, interrupts the dump.
+	messages, err := netlist.Whole(func() ([][]byte, error) { return req.Execute(unix.NETLINK_NETFILTER, 0) })
 	return len(messages), err
 }
