@@ -23,6 +23,21 @@ func (f *failure) note(convert Convert) Convert {
 	}
 }
 
+// lossless adapts a conversion to an apply. The library passes the merged object through the version of each manager and
+// stores what comes back, so a field that a conversion prunes would be lost.
+func lossless(convert Convert) Convert {
+	return func(to *registry.Kind, obj registry.Object) (registry.Object, error) {
+		if to.Conversion.Local { // Without a webhook, a field has the same path in all versions.
+			return obj, nil
+		}
+		out, err := convert(to, obj)
+		if result, ok := out.(interface{ Pruned() []error }); ok && err == nil && len(result.Pruned()) > 0 {
+			return nil, fmt.Errorf("the conversion webhook's result for %s has a field not declared in schema: %w", to.GVK.GroupVersion(), result.Pruned()[0])
+		}
+		return out, err
+	}
+}
+
 // UpdateConverted is Update for a kind with a Conversion, whose objects are in the client's
 // version. To compare them in the versions that other managers use, it converts them. If that
 // fails, the error is returned, and the fields stay as they were.

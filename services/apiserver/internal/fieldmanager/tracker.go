@@ -196,7 +196,7 @@ func (t *Tracker) Apply(k *registry.Kind, sub string, live registry.Object, conf
 	}
 	library, failed := known.library, new(failure)
 	if k.Conversion != nil {
-		if library, err = known.with(failed.note(convert)); err != nil {
+		if library, err = known.with(failed.note(lossless(convert))); err != nil {
 			return nil, err
 		}
 	}

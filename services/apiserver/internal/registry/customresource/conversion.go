@@ -98,7 +98,7 @@ func convert(ctx context.Context, by Convert, to *registry.Kind, objects []regis
 	out := make([]registry.Object, len(list.Items))
 	for i := range list.Items {
 		obj := to.New().(*Object)
-		if _, err := obj.SetContent(list.Items[i].Object, false); err != nil {
+		if obj.pruned, err = obj.SetContent(list.Items[i].Object, true); err != nil {
 			return nil, fmt.Errorf("decode the conversion webhook's response for %s at index %d: %w", to.GVK, i, err)
 		}
 		obj.version.pruneAndDefault(obj.Fields)

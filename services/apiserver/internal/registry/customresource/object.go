@@ -25,6 +25,7 @@ type Object struct {
 	Fields map[string]any
 
 	version *version
+	pruned  []error
 }
 
 var _ registry.Unstructured = (*Object)(nil)
@@ -42,10 +43,13 @@ func (o *Object) Empty() registry.Object { return o.version.newObject() }
 
 // DeepCopyObject implements runtime.Object.
 func (o *Object) DeepCopyObject() runtime.Object {
-	out := &Object{TypeMeta: o.TypeMeta, Fields: runtime.DeepCopyJSON(o.Fields), version: o.version}
+	out := &Object{TypeMeta: o.TypeMeta, Fields: runtime.DeepCopyJSON(o.Fields), version: o.version, pruned: o.pruned}
 	o.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
 	return out
 }
+
+// Pruned returns an error for each field that a conversion returned, but that the object's version does not declare.
+func (o *Object) Pruned() []error { return o.pruned }
 
 // GetObjectKind implements runtime.Object.
 func (o *Object) GetObjectKind() schema.ObjectKind { return &o.TypeMeta }
