@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strconv"
 	"strings"
@@ -21,6 +22,12 @@ func (s *Server) hooks(fields *fieldmanager.Tracker) ([]admission.Hook, error) {
 	policies, err := policy.New(policy.Config{Permissions: permissions, Fields: fields})
 	if err != nil {
 		return nil, err
+	}
+	switch test := s.config.TestCluster; {
+	case test.disables("MutatingAdmissionWebhook") != test.disables("ValidatingAdmissionWebhook"):
+		return nil, errors.New("disable both MutatingAdmissionWebhook and ValidatingAdmissionWebhook, or neither")
+	case test.disables("MutatingAdmissionWebhook"):
+		return []admission.Hook{policies}, nil
 	}
 	webhooks, err := webhook.New(webhook.Config{Services: services{s}, Permissions: permissions, Logger: s.config.Logger})
 	if err != nil {

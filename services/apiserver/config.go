@@ -176,7 +176,7 @@ func (c Config) withDefaults() (Config, error) {
 
 func (c Config) registryOptions() registry.Options {
 	o := registry.Options{ServiceCIDRs: c.Networking.ServiceCIDRs(), PodCIDRs: c.Networking.PodCIDRs(), RootCA: c.KeyPair.CAPEM}
-	o.EmptyNamespaces = c.TestCluster.EmptyNamespaces
+	o.EmptyNamespaces, o.NoStorageProtection = c.TestCluster.EmptyNamespaces, c.TestCluster.disables("StorageObjectInUseProtection")
 	if c.ActedOn != nil {
 		o.ActedOn = map[string]bool{ // by the server itself
 			csrsigner.Resource: true, "validatingadmissionpolicies": true, "flowschemas": true, "prioritylevelconfigurations": true, "servicecidrs": true,

@@ -3,6 +3,7 @@ package apiserver
 import (
 	"cmp"
 	"crypto/tls"
+	"slices"
 
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 )
@@ -25,5 +26,7 @@ type TestCluster struct {
 
 // AdmissionPlugins returns the admission plugins that a test cluster can disable, and those that always apply.
 func AdmissionPlugins() (optional, fixed []string) { return admission.Names() }
+
+func (t TestCluster) disables(plugin string) bool { return slices.Contains(t.DisabledPlugins, plugin) }
 
 func (c Config) issuer() string { return cmp.Or(c.TestCluster.Issuer, c.Networking.Issuer()) }

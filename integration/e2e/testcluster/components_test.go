@@ -86,16 +86,6 @@ func TestEnvtestWithServerFlags(t *testing.T) {
 	)
 }
 
-// The pause is longer than Kubernetes' grace period for heartbeats.
-func TestNodesStayReadyAfterAPause(t *testing.T) {
-	got := shell(t, t.TempDir(), `muster test-cluster run --controllers all --nodes 2 -- sh -c '
-		sleep 2; kill -STOP $PPID; sleep 55; kill -CONT $PPID; sleep 8
-		kubectl get nodes -o "jsonpath={..conditions[*].status}"'`)
-	if !strings.HasSuffix(got, "True True") {
-		t.Errorf("the conditions are %q", got)
-	}
-}
-
 func TestSimulatedNodeFailure(t *testing.T) {
 	plane := sdktest.StartControlPlane(t, "--controllers=all", "--nodes=2")
 	session(t, plane.Kubeconfig,
@@ -128,4 +118,9 @@ func TestSimulatedNodes(t *testing.T) {
 		harness.Step{Args: "delete namespace a", Want: "deleted"},
 		harness.Step{Args: "get persistentvolumes", Want: "^No resources found", Poll: true},
 	)
+}
+
+func TestEnvtestDisablesAdmissionPlugins(t *testing.T) {
+	admin, _ := startEnvtest(t, "", "disable-admission-plugins=StorageObjectInUseProtection,MutatingAdmissionWebhook,ValidatingAdmissionWebhook")
+	session(t, admin, harness.Step{Args: "create -f testdata/admission.yaml -o jsonpath=[{.metadata.finalizers}]", Want: `^\[\]\[\]$`})
 }

@@ -27,13 +27,13 @@ func plugins(o Options) Plugins {
 	}
 }
 
-// Names returns the plugins that Options can disable, and those of Kubernetes that are implemented elsewhere and always apply.
+// Names returns the plugins that a test cluster can disable, and those that always apply. Some are implemented elsewhere.
 func Names() (optional, fixed []string) {
 	for _, p := range plugins(Options{}) {
 		optional = append(optional, p.name)
 	}
-	return optional, []string{
-		"NamespaceLifecycle", "ResourceQuota", "StorageObjectInUseProtection", "NodeRestriction", "CertificateApproval", "CertificateSigning",
-		"MutatingAdmissionPolicy", "ValidatingAdmissionPolicy", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook",
+	return append(optional, "StorageObjectInUseProtection", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"), []string{
+		"NamespaceLifecycle", "ResourceQuota", "NodeRestriction", "CertificateApproval", "CertificateSigning",
+		"MutatingAdmissionPolicy", "ValidatingAdmissionPolicy",
 	}
 }

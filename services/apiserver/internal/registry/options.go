@@ -23,6 +23,8 @@ type Options struct {
 	RootCA func() []byte
 	// EmptyNamespaces creates namespaces without that ConfigMap and the default ServiceAccount.
 	EmptyNamespaces bool
+	// NoStorageProtection creates PVCs, volumes and their attribute classes without the protection finalizers.
+	NoStorageProtection bool
 	// EventTTL is how long an event is kept after its last write. The default is 1 h, like Kubernetes'
 	// --event-ttl.
 	EventTTL time.Duration

@@ -18,7 +18,7 @@ import (
 )
 
 // PersistentVolume defines the PersistentVolume kind.
-func PersistentVolume() *registry.Kind {
+func PersistentVolume(o registry.Options) *registry.Kind {
 	return registry.Define(corev1.SchemeGroupVersion, &corev1.PersistentVolumeList{}, registry.Definition[*corev1.PersistentVolume]{
 		ShortNames: []string{"pv"},
 		Status:     true,
@@ -33,9 +33,9 @@ func PersistentVolume() *registry.Kind {
 		PrepareCreate: func(obj *corev1.PersistentVolume) {
 			obj.Status.Phase = corev1.VolumePending
 			setPhaseTransition(obj)
-			protect(obj, volumebinding.VolumeProtection)
+			protect(o, obj, volumebinding.VolumeProtection)
 			if volumebinding.LocalHost(obj) != "" { // also if created manually: its node manages the data
-				protect(obj, volumebinding.LocalData)
+				protect(o, obj, volumebinding.LocalData)
 			}
 		},
 		PrepareUpdate: keepSource,

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/storage"
 )
 
@@ -27,7 +28,7 @@ func localVolume(text string) *corev1.PersistentVolume {
 }
 
 func TestLocalVolumeAnnotations(t *testing.T) {
-	kind := storage.PersistentVolume()
+	kind := storage.PersistentVolume(registry.Options{})
 	for text, valid := range map[string]bool{
 		`standby=true standby-interval=10s failover=automatic move-on-drain=true backup=false move-to=* promote=0`: true,
 		`placement={"term":2,"standby":"b","armed":true} disarmed=2 data-source={"backup":true}`:                   true,
@@ -53,7 +54,7 @@ func TestLocalVolumeAnnotations(t *testing.T) {
 
 func TestLocalVolumeUpdates(t *testing.T) {
 	const armed = `a placement={"term":2,"standby":"b","armed":true}`
-	kind := storage.PersistentVolume()
+	kind := storage.PersistentVolume(registry.Options{})
 	for _, test := range []struct {
 		old, obj string
 		valid    bool

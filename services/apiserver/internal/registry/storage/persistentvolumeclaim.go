@@ -17,7 +17,7 @@ import (
 )
 
 // PersistentVolumeClaim defines the PersistentVolumeClaim kind.
-func PersistentVolumeClaim() *registry.Kind {
+func PersistentVolumeClaim(o registry.Options) *registry.Kind {
 	return registry.Define(corev1.SchemeGroupVersion, &corev1.PersistentVolumeClaimList{}, registry.Definition[*corev1.PersistentVolumeClaim]{
 		ShortNames: []string{"pvc"}, Namespaced: true,
 		Status:    true,
@@ -25,7 +25,7 @@ func PersistentVolumeClaim() *registry.Kind {
 
 		Default:       DefaultClaim,
 		Level1:        func(obj *corev1.PersistentVolumeClaim) { unprotect(obj, volumebinding.ClaimProtection) },
-		PrepareCreate: preparePersistentVolumeClaim,
+		PrepareCreate: func(obj *corev1.PersistentVolumeClaim) { preparePersistentVolumeClaim(o, obj) },
 		PrepareUpdate: func(obj, _ *corev1.PersistentVolumeClaim) { normalizeDataSource(&obj.Spec) },
 
 		Validate: func(obj *corev1.PersistentVolumeClaim) field.ErrorList {
@@ -50,10 +50,10 @@ func DefaultClaim(obj *corev1.PersistentVolumeClaim) {
 	resourcelist.Round(obj.Status.AllocatedResources)
 }
 
-func preparePersistentVolumeClaim(obj *corev1.PersistentVolumeClaim) {
+func preparePersistentVolumeClaim(o registry.Options, obj *corev1.PersistentVolumeClaim) {
 	obj.Status.Phase = corev1.ClaimPending
 	normalizeDataSource(&obj.Spec)
-	protect(obj, volumebinding.ClaimProtection)
+	protect(o, obj, volumebinding.ClaimProtection)
 }
 
 // normalizeDataSource makes dataSource and dataSourceRef agree, unless the source is in another namespace,

@@ -8,8 +8,8 @@ import (
 
 // protect gives a new object the finalizer that keeps it while it is in use, as Kubernetes'
 // plugin StorageObjectInUseProtection does.
-func protect(obj registry.Object, finalizer string) {
-	if list := obj.GetFinalizers(); !slices.Contains(list, finalizer) {
+func protect(o registry.Options, obj registry.Object, finalizer string) {
+	if list := obj.GetFinalizers(); !o.NoStorageProtection && !slices.Contains(list, finalizer) {
 		obj.SetFinalizers(append(list, finalizer))
 	}
 }

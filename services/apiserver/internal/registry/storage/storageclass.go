@@ -134,13 +134,13 @@ func validateParameters(parameters map[string]string, path *field.Path) field.Er
 }
 
 // VolumeAttributesClass defines the VolumeAttributesClass kind.
-func VolumeAttributesClass() *registry.Kind {
+func VolumeAttributesClass(o registry.Options) *registry.Kind {
 	return registry.Define(storagev1.SchemeGroupVersion, &storagev1.VolumeAttributesClassList{}, registry.Definition[*storagev1.VolumeAttributesClass]{
 		NeedsController: true,
 		ShortNames:      []string{"vac"},
 
 		Level2:        func(obj *storagev1.VolumeAttributesClass) { unprotect(obj, volumebinding.AttributesProtection) },
-		PrepareCreate: func(obj *storagev1.VolumeAttributesClass) { protect(obj, volumebinding.AttributesProtection) },
+		PrepareCreate: func(obj *storagev1.VolumeAttributesClass) { protect(o, obj, volumebinding.AttributesProtection) },
 
 		Validate: func(obj *storagev1.VolumeAttributesClass) field.ErrorList {
 			path := field.NewPath("parameters")
