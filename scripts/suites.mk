@@ -71,7 +71,7 @@ test-docker-compose: images ## Run the same Compose projects with Docker Compose
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/dockercompose -- -tags long -parallel 4 -count 1 -timeout 60m $(ARGS)
 
 test-envtest: build ## Run other projects' envtest suites on Muster and on Kubernetes, and compare results, time and memory; ONLY=jobset; needs root and micromamba
-	go test -tags long -count 1 -parallel 1 -v -bench Start -benchtime 9x -timeout 120m ./integration/thirdparty/envtest $(ARGS)
+	go test -tags long -count 1 -parallel 3 -v -bench Start -benchtime 9x -timeout 120m ./integration/thirdparty/envtest $(ARGS)
 
 test-promql: ## Run Prometheus' PromQL test suite against the metrics history store
 	GOWORK=off go -C integration/conformance/promql test -count 1 . $(ARGS)

@@ -71,8 +71,8 @@ func TestSixteenUnprivilegedClustersEndWithTheirTests(t *testing.T) {
 	out, err := tests.StdoutPipe()
 	must(t, err)
 	must(t, tests.Start())
-	defer tests.Wait() // Until then, the parent is a zombie.
-	defer tests.Process.Kill()
+	defer func() { _ = tests.Wait() }() // Until then, the parent is a zombie.
+	defer func() { _ = tests.Process.Kill() }()
 	lines := bufio.NewReader(out)
 	if line, _ := lines.ReadString('\n'); line != "ready\n" {
 		rest, _ := io.ReadAll(lines)
@@ -111,7 +111,7 @@ func startSixteen(t *testing.T) {
 	}
 	if starting.Wait(); !t.Failed() {
 		fmt.Println("ready")
-		io.Copy(io.Discard, os.Stdin)
+		_, _ = io.Copy(io.Discard, os.Stdin)
 	}
 }
 

@@ -5,7 +5,7 @@
 // SYN after 1, 3 and 7 seconds, and should then reach a live endpoint. It also applies to TCP connections in
 // CLOSE: for 10 seconds after an endpoint's reset, the kernel reuses the entry for a new connection from the
 // same port. Established TCP connections are kept so that a terminating endpoint can finish its work, and UDP
-// flows are kept while their endpoint is serving.
+// flows are kept while their endpoint is serving. On the endpoint's node, flows.Pods deletes the rest with the pod.
 package conntrack
 
 import (
