@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"slices"
+	"time"
 
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 )
@@ -18,6 +19,8 @@ type TestCluster struct {
 	DisabledPlugins []string
 	// EmptyNamespaces creates namespaces without the default ServiceAccount and kube-root-ca.crt.
 	EmptyNamespaces bool
+	// DeletionPause is how long a pod without a grace period terminates. Suites rely on the time of a write to etcd.
+	DeletionPause time.Duration
 	// NoDNS omits the Service kube-dns.
 	NoDNS bool
 	// Ready, if not nil, makes REST clients wait until it is closed. A suite begins when its first health check succeeds.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -87,7 +88,7 @@ func (c *cluster) configure() (err error) {
 	s.Name, s.ClusterID, s.AdvertiseAddress, s.Logger, s.Dial = name, name, loopback, c.Logger, dialNode
 	s.Bootstrap, s.InMemory, s.Networking = true, true, s.Networking.OrDefault()
 	s.NoLocalStorage = c.Nodes == 0 || !c.runs("persistentvolumeclaim")
-	s.TestCluster.NoDNS, s.TestCluster.EmptyNamespaces = true, !c.runs("namespace")
+	s.TestCluster.NoDNS, s.TestCluster.EmptyNamespaces, s.TestCluster.DeletionPause = true, !c.runs("namespace"), 5*time.Millisecond
 	for _, listener := range []*net.Listener{&s.RESTListener, &s.GRPCListener, &s.RaftListener} {
 		if *listener == nil {
 			if *listener, err = net.Listen("tcp", loopback+":0"); err != nil {

@@ -39,6 +39,39 @@ func (s *Service) Delete(ctx context.Context, t Target, o metav1.DeleteOptions) 
 	return out, nil
 }
 
+// MarkAndDelete is Delete, but watchers see the deletionTimestamp of a pod even if it has no grace period, as in Kubernetes.
+// That takes a second write. If the second write fails, the pod stays terminating until the client, its node or the pod
+// garbage collector deletes it.
+func (s *Service) MarkAndDelete(ctx context.Context, t Target, o metav1.DeleteOptions) (Outcome, error) {
+	t.markOnly = t.Kind.GracePeriod != nil && len(o.DryRun) == 0
+	out, err := s.Delete(ctx, t, o)
+	if err != nil || out.Gone || !t.markOnly {
+		return out, err
+	}
+	marked, err := out.Object.Decode()
+	if err != nil || !deletable(t.Kind, marked) {
+		return out, err
+	}
+	time.Sleep(s.deletionPause)
+	removed, err := s.commit(ctx, false, func(p *plan) (Outcome, error) {
+		was, obj, err := p.load(ctx, t)
+		if err != nil {
+			return Outcome{}, err
+		}
+		if obj.GetUID() != marked.GetUID() {
+			return Outcome{}, notFound(t)
+		}
+		return p.planRemove(t, was, obj, was.Value)
+	})
+	if err == nil {
+		return removed[0], nil
+	}
+	if out.Gone = apierrors.IsNotFound(err); out.Gone { // Another client was faster.
+		return out, nil
+	}
+	return Outcome{}, err
+}
+
 func (s *Service) deleteStep(ctx context.Context, t Target, o metav1.DeleteOptions) (step, error) {
 	if err := s.authorize(ctx, "delete", t, nil); err != nil {
 		return nil, err
@@ -118,7 +151,8 @@ func withType(o metav1.DeleteOptions) *metav1.DeleteOptions {
 // end plans the removal of an object, or marks it for deletion.
 func (p *plan) end(ctx context.Context, t Target, was Stored, obj registry.Object, o metav1.DeleteOptions, now time.Time) (Outcome, error) {
 	propagate(t.Kind, obj, o)
-	if !markDeleted(t.Kind, obj, o.GracePeriodSeconds, now) {
+	t.markOnly = t.markOnly && obj.GetDeletionTimestamp() == nil
+	if !markDeleted(t.Kind, obj, o.GracePeriodSeconds, now) || t.markOnly {
 		return p.store(ctx, t, was, nil, obj)
 	}
 	if t.Kind.GracePeriod == nil { // Only a graceful deletion shows in the returned object.

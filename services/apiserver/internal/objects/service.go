@@ -53,6 +53,8 @@ const (
 
 // Config is what New needs.
 type Config struct {
+	// DeletionPause separates the two writes of MarkAndDelete.
+	DeletionPause time.Duration
 	// Kinds that are served.
 	Kinds *registry.Table
 	// Define compiles a stored CustomResourceDefinition; nil disables custom resources.
@@ -79,6 +81,8 @@ type Config struct {
 // Service reads and changes objects. All methods may be called from any
 // goroutine; all errors that a client caused are *apierrors.StatusError.
 type Service struct {
+	deletionPause time.Duration
+
 	log             *slog.Logger
 	kinds           *kinds
 	replica         Replica
@@ -116,7 +120,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	return &Service{
 		log: cfg.Logger, kinds: newKinds(cfg), replica: cfg.Replica, virtualHandlers: cfg.VirtualHandlers, measures: cfg.Measures, now: cfg.Now, json: cache,
-		auth: cfg.Authorizer, admission: admission.New(cfg.Kinds, cfg.Admission), hooks: cfg.Admission.Hooks,
+		auth: cfg.Authorizer, admission: admission.New(cfg.Kinds, cfg.Admission), hooks: cfg.Admission.Hooks, deletionPause: cfg.DeletionPause,
 		fields: cfg.Fields,
 	}, nil
 }
@@ -141,6 +145,8 @@ type Target struct {
 	seen *registry.Kind // in the client's version, if Kind is the stored one instead
 	// keepVersion is set if the object is written back in the version in which it is stored.
 	keepVersion bool
+	// markOnly makes the first deletion of an object mark it, even if it could be removed.
+	markOnly bool
 	// applied is set for a server-side apply.
 	applied bool
 }

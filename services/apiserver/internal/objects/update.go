@@ -263,7 +263,7 @@ func (p *plan) store(ctx context.Context, t Target, was Stored, old, obj registr
 	if err != nil {
 		return Outcome{}, err
 	}
-	if deletable(t.Kind, obj) {
+	if deletable(t.Kind, obj) && !t.markOnly {
 		return p.planRemove(t, was, obj, value)
 	}
 	if (bytes.Equal(value, was.Value) || len(value) == len(was.Value) && onlyTimestampsDiffer(t.Kind, obj, value, was)) && t.current(was.entry) {

@@ -34,7 +34,7 @@ func (h *Handler) delete(w http.ResponseWriter, r *http.Request, t objects.Targe
 	if manager := r.URL.Query().Get("fieldManager"); manager != "" { // The dashboard identifies itself to admission.
 		ctx = objects.WithManager(ctx, manager)
 	}
-	outcome, err := h.objects.Delete(ctx, t, o)
+	outcome, err := h.objects.MarkAndDelete(ctx, t, o)
 	if err != nil {
 		return err
 	}
