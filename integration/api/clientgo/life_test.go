@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -211,6 +212,8 @@ func (l *life) told(watcher watch.Interface) {
 		text := fmt.Sprint(e.Type, " ", obj.GetResourceVersion())
 		if e.Type == watch.Deleted {
 			text = fmt.Sprint(e.Type) // No answer says at which revision.
+		} else if _, ok := obj.(*corev1.Pod); ok && obj.GetDeletionTimestamp() != nil {
+			text = podTerminating
 		}
 		got = append(got, text)
 	}

@@ -13,6 +13,9 @@ import (
 	"k8s.io/utils/ptr"
 )
 
+// podTerminating is the event that precedes the deletion of a pod, even without a grace period. No response has its revision.
+const podTerminating = "TERMINATING"
+
 // remove deletes the object under a precondition that does not hold, and one that does.
 func (l *life) remove() {
 	l.t.Helper()
@@ -27,6 +30,9 @@ func (l *life) remove() {
 	})
 	if err != nil {
 		l.t.Fatalf("delete: %v", err)
+	}
+	if _, ok := l.now.(*corev1.Pod); ok {
+		l.events = append(l.events, podTerminating)
 	}
 	l.release()
 }
