@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
-	"github.com/musterhq/muster/internal/security/pki"
-	"github.com/musterhq/muster/services/apiserver/internal/auth/serviceaccount"
 	"github.com/musterhq/muster/services/apiserver/internal/store/snapshotfile"
 )
 
@@ -58,24 +55,4 @@ func readIdentity(in *bufio.Reader) (*Identity, error) {
 		return nil, fmt.Errorf("%w: the cluster's identity is not readable", snapshotfile.ErrDamaged)
 	}
 	return identity, nil
-}
-
-// resumed validates an identity and returns it with a new epoch. The original cluster may have been recovered
-// or restored any number of times since the backup, so the epoch is the Unix time, which exceeds them all.
-func (i *Identity) resumed(now time.Time) (*Identity, error) {
-	if i == nil {
-		return nil, errors.New("the file does not contain the cluster's CA and keys, which only encrypted backups do: restore it without --keep-identity")
-	}
-	if _, err := pki.ParseCA(i.CACertificate, i.CAKey); err != nil {
-		return nil, fmt.Errorf("the identity in the backup: %w", err)
-	}
-	if _, err := serviceaccount.ParseKeys(i.ServiceAccountKey); err != nil {
-		return nil, fmt.Errorf("the identity in the backup: %w", err)
-	}
-	if len(i.GossipKey) == 0 {
-		return nil, errors.New("the identity in the backup has no gossip key")
-	}
-	next := *i
-	next.Epoch = max(i.Epoch+1, uint64(max(0, now.Unix())))
-	return &next, nil
 }
