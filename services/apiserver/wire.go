@@ -89,7 +89,7 @@ func (s *Server) wireObjects(kinds *registry.Table) error {
 	if err != nil {
 		return err
 	}
-	converters, err := conversion.New(services{s}, s.config.Logger)
+	converters, err := conversion.New(services{s})
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/component-helpers/storage/ephemeral"
-	"k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	podvolume "github.com/musterhq/muster/agent/volume"
@@ -37,7 +36,7 @@ func (s *Volumes) find(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) (
 	if pv, err = csimigration.PersistentVolume(pv); err != nil {
 		return source{}, err
 	}
-	if err := volume.CheckNodeAffinity(pv, s.cfg.Node()); err != nil {
+	if err := volumebinding.CheckNodeAffinity(pv, s.cfg.Node()); err != nil {
 		return source{}, fmt.Errorf("PV %s does not match this node: %w", pv.Name, err)
 	}
 	block := ptr.Deref(pv.Spec.VolumeMode, "") == corev1.PersistentVolumeBlock

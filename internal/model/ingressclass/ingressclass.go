@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	networkingv1 "k8s.io/api/networking/v1"
-	networkingv1beta1 "k8s.io/api/networking/v1beta1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -27,7 +26,7 @@ func Of(ing *networkingv1.Ingress) string {
 	if name := ing.Spec.IngressClassName; name != nil {
 		return *name
 	}
-	return ing.Annotations[networkingv1beta1.AnnotationIngressClass]
+	return ing.Annotations["kubernetes.io/ingress.class"]
 }
 
 // Ours reports whether Muster serves an Ingress, given all IngressClasses. Muster serves an Ingress that no

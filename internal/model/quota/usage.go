@@ -10,10 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/runtime"
 	resourcehelper "k8s.io/component-helpers/resource"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
 type resourceQuantity = resource.Quantity
@@ -178,7 +178,7 @@ func serviceUsage(service *corev1.Service) corev1.ResourceList {
 // claimUsage counts a PVC's storage, in total and for its StorageClass.
 func claimUsage(claim *corev1.PersistentVolumeClaim) corev1.ResourceList {
 	used := corev1.ResourceList{}
-	class := volumehelper.GetPersistentVolumeClaimClass(claim)
+	class := volumebinding.ClaimClass(claim)
 	set := func(name corev1.ResourceName, value resource.Quantity) {
 		used[name] = value
 		if class != "" {

@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
 )
@@ -24,12 +23,12 @@ const preResizeCapacity = "volume.alpha.kubernetes.io/pre-resize-capacity"
 func Bind(claim *corev1.PersistentVolumeClaim, volume *corev1.PersistentVolume) (*corev1.PersistentVolumeClaim, *corev1.PersistentVolume) {
 	claim, volume = claim.DeepCopy(), volume.DeepCopy()
 	if claim.Spec.VolumeName == "" {
-		metav1.SetMetaDataAnnotation(&claim.ObjectMeta, volumehelper.AnnBoundByController, yes)
+		metav1.SetMetaDataAnnotation(&claim.ObjectMeta, AnnotationBoundByController, yes)
 	}
-	if !volumehelper.IsVolumeBoundToClaim(volume, claim) {
-		metav1.SetMetaDataAnnotation(&volume.ObjectMeta, volumehelper.AnnBoundByController, yes)
+	if !ClaimedBy(volume, claim) {
+		metav1.SetMetaDataAnnotation(&volume.ObjectMeta, AnnotationBoundByController, yes)
 	}
-	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, volumehelper.AnnBindCompleted, yes)
+	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, AnnotationBindCompleted, yes)
 	claim.Spec.VolumeName = volume.Name
 	claim.Status.AccessModes = slices.Clone(volume.Spec.AccessModes)
 	if claim.Status.Phase != corev1.ClaimBound { // Later the capacities may differ, during an expansion.
@@ -55,10 +54,10 @@ func reference(claim *corev1.PersistentVolumeClaim) *corev1.ObjectReference {
 // driver.
 func Provisioned(claim *corev1.PersistentVolumeClaim, provisioner, node string) *corev1.PersistentVolumeClaim {
 	claim, provisioner = claim.DeepCopy(), csimigration.Driver(provisioner)
-	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, volumehelper.AnnStorageProvisioner, provisioner)
-	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, volumehelper.AnnBetaStorageProvisioner, provisioner)
+	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, AnnotationProvisioner, provisioner)
+	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, AnnotationBetaProvisioner, provisioner)
 	if node != "" {
-		metav1.SetMetaDataAnnotation(&claim.ObjectMeta, volumehelper.AnnSelectedNode, node)
+		metav1.SetMetaDataAnnotation(&claim.ObjectMeta, AnnotationSelectedNode, node)
 	}
 	return claim
 }

@@ -11,7 +11,6 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -47,7 +46,7 @@ func NewLocal(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass
 	volume := &corev1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{
 			Name:        name,
-			Annotations: map[string]string{volumehelper.AnnDynamicallyProvisioned: LocalProvisioner},
+			Annotations: map[string]string{AnnotationProvisionedBy: LocalProvisioner},
 			Finalizers:  []string{VolumeProtection, LocalData},
 		},
 		Spec: corev1.PersistentVolumeSpec{

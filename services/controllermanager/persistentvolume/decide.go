@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -60,10 +59,10 @@ func (d *decision) phase(phase corev1.PersistentVolumePhase) {
 
 // migrate hands a volume of an in-tree provisioner over to the CSI driver's sidecars.
 func (d *decision) migrate() {
-	provisioner := d.Volume.Annotations[volumehelper.AnnDynamicallyProvisioned]
+	provisioner := d.Volume.Annotations[volumebinding.AnnotationProvisionedBy]
 	if driver := csimigration.Driver(provisioner); driver != provisioner {
-		d.Volume.Annotations[volumehelper.AnnMigratedTo] = driver
-		drop(d.Volume, volumehelper.PVDeletionInTreeProtectionFinalizer)
+		d.Volume.Annotations[volumebinding.AnnotationMigratedTo] = driver
+		drop(d.Volume, volumebinding.InTreeDeletionProtection)
 	}
 }
 
@@ -90,8 +89,8 @@ func (d *decision) hasCopies() bool { return localvolume.PlacementOf(d.Volume).H
 
 // externallyDeleted reports whether an external provisioner or driver deletes the volume.
 func externallyDeleted(volume *corev1.PersistentVolume) bool {
-	_, made := volume.Annotations[volumehelper.AnnDynamicallyProvisioned]
-	return made || volume.Annotations[volumehelper.AnnMigratedTo] != "" || volume.Spec.CSI != nil || volume.Spec.FlexVolume != nil
+	_, made := volume.Annotations[volumebinding.AnnotationProvisionedBy]
+	return made || volume.Annotations[volumebinding.AnnotationMigratedTo] != "" || volume.Spec.CSI != nil || volume.Spec.FlexVolume != nil
 }
 
 func (d *decision) fail(reason, message string) {
@@ -102,13 +101,13 @@ func (d *decision) fail(reason, message string) {
 
 // unbind releases a volume whose PVC is bound to another one.
 func (d *decision) unbind() {
-	_, made := d.Volume.Annotations[volumehelper.AnnDynamicallyProvisioned]
+	_, made := d.Volume.Annotations[volumebinding.AnnotationProvisionedBy]
 	if made && d.Volume.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
 		d.release()
 		return
 	}
-	if metav1.HasAnnotation(d.Volume.ObjectMeta, volumehelper.AnnBoundByController) {
-		delete(d.Volume.Annotations, volumehelper.AnnBoundByController)
+	if metav1.HasAnnotation(d.Volume.ObjectMeta, volumebinding.AnnotationBoundByController) {
+		delete(d.Volume.Annotations, volumebinding.AnnotationBoundByController)
 		d.Volume.Spec.ClaimRef = nil
 	} else {
 		d.Volume.Spec.ClaimRef.UID = "" // A user pre-bound it to a PVC of that name.

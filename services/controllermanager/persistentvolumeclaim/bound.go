@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
@@ -21,7 +20,7 @@ func (d *decision) syncBound() {
 		d.markLost("ClaimLost", "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!")
 	case d.Volume == nil:
 		d.markLost("ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!")
-	case d.Volume.Spec.ClaimRef != nil && !volumehelper.IsVolumeBoundToClaim(d.Volume, d.Claim):
+	case d.Volume.Spec.ClaimRef != nil && !volumebinding.ClaimedBy(d.Volume, d.Claim):
 		d.markLost("ClaimMisbound", "Two claims are bound to the same volume, this one is bound incorrectly")
 	case d.Volume.Spec.ClaimRef == nil || d.Volume.Spec.ClaimRef.UID == "" || d.Claim.Status.Phase != corev1.ClaimBound || d.Volume.Status.Phase != corev1.VolumeBound:
 		d.bind(d.Volume)

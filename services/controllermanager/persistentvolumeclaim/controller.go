@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -74,7 +73,7 @@ func (c *Controller) ofVolume(v *corev1.PersistentVolume) []controller.Request {
 		}
 		return []controller.Request{{Namespace: ref.Namespace, Name: ref.Name}}
 	}
-	return c.unbound(volumehelper.GetPersistentVolumeClass(v))
+	return c.unbound(volumebinding.VolumeClass(v))
 }
 
 // unbound returns the unbound PVCs that have one of the classes.
@@ -185,7 +184,7 @@ func (o Observed) before(plan Plan) *corev1.PersistentVolume {
 
 func (c *Controller) observe(ctx context.Context, claim *corev1.PersistentVolumeClaim) (Observed, error) {
 	o := Observed{Claim: claim, Now: time.Now(), Pods: c.cache.Users(claim.Namespace, claim.Name)}
-	class := volumehelper.GetPersistentVolumeClaimClass(claim)
+	class := volumebinding.ClaimClass(claim)
 	o.Class, _ = c.cache.Classes.Get("", class)
 	o.Default = c.cache.DefaultClass()
 	var err error

@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
@@ -72,7 +71,7 @@ type Plan struct {
 // Decide plans the next step for a claim. It changes no object that it is given.
 func Decide(o Observed) Plan {
 	d := &decision{Observed: o, plan: Plan{Claim: o.Claim, Volume: o.Volume}}
-	switch _, completed := o.Claim.Annotations[volumehelper.AnnBindCompleted]; {
+	switch _, completed := o.Claim.Annotations[volumebinding.AnnotationBindCompleted]; {
 	case o.Claim.DeletionTimestamp != nil:
 		d.release()
 	case completed:
@@ -102,9 +101,9 @@ func (d *decision) edit() *corev1.PersistentVolumeClaim {
 // migrate hands a PVC that was annotated with an in-tree provisioner over to the CSI driver's sidecars.
 func (d *decision) migrate() {
 	annotations := d.plan.Claim.Annotations
-	provisioner := cmp.Or(annotations[volumehelper.AnnStorageProvisioner], annotations[volumehelper.AnnBetaStorageProvisioner])
-	if driver := csimigration.Driver(provisioner); driver != provisioner && annotations[volumehelper.AnnMigratedTo] != driver {
-		d.edit().Annotations[volumehelper.AnnMigratedTo] = driver
+	provisioner := cmp.Or(annotations[volumebinding.AnnotationProvisioner], annotations[volumebinding.AnnotationBetaProvisioner])
+	if driver := csimigration.Driver(provisioner); driver != provisioner && annotations[volumebinding.AnnotationMigratedTo] != driver {
+		d.edit().Annotations[volumebinding.AnnotationMigratedTo] = driver
 	}
 }
 
@@ -152,22 +151,23 @@ func without(claim *corev1.PersistentVolumeClaim, finalizer string) *corev1.Pers
 func (d *decision) find() {
 	delayed := d.Class != nil && ptr.Deref(d.Class.VolumeBindingMode, storagev1.VolumeBindingImmediate) == storagev1.VolumeBindingWaitForFirstConsumer
 	fitting := slices.DeleteFunc(slices.Clone(d.Free), func(v *corev1.PersistentVolume) bool {
-		return !volumehelper.CheckAccessModes(d.Claim, v) || !volumebinding.CanBind(d.Claim, v.Name)
+		return !volumebinding.AccessModesMatch(d.Claim, v) || !volumebinding.CanBind(d.Claim, v.Name)
 	})
 	for _, v := range fitting {
-		if volumehelper.IsVolumeBoundToClaim(v, d.Claim) && volumehelper.CheckVolumeModeMismatches(&d.Claim.Spec, &v.Spec) {
+		if volumebinding.ClaimedBy(v, d.Claim) && !volumebinding.VolumeModesMatch(d.Claim, v) {
 			d.event(corev1.EventTypeWarning, "VolumeMismatch", "Cannot bind PersistentVolume %q to requested PersistentVolumeClaim due to incompatible volumeMode.", v.Name)
 		}
 	}
 	// With WaitForFirstConsumer, or if the volume must start with data, only a pre-bound volume matches.
-	volume, err := volumehelper.FindMatchingVolume(d.Claim, fitting, nil, nil, delayed || volumebinding.NeedsData(d.Claim, d.Class), true)
-	class := volumehelper.GetPersistentVolumeClaimClass(d.Claim)
+	preBoundOnly := delayed || volumebinding.NeedsData(d.Claim, d.Class)
+	volume, err := volumebinding.BestMatch(d.Claim, fitting, func(v *corev1.PersistentVolume) bool { return !preBoundOnly || v.Spec.ClaimRef != nil })
+	class := volumebinding.ClaimClass(d.Claim)
 	switch {
 	case err != nil:
 		d.wait(corev1.EventTypeWarning, "FailedBinding", "%v", err)
 	case volume != nil:
 		d.bind(volume)
-	case !volumehelper.PersistentVolumeClaimHasClass(d.Claim) && d.Default != nil:
+	case !volumebinding.HasClass(d.Claim) && d.Default != nil:
 		d.edit().Spec.StorageClassName = &d.Default.Name
 	case class == "":
 		d.wait(corev1.EventTypeNormal, "FailedBinding", "no persistent volumes available for this claim and no storage class is set")
@@ -177,7 +177,7 @@ func (d *decision) find() {
 		d.provisionRequested()
 	case volumebinding.Copies(d.Claim, d.Class):
 		d.provisionLocal()
-	case delayed && (d.Class.Provisioner == volumebinding.LocalProvisioner || !volumehelper.IsDelayBindingProvisioning(d.Claim)):
+	case delayed && (d.Class.Provisioner == volumebinding.LocalProvisioner || !volumebinding.HasSelectedNode(d.Claim)):
 		d.waitForPod()
 	default:
 		d.provision()
@@ -217,7 +217,7 @@ func (d *decision) bindNamed() {
 	switch {
 	case d.Volume == nil:
 		d.wait(corev1.EventTypeWarning, "FailedBinding", "volume %q not found", d.Claim.Spec.VolumeName)
-	case d.Volume.Spec.ClaimRef != nil && !volumehelper.IsVolumeBoundToClaim(d.Volume, d.Claim):
+	case d.Volume.Spec.ClaimRef != nil && !volumebinding.ClaimedBy(d.Volume, d.Claim):
 		d.wait(corev1.EventTypeWarning, "FailedBinding", "volume %q already bound to a different claim.", d.Volume.Name)
 	default:
 		if reason := mismatch(d.Claim, d.Volume); reason != "" {
@@ -234,17 +234,17 @@ func mismatch(claim *corev1.PersistentVolumeClaim, volume *corev1.PersistentVolu
 	switch {
 	case volume.DeletionTimestamp != nil:
 		return fmt.Sprintf("the volume is marked for deletion %q", volume.Name)
-	case volumehelper.CheckVolumeModeMismatches(&claim.Spec, &volume.Spec):
+	case !volumebinding.VolumeModesMatch(claim, volume):
 		return "incompatible volumeMode"
 	case volume.Spec.ClaimRef != nil:
 		return ""
 	case volumebinding.Size(volume.Spec.Capacity) < volumebinding.Size(claim.Spec.Resources.Requests):
 		return "requested PV is too small"
-	case volumehelper.GetPersistentVolumeClass(volume) != volumehelper.GetPersistentVolumeClaimClass(claim):
+	case volumebinding.VolumeClass(volume) != volumebinding.ClaimClass(claim):
 		return "storageClassName does not match"
 	case ptr.Deref(volume.Spec.VolumeAttributesClassName, "") != ptr.Deref(claim.Spec.VolumeAttributesClassName, ""):
 		return "volumeAttributesClassName does not match"
-	case !volumehelper.CheckAccessModes(claim, volume):
+	case !volumebinding.AccessModesMatch(claim, volume):
 		return "incompatible accessMode"
 	}
 	return ""

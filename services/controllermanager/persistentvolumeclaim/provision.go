@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -26,7 +25,7 @@ func (d *decision) provision() {
 		// These are the in-tree plugins without a CSI driver, and kubernetes.io/no-provisioner.
 		d.wait(corev1.EventTypeWarning, "ProvisioningFailed", "no volume plugin matched name: %s", provisioner)
 	default:
-		if d.Claim.Annotations[volumehelper.AnnStorageProvisioner] != provisioner {
+		if d.Claim.Annotations[volumebinding.AnnotationProvisioner] != provisioner {
 			d.plan.Claim = volumebinding.Provisioned(d.Claim, provisioner, "")
 		}
 		d.wait(corev1.EventTypeNormal, "ExternalProvisioning", "Waiting for a volume to be created either by the external provisioner '%s' "+

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -44,7 +43,7 @@ func cloneOrigin(source *corev1.PersistentVolumeClaim, volume *corev1.Persistent
 	switch {
 	case source.DeletionTimestamp != nil:
 		return unusable("is being deleted")
-	case !volumebinding.Bound(source) || volume == nil || !volumehelper.IsVolumeBoundToClaim(volume, source):
+	case !volumebinding.Bound(source) || volume == nil || !volumebinding.ClaimedBy(volume, source):
 		return unusable("is not bound yet")
 	case volumebinding.LocalHost(volume) == "":
 		return unusable("does not have a local volume; use the StorageClass of that PVC")

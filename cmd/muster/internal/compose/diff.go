@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/musterhq/muster/cmd/muster/internal/builtin"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/sdk"
 )
@@ -28,7 +28,7 @@ var sensitive = regexp.MustCompile(`(?i)pass|secret|token|key|credential|auth|_p
 
 // printDiff prints what `up` would do.
 func (d *deployment) printDiff(results []result) error {
-	sdk.RegisterTypes(scheme.Scheme)
+	sdk.RegisterTypes(builtin.Scheme())
 	var out strings.Builder
 	if d.newNamespace {
 		fmt.Fprintf(&out, "Would create namespace/%s\n", d.Namespace)

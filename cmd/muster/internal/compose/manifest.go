@@ -6,8 +6,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/musterhq/muster/cmd/muster/internal/builtin"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 	"github.com/musterhq/muster/sdk"
 )
@@ -22,7 +22,7 @@ type manifest struct {
 }
 
 func newManifest(u *unstructured.Unstructured) (manifest, error) {
-	typed, err := scheme.Scheme.New(u.GroupVersionKind())
+	typed, err := builtin.Scheme().New(u.GroupVersionKind())
 	if err == nil {
 		err = runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, typed)
 	}

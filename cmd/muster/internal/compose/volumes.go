@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
@@ -224,7 +223,7 @@ func (d *deployment) nodeOfData(ctx context.Context, of translate.Volume) string
 		if claim == nil || claim.Spec.VolumeName == "" || v.Group != of.Group {
 			continue
 		}
-		node := claim.Annotations[volumehelper.AnnSelectedNode] // This is all that the user of one namespace can read.
+		node := claim.Annotations[volumebinding.AnnotationSelectedNode] // This is all that the user of one namespace can read.
 		if volume, err := sdk.Get[*corev1.PersistentVolume](ctx, d.API, "", claim.Spec.VolumeName); err == nil {
 			node = volumebinding.LocalHost(volume)
 		}

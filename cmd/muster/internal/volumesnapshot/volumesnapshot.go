@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -83,7 +82,7 @@ func isLocal(ctx context.Context, client *sdk.Client, claim *corev1.PersistentVo
 	if volume, err := sdk.Get[*corev1.PersistentVolume](ctx, client, "", claim.Spec.VolumeName); err == nil {
 		return volumebinding.LocalHost(volume) != ""
 	}
-	return claim.Annotations[volumehelper.AnnStorageProvisioner] == volumebinding.LocalProvisioner
+	return claim.Annotations[volumebinding.AnnotationProvisioner] == volumebinding.LocalProvisioner
 }
 
 // Create creates a VolumeSnapshot named CLAIM-SET for each PVC, in one transaction. class may be empty.

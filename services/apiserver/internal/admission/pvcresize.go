@@ -5,8 +5,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
 // checkPVCResize lets a PVC grow only if its StorageClass allows volume expansion.
@@ -24,9 +25,9 @@ func checkPVCResize(r *Request) error {
 		return r.deny("Only bound persistent volume claims can be expanded")
 	}
 	class := &storagev1.StorageClass{}
-	name := volumehelper.GetPersistentVolumeClaimClass(claim)
+	name := volumebinding.ClaimClass(claim)
 	found, ok := r.View.Get("storageclasses.storage.k8s.io", "", name)
-	if ok && name == volumehelper.GetPersistentVolumeClaimClass(old) {
+	if ok && name == volumebinding.ClaimClass(old) {
 		if err := class.Unmarshal(found.Value); err != nil {
 			return fmt.Errorf("decode storage class: %w", err)
 		}

@@ -23,7 +23,7 @@ func TestHangingWebhook(t *testing.T) {
 	}))
 	defer program.Close()
 	defer close(release)
-	webhooks, err := conversion.New(nil, nil)
+	webhooks, err := conversion.New(nil)
 	if err != nil {
 		t.Fatal(err)
 	}

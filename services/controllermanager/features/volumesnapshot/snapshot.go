@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
@@ -73,7 +72,7 @@ func (s *served) source(snapshot *snapshotv1.VolumeSnapshot) (*corev1.Persistent
 		return nil, nil, fmt.Errorf("PersistentVolumeClaim %q not found", claimName(snapshot))
 	}
 	volume, ok := s.cache.Volumes.Get("", claim.Spec.VolumeName)
-	if !ok || !volumebinding.Bound(claim) || !volumehelper.IsVolumeBoundToClaim(volume, claim) {
+	if !ok || !volumebinding.Bound(claim) || !volumebinding.ClaimedBy(volume, claim) {
 		return nil, nil, fmt.Errorf("PersistentVolumeClaim %q is not bound yet", claim.Name)
 	}
 	return claim, volume, nil

@@ -4,7 +4,6 @@ package volumes
 import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -79,7 +78,7 @@ func NewCache(caches *controller.Caches) Cache {
 		if volumebinding.Bound(claim) {
 			return nil
 		}
-		return []string{volumehelper.GetPersistentVolumeClaimClass(claim)}
+		return []string{volumebinding.ClaimClass(claim)}
 	})
 	return c
 }

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
@@ -74,7 +73,7 @@ func (b *Cache) volumeOf(u use) csiVolume {
 	if pv := b.volume(claim.Spec.VolumeName); pv != nil {
 		return idOf(pv)
 	}
-	if class, ok := b.classes[volumehelper.GetPersistentVolumeClaimClass(claim)]; ok {
+	if class, ok := b.classes[volumebinding.ClaimClass(claim)]; ok {
 		return csiVolume{driver: csimigration.Driver(class.Provisioner), claim: u.claim}
 	}
 	return csiVolume{}

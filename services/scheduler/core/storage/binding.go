@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
@@ -82,7 +81,7 @@ func (c *Claims) choose(node *corev1.Node) string {
 		return reasonOldAgent
 	}
 	for _, v := range c.bound {
-		if c.culprit = v.Name; c.volumeCache.isElsewhere(v, node) || volumehelper.CheckNodeAffinity(v, node.Labels) != nil {
+		if c.culprit = v.Name; c.volumeCache.isElsewhere(v, node) || volumebinding.CheckNodeAffinity(v, node.Labels) != nil {
 			return reasonAffinity
 		}
 		if !inZone(v, node) {
@@ -95,7 +94,9 @@ func (c *Claims) choose(node *corev1.Node) string {
 		o := &c.unbound[i]
 		o.chosen, o.capacity, c.unsatisfied = nil, -1, o
 		if len(o.volumes) > 0 {
-			v, err := volumehelper.FindMatchingVolume(o.claim, o.volumes, node, chosen, true, true)
+			v, err := volumebinding.BestMatch(o.claim, o.volumes, func(v *corev1.PersistentVolume) bool {
+				return chosen[v.Name] == nil && volumebinding.CheckNodeAffinity(v, node.Labels) == nil
+			})
 			if err != nil {
 				return reasonNone // Validation rejects invalid selectors.
 			}
@@ -128,7 +129,7 @@ func hasVolumeData(node *corev1.Node) bool {
 // provisions returns why no volume can be provisioned for the PVC on the node, or "". size accumulates the
 // pod's new local volumes.
 func (b *Cache) provisions(o *unbound, node *corev1.Node, size *int64) string {
-	if o.class.Provisioner == volumehelper.NotSupportedProvisioner || o.unsupported != nil || !volumebinding.Allowed(o.class.AllowedTopologies, node) {
+	if o.class.Provisioner == volumebinding.NoProvisioner || o.unsupported != nil || !volumebinding.Allowed(o.class.AllowedTopologies, node) {
 		return reasonNone
 	}
 	wanted := volumebinding.Size(o.claim.Spec.Resources.Requests)
@@ -145,7 +146,7 @@ func (b *Cache) provisions(o *unbound, node *corev1.Node, size *int64) string {
 		}
 		return ""
 	}
-	if selected, ok := o.claim.Annotations[volumehelper.AnnSelectedNode]; ok {
+	if selected, ok := o.claim.Annotations[volumebinding.AnnotationSelectedNode]; ok {
 		if selected != node.Name {
 			return reasonNone // The volume is being provisioned for another node.
 		}

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/types"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -73,8 +72,8 @@ func (b *Cache) SetClaim(old, now *corev1.PersistentVolumeClaim) {
 	b.claims[keyOf(now)] = now
 	if now.Spec.VolumeName != "" {
 		delete(b.rejected, keyOf(now))
-	} else if old != nil && volumehelper.IsDelayBindingProvisioning(old) && !volumehelper.IsDelayBindingProvisioning(now) {
-		tally(b.rejected, keyOf(now), old.Annotations[volumehelper.AnnSelectedNode], 1)
+	} else if old != nil && volumebinding.HasSelectedNode(old) && !volumebinding.HasSelectedNode(now) {
+		tally(b.rejected, keyOf(now), old.Annotations[volumebinding.AnnotationSelectedNode], 1)
 	}
 }
 

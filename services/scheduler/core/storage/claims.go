@@ -9,7 +9,6 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/storage/ephemeral"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -180,7 +179,7 @@ func lost(claim *corev1.PersistentVolumeClaim) (blocked, remedy string) {
 
 func (c *Claims) addUnbound(claim *corev1.PersistentVolumeClaim) (blocked, remedy string) {
 	const immediate = "pod has unbound immediate PersistentVolumeClaims"
-	className := volumehelper.GetPersistentVolumeClaimClass(claim)
+	className := volumebinding.ClaimClass(claim)
 	class := c.volumeCache.classes[className]
 	c.Settling = claim.Spec.VolumeName != ""
 	switch {
@@ -205,7 +204,7 @@ func (c *Claims) addUnbound(claim *corev1.PersistentVolumeClaim) (blocked, remed
 
 func (b *Cache) unbound(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass) unbound {
 	o := unbound{claim: claim, class: class, volumes: b.candidates(claim)}
-	if v, err := volumehelper.FindMatchingVolume(claim, o.volumes, nil, nil, true, true); err == nil && v != nil {
+	if v := volumebinding.PreBound(claim, o.volumes); v != nil {
 		o.volumes, o.reserved = []*corev1.PersistentVolume{v}, true
 	} else if provisioningRequested(claim, class) {
 		o.volumes = nil // Provisioning is in progress.
@@ -220,7 +219,7 @@ func (b *Cache) unbound(claim *corev1.PersistentVolumeClaim, class *storagev1.St
 
 // provisioningRequested reports whether a node was already selected for an external provisioner.
 func provisioningRequested(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass) bool {
-	return volumehelper.IsDelayBindingProvisioning(claim) && class.Provisioner != volumebinding.LocalProvisioner && class.Provisioner != volumehelper.NotSupportedProvisioner
+	return volumebinding.HasSelectedNode(claim) && class.Provisioner != volumebinding.LocalProvisioner && class.Provisioner != volumebinding.NoProvisioner
 }
 
 // candidates returns the available volumes for the PVC on any node. Most volumes are bound, so only these few
@@ -229,7 +228,7 @@ func (b *Cache) candidates(claim *corev1.PersistentVolumeClaim) []*corev1.Persis
 	var out []*corev1.PersistentVolume
 	for _, to := range volumebinding.Offers(claim) {
 		for _, v := range b.free[to] {
-			if (v.Spec.ClaimRef == nil || volumehelper.IsVolumeBoundToClaim(v, claim)) && volumebinding.CanBind(claim, v.Name) {
+			if (v.Spec.ClaimRef == nil || volumebinding.ClaimedBy(v, claim)) && volumebinding.CanBind(claim, v.Name) {
 				out = append(out, v)
 			}
 		}

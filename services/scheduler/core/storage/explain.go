@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -53,7 +52,7 @@ func (c *Claims) explainUnbound(reason string, node *corev1.Node) (detail, remed
 	case reason == reasonFull:
 		return fmt.Sprintf("%s: the StorageClass %s has %s available", detail, o.class.Name, volumebinding.Bytes(o.capacity)), "free storage on %s, or request less in the PersistentVolumeClaim"
 	case provisioningRequested(o.claim, o.class):
-		return detail + " is being provisioned for node " + o.claim.Annotations[volumehelper.AnnSelectedNode], ""
+		return detail + " is being provisioned for node " + o.claim.Annotations[volumebinding.AnnotationSelectedNode], ""
 	case !volumebinding.Allowed(o.class.AllowedTopologies, node):
 		return detail + ": the node is not in the allowedTopologies of the StorageClass " + o.class.Name, "label %s to match the allowedTopologies of the StorageClass " + o.class.Name
 	}
@@ -74,7 +73,7 @@ func (b *Cache) Waits(pod *corev1.Pod, node string) (certain, possible []string)
 		_, registered := b.limit(node, v.driver)
 		why := ""
 		switch {
-		case claim != nil && !volumebinding.Bound(claim) && volumehelper.IsDelayBindingProvisioning(claim):
+		case claim != nil && !volumebinding.Bound(claim) && volumebinding.HasSelectedNode(claim):
 			why = fmt.Sprintf("waits for %s to provision PersistentVolumeClaim %q", v.driver, claim.Name)
 		case pod.Spec.NodeName == "":
 		case u.claim.Name != "" && (claim == nil || !volumebinding.Bound(claim)):

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/client-go/kubernetes/scheme"
+	"github.com/musterhq/muster/cmd/muster/internal/builtin"
 )
 
 // ranks order kinds, by their kubectl names, so that dependencies are created first. Other built-in kinds have
@@ -67,8 +67,7 @@ func (m Manifest) Foundation() bool {
 
 // Custom reports whether the object is a custom resource.
 func (m Manifest) Custom() bool {
-	return strings.Contains(m.Group, ".") && !scheme.Scheme.IsGroupRegistered(m.Group) &&
-		m.Group != "apiextensions.k8s.io" && m.Group != "apiregistration.k8s.io"
+	return strings.Contains(m.Group, ".") && !builtin.IsGroup(m.Group)
 }
 
 // Order returns the indexes of the manifests with dependencies first. The sort is stable.

@@ -13,16 +13,12 @@ import (
 	"github.com/fluxcd/cli-utils/pkg/kstatus/status"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
-	"k8s.io/client-go/kubernetes/scheme"
-	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/builtin"
 	"github.com/musterhq/muster/cmd/muster/internal/explain/ingress"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
@@ -125,13 +121,7 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 }
 
 // registerTypes registers Kubernetes' built-in kinds with the client.
-var registerTypes = sync.OnceFunc(func() {
-	kinds := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{scheme.AddToScheme, apiextensionsv1.AddToScheme, apiregistrationv1.AddToScheme} {
-		utilruntime.Must(add(kinds))
-	}
-	sdk.RegisterTypes(kinds)
-})
+var registerTypes = sync.OnceFunc(func() { sdk.RegisterTypes(builtin.Scheme()) })
 
 func stopReason(ctx context.Context) string {
 	if errors.Is(ctx.Err(), context.Canceled) {

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
@@ -104,7 +103,7 @@ func withoutVolume(view state.View, claim *corev1.PersistentVolumeClaim, awaited
 	switch {
 	case awaited.Snapshot != "":
 		v = v.awaiting(awaited)
-	case metav1.HasAnnotation(claim.ObjectMeta, volumehelper.AnnBindCompleted):
+	case metav1.HasAnnotation(claim.ObjectMeta, volumebinding.AnnotationBindCompleted):
 		v.reason = "PersistentVolume " + claim.Spec.VolumeName + " does not exist"
 		if claim.Spec.VolumeName == volumebinding.LocalName(claim.UID) {
 			v.handle = claim.Spec.VolumeName // Its last backup may be the only copy.

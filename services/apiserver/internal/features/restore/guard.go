@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -141,6 +140,6 @@ func getsEmptyVolume(view admission.View, claim *corev1.PersistentVolumeClaim) b
 		return false
 	}
 	var class storagev1.StorageClass
-	found, ok := view.Peek("storageclasses.storage.k8s.io", "", volumehelper.GetPersistentVolumeClaimClass(claim))
+	found, ok := view.Peek("storageclasses.storage.k8s.io", "", volumebinding.ClaimClass(claim))
 	return ok && class.Unmarshal(found.Value) == nil && class.Provisioner == volumebinding.LocalProvisioner
 }

@@ -13,7 +13,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -162,8 +161,8 @@ func rewrite(view state.View, resource string, obj registry.Object) (*storev1.Op
 // unbound returns a copy of a PVC without the traces of its binding, except for the volume's name.
 func unbound(claim *corev1.PersistentVolumeClaim) *corev1.PersistentVolumeClaim {
 	claim = claim.DeepCopy()
-	for _, name := range []string{volumehelper.AnnBindCompleted, volumehelper.AnnBoundByController, volumehelper.AnnSelectedNode,
-		volumehelper.AnnStorageProvisioner, volumehelper.AnnBetaStorageProvisioner, localvolume.AnnotationRestore} {
+	for _, name := range []string{volumebinding.AnnotationBindCompleted, volumebinding.AnnotationBoundByController, volumebinding.AnnotationSelectedNode,
+		volumebinding.AnnotationProvisioner, volumebinding.AnnotationBetaProvisioner, localvolume.AnnotationRestore} {
 		delete(claim.Annotations, name)
 	}
 	claim.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimPending}
@@ -179,7 +178,7 @@ func awaiting(view state.View, claim *corev1.PersistentVolumeClaim, was *corev1.
 	if size := *was.Spec.Capacity.Storage(); size.Cmp(*spec.Resources.Requests.Storage()) > 0 {
 		spec.Resources.Requests[corev1.ResourceStorage] = size
 	}
-	class := get[storagev1.StorageClass](view, "storageclasses.storage.k8s.io", "", volumehelper.GetPersistentVolumeClaimClass(claim))
+	class := get[storagev1.StorageClass](view, "storageclasses.storage.k8s.io", "", volumebinding.ClaimClass(claim))
 	if class == nil || class.Provisioner != volumebinding.LocalProvisioner {
 		delete(claim.Annotations, corev1.BetaStorageClassAnnotation)
 		spec.StorageClassName = new(volumebinding.LocalClass)

@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -179,7 +178,7 @@ func (i *importer) checkUnbound(ctx context.Context, c *claim) error {
 	if c.Spec.VolumeName != "" {
 		return nil
 	}
-	name := volumehelper.GetPersistentVolumeClaimClass(c)
+	name := volumebinding.ClaimClass(c)
 	if name == "" {
 		return rejection("PVC %s has no StorageClass: use a class for local volumes, such as %s", c.Name, volumebinding.LocalClass)
 	}

@@ -8,7 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -26,7 +25,7 @@ func PersistentVolume(o registry.Options) *registry.Kind {
 		Default: defaultPersistentVolume,
 		Level1: func(obj *corev1.PersistentVolume) {
 			unprotect(obj, volumebinding.VolumeProtection)
-			if !metav1.HasAnnotation(obj.ObjectMeta, volumehelper.AnnDynamicallyProvisioned) {
+			if !metav1.HasAnnotation(obj.ObjectMeta, volumebinding.AnnotationProvisionedBy) {
 				unprotect(obj, volumebinding.LocalData)
 			}
 		},

@@ -8,9 +8,8 @@ import (
 	"slices"
 	"time"
 
-	volumehelper "k8s.io/component-helpers/storage/volume"
-
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
 // AnnotationRestoredFrom on a PersistentVolume is the snapshot that a restore has completely transferred into it.
@@ -119,7 +118,7 @@ func pick(versions []version) (picked version, rival *version) {
 
 // replacesOnPurpose reports whether a user chose the first data of a volume: a backup, a snapshot or an existing volume.
 func replacesOnPurpose(newer, older version) bool {
-	named := text(newer.claim, "spec", "volumeName") != "" && newer.claim.GetAnnotations()[volumehelper.AnnBoundByController] == ""
+	named := text(newer.claim, "spec", "volumeName") != "" && newer.claim.GetAnnotations()[volumebinding.AnnotationBoundByController] == ""
 	source := field(newer.claim, "spec", "dataSource")
 	// The data source of a StatefulSet's template is the same each time.
 	return newer.data.Restored || named || source != nil && !reflect.DeepEqual(source, field(older.claim, "spec", "dataSource"))

@@ -9,9 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
 // restoreAll plans the creation of the deleted objects. An object that exists again is left unchanged, so an
@@ -166,8 +166,8 @@ func manifest(was *Object) *Object {
 	}
 	switch KeyOf(o).Kind {
 	case claimKind:
-		for _, name := range []string{volumehelper.AnnBindCompleted, volumehelper.AnnBoundByController, volumehelper.AnnSelectedNode,
-			volumehelper.AnnStorageProvisioner, volumehelper.AnnBetaStorageProvisioner} {
+		for _, name := range []string{volumebinding.AnnotationBindCompleted, volumebinding.AnnotationBoundByController, volumebinding.AnnotationSelectedNode,
+			volumebinding.AnnotationProvisioner, volumebinding.AnnotationBetaProvisioner} {
 			unset(o, "metadata", "annotations", name)
 		}
 	case jobKind:

@@ -9,9 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
 // clockSkew bounds the difference between the clocks of servers. Closer events are ordered by the history.
@@ -163,7 +163,7 @@ func (p *planner) hasData(key Key) bool {
 		return neverHadData(was) || text(was, "spec", "volumeName") == volume && volume != ""
 	}
 	// A PVC that was created after the change has old data only if it asked for its volume by name.
-	if volume != "" && live.GetAnnotations()[volumehelper.AnnBoundByController] == "" {
+	if volume != "" && live.GetAnnotations()[volumebinding.AnnotationBoundByController] == "" {
 		return true
 	}
 	created := live.GetCreationTimestamp().Time
