@@ -22,6 +22,18 @@ const podType, nodeType = "k8s.io.api.core.v1.Pod", "k8s.io.api.core.v1.Node"
 //
 // Shared holds only weak references to the objects, so those that no informer holds are garbage collected.
 type Shared struct {
+	once sync.Once
+	// objects is a *sharedObjects. If Client led to that type, every package that uses a Client would compile the
+	// methods of its generic fields again.
+	objects any
+}
+
+func objectsOf(s *Shared) *sharedObjects {
+	s.once.Do(func() { s.objects = new(sharedObjects) })
+	return s.objects.(*sharedObjects)
+}
+
+type sharedObjects struct {
 	pods  versions[corev1.Pod]
 	nodes versions[corev1.Node]
 
@@ -35,28 +47,29 @@ func (s *Shared) Object(obj AnyObject) AnyObject {
 	switch o := obj.(type) {
 	case *corev1.Pod:
 		o.ManagedFields = nil
-		return s.pods.one(version{o.UID, o.ResourceVersion}, o)
+		return objectsOf(s).pods.one(version{o.UID, o.ResourceVersion}, o)
 	case *corev1.Node:
 		o.ManagedFields = nil
-		return s.nodes.one(version{o.UID, o.ResourceVersion}, o)
+		return objectsOf(s).nodes.one(version{o.UID, o.ResourceVersion}, o)
 	}
 	return obj
 }
 
 // decode returns the shared instance of an encoded pod or node, and nil for other types.
 func (s *Shared) decode(encoded *anypb.Any, resourceVersion string) (AnyObject, error) {
-	switch encoded.GetTypeUrl() {
+	switch o := objectsOf(s); encoded.GetTypeUrl() {
 	case typeURLPrefix + podType:
-		return decodeOnce(s, &s.pods, s.decoder.Pod, encoded.GetValue(), resourceVersion)
+		return decodeOnce(s, &o.pods, o.decoder.Pod, encoded.GetValue(), resourceVersion)
 	case typeURLPrefix + nodeType:
-		return decodeOnce(s, &s.nodes, s.decoder.Node, encoded.GetValue(), resourceVersion)
+		return decodeOnce(s, &o.nodes, o.decoder.Node, encoded.GetValue(), resourceVersion)
 	}
 	return nil, nil
 }
 
 func decodeOnce[T any](s *Shared, known *versions[T], decode func([]byte) (*T, error), raw []byte, resourceVersion string) (AnyObject, error) {
-	s.decoding.Lock()
-	defer s.decoding.Unlock()
+	decoding := &objectsOf(s).decoding
+	decoding.Lock()
+	defer decoding.Unlock()
 	if have := known.get(version{dedup.UID(raw), resourceVersion}); have != nil {
 		return any(have).(AnyObject), nil
 	}

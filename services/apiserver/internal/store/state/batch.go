@@ -15,7 +15,7 @@ type batch struct {
 	digest   uint64
 	groups   map[groupKey]*group // modified groups
 	last     *group              // the most recently used group
-	due      *dueTree            // shared with base until modified
+	due      tree[*Entry]        // shared with base until modified
 	events   []Event
 	packer   *packer
 
@@ -228,9 +228,9 @@ func (b *batch) commit(index uint64) *snapshot {
 	next.groups = clone(b.base, b.base.groups)
 	for _, g := range b.groups {
 		if g.count == 0 {
-			next.groups.Delete(g)
+			open(next.groups).Delete(g)
 		} else {
-			next.groups.ReplaceOrInsert(g)
+			open(next.groups).ReplaceOrInsert(g)
 		}
 	}
 	return &next

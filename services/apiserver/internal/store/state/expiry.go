@@ -13,17 +13,17 @@ func (b *batch) expires(prev, entry *Entry) {
 		b.due = clone(b.base, b.base.due)
 	}
 	if goes {
-		b.due.Delete(prev)
+		open(b.due).Delete(prev)
 	}
 	if comes {
-		b.due.ReplaceOrInsert(entry)
+		open(b.due).ReplaceOrInsert(entry)
 	}
 }
 
 // expire deletes expired entries. It reads no clock, so all members delete the same ones.
 func (b *batch) expire(e *storev1.Expire) *storev1.Result {
 	var gone []*Entry
-	b.due.Ascend(func(entry *Entry) bool {
+	open(b.due).Ascend(func(entry *Entry) bool {
 		if len(gone) >= int(e.GetLimit()) || entry.Expires > e.GetUntilUnix() {
 			return false
 		}
@@ -38,7 +38,7 @@ func (b *batch) expire(e *storev1.Expire) *storev1.Result {
 
 // NextExpiry returns the next expiry time in Unix seconds, or false if no entry expires.
 func (v View) NextExpiry() (int64, bool) {
-	next, ok := v.at.due.Min()
+	next, ok := open(v.at.due).Min()
 	if !ok {
 		return 0, false
 	}

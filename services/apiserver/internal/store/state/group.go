@@ -5,8 +5,6 @@ import (
 	"iter"
 	"math"
 	"strings"
-
-	"k8s.io/utils/third_party/forked/golang/btree"
 )
 
 // A group computes the common prefix of its names at prefixAfter entries, and again whenever it has grown by
@@ -18,7 +16,7 @@ const prefixAfter, prefixGrowth = 64, 4
 type group struct {
 	space  *Space
 	count  int // of entries; of the whole resource if the namespace is empty
-	items  *itemTree
+	items  tree[item]
 	prefix string // common prefix that hints skip
 	chosen int    // number of entries when prefix was computed
 }
@@ -40,11 +38,11 @@ func byHint(a, b item) bool {
 }
 
 func newGroup(resource, namespace string) *group {
-	return &group{space: newSpace(resource, namespace), items: btree.New(degree, byHint)}
+	return &group{space: newSpace(resource, namespace), items: newTree(byHint)}
 }
 
 // copy returns a modifiable copy of the group with the given items.
-func (g *group) copy(items *itemTree) *group {
+func (g *group) copy(items tree[item]) *group {
 	changed := *g
 	changed.items = items
 	return &changed
@@ -74,35 +72,35 @@ func (g *group) get(name string) (*Entry, bool) {
 	p := probes.Get().(*probe)
 	defer p.release()
 	p.entry.Key.Name = name
-	found, ok := g.items.Get(g.item(&p.entry))
+	found, ok := open(g.items).Get(g.item(&p.entry))
 	return found.Entry, ok
 }
 
 // put stores an entry and returns the one that it replaces, nil if there is none.
 func (g *group) put(e *Entry) *Entry {
-	prev, replaced := g.items.ReplaceOrInsert(g.item(e))
-	if !replaced && g.items.Len() >= max(prefixAfter, prefixGrowth*g.chosen) {
+	prev, replaced := open(g.items).ReplaceOrInsert(g.item(e))
+	if !replaced && open(g.items).Len() >= max(prefixAfter, prefixGrowth*g.chosen) {
 		g.choose()
 	}
 	return prev.Entry
 }
 
-func (g *group) delete(e *Entry) { g.items.Delete(g.item(e)) }
+func (g *group) delete(e *Entry) { open(g.items).Delete(g.item(e)) }
 
 // choose recomputes the common prefix of all names.
 func (g *group) choose() {
-	g.chosen = g.items.Len()
-	least, _ := g.items.Min()
-	most, _ := g.items.Max()
+	g.chosen = open(g.items).Len()
+	least, _ := open(g.items).Min()
+	most, _ := open(g.items).Max()
 	prefix := common(least.Key.Name, most.Key.Name)
 	if prefix == g.prefix {
 		return
 	}
 	g.prefix = prefix
 	old := g.items
-	g.items = btree.New(degree, byHint)
-	old.Ascend(func(i item) bool {
-		g.items.ReplaceOrInsert(g.item(i.Entry))
+	g.items = newTree(byHint)
+	open(old).Ascend(func(i item) bool {
+		open(g.items).ReplaceOrInsert(g.item(i.Entry))
 		return true
 	})
 }
@@ -119,6 +117,6 @@ func common(a, b string) string {
 // from yields the entries from name on.
 func (g *group) from(name string) iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
-		g.items.AscendGreaterOrEqual(g.item(&Entry{Key: StoredKey{Name: name}}), func(i item) bool { return yield(i.Entry) })
+		open(g.items).AscendGreaterOrEqual(g.item(&Entry{Key: StoredKey{Name: name}}), func(i item) bool { return yield(i.Entry) })
 	}
 }

@@ -13,12 +13,14 @@ import (
 // doubling is enough for its maximum. With degree 16, it would grow from 15 to 30 and then to 60 to hold 31.
 const degree = 18
 
-// The trees of a version. They hold entries, not copies of their keys.
-type (
-	itemTree  = btree.BTree[item]
-	dueTree   = btree.BTree[*Entry]
-	groupTree = btree.BTree[*group]
-)
+// tree is a *btree.BTree[T] that holds entries, not copies of their keys. It hides that type, because every package
+// that uses a Store or a View would otherwise compile the B-tree's methods again.
+type tree[T any] struct{ btree any }
+
+func newTree[T any](less func(a, b T) bool) tree[T] { return tree[T]{btree.New(degree, less)} }
+
+// open is not a method, because a method's signature would reveal the type.
+func open[T any](t tree[T]) *btree.BTree[T] { return t.btree.(*btree.BTree[T]) }
 
 // byExpiry orders entries by expiry time.
 func byExpiry(a, b *Entry) bool {
@@ -35,8 +37,8 @@ type snapshot struct {
 	index    uint64
 	count    int    // of entries
 	digest   uint64 // sum of the entries' digests
-	groups   *groupTree
-	due      *dueTree // entries with a TTL, by expiry time
+	groups   tree[*group]
+	due      tree[*Entry] // entries with a TTL, by expiry time
 
 	level        uint32 // feature level
 	levelVersion string // a version of Muster that supports it
@@ -47,7 +49,7 @@ type snapshot struct {
 }
 
 func empty() *snapshot {
-	return &snapshot{level: levelFirst, groups: btree.New(degree, byGroup), due: btree.New(degree, byExpiry), cloning: new(sync.Mutex)}
+	return &snapshot{level: levelFirst, groups: newTree(byGroup), due: newTree(byExpiry), cloning: new(sync.Mutex)}
 }
 
 // group returns the entries of a namespace, nil if there are none.
@@ -55,7 +57,7 @@ func (s *snapshot) group(resource, namespace string) *group {
 	p := probes.Get().(*probe)
 	defer p.release()
 	p.space.Resource, p.space.Namespace = resource, namespace
-	g, _ := s.groups.Get(&p.group)
+	g, _ := open(s.groups).Get(&p.group)
 	return g
 }
 
@@ -79,8 +81,8 @@ func (p *probe) release() {
 }
 
 // clone returns a copy-on-write clone of a tree in constant time.
-func clone[T any](s *snapshot, tree *btree.BTree[T]) *btree.BTree[T] {
+func clone[T any](s *snapshot, t tree[T]) tree[T] {
 	s.cloning.Lock()
 	defer s.cloning.Unlock()
-	return tree.Clone()
+	return tree[T]{open(t).Clone()}
 }

@@ -33,7 +33,7 @@ func (v View) ListAfter(resource, namespace string, after Key) iter.Seq[*Entry] 
 		from = after
 	}
 	return func(yield func(*Entry) bool) {
-		v.at.groups.AscendGreaterOrEqual(&group{space: &Space{Resource: from.Resource, Namespace: from.Namespace}}, func(g *group) bool {
+		open(v.at.groups).AscendGreaterOrEqual(&group{space: &Space{Resource: from.Resource, Namespace: from.Namespace}}, func(g *group) bool {
 			if g.space.Resource != resource || namespace != "" && g.space.Namespace != namespace {
 				return false
 			}
@@ -57,7 +57,7 @@ func (v View) ListAfter(resource, namespace string, after Key) iter.Seq[*Entry] 
 // All yields every entry, ordered by resource, namespace and name.
 func (v View) All() iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
-		v.at.groups.Ascend(func(g *group) bool {
+		open(v.at.groups).Ascend(func(g *group) bool {
 			for e := range g.from("") {
 				if !yield(e) {
 					return false
