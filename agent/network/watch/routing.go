@@ -20,8 +20,10 @@ const netconfHeader, netconfIndex = 4, 1
 type routing struct {
 	socket
 	watcher *Watcher
-	lister  *netlink.Handle
 	links   map[int]Link
+	// These are methods of a netlink.Handle. A field of that type would keep all of its methods in the binary.
+	linkList    func() ([]netlink.Link, error)
+	closeHandle func()
 }
 
 func openRouting(w *Watcher) (r *routing, err error) {
@@ -33,11 +35,13 @@ func openRouting(w *Watcher) (r *routing, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.lister, err = netlink.NewHandle(unix.NETLINK_ROUTE); err != nil {
+	handle, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
 		return nil, errors.Join(err, r.file.Close())
 	}
+	r.linkList, r.closeHandle = handle.LinkList, handle.Close
 	if err := r.listLinks(); err != nil {
-		r.lister.Close()
+		handle.Close()
 		return nil, errors.Join(err, r.file.Close())
 	}
 	return r, nil
@@ -63,7 +67,7 @@ func noiseFilter() []unix.SockFilter {
 }
 
 func (r *routing) listLinks() error {
-	list, err := netlist.Whole(r.lister.LinkList)
+	list, err := netlist.Whole(r.linkList)
 	if err != nil {
 		return err
 	}

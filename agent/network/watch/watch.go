@@ -88,7 +88,7 @@ func Open(logger *slog.Logger) (w *Watcher, err error) {
 
 // Run delivers events until ctx ends, and then closes the Watcher.
 func (w *Watcher) Run(ctx context.Context) error {
-	defer w.routing.lister.Close()
+	defer w.routing.closeHandle()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return w.ruleset.run(ctx) })
 	group.Go(func() error { return w.routing.run(ctx) })

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"net/http"
 	"slices"
 	"strings"
@@ -22,9 +23,14 @@ const (
 
 // bucketTree implements Tree on S3, with one client for all requests.
 type bucketTree struct {
-	client       minio.Core
-	name, prefix string
-	done         func()
+	host, name, prefix string
+	done               func()
+
+	// These are the client's methods. A field of type minio.Client would keep all of its methods in the binary.
+	putObject    func(context.Context, string, string, io.Reader, int64, minio.PutObjectOptions) (minio.UploadInfo, error)
+	getObject    func(context.Context, string, string, minio.GetObjectOptions) (io.ReadCloser, minio.ObjectInfo, http.Header, error)
+	listObjects  func(context.Context, string, minio.ListObjectsOptions) iter.Seq[minio.ObjectInfo]
+	removeObject func(context.Context, string, string, minio.RemoveObjectOptions) error
 }
 
 // Tree implements Storage.
@@ -33,7 +39,10 @@ func (b *bucket) Tree() (Tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &bucketTree{client: minio.Core{Client: client}, name: b.name, prefix: b.prefix, done: done}, nil
+	return &bucketTree{
+		host: client.EndpointURL().Host, name: b.name, prefix: b.prefix, done: done,
+		putObject: client.PutObject, getObject: minio.Core{Client: client}.GetObject, listObjects: client.ListObjectsIter, removeObject: client.RemoveObject,
+	}, nil
 }
 
 // request runs do with the object's key. do calls expect to restart the timeout for that many bytes.
@@ -44,7 +53,7 @@ func (t *bucketTree) request(ctx context.Context, name string, do func(ctx conte
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(requestTime, func() {
-		cancel(fmt.Errorf("%w: %s did not respond, or transferred less than %d KiB/s", ErrStalled, t.client.EndpointURL().Host, minRate>>10))
+		cancel(fmt.Errorf("%w: %s did not respond, or transferred less than %d KiB/s", ErrStalled, t.host, minRate>>10))
 	})
 	defer timer.Stop()
 	err := do(ctx, t.prefix+name, func(bytes int64) { timer.Reset(requestTime + time.Duration(bytes/minRate)*time.Second) })
@@ -73,7 +82,7 @@ func outOfSpace(r minio.ErrorResponse) bool {
 func (t *bucketTree) Save(ctx context.Context, name string, data []byte) error {
 	return t.request(ctx, name, func(ctx context.Context, key string, expect func(int64)) error {
 		expect(int64(len(data)))
-		_, err := t.client.Client.PutObject(ctx, t.name, key, bytes.NewReader(data), int64(len(data)), minio.PutObjectOptions{
+		_, err := t.putObject(ctx, t.name, key, bytes.NewReader(data), int64(len(data)), minio.PutObjectOptions{
 			DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true, ContentType: "application/octet-stream",
 		})
 		return err
@@ -89,7 +98,7 @@ func (t *bucketTree) Load(ctx context.Context, name string, offset, length int64
 		} else if offset > 0 {
 			options.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 		}
-		body, info, _, err := t.client.GetObject(ctx, t.name, key, options)
+		body, info, _, err := t.getObject(ctx, t.name, key, options)
 		if minio.ToErrorResponse(err).Code == minio.InvalidRange {
 			return nil // The file ends before the offset.
 		} else if err != nil {
@@ -117,7 +126,7 @@ func (t *bucketTree) Load(ctx context.Context, name string, offset, length int64
 // List implements Tree.
 func (t *bucketTree) List(ctx context.Context, dir string, recursive bool) (files []File, err error) {
 	err = t.request(ctx, dir, func(ctx context.Context, key string, expect func(int64)) error {
-		for object := range t.client.ListObjectsIter(ctx, t.name, minio.ListObjectsOptions{Prefix: key + "/", Recursive: recursive}) {
+		for object := range t.listObjects(ctx, t.name, minio.ListObjectsOptions{Prefix: key + "/", Recursive: recursive}) {
 			if object.Err != nil {
 				return object.Err
 			}
@@ -134,7 +143,7 @@ func (t *bucketTree) List(ctx context.Context, dir string, recursive bool) (file
 // Remove implements Tree.
 func (t *bucketTree) Remove(ctx context.Context, name string) error {
 	return ignoreMissing(t.request(ctx, name, func(ctx context.Context, key string, _ func(int64)) error {
-		return t.client.RemoveObject(ctx, t.name, key, minio.RemoveObjectOptions{})
+		return t.removeObject(ctx, t.name, key, minio.RemoveObjectOptions{})
 	}))
 }
 
