@@ -7,6 +7,7 @@ import (
 	"math/big"
 	"net/netip"
 	"regexp"
+	"sync"
 	"time"
 )
 
@@ -98,14 +99,16 @@ type ExternalAuth struct {
 
 // hashes matches the htpasswd formats that take at most a second to verify: bcrypt up to cost 13, SHA-crypt
 // below a million rounds, MD5-crypt, SHA-1 with and without salt, and plain text.
-var hashes = regexp.MustCompile(`^(\$2[abxy]\$(0[4-9]|1[0-3])\$[./A-Za-z0-9]{53}` +
-	`|\$[56]\$(rounds=[1-9][0-9]{3,5}\$)?[./A-Za-z0-9]{1,16}\$[./A-Za-z0-9]{43,86}` +
-	`|\$(apr1|1)\$[^$]{0,8}\$[./A-Za-z0-9]{22}` +
-	`|\{SHA\}[+/A-Za-z0-9]{27}=|\{SSHA\}([+/A-Za-z0-9]{4}){6,}([+/A-Za-z0-9]{4}|[+/A-Za-z0-9]{3}=|[+/A-Za-z0-9]{2}==)|\{PLAIN\}.+)$`)
+var hashes = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(\$2[abxy]\$(0[4-9]|1[0-3])\$[./A-Za-z0-9]{53}` +
+		`|\$[56]\$(rounds=[1-9][0-9]{3,5}\$)?[./A-Za-z0-9]{1,16}\$[./A-Za-z0-9]{43,86}` +
+		`|\$(apr1|1)\$[^$]{0,8}\$[./A-Za-z0-9]{22}` +
+		`|\{SHA\}[+/A-Za-z0-9]{27}=|\{SSHA\}([+/A-Za-z0-9]{4}){6,}([+/A-Za-z0-9]{4}|[+/A-Za-z0-9]{3}=|[+/A-Za-z0-9]{2}==)|\{PLAIN\}.+)$`)
+})
 
 // CheckHash returns an error if the proxies do not support a password hash. The error does not quote it.
 func CheckHash(hash string) error {
-	if !hashes.MatchString(hash) {
+	if !hashes().MatchString(hash) {
 		return errors.New("the password hash has an unknown format or is too slow to verify: create it with htpasswd -B and a cost of at most 13")
 	}
 	return nil

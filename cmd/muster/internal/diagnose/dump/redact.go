@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 )
 
@@ -14,9 +15,11 @@ var (
 	// externalText matches the point after which text comes from a webhook, a policy or a container runtime.
 	externalText = regexp.MustCompile(`denied (the )?request|(Invalid|Unsupported|Duplicate) value|container process|-----BEGIN`)
 	// namePrefix matches the words after which a quoted string is a name or a network error.
-	namePrefix = regexp.MustCompile(`(?i)(\b(pod|node|server|namespace|service|serviceaccount|secret|configmap|volume|claim|persistentvolumeclaim|` +
-		`persistentvolume|deployment|replicaset|job|lease|image|reference|container|user|resource|group|webhook|certificate of|get|head|post|put)s?|` +
-		`\.(apps|batch|k8s\.io)|desc =) $`)
+	namePrefix = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)(\b(pod|node|server|namespace|service|serviceaccount|secret|configmap|volume|claim|persistentvolumeclaim|` +
+			`persistentvolume|deployment|replicaset|job|lease|image|reference|container|user|resource|group|webhook|certificate of|get|head|post|put)s?|` +
+			`\.(apps|batch|k8s\.io)|desc =) $`)
+	})
 	// address matches a URL, whose user info and query can contain credentials.
 	address = regexp.MustCompile(`(\w://)(?:[^/\s]*@)?([^\s?#"]*)(?:[?#][^\s"]*)?`)
 	// longWord matches words long enough to be a token or key, and nameLike the parts of names and IDs.
@@ -59,7 +62,7 @@ func withoutQuoted(text string) string {
 		if err != nil { // unterminated quote
 			return out.String() + redacted
 		}
-		if inner, err := strconv.Unquote(quoted); err == nil && namePrefix.MatchString(before[max(0, at-maxPrefixLen):]) {
+		if inner, err := strconv.Unquote(quoted); err == nil && namePrefix().MatchString(before[max(0, at-maxPrefixLen):]) {
 			out.WriteString(strconv.Quote(withoutQuoted(inner)))
 		} else {
 			out.WriteString(redacted)

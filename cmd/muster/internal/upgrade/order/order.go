@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -78,15 +79,17 @@ func (o Order) Current(seen int64, now time.Time) error {
 }
 
 var (
-	versionName = regexp.MustCompile(`^([0-9]|[0-9a-f]{7})[0-9A-Za-z.+~-]{0,99}$`) // a number or a commit
-	separators  = regexp.MustCompile(`[.+~-]`)
-	leadingV    = regexp.MustCompile(`^v([0-9])`)
+	versionName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^([0-9]|[0-9a-f]{7})[0-9A-Za-z.+~-]{0,99}$`) // a number or a commit
+	})
+	separators = regexp.MustCompile(`[.+~-]`)
+	leadingV   = regexp.MustCompile(`^v([0-9])`)
 )
 
 // ParseVersion returns a version's directory name: v1.2.0 becomes 1.2.0.
 func ParseVersion(text string) (string, error) {
 	name := leadingV.ReplaceAllString(text, "$1")
-	if !versionName.MatchString(name) {
+	if !versionName().MatchString(name) {
 		return "", fmt.Errorf("invalid version %q: use a version such as 1.2.0, as `muster version` of the new binary prints it", text)
 	}
 	return name, nil

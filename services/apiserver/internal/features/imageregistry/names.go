@@ -142,7 +142,7 @@ func (n names) tags(ctx context.Context, name string) ([]string, error) {
 	tags := []string{}
 	for rest := range withPrefix(view, tagsTable, name+":") {
 		// registry.example:5000/app:1 begins with "registry.example:", too.
-		if validTag.MatchString(rest) {
+		if validTag().MatchString(rest) {
 			tags = append(tags, rest)
 		}
 	}

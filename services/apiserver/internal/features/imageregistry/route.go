@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/opencontainers/go-digest"
 )
@@ -69,7 +70,7 @@ func route(req *http.Request) (handler, target, error) {
 			continue
 		}
 		to := target{strings.TrimPrefix(name, "/"), reference}
-		if r.part == "/manifests/" && !to.byDigest() && !validTag.MatchString(reference) {
+		if r.part == "/manifests/" && !to.byDigest() && !validTag().MatchString(reference) {
 			return nil, to, newError(http.StatusBadRequest, "MANIFEST_INVALID", "%q is neither a tag nor a digest", reference)
 		}
 		return byMethod(req, r.methods, to)
@@ -101,7 +102,9 @@ const maxName = 512
 var (
 	// A repository's name is the full image name, including registry host and port.
 	namePattern = regexp.MustCompile(`^(([A-Za-z0-9][A-Za-z0-9.-]*|\[[0-9A-Fa-f:]+\])(:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*$`)
-	validTag    = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,127}$`)
+	validTag    = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,127}$`)
+	})
 )
 
 func validName(name string) bool { return len(name) <= maxName && namePattern.MatchString(name) }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
@@ -86,9 +87,11 @@ func is(words ...string) func(string) (bool, error) {
 
 // like parses text that matches a pattern. Errors describe the pattern as what.
 func like(form, what string) func(string) (string, error) {
-	pattern := regexp.MustCompile(`^(?:` + form + `)$`)
+	pattern := sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(?:` + form + `)$`)
+	})
 	return func(text string) (string, error) {
-		if !pattern.MatchString(text) {
+		if !pattern().MatchString(text) {
 			return "", fmt.Errorf("%q is not %s", text, what)
 		}
 		return text, nil
