@@ -9,7 +9,9 @@ COMMIT     ?= $(shell git rev-parse --short=8 HEAD 2>/dev/null || echo unknown)
 DATE       ?= $(shell TZ=UTC0 git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null || echo 1970-01-01T00:00:00Z)
 STAMP      := github.com/musterhq/muster/internal/version
 LDFLAGS    := -s -w -X $(STAMP).Version=$(VERSION) -X $(STAMP).Commit=$(COMMIT) -X $(STAMP).Date=$(DATE)
-GO_BUILD   := go build -ldflags '$(LDFLAGS)'
+# Fewer garbage collections speed up the compiler. It then needs up to 0.5 GB per core; the linker needs 1.6 GB.
+GO         := GOGC=$(or $(GOGC),400) go
+GO_BUILD   := $(GO) build -ldflags '$(LDFLAGS)'
 # kubectl 1.N is module version 0.N.
 KUBERNETES  = $(shell sed -n 's|.*k8s.io/kubectl v0\(\S*\).*|v1\1|p' integration/go.mod)
 KUBECTL     = $(foreach m,component-base/version client-go/pkg/version,-X k8s.io/$m.gitVersion=$(KUBERNETES) -X k8s.io/$m.gitMajor=1 -X k8s.io/$m.gitMinor=$(word 2,$(subst ., ,$(KUBERNETES))))
@@ -50,7 +52,7 @@ setup: ## Install missing Debian packages and the required version of Go
 build: ## Build bin/muster (static, version stamped) and bin/kubectl
 	@mkdir -p bin
 	$(GO_BUILD) -o bin/muster ./cmd/muster
-	go build -ldflags '-s -w $(KUBECTL)' -o bin/kubectl ./integration/cmd/kubectl
+	$(GO) build -ldflags '-s -w $(KUBECTL)' -o bin/kubectl ./integration/cmd/kubectl
 
 images: build ## Build the images of deploy/examples into build/images
 	@scripts/images
