@@ -1,62 +1,138 @@
 package controller
 
 import (
+	"context"
 	"sync"
-
-	"k8s.io/client-go/util/workqueue"
+	"time"
 
 	"github.com/musterhq/muster/internal/process/fair"
 )
 
-// fairOrder is the storage of a work queue in which namespaces take turns.
-type fairOrder struct {
-	mu    sync.Mutex
-	queue fair.Queue[Request]
+// queue is a work queue in which namespaces take turns. As in client-go's, a key is queued at most once, and one
+// worker at a time has it. Most controllers are idle most of the time, so an empty queue has no goroutine.
+type queue struct {
+	workers sync.WaitGroup
+
+	mu       sync.Mutex
+	order    fair.Queue[Request]
+	keys     map[Request]keyState
+	delayed  map[Request]*delay
+	process  func(Request) // nil before and after run
+	starting bool          // a new worker has yet to take a key
 }
 
-// newQueue returns a work queue and its storage. A worker must call finish before Done, and then Get: the work queue
-// wakes no other worker for a key that finish has made ready.
-func newQueue(cfg RunnerConfig) (workqueue.TypedRateLimitingInterface[Request], *fairOrder) {
-	order := &fairOrder{queue: fair.Queue[Request]{Shared: cfg.Workers, Spare: cfg.SpareWorkers}}
-	plain := workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[Request]{Queue: order})
-	delaying := workqueue.NewTypedDelayingQueueWithConfig(workqueue.TypedDelayingQueueConfig[Request]{Queue: plain})
-	backoff := workqueue.NewTypedItemExponentialFailureRateLimiter[Request](cfg.BaseDelay, cfg.MaxDelay)
-	config := workqueue.TypedRateLimitingQueueConfig[Request]{DelayingQueue: delaying}
-	return workqueue.NewTypedRateLimitingQueueWithConfig(backoff, config), order
+type keyState uint8
+
+const (
+	absent keyState = iota
+	queued
+	inProgress
+	addedInProgress
+)
+
+// delay is the timer that adds a key.
+type delay struct {
+	due   time.Time
+	timer *time.Timer
 }
 
-func (o *fairOrder) Touch(Request) {}
-
-func (o *fairOrder) Push(req Request) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.queue.Push(req.Namespace, req)
-}
-
-// Len is 0 while no key may run, which makes Get wait.
-func (o *fairOrder) Len() int {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if !o.queue.Ready() {
-		return 0
+func newQueue(cfg RunnerConfig) *queue {
+	return &queue{
+		order: fair.Queue[Request]{Shared: cfg.Workers, Spare: cfg.SpareWorkers},
+		keys:  map[Request]keyState{}, delayed: map[Request]*delay{},
 	}
-	return o.queue.Len()
 }
 
-func (o *fairOrder) Pop() Request {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.queue.Pop()
+// run processes keys until ctx ends, and then waits for the keys in progress.
+func (q *queue) run(ctx context.Context, process func(Request)) {
+	q.mu.Lock()
+	q.process = process
+	q.startWorker()
+	q.mu.Unlock()
+
+	<-ctx.Done()
+	q.mu.Lock()
+	q.process = nil
+	for _, d := range q.delayed {
+		d.timer.Stop()
+	}
+	q.mu.Unlock()
+	q.workers.Wait()
 }
 
-func (o *fairOrder) finish(req Request) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.queue.Done(req.Namespace)
+func (q *queue) add(req Request) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.push(req)
+	q.startWorker()
 }
 
-func (o *fairOrder) waiting() int {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.queue.Len()
+// addAfter adds a key later. Of several delays for a key, the first to end applies.
+func (q *queue) addAfter(req Request, after time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	d, old := &delay{due: time.Now().Add(after)}, q.delayed[req]
+	if q.process == nil || old != nil && !d.due.Before(old.due) {
+		return
+	}
+	if old != nil {
+		old.timer.Stop()
+	}
+	q.delayed[req] = d
+	d.timer = time.AfterFunc(after, func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		if q.delayed[req] == d {
+			delete(q.delayed, req)
+			q.push(req)
+			q.startWorker()
+		}
+	})
+}
+
+// push queues a key, or marks it if it is in progress. The caller holds mu.
+func (q *queue) push(req Request) {
+	switch q.keys[req] {
+	case absent:
+		q.keys[req] = queued
+		q.order.Push(req.Namespace, req)
+	case inProgress:
+		q.keys[req] = addedInProgress
+	case queued, addedInProgress:
+	}
+}
+
+// startWorker starts a worker if a key may run. The key stays queued until the worker runs, so that the old and the
+// new version of an object usually cause one reconciliation. The caller holds mu.
+func (q *queue) startWorker() {
+	if q.process != nil && !q.starting && q.order.Ready() {
+		q.starting = true
+		q.workers.Go(q.work)
+	}
+}
+
+// work processes keys while any may run.
+func (q *queue) work() {
+	q.mu.Lock()
+	q.starting = false
+	for q.process != nil && q.order.Ready() {
+		req, process := q.order.Pop(), q.process
+		q.keys[req] = inProgress
+		q.startWorker()
+		q.mu.Unlock()
+		process(req)
+		q.mu.Lock()
+		q.order.Done(req.Namespace)
+		again := q.keys[req] == addedInProgress
+		if delete(q.keys, req); again {
+			q.push(req)
+		}
+	}
+	q.mu.Unlock()
+}
+
+func (q *queue) waiting() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.order.Len()
 }

@@ -8,12 +8,11 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"k8s.io/client-go/util/workqueue"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // RunnerConfig configures a [Runner].
@@ -109,41 +108,17 @@ func (l *loop) run(ctx context.Context, cfg RunnerConfig) error {
 			return nil
 		}
 	}
-	queue, order := newQueue(cfg)
-	l.begin(order)
+	q := newQueue(cfg)
+	l.begin(q)
 	defer l.end()
 	for _, in := range l.inputs {
-		defer in.attach(cfg.Caches, queue.Add)()
+		defer in.attach(cfg.Caches, q.add)()
 	}
-	// Many controllers never get a request, so a worker starts only when all others are busy.
-	var workers sync.WaitGroup
-	var idle atomic.Int32
-	var work func()
-	work = func() {
-		for {
-			req, stopped := queue.Get()
-			if stopped {
-				return
-			}
-			if idle.Add(-1) == 0 {
-				idle.Add(1)
-				workers.Go(work)
-			}
-			l.once(ctx, queue, req)
-			idle.Add(1)
-			order.finish(req)
-			queue.Done(req)
-		}
-	}
-	idle.Add(1)
-	workers.Go(work)
-	<-ctx.Done()
-	queue.ShutDown()
-	workers.Wait()
+	q.run(ctx, func(req Request) { l.once(ctx, &cfg, q, req) })
 	return nil
 }
 
-func (l *loop) once(ctx context.Context, queue workqueue.TypedRateLimitingInterface[Request], req Request) {
+func (l *loop) once(ctx context.Context, cfg *RunnerConfig, q *queue, req Request) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -152,13 +127,11 @@ func (l *loop) once(ctx context.Context, queue workqueue.TypedRateLimitingInterf
 	case err != nil && ctx.Err() != nil:
 		return
 	case err != nil:
-		l.failed(req, err)
-		queue.AddRateLimited(req)
+		q.addAfter(req, wait.Exponential(cfg.BaseDelay, cfg.MaxDelay, l.failed(req, err)-1))
 	default:
 		l.succeeded(req)
-		queue.Forget(req)
 		if res.RequeueAfter > 0 {
-			queue.AddAfter(req, res.RequeueAfter)
+			q.addAfter(req, res.RequeueAfter)
 		}
 	}
 }

@@ -30,17 +30,18 @@ type loop struct {
 	log        *slog.Logger
 
 	mu                 sync.Mutex
-	queue              *fairOrder
+	queue              *queue
 	reconciled, errors int64
 	failing            map[Request]failure
 }
 
 type failure struct {
-	text string
-	at   time.Time
+	text  string
+	at    time.Time
+	count int // of consecutive failures
 }
 
-func (l *loop) begin(q *fairOrder) {
+func (l *loop) begin(q *queue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queue = q
@@ -53,22 +54,25 @@ func (l *loop) end() {
 	clear(l.failing)
 }
 
-func (l *loop) failed(req Request, err error) {
+// failed records and logs a failure, and returns the number of the key's consecutive failures.
+func (l *loop) failed(req Request, err error) int {
 	l.mu.Lock()
 	l.errors++
-	l.failing[req] = failure{text: fmt.Sprintf("%s/%s: %v", req.Namespace, req.Name, err), at: time.Now()}
+	count := l.failing[req].count + 1
+	l.failing[req] = failure{text: fmt.Sprintf("%s/%s: %v", req.Namespace, req.Name, err), at: time.Now(), count: count}
 	l.mu.Unlock()
 	if apierrors.IsConflict(err) {
 		// Conflicts are routine: the retry reads the new version.
 		l.log.Debug("reconcile conflict", "namespace", req.Namespace, "name", req.Name, "error", err)
-		return
+		return count
 	}
 	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		// The retries end when the object is deleted with its namespace.
 		l.log.Debug("reconcile in a terminating namespace", "namespace", req.Namespace, "name", req.Name, "error", err)
-		return
+		return count
 	}
 	l.log.Warn("reconcile failed", "namespace", req.Namespace, "name", req.Name, "error", err)
+	return count
 }
 
 func (l *loop) succeeded(req Request) {
