@@ -3,7 +3,6 @@ package informer
 import (
 	"bytes"
 	"encoding/json"
-	"maps"
 	"slices"
 	"sync"
 
@@ -25,7 +24,7 @@ type store[T sdk.AnyObject] struct {
 
 type index[T sdk.AnyObject] struct {
 	values func(T) []string
-	keys   map[string]map[objectKey]struct{}
+	keys   keySets
 }
 
 func newStore[T sdk.AnyObject](track bool) *store[T] {
@@ -42,28 +41,11 @@ func (s *store[T]) addIndex(name string, values func(T) []string) {
 	if s.indexes[name] != nil {
 		return
 	}
-	ix := &index[T]{values: values, keys: map[string]map[objectKey]struct{}{}}
+	ix := &index[T]{values: values, keys: keySets{}}
 	for k, obj := range s.objects {
-		ix.add(k, values(obj))
+		ix.keys.add(k, values(obj))
 	}
 	s.indexes[name] = ix
-}
-
-func (ix *index[T]) add(k objectKey, values []string) {
-	for _, v := range values {
-		if ix.keys[v] == nil {
-			ix.keys[v] = map[objectKey]struct{}{}
-		}
-		ix.keys[v][k] = struct{}{}
-	}
-}
-
-func (ix *index[T]) drop(k objectKey, values []string) {
-	for _, v := range values {
-		if delete(ix.keys[v], k); len(ix.keys[v]) == 0 {
-			delete(ix.keys, v)
-		}
-	}
 }
 
 func (s *store[T]) get(namespace, name string) (T, bool) {
@@ -90,21 +72,18 @@ func (s *store[T]) byIndex(name string, values ...string) []T {
 	if ix == nil {
 		return nil
 	}
-	out := []T{}
 	if len(values) == 1 {
-		return s.appendObjects(out, ix.keys[values[0]])
+		out := make([]T, 0, len(ix.keys[values[0]].many))
+		ix.keys.each(values[0], func(k objectKey) { out = append(out, s.objects[k]) })
+		return out
 	}
-	found := map[objectKey]struct{}{}
+	out, found := []T{}, map[objectKey]bool{}
 	for _, v := range values {
-		maps.Copy(found, ix.keys[v])
-	}
-	return s.appendObjects(out, found)
-}
-
-func (s *store[T]) appendObjects(out []T, keys map[objectKey]struct{}) []T {
-	out = slices.Grow(out, len(keys))
-	for k := range keys {
-		out = append(out, s.objects[k])
+		ix.keys.each(v, func(k objectKey) {
+			if !found[k] {
+				out, found[k] = append(out, s.objects[k]), true
+			}
+		})
 	}
 	return out
 }
@@ -143,8 +122,8 @@ func (s *store[T]) put(obj T) (old T) {
 			before = ix.values(old)
 		}
 		if now := ix.values(obj); !slices.Equal(before, now) {
-			ix.drop(k, before)
-			ix.add(k, now)
+			ix.keys.drop(k, before)
+			ix.keys.add(k, now)
 		}
 	}
 	s.objects[k] = obj
@@ -163,7 +142,7 @@ func (s *store[T]) remove(obj T) bool {
 		return false
 	}
 	for _, ix := range s.indexes {
-		ix.drop(k, ix.values(old))
+		ix.keys.drop(k, ix.values(old))
 	}
 	delete(s.objects, k)
 	delete(s.encoded, k)
