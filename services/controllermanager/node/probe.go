@@ -138,13 +138,17 @@ func (l *agentConn) probe(ctx context.Context, address string, suspected func() 
 // until returns a context that also ends once the condition is true.
 func until(ctx context.Context, condition func() bool) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	go func() {
+	// Most probes end sooner, and then need no goroutine.
+	polling := time.AfterFunc(suspicionInterval, func() {
 		defer cancel()
 		for ctx.Err() == nil && !condition() {
 			wait.Sleep(ctx, suspicionInterval)
 		}
-	}()
-	return ctx, cancel
+	})
+	return ctx, func() {
+		polling.Stop()
+		cancel()
+	}
 }
 
 func (l *agentConn) ping(ctx context.Context, dialTimeout time.Duration, suspected func() bool) (Report, error) {

@@ -6,7 +6,6 @@
 package unary
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -39,10 +37,7 @@ const (
 type Conn struct {
 	conn      net.Conn
 	authority string
-	framer    *http2.Framer // writes to out
-	out       bytes.Buffer
-	encoder   *hpack.Encoder // writes to block
-	block     bytes.Buffer
+	decoder   *hpack.Decoder
 	stream    uint32 // of the last call, 0 at first
 	unacked   uint32 // bytes received since the last window update
 	err       error  // why no further call can be made
@@ -52,13 +47,7 @@ var _ grpc.ClientConnInterface = (*Conn)(nil)
 
 // New wraps an already secured connection, which the caller closes. authority is the server's address.
 func New(conn net.Conn, authority string) *Conn {
-	c := &Conn{conn: conn, authority: authority}
-	c.encoder = hpack.NewEncoder(&c.block)
-	c.framer = http2.NewFramer(&c.out, conn)
-	c.framer.SetMaxReadFrameSize(frameSize)
-	c.framer.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
-	c.framer.MaxHeaderListSize = headersSize
-	return c
+	return &Conn{conn: conn, authority: authority, decoder: hpack.NewDecoder(4096, nil)}
 }
 
 // NewStream implements grpc.ClientConnInterface. It always fails.
@@ -103,10 +92,12 @@ func (c *Conn) call(method string, deadline time.Time, request, response proto.M
 	if len(message) > maxMessageSize {
 		return status.Errorf(codes.ResourceExhausted, "request of %d bytes exceeds the limit of %d", len(message), maxMessageSize)
 	}
-	if c.err = c.send(method, deadline, message); c.err != nil {
+	e := c.newExchange()
+	defer releaseTLSBuffers(c.conn)
+	if c.err = e.send(method, deadline, message); c.err != nil {
 		return c.err
 	}
-	data, trailers, err := c.receive()
+	data, trailers, err := e.receive()
 	if err != nil {
 		c.err = err
 		return err

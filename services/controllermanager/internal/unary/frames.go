@@ -1,6 +1,7 @@
 package unary
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -17,74 +18,90 @@ import (
 // prefix is the size of gRPC's message header: a compression flag and the length.
 const prefix = 5
 
+// exchange has the buffers of one call.
+type exchange struct {
+	*Conn
+	framer *http2.Framer // writes to out
+	out    bytes.Buffer
+}
+
+func (c *Conn) newExchange() *exchange {
+	e := &exchange{Conn: c}
+	e.framer = http2.NewFramer(&e.out, c.conn)
+	e.framer.SetMaxReadFrameSize(frameSize)
+	e.framer.ReadMetaHeaders, e.framer.MaxHeaderListSize = c.decoder, headersSize
+	return e
+}
+
 // send writes a request with a single write. The first request includes the HTTP/2 preface.
-func (c *Conn) send(method string, deadline time.Time, message []byte) error {
-	if c.stream == 0 {
-		c.out.WriteString(http2.ClientPreface)
-		if err := c.framer.WriteSettings(http2.Setting{ID: http2.SettingEnablePush, Val: 0}); err != nil {
+func (e *exchange) send(method string, deadline time.Time, message []byte) error {
+	if e.stream == 0 {
+		e.out.WriteString(http2.ClientPreface)
+		if err := e.framer.WriteSettings(http2.Setting{ID: http2.SettingEnablePush, Val: 0}); err != nil {
 			return err
 		}
-		c.stream = 1
+		e.stream = 1
 	} else {
-		c.stream += 2
+		e.stream += 2
 	}
-	if c.unacked >= windowUpdateThreshold {
-		if err := c.framer.WriteWindowUpdate(0, c.unacked); err != nil {
+	if e.unacked >= windowUpdateThreshold {
+		if err := e.framer.WriteWindowUpdate(0, e.unacked); err != nil {
 			return err
 		}
-		c.unacked = 0
+		e.unacked = 0
 	}
-	headers := http2.HeadersFrameParam{StreamID: c.stream, BlockFragment: c.headers(method, deadline), EndHeaders: true}
-	if err := c.framer.WriteHeaders(headers); err != nil {
+	headers := http2.HeadersFrameParam{StreamID: e.stream, BlockFragment: e.headers(method, deadline), EndHeaders: true}
+	if err := e.framer.WriteHeaders(headers); err != nil {
 		return err
 	}
 	body := make([]byte, prefix, prefix+len(message))
 	binary.BigEndian.PutUint32(body[1:], uint32(len(message)))
 	for body = append(body, message...); ; body = body[frameSize:] {
 		last := len(body) <= frameSize
-		if err := c.framer.WriteData(c.stream, last, body[:min(len(body), frameSize)]); err != nil {
+		if err := e.framer.WriteData(e.stream, last, body[:min(len(body), frameSize)]); err != nil {
 			return err
 		}
 		if last {
-			return c.flush()
+			return e.flush()
 		}
 	}
 }
 
-func (c *Conn) flush() error {
-	_, err := c.out.WriteTo(c.conn)
+func (e *exchange) flush() error {
+	_, err := e.out.WriteTo(e.conn)
 	return err
 }
 
-// headers encodes the request headers without using HPACK's dynamic table. The result is valid until the next call.
-func (c *Conn) headers(method string, deadline time.Time) []byte {
-	c.block.Reset()
+// headers encodes the request headers without using HPACK's dynamic table.
+func (e *exchange) headers(method string, deadline time.Time) []byte {
+	var block bytes.Buffer
+	encoder := hpack.NewEncoder(&block)
 	write := func(name, value string) {
-		_ = c.encoder.WriteField(hpack.HeaderField{Name: name, Value: value, Sensitive: true}) // Writing to a buffer cannot fail.
+		_ = encoder.WriteField(hpack.HeaderField{Name: name, Value: value, Sensitive: true}) // Writing to a buffer cannot fail.
 	}
 	write(":method", "POST")
 	write(":scheme", "https")
 	write(":path", method)
-	write(":authority", c.authority)
+	write(":authority", e.authority)
 	write("content-type", "application/grpc")
 	write("te", "trailers")
 	if !deadline.IsZero() {
 		left := max(time.Until(deadline), time.Millisecond)
 		write("grpc-timeout", strconv.FormatInt(left.Milliseconds(), 10)+"m")
 	}
-	return c.block.Bytes()
+	return block.Bytes()
 }
 
 // receive reads the response to the last call, and acknowledges pings and settings.
-func (c *Conn) receive() (data []byte, trailers *http2.MetaHeadersFrame, err error) {
+func (e *exchange) receive() (data []byte, trailers *http2.MetaHeadersFrame, err error) {
 	for {
-		frame, err := c.framer.ReadFrame()
+		frame, err := e.framer.ReadFrame()
 		if err != nil {
 			return nil, nil, err
 		}
 		switch f := frame.(type) {
 		case *http2.DataFrame:
-			c.unacked += f.Length
+			e.unacked += f.Length
 			data = append(data, f.Data()...)
 			if len(data) > prefix+maxMessageSize {
 				return nil, nil, fmt.Errorf("response exceeds %d bytes", maxMessageSize)
@@ -102,15 +119,15 @@ func (c *Conn) receive() (data []byte, trailers *http2.MetaHeadersFrame, err err
 			return nil, nil, errors.New("server sent GOAWAY")
 		case *http2.PingFrame:
 			if !f.IsAck() {
-				err = c.framer.WritePing(true, f.Data)
+				err = e.framer.WritePing(true, f.Data)
 			}
 		case *http2.SettingsFrame:
 			if !f.IsAck() {
-				err = c.framer.WriteSettingsAck()
+				err = e.framer.WriteSettingsAck()
 			}
 		}
-		if err == nil && c.out.Len() > 0 {
-			err = c.flush()
+		if err == nil && e.out.Len() > 0 {
+			err = e.flush()
 		}
 		if err != nil {
 			return nil, nil, err
