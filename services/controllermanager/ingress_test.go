@@ -90,6 +90,8 @@ func TestIngressFollowsWhatItNames(t *testing.T) {
 		w.within(5*time.Second, "the Service's port", route(func(r ingressconfig.Route) bool { return r.Backends[0].PortName == "http" }))
 		create(w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "headers"}, Data: map[string]string{"X-Shop": "1"}})
 		w.within(5*time.Second, "the header", route(func(r ingressconfig.Route) bool { return len(r.Filters.ResponseHeaders.Set) == 1 }))
+		change(w, "headers", func(m *corev1.ConfigMap) { m.Data["X-Second"] = "2" })
+		w.within(5*time.Second, "the second header", route(func(r ingressconfig.Route) bool { return len(r.Filters.ResponseHeaders.Set) == 2 }))
 		if err := sdk.Delete[*corev1.Secret](w.ctx, w.client, "default", "users", sdk.DeleteOptions{}); err != nil {
 			t.Fatal(err)
 		}

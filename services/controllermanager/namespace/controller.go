@@ -46,8 +46,13 @@ func New(client *sdk.Client, caches *controller.Caches, rootCA rootca.Source) *C
 		client: client.AsController("namespace-controller"), rootCA: rootCA,
 		namespaces: controller.Cache[*corev1.Namespace](caches),
 		accounts:   controller.Cache[*corev1.ServiceAccount](caches),
-		maps:       controller.Cache[*corev1.ConfigMap](caches),
+		maps:       controller.SelectedCache[*corev1.ConfigMap](caches, rootCAMaps()),
 	}
+}
+
+// rootCAMaps keeps users' ConfigMaps, which can be large, out of the cache.
+func rootCAMaps() controller.Selection {
+	return controller.Selection{FieldSelector: "metadata.name=" + rootCAMap}
 }
 
 // Name implements controller.Controller.
@@ -58,7 +63,7 @@ func (c *Controller) Inputs() []controller.Input {
 	return []controller.Input{
 		controller.For(controller.Self[*corev1.Namespace]),
 		controller.For(func(sa *corev1.ServiceAccount) []controller.Request { return ofNamed(sa, defaultAccount) }),
-		controller.For(func(m *corev1.ConfigMap) []controller.Request { return ofNamed(m, rootCAMap) }),
+		controller.ForSelected(rootCAMaps(), func(m *corev1.ConfigMap) []controller.Request { return ofNamed(m, rootCAMap) }),
 		c.rootCA.Input(func() (all []controller.Request) {
 			for _, ns := range c.namespaces.List() {
 				all = append(all, controller.Request{Name: ns.Name})

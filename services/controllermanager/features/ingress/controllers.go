@@ -42,6 +42,7 @@ type Controllers struct {
 	recorder   *events.Recorder
 	reporter   *warnings.Reporter
 	secrets    *configstore.Secrets
+	configMaps *configstore.ConfigMaps
 	gateways   *gateway.Controller
 	requesters *acme.Requesters
 }
@@ -50,15 +51,16 @@ type Controllers struct {
 func New(cfg Config) *Controllers {
 	client, caches := cfg.Client, cfg.Caches
 	c := &Controllers{
-		recorder: events.New(events.Config{Client: client, Component: warnings.Component, Logger: cfg.Logger}),
-		secrets:  configstore.NewSecrets(client, cfg.Logger),
+		recorder:   events.New(events.Config{Client: client, Component: warnings.Component, Logger: cfg.Logger}),
+		secrets:    configstore.NewSecrets(client, cfg.Logger),
+		configMaps: configstore.NewConfigMaps(client, cfg.Logger),
 	}
 	c.reporter = warnings.New(client, c.recorder)
-	deps := shared{Client: client, Caches: caches, Reporter: c.reporter, Secrets: c.secrets, Disabled: cfg.Disabled}
+	deps := shared{Client: client, Caches: caches, Reporter: c.reporter, Secrets: c.secrets, ConfigMaps: c.configMaps, Disabled: cfg.Disabled}
 	routes := newRoutes(deps)
 	c.requesters = acme.NewRequesters(caches, routes.Ours)
 	c.gateways = gateway.New(gateway.Config{
-		Client: client, Caches: caches, Reporter: c.reporter, Secrets: c.secrets,
+		Client: client, Caches: caches, Reporter: c.reporter, Secrets: c.secrets, ConfigMaps: c.configMaps,
 		Listening: c.requesters.SetGateways, Disabled: cfg.Disabled, Logger: cfg.Logger,
 	})
 	certificates := acme.New(acme.Config{
@@ -74,11 +76,12 @@ func New(cfg Config) *Controllers {
 // All returns the controllers, for the runner that Lead is given.
 func (c *Controllers) All() []controller.Controller { return slices.Clone(c.all) }
 
-// Run writes events and watches Secrets until ctx ends. It must run whether or not this instance leads.
+// Run writes events and watches Secrets and ConfigMaps until ctx ends. It must run whether or not this instance leads.
 func (c *Controllers) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.recorder.Run(ctx) })
 	g.Go(func() error { return c.secrets.Run(ctx) })
+	g.Go(func() error { return c.configMaps.Run(ctx) })
 	return g.Wait()
 }
 

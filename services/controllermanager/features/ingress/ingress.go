@@ -21,10 +21,11 @@ import (
 
 // shared holds the dependencies of the Ingress controllers.
 type shared struct {
-	Client   *sdk.Client
-	Caches   *controller.Caches
-	Reporter *warnings.Reporter
-	Secrets  *configstore.Secrets
+	Client     *sdk.Client
+	Caches     *controller.Caches
+	Reporter   *warnings.Reporter
+	Secrets    *configstore.Secrets
+	ConfigMaps *configstore.ConfigMaps
 	// Disabled stops serving all Ingresses, and removes what was created for them.
 	Disabled bool
 }

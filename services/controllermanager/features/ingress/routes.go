@@ -37,7 +37,6 @@ type Routes struct {
 	ingressCache
 	store    *configstore.Store
 	services *informer.Informer[*corev1.Service]
-	maps     *informer.Informer[*corev1.ConfigMap]
 	findings *warnings.Source
 }
 
@@ -45,7 +44,7 @@ type Routes struct {
 func newRoutes(cfg shared) *Routes {
 	c := &Routes{
 		ingressCache: newIngressCache(cfg),
-		services:     controller.Cache[*corev1.Service](cfg.Caches), maps: controller.Cache[*corev1.ConfigMap](cfg.Caches),
+		services:     controller.Cache[*corev1.Service](cfg.Caches),
 	}
 	c.findings = cfg.Reporter.Source(warnings.In(c.ingresses))
 	c.store = configstore.NewStore(cfg.Client, cfg.Caches, c.Name())
@@ -86,7 +85,7 @@ func (c *Routes) Inputs() []controller.Input {
 			return c.affected(c.affectedByClass(class)...)
 		}),
 		controller.For(func(s *corev1.Service) []controller.Request { return users("Service", s.Namespace, s.Name) }),
-		controller.For(func(m *corev1.ConfigMap) []controller.Request { return users("ConfigMap", m.Namespace, m.Name) }),
+		c.ConfigMaps.Input(func(namespace, name string) []controller.Request { return users("ConfigMap", namespace, name) }),
 		c.Secrets.Input(func(namespace, name string) []controller.Request {
 			if namespace == ingressconfig.Namespace && name == ingressconfig.DefaultCertificate {
 				return c.affected(c.ingresses.List()...)
@@ -145,7 +144,7 @@ func (c *Routes) Outputs() []string { return c.store.Outputs() }
 
 // Reconcile implements controller.Controller.
 func (c *Routes) Reconcile(ctx context.Context, key controller.Request) (controller.Result, error) {
-	seen := &view{Routes: c, secret: func(namespace, name string) (*corev1.Secret, error) { return c.Secrets.Get(ctx, namespace, name) }}
+	seen := c.newView(ctx)
 	shard, findings := translate.Host(key.Name, c.Owner(key.Name), seen)
 	if seen.err != nil {
 		return controller.Result{}, seen.err
@@ -173,12 +172,21 @@ func (c *Routes) Owner(host string) string {
 	return ""
 }
 
-// view is the cluster state for one translation. It records read errors, so that an unreadable Secret is not
-// mistaken for a missing Secret.
+// view is the cluster state for one translation. It records read errors, so that an unreadable object is not
+// mistaken for a missing object.
 type view struct {
 	*Routes
-	secret func(namespace, name string) (*corev1.Secret, error)
-	err    error
+	secret    func(namespace, name string) (*corev1.Secret, error)
+	configMap func(namespace, name string) (*corev1.ConfigMap, error)
+	err       error
+}
+
+func (c *Routes) newView(ctx context.Context) *view {
+	return &view{
+		Routes:    c,
+		secret:    func(namespace, name string) (*corev1.Secret, error) { return c.Secrets.Get(ctx, namespace, name) },
+		configMap: func(namespace, name string) (*corev1.ConfigMap, error) { return c.ConfigMaps.Get(ctx, namespace, name) },
+	}
 }
 
 func (v *view) Ingresses(host string) []*networkingv1.Ingress {
@@ -195,7 +203,8 @@ func (v *view) Service(namespace, name string) *corev1.Service {
 }
 
 func (v *view) ConfigMap(namespace, name string) *corev1.ConfigMap {
-	m, _ := v.maps.Get(namespace, name)
+	m, err := v.configMap(namespace, name)
+	v.err = cmp.Or(v.err, err)
 	return m
 }
 

@@ -56,7 +56,7 @@ type Frontends struct {
 func NewFrontends(caches *controller.Caches) *Frontends {
 	f := &Frontends{
 		services: controller.Cache[*corev1.Service](caches), slices: controller.Cache[*discoveryv1.EndpointSlice](caches),
-		maps: controller.Cache[*corev1.ConfigMap](caches),
+		maps: controller.SelectedCache[*corev1.ConfigMap](caches, OwnNamespace()),
 	}
 	f.slices.AddIndex(byFrontend, frontendOf)
 	return f
@@ -86,8 +86,13 @@ func (f *Frontends) Inputs(affected func(frontend string) []controller.Request) 
 			return affected(s.Name)
 		}),
 		controller.For(func(s *discoveryv1.EndpointSlice) []controller.Request { return each(frontendOf(s)...) }),
-		controller.For(func(m *corev1.ConfigMap) []controller.Request { return each(rejectedIn(m)...) }),
+		controller.ForSelected(OwnNamespace(), func(m *corev1.ConfigMap) []controller.Request { return each(rejectedIn(m)...) }),
 	}
+}
+
+// OwnNamespace selects the objects in the proxies' namespace.
+func OwnNamespace() controller.Selection {
+	return controller.Selection{Namespace: ingressconfig.Namespace}
 }
 
 func rejectedIn(m *corev1.ConfigMap) (frontends []string) {

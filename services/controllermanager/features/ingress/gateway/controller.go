@@ -47,10 +47,11 @@ var all = controller.Request{Name: "all"}
 
 // Config holds the dependencies of the controller.
 type Config struct {
-	Client   *sdk.Client
-	Caches   *controller.Caches
-	Reporter *warnings.Reporter
-	Secrets  *configstore.Secrets
+	Client     *sdk.Client
+	Caches     *controller.Caches
+	Reporter   *warnings.Reporter
+	Secrets    *configstore.Secrets
+	ConfigMaps *configstore.ConfigMaps
 	// Listening, if set, is called in each reconcile with the served Gateways and ListenerSets, for their
 	// certificates.
 	Listening func([]*gatewayv1.Gateway, []*gatewayv1.ListenerSet)
@@ -67,7 +68,6 @@ type Controller struct {
 	store      *configstore.Store
 	frontends  *configstore.Frontends
 	services   *informer.Informer[*corev1.Service]
-	maps       *informer.Informer[*corev1.ConfigMap]
 	namespaces *informer.Informer[*corev1.Namespace]
 	shardSet   *configstore.ShardSet
 	changes    changes
@@ -95,7 +95,7 @@ func New(cfg Config) *Controller {
 	sdk.RegisterTypes(scheme)
 	c := &Controller{
 		cfg: cfg, store: configstore.NewStore(cfg.Client, cfg.Caches, name), frontends: configstore.NewFrontends(cfg.Caches),
-		services: controller.Cache[*corev1.Service](cfg.Caches), maps: controller.Cache[*corev1.ConfigMap](cfg.Caches),
+		services:   controller.Cache[*corev1.Service](cfg.Caches),
 		namespaces: controller.Cache[*corev1.Namespace](cfg.Caches),
 	}
 	c.shardSet, c.findings = c.store.ShardSet(all), cfg.Reporter.Source(c.find)
@@ -125,8 +125,8 @@ func (c *Controller) Name() string { return name }
 // Inputs implements controller.Controller.
 func (c *Controller) Inputs() []controller.Input {
 	own := []controller.Input{
-		inputOf[*corev1.Service](&c.changes, "Service"), inputOf[*corev1.ConfigMap](&c.changes, "ConfigMap"), inputOf[*corev1.Namespace](&c.changes, "Namespace"),
-		c.cfg.Secrets.Input(c.changes.affected("Secret")), c.shardSet.Input(),
+		inputOf[*corev1.Service](&c.changes, "Service"), inputOf[*corev1.Namespace](&c.changes, "Namespace"),
+		c.cfg.Secrets.Input(c.changes.affected("Secret")), c.cfg.ConfigMaps.Input(c.changes.affected("ConfigMap")), c.shardSet.Input(),
 		controller.News(gatewayv1.GroupName, func(add func(controller.Request)) func() {
 			c.snapshot = nil // No reconcile is running yet, and changes were missed.
 			c.wake.Store(&add)
@@ -213,17 +213,22 @@ func (c *Controller) advance(ctx context.Context, d *crdCaches) (*snapshot, erro
 
 func (c *Controller) translate(ctx context.Context, d *crdCaches) (*translate.Translation, error) {
 	c.changes.forget()
-	// An unreadable Secret must not be mistaken for a missing Secret: its virtual host has to stay unchanged.
+	// An unreadable object must not be mistaken for a missing object: its virtual host has to stay unchanged.
 	var failed error
 	secret := func(namespace, name string) (*corev1.Secret, bool) {
 		s, err := c.cfg.Secrets.Get(ctx, namespace, name)
 		failed = cmp.Or(failed, err)
 		return s, s != nil
 	}
+	configMap := func(namespace, name string) (*corev1.ConfigMap, bool) {
+		m, err := c.cfg.ConfigMaps.Get(ctx, namespace, name)
+		failed = cmp.Or(failed, err)
+		return m, m != nil
+	}
 	t := translate.Translate(translate.Cluster{
 		Objects: d.objects(), Releases: d.releases, Disabled: c.cfg.Disabled, Parsed: c.parsed,
 		Secret: tracking(&c.changes, "Secret", secret), Service: tracking(&c.changes, "Service", c.services.Get),
-		ConfigMap: tracking(&c.changes, "ConfigMap", c.maps.Get), Namespace: tracking(&c.changes, "Namespace", c.namespaces.Get),
+		ConfigMap: tracking(&c.changes, "ConfigMap", configMap), Namespace: tracking(&c.changes, "Namespace", c.namespaces.Get),
 	})
 	c.parsed = t.Parsed()
 	return t, failed

@@ -56,7 +56,7 @@ func New(client *sdk.Client, caches *controller.Caches, reporter *warnings.Repor
 	return &Controller{
 		client: client, cfg: cfg, findings: reporter.Source(warnings.In(nodes)), shards: controller.SelectedCache[*corev1.Secret](caches, configstore.Stored()),
 		namespaces: controller.Cache[*corev1.Namespace](caches), nodes: nodes,
-		maps: controller.Cache[*corev1.ConfigMap](caches), accounts: controller.Cache[*corev1.ServiceAccount](caches),
+		maps: controller.SelectedCache[*corev1.ConfigMap](caches, configstore.OwnNamespace()), accounts: controller.Cache[*corev1.ServiceAccount](caches),
 		bindings:        controller.SelectedCache[*rbacv1.RoleBinding](caches, inNamespace),
 		clusterBindings: controller.SelectedCache[*rbacv1.ClusterRoleBinding](caches, byName),
 		sets:            controller.Cache[*appsv1.DaemonSet](caches),
@@ -74,7 +74,8 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.News("demands", c.watch),
 		controller.ForSelected(inNamespace, inside[*rbacv1.RoleBinding]),
 		controller.ForSelected(byName, func(*rbacv1.ClusterRoleBinding) []controller.Request { return all }),
-		controller.For(inside[*corev1.Service]), controller.For(inside[*corev1.ConfigMap]), controller.For(inside[*corev1.ServiceAccount]),
+		controller.For(inside[*corev1.Service]), controller.For(inside[*corev1.ServiceAccount]),
+		controller.ForSelected(configstore.OwnNamespace(), inside[*corev1.ConfigMap]),
 		controller.For(inside[*appsv1.DaemonSet]), controller.For(inside[*corev1.Pod]),
 		controller.For(func(ns *corev1.Namespace) []controller.Request { return when(ns.Name == ingressconfig.Namespace) }),
 		controller.For(func(*corev1.Node) []controller.Request { return when(c.shards.Len() > 0) }),
