@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"sync"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -207,9 +206,4 @@ func (o objects) Convert(in, out, _ any) error {
 // ConvertFieldLabel implements runtime.ObjectConvertor; nothing calls it.
 func (o objects) ConvertFieldLabel(_ schema.GroupVersionKind, label, value string) (string, string, error) {
 	return label, value, nil
-}
-
-// lazy builds the schemas on first use.
-func lazy(kinds []*registry.Kind) func() (*schemas, error) {
-	return sync.OnceValues(func() (*schemas, error) { return newSchemas(kinds) })
 }

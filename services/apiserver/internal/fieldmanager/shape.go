@@ -1,6 +1,7 @@
 package fieldmanager
 
 import (
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -122,7 +123,7 @@ func (c *compiler) fill(out *shape, t reflect.Type, atom schema.Atom) error {
 		out.same = same
 		return nil
 	}
-	if value.TypeReflectEntryOf(t).CanConvertToUnstructured() {
+	if p := reflect.PointerTo(t); p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[value.UnstructuredConverter]()) {
 		return unsupported{fmt.Sprintf("%s has a custom JSON encoding", t)}
 	}
 	if same := simple(t); same != nil && atom.Scalar != nil {

@@ -22,7 +22,6 @@ import (
 // any goroutine. The data for a kind is created when one is first written.
 type Tracker struct {
 	all     []*registry.Kind
-	schemas func() (*schemas, error)
 	kinds   sync.Map // kindKey → func() (*kind, error)
 	differs sync.Pool
 
@@ -51,7 +50,7 @@ type kind struct {
 
 // New returns a Tracker for the kinds.
 func New(kinds []*registry.Kind) *Tracker {
-	return &Tracker{all: kinds, schemas: lazy(kinds), shapes: map[shapeKey]*shape{}, differs: sync.Pool{New: func() any { return &differ{} }}}
+	return &Tracker{all: kinds, shapes: map[shapeKey]*shape{}, differs: sync.Pool{New: func() any { return &differ{} }}}
 }
 
 // of returns the cached data for writes to the kind through the subresource.
@@ -78,12 +77,24 @@ func (t *Tracker) forget(k *registry.Kind) {
 	})
 }
 
-func (t *Tracker) newKind(k *registry.Kind, name string) (*kind, error) {
-	read := t.schemas
-	if k.Schema != nil {
-		read = func() (*schemas, error) { return newSchemas(k.Versions) }
+// schemasOf returns the schemas of a kind's versions and subresources. Those of all kinds would take half of a
+// server's start, and most kinds are never written.
+func (t *Tracker) schemasOf(k *registry.Kind, sub string) (*schemas, error) {
+	if sub != "" {
+		parent, err := t.of(k, "")
+		if err != nil {
+			return nil, err
+		}
+		return parent.schemas, nil
 	}
-	all, err := read()
+	if versions := t.versions(k); versions != nil {
+		return newSchemas(versions)
+	}
+	return newSchemas([]*registry.Kind{k})
+}
+
+func (t *Tracker) newKind(k *registry.Kind, name string) (*kind, error) {
+	all, err := t.schemasOf(k, name)
 	if err != nil {
 		return nil, err
 	}

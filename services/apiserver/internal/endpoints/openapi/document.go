@@ -126,8 +126,15 @@ func (m *models) addForms(schemas map[string]*spec.Schema) {
 // Definitions returns the kinds' OpenAPI v3 schemas, which server-side apply uses.
 func Definitions(kinds []*registry.Kind) map[string]*spec.Schema {
 	m := newModels()
-	doc := document(kinds, m, groupVersions(kinds), "")
-	out := openapiconv.ConvertComponents(nil, doc.Definitions, nil, nil).Schemas
+	for _, k := range kinds {
+		m.objects(k)
+		for _, sub := range k.Subresources {
+			if sub.NewObject != nil {
+				m.kind(reflect.TypeOf(sub.NewObject()).Elem(), sub.GVK)
+			}
+		}
+	}
+	out := openapiconv.ConvertComponents(nil, m.definitions, nil, nil).Schemas
 	m.addForms(out)
 	return out
 }

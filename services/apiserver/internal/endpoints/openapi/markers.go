@@ -18,8 +18,8 @@ import (
 //go:embed markers.txt
 var table string
 
-// markers is the parsed table, by package path and type name.
-type markers map[string]*typeMarkers
+// markers is the part of the table that has been parsed, by package path and type name.
+type markers map[string]map[string]*typeMarkers
 
 type typeMarkers struct {
 	words  []string            // of the type itself
@@ -30,23 +30,22 @@ type typeMarkers struct {
 
 type enumValue struct{ value, text string }
 
-// readMarkers parses the table, which is generated and therefore trusted.
-func readMarkers() markers {
-	out := markers{}
-	var path string
+// readMarkers parses one package's part of the table, which is generated and therefore trusted.
+func readMarkers(path string) map[string]*typeMarkers {
+	out := map[string]*typeMarkers{}
 	var in *typeMarkers
 	at := func(name string) *typeMarkers {
-		key := path + "." + name
-		if out[key] == nil {
-			out[key] = &typeMarkers{}
+		if out[name] == nil {
+			out[name] = &typeMarkers{}
 		}
-		return out[key]
+		return out[name]
 	}
-	for line := range strings.Lines(table) {
+	_, rest, _ := strings.Cut(table, "p\t"+path+"\n")
+	for line := range strings.Lines(rest) {
 		words := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		switch words[0] {
 		case "p":
-			path = words[1]
+			return out
 		case "e":
 			in = at(words[1])
 		case "v":
@@ -67,7 +66,11 @@ func readMarkers() markers {
 
 // of returns a type's markers, and never nil.
 func (m markers) of(t reflect.Type) *typeMarkers {
-	if found := m[t.PkgPath()+"."+t.Name()]; found != nil {
+	path := t.PkgPath()
+	if path != "" && m[path] == nil {
+		m[path] = readMarkers(path)
+	}
+	if found := m[path][t.Name()]; found != nil {
 		return found
 	}
 	return &typeMarkers{}

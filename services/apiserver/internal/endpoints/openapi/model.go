@@ -33,7 +33,7 @@ type models struct {
 }
 
 func newModels() *models {
-	return &models{definitions: spec.Definitions{}, types: map[string]reflect.Type{}, markers: readMarkers()}
+	return &models{definitions: spec.Definitions{}, types: map[string]reflect.Type{}, markers: markers{}}
 }
 
 // reference returns a schema that refers to the type's definition, which it adds.
