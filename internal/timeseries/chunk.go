@@ -64,72 +64,72 @@ func errTooManySamples() error {
 // encoder turns samples into chunks. Most series of objects never change, so the open chunk is only a count while
 // its samples are equal and evenly spaced.
 type encoder struct {
-	chunks   []chunk // in the order of writing; the last has no data while it is open
-	count    int     // of samples in the open chunk; 0 if all chunks are closed
-	constant float64 // the value of all those samples while xor is nil
-	xor      *chunkenc.XORChunk
-	appender chunkenc.Appender
+	chunks []chunk // the closed chunks, in the order of writing
+
+	// These fields describe the open chunk. maxt remains valid after close.
+	mint, maxt int64
+	count      int     // of samples; 0 if all chunks are closed
+	constant   float64 // the value of all samples while xor is nil
+	xor        *xorWriter
 }
+
+type xorWriter struct {
+	chunk *chunkenc.XORChunk
+	chunkenc.Appender
+}
+
+func (e *encoder) empty() bool { return e.count == 0 && len(e.chunks) == 0 }
 
 // append adds a sample. A gap or a step of the clock starts a new chunk.
 func (e *encoder) append(t int64, v float64) {
-	if e.count > 0 {
-		if last := e.last().maxt; t <= last || t-last > maxGap || e.count == chunkSamples {
-			e.close()
-		}
+	if t <= e.maxt || t-e.maxt > maxGap || e.count == chunkSamples {
+		e.close()
 	}
 	switch {
 	case e.count == 0:
-		e.chunks, e.constant = append(e.chunks, chunk{mint: t}), v
+		e.mint, e.constant = t, v
 	case e.xor != nil:
-		e.appender.Append(0, t, v)
-	case math.Float64bits(v) != math.Float64bits(e.constant) || e.count > 1 && t != e.last().maxt+e.interval():
-		e.xor, e.appender = e.expand()
-		e.appender.Append(0, t, v)
+		e.xor.Append(0, t, v)
+	case math.Float64bits(v) != math.Float64bits(e.constant) || e.count > 1 && t != e.maxt+e.interval():
+		e.xor = e.expand()
+		e.xor.Append(0, t, v)
 	}
-	e.last().maxt = t
+	e.maxt = t
 	e.count++
 }
 
-func (e *encoder) last() *chunk { return &e.chunks[len(e.chunks)-1] }
-
 // interval returns the distance between the constant samples.
-func (e *encoder) interval() int64 { return (e.last().maxt - e.last().mint) / int64(max(e.count-1, 1)) }
+func (e *encoder) interval() int64 { return (e.maxt - e.mint) / int64(max(e.count-1, 1)) }
 
 // expand encodes the constant samples.
-func (e *encoder) expand() (*chunkenc.XORChunk, chunkenc.Appender) {
+func (e *encoder) expand() *xorWriter {
 	xor := chunkenc.NewXORChunk()
 	appender, _ := xor.Appender() // cannot fail for an empty chunk
 	for i, interval := 0, e.interval(); i < e.count; i++ {
-		appender.Append(0, e.last().mint+int64(i)*interval, e.constant)
+		appender.Append(0, e.mint+int64(i)*interval, e.constant)
 	}
-	return xor, appender
+	return &xorWriter{xor, appender}
 }
 
-// data returns a copy of the open chunk's encoding.
-func (e *encoder) data() []byte {
+// appendOpen appends a copy of the open chunk, if there is one.
+func (e *encoder) appendOpen(chunks []chunk) []chunk {
+	if e.count == 0 {
+		return chunks
+	}
 	xor := e.xor
 	if xor == nil {
-		xor, _ = e.expand()
+		xor = e.expand()
 	}
-	return bytes.Clone(xor.Bytes())
+	return append(chunks, chunk{mint: e.mint, maxt: e.maxt, data: bytes.Clone(xor.chunk.Bytes())})
 }
 
 func (e *encoder) close() {
-	if e.count > 0 {
-		e.last().data = e.data()
-		e.count, e.xor, e.appender = 0, nil, nil
-	}
+	e.chunks = e.appendOpen(e.chunks)
+	e.count, e.xor = 0, nil
 }
 
 // snapshot returns chunks that later appends do not change.
-func (e *encoder) snapshot() []chunk {
-	chunks := slices.Clone(e.chunks)
-	if e.count > 0 {
-		chunks[len(chunks)-1].data = e.data()
-	}
-	return chunks
-}
+func (e *encoder) snapshot() []chunk { return e.appendOpen(slices.Clone(e.chunks)) }
 
 // overlay adds a chunk that was written later to a sorted list of disjoint chunks. After the clock has stepped
 // back, the later chunk hides the earlier samples in its range and for maxGap after it. Interleaving both would

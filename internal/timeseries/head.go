@@ -36,7 +36,7 @@ type activeSeries struct {
 	encoder
 	labels   labels.Labels
 	commit   uint64 // the last commit that had a sample
-	flushing int    // chunks that the running flush writes
+	flushing int32  // chunks that the running flush writes
 	idle     bool   // no sample since the last flush
 	ended    bool   // the last sample is a staleness marker
 	removed  bool   // no longer in the head
@@ -62,7 +62,6 @@ func (h *head) get(l labels.Labels) (*activeSeries, rejection) {
 	case l.ByteSize() > maxLabelBytes || l.IsEmpty() || !l.IsValid(model.UTF8Validation) || hasDuplicates(l):
 		return nil, rejection{"labels must be distinct, valid UTF-8 and at most %d bytes in total", maxLabelBytes}
 	}
-	l = l.Copy() // The caller may overwrite its buffer.
 	if peers == nil {
 		peers = map[labels.Labels]*activeSeries{}
 		h.namespaces[l.Get(namespaceLabel)] = peers
@@ -92,7 +91,7 @@ func (h *head) cut() []*series {
 	for _, peers := range h.namespaces {
 		for _, s := range peers {
 			s.close()
-			if s.flushing = len(s.chunks); s.flushing > 0 {
+			if s.flushing = int32(len(s.chunks)); s.flushing > 0 {
 				list = append(list, &series{labels: s.labels, chunks: s.chunks})
 			}
 		}
@@ -111,7 +110,7 @@ func (h *head) finishFlush(written bool) {
 				s.flushing = max(0, s.flushing-unflushedChunks)
 			}
 			s.chunks = append([]chunk(nil), s.chunks[s.flushing:]...)
-			if len(s.chunks) == 0 && (s.ended || s.idle) {
+			if s.empty() && (s.ended || s.idle) {
 				s.removed = true
 				delete(peers, key)
 				h.count--
@@ -134,7 +133,7 @@ func (h *head) scan(ctx context.Context, sel *selector, visit visitor) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, s := range matching {
-		if len(s.chunks) == 0 {
+		if s.empty() {
 			continue
 		}
 		if err := visit(s.labels, s.snapshot()); err != nil {
@@ -185,7 +184,7 @@ func (b *Batch) Begin(t time.Time) {
 }
 
 // Add adds a sample. It does not allocate for an active series. Of two samples with the same labels and
-// timestamp, the first is kept.
+// timestamp, the first is kept. The store retains the labels, so they must not come from ScratchBuilder.Overwrite.
 func (b *Batch) Add(l labels.Labels, v float64) {
 	b.head.mu.Lock()
 	s := b.get(l)
@@ -199,7 +198,7 @@ func (b *Batch) get(l labels.Labels) *activeSeries {
 	s, reason := b.head.get(l)
 	if s == nil {
 		if b.rejected++; b.rejected == 1 {
-			b.example, b.reason = l.Copy(), reason
+			b.example, b.reason = l, reason
 		}
 	}
 	return s
@@ -245,7 +244,7 @@ func (b *Batch) Commit() error {
 
 func (s *activeSeries) record(t int64, v float64, commit uint64) {
 	s.commit, s.idle = commit, false
-	if n := len(s.chunks); n == 0 || s.chunks[n-1].maxt != t {
+	if s.empty() || s.maxt != t {
 		s.ended = value.IsStaleNaN(v)
 		s.append(t, v)
 	}

@@ -24,7 +24,7 @@ type kind struct {
 }
 
 var kinds = []kind{
-	{"nodes", true, "kube_node_", "node", decoded(node)},
+	{"nodes", true, "kube_node_", "node", masked(nodeMask, decoded(node))},
 	{"namespaces", true, "kube_namespace_", "namespace", decoded(namespace)},
 	{"pods", false, "kube_pod_", "pod", masked(podMask, decoded(pod))},
 	{"persistentvolumeclaims", false, "kube_persistentvolumeclaim_", "persistentvolumeclaim", decoded(volumeClaim)},
@@ -85,6 +85,13 @@ func lower(s corev1.ConditionStatus) string { return strings.ToLower(string(s)) 
 const maxConditions = 16
 
 func first[T any](conditions []T) []T { return conditions[:min(len(conditions), maxConditions)] }
+
+// nodeMask has the fields that node reads. Most of a Node is its managed fields and its list of images.
+var nodeMask = wire.Mask{
+	wire.Metadata: {wire.CreationTimestamp: {}},
+	2:             {4: {}},                                         // unschedulable
+	3:             {1: {}, 2: {}, 4: {1: {}, 2: {}}, 5: {}, 7: {}}, // capacity, allocatable, conditions (type, status), addresses, nodeInfo
+}
 
 func node(w *writer, n *corev1.Node) {
 	var ip string

@@ -5,6 +5,7 @@ package record
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -95,12 +96,12 @@ func (g *group) update(view state.View, k kind, namespace string) (failure error
 	for e := range view.List(k.resource, namespace) {
 		obj := before[e.Key.Name]
 		if obj.revision != e.ModRevision {
-			w.base, w.samples = append(w.base[:0], "job", "kube-state-metrics", "namespace", namespace, k.label, e.Key.Name), nil
+			w.base, w.samples = append(w.base[:0], "job", "kube-state-metrics", "namespace", namespace, k.label, e.Key.Name), w.samples[:0]
 			value = e.AppendValue(value[:0])
 			if err := k.write(w, value); err != nil {
 				failure = fmt.Errorf("decode %s: %w", e.Key, err)
 			}
-			obj = object{e.ModRevision, w.samples}
+			obj = object{e.ModRevision, slices.Clone(w.samples)}
 		}
 		g.objects[e.Key.Name] = obj
 		for _, s := range obj.samples {
