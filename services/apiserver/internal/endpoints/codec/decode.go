@@ -57,13 +57,24 @@ func DecodeYAML(data []byte, into runtime.Object, gvk schema.GroupVersionKind, v
 
 // DecodeJSON decodes JSON into an object of the expected gvk, which is assumed if the data names no type.
 func DecodeJSON(data []byte, into runtime.Object, gvk schema.GroupVersionKind, v Validation) ([]string, error) {
-	if err := checkType(data, gvk); err != nil {
-		return nil, err
-	}
-	if err := CheckJSON(data, into); err != nil {
-		return nil, err
+	// checkType costs as much as decoding. A strict decoding without findings has read the same two fields.
+	_, isCustom := into.(custom)
+	decoded, typed := into.GetObjectKind().(*metav1.TypeMeta)
+	decodeFirst := typed && !isCustom && v != Ignore && cheap(data)
+	if !decodeFirst {
+		if err := checkType(data, gvk); err != nil {
+			return nil, err
+		}
+		if err := CheckJSON(data, into); err != nil {
+			return nil, err
+		}
 	}
 	warnings, err := DecodeFields(data, into, v)
+	if decodeFirst && (err != nil || len(warnings) > 0 || sameType(*decoded, gvk) != nil) {
+		if err := checkType(data, gvk); err != nil {
+			return nil, err
+		}
+	}
 	if err != nil {
 		return nil, unreadable(gvk, err)
 	}

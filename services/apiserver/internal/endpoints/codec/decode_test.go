@@ -33,6 +33,25 @@ func TestFieldValidation(t *testing.T) {
 	}
 }
 
+// As in Kubernetes, the type is read without regard to case, and its errors come first.
+func TestTypeErrorsComeFirst(t *testing.T) {
+	for data, want := range map[string]string{
+		`{"kind":"Pod"}`:                    "unknown conversion",
+		`{"Kind":"Pod"}`:                    "unknown conversion",
+		`{"kind":"ConfigMap","KIND":"Pod"}`: "unknown conversion",
+		`{"data":1,"kind":"Pod"}`:           "unknown conversion",
+		`{"apiVersion":"v2"}`:               "does not match the expected API version",
+		`{"kind":1}`:                        "couldn't get version/kind",
+		`{"kind":"ConfigMap"`:               "couldn't get version/kind",
+	} {
+		for _, v := range []codec.Validation{codec.Ignore, codec.Warn, codec.Strict} {
+			if _, err := codec.DecodeJSON([]byte(data), &corev1.ConfigMap{}, cmGVK, v); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s with %s: got %v, want %q", data, v, err, want)
+			}
+		}
+	}
+}
+
 func TestYAMLDuplicates(t *testing.T) {
 	var cm corev1.ConfigMap
 	_, err := codec.DecodeYAML([]byte("data: {x: a}\ndata: {x: b}\n"), &cm, cmGVK, codec.Strict)
