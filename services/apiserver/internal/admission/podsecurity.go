@@ -53,7 +53,7 @@ func policyOf(r *Request) (psaapi.Policy, error) {
 		return privileged, nil
 	}
 	namespace := &corev1.Namespace{}
-	if err := namespace.Unmarshal(found.Value); err != nil {
+	if err := namespace.Unmarshal(labelsOnly.Append(nil, found.Value)); err != nil {
 		return privileged, fmt.Errorf("decode namespace %s: %w", r.Namespace, err)
 	}
 	policy, _ := psaapi.PolicyToEvaluate(namespace.Labels, privileged)

@@ -5,6 +5,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
 // copyTopologyLabels copies the zone and region of a node to a new pod that names the node, or to
@@ -27,7 +29,7 @@ func copyTopologyLabels(r *Request) error {
 		return nil
 	}
 	var node metav1.PartialObjectMetadata
-	if err := node.Unmarshal(found.Value); err != nil {
+	if err := node.Unmarshal(labelsOnly.Append(nil, found.Value)); err != nil {
 		return fmt.Errorf("decode node %s: %w", name, err)
 	}
 	for _, key := range []string{corev1.LabelTopologyZone, corev1.LabelTopologyRegion} {
@@ -37,3 +39,6 @@ func copyTopologyLabels(r *Request) error {
 	}
 	return nil
 }
+
+// labelsOnly selects an object's labels, so that a lookup for each pod does not decode the rest.
+var labelsOnly = wire.Mask{wire.Metadata: {wire.Labels: {}}}

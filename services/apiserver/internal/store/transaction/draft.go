@@ -95,7 +95,7 @@ func (d *Draft) add(key state.Key, op *storev1.Operation) (int, error) {
 	d.written.Add(key)
 	d.tx.Operations = append(d.tx.Operations, op)
 	at := len(d.tx.Operations) - 1
-	d.expect(key, at, op)
+	d.expect(key, at)
 	return at, nil
 }
 

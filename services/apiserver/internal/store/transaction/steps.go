@@ -1,6 +1,7 @@
 package transaction
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 
@@ -16,7 +17,7 @@ type pendings map[state.Key]pending
 
 type pending struct {
 	operation int          // of the transaction
-	entry     *state.Entry // the future entry; nil if deleted
+	entry     *state.Entry // cached by Draft.entry
 }
 
 // Steps declares that the draft is built in n steps, each of which sees the earlier steps' changes. Call it
@@ -31,25 +32,28 @@ func (d *Draft) Steps(n int) {
 func (d *Draft) InSteps() bool { return d.pending != nil }
 
 // expect records the change of a key by an operation, if later steps may need it.
-func (d *Draft) expect(key state.Key, operation int, op *storev1.Operation) {
-	if d.pending == nil {
-		return
+func (d *Draft) expect(key state.Key, operation int) {
+	if d.pending != nil {
+		d.pending[key] = pending{operation: operation}
 	}
-	w := pending{operation: operation}
-	if op.GetAction() == storev1.Action_ACTION_PUT {
-		revision := op.GetRevision()
-		if revision == 0 { // A created entry needs a revision too, for later steps.
-			revision = d.View.Revision() + 1
-		}
-		w.entry = state.NewEntry(key, op.GetValue(), revision)
+}
+
+// entry returns the future entry of a changed key, or nil if the key is deleted. It copies the value on first use,
+// because the steps of a batch rarely read each other's changes.
+func (d *Draft) entry(key state.Key, w pending) *state.Entry {
+	if op := d.tx.Operations[w.operation]; w.entry == nil && op.GetAction() == storev1.Action_ACTION_PUT {
+		// A created entry needs a revision too, for later steps.
+		w.entry = state.NewEntry(key, op.GetValue(), cmp.Or(op.GetRevision(), d.View.Revision()+1))
+		d.pending[key] = w
 	}
-	d.pending[key] = w
+	return w.entry
 }
 
 // Get returns an entry as it is after the earlier steps.
 func (d *Draft) Get(key state.Key) (*state.Entry, bool) {
 	if w, ok := d.pending[key]; ok {
-		return w.entry, w.entry != nil
+		e := d.entry(key, w)
+		return e, e != nil
 	}
 	return d.View.Get(key)
 }
@@ -64,7 +68,10 @@ func (d *Draft) List(resource, namespace string) iter.Seq[*state.Entry] {
 			}
 		}
 		for key, w := range d.pending {
-			if key.Resource == resource && (namespace == "" || key.Namespace == namespace) && w.entry != nil && !yield(w.entry) {
+			if key.Resource != resource || namespace != "" && key.Namespace != namespace {
+				continue
+			}
+			if e := d.entry(key, w); e != nil && !yield(e) {
 				return
 			}
 		}
@@ -74,7 +81,7 @@ func (d *Draft) List(resource, namespace string) iter.Seq[*state.Entry] {
 // Removed reports whether an earlier step deleted the entry.
 func (d *Draft) Removed(key state.Key) bool {
 	w, ok := d.pending[key]
-	return ok && w.entry == nil
+	return ok && d.entry(key, w) == nil
 }
 
 // OperationOn returns the index of the operation that changes a key, -1 if none does.
@@ -97,7 +104,7 @@ func (d *Draft) amend(key state.Key, op *storev1.Operation) (int, error) {
 	if was.Action == storev1.Action_ACTION_DELETE && was.Precondition == storev1.Precondition_PRECONDITION_ABSENT {
 		was.Action = storev1.Action_ACTION_UNSPECIFIED // Created and then deleted.
 	}
-	d.expect(key, w.operation, was)
+	d.expect(key, w.operation)
 	return w.operation, nil
 }
 
@@ -105,7 +112,7 @@ func (d *Draft) amend(key state.Key, op *storev1.Operation) (int, error) {
 func (d *Draft) Changed(resource string) iter.Seq2[state.Key, *state.Entry] {
 	return func(yield func(state.Key, *state.Entry) bool) {
 		for key, w := range d.pending {
-			if key.Resource == resource && !yield(key, w.entry) {
+			if key.Resource == resource && !yield(key, d.entry(key, w)) {
 				return
 			}
 		}
