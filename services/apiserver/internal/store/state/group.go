@@ -5,11 +5,16 @@ import (
 	"iter"
 	"math"
 	"strings"
+
+	"k8s.io/utils/third_party/forked/golang/btree"
 )
 
 // A group computes the common prefix of its names at prefixAfter entries, and again whenever it has grown by
 // the factor prefixGrowth.
 const prefixAfter, prefixGrowth = 64, 4
+
+// outliers is how many names at each end of a group need not have its prefix.
+const outliers = 8
 
 // group holds a resource's entries in one namespace, or those without a namespace. Empty groups are removed.
 // The group without a namespace also counts the entries of all others.
@@ -87,12 +92,11 @@ func (g *group) put(e *Entry) *Entry {
 
 func (g *group) delete(e *Entry) { open(g.items).Delete(g.item(e)) }
 
-// choose recomputes the common prefix of all names.
+// choose recomputes the common prefix of the names. It ignores the first and last few, because one name such as
+// kube-root-ca.crt would otherwise give all the others the same hint.
 func (g *group) choose() {
 	g.chosen = open(g.items).Len()
-	least, _ := open(g.items).Min()
-	most, _ := open(g.items).Max()
-	prefix := common(least.Key.Name, most.Key.Name)
+	prefix := common(innerName(open(g.items).Ascend), innerName(open(g.items).Descend))
 	if prefix == g.prefix {
 		return
 	}
@@ -103,6 +107,16 @@ func (g *group) choose() {
 		open(g.items).ReplaceOrInsert(g.item(i.Entry))
 		return true
 	})
+}
+
+// innerName returns the name that follows the outliers in one direction.
+func innerName(visit func(btree.ItemIterator[item])) (name string) {
+	seen := 0
+	visit(func(i item) bool {
+		name, seen = i.Key.Name, seen+1
+		return seen <= outliers
+	})
+	return name
 }
 
 // common returns the common prefix of two strings.
