@@ -118,6 +118,9 @@ bench-volumes: setup images ## Compare the backup, restore and import of volumes
 	go test -run - -bench Throughput -benchtime 1x -timeout 30m ./agent/volume/nodebackup
 	go test -tags e2e,long -run - -bench Import -benchtime 1x -timeout 30m ./integration/e2e/volumes
 
+soak: images ## Run pod churn, rollouts and backups for DURATION=2h, and check that resource use levels off; needs root
+	go test -tags e2e,long -count 1 -v -timeout 0 ./integration/e2e/soak -duration $(or $(DURATION),2h) -samples $(CURDIR)/build/soak.jsonl
+
 chaos-sim: ## Inject faults in virtual time and check linearizability; SEEDS=100, or SEED=N for one run
 	@go run ./integration/cmd/chaos sim -seeds $(or $(SEEDS),100) -seed $(or $(SEED),0)
 

@@ -50,6 +50,8 @@ type Cluster struct {
 	Disable []string `json:"disable,omitempty"`
 	// ServerFlags are added to the servers' command lines.
 	ServerFlags []string `json:"serverFlags,omitempty"`
+	// AgentFlags are added to the agents' command lines.
+	AgentFlags []string `json:"agentFlags,omitempty"`
 	// ForwardingWasOff is true if this cluster enabled IP forwarding on the host.
 	ForwardingWasOff bool `json:"forwardingWasOff,omitempty"`
 

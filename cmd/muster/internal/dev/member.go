@@ -66,6 +66,7 @@ func (c *Cluster) specs(m *Member, p nsPaths) []spec {
 		"--containerd", c.containerdSocket(m), "--cgroup-parent", "/" + c.cgroup(m.Name),
 		"--eviction-hard", sharedDisk, "--images-dir=",
 	}
+	agent.args = append(agent.args, c.AgentFlags...)
 	return []spec{containerd, agent}
 }
 

@@ -27,8 +27,8 @@ type Options struct {
 	Pool bool
 	// Disable lists the components that a new cluster's servers disable.
 	Disable []string
-	// ServerFlags are added to the command lines of a new cluster's servers.
-	ServerFlags []string
+	// ServerFlags and AgentFlags are added to the command lines of a new cluster's servers and agents.
+	ServerFlags, AgentFlags []string
 	// Timeout until the cluster must be ready.
 	Timeout time.Duration
 	// Out receives progress messages.
@@ -118,7 +118,7 @@ func (o Options) prepare(dir string, p *progress) (*Cluster, error) {
 	defer unlock() // other commands may inspect the cluster while it becomes ready
 	c := newCluster(o.Name, dir, o.Servers, o.Nodes)
 	c.IPv6 = plan.IsIPv6()
-	c.Pool, c.Disable, c.ServerFlags = o.Pool, o.Disable, o.ServerFlags
+	c.Pool, c.Disable, c.ServerFlags, c.AgentFlags = o.Pool, o.Disable, o.ServerFlags, o.AgentFlags
 	if err := c.copyResolvConf(o.ResolvConf); err != nil {
 		return nil, fmt.Errorf("create cluster: %w", err)
 	}

@@ -91,6 +91,7 @@ killed every member.`,
 	c.Flags().BoolVar(&options.Pool, "pool", false, "give LoadBalancer Services dedicated addresses (.200 to .250 of the cluster's network) instead of the nodes' addresses; new clusters only")
 	addDisable(c, &options.Disable)
 	c.Flags().StringArrayVar(&options.ServerFlags, "extra-server-flag", nil, "`FLAG` to pass to each server, such as --extra-server-flag=--backup-to=/srv/backups; can be repeated; new clusters only")
+	c.Flags().StringArrayVar(&options.AgentFlags, "extra-agent-flag", nil, "`FLAG` to pass to each agent, such as --extra-agent-flag=--max-pods=20; can be repeated; new clusters only")
 	c.Flags().DurationVar(&options.Timeout, "timeout", 2*time.Minute, "how long to wait for the cluster to become ready")
 	return c
 }

@@ -1,0 +1,117 @@
+//go:build long
+
+// Package soak_test checks that a cluster's resource use levels off under a steady load.
+package soak_test
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"flag"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+)
+
+var (
+	duration    = flag.Duration("duration", 0, "how long the load runs; the default is one round")
+	samplesFile = flag.String("samples", "", "file for the samples, as JSON lines")
+)
+
+const (
+	// period is the time between rounds. A sample follows each round, when the round's pods are gone.
+	period = 30 * time.Second
+	// warmUp is the time until all bounded data has reached its limit. Events take the longest to expire.
+	warmUp = time.Hour
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+func TestResourceUseLevelsOff(t *testing.T) {
+	file, err := os.Create(cmp.Or(*samplesFile, os.DevNull))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = file.Close() }()
+	c := newCluster(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer cancel()
+	writer.Go(func() { c.writeSteadily(ctx) })
+
+	var warm []sample
+	rounds, failed := 0, 0
+	for start, ticks := time.Now(), time.Tick(period); ; <-ticks {
+		if err := c.round(ctx, rounds); err != nil {
+			t.Logf("round %d failed: %v", rounds, err)
+			failed++
+		}
+		rounds++
+		s, err := c.sample(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		elapsed := time.Since(start)
+		line := map[string]any{"seconds": int(elapsed.Seconds()), "failedRounds": failed, "writes": c.writes.Load(), "values": s}
+		if err := json.NewEncoder(file).Encode(line); err != nil {
+			t.Fatal(err)
+		}
+		if elapsed > warmUp {
+			warm = append(warm, s)
+		}
+		if elapsed > *duration {
+			break
+		}
+	}
+	t.Logf("%d rounds, of which %d failed, and %d additional writes", rounds, failed, c.writes.Load())
+	if failed > rounds/10 || c.writes.Load() == 0 {
+		t.Error("too much of the load failed")
+	}
+	if *duration < 2*warmUp {
+		t.Logf("growth is only checked in runs of at least %v", 2*warmUp)
+		return
+	}
+	checkGrowth(t, warm)
+}
+
+// checkGrowth compares the two halves of the samples.
+func checkGrowth(t *testing.T, samples []sample) {
+	for _, name := range slices.Sorted(maps.Keys(samples[len(samples)-1])) {
+		before, after := floor(samples[:len(samples)/2], name), floor(samples[len(samples)/2:], name)
+		t.Logf("%-60s %8d -> %8d", name, before, after)
+		if after-before > tolerance(name, before) {
+			t.Errorf("%s keeps growing", name)
+		}
+	}
+}
+
+// floor returns the lower quartile of a value. Garbage collection and compaction make values rise and fall, but only
+// a leak raises their low points.
+func floor(samples []sample, name string) int64 {
+	var values []int64
+	for _, s := range samples {
+		values = append(values, s[name])
+	}
+	slices.Sort(values)
+	return values[len(values)/4]
+}
+
+// tolerance returns the growth that counts as noise. For counts and small directories, it is less than one item or
+// one block in each round.
+func tolerance(name string, value int64) int64 {
+	switch {
+	case strings.HasPrefix(name, "memory"):
+		return max(value/10, 3<<10)
+	case strings.HasPrefix(name, "disk"):
+		return max(value/10, 200)
+	default:
+		return 8
+	}
+}
