@@ -14,6 +14,9 @@ const (
 	// lanRoundTrip is the longest round-trip time that the normal probe interval suits.
 	lanRoundTrip = 100 * time.Millisecond
 	maxSlowdown  = 8
+	// resting is the slowdown of a cluster with one machine, which has no failures to detect. It begins after restAfter.
+	resting   = 2 * maxSlowdown
+	restAfter = 10 * time.Second
 	// confirmations is how many connections must be slow before gossip slows down. One may have lost a packet.
 	confirmations = 3
 	// speedUpAfter is how long no slow link must be seen before gossip speeds up, in addition to the time that
@@ -119,6 +122,28 @@ func (in *instance) sufficient() int {
 	return in.slowdown
 }
 
+// alone reports whether no other machine has ever been a member.
+func (p *Pool) alone() bool {
+	select {
+	case <-p.accompanied:
+		return false
+	default:
+		return true
+	}
+}
+
+// sufficient returns the slowdown that the members and their links justify.
+func (p *Pool) sufficient(seedsMissing bool) int {
+	rests := p.current.slowdown == resting
+	switch {
+	case p.alone() && !seedsMissing && (rests || time.Since(p.current.started) >= restAfter):
+		return resting
+	case rests:
+		return 1
+	}
+	return p.current.sufficient()
+}
+
 // setPace replaces the instance if its slowdown differs. Other members do not notice, because the new instance
 // responds to their probes immediately.
 func (p *Pool) setPace(ctx context.Context, slowdown int) error {
@@ -126,7 +151,9 @@ func (p *Pool) setPace(ctx context.Context, slowdown int) error {
 	if slowdown == old.slowdown || ctx.Err() != nil {
 		return nil
 	}
-	p.logger.Info("gossip timeouts adjusted to the round-trip time", "probeInterval", time.Duration(slowdown)*probeInterval)
+	if slowdown != resting && old.slowdown != resting {
+		p.logger.Info("gossip timeouts adjusted to the round-trip time", "probeInterval", time.Duration(slowdown)*probeInterval)
+	}
 	p.mu.Lock()
 	old.replaced.Store(true)
 	p.unconfirmed = maps.Clone(p.members)

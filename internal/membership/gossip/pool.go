@@ -2,15 +2,12 @@ package gossip
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log"
 	"log/slog"
-	"net"
 	"net/netip"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -63,12 +60,13 @@ type Config struct {
 type Pool struct {
 	config Config
 	logger *slog.Logger
-	// current, port and greeted belong to Run.
+	// current and greeted belong to Run.
 	current *instance
-	port    int
 	greeted time.Time // when hellos were last due
 	// searching has the addresses of the nodes whose hellos await a response.
 	searching chan string
+	// accompanied is closed when a member with another name, and thus another machine, first appears.
+	accompanied chan struct{}
 	// leaving is advertised in the metadata, because memberlist's events do not distinguish a member that
 	// left from one that failed.
 	leaving atomic.Bool
@@ -92,11 +90,12 @@ func New(config Config) (*Pool, error) {
 		}
 	}
 	p := &Pool{
-		config:    config,
-		logger:    config.Logger.With("component", "gossip"),
-		members:   make(map[string]Member),
-		changed:   make(chan struct{}),
-		searching: make(chan string, maxSearching),
+		config:      config,
+		logger:      config.Logger.With("component", "gossip"),
+		members:     make(map[string]Member),
+		changed:     make(chan struct{}),
+		accompanied: make(chan struct{}),
+		searching:   make(chan string, maxSearching),
 	}
 	if len(config.AgentAddress) > 255 {
 		return nil, fmt.Errorf("gossip: agent address is too long (%d bytes)", len(config.AgentAddress))
@@ -106,7 +105,7 @@ func New(config Config) (*Pool, error) {
 		return nil, err
 	}
 	if err := p.start(transport, 1); err != nil {
-		return nil, err
+		return nil, errors.Join(err, transport.Shutdown())
 	}
 	return p, nil
 }
@@ -119,23 +118,11 @@ func (p *Pool) listen() (memberlist.NodeAwareTransport, error) {
 		}
 		return transport, nil
 	}
-	host, port, err := net.SplitHostPort(p.config.Listen)
-	if err == nil {
-		p.port, err = strconv.Atoi(port)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("gossip address %q: %w", p.config.Listen, err)
-	}
-	transport, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{host}, BindPort: p.port, Logger: p.memberlistLogger()})
+	transport, err := listen(p.config.Listen, p.logger)
 	if err != nil {
 		return nil, fmt.Errorf("gossip on %s: %w", p.config.Listen, err)
 	}
-	p.port = transport.GetAutoBindPort()
 	return transport, nil
-}
-
-func (p *Pool) memberlistLogger() *log.Logger {
-	return log.New(logWriter{p.logger, &p.leaving}, "", 0)
 }
 
 // start creates the current instance.
@@ -160,6 +147,9 @@ func (p *Pool) settings(in *instance) *memberlist.Config {
 	c.GossipInterval = 100 * time.Millisecond
 	c.PushPullInterval = 15 * time.Second
 	c.TCPTimeout = slowdown * tcpTimeout
+	if in.slowdown == resting {
+		c.GossipInterval, c.TCPTimeout = c.ProbeInterval, tcpTimeout
+	}
 	// Let a machine that returns with another address reclaim its name.
 	c.DeadNodeReclaimTime = time.Second
 	// Probes are only a few bytes, and compressing them took a tenth of an idle machine's CPU time.
@@ -169,8 +159,7 @@ func (p *Pool) settings(in *instance) *memberlist.Config {
 	c.Delegate = delegate{p}
 	c.Events = events{p, in}
 	c.Transport, c.Ping = in, in
-	c.Logger = p.memberlistLogger()
-	c.AdvertisePort = cmp.Or(p.port, c.AdvertisePort)
+	c.Logger = log.New(logWriter{p.logger, &p.leaving}, "", 0)
 	if p.config.Advertise.IsValid() {
 		c.AdvertiseAddr = p.config.Advertise.String()
 	}
@@ -186,14 +175,19 @@ func (p *Pool) Run(ctx context.Context) error {
 		if p.current.list.NumMembers() < 2 && (tried || p.config.Role == Node) {
 			wait = firstInterval
 		}
-		var slowdown int
+		var wake <-chan struct{}
+		if p.current.slowdown == resting {
+			wake = p.accompanied
+		}
+		slowdown := 1
 		select {
 		case <-ctx.Done():
-			return p.stop()
+			return p.stop(context.WithoutCancel(ctx))
+		case <-wake:
 		case address := <-p.current.tooSlow:
 			slowdown = p.current.measure(address)
 		case <-time.After(wait):
-			slowdown = p.current.sufficient()
+			slowdown = p.sufficient(tried)
 		}
 		if err := p.setPace(ctx, slowdown); err != nil {
 			return err
@@ -202,7 +196,12 @@ func (p *Pool) Run(ctx context.Context) error {
 }
 
 // stop leaves the pool. An unacknowledged leave is not an error: the others then consider the member failed.
-func (p *Pool) stop() error {
+func (p *Pool) stop(ctx context.Context) error {
+	if p.current.slowdown == resting { // A resting instance would not send the leave in time.
+		if err := p.setPace(ctx, 1); err != nil {
+			return err
+		}
+	}
 	p.leaving.Store(true)
 	err := p.current.list.UpdateNode(leaveTimeout)
 	if err == nil {
@@ -272,6 +271,9 @@ func (p *Pool) set(name string, member Member) {
 	delete(p.unconfirmed, name)
 	if p.members[name] == member {
 		return
+	}
+	if member.Name != p.config.Name && p.alone() {
+		close(p.accompanied)
 	}
 	p.members[name] = member
 	close(p.changed)
