@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -117,7 +118,8 @@ func (s sandboxRecord) holds(labels map[string]string, createdAt time.Time) bool
 // stdinOnce is the value of labelStdin for a container with stdinOnce.
 const stdinOnce = "once"
 
-// owners maps container IDs to pod UIDs, because events name only the container.
+// owners maps container IDs to pod UIDs, because events name only the container, and because containerd decodes all
+// containers to filter them by a label. It may include containers that do not exist.
 type owners struct {
 	mu  *sync.Mutex
 	pod map[string]string
@@ -148,6 +150,19 @@ func (o owners) find(prefix string) (podUIDs []string) {
 		}
 	}
 	return podUIDs
+}
+
+// containers returns the IDs of a pod's containers, sorted.
+func (o owners) containers(podUID string) (ids []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for id, uid := range o.pod {
+		if uid == podUID {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 func (o owners) forget(containerID string) {

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/defaults"
@@ -80,6 +81,8 @@ type Runtime struct {
 	leaser *leaser
 	state  stateDir
 	owners owners
+	// listed is true once owners includes the containers of earlier agents.
+	listed atomic.Bool
 	// locks serialises work on one pod: its worker and a listing of all pods may both find that
 	// one of its containers has exited.
 	locks locks

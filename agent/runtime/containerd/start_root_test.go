@@ -64,3 +64,19 @@ func TestStaleSnapshotIsReplaced(t *testing.T) {
 	}
 	must(t, r.RemoveSandbox(t.Context(), "p"))
 }
+
+func TestPodFollowsContainersThatItsRuntimeDidNotCreateOrRemove(t *testing.T) {
+	d := startDaemon(t)
+	first, second := d.runtime(t), d.runtime(t)
+	importBusybox(t, first)
+	sandbox(t, first, "p")
+	id := run(t, first, "p", runtime.ContainerConfig{Command: script("true")}).ID
+	for _, want := range []int{1, 0} {
+		pod, err := second.Pod(t.Context(), "p")
+		if err != nil || len(pod.Containers) != want || len(second.Find(id)) != want {
+			t.Errorf("want %d containers, got %v and the error %v", want, pod.Containers, err)
+		}
+		must(t, first.Remove(t.Context(), "p", id))
+	}
+	must(t, first.RemoveSandbox(t.Context(), "p"))
+}

@@ -72,12 +72,36 @@ func (r *Runtime) podUIDs(ctx context.Context) ([]string, error) {
 		return nil, fmt.Errorf("list containers: %w", err)
 	}
 	for _, c := range stored {
+		r.owners.set(c.ID, c.Labels[labelPodUID])
 		if uid := c.Labels[labelPodUID]; !seen[uid] {
 			seen[uid] = true
 			uids = append(uids, uid)
 		}
 	}
+	r.listed.Store(true)
 	return uids, nil
+}
+
+// containersOf returns a pod's containers. If the caller holds the pod's lock, it also forgets those that are gone.
+func (r *Runtime) containersOf(ctx context.Context, podUID string, locked bool) ([]client.Container, error) {
+	if !r.listed.Load() {
+		if _, err := r.podUIDs(ctx); err != nil {
+			return nil, err
+		}
+	}
+	var found []client.Container
+	for _, id := range r.owners.containers(podUID) {
+		ctr, err := r.client.LoadContainer(ctx, id)
+		switch {
+		case err == nil:
+			found = append(found, ctr)
+		case !errdefs.IsNotFound(err):
+			return nil, err
+		case locked:
+			r.owners.forget(id)
+		}
+	}
+	return found, nil
 }
 
 // Pod implements runtime.Sandboxes.
@@ -88,7 +112,7 @@ func (r *Runtime) Pod(ctx context.Context, podUID string) (runtime.Pod, error) {
 	unlock, locked := r.lockToRead(podUID)
 	defer unlock()
 	ctx = r.context(ctx)
-	ctrs, err := r.client.Containers(ctx, fmt.Sprintf("labels.%q==%q", labelPodUID, podUID))
+	ctrs, err := r.containersOf(ctx, podUID, locked)
 	if err != nil {
 		return runtime.Pod{}, fmt.Errorf("list containers of pod %s: %w", podUID, err)
 	}
