@@ -186,21 +186,29 @@ func Memory() (available, all int64, err error) {
 	if all, err = meminfo("MemTotal"); err != nil {
 		return 0, 0, err
 	}
-	for _, c := range []struct{ dir, limit, used, cache string }{
-		{"/sys/fs/cgroup", "memory.max", "memory.current", "inactive_file"},
-		{"/sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"},
+	return withinLimit("/sys/fs/cgroup", available, all)
+}
+
+// withinLimit lowers the machine's available and total memory to those of the cgroup at root.
+func withinLimit(root string, available, all int64) (int64, int64, error) {
+	for _, c := range []struct{ dir, limit, used, prefix string }{
+		{root, "memory.max", "memory.current", ""},
+		{root + "/memory", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_"},
 	} {
 		limit, limited := readNumber(filepath.Join(c.dir, c.limit))
 		used, known := readNumber(filepath.Join(c.dir, c.used))
 		if !limited || !known || limit >= all {
 			continue
 		}
-		// The kernel reclaims the inactive page cache under memory pressure.
-		cache, err := numberIn(filepath.Join(c.dir, "memory.stat"), c.cache)
-		if err != nil {
-			return 0, 0, fmt.Errorf("measure memory: %w", err)
+		// The page cache counts as available, as it does in MemAvailable.
+		for _, list := range []string{"inactive_file", "active_file"} {
+			cache, err := numberIn(filepath.Join(c.dir, "memory.stat"), c.prefix+list)
+			if err != nil {
+				return 0, 0, fmt.Errorf("measure memory: %w", err)
+			}
+			used -= min(used, cache)
 		}
-		return min(available, limit-used+min(used, cache)), limit, nil
+		return min(available, limit-used), limit, nil
 	}
 	return available, all, nil
 }

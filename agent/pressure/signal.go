@@ -39,7 +39,7 @@ type signalInfo struct {
 
 // signalTable is ordered by urgency, memory first.
 var signalTable = []signalInfo{
-	{Memory, corev1.NodeMemoryPressure, corev1.ResourceMemory, Amount{Number: 100 << 20}, "memory"},
+	{Memory, corev1.NodeMemoryPressure, corev1.ResourceMemory, Amount{Number: 100 << 20, maxPercent: 10}, "memory"},
 	{NodeDisk, corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, Amount{Percent: diskpolicy.DefaultNodePercent},
 		"space on the data directory's filesystem (pod volumes and logs)"},
 	{ImageDisk, corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, Amount{Percent: diskpolicy.DefaultImagePercent},

@@ -13,12 +13,17 @@ import (
 type Amount struct {
 	Number  int64
 	Percent float64
+	// maxPercent limits Number to a percentage of the capacity, unless it is 0.
+	maxPercent int64
 }
 
 // Of returns the amount for a given capacity.
 func (a Amount) Of(capacity int64) int64 {
 	if a.Percent > 0 {
 		return int64(float64(capacity) * a.Percent / 100)
+	}
+	if a.maxPercent > 0 {
+		return min(a.Number, capacity*a.maxPercent/100)
 	}
 	return a.Number
 }
