@@ -1,6 +1,6 @@
 // Package reexec runs the helper processes that containerd starts alongside containers. Every pod has at least
 // one, so they run from init, before most other packages are initialized. Initializing those would cost each
-// helper memory and delay the container's start.
+// helper memory and delay the container's start. The idle upgrader waits here for the same reason.
 //
 // Go initializes packages in import path order, as soon as their imports are initialized. This package must
 // therefore import little, which TestReexecRunsBeforeOtherPackagesInitialize checks.
@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/agent/logs/writer"
 	"github.com/musterhq/muster/agent/runtime/containerd/reaper"
 	"github.com/musterhq/muster/agent/runtime/containerd/stdin"
+	"github.com/musterhq/muster/cmd/muster/internal/upgrade/standby"
 )
 
 // Hidden subcommands.
@@ -27,7 +28,7 @@ const (
 	Reaper = "reap"
 )
 
-var commands = map[string]func(args []string) error{LogWriter: writeLog, Reaper: reap}
+var commands = map[string]func(args []string) error{LogWriter: writeLog, Reaper: reap, standby.Command: standby.Main}
 
 func init() {
 	if stdin.Invoked(os.Args) {

@@ -16,8 +16,6 @@ import (
 	"github.com/musterhq/muster/agent/runtime/containerd/registry"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/notify"
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/vitals"
 )
 
 func newAgent() *cobra.Command {
@@ -58,11 +56,9 @@ server. To use it with kubectl, run ` + "`muster kubeconfig --output ~/.kube/con
 				return err
 			}
 			memory.apply()
-			return notify.During(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
+			return runMember(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
 				config.Ready = ready
-				return vitals.During(ctx, config.Logger, func(ctx context.Context) error {
-					return node.Supervise(ctx, config, func(ctx context.Context) error { return node.Run(ctx, config) })
-				})
+				return node.Supervise(ctx, config, func(ctx context.Context) error { return node.Run(ctx, config) })
 			})
 		},
 	}

@@ -8,9 +8,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/notify"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/vitals"
 	"github.com/musterhq/muster/internal/process/gctuner"
 	"github.com/musterhq/muster/services/apiserver"
 )
@@ -88,11 +86,9 @@ func runServer(c *cobra.Command, roles []component.Role) {
 			return err
 		}
 		memory.apply()
-		return notify.During(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
+		return runMember(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
 			config.Ready = ready
-			return vitals.During(ctx, config.Logger, func(ctx context.Context) error {
-				return gctuner.During(ctx, func(ctx context.Context) error { return server.Run(ctx, config) })
-			})
+			return gctuner.During(ctx, func(ctx context.Context) error { return server.Run(ctx, config) })
 		})
 	}
 	addIdentityFlags(c, &config.Identity)

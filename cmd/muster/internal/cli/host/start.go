@@ -10,8 +10,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/combined"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/notify"
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/vitals"
 	"github.com/musterhq/muster/internal/process/gctuner"
 )
 
@@ -65,11 +63,9 @@ run either one alone on its subdirectory of the data directory (DIR/server, DIR/
 			return err
 		}
 		memory.apply()
-		return notify.During(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
+		return runMember(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
 			config.Ready = ready
-			return vitals.During(ctx, config.Logger, func(ctx context.Context) error {
-				return gctuner.During(ctx, func(ctx context.Context) error { return combined.Run(ctx, config) })
-			})
+			return gctuner.During(ctx, func(ctx context.Context) error { return combined.Run(ctx, config) })
 		})
 	}
 	f := c.Flags()

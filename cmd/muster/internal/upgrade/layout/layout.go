@@ -41,6 +41,9 @@ func (l Layout) Upgrader() string { return filepath.Join(l.Dir(), "upgrader") }
 // Record is the upgrader's state file.
 func (l Layout) Record() string { return l.Upgrader() + ".json" }
 
+// Socket is where the server or agent offers to watch for the upgrader's work.
+func (l Layout) Socket() string { return filepath.Join(l.Root, "run/muster-upgrade.sock") }
+
 func (l Layout) wanted() string { return filepath.Join(l.Dir(), "wanted") }
 
 // Current returns the version that the symlink points to.

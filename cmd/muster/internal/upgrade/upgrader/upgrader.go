@@ -61,7 +61,7 @@ type upgrader struct {
 	lastWarningAt time.Time
 }
 
-// Run follows orders and the package manager until ctx ends.
+// Run follows orders and the package manager until ctx ends. While idle, it replaces the process; see package standby.
 func Run(ctx context.Context, config Config) error {
 	release, err := lock.Take(config.Layout.Dir())
 	if err != nil {
@@ -74,8 +74,11 @@ func Run(ctx context.Context, config Config) error {
 	if err := u.load(); err != nil {
 		return err
 	}
-	for {
-		busy, err := u.step(ctx)
+	for step := u.step; ; {
+		busy, err := step(ctx)
+		if step = u.step; !busy && err == nil {
+			step = u.stepOrStandBy
+		}
 		switch {
 		case ctx.Err() != nil:
 			return nil
