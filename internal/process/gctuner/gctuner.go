@@ -34,6 +34,9 @@ const (
 	// stay live. Collections then free little, so the heap may grow by loadingPercent.
 	minLoadRate, minSurvivalDivisor = 32 << 20, 4
 	loadingPercent                  = 100
+	// On a small machine, garbage displaces the cached pages of running programs. The headroom is therefore at most
+	// 1/machineDivisor of the machine's memory, but not less than headroomPercent.
+	machineDivisor = 24
 
 	// interval is how often the heap is sampled.
 	interval = time.Second
@@ -100,7 +103,8 @@ func Transfer() (done func()) {
 }
 
 func tune(ctx context.Context) {
-	k := tuner{tuned: os.Getenv("GOGC") == "", percent: maxPercent, before: read()}
+	k := tuner{tuned: os.Getenv("GOGC") == "", memory: machineMemory(os.DirFS("/")), before: read()}
+	k.percent = k.fit(maxPercent, minHeadroom)
 	if k.tuned {
 		defer debug.SetGCPercent(debug.SetGCPercent(k.percent))
 	}
@@ -113,10 +117,12 @@ func tune(ctx context.Context) {
 type tuner struct {
 	tuned       bool // whether the tuner controls GOGC
 	percent     int
+	memory      uint64  // of the machine, in bytes; 0 if unknown
 	cost        float64 // CPU seconds per collection
 	before      sample
 	collected   sample    // the first after the last collection
 	loading     bool      // as of that collection, and until allocation slows down
+	released    uint64    // the number of collections after the last release
 	nextRelease time.Time // earliest time to release memory again
 }
 
@@ -133,17 +139,28 @@ func (k *tuner) adjust(now sample) {
 	if k.loading = k.loading && rate > minLoadRate; k.loading {
 		p = max(p, loadingPercent)
 	}
-	if k.tuned && differs(p, k.percent) {
+	if p = k.fit(p, now.live); k.tuned && differs(p, k.percent) {
 		k.percent = p
 		debug.SetGCPercent(p) // stops the world for a moment
 	}
 	if now.at.After(k.nextRelease) && excess(k.before, now) {
-		runtime.GC() // sync.Pool contents are freed by the second collection
+		if now.collections != k.released { // The process has been busy, and has filled its pools.
+			runtime.GC() // sync.Pool contents are freed by the second collection
+		}
 		debug.FreeOSMemory()
+		k.released = read().collections
 		took := time.Since(now.at)
 		k.nextRelease = now.at.Add(max(idle, releaseBackoffFactor*took))
 	}
 	k.before = now
+}
+
+// fit lowers a GOGC value to what the machine can afford.
+func (k *tuner) fit(percent int, live uint64) int {
+	if k.memory == 0 {
+		return percent
+	}
+	return int(min(uint64(percent), max(headroomPercent, k.memory/machineDivisor*100/max(live, 1))))
 }
 
 // differs reports whether two percentages differ enough to change GOGC.

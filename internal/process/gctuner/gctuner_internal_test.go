@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime/debug"
 	"testing"
+	"testing/fstest"
 	"time"
 )
 
@@ -131,6 +132,37 @@ func TestLoadingRaisesTheHeadroom(t *testing.T) {
 		now.allocated, now.live = now.allocated+second.allocated*mib, now.live+second.grown*mib
 		if k.adjust(now); k.percent != second.want {
 			t.Errorf("%s: GOGC is %d, want %d", second.name, k.percent, second.want)
+		}
+	}
+}
+
+func TestHeadroomFitsTheMachine(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	for limit, want := range map[string]int{"max": 400, "251658240": 50, "67108864": 25} {
+		memory := machineMemory(fstest.MapFS{
+			"proc/meminfo":             {Data: []byte("MemTotal:        4000000 kB\n")},
+			"sys/fs/cgroup/memory.max": {Data: []byte(limit + "\n")},
+		})
+		now := time.Now()
+		k := tuner{tuned: true, memory: memory, cost: 1, before: sample{at: now.Add(-time.Second)}, nextRelease: now.Add(time.Hour)}
+		if k.adjust(sample{at: now, live: 20 * mib, allocated: 1024 * mib}); k.percent != want {
+			t.Errorf("GOGC is %d with the limit %s, want %d", k.percent, limit, want)
+		}
+	}
+}
+
+func TestAnIdleProcessCollectsOnceForEachRelease(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	debug.FreeOSMemory()
+	var k tuner
+	for _, want := range []uint64{2, 1, 1} {
+		now := read()
+		now.free += 64 * mib
+		k.before, k.nextRelease = now, time.Time{}
+		k.before.at = now.at.Add(-time.Second)
+		k.adjust(now)
+		if got := read().collections - now.collections; got != want {
+			t.Errorf("%d collections, want %d", got, want)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package gctuner
 
 import (
+	"fmt"
+	"io/fs"
 	"runtime/metrics"
 	"time"
 )
@@ -38,4 +40,21 @@ func read() sample {
 		free: values[2].Value.Uint64(), allocated: values[3].Value.Uint64(),
 		collections: values[4].Value.Uint64(), collecting: values[5].Value.Float64(),
 	}
+}
+
+// machineMemory returns the bytes of memory of the machine, or of the container that the process runs in. It returns 0
+// if that is unknown.
+func machineMemory(root fs.FS) uint64 {
+	scan := func(file, format string) (n uint64) {
+		text, _ := fs.ReadFile(root, file)
+		_, _ = fmt.Sscanf(string(text), format, &n) // A missing file and "max" leave 0.
+		return n
+	}
+	memory := scan("proc/meminfo", "MemTotal: %d") << 10
+	for _, file := range []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"} {
+		if limit := scan(file, "%d"); limit > 0 {
+			memory = min(memory, limit)
+		}
+	}
+	return memory
 }
