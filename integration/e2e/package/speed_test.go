@@ -45,7 +45,7 @@ memory Anonymous "$(all)"
 for writer in $(pgrep -f '^[^ ]*muster container-log'); do memory 'Private_(Clean|Dirty)' "$writer"; done | sort -n | tail -1`
 
 // BenchmarkInstall measures the time from the install script to a response of deploy/examples, on a
-// new machine each time. (make bench-install)
+// new machine each time. It then runs the quick start with little memory. (make bench-install)
 func BenchmarkInstall(b *testing.B) {
 	out := buildPackages(b)
 	run(b, out, "sh", "-c", `ln -s "$0/build/images" "$0/deploy/examples" .`, harness.Root())
@@ -72,7 +72,8 @@ func BenchmarkInstall(b *testing.B) {
 		rests = append(rests, atRest(b, machine))
 		b.StartTimer()
 	}
-	var rows []report.Row
+	machine.Crash(b)
+	rows := onSmallMachine(b, site, out)
 	for i := range rests[0] {
 		slices.SortFunc(rests, func(x, y []report.Row) int { return cmp.Compare(x[i].Value, y[i].Value) })
 		rows = append(rows, rests[len(rests)/2][i])
@@ -97,9 +98,9 @@ func atRest(b *testing.B, machine *machines.Machine) []report.Row {
 		b.Fatalf("measure an idle machine: %v\n%s", err, out)
 	}
 	return []report.Row{
-		report.New("idle/memory", memory/1024, "MiB", 150),
+		report.New("idle/memory", memory/1024, "MiB", 120),
 		report.New("idle/memory/anonymous", anonymous/1024, "MiB", 0),
 		report.New("idle/memory/log-writer", writer/1024, "MiB", 2),
-		report.New("idle/processor", ticks/rest.Seconds(), "% of a core", 1.5),
+		report.New("idle/processor", ticks/rest.Seconds(), "% of a core", 1),
 	}
 }
