@@ -144,12 +144,13 @@ func (k *tuner) adjust(now sample) {
 		debug.SetGCPercent(p) // stops the world for a moment
 	}
 	if now.at.After(k.nextRelease) && excess(k.before, now) {
+		used := cpuTime()
 		if now.collections != k.released { // The process has been busy, and has filled its pools.
 			runtime.GC() // sync.Pool contents are freed by the second collection
 		}
 		debug.FreeOSMemory()
 		k.released = read().collections
-		took := time.Since(now.at)
+		took := min(time.Since(now.at), cpuTime()-used) // On a busy machine, most of the elapsed time is waiting.
 		k.nextRelease = now.at.Add(max(idle, releaseBackoffFactor*took))
 	}
 	k.before = now

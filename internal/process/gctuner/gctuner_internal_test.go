@@ -166,3 +166,11 @@ func TestAnIdleProcessCollectsOnceForEachRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitingForACPUDoesNotDelayTheNextRelease(t *testing.T) {
+	stalled := time.Now().Add(-24 * time.Hour)
+	k := tuner{before: sample{at: stalled.Add(-time.Second)}}
+	if k.adjust(sample{at: stalled, free: 64 * mib}); k.nextRelease.IsZero() || k.nextRelease.After(time.Now()) {
+		t.Errorf("the next release is at %v", k.nextRelease)
+	}
+}
