@@ -18,9 +18,8 @@ var memoryLimit = flag.Int64("memory-limit", 256, "memory of the small machine i
 // noLimit is a limit in MiB that the quick start does not reach.
 const noLimit = 8 << 10
 
-// quickStart has the commands of docs/tutorials/quick-start.md.
+// quickStart has the commands of docs/tutorials/quick-start.md that follow the installation.
 const quickStart = `
-curl -fsSL ` + releaseURL + `/install.sh | sh
 kubectl get nodes
 muster image load images/whoami.tar
 kubectl create deployment hello --image jwilder/whoami --replicas 2
@@ -50,21 +49,25 @@ func onSmallMachine(b *testing.B, site *machines.Site, release string) []report.
 	small, reread := runQuickStart(b, site, release, *memoryLimit)
 	name := fmt.Sprintf("quickstart/%dMiB/", *memoryLimit)
 	return []report.Row{
-		report.New(name+"time", float64(small.Milliseconds()), "ms", float64(large.Milliseconds())),
+		report.New(name+"install", small[0], "s", large[0]),
+		report.New(name+"use", small[1], "s", large[1]),
 		report.New(name+"reread", reread[0], "MiB", 0),
 		report.New(name+"reread/idle", reread[1]-reread[0], "MiB", 0),
 	}
 }
 
-// runQuickStart also returns the MiB that were read again until the end of the quick start, and until settle later.
-func runQuickStart(b *testing.B, site *machines.Site, release string, limit int64) (took time.Duration, reread [2]float64) {
+// runQuickStart returns the seconds of the installation and of the other commands. It also returns the MiB that were
+// read again until their end, and until settle later.
+func runQuickStart(b *testing.B, site *machines.Site, release string, limit int64) (took, reread [2]float64) {
 	machine := site.BootFresh(b, "first", "10.0.0.1")
 	defer machine.Crash(b)
 	machine.LimitMemory(b, limit<<20)
 	machine.Must(b, machines.Charged+ownRuntime)
-	begin := time.Now()
-	machine.Must(b, machines.Charged+"cd "+release+quickStart)
-	took = time.Since(begin)
+	for i, script := range []string{steps[0].script, "cd " + release + quickStart} {
+		begin := time.Now()
+		machine.Must(b, machines.Charged+script)
+		took[i] = time.Since(begin).Seconds()
+	}
 	for i, pause := range []time.Duration{0, settle} {
 		time.Sleep(pause)
 		if _, err := fmt.Sscan(machine.Must(b, refaults), &reread[i]); err != nil {
