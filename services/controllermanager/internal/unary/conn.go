@@ -93,7 +93,6 @@ func (c *Conn) call(method string, deadline time.Time, request, response proto.M
 		return status.Errorf(codes.ResourceExhausted, "request of %d bytes exceeds the limit of %d", len(message), maxMessageSize)
 	}
 	e := c.newExchange()
-	defer releaseTLSBuffers(c.conn)
 	if c.err = e.send(method, deadline, message); c.err != nil {
 		return c.err
 	}
