@@ -25,14 +25,19 @@ func (c *Client) AsController(account string) *Client {
 	if c.parent != nil {
 		return c.parent.AsController(account)
 	}
-	if known, ok := c.controllers.Load(account); ok {
-		return known.(*Client)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if known, ok := c.controllers[account]; ok {
+		return known
 	}
 	derived := &Client{parent: c, account: account, conn: c.conn, report: c.report, probe: c.probe, links: c.links, timeout: c.timeout, shared: c.shared, observed: c.observed, log: c.log}
 	derived.objects = apiv1.NewObjectServiceClient(derived.Conn())
 	derived.calls = exchange.NewCaller(derived.objects)
-	known, _ := c.controllers.LoadOrStore(account, derived)
-	return known.(*Client)
+	if c.controllers == nil {
+		c.controllers = map[string]*Client{}
+	}
+	c.controllers[account] = derived
+	return derived
 }
 
 // controllerConn adds ControllerHeader to every call.

@@ -28,6 +28,8 @@ import (
 const (
 	// keepaliveTime is the minimum that gRPC allows for a client.
 	keepaliveTime = 10 * time.Second
+	// connectTimeout limits a dial, and a first handshake.
+	connectTimeout = 2 * time.Second
 	// unackedTimeout is how long sent data may stay unacknowledged before the connection is closed, on a
 	// LAN.
 	unackedTimeout = 2 * time.Second
@@ -41,8 +43,8 @@ const (
 // Config holds the server addresses, credentials and options of a client.
 type Config struct {
 	// Servers are the gRPC addresses (host:port) of the API servers. The client uses one at a time, and
-	// fails over when it stops responding. A client that may list the cluster's members also discovers
-	// added and removed servers.
+	// fails over when it stops responding and another one responds. A client that may list the cluster's members
+	// also discovers added and removed servers.
 	Servers []string
 	// TLS configures server and client authentication. The caller chooses how servers are verified: cluster
 	// components verify the CA and group, other clients the host name. Nil means plaintext, which real
@@ -58,7 +60,7 @@ type Config struct {
 	// CallTimeout limits calls whose context has no deadline. The default is 30 s.
 	CallTimeout time.Duration
 	// ProbeInterval is how long the current server may be silent while a call is pending before the client
-	// probes its health. An idle client waits four times as long, or twenty times if it knows only one server.
+	// probes its health. An idle client waits four times as long. With only one known server, the factors are 4 and 20.
 	// The default is 250 ms; a negative value disables probes.
 	ProbeInterval time.Duration
 	// ProbeTimeout is the timeout of a health probe. The default is 750 ms. On a slow link, the timeout grows
@@ -94,9 +96,11 @@ type Client struct {
 	observed bool
 
 	// parent and account are set in a client that AsController returned.
-	parent      *Client
-	account     string
-	controllers sync.Map // *Client by account
+	parent  *Client
+	account string
+
+	mu          sync.Mutex
+	controllers map[string]*Client // by account; a sync.Map would be compiled again in every importing package
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -129,22 +133,21 @@ func Dial(cfg Config) (*Client, error) {
 	c.conn, c.objects = conn, apiv1.NewObjectServiceClient(conn)
 	c.calls = exchange.NewCaller(c.objects)
 	c.done.Go(func() { c.discover(ctx, cfg.Servers) })
-	if cfg.ProbeInterval >= 0 {
-		c.probe.conn = conn
-		c.done.Go(func() { c.probe.run(ctx) })
-	}
+	c.probe.conn = conn
+	c.done.Go(func() { c.probe.run(ctx) })
 	return c, nil
 }
 
-func options(cfg Config, res resolver.Builder, l *links) []grpc.DialOption {
+// transportOptions returns the options that the client's connection shares with trial connections.
+func transportOptions(cfg Config, res resolver.Builder, dial func(context.Context, string) (net.Conn, error), timeout time.Duration) []grpc.DialOption {
 	creds := insecure.NewCredentials()
 	if cfg.TLS != nil {
-		creds = credentials.NewTLS(cfg.TLS)
+		creds = patientCredentials{credentials.NewTLS(cfg.TLS)}
 	}
 	opts := []grpc.DialOption{
 		grpc.WithResolvers(res),
 		grpc.WithTransportCredentials(creds),
-		grpc.WithContextDialer(l.dial),
+		grpc.WithContextDialer(dial),
 		grpc.WithNoProxy(),
 		grpc.WithDisableServiceConfig(),
 		// pick_first starts connection attempts 250 ms apart, so a dead first address costs 250 ms.
@@ -152,9 +155,8 @@ func options(cfg Config, res resolver.Builder, l *links) []grpc.DialOption {
 		grpc.WithIdleTimeout(0),
 		grpc.WithStaticStreamWindowSize(streamWindow),
 		grpc.WithStaticConnWindowSize(connWindow),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: unackedTimeout}),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			MinConnectTimeout: 2 * time.Second,
+			MinConnectTimeout: timeout,
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.3, MaxDelay: time.Second},
 		}),
 		grpc.WithDefaultCallOptions(
@@ -164,6 +166,22 @@ func options(cfg Config, res resolver.Builder, l *links) []grpc.DialOption {
 	if cfg.TLS != nil {
 		opts = append(opts, grpc.WithReadBufferSize(0)) // TLS has a buffer.
 	}
+	return opts
+}
+
+func options(cfg Config, res resolver.Builder, l *links) []grpc.DialOption {
+	timeout := maxConnectTime
+	if cfg.TLS == nil {
+		timeout = connectTimeout
+	}
+	opts := transportOptions(cfg, res, l.dial, timeout)
+	// A keepalive also closes the connection to a server that is only slow. With probes, it is needed only for the
+	// streams on a connection that has been replaced.
+	ping := keepalive.ClientParameters{Time: time.Minute, Timeout: 10 * time.Minute}
+	if cfg.ProbeInterval < 0 {
+		ping = keepalive.ClientParameters{Time: keepaliveTime, Timeout: unackedTimeout}
+	}
+	opts = append(opts, grpc.WithKeepaliveParams(ping))
 	if cfg.StatsHandler != nil {
 		opts = append(opts, grpc.WithStatsHandler(cfg.StatsHandler))
 	}
@@ -229,9 +247,11 @@ func (c *Client) Close() error {
 	}
 	c.stop()
 	c.calls.Close()
-	for _, derived := range c.controllers.Range {
-		derived.(*Client).calls.Close()
+	c.mu.Lock()
+	for _, derived := range c.controllers {
+		derived.calls.Close()
 	}
+	c.mu.Unlock()
 	err := c.conn.Close()
 	c.done.Wait()
 	return err

@@ -2,10 +2,12 @@ package sdk
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/musterhq/muster/internal/process/wait"
@@ -13,11 +15,13 @@ import (
 )
 
 // links tracks the connections that gRPC has opened, so that the client can close the one to an
-// unresponsive server. gRPC itself would take ten seconds to notice.
+// unresponsive server.
 type links struct {
 	raw     func(ctx context.Context, address string) (net.Conn, error)
 	publish func(order []string)
 	moved   chan struct{} // signaled when a different server is dialed
+
+	handshakes handshakes
 
 	mu     sync.Mutex
 	order  []string // in order of preference
@@ -37,7 +41,7 @@ type link struct {
 
 func newLinks(addresses []string, dialer func(context.Context, string) (net.Conn, error), publish func([]string)) *links {
 	if dialer == nil {
-		d := &net.Dialer{Timeout: 2 * time.Second}
+		d := &net.Dialer{}
 		dialer = func(ctx context.Context, address string) (net.Conn, error) {
 			return d.DialContext(ctx, "tcp", address)
 		}
@@ -46,8 +50,16 @@ func newLinks(addresses []string, dialer func(context.Context, string) (net.Conn
 }
 
 func (l *links) dial(ctx context.Context, address string) (net.Conn, error) {
+	if delay, _ := l.handshakes.limits(address); delay > 0 && !wait.Sleep(ctx, delay) {
+		return nil, ctx.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
 	start := time.Now()
 	conn, err := l.raw(ctx, address)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		l.handshakes.forget(address)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +124,15 @@ func (l *links) count() int {
 	return len(l.order)
 }
 
-// leave moves a server to the end of the preference order and closes the connections to it.
-func (l *links) leave(address string) {
+// alternatives returns the servers other than address, in order of preference.
+func (l *links) alternatives(address string) []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(l.order), func(a string) bool { return a == address })
+}
+
+// leave closes the connections to a server. It becomes the last in the order of preference, and better the first.
+func (l *links) leave(address, better string) {
 	l.mu.Lock()
 	var cut []*link
 	for _, k := range l.open {
@@ -123,6 +142,9 @@ func (l *links) leave(address string) {
 	}
 	if i := slices.Index(l.order, address); i >= 0 {
 		l.order = append(slices.Delete(l.order, i, i+1), address)
+	}
+	if i := slices.Index(l.order, better); i >= 0 {
+		l.order = slices.Insert(slices.Delete(l.order, i, i+1), 0, better)
 	}
 	order := slices.Clone(l.order)
 	l.mu.Unlock()

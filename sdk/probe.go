@@ -28,26 +28,19 @@ const (
 	maxStalls = 2
 	// singleServerTimeout is the minimum probe timeout if only one server is known.
 	singleServerTimeout = 3 * time.Second
-	// soleMemberTimeout replaces it if the cluster has no other server, not even behind a load balancer. The server
-	// may only be overloaded, and the handshakes of all its clients would prevent its recovery. TCP detects a
-	// broken network sooner: see unackedTimeout.
-	soleMemberTimeout = 10 * time.Second
 )
-
-// maxProbeTimeout limits how far the probe timeout grows on an overloaded machine.
-const maxProbeTimeout = 8 * time.Second
 
 // quietTicks is the number of intervals that an idle connection may be silent before it is probed.
 // singleServerQuietTicks applies if only one server is known, which must then respond to the probes of all clients.
-const quietTicks, singleServerQuietTicks = 4, 20
+// Its intervals are also singleServerFactor times as long, because nothing is gained by waking up more often.
+const quietTicks, singleServerQuietTicks, singleServerFactor = 4, 5, 4
 
 // firstProbes is how often a new connection that seems slow is probed even if it is busy. The dial is its only
 // sample, and may have been late for another reason.
 const firstProbes = 3
 
 // probe fails over from an unresponsive server. A killed process closes its connections, but a paused
-// process or a broken network does not. Any response to a health check, even Unimplemented, counts as
-// alive, except NOT_SERVING.
+// process or a broken network does not.
 type probe struct {
 	conn     *grpc.ClientConn
 	links    *links
@@ -58,15 +51,19 @@ type probe struct {
 	created  time.Time
 	log      *slog.Logger
 
-	soleMember atomic.Bool // the last member list had one server
+	search  search
+	failing chan *link // receives a connection whose calls keep failing; capacity 1
+	// overdue is set while the server is silent after a probe's timeout, and is closed when that ends.
+	overdue atomic.Pointer[chan struct{}]
 
 	mu     sync.Mutex
 	stalls int       // consecutive stalled calls
-	leftAt time.Time // last failover; earlier calls went to another server
+	leftAt time.Time // when stalls last reached maxStalls; earlier calls do not count
 }
 
 func newProbe(cfg Config, l *links, log *slog.Logger) *probe {
 	p := &probe{links: l, interval: cfg.ProbeInterval, timeout: cfg.ProbeTimeout, created: time.Now(), log: log}
+	p.search, p.failing = search{cfg: cfg, links: l}, make(chan *link, 1)
 	p.interval = cmp.Or(p.interval, 250*time.Millisecond)
 	p.timeout = cmp.Or(p.timeout, 750*time.Millisecond)
 	return p
@@ -74,6 +71,14 @@ func newProbe(cfg Config, l *links, log *slog.Logger) *probe {
 
 // watch is a client interceptor that tracks pending calls and their results.
 func (p *probe) watch(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	// Calls wait here, or their retries would pile up at the stalled server.
+	if overdue := p.overdue.Load(); overdue != nil && method != healthv1.Health_Check_FullMethodName {
+		select {
+		case <-*overdue:
+		case <-ctx.Done():
+			return status.FromContextError(ctx.Err()).Err()
+		}
+	}
 	// A server responds to these without a quorum, so success does not show that it can serve.
 	switch method {
 	case healthv1.Health_Check_FullMethodName, clusterv1.ClusterService_ListMembers_FullMethodName,
@@ -98,8 +103,8 @@ func (p *probe) during(ctx context.Context, call func() error) error {
 	return err
 }
 
-// ended counts consecutive calls that timed out or failed for lack of a leader, and fails over after two. A
-// partitioned server responds to probes but to nothing else.
+// ended counts consecutive calls that timed out or failed for lack of a leader, and looks for a better server
+// after two. A partitioned server responds to probes but to nothing else.
 func (p *probe) ended(ctx context.Context, server string, begun time.Time, err error) {
 	stalled := err != nil && (status.Code(err) == codes.DeadlineExceeded && time.Since(begun) > minStall ||
 		apierrors.IsServiceUnavailable(fromGRPC(ctx, err)))
@@ -121,8 +126,10 @@ func (p *probe) ended(ctx context.Context, server string, begun time.Time, err e
 	}
 	p.mu.Unlock()
 	if leave {
-		p.log.Warn("server unavailable, reconnecting", "server", server, "reason", "consecutive requests timed out or returned 503", "error", err)
-		p.links.leave(server)
+		select {
+		case p.failing <- p.links.newest():
+		default:
+		}
 	}
 }
 
@@ -135,8 +142,8 @@ func (p *probe) pending() bool {
 func (p *probe) run(ctx context.Context) {
 	var last *link
 	var reads int64
-	timeout, quiet, healthy, probes := p.timeout, 0, 0, 0
-	for tick.Wait(ctx, p.interval) {
+	quiet, probes := 0, 0
+	for p.awaitTick(ctx) {
 		k := p.links.newest()
 		if k == nil || p.conn.GetState() != connectivity.Ready {
 			continue
@@ -145,15 +152,12 @@ func (p *probe) run(ctx context.Context) {
 			last, reads, quiet, probes = k, k.reads.Load(), 0, 0
 			continue
 		}
-		limit, maxQuiet := timeout, quietTicks
+		timeout, maxQuiet := p.timeout, quietTicks
 		if p.links.count() < 2 {
 			// There is no other server, and reconnecting helps only if this connection is dead.
-			limit, maxQuiet = max(limit, singleServerTimeout), singleServerQuietTicks
-			if p.soleMember.Load() {
-				limit = max(limit, soleMemberTimeout)
-			}
+			timeout, maxQuiet = max(timeout, singleServerTimeout), singleServerQuietTicks
 		}
-		if probes >= firstProbes || k.rtt.Timeout(limit) == limit {
+		if probes >= firstProbes || k.rtt.Timeout(timeout) == timeout {
 			if n := k.reads.Load(); n != reads {
 				reads, quiet = n, 0
 				continue
@@ -163,38 +167,92 @@ func (p *probe) run(ctx context.Context) {
 			}
 		}
 		probes++
-		if why := p.check(ctx, k, limit); why != "" && ctx.Err() == nil {
-			p.log.Warn("server unavailable, reconnecting", "server", k.address, "reason", why)
-			p.links.leave(k.address)
-			// The machine may be overloaded, so allow more time for the next probe.
-			timeout, healthy = min(timeout*3/2, maxProbeTimeout), 0
-			continue
-		}
-		if healthy++; healthy > 30 {
-			timeout, healthy = p.timeout, 0
+		if p.check(ctx, k, timeout) == notServing {
+			// The second check keeps the connection if a quorum has returned to all servers in the meantime.
+			if better := p.search.better(ctx, k, notServing); better != "" && p.check(ctx, k, timeout) == notServing {
+				p.leave(k, better, "health check returned NOT_SERVING")
+			}
 		}
 		reads, quiet = k.reads.Load(), 0
 	}
 }
 
-// check probes the server. It returns the reason to fail over, or "" if there is none.
-func (p *probe) check(ctx context.Context, k *link, lanTimeout time.Duration) string {
-	start, reads, timeout := time.Now(), k.reads.Load(), k.rtt.Timeout(lanTimeout)
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	resp, err := healthv1.NewHealthClient(p.conn).Check(ctx, &healthv1.HealthCheckRequest{}, grpc.WaitForReady(false))
-	if err == nil || status.Code(err) == codes.Unimplemented {
-		k.observe(time.Since(start))
-		if resp.GetStatus() == healthv1.HealthCheckResponse_NOT_SERVING {
-			return "health check returned NOT_SERVING"
+// awaitTick waits for the next probe interval, and meanwhile fails over if calls keep failing. It returns false
+// when ctx ends.
+func (p *probe) awaitTick(ctx context.Context) bool {
+	var due <-chan time.Time
+	if interval := p.interval; interval > 0 {
+		if p.links.count() < 2 {
+			interval *= singleServerFactor
 		}
-		return ""
+		due = time.After(tick.Until(interval))
 	}
-	if timeout > lanTimeout && k.reads.Load() != reads {
-		return "" // On a slow link, the response may be queued behind a large message.
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-due:
+			return true
+		case k := <-p.failing:
+			p.leaveFailing(ctx, k)
+		}
 	}
-	if ctx.Err() != nil || status.Code(err) == codes.DeadlineExceeded {
-		return "health check timed out after " + timeout.String()
+}
+
+func (p *probe) leaveFailing(ctx context.Context, k *link) {
+	if k == nil || k != p.links.newest() {
+		return
 	}
-	return ""
+	checking, cancel := context.WithTimeout(ctx, k.rtt.Timeout(p.timeout))
+	defer cancel()
+	if better := p.search.better(ctx, k, max(checkHealth(checking, p.conn), notServing)); better != "" {
+		p.leave(k, better, "consecutive requests timed out or returned 503")
+	}
+}
+
+// check probes the server, and returns when it responds or the connection closes. While the server sends nothing
+// at all, check looks for a better one. It sends no further probe, which a stalled server would have to process later.
+func (p *probe) check(ctx context.Context, k *link, lanTimeout time.Duration) health {
+	start, timeout := time.Now(), k.rtt.Timeout(lanTimeout)
+	checking, done := context.WithCancel(ctx)
+	result := make(chan health, 1)
+	go func() {
+		defer done()
+		result <- checkHealth(checking, p.conn)
+	}()
+	defer p.releaseCalls()
+	for {
+		reads := k.reads.Load()
+		select {
+		case h := <-result:
+			if h != silent {
+				k.observe(time.Since(start))
+			}
+			return h
+		case <-time.After(timeout):
+		}
+		if k != p.links.newest() {
+			done()
+		} else if k.reads.Load() == reads {
+			p.overdue.CompareAndSwap(nil, new(make(chan struct{})))
+			if better := p.search.better(checking, k, silent); better != "" && k.reads.Load() == reads {
+				p.leave(k, better, "health check timed out after "+timeout.String())
+			}
+		} else if p.releaseCalls(); len(p.failing) > 0 { // The server sends, but may not receive.
+			p.leaveFailing(checking, <-p.failing)
+		}
+	}
+}
+
+func (p *probe) releaseCalls() {
+	if overdue := p.overdue.Swap(nil); overdue != nil {
+		close(*overdue)
+	}
+}
+
+func (p *probe) leave(k *link, better, reason string) {
+	if k == p.links.newest() {
+		p.log.Warn("server unavailable, reconnecting", "server", k.address, "reason", reason, "to", better)
+		p.links.leave(k.address, better)
+	}
 }

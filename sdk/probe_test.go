@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc/test/bufconn"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/process/tick"
@@ -100,52 +99,4 @@ func TestCallThatHasJustBegunCausesNoProbe(t *testing.T) {
 			t.Error("the client did not probe a silent server")
 		}
 	})
-}
-
-// stalledConn withholds what it reads until a deadline, in Unix nanoseconds.
-type stalledConn struct {
-	net.Conn
-	until *atomic.Int64
-}
-
-func (c stalledConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	time.Sleep(time.Until(time.Unix(0, c.until.Load())))
-	return n, err
-}
-
-func TestStallOfTheOnlyKnownServer(t *testing.T) {
-	for name, test := range map[string]struct {
-		members    []string
-		stall      time.Duration
-		reconnects bool
-	}{
-		"the only member is overloaded":  {[]string{"s1"}, 6 * time.Second, false},
-		"the only member hangs":          {[]string{"s1"}, 15 * time.Second, true},
-		"the address is a load balancer": {[]string{"a", "b", "c"}, 6 * time.Second, true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				l := &listing{listeners: map[string]*bufconn.Listener{}, members: test.members}
-				defer l.start("s1")()
-				var dials, until atomic.Int64
-				c, err := sdk.Dial(sdk.Config{Servers: []string{"s1"}, Dialer: func(ctx context.Context, address string) (net.Conn, error) {
-					dials.Add(1)
-					conn, err := l.dial(ctx, address)
-					return stalledConn{conn, &until}, err
-				}})
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer c.Close()
-				listMembers(t, c)
-				time.Sleep(15 * time.Second) // The client has listed the members, and is about to probe.
-				until.Store(time.Now().Add(test.stall).UnixNano())
-				time.Sleep(time.Minute)
-				if got := dials.Load() > 1; got != test.reconnects {
-					t.Errorf("reconnected: %t, want %t", got, test.reconnects)
-				}
-			})
-		})
-	}
 }

@@ -77,10 +77,10 @@ func retryAfter(err error) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// waitToRetry waits for d with 50% jitter, but no less than least. It returns false if ctx ends, and does so
-// immediately if ctx's deadline is too close.
+// waitToRetry waits for d with 50% jitter, but no less than least, which has jitter too. It returns false if ctx
+// ends, and does so immediately if ctx's deadline is too close.
 func waitToRetry(ctx context.Context, d, least time.Duration) bool {
-	d = max(wait.Jitter(d), least)
+	d = max(wait.Jitter(d), wait.Spread(least))
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < d {
 		return false
 	}

@@ -10,12 +10,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
 const (
 	// discoveryInterval is how often the client refreshes its server list, in addition to after each
-	// failover. Every known server may be replaced while the client runs.
+	// failover. Every known server may be replaced while the client runs. A large cluster requests a longer interval.
 	discoveryInterval = 10 * time.Second
 	discoveryTimeout  = 3 * time.Second
 )
@@ -31,11 +32,11 @@ func (c *Client) discover(ctx context.Context, configured []string) {
 		case <-tick.C:
 		case <-c.links.moved:
 		}
-		addresses, all, err := c.listServers(ctx)
+		response, err := c.listMembers(ctx)
 		switch status.Code(err) {
 		case codes.OK:
-			c.probe.soleMember.Store(all && len(addresses) == 1)
-			if c.links.replace(addresses, all) {
+			tick.Reset(max(discoveryInterval, wait.Spread(time.Duration(response.GetRefreshSeconds())*time.Second)))
+			if addresses, all := apiAddresses(response); c.links.replace(addresses, all) {
 				c.log.Info("server list changed", "servers", addresses)
 			}
 		case codes.PermissionDenied, codes.Unimplemented:
@@ -47,15 +48,15 @@ func (c *Client) discover(ctx context.Context, configured []string) {
 	}
 }
 
-// listServers returns the servers' addresses and whether the list is complete. A server that has just
-// started knows the other members before it knows their addresses.
-func (c *Client) listServers(ctx context.Context) (addresses []string, all bool, err error) {
+func (c *Client) listMembers(ctx context.Context) (*clusterv1.ListMembersResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
-	response, err := clusterv1.NewClusterServiceClient(c.conn).ListMembers(ctx, &clusterv1.ListMembersRequest{}, grpc.WaitForReady(false))
-	if err != nil {
-		return nil, false, err
-	}
+	return clusterv1.NewClusterServiceClient(c.conn).ListMembers(ctx, &clusterv1.ListMembersRequest{}, grpc.WaitForReady(false))
+}
+
+// apiAddresses returns the servers' addresses and whether the list is complete. A server that has just
+// started knows the other members before it knows their addresses.
+func apiAddresses(response *clusterv1.ListMembersResponse) (addresses []string, all bool) {
 	all = true
 	for _, m := range response.GetMembers() {
 		if a := m.GetApiAddress(); a != "" {
@@ -64,7 +65,7 @@ func (c *Client) listServers(ctx context.Context) (addresses []string, all bool,
 			all = false
 		}
 	}
-	return addresses, all, nil
+	return addresses, all
 }
 
 // replace updates the server list and reports whether it changed. Known servers keep their order and new

@@ -25,6 +25,7 @@ type listing struct {
 	members   []string
 	err       error
 	asked     int
+	refresh   uint32
 	listeners map[string]*bufconn.Listener
 }
 
@@ -32,7 +33,7 @@ func (l *listing) ListMembers(context.Context, *clusterv1.ListMembersRequest) (*
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.asked++
-	out := &clusterv1.ListMembersResponse{}
+	out := &clusterv1.ListMembersResponse{RefreshSeconds: l.refresh}
 	for _, address := range l.members {
 		out.Members = append(out.Members, &clusterv1.Member{ApiAddress: address})
 	}
@@ -176,6 +177,18 @@ func TestClientFallsBackToItsConfiguredServers(t *testing.T) {
 		listMembers(t, c)
 		if got := c.Server(); got != "b:1" {
 			t.Errorf("uses %q, want b:1", got)
+		}
+	})
+}
+
+func TestLargeClusterSlowsDownDiscovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &listing{listeners: map[string]*bufconn.Listener{}, refresh: 60}
+		defer l.start("s1")()
+		c := l.client(t, "s1")
+		defer c.Close()
+		if time.Sleep(10 * time.Minute); l.calls() < 7 || l.calls() > 10 {
+			t.Errorf("the client listed the members %d times", l.calls())
 		}
 	})
 }

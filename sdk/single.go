@@ -18,6 +18,9 @@ import (
 func (c *Client) single(ctx context.Context, call *apiv1.Call, timeout time.Duration) (exchange.Object, error) {
 	var o exchange.Object
 	err := c.probe.during(ctx, func() (err error) {
+		if c.probe.overdue.Load() != nil {
+			return exchange.ErrNoStream // The unary call waits for the server.
+		}
 		o, err = c.calls.Do(ctx, call, timeout)
 		return err
 	})

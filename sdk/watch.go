@@ -75,6 +75,9 @@ type WatchOptions struct {
 	// NetworkOnly limits pods to the fields that network policies use (names, labels, IP addresses, phase
 	// and container ports), and omits changes to other fields.
 	NetworkOnly bool
+	// PeersOf is the name of a node. It limits all other Nodes to the fields that this node needs to reach them, and
+	// omits changes to other fields. Older servers send whole Nodes.
+	PeersOf string
 	// OmitManagedFields requests the objects without metadata.managedFields, which is often a third of their size.
 	// Updating such an object leaves that field unchanged. Older servers still send it.
 	OmitManagedFields bool
@@ -171,6 +174,7 @@ func (w *Watcher[T]) receive() ([]Event[T], error) {
 			Type: w.typ, MetadataOnly: w.only, Namespace: w.opts.Namespace, LabelSelector: w.opts.LabelSelector,
 			FieldSelector: w.opts.FieldSelector, ResourceVersion: w.opts.ResourceVersion,
 			SendInitialEvents: w.opts.SendInitialEvents, NetworkOnly: w.opts.NetworkOnly, OmitManagedFields: w.opts.OmitManagedFields,
+			PeersOf: w.opts.PeersOf,
 		}, grpc.ForceCodecV2(&w.codec))
 		if err != nil {
 			return nil, fromGRPC(w.ctx, err)
@@ -238,7 +242,7 @@ func (w *Watcher[T]) decodeEvent(e *apiv1.WatchEvent) (Event[T], error) {
 		o.TypeUrl = w.typeURL
 	}
 	// A Deleted event has the new resourceVersion, but the object as it was before the change.
-	if shared := w.client.Shared(); shared != nil && w.opts.Shared && !w.opts.NetworkOnly && ev.Type != Deleted {
+	if shared := w.client.Shared(); shared != nil && w.opts.Shared && !w.opts.NetworkOnly && w.opts.PeersOf == "" && ev.Type != Deleted {
 		obj, err := shared.decode(e.GetObject(), ev.ResourceVersion)
 		if typed, ok := obj.(T); ok || err != nil {
 			ev.Object = typed

@@ -44,6 +44,8 @@ type Options struct {
 	LabelSelector, FieldSelector string
 	// NetworkOnly caches only the pod fields that network policies use.
 	NetworkOnly bool
+	// PeersOf requests only a few fields of the Nodes other than the named one. See [sdk.WatchOptions].
+	PeersOf string
 	// OmitManagedFields requests the objects without metadata.managedFields. See [sdk.WatchOptions].
 	OmitManagedFields bool
 	// TrackMutations keeps each object's encoding, so that CheckUnmodified can detect mutations. It doubles
@@ -225,7 +227,7 @@ func (i *Informer[T]) Run(ctx context.Context) error {
 		}
 		failures++
 		i.log.Warn("watch interrupted", "error", err, "failures", failures)
-		if !wait.Sleep(ctx, backoff(failures)) {
+		if !wait.Sleep(ctx, backoff(failures, err)) {
 			return nil
 		}
 	}
@@ -236,6 +238,7 @@ func (i *Informer[T]) listAndWatch(ctx context.Context) (listed bool, err error)
 	w := i.watch(ctx, sdk.WatchOptions{
 		Namespace: i.opts.Namespace, LabelSelector: i.opts.LabelSelector, FieldSelector: i.opts.FieldSelector,
 		SendInitialEvents: true, NetworkOnly: i.opts.NetworkOnly, OmitManagedFields: i.opts.OmitManagedFields, Shared: i.shared,
+		PeersOf: i.opts.PeersOf,
 	})
 	defer w.Stop()
 	var initial []T
@@ -354,7 +357,8 @@ func isPermanent(err error) bool {
 	return false
 }
 
-// backoff grows from 20 ms to 5 s, with 50% jitter.
-func backoff(failures int) time.Duration {
-	return wait.Jitter(wait.Exponential(20*time.Millisecond, 5*time.Second, failures))
+// backoff grows from 20 ms to 5 s, with 50% jitter. An overloaded server can request a longer delay.
+func backoff(failures int, err error) time.Duration {
+	seconds, _ := apierrors.SuggestsClientDelay(err)
+	return max(wait.Jitter(wait.Exponential(20*time.Millisecond, 5*time.Second, failures)), wait.Spread(time.Duration(seconds)*time.Second))
 }

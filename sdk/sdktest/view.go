@@ -11,6 +11,7 @@ import (
 // view projects an object to the fields that a watch returns.
 type view func(sdk.Object) sdk.Object
 
+// viewOf returns whole Nodes even with peers_of, as an older server does.
 func viewOf(r *apiv1.WatchRequest) view {
 	if r.GetNetworkOnly() {
 		return forNetwork

@@ -35,3 +35,6 @@ func Exponential(initial, limit time.Duration, doublings int) time.Duration {
 func Jitter(d time.Duration) time.Duration {
 	return d/2 + rand.N(d/2+1)
 }
+
+// Spread returns a random duration from d to 1.5 d, for a minimum delay that a server has given many clients.
+func Spread(d time.Duration) time.Duration { return d + rand.N(d/2+1) }

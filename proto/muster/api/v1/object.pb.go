@@ -860,8 +860,12 @@ type WatchRequest struct {
 	NetworkOnly bool `protobuf:"varint,8,opt,name=network_only,json=networkOnly,proto3" json:"network_only,omitempty"`
 	// omit_managed_fields removes metadata.managedFields from the objects. Older servers still send it.
 	OmitManagedFields bool `protobuf:"varint,9,opt,name=omit_managed_fields,json=omitManagedFields,proto3" json:"omit_managed_fields,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// peers_of is the name of a node. It limits all other Nodes to the fields that this node needs to
+	// reach them (addresses, pod CIDRs, readiness and Muster's annotations), and omits changes to other
+	// fields. Older servers send whole Nodes.
+	PeersOf       string `protobuf:"bytes,10,opt,name=peers_of,json=peersOf,proto3" json:"peers_of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchRequest) Reset() {
@@ -955,6 +959,13 @@ func (x *WatchRequest) GetOmitManagedFields() bool {
 		return x.OmitManagedFields
 	}
 	return false
+}
+
+func (x *WatchRequest) GetPeersOf() string {
+	if x != nil {
+		return x.PeersOf
+	}
+	return ""
 }
 
 // WatchResponse holds changes in order.
@@ -2833,7 +2844,7 @@ const file_muster_api_v1_object_proto_rawDesc = "" +
 	"\aobjects\x18\x01 \x03(\v2\x14.google.protobuf.AnyR\aobjects\x12)\n" +
 	"\x10resource_version\x18\x02 \x01(\tR\x0fresourceVersion\x12%\n" +
 	"\x0econtinue_token\x18\x03 \x01(\tR\rcontinueToken\x120\n" +
-	"\x14remaining_item_count\x18\x04 \x01(\x03R\x12remainingItemCount\"\xe1\x02\n" +
+	"\x14remaining_item_count\x18\x04 \x01(\x03R\x12remainingItemCount\"\xfc\x02\n" +
 	"\fWatchRequest\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +
@@ -2843,7 +2854,9 @@ const file_muster_api_v1_object_proto_rawDesc = "" +
 	"\x13send_initial_events\x18\x06 \x01(\bR\x11sendInitialEvents\x12#\n" +
 	"\rmetadata_only\x18\a \x01(\bR\fmetadataOnly\x12!\n" +
 	"\fnetwork_only\x18\b \x01(\bR\vnetworkOnly\x12.\n" +
-	"\x13omit_managed_fields\x18\t \x01(\bR\x11omitManagedFields\"B\n" +
+	"\x13omit_managed_fields\x18\t \x01(\bR\x11omitManagedFields\x12\x19\n" +
+	"\bpeers_of\x18\n" +
+	" \x01(\tR\apeersOf\"B\n" +
 	"\rWatchResponse\x121\n" +
 	"\x06events\x18\x01 \x03(\v2\x19.muster.api.v1.WatchEventR\x06events\"\xc1\x01\n" +
 	"\n" +

@@ -1508,9 +1508,12 @@ type ListMembersResponse struct {
 	// with_state.
 	HashIndex uint64 `protobuf:"varint,5,opt,name=hash_index,json=hashIndex,proto3" json:"hash_index,omitempty"`
 	// networking is the cluster's network configuration. Unset means the defaults.
-	Networking    *Networking `protobuf:"bytes,6,opt,name=networking,proto3" json:"networking,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Networking *Networking `protobuf:"bytes,6,opt,name=networking,proto3" json:"networking,omitempty"`
+	// refresh_seconds is the least time after which a client should refresh this list. It grows with
+	// the number of nodes, and is 0 in a small cluster.
+	RefreshSeconds uint32 `protobuf:"varint,7,opt,name=refresh_seconds,json=refreshSeconds,proto3" json:"refresh_seconds,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListMembersResponse) Reset() {
@@ -1583,6 +1586,13 @@ func (x *ListMembersResponse) GetNetworking() *Networking {
 		return x.Networking
 	}
 	return nil
+}
+
+func (x *ListMembersResponse) GetRefreshSeconds() uint32 {
+	if x != nil {
+		return x.RefreshSeconds
+	}
+	return 0
 }
 
 // Member is a Raft member.
@@ -2161,7 +2171,7 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05level\x18\x01 \x01(\rR\x05level\"3\n" +
 	"\x12ListMembersRequest\x12\x1d\n" +
 	"\n" +
-	"with_state\x18\x01 \x01(\bR\twithState\"\xf3\x01\n" +
+	"with_state\x18\x01 \x01(\bR\twithState\"\x9c\x02\n" +
 	"\x13ListMembersResponse\x123\n" +
 	"\amembers\x18\x01 \x03(\v2\x19.muster.cluster.v1.MemberR\amembers\x12\x1d\n" +
 	"\n" +
@@ -2172,7 +2182,8 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"hash_index\x18\x05 \x01(\x04R\thashIndex\x12=\n" +
 	"\n" +
 	"networking\x18\x06 \x01(\v2\x1d.muster.cluster.v1.NetworkingR\n" +
-	"networking\"\xc6\x03\n" +
+	"networking\x12'\n" +
+	"\x0frefresh_seconds\x18\a \x01(\rR\x0erefreshSeconds\"\xc6\x03\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fraft_address\x18\x02 \x01(\tR\vraftAddress\x12\x16\n" +

@@ -754,9 +754,12 @@ type SyncResponse struct {
 	// gossip_keys are sent only to nodes. The first key is used for encryption.
 	GossipKeys [][]byte `protobuf:"bytes,5,rep,name=gossip_keys,json=gossipKeys,proto3" json:"gossip_keys,omitempty"`
 	// signing_key_id identifies the key that must have signed the tokens of a node's pods.
-	SigningKeyId  string `protobuf:"bytes,6,opt,name=signing_key_id,json=signingKeyId,proto3" json:"signing_key_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SigningKeyId string `protobuf:"bytes,6,opt,name=signing_key_id,json=signingKeyId,proto3" json:"signing_key_id,omitempty"`
+	// refresh_seconds is the least time between polls. It grows with the number of nodes, and is 0 in
+	// a small cluster.
+	RefreshSeconds uint32 `protobuf:"varint,7,opt,name=refresh_seconds,json=refreshSeconds,proto3" json:"refresh_seconds,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SyncResponse) Reset() {
@@ -829,6 +832,13 @@ func (x *SyncResponse) GetSigningKeyId() string {
 		return x.SigningKeyId
 	}
 	return ""
+}
+
+func (x *SyncResponse) GetRefreshSeconds() uint32 {
+	if x != nil {
+		return x.RefreshSeconds
+	}
+	return 0
 }
 
 // ExchangeRequest holds a new public key.
@@ -969,7 +979,7 @@ const file_muster_rotation_v1_rotation_proto_rawDesc = "" +
 	"\vSyncRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\x04R\x04step\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xb2\x01\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xdb\x01\n" +
 	"\fSyncResponse\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x04R\x04step\x12\x18\n" +
 	"\arunning\x18\x02 \x01(\bR\arunning\x12\x15\n" +
@@ -977,7 +987,8 @@ const file_muster_rotation_v1_rotation_proto_rawDesc = "" +
 	"\x06issuer\x18\x04 \x01(\tR\x06issuer\x12\x1f\n" +
 	"\vgossip_keys\x18\x05 \x03(\fR\n" +
 	"gossipKeys\x12$\n" +
-	"\x0esigning_key_id\x18\x06 \x01(\tR\fsigningKeyId\"*\n" +
+	"\x0esigning_key_id\x18\x06 \x01(\tR\fsigningKeyId\x12'\n" +
+	"\x0frefresh_seconds\x18\a \x01(\rR\x0erefreshSeconds\"*\n" +
 	"\x0fExchangeRequest\x12\x17\n" +
 	"\acsr_der\x18\x01 \x01(\fR\x06csrDer\"R\n" +
 	"\x10ExchangeResponse\x12\x15\n" +
