@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
@@ -31,6 +32,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/transfer"
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/nodefault"
+	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -112,10 +114,15 @@ func New(cfg Config) (*Agent, error) {
 		pods:     informer.New[*corev1.Pod](client, informer.Options{FieldSelector: "spec.nodeName=" + cfg.NodeName, Logger: cfg.Logger}),
 		services: informer.New[*corev1.Service](client, informer.Options{Logger: cfg.Logger}),
 		slices:   informer.New[*discoveryv1.EndpointSlice](client, informer.Options{Logger: cfg.Logger}),
-		nodes:    informer.New[*corev1.Node](client, informer.Options{OmitManagedFields: true, Logger: cfg.Logger}),
+		nodes:    informer.New[*corev1.Node](client, informer.Options{OmitManagedFields: true, PeersOf: cfg.NodeName, Logger: cfg.Logger}),
 		recorder: events.New(events.Config{Client: client, Component: "kubelet", Host: cfg.NodeName, Logger: cfg.Logger}),
 		probes:   prometheus.NewRegistry(),
 	}
+	a.nodes.Trim(func(n *corev1.Node) { // Older servers send whole Nodes.
+		if n.Name != cfg.NodeName {
+			nodelink.TrimPeer(n)
+		}
+	})
 	a.imagesChanged = make(chan struct{}, 1)
 	a.cfg.Runtime = imageWatcher{cfg.Runtime, a.imagesChanged}
 	a.uplink, a.dialer = a.newUplink(), a.newDialer()
@@ -152,6 +159,9 @@ func (a *Agent) newNetwork() *network.Manager {
 		},
 	})
 }
+
+// Conn returns the agent's connection to the servers, which closes when Run returns.
+func (a *Agent) Conn() grpc.ClientConnInterface { return a.client.Conn() }
 
 // Run serves until ctx ends and leaves the pods, their network and the service
 // rules as they are.

@@ -3,11 +3,13 @@ package apiserver
 import (
 	"context"
 	"crypto/tls"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/reflection"
 	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	reflectionv1alpha "google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
@@ -43,6 +45,9 @@ var (
 	}
 )
 
+// patientKeepalive is cheap with thousands of clients, and outlasts the backlog after a stall of this server.
+var patientKeepalive = keepalive.ServerParameters{Time: time.Minute, Timeout: 20 * time.Second}
+
 func (s *Server) wireGRPC() error {
 	guard := access.NewGuard(func(ctx context.Context) (access.User, error) {
 		user, err := s.authn.AuthenticateRPC(ctx)
@@ -51,6 +56,7 @@ func (s *Server) wireGRPC() error {
 	guard.Declare([]accessv1.Role{accessv1.Role_ROLE_ANONYMOUS}, healthMethods...)
 	guard.Declare(allRoles, reflectionMethods...)
 	tlsConfig := s.config.KeyPair.ServerTLS(tls.VerifyClientCertIfGiven, "h2", tunnel.ALPN)
+	serve.PaceHandshakes(tlsConfig, tunnel.ALPN)
 	s.rpc = rpc.New(s.objects, s.gate, s.logger)
 	s.rpc.SetAuditLog(s.audit)
 	s.rpc.SetAggregator(s.aggregator)
@@ -58,7 +64,7 @@ func (s *Server) wireGRPC() error {
 	stream := []grpc.StreamServerInterceptor{s.authn.Stream}
 	// Tunnels are among the callers, so revocation and CA rotation close them too.
 	callers := s.callers.Credentials(serve.HandedOver(credentials.NewTLS(tlsConfig), s.config.KeyPair.Verify))
-	server := serve.NewGRPCServer(s.logger, s.tunnels.Credentials(callers), guard,
+	server := serve.NewGRPCServer(s.logger, s.tunnels.Credentials(callers), guard, grpc.KeepaliveParams(patientKeepalive),
 		grpc.ChainUnaryInterceptor(s.readers.Unary), grpc.ChainUnaryInterceptor(unary...),
 		grpc.ChainStreamInterceptor(stream...), grpc.ChainStreamInterceptor(s.readers.Watch),
 		grpc.ForceServerCodecV2(s.readers.Codec(rpc.Limited(exchange.Codec()))))

@@ -33,6 +33,7 @@ func (s *Server) wireREST() error {
 	if own := s.config.TestCluster.Certificate; own != nil {
 		s.rest.TLSConfig.Certificates, s.rest.TLSConfig.GetCertificate = []tls.Certificate{*own}, nil
 	}
+	serve.PaceHandshakes(s.rest.TLSConfig)
 	s.handover = serve.HandOver(s.rest, sdk.ALPN, s.config.RESTListener.Addr())
 	s.rest.ConnState = s.callers.ConnState
 	enableDraining(s.rest)

@@ -59,18 +59,21 @@ func KeepKeys(ctx context.Context, logger *slog.Logger, h Holder, cluster Syncer
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
 		want, err := cluster.Sync(attempt, reported, grpc.WaitForReady(true))
 		cancel()
-		delay := syncInterval
+		var delay time.Duration
 		if err != nil {
 			h.logSyncError(logger, err)
-			delay = backoff.Next()
+			delay = wait.Jitter(backoff.Next())
 		} else {
 			next := h.applyStep(ctx, logger, reported, want)
 			backoff.Reset()
+			least := wait.Spread(time.Duration(want.GetRefreshSeconds()) * time.Second)
 			switch {
 			case next.GetStep() != reported.GetStep():
 				delay = 0
 			case want.GetRunning() || next.GetProblem() != "":
-				delay = fastSyncInterval
+				delay = max(fastSyncInterval, least)
+			default:
+				delay = max(syncInterval, least)
 			}
 			reported = next
 		}

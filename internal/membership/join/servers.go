@@ -23,6 +23,10 @@ const (
 	gossipPort         = "7946"
 )
 
+// RefreshSeconds returns the least time between a member's polls, such that a cluster's nodes together poll about a
+// hundred times a second. It is at most a minute.
+func RefreshSeconds(nodes int) uint32 { return uint32(min(nodes/100, 60)) }
+
 // Lister is the part of ClusterService that lists the servers.
 type Lister interface {
 	ListMembers(ctx context.Context, request *clusterv1.ListMembersRequest, options ...grpc.CallOption) (*clusterv1.ListMembersResponse, error)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/membership/quorum"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -106,7 +107,8 @@ func (s *Service) ListMembers(ctx context.Context, r *clusterv1.ListMembersReque
 	servers := s.servers(s.config.Replica.Store().View())
 	out := &clusterv1.ListMembersResponse{
 		ClusterId: s.config.ClusterID, Epoch: s.config.Replica.Epoch(), Level: s.config.Replica.Store().View().Level(),
-		Networking: s.plan().Message(),
+		Networking:     s.plan().Message(),
+		RefreshSeconds: join.RefreshSeconds(s.config.Replica.Store().View().Count("nodes", "")),
 	}
 	if r.GetWithState() {
 		out.Members, out.HashIndex = s.config.Replica.MemberStatuses(ctx)

@@ -34,6 +34,9 @@ type Gate struct {
 	// control and nodes are reserves for Muster's components when their priority level is full, so that no
 	// FlowSchema can lock them out.
 	control, nodes *seats.Level
+	// nodeLists is for the long initial lists of agents. When all agents start simultaneously, their lists queue here
+	// instead of in front of Leases and status updates.
+	nodeLists *seats.Level
 }
 
 // New returns a Gate with the given limits. It uses the default FlowSchemas until Follow is called.
@@ -41,6 +44,7 @@ func New(l Limits) *Gate {
 	g := &Gate{
 		limits: l, shared: seats.NewPool(l.Wait), exempt: seats.NewPool(l.Wait),
 		control: seats.NewLevel(l.dedicated("muster-control-plane", 0), l.Wait), nodes: seats.NewLevel(l.dedicated("muster-nodes", 0), l.Wait),
+		nodeLists: seats.NewLevel(l.nodeLists(), nodeListWaits*l.Wait),
 	}
 	g.set((&table{}).next(state.New().View()))
 	return g
@@ -145,7 +149,19 @@ func (c Classification) Acquire(ctx context.Context, width int) (seats.Seat, err
 		}
 		level = c.reserve
 	}
-	s, err := level.Acquire(ctx, c.flow, width)
+	return acquire(ctx, level, c.flow, width)
+}
+
+// AcquireWatch takes the seats for a watch that begins with a number of existing objects. See [Classification.Acquire].
+func (g *Gate) AcquireWatch(ctx context.Context, c Classification, objects int) (seats.Seat, error) {
+	if c.reserve == g.nodes && objects >= longList {
+		return acquire(ctx, g.nodeLists, c.flow, ListWidth(objects))
+	}
+	return c.Acquire(ctx, ListWidth(objects))
+}
+
+func acquire(ctx context.Context, level *seats.Level, flow seats.Flow, width int) (seats.Seat, error) {
+	s, err := level.Acquire(ctx, flow, width)
 	if errors.Is(err, seats.ErrBusy) {
 		return s, tooManyRequests(level.RetryAfter())
 	}

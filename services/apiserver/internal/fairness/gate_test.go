@@ -263,3 +263,30 @@ func BenchmarkPlace(b *testing.B) {
 		})
 	}
 }
+
+func TestListsOfAgentsDoNotDelayTheirOtherRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, node := newCluster(t), part(pki.NodeIdentity("n1"))
+		watch := c.Classify(node, on("watch", "", "nodes", ""))
+		start := time.Now()
+		var lists sync.WaitGroup
+		for range 150 { // more than the queue of another level holds
+			lists.Go(func() {
+				seat, err := c.AcquireWatch(node, watch, 5000)
+				if err != nil {
+					t.Error(err)
+				}
+				time.Sleep(time.Second)
+				seat.Release()
+			})
+		}
+		synctest.Wait()
+		seat, err := c.Classify(node, on("update", "", "pods", "default")).Acquire(node, 1)
+		if seat.Release(); err != nil || time.Since(start) != 0 {
+			t.Errorf("an update waited for %v: %v", time.Since(start), err)
+		}
+		if lists.Wait(); time.Since(start) != 30*time.Second {
+			t.Errorf("the lists took %v, want five at a time", time.Since(start))
+		}
+	})
+}

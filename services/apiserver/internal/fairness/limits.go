@@ -17,6 +17,10 @@ const (
 	// queueTime is the longest wait: a quarter of the request timeout, as in Kubernetes.
 	queueTime = 15 * time.Second
 
+	// A list of at least longList objects by an agent has a queue that is nodeListQueues times as long, and may wait
+	// nodeListWaits times as long. The agent would only repeat it, and a waiting watch costs no more than a running one.
+	longList, nodeListQueues, nodeListWaits = 200, 8, 4
+
 	// The levels share sharedParts times Limits.Seats.
 	sharedParts = 2
 )
@@ -42,6 +46,12 @@ func DefaultLimits() Limits {
 func (l Limits) dedicated(name string, more int) seats.LevelConfig {
 	n := max(l.Seats, 1) + more
 	return seats.LevelConfig{Name: name, Seats: n, Reserved: n, Max: n, Queue: l.Queue, FlowQueue: l.Queue}
+}
+
+func (l Limits) nodeLists() seats.LevelConfig {
+	c := l.dedicated("muster-node-lists", 0)
+	c.Queue *= nodeListQueues
+	return c
 }
 
 // share divides the shared seats among the levels, which are sorted by name, in proportion to their shares.

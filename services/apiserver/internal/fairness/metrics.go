@@ -12,7 +12,7 @@ func (g *Gate) Levels() []seats.Counts {
 	for _, l := range g.now().sorted() {
 		out = append(out, l.seats.Counts())
 	}
-	return append(out, g.control.Counts(), g.nodes.Counts())
+	return append(out, g.control.Counts(), g.nodes.Counts(), g.nodeLists.Counts())
 }
 
 // metrics are the Kubernetes metrics that apply here, under the same names.

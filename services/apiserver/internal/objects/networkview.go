@@ -3,6 +3,7 @@ package objects
 import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
@@ -19,11 +20,4 @@ var (
 )
 
 // networkOf reduces a pod to the fields that network policies use.
-func networkOf(o Stored) Stored {
-	if o.Value == nil && o.entry == nil {
-		return o // a bookmark
-	}
-	o.Value = networkMask.Append(nil, o.value())
-	o.entry = nil
-	return o
-}
+func networkOf(pod *state.Entry) []byte { return networkMask.Append(nil, pod.Value()) }

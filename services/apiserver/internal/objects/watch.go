@@ -5,28 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
-	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
+	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
-
-// The first bookmark is sent after one or two of these intervals, and the others after two.
-const bookmarkInterval = 15 * time.Second
-
-// bookmarkPhase returns when within an interval a caller's bookmarks are due. The bookmarks of one caller thus
-// share wakeups and writes, and those of many nodes are spread out.
-func bookmarkPhase(ctx context.Context) time.Duration {
-	user, _ := access.UserFrom(ctx)
-	return time.Duration(crc32.ChecksumIEEE([]byte(user.Name))) * (250 * time.Millisecond) % bookmarkInterval
-}
 
 // WatchOptions are the parameters of a watch.
 type WatchOptions struct {
@@ -41,7 +29,12 @@ type WatchOptions struct {
 	Bookmarks bool
 	// NetworkOnly reduces pods to the fields that network policies use, and skips changes to other fields.
 	NetworkOnly bool
+	// Projection, if set, reduces the objects of a built-in kind. Changes to other fields are skipped.
+	Projection Projection
 }
+
+// Projection returns the encoding of some fields of a stored object. The result must not be modified.
+type Projection func(*state.Entry) []byte
 
 // Event is a change as seen through the selectors of a watch.
 type Event struct {
@@ -65,8 +58,8 @@ type Watcher struct {
 	cursor      *state.Watcher
 	initial     initialEvents
 	marks       bool
-	phase       time.Duration // of the bookmarks
-	network     bool          // only the fields that network policies use
+	schedule    bookmarkSchedule
+	project     Projection // may be nil
 
 	// parent is the context of Next's caller, and due is its child that ends when the next bookmark is due.
 	// It is reused, because creating a context costs as much as sending an event.
@@ -85,7 +78,7 @@ func (s *Service) Watch(ctx context.Context, t Target, o WatchOptions) (*Watcher
 		if t.Kind.GroupResource() != pods {
 			return nil, apierrors.NewBadRequest("network_only can be set only for pods, not " + t.Kind.Resource)
 		}
-		seen.Subresource = "network"
+		seen.Subresource, o.Projection = "network", networkOf
 	}
 	if err := s.authorizeSelected(ctx, "watch", seen, sel); err != nil {
 		return nil, err
@@ -93,7 +86,7 @@ func (s *Service) Watch(ctx context.Context, t Target, o WatchOptions) (*Watcher
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	w := &Watcher{target: t, kinds: s.Kinds, sel: sel, marks: o.Bookmarks, phase: bookmarkPhase(ctx), network: o.NetworkOnly}
+	w := &Watcher{target: t, kinds: s.Kinds, sel: sel, marks: o.Bookmarks, schedule: s.bookmarkSchedule(ctx, t, o), project: o.Projection}
 	if converts(ctx, t.Kind) || t.Kind.Conversion != nil && sel.specific {
 		w.keySelector = sel.byKey()
 	}
@@ -105,11 +98,15 @@ func (s *Service) Watch(ctx context.Context, t Target, o WatchOptions) (*Watcher
 	if err != nil {
 		return nil, w.failed(err, from)
 	}
+	switch user, _ := access.UserFrom(ctx); user.Role() {
+	case accessv1.Role_ROLE_SERVER, accessv1.Role_ROLE_SCHEDULER, accessv1.Role_ROLE_CONTROLLER_MANAGER:
+		w.cursor.Urgent = true // Their decisions must not wait for the deliveries to all agents.
+	}
 	return w, nil
 }
 
 // Next returns the next events, at least one; it blocks until there are some or
-// ctx ends.
+// ctx ends. The slice is valid until the next call.
 func (w *Watcher) Next(ctx context.Context) ([]Event, error) {
 	for w.Pending() {
 		if out, err := w.nextInitial(ctx); len(out) > 0 || err != nil {
@@ -167,16 +164,6 @@ func (w *Watcher) failed(err error, at uint64) error {
 	return fmt.Errorf("watch %s: %w", w.target.Kind.Resource, err)
 }
 
-// scheduleMark sets the deadline for the next bookmark. The timer ends with ctx at the latest.
-func (w *Watcher) scheduleMark(ctx context.Context) {
-	if w.unschedule != nil {
-		w.unschedule()
-	}
-	w.parent = ctx
-	elapsed := (bookmarkInterval - tick.Until(bookmarkInterval) + w.phase) % bookmarkInterval
-	w.due, w.unschedule = context.WithTimeout(ctx, 2*bookmarkInterval-elapsed)
-}
-
 // filter converts changes of the state to the events that match the selectors.
 func (w *Watcher) filter(events []state.Event) ([]Event, error) {
 	out := make([]Event, 0, len(events))
@@ -189,24 +176,23 @@ func (w *Watcher) filter(events []state.Event) ([]Event, error) {
 		if err != nil {
 			return nil, err
 		}
-		var event Event
 		switch {
+		case before && after && w.project != nil && bytes.Equal(w.project(e.Prev), w.project(e.Entry)):
 		case after:
-			event = Event{Type: written(before), Object: listedEntry(w.target.Kind, e.Entry), Revision: e.Revision}
+			out = append(out, Event{Type: written(before), Object: w.object(e.Entry), Revision: e.Revision})
 		case before:
-			event = Event{Type: watch.Deleted, Object: storedValue(w.target.Kind, e.Prev.Value(), e.Revision), Revision: e.Revision}
-		default:
-			continue
+			out = append(out, Event{Type: watch.Deleted, Object: storedValue(w.target.Kind, w.object(e.Prev).value(), e.Revision), Revision: e.Revision})
 		}
-		if w.network {
-			event.Object = networkOf(event.Object)
-			if before && after && bytes.Equal(event.Object.Value, networkOf(storedEntry(w.target.Kind, e.Prev)).Value) {
-				continue
-			}
-		}
-		out = append(out, event)
 	}
 	return out, nil
+}
+
+// object returns an entry as the watcher sees it.
+func (w *Watcher) object(e *state.Entry) Stored {
+	if w.project != nil {
+		return storedValue(w.target.Kind, w.project(e), e.ModRevision)
+	}
+	return listedEntry(w.target.Kind, e)
 }
 
 // written returns the event type for an object that matches after the change.

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"context"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/watch"
 
@@ -11,9 +12,13 @@ import (
 // initialBatch is how many initial events Next returns at once.
 const initialBatch = 500
 
+// typicalIndexed estimates the objects with one value of an indexed field, such as the pods of a node.
+const typicalIndexed = 110
+
 // initialEvents are the events that a watch has yet to send for the existing objects.
 type initialEvents struct {
 	entries []*state.Entry
+	batch   []Event // reused
 	// end is the bookmark that follows them, or nil.
 	end *Event
 }
@@ -47,18 +52,30 @@ func (s *Service) start(ctx context.Context, w *Watcher, o WatchOptions) (uint64
 	return view.Revision(), nil
 }
 
+// CountInitial returns the approximate number of objects that the initial events of a watch scan.
+func (s *Service) CountInitial(t Target, fieldSelector string) int {
+	sel, err := parseSelector(t.Kind, "", fieldSelector)
+	switch {
+	case err != nil:
+		return 0
+	case sel.name() != "" && (t.Namespace != "" || !t.Kind.Namespaced):
+		return 1
+	case sel.indexed != "" && t.Namespace == "":
+		return min(s.Count(t), typicalIndexed)
+	}
+	return s.Count(t)
+}
+
 // Pending reports whether Next still has initial events to return.
 func (w *Watcher) Pending() bool { return len(w.initial.entries) > 0 || w.initial.end != nil }
 
 // nextInitial returns the next batch of initial events, which is empty if no converted object matches.
 func (w *Watcher) nextInitial(ctx context.Context) ([]Event, error) {
 	n := min(len(w.initial.entries), initialBatch)
-	out := make([]Event, n, n+1)
+	w.initial.batch = slices.Grow(w.initial.batch, n+1)
+	out := w.initial.batch[:n]
 	for i, e := range w.initial.entries[:n] {
-		out[i] = Event{Type: watch.Added, Object: listedEntry(w.target.Kind, e), Revision: e.ModRevision}
-		if w.network {
-			out[i].Object = networkOf(out[i].Object)
-		}
+		out[i] = Event{Type: watch.Added, Object: w.object(e), Revision: e.ModRevision}
 	}
 	if w.initial.entries = w.initial.entries[n:]; len(w.initial.entries) == 0 {
 		if w.initial.end != nil {

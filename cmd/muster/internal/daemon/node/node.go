@@ -39,7 +39,6 @@ import (
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
-	"github.com/musterhq/muster/sdk"
 )
 
 // DefaultContainerd is containerd's default socket.
@@ -213,11 +212,6 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 		return err
 	}
 	n.agent = a
-	client, err := sdk.Dial(sdk.Config{Servers: m.APIAddresses, TLS: n.pair.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-agent", ProbeInterval: -1})
-	if err != nil {
-		return err
-	}
-	defer client.Close()
 	process := ctx
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return n.runAgent(process, ctx, a) })
@@ -226,14 +220,14 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 	group.Go(func() error { return n.awaitRegistration(ctx, registered, m.APIAddresses) })
 	group.Go(func() error { return losses.Listen(ctx, config.logLosses(), config.Logger) })
 	group.Go(func() error {
-		return join.KeepServers(ctx, config.Logger, config.DataDir, ip.String(), m, clusterv1.NewClusterServiceClient(client.Conn()),
+		return join.KeepServers(ctx, config.Logger, config.DataDir, ip.String(), m, clusterv1.NewClusterServiceClient(a.Conn()),
 			func(m join.Membership) { n.member.Store(&m) })
 	})
 	servers := join.Servers{Addresses: func() []string { return n.member.Load().APIAddresses }, KeyPair: n.pair}
 	group.Go(func() error { return join.KeepRenewed(ctx, config.Logger, n.pair, servers) })
 	holder := join.Holder{DataDir: config.DataDir, Membership: m, KeyPair: n.pair, Renewer: servers, Keyring: ring, RenewTokens: a.RenewTokens}
 	group.Go(func() error {
-		return join.KeepKeys(ctx, config.Logger, holder, rotationv1.NewRotationServiceClient(client.Conn()))
+		return join.KeepKeys(ctx, config.Logger, holder, rotationv1.NewRotationServiceClient(a.Conn()))
 	})
 	group.Go(func() error {
 		return certificates.Maintain(ctx, config.Logger, config.DataDir, map[string]*pki.KeyPair{provision.NodePair: n.pair})

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
@@ -40,6 +41,7 @@ func (s *Service) Sync(ctx context.Context, request *rotationv1.SyncRequest) (*r
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
+	out.RefreshSeconds = join.RefreshSeconds(view.Count("nodes", ""))
 	return out, nil
 }
 

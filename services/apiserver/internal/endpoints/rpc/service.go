@@ -32,6 +32,7 @@ type Service struct {
 	log        *audit.Log   // may be nil
 	errors     *slog.Logger // of panics; nil discards
 	aggregator *aggregation.Aggregator
+	peers      *peerCache
 
 	kinds *registry.Table // for a transaction that contains CRDs; nil means the served kinds
 }
@@ -40,7 +41,9 @@ type Service struct {
 // them.
 func New(o *objects.Service, gate *fairness.Gate, logger *slog.Logger) *Service {
 	life, stop := context.WithCancel(context.Background())
-	return &Service{objects: o, gate: gate, life: life, stop: stop, errors: logger}
+	s := &Service{objects: o, gate: gate, life: life, stop: stop, errors: logger}
+	s.peers = &peerCache{nodes: func() int { return s.count(nodeType, "") }}
+	return s
 }
 
 func (s *Service) kind(name string) (*registry.Kind, error) {

@@ -5,19 +5,21 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/anypb"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
-	"github.com/musterhq/muster/services/apiserver/internal/fairness"
-	"github.com/musterhq/muster/services/apiserver/internal/fairness/seats"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
+
+type watchStream = grpc.ServerStreamingServer[apiv1.WatchResponse]
 
 var eventTypes = map[watch.EventType]apiv1.EventType{
 	watch.Added:    apiv1.EventType_EVENT_TYPE_ADDED,
@@ -28,7 +30,7 @@ var eventTypes = map[watch.EventType]apiv1.EventType{
 
 // Watch streams changes. Changes that became visible together are sent in one message, unless it would be too
 // large.
-func (s *Service) Watch(r *apiv1.WatchRequest, stream grpc.ServerStreamingServer[apiv1.WatchResponse]) error {
+func (s *Service) Watch(r *apiv1.WatchRequest, stream watchStream) error {
 	if s.log == nil {
 		return s.watch(r, stream)
 	}
@@ -40,7 +42,7 @@ func (s *Service) Watch(r *apiv1.WatchRequest, stream grpc.ServerStreamingServer
 	return err
 }
 
-func (s *Service) watch(r *apiv1.WatchRequest, stream grpc.ServerStreamingServer[apiv1.WatchResponse]) error {
+func (s *Service) watch(r *apiv1.WatchRequest, stream watchStream) error {
 	k, err := s.kind(r.GetType())
 	if err != nil {
 		return asStatus(err)
@@ -51,39 +53,51 @@ func (s *Service) watch(r *apiv1.WatchRequest, stream grpc.ServerStreamingServer
 		ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan, SendInitialEvents: &initial, Bookmarks: true,
 		NetworkOnly: r.GetNetworkOnly(),
 	}
+	if node := r.GetPeersOf(); node != "" {
+		if r.GetType() != nodeType {
+			return asStatus(apierrors.NewBadRequest("peers_of can be set only for nodes, not " + k.Resource))
+		}
+		o.Projection = s.peers.of(node, r.GetOmitManagedFields())
+	}
 	ctx := reading(stream.Context(), r)
-	width := 1
-	if initial {
-		width = fairness.ListWidth(s.count(r.GetType(), r.GetNamespace()))
+	watcher, err := s.startWatch(ctx, r, objects.Target{Kind: k, Namespace: r.GetNamespace()}, o, stream)
+	for err == nil {
+		err = sendNext(ctx, r, watcher, stream)
 	}
-	seat, err := s.classify(ctx, r).Acquire(ctx, width)
-	if err != nil {
-		return asStatus(err)
-	}
-	defer seat.Release()
-	watcher, err := s.objects.Watch(ctx, objects.Target{Kind: k, Namespace: r.GetNamespace()}, o)
-	if err != nil {
-		return asStatus(err)
-	}
-	return asStatus(s.send(ctx, r, watcher, stream, &seat))
+	return asStatus(err)
 }
 
-// send holds the seat while it sends the initial events, but not while it waits for changes.
-func (s *Service) send(ctx context.Context, r *apiv1.WatchRequest, watcher *objects.Watcher, stream grpc.ServerStreamingServer[apiv1.WatchResponse], seat *seats.Seat) error {
-	for {
-		if !watcher.Pending() {
-			seat.Release()
-		}
-		events, err := watcher.Next(ctx)
-		if err != nil {
-			return err
-		}
-		for len(events) > 0 {
-			if events, err = sendSome(stream, events, r); err != nil {
-				return err
-			}
-		}
+// seatedSend is how long a client may take to read a batch of initial events before it loses its seat.
+const seatedSend = time.Second
+
+// startWatch holds a seat while it starts a watch and sends the initial events.
+func (s *Service) startWatch(ctx context.Context, r *apiv1.WatchRequest, t objects.Target, o objects.WatchOptions, stream watchStream) (*objects.Watcher, error) {
+	existing := 0
+	if r.GetSendInitialEvents() {
+		existing = s.objects.CountInitial(t, o.FieldSelector)
 	}
+	seat, err := s.gate.AcquireWatch(ctx, s.classify(ctx, r), existing)
+	if err != nil {
+		return nil, err
+	}
+	release := sync.OnceFunc(seat.Release)
+	defer release()
+	watcher, err := s.objects.Watch(ctx, t, o)
+	for err == nil && watcher.Pending() {
+		slow := time.AfterFunc(seatedSend, release)
+		err = sendNext(ctx, r, watcher, stream)
+		slow.Stop()
+	}
+	return watcher, err
+}
+
+// sendNext waits for the next events, and sends them.
+func sendNext(ctx context.Context, r *apiv1.WatchRequest, watcher *objects.Watcher, stream watchStream) error {
+	events, err := watcher.Next(ctx)
+	for err == nil && len(events) > 0 {
+		events, err = sendSome(stream, events, r)
+	}
+	return err
 }
 
 // message is the memory of one response, which Send copies. The server must have no gRPC stats handler that
@@ -97,7 +111,7 @@ type message struct {
 var messages = sync.Pool{New: func() any { return new(message) }}
 
 // sendSome sends a message with as many of the first events as fit, and returns the remaining events.
-func sendSome(stream grpc.ServerStreamingServer[apiv1.WatchResponse], events []objects.Event, r *apiv1.WatchRequest) ([]objects.Event, error) {
+func sendSome(stream watchStream, events []objects.Event, r *apiv1.WatchRequest) ([]objects.Event, error) {
 	m := messages.Get().(*message)
 	defer messages.Put(m)
 	if m.values = m.values[:0]; len(m.events) < len(events) {
@@ -107,11 +121,12 @@ func sendSome(stream grpc.ServerStreamingServer[apiv1.WatchResponse], events []o
 	if r.GetMetadataOnly() {
 		encode = objects.Stored.AppendMetadata
 	}
+	drop := r.GetOmitManagedFields() && r.GetPeersOf() == "" // The peers' projection has already dropped them.
 	response := &apiv1.WatchResponse{Events: make([]*apiv1.WatchEvent, 0, len(events))}
 	for i, e := range events {
 		m.events[i] = apiv1.WatchEvent{Type: eventTypes[e.Type], ResourceVersion: strconv.FormatUint(e.Revision, 10), InitialEventsEnd: e.InitialEnd}
 		if start := len(m.values); e.Type != watch.Bookmark {
-			if m.values = encode(e.Object, m.values); r.GetOmitManagedFields() {
+			if m.values = encode(e.Object, m.values); drop {
 				m.values = m.values[:start+len(wire.DropManagedFields(m.values[start:]))]
 			}
 			if !r.GetMetadataOnly() && typeURL[len(typePrefix):] != e.Object.Type {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
+	"github.com/musterhq/muster/internal/process/pace"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -96,9 +97,11 @@ func (h *History) summary(ctx context.Context, engine *promql.Engine, view state
 		group  errgroup.Group
 	)
 	group.SetLimit(parallelSummaries)
-	pace := rate.NewLimiter(rate.Limit(max(summaryBurst, float64(view.Count("nodes", ""))/summarySpread.Seconds())), summaryBurst)
+	turns := pace.NewGate(1)
+	spread := rate.NewLimiter(rate.Limit(max(summaryBurst, float64(view.Count("nodes", ""))/summarySpread.Seconds())), summaryBurst)
 	for node := range view.List("nodes", "") {
-		_ = pace.Wait(ctx) // After the timeout, the node is recorded as down.
+		_ = spread.Wait(ctx) // After the timeout, the node is recorded as down.
+		_ = turns.Wait(ctx)
 		group.Go(func() error {
 			samples := h.summaryOf(ctx, engine, scope, node.Key.Name, at)
 			mu.Lock()

@@ -3,6 +3,8 @@ package state
 import (
 	"slices"
 	"sync"
+
+	"github.com/musterhq/muster/internal/process/pace"
 )
 
 // The memory cost of an event beyond its value, in bytes: the entry with its key, and each index value with
@@ -101,6 +103,7 @@ func (t *topic) notify() {
 // history is the window of committed events, limited by count and size, and indexed by topic.
 type history struct {
 	limits Limits
+	crowds *pace.Gate // for the watchers of crowded topics
 
 	mu       sync.Mutex
 	revision uint64        // of the last change
@@ -109,13 +112,20 @@ type history struct {
 	window   []Event       // consecutive revisions
 	weight   int
 	topics   map[topicKey]*topic
+	// floors has the last compacted event of each resource since the state was replaced, at revision start. Writes to
+	// other resources thus do not make a reconnecting watcher list again.
+	floors map[string]uint64
+	start  uint64
 
 	keys    []topicKey          // reused buffer
 	touched map[*topic]struct{} // by the current command
 }
 
 func newHistory(limits Limits) *history {
-	return &history{limits: limits, topics: make(map[topicKey]*topic), touched: make(map[*topic]struct{})}
+	return &history{
+		limits: limits, crowds: pace.NewGate(watchersPerCPU),
+		topics: make(map[topicKey]*topic), floors: make(map[string]uint64), touched: make(map[*topic]struct{}),
+	}
 }
 
 // append adds the events of a command that ended at revision. It returns the last compacted revision.
@@ -163,7 +173,7 @@ func (h *history) forget() {
 	h.window[0] = Event{}
 	h.window = h.window[1:]
 	h.weight -= event.weight()
-	h.floor = event.Revision
+	h.floor, h.floors[event.last().Key.Resource] = event.Revision, event.Revision
 	h.keys = event.topics(h.keys[:0])
 	for _, key := range h.keys {
 		t := h.topics[key]
@@ -182,7 +192,7 @@ func (h *history) event(revision uint64) Event { return h.window[revision-h.wind
 func (h *history) topic(key topicKey) *topic {
 	t, ok := h.topics[key]
 	if !ok {
-		t = &topic{evicted: h.floor}
+		t = &topic{evicted: h.evicted(key)}
 		h.topics[key] = t
 	}
 	return t
@@ -202,7 +212,7 @@ func (h *history) evicted(key topicKey) uint64 {
 	if t, ok := h.topics[key]; ok {
 		return t.evicted
 	}
-	return h.floor
+	return max(h.start, h.floors[key.resource])
 }
 
 // reset drops all events after the state has been replaced.
@@ -210,7 +220,8 @@ func (h *history) reset(revision uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.move(revision)
-	h.floor = revision
+	h.floor, h.start = revision, revision
+	clear(h.floors)
 	h.window, h.weight = nil, 0
 	for key, t := range h.topics {
 		t.events, t.evicted = nil, revision

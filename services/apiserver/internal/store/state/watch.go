@@ -5,9 +5,16 @@ import "context"
 // maxWatchBatch bounds the events that Next returns in one call.
 const maxWatchBatch = 512
 
+// The watchers of a topic with more than maxUnpaced of them take turns, watchersPerCPU at a time. One event then does
+// not delay other requests, and a watcher that has waited for its turn gets several events in one batch.
+const maxUnpaced, watchersPerCPU = 64, 4
+
 // Watcher is a cursor over the committed events of a resource. It buffers nothing, needs no closing, and is
 // not safe for concurrent use.
 type Watcher struct {
+	// Urgent lets the watcher skip the queue of a crowded topic.
+	Urgent bool
+
 	history *history
 	key     topicKey
 	cursor  uint64
@@ -32,6 +39,7 @@ func (s *Store) Watch(resource, namespace, index string, after uint64) (*Watcher
 // WaitChange returns when a resource has changed after a revision, or when ctx ends.
 func (s *Store) WaitChange(ctx context.Context, resource string, after uint64) {
 	if w, err := s.Watch(resource, "", "", after); err == nil {
+		w.Urgent = true
 		_, _ = w.Next(ctx) // The caller rereads the state in any case.
 	}
 }
@@ -105,7 +113,7 @@ func (w *Watcher) wait(ctx context.Context) error {
 	if t.wake == nil {
 		t.wake = make(chan struct{})
 	}
-	wake := t.wake
+	wake, crowded := t.wake, t.waiters > maxUnpaced && !w.Urgent
 	h.mu.Unlock()
 	defer func() {
 		h.mu.Lock()
@@ -115,6 +123,9 @@ func (w *Watcher) wait(ctx context.Context) error {
 	}()
 	select {
 	case <-wake:
+		if crowded {
+			return h.crowds.Wait(ctx)
+		}
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -120,7 +120,7 @@ func TestWatchEndsWithItsContext(t *testing.T) {
 func TestWatchTooOld(t *testing.T) {
 	s := state.NewWithLimits(state.Limits{Events: 3, Bytes: 1 << 20})
 	slow := watch(t, s, "pods", "", "", 0)
-	quiet := watch(t, s, "nodes", "", "", 0)
+	quiet := watch(t, s, "pods", "b", "", 0)
 	for n := range 10 {
 		do(s, put(key("pods", "a", fmt.Sprint(n)), "v"))
 	}
@@ -138,6 +138,26 @@ func TestWatchTooOld(t *testing.T) {
 	}
 	if _, err := quiet.Next(t.Context()); !errors.Is(err, state.ErrTooOld) {
 		t.Fatalf("a watcher that never waited cannot know what it missed, but got %v", err)
+	}
+}
+
+func TestWritesToOtherResourcesDoNotExpireARevision(t *testing.T) {
+	s := state.NewWithLimits(state.Limits{Events: 3, Bytes: 1 << 20})
+	do(s, put(key("nodes", "", "n1"), "v"))
+	for n := range 10 {
+		do(s, put(key("pods", "a", fmt.Sprint(n)), "v"))
+	}
+	do(s, put(key("nodes", "", "n2"), "v"))
+	if got := next(t, watch(t, s, "nodes", "", "", 1)); !slices.Equal(got, []string{"12 +n2"}) {
+		t.Errorf("events %v", got)
+	}
+	if _, err := s.Watch("nodes", "", "", 0); !errors.Is(err, state.ErrTooOld) {
+		t.Errorf("watch from before a compacted event: %v", err)
+	}
+	restored := state.New()
+	copyState(t, restored, s)
+	if _, err := restored.Watch("nodes", "", "", 1); !errors.Is(err, state.ErrTooOld) {
+		t.Errorf("watch from before a snapshot: %v", err)
 	}
 }
 
