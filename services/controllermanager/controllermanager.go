@@ -134,6 +134,7 @@ type Manager struct {
 	nodes    *node.Controller
 	monitor  *node.Monitor
 	liveness *node.Liveness
+	stalls   node.Stalls
 	// recorders write each controller's events, by service account.
 	recorders map[string]*events.Recorder
 	ingress   *ingress.Controllers
@@ -166,7 +167,8 @@ func New(cfg Config) (*Manager, error) {
 	agents := cfg.agentDialer()
 	prober := node.NewProber(cfg.ProbeTLS, agents.Dial)
 	m.liveness = node.NewLiveness(cfg.Client, cfg.Logger)
-	m.monitor = node.NewMonitor(m.client(nodeAccount), m.caches, m.recorder(nodeAccount), prober, cfg.Logger).WithLiveness(m.liveness).WithTunnels(agents)
+	m.monitor = node.NewMonitor(m.client(nodeAccount), m.caches, m.recorder(nodeAccount), prober, cfg.Logger).
+		WithLiveness(m.liveness).WithStalls(&m.stalls).WithTunnels(agents)
 	m.recorder(collectorAccount) // The collector starts later, but Run starts only the recorders that exist.
 	selected, err := selectControllers(cfg.Controllers, m.controllers())
 	if err != nil {
@@ -187,7 +189,7 @@ func New(cfg Config) (*Manager, error) {
 func (m *Manager) controllers() []controller.Controller {
 	client, caches := m.cfg.Client, m.caches
 	m.nodes = node.New(m.client(nodeAccount), caches, m.recorder(nodeAccount), m.cfg.PodCIDR, cmp.Or(m.cfg.NodeMaskSize, defaultMaskSize), m.cfg.SecondPart).
-		WithLiveness(m.liveness).WithUnreachableSeconds(m.cfg.UnreachableSeconds)
+		WithLiveness(m.liveness).WithStalls(&m.stalls).WithUnreachableSeconds(m.cfg.UnreachableSeconds)
 	m.ingress = ingress.New(ingress.Config{
 		Client: client, Caches: caches, API: m.cfg.API, Metrics: m.cfg.Metrics, Logger: m.cfg.Logger,
 		Disabled: slices.Contains(m.cfg.Disable, Ingress), NodePorts: slices.Contains(m.cfg.Disable, LoadBalancer),
@@ -249,6 +251,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	g.Go(func() error { return m.ingress.Run(ctx) })
 	g.Go(func() error { return m.liveness.Run(ctx) })
+	g.Go(func() error { return m.stalls.Run(ctx) })
 	g.Go(func() error { return m.elect(ctx) })
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("controller manager: %w", err)

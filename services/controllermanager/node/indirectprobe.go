@@ -62,7 +62,9 @@ func (m *Monitor) confirmFailure(ctx context.Context, name string, report Report
 	if o.since.IsZero() {
 		o.since = now
 		m.note(name, true)
-		m.probeAll(name)
+		if !report.accepted {
+			m.probeAll(name)
+		}
 	}
 	if !o.judged && m.deferToGossip(name, o.since, now) {
 		return report, false
@@ -73,8 +75,12 @@ func (m *Monitor) confirmFailure(ctx context.Context, name string, report Report
 			return report, true
 		}
 	}
+	if report.accepted { // The machine runs. Asking its peers would cost four more handshakes.
+		o.at, o.found = now, agentHung
+		return o.found, true
+	}
 	lost := o.found.Outcome == NoResponse
-	outdated := now.Sub(o.at) >= indirectMaxAge || o.found == agentHung && !report.accepted
+	outdated := now.Sub(o.at) >= indirectMaxAge || o.found == agentHung
 	if lost && o.rounds < indirectRounds || !lost && outdated {
 		o.rounds, o.at, o.found = o.rounds+1, now, m.probeIndirectly(ctx, name)
 	}

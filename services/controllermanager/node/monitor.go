@@ -33,6 +33,9 @@ const (
 	maxHealthyInterval = 10 * time.Second
 	// firstProbeRate is how many nodes per second get their first probe.
 	firstProbeRate = 2000
+	// retryRate limits the early probes of failing and starting nodes per second. Otherwise the restart of all agents
+	// would multiply the probes by forty.
+	retryRate = 500
 	// probeTick aligns regular probes. Waking up separately for thousands of nodes would cost more than the probes.
 	probeTick = 50 * time.Millisecond
 	// failingInterval is the time between probes of an unresponsive node.
@@ -59,14 +62,15 @@ type Monitor struct {
 	prober *Prober
 	log    *slog.Logger
 
-	// liveness may be nil.
+	// liveness and stalls may be nil.
 	liveness *Liveness
+	stalls   *Stalls
 	outages  *Outages
 	// tunnels is nil without WithTunnels. tunnelsNeeded has capacity 1.
 	tunnels       *tunnel.Watcher
 	tunnelsNeeded chan struct{}
 
-	firstProbes *rate.Limiter
+	firstProbes, retries *rate.Limiter
 
 	mu             sync.Mutex
 	targets        map[string]*target
@@ -82,6 +86,7 @@ func NewMonitor(client *sdk.Client, caches *controller.Caches, events Recorder, 
 		client: client, nodes: controller.Cache[*corev1.Node](caches), events: events, prober: prober,
 		pods:    controller.Cache[*corev1.Pod](caches),
 		leases:  controller.MetadataCache(caches, sdk.TypeNameOf[*coordinationv1.Lease]()),
+		retries: rate.NewLimiter(retryRate, retryRate),
 		outages: NewOutages(), firstProbes: rate.NewLimiter(firstProbeRate, handshakeRate), tunnelsNeeded: make(chan struct{}, 1),
 		log: logger.With("component", "nodemonitor"), targets: map[string]*target{}, silent: map[string]struct{}{}, stepDownSignal: make(chan struct{}, 1),
 	}
@@ -129,6 +134,7 @@ func (m *Monitor) check(ctx context.Context, node *corev1.Node, t *target) time.
 	}
 	var report Report
 	var certain bool
+	begun, excused := time.Now(), t.excused
 	if t.tunnelled {
 		t.conn.close()
 		report, certain = m.checkTunnel(ctx, node, t, &t.outage)
@@ -138,6 +144,9 @@ func (m *Monitor) check(ctx context.Context, node *corev1.Node, t *target) time.
 	if ctx.Err() != nil {
 		return 0
 	}
+	if t.excused > excused || certain && m.excuse(t, report, begun) {
+		return failingInterval
+	}
 	// Gossip may report a node alive that reaches other nodes but no server.
 	if certain || !t.tunnelled && !m.isolated() {
 		m.outages.probed(node.Name, report, time.Now())
@@ -146,6 +155,9 @@ func (m *Monitor) check(ctx context.Context, node *corev1.Node, t *target) time.
 		return failingInterval
 	}
 	t.health = t.health.After(report, time.Now())
+	if !t.health.downSince.IsZero() { // The agent may have responded during a stall.
+		t.health.downSince = later(t.health.downSince, m.stalls.last(time.Now()))
+	}
 	return min(m.updateCondition(ctx, node.Name, t.health, report), m.outages.maxProbeInterval(node.Name))
 }
 
@@ -156,12 +168,16 @@ func (m *Monitor) checkDirectly(ctx context.Context, node *corev1.Node, t *targe
 		return failed
 	}
 	t.conn.nodes = m.nodes.Len()
+	begun := time.Now()
 	r = t.conn.probe(ctx, nodelink.AgentAddress(node), suspected, func() { m.backdateOutage(node.Name) })
 	if ctx.Err() != nil {
 		return r, false
 	}
 	roundTrip, _ := t.conn.roundTrip.RoundTrip()
 	t.roundTrip.Store(int64(roundTrip))
+	if m.excuse(t, r, begun) { // Indirect probes would add to the overload.
+		return r, false
+	}
 	return m.confirmFailure(ctx, node.Name, r, &t.indirect)
 }
 

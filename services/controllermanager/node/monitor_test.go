@@ -66,7 +66,9 @@ func monitored(t *testing.T, name string, test func(a *agent, m *node.Monitor, r
 		running.Go(func() { _ = server.Serve(a.lis) })
 		defer server.Stop()
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})
-		m := node.NewMonitor(client, caches, deaf{}, node.NewProber(nil, a.dial), slog.New(slog.DiscardHandler))
+		stalls := &node.Stalls{}
+		running.Go(func() { _ = stalls.Run(ctx) })
+		m := node.NewMonitor(client, caches, deaf{}, node.NewProber(nil, a.dial), slog.New(slog.DiscardHandler)).WithStalls(stalls)
 		n := withReady(corev1.ConditionFalse)
 		n.Name = "n1"
 		n.Status.NodeInfo.KubeletVersion = version.Kubernetes("v1")
@@ -103,6 +105,24 @@ func TestHintTriggersAnImmediateProbe(t *testing.T) {
 		time.Sleep(110 * time.Millisecond)
 		if c := ready(); c.Status != corev1.ConditionUnknown || c.Reason != "NodeStatusUnknown" {
 			t.Errorf("not settled: %+v", c)
+		}
+	})
+}
+
+func TestOverloadedMonitorDoesNotBlameTheNode(t *testing.T) {
+	monitored(t, "n1", func(a *agent, m *node.Monitor, ready func() corev1.NodeCondition) {
+		time.Sleep(time.Second)
+		a.silent.Store(true)
+		m.Hint("n1")
+		for range 100 {
+			m.Overload()
+			time.Sleep(100 * time.Millisecond)
+		}
+		if c := ready(); c.Status != corev1.ConditionTrue {
+			t.Errorf("during the overload: %+v", c)
+		}
+		if time.Sleep(8 * time.Second); ready().Status != corev1.ConditionUnknown {
+			t.Errorf("after the overload: %+v", ready())
 		}
 	})
 }

@@ -22,7 +22,7 @@ const (
 	// probeTimeout applies separately to each step of a probe attempt: dial, TLS handshake and request. It
 	// grows with the measured round-trip time.
 	probeTimeout = 400 * time.Millisecond
-	// timeoutPerNode, times the number of nodes, replaces it on an existing connection while gossip does not
+	// timeoutPerNode, times the number of nodes, replaces it after the dial while gossip does not
 	// suspect the node, up to maxScaledTimeout. The server of a large cluster can be busy for longer than
 	// probeTimeout, and every false failure adds to its load.
 	timeoutPerNode, maxScaledTimeout = time.Millisecond, 5 * time.Second
@@ -40,8 +40,8 @@ const (
 	handshakeRate = 300
 )
 
-// errNoHandshake reports a machine that accepts connections for an agent that hangs.
-var errNoHandshake = errors.New("the TLS handshake timed out")
+// errAgentHung reports a machine that accepts connections for an agent that hangs.
+var errAgentHung = errors.New("the agent did not respond on a new connection")
 
 // Prober probes agents directly.
 type Prober struct {
@@ -96,13 +96,12 @@ func (l *agentConn) probe(ctx context.Context, address string, suspected func() 
 	first := l.failures == 0 && !measured
 	var err error
 	for try := range 2 {
-		ctx := ctx
+		ctx, stop := ctx, func() {}
 		l.timeout = probeTimeout
-		if long := min(time.Duration(l.nodes)*timeoutPerNode, maxScaledTimeout); long > probeTimeout && l.conn != nil && !suspected() {
-			var stop func()
-			ctx, stop = until(ctx, suspected)
-			defer stop()
-			l.timeout = long
+		if long := min(time.Duration(l.nodes)*timeoutPerNode, maxScaledTimeout); long > probeTimeout && !suspected() {
+			if l.timeout = long; l.conn != nil { // A new connection shows that the machine is up.
+				ctx, stop = until(ctx, suspected)
+			}
 		}
 		dialTimeout := probeTimeout
 		switch {
@@ -110,13 +109,12 @@ func (l *agentConn) probe(ctx context.Context, address string, suspected func() 
 			dialTimeout = patientTimeout
 		case try == 1 && first && !suspected():
 			// A leader that was elected because the node's machine failed starts before gossip reports that.
-			var stop func()
 			ctx, stop = until(ctx, suspected)
-			defer stop()
 			dialTimeout = patientTimeout
 		}
 		var r Report
-		if r, err = l.ping(ctx, l.roundTrip.Timeout(dialTimeout), suspected); err == nil {
+		r, err = l.ping(ctx, l.roundTrip.Timeout(dialTimeout), suspected)
+		if stop(); err == nil {
 			l.failures = 0
 			return r
 		}
@@ -132,7 +130,7 @@ func (l *agentConn) probe(ctx context.Context, address string, suspected func() 
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return Report{Outcome: Refused}
 	}
-	return Report{Outcome: NoResponse, accepted: errors.Is(err, errNoHandshake)}
+	return Report{Outcome: NoResponse, accepted: errors.Is(err, errAgentHung)}
 }
 
 // until returns a context that also ends once the condition is true.
@@ -152,7 +150,8 @@ func until(ctx context.Context, condition func() bool) (_ context.Context, stop 
 }
 
 func (l *agentConn) ping(ctx context.Context, dialTimeout time.Duration, suspected func() bool) (Report, error) {
-	if l.conn == nil {
+	fresh := l.conn == nil
+	if fresh {
 		if err := l.connectInTurn(ctx, dialTimeout, suspected); err != nil {
 			return Report{}, fmt.Errorf("connect to agent of %s at %s: %w", l.node, l.address, err)
 		}
@@ -162,6 +161,9 @@ func (l *agentConn) ping(ctx context.Context, dialTimeout time.Duration, suspect
 	sent := time.Now()
 	resp, err := agentv1.NewAgentServiceClient(l.conn).Ping(ctx, &agentv1.PingRequest{})
 	if err != nil {
+		if deadline, _ := ctx.Deadline(); fresh && l.prober.tls != nil && !time.Now().Before(deadline) {
+			err = errAgentHung
+		}
 		return Report{}, fmt.Errorf("ping agent of %s at %s: %w", l.node, l.address, err)
 	}
 	l.roundTrip.Observe(time.Since(sent))
@@ -221,7 +223,7 @@ func (l *agentConn) dial(ctx context.Context, timeout time.Duration) (net.Conn, 
 }
 
 func (l *agentConn) secure(ctx context.Context, raw net.Conn) error {
-	raw, err := l.prober.handshake(ctx, raw, l.roundTrip.Timeout(probeTimeout))
+	raw, err := l.prober.handshake(ctx, raw, l.roundTrip.Timeout(l.timeout))
 	if err == nil {
 		l.raw, l.conn = raw, unary.New(raw, l.address)
 	}
@@ -243,7 +245,7 @@ func (p *Prober) handshake(ctx context.Context, raw net.Conn, timeout time.Durat
 	conn := tls.Client(raw, p.tls)
 	if err := conn.HandshakeContext(shaking); err != nil {
 		if shaking.Err() != nil {
-			err = errNoHandshake
+			err = errAgentHung
 		}
 		return nil, errors.Join(err, raw.Close())
 	}

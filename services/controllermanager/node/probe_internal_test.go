@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"log/slog"
 	"net"
 	"sync"
@@ -141,6 +142,28 @@ func TestTunnelledNodeDoesNotFailWhileNoServerIsWatched(t *testing.T) {
 				t.Fatalf("the node's state is %+v", r)
 			}
 			time.Sleep(reconnectGrace)
+		}
+	})
+}
+
+func TestSlowResponseAfterAHandshakeIsNotAFailedMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, err := pki.NewCA("test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		pair, err := ca.IssuePair(pki.NodeIdentity("n"), nil, time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		config := pair.PeerTLS(pki.IsAnyNode, "h2")
+		prober := NewProber(config, func(context.Context, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, tls.Server(far, config)) }()
+			return near, nil
+		})
+		if r := prober.agentConn("n").probe(t.Context(), "n:10250", func() bool { return false }, func() {}); r.Outcome != NoResponse || !r.accepted {
+			t.Errorf("the report is %+v", r)
 		}
 	})
 }

@@ -20,12 +20,14 @@ type target struct {
 	roundTrip atomic.Int64
 
 	// The running probe owns the remaining fields.
+	due       time.Time // of this probe; zero for the first
 	conn      *agentConn
 	health    Health
 	heartbeat heartbeat
 	indirect  indirectResult
 	outage    tunnelOutage
 	tunnelled bool
+	excused   int // consecutive failures that were blamed on this process
 }
 
 // follow probes a node until it is deleted or ctx is canceled, unless it is already being probed.
@@ -41,6 +43,9 @@ func (m *Monitor) follow(ctx context.Context, running *sync.WaitGroup, node *cor
 	running.Add(1)
 	t.timer = time.AfterFunc(m.firstProbeIn(node), func() {
 		if node, ok := m.lookup(ctx, name); ok {
+			if !t.due.IsZero() {
+				m.stalls.sample(max(time.Since(t.due), 0))
+			}
 			m.schedule(ctx, t, m.check(ctx, node, t))
 			return
 		}
@@ -79,6 +84,7 @@ func (m *Monitor) lookup(ctx context.Context, name string) (*corev1.Node, bool) 
 
 // schedule ends a probe, and sets the time until the next one.
 func (m *Monitor) schedule(ctx context.Context, t *target, d time.Duration) {
+	critical := m.outages.maxProbeInterval(t.conn.node) <= failingInterval
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	select {
@@ -87,8 +93,20 @@ func (m *Monitor) schedule(ctx context.Context, t *target, d time.Duration) {
 	case <-ctx.Done():
 		d = 0
 	default:
+		if d <= failingInterval && !critical {
+			d = max(d, m.retryDelay())
+		}
 	}
+	t.due = time.Now().Add(d)
 	t.timer.Reset(d)
+}
+
+// retryDelay reserves an early probe. It is never later than a regular probe would be.
+func (m *Monitor) retryDelay() time.Duration {
+	if m.retries.Tokens() < -retryRate*probeInterval.Seconds() {
+		return wait.Spread(probeInterval)
+	}
+	return m.retries.Reserve().Delay()
 }
 
 // hint triggers an immediate probe of a node.

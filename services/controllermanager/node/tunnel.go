@@ -82,8 +82,8 @@ func (m *Monitor) checkTunnel(ctx context.Context, node *corev1.Node, t *target,
 		m.note(node.Name, false)
 		return Report{Outcome: Responded, Ready: state.Status.Ready, Reason: state.Status.Reason, Message: state.Status.Message}, true
 	}
-	// The time during which no server is watched does not count against the node.
-	if o.since.IsZero() || o.phase != state.Phase || !m.tunnels.Watching() {
+	// The time during which no server is watched, or this process is stalled, does not count against the node.
+	if o.since.IsZero() || o.phase != state.Phase || !m.tunnels.Watching() || m.stalls.last(now).After(o.since) {
 		*o = tunnelOutage{phase: state.Phase, since: now}
 	}
 	if o.phase == tunnel.Absent && now.Sub(o.since) < reconnectGrace {

@@ -27,6 +27,8 @@ const (
 // or that this server is more likely at fault. As in Kubernetes, each zone is evaluated separately, and the
 // pods of a completely failed zone move to the other zones.
 type zoneHealth struct {
+	stalls *Stalls // may be nil
+
 	mu    sync.Mutex
 	zones map[string]*zone
 	// resumed is when the last failure of all nodes ended.
@@ -109,7 +111,7 @@ func (l *zoneHealth) hold(node *corev1.Node, now time.Time) time.Duration {
 	if l.all() || z.disrupted() {
 		return holdInterval
 	}
-	return max(0, later(l.resumed, z.resumed).Add(returnGrace).Sub(now))
+	return max(l.stalls.grace(now), later(l.resumed, z.resumed).Add(returnGrace).Sub(now))
 }
 
 // resumedAt returns when evictions from the node's zone last resumed.
