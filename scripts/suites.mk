@@ -40,7 +40,7 @@ test-hosts: images debian-docker ## The quick start and a traffic matrix on each
 	$(HOSTS) -run TestHosts $(ARGS)
 
 test-all: setup ## Every test target, including QEMU and third-party suites; takes hours, needs root
-	@scripts/stages lint check-generated check-compatibility test test-kernel test-e2e test-long chaos-sim chaos fuzz \
+	@scripts/stages lint check-generated check-compatibility test test-kernel test-e2e test-long chaos-sim chaos bench-overload fuzz \
 		test-wan test-vm test-hosts test-power test-package compose-check chaos-compose test-compose-vm \
 		test-databases test-docker-compose test-envtest test-helm test-login test-monitoring test-operators test-plugins test-promql test-differential conformance conformance-ipvs gateway-conformance cyclonus
 
@@ -79,7 +79,7 @@ test-promql: ## Run Prometheus' PromQL test suite against the metrics history st
 fuzz: ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patch selects targets (make test runs the seeds)
 	@scripts/fuzz $(or $(DURATION),30s) "$(ONLY)"
 
-# With PROFILE=DIR, these three targets measure a build with a profiler, and save the profiles of each case.
+# With PROFILE=DIR, these four targets measure a build with a profiler, and save the profiles of each case.
 BENCH = $(if $(PROFILE),$(GO_BUILD) -overlay integration/bench/controlplane/testdata/overlay.json -o bin/muster-profiled ./cmd/muster &&) \
 	go run ./integration/cmd/bench $(if $(PROFILE),-muster bin/muster-profiled -profile '$(PROFILE)')
 
@@ -91,6 +91,9 @@ bench-api: build images ## Measure more API requests, controllers and failover; 
 
 bench-growth: build ## Measure clusters of up to 5,000 simulated agents and 150,000 pods; ARGS='-run growth'; needs root
 	$(BENCH) -suite growth -rounds 1 $(ARGS)
+
+bench-overload: build ## Stall, restart and overload a server with 5,000 simulated agents, and measure its recovery; ARGS='-run stall=15 -rounds 1'; needs root
+	$(BENCH) -suite overload -systems muster $(ARGS)
 
 bench-podstart: images ## Compare the start of 1 and 110 pods with containerd alone; ARGS='-benchtime 1x'; needs root
 	go test -tags e2e,long -run '^$$' -bench PodStart -benchtime 3x -timeout 15m ./integration/e2e/podstart $(ARGS)

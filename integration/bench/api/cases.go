@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/musterhq/muster/integration/bench/report"
 )
@@ -9,15 +10,16 @@ import (
 // goals are the project's targets and the chart's titles, by figure.
 var goals = map[string]report.Goal{
 	"start":                         {Title: "First start"},
-	"idle/rss":                      {Title: "Idle memory, RSS", Ratio: 7},
-	"idle/cpu":                      {Title: "Idle CPU", Ratio: 8},
+	"idle/rss":                      {Title: "Idle memory, RSS", Ratio: 6},
+	"idle/cpu":                      {Title: "Idle CPU", Ratio: 10},
 	"create":                        {Title: "Create ConfigMaps, 64 clients", Ratio: 5},
 	"create/cpu":                    {Title: "Server CPU time per create", Ratio: 10},
 	"list/pods=5000":                {Ratio: 10},
 	"list/pods=5000/cached":         {Title: "List 5,000 pods from the cache", Ratio: 10},
-	"bind/nodes=100":                {Title: "Create and bind pods, 100 nodes", Ratio: 12},
+	"bind/nodes=100":                {Title: "Create and bind pods, 100 nodes", Ratio: 15},
+	"bind/nodes=100/rss":            {Ratio: 6},
 	"deployment/nodes=100":          {Title: "Place 2,000 replicas, 100 nodes"},
-	"bind/nodes=5000":               {Title: "Create and bind pods, 5,000 nodes", Ratio: 12},
+	"bind/nodes=5000":               {Title: "Create and bind pods, 5,000 nodes", Ratio: 15},
 	"bind/nodes=5000/rss":           {Title: "RSS after binding on 5,000 nodes", Ratio: 6},
 	"growth/nodes=5000/rss":         {Limit: 1907}, // 2 GB
 	"growth/nodes=5000/restart":     {Limit: 10},
@@ -27,7 +29,7 @@ var goals = map[string]report.Goal{
 
 // Suites returns the cases of each suite.
 func Suites() map[string][]Case {
-	return map[string][]Case{"comparison": comparisonCases(), "api": apiCases(), "growth": growthCases()}
+	return map[string][]Case{"comparison": comparisonCases(), "api": apiCases(), "growth": growthCases(), "overload": overloadCases()}
 }
 
 var (
@@ -81,5 +83,21 @@ func growthCases() (all []Case) {
 			Case{Name: fmt.Sprintf("growth/nodes=%d", n), shape: shape{simulated: n}, alone: true, measure: growth},
 			Case{Name: fmt.Sprintf("agents/nodes=%d", n), shape: shape{simulated: n}, alone: true, measure: agents})
 	}
+	return all
+}
+
+// overloadCases share one cluster, so each also shows that the earlier triggers have left no damage.
+func overloadCases() (all []Case) {
+	add := func(name string, m measure) {
+		all = append(all, Case{Name: name, shape: shape{simulated: 5000, ownDisk: true}, measure: m})
+	}
+	add("agents/nodes=5000", agents)
+	add("recovery/restart-server", recovery(restartServer))
+	add("recovery/restart-agents", recovery(restartAgents))
+	for _, seconds := range []int{15, 60, 300} {
+		add(fmt.Sprintf("recovery/stall=%ds", seconds), recovery(stall(time.Duration(seconds)*time.Second)))
+	}
+	add("recovery/slow-disk", recovery(slowDisk))
+	add("recovery/greedy-client", recovery(greedyClient))
 	return all
 }

@@ -3,16 +3,19 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/musterhq/muster/integration/bench/controlplane"
@@ -30,6 +33,8 @@ type shape struct {
 	simulated int
 	// members and nodes select a cluster of `muster dev` instead, whose nodes run pods.
 	members, nodes int
+	// ownDisk gives the server a separate file system, which a case can slow down.
+	ownDisk bool
 }
 
 // bed is the cluster that cases are measured on.
@@ -44,6 +49,7 @@ type bed struct {
 	plane      *controlplane.ControlPlane // nil if dev is set
 	dev        *harness.Cluster
 	fleet      *fleet.Fleet
+	agents     *connected // nil until a case needs them
 	startup    time.Duration
 	pids       []int
 	hosts      []string // the servers' URLs, to bypass the load balancer of `muster dev`
@@ -74,18 +80,30 @@ func (b *bed) start(ctx context.Context, dir string) error {
 	return b.simulate(ctx, b.shape.simulated)
 }
 
-func (b *bed) stop() error {
+func (b *bed) stop() (err error) {
 	if b.dev != nil {
 		return b.dev.Down(context.Background())
 	}
-	if b.plane.Stop(); b.fleet != nil {
-		return b.fleet.Stop()
+	if b.agents != nil {
+		b.agents.Stop()
 	}
-	return nil
+	if b.plane.Stop(); b.fleet != nil {
+		err = b.fleet.Stop()
+	}
+	if b.shape.ownDisk {
+		err = errors.Join(err, syscall.Unmount(b.plane.Dir, 0))
+	}
+	return err
 }
 
 func (b *bed) startServer(ctx context.Context, dir string) (err error) {
 	b.plane = &controlplane.ControlPlane{Dir: dir, LogPrefix: b.options.Logs + "/", PodCIDR: podCIDR}
+	if b.shape.ownDisk {
+		const script = `truncate -s 16G "$0/disk"; mkfs.ext4 -q "$0/disk"; mount -o loop "$0/disk" "$0"`
+		if _, err := harness.Output(ctx, "sh", "-ec", script, dir); err != nil {
+			return err
+		}
+	}
 	switch b.system {
 	case report.Muster:
 		err = b.plane.StartMuster(ctx, b.options.Muster)
@@ -167,17 +185,26 @@ func (b *bed) startDev(ctx context.Context, dir string) (err error) {
 	return nil
 }
 
-// clients returns an administrator's client for each server, without rate limits. Compression is off,
-// because it would only cost CPU time on the loopback interface.
+// config configures an administrator's client without rate limits. Compression is off, because it would only cost
+// CPU time on the loopback interface.
+func (b *bed) config(host, contentType string) (*rest.Config, error) {
+	config, err := clientcmd.BuildConfigFromFlags(host, b.kubeconfig)
+	if err != nil {
+		return nil, err
+	}
+	config.QPS, config.DisableCompression = -1, true
+	config.ContentType, config.AcceptContentTypes = contentType, contentType
+	return config, nil
+}
+
+// clients returns an administrator's client for each server.
 func (b *bed) clients(contentType string) ([]kubernetes.Interface, error) {
 	var all []kubernetes.Interface
 	for _, host := range b.hosts {
-		config, err := clientcmd.BuildConfigFromFlags(host, b.kubeconfig)
+		config, err := b.config(host, contentType)
 		if err != nil {
 			return nil, err
 		}
-		config.QPS, config.DisableCompression = -1, true
-		config.ContentType, config.AcceptContentTypes = contentType, contentType
 		client, err := kubernetes.NewForConfig(config)
 		if err != nil {
 			return nil, err

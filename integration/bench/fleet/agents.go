@@ -2,7 +2,11 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -16,27 +20,33 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
-	"github.com/musterhq/muster/integration/bench/load"
+	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/corefile"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/pace"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/sdk/exchange"
 )
 
+// dialsPerCPU lets the agents dial faster than a server with the same CPUs completes handshakes.
+const dialsPerCPU = 8
+
 // Agents simulates the API clients of a fleet's agents. Each has its node's identity, a dedicated connection
-// and the watches of a real agent, and reports its pods as RunPods does. Other objects are not decoded.
+// and the watches and polls of a real agent, and reports its pods as RunPods does. Other objects are not decoded.
 type Agents struct {
-	// Servers are gRPC addresses.
-	Servers []string
-	// CA is the cluster's CA.
-	CA *pki.CA
 	// Errors counts the failed watches and pod updates. They are retried.
 	Errors atomic.Int64
-	// Report receives the first failure of a watch or a pod update. It is required.
-	Report func(string)
 
+	servers []string
+	pairs   []*pki.KeyPair // by node
+	changed []atomic.Int64 // when each agent last received a change, in Unix nanoseconds
+	listing atomic.Int64   // watches that have not received all existing objects
+	failure atomic.Pointer[error]
+	stop    context.CancelFunc
 	running sync.WaitGroup
 
 	mu       sync.Mutex
@@ -44,10 +54,23 @@ type Agents struct {
 	lags     []time.Duration
 }
 
+// NewAgents issues the certificates of a number of nodes. servers are gRPC addresses.
+func NewAgents(servers []string, ca *pki.CA, nodes int) (*Agents, error) {
+	a := &Agents{servers: servers, changed: make([]atomic.Int64, nodes), stop: func() {}, received: map[string]time.Time{}}
+	for i := range nodes {
+		pair, err := ca.IssuePair(pki.NodeIdentity(name(i)), nil, 24*time.Hour)
+		if err != nil {
+			return nil, err
+		}
+		a.pairs = append(a.pairs, pair)
+	}
+	return a, nil
+}
+
 // watches returns what package agent watches besides pods, in a cluster without NetworkPolicies and CSI drivers.
 func watches(node string) []*apiv1.WatchRequest {
 	return []*apiv1.WatchRequest{
-		{Type: sdk.TypeNameOf[*corev1.Node](), OmitManagedFields: true},
+		{Type: sdk.TypeNameOf[*corev1.Node](), OmitManagedFields: true, PeersOf: node},
 		{Type: sdk.TypeNameOf[*corev1.Service]()},
 		{Type: sdk.TypeNameOf[*discoveryv1.EndpointSlice]()},
 		{Type: sdk.TypeNameOf[*networkingv1.NetworkPolicy]()},
@@ -57,68 +80,116 @@ func watches(node string) []*apiv1.WatchRequest {
 	}
 }
 
-// Connect starts the agent of node i, which runs until ctx ends. It returns when the agent has received all
-// existing objects and has reported its pods as running.
-func (a *Agents) Connect(ctx context.Context, i int) error {
-	pair, err := a.CA.IssuePair(pki.NodeIdentity(name(i)), nil, 24*time.Hour)
-	if err != nil {
-		return err
-	}
-	client, err := sdk.Dial(sdk.Config{Servers: a.Servers, TLS: pair.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-agent"})
-	if err != nil {
-		return err
-	}
-	context.AfterFunc(ctx, func() { _ = client.Close() })
-	for _, request := range watches(name(i)) {
-		if err := a.keep(ctx, func(synced func()) error { return a.drain(ctx, client, request, synced) }); err != nil {
-			return fmt.Errorf("watch %s as %s: %w", request.GetType(), name(i), err)
+// Start starts all agents simultaneously, with empty caches. They run until Stop is called or ctx ends.
+func (a *Agents) Start(ctx context.Context) error {
+	ctx, a.stop = context.WithCancel(ctx)
+	a.listing.Store(0)
+	// Real agents have their own CPUs. These take turns, or their handshakes would time out within this process.
+	turns := pace.NewGate(dialsPerCPU)
+	dial := func(_ context.Context, address string) (net.Conn, error) {
+		if err := turns.Wait(ctx); err != nil {
+			return nil, err
 		}
+		return (&net.Dialer{Timeout: 2 * time.Second}).DialContext(ctx, "tcp", address)
 	}
-	return a.keep(ctx, func(synced func()) error { return runOwnPods(ctx, client, name(i), synced) })
+	for i, pair := range a.pairs {
+		client, err := sdk.Dial(sdk.Config{Servers: a.servers, TLS: pair.PeerTLS(pki.IsServer, "h2"), Dialer: dial, UserAgent: "muster-agent"})
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { _ = client.Close() })
+		a.poll(ctx, client, pair)
+		for _, request := range watches(name(i)) {
+			a.keep(ctx, func(listed func(bool)) error { return a.drain(ctx, client, i, request, listed) })
+		}
+		a.keep(ctx, func(listed func(bool)) error { return runOwnPods(ctx, client, name(i), listed) })
+	}
+	return nil
 }
 
-// Wait waits until all watches have ended.
-func (a *Agents) Wait() { a.running.Wait() }
-
-// keep runs and restarts a watch in the background. It returns when the watch first calls synced, or fails.
-func (a *Agents) keep(ctx context.Context, watch func(synced func()) error) error {
-	first := make(chan error, 1)
-	var once sync.Once
-	report := func(err error) { once.Do(func() { first <- err }) }
+// poll polls for the cluster's keys and servers, as muster agent does.
+func (a *Agents) poll(ctx context.Context, client *sdk.Client, pair *pki.KeyPair) {
+	const serversInterval = 30 * time.Second
 	a.running.Go(func() {
-		for {
-			err := watch(func() { report(nil) })
-			report(err)
-			if load.Pause(ctx, time.Second) != nil {
-				return
-			}
-			if a.Errors.Add(1) == 1 {
-				a.Report(fmt.Sprint("agent error: ", err))
-			}
+		_ = join.KeepKeys(ctx, slog.New(slog.DiscardHandler), join.Holder{KeyPair: pair}, rotationv1.NewRotationServiceClient(client.Conn()))
+	})
+	a.running.Go(func() {
+		for delay := rand.N(serversInterval); wait.Sleep(ctx, delay); delay = serversInterval {
+			attempt, cancel := context.WithTimeout(ctx, 10*time.Second)
+			_, _ = clusterv1.NewClusterServiceClient(client.Conn()).ListMembers(attempt, &clusterv1.ListMembersRequest{})
+			cancel()
 		}
 	})
-	return <-first
 }
 
-// drain discards the events of a watch, and records in request where to resume.
-func (a *Agents) drain(ctx context.Context, client *sdk.Client, request *apiv1.WatchRequest, synced func()) error {
+// Stop stops all agents.
+func (a *Agents) Stop() {
+	a.stop()
+	a.running.Wait()
+}
+
+// Synced returns an error unless every agent has listed all objects, and has received a change after a time.
+// The zero time requires no change.
+func (a *Agents) Synced(after time.Time) error {
+	stale := 0
+	for i := range a.changed {
+		if time.Unix(0, a.changed[i].Load()).Before(after) {
+			stale++
+		}
+	}
+	listing := a.listing.Load()
+	if listing == 0 && stale == 0 {
+		a.failure.Store(nil)
+		return nil
+	}
+	err := fmt.Errorf("%d watches are listing, and %d agents receive no changes", listing, stale)
+	if last := a.failure.Load(); last != nil {
+		err = errors.Join(err, fmt.Errorf("the last error of an agent: %w", *last))
+	}
+	return err
+}
+
+// keep runs and restarts a watch in the background. The watch reports whether it has all existing objects.
+func (a *Agents) keep(ctx context.Context, watch func(listed func(bool)) error) {
+	was := true
+	listed := func(now bool) {
+		if now && !was {
+			a.listing.Add(-1)
+		} else if was && !now {
+			a.listing.Add(1)
+		}
+		was = now
+	}
+	listed(false)
+	a.running.Go(func() {
+		for err := watch(listed); wait.Sleep(ctx, wait.Jitter(time.Second)); err = watch(listed) {
+			a.Errors.Add(1)
+			a.failure.Store(new(err))
+		}
+	})
+}
+
+// drain discards the events of a watch of node i, and records in request where to resume.
+func (a *Agents) drain(ctx context.Context, client *sdk.Client, i int, request *apiv1.WatchRequest, listed func(bool)) error {
 	request.SendInitialEvents = request.ResourceVersion == ""
-	stream, err := apiv1.NewObjectServiceClient(client.Conn()).Watch(ctx, request, grpc.ForceCodecV2(exchange.Codec()))
+	stream, err := apiv1.NewObjectServiceClient(client.Conn()).Watch(ctx, request, grpc.ForceCodecV2(skimmer{watchCodec, request}))
 	for err == nil {
 		var response *apiv1.WatchResponse
 		response, err = stream.Recv()
 		for _, e := range response.GetEvents() {
 			if e.GetInitialEventsEnd() || request.ResourceVersion != "" {
 				request.ResourceVersion = strings.Clone(e.GetResourceVersion())
-				synced()
+				listed(true)
 				if e.GetObject() != nil {
+					a.changed[i].Store(time.Now().UnixNano())
 					a.recordLag(request.ResourceVersion)
 				}
 			}
 		}
 	}
-	if status.Code(err) != codes.Unavailable {
+	if code := status.Code(err); code != codes.Unavailable && code != codes.ResourceExhausted {
 		request.ResourceVersion = ""
+		listed(false)
 	}
 	return err
 }
@@ -126,9 +197,6 @@ func (a *Agents) drain(ctx context.Context, client *sdk.Client, request *apiv1.W
 func (a *Agents) recordLag(resourceVersion string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.received == nil {
-		a.received = map[string]time.Time{}
-	}
 	if a.received[resourceVersion].IsZero() {
 		a.received[resourceVersion] = time.Now()
 	}
@@ -142,10 +210,11 @@ func (a *Agents) Lags() []time.Duration {
 	return slices.Clone(a.lags)
 }
 
-func runOwnPods(ctx context.Context, client *sdk.Client, node string, synced func()) error {
+func runOwnPods(ctx context.Context, client *sdk.Client, node string, listed func(bool)) error {
+	defer listed(false)
 	for e, err := range sdk.Watch[*corev1.Pod](ctx, client, sdk.WatchOptions{FieldSelector: "spec.nodeName=" + node, SendInitialEvents: true}).All() {
 		if e.InitialEventsEnd {
-			synced()
+			listed(true)
 		}
 		if (e.Type == sdk.Added || e.Type == sdk.Modified) && pending(e.Object) {
 			err = runPod(ctx, client, e.Object)

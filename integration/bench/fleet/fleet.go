@@ -32,6 +32,8 @@ const firstPort = 20000
 // Fleet is the agents of many nodes at one address, told apart by their ports.
 type Fleet struct {
 	address netip.Addr
+	nodes   int
+	tls     *tls.Config
 	server  []*grpc.Server
 	serving sync.WaitGroup
 }
@@ -48,12 +50,9 @@ func Start(ctx context.Context, client kubernetes.Interface, token string, addre
 	if err != nil {
 		return nil, err
 	}
-	f := &Fleet{address: address}
-	config := granted.KeyPair.ServerTLS(tls.RequireAndVerifyClientCert, "h2")
-	for i := range nodes {
-		if err := f.serve(i, config); err != nil {
-			return nil, errors.Join(err, f.Stop())
-		}
+	f := &Fleet{address: address, nodes: nodes, tls: granted.KeyPair.ServerTLS(tls.RequireAndVerifyClientCert, "h2")}
+	if err := f.Listen(); err != nil {
+		return nil, err
 	}
 	if err := f.create(ctx, client, nodes, edits); err != nil {
 		return nil, errors.Join(err, f.Stop())
@@ -85,6 +84,17 @@ func (f *Fleet) Stop() error {
 		s.Stop()
 	}
 	f.serving.Wait()
+	f.server = nil
+	return nil
+}
+
+// Listen makes the agents respond to probes. Start calls it.
+func (f *Fleet) Listen() error {
+	for i := range f.nodes {
+		if err := f.serve(i, f.tls); err != nil {
+			return errors.Join(err, f.Stop())
+		}
+	}
 	return nil
 }
 
@@ -93,7 +103,7 @@ func (f *Fleet) serve(i int, config *tls.Config) error {
 	if err != nil {
 		return fmt.Errorf("agent of %s: %w", name(i), err)
 	}
-	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(config)))
+	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(config)), grpc.ReadBufferSize(0), grpc.StaticStreamWindowSize(1<<16))
 	agentv1.RegisterAgentServiceServer(server, agent{node: name(i)})
 	f.server = append(f.server, server)
 	f.serving.Go(func() { _ = server.Serve(listener) }) // it ends with Stop

@@ -37,7 +37,7 @@ func main() {
 
 func run(ctx context.Context) error {
 	o := api.Options{Progress: os.Stderr}
-	suite := flag.String("suite", "comparison", "`suite` of cases to measure: comparison, api or growth")
+	suite := flag.String("suite", "comparison", "`suite` of cases to measure: comparison, api, growth or overload")
 	pattern := flag.String("run", "", "measure only the cases that match this regular `expression`, such as 'create|list'")
 	systems := flag.String("systems", "muster,kubernetes,nomad", "comma-separated `list` of the systems to measure")
 	out := flag.String("out", filepath.Join(harness.Root(), "build", "bench"), "`directory` for the JSON file, the chart and the servers' logs")
@@ -92,7 +92,7 @@ func selectCases(suite, pattern string) (cases []api.Case, err error) {
 		}
 	}
 	if names == nil {
-		return nil, fmt.Errorf("unknown -suite %q; use comparison, api or growth", suite)
+		return nil, fmt.Errorf("unknown -suite %q; use comparison, api, growth or overload", suite)
 	}
 	if cases == nil {
 		return nil, fmt.Errorf("-run %q matches none of these cases: %s", pattern, strings.Join(names, ", "))
