@@ -27,9 +27,8 @@ const (
 	minHeadroom = 24 << 20
 	maxPercent  = 400
 	// maxCPUShare is the share of total CPU time that collections may use before the headroom grows, up to
-	// half the live size or busyHeadroom.
-	maxCPUShare  = 0.005
-	busyHeadroom = 96 << 20
+	// half the live size or headroom.
+	maxCPUShare = 0.005
 	// While a process loads its state, at least minLoadRate bytes a second and 1/minSurvivalDivisor of its allocations
 	// stay live. Collections then free little, so the heap may grow by loadingPercent.
 	minLoadRate, minSurvivalDivisor = 32 << 20, 4
@@ -56,7 +55,7 @@ func percent(live uint64, allocRate, cost float64, processors int) int {
 	if live < headroom {
 		atRest = max(size, minHeadroom)
 	}
-	busy := min(cost*allocRate/(maxCPUShare*float64(processors)), max(size/2, busyHeadroom))
+	busy := min(cost*allocRate/(maxCPUShare*float64(processors)), max(size/2, headroom))
 	return int(min(100*max(atRest, busy)/size, maxPercent))
 }
 
@@ -108,9 +107,28 @@ func tune(ctx context.Context) {
 	if k.tuned {
 		defer debug.SetGCPercent(debug.SetGCPercent(k.percent))
 	}
-	for tick.Wait(ctx, interval) {
-		k.adjust(read())
+	due, collected := time.NewTimer(tick.Until(interval)), nextCollection()
+	defer due.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-due.C:
+			k.adjust(read())
+			due.Reset(tick.Until(interval))
+		case <-collected:
+			// GOGC multiplies the live heap, which a burst can triple before the next sample.
+			collected = nextCollection()
+			k.setPercent(read().live)
+		}
 	}
+}
+
+// nextCollection returns a channel that is closed after a garbage collection.
+func nextCollection() <-chan struct{} {
+	done := make(chan struct{})
+	runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, done)
+	return done
 }
 
 // tuner is the state that tune keeps between samples.
@@ -119,6 +137,7 @@ type tuner struct {
 	percent     int
 	memory      uint64  // of the machine, in bytes; 0 if unknown
 	cost        float64 // CPU seconds per collection
+	rate        float64 // bytes allocated per second
 	before      sample
 	collected   sample    // the first after the last collection
 	loading     bool      // as of that collection, and until allocation slows down
@@ -131,18 +150,11 @@ func (k *tuner) adjust(now sample) {
 		k.cost = (now.collecting - k.before.collecting) / float64(n)
 		k.loading, k.collected = loading(k.collected, now), now
 	}
-	rate := now.allocRate(k.before)
-	if transfers.Load() > 0 {
-		rate = 0
+	if k.rate = now.allocRate(k.before); transfers.Load() > 0 {
+		k.rate = 0
 	}
-	p := percent(now.live, rate, k.cost, runtime.GOMAXPROCS(0))
-	if k.loading = k.loading && rate > minLoadRate; k.loading {
-		p = max(p, loadingPercent)
-	}
-	if p = k.fit(p, now.live); k.tuned && differs(p, k.percent) {
-		k.percent = p
-		debug.SetGCPercent(p) // stops the world for a moment
-	}
+	k.loading = k.loading && k.rate > minLoadRate
+	k.setPercent(now.live)
 	if now.at.After(k.nextRelease) && excess(k.before, now) {
 		used := cpuTime()
 		if now.collections != k.released { // The process has been busy, and has filled its pools.
@@ -162,6 +174,17 @@ func (k *tuner) fit(percent int, live uint64) int {
 		return percent
 	}
 	return int(min(uint64(percent), max(headroomPercent, k.memory/machineDivisor*100/max(live, 1))))
+}
+
+func (k *tuner) setPercent(live uint64) {
+	p := percent(live, k.rate, k.cost, runtime.GOMAXPROCS(0))
+	if k.loading {
+		p = max(p, loadingPercent)
+	}
+	if p = k.fit(p, live); k.tuned && differs(p, k.percent) {
+		k.percent = p
+		debug.SetGCPercent(p) // stops the world for a moment
+	}
 }
 
 // differs reports whether two percentages differ enough to change GOGC.

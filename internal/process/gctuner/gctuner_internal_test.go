@@ -27,7 +27,7 @@ func TestPercent(t *testing.T) {
 		{"little is allocated", 200, 10, 0.025, 25},
 		{"collections take their share", 200, 16, 0.05, 40},
 		{"never more than half its size", 200, 1000, 0.1, 50},
-		{"a small one that is busy", 64, 400, 0.015, 150},
+		{"a small one that is busy", 32, 400, 0.015, 150},
 	} {
 		if got := percent(test.live*mib, test.allocRate*mib, test.cost, 2); got != test.want {
 			t.Errorf("%s: %d, want %d", test.name, got, test.want)
@@ -104,12 +104,12 @@ func TestTransferKeepsTheHeadroom(t *testing.T) {
 	adjusted := func() int {
 		now := time.Now()
 		k := tuner{tuned: true, cost: 1, before: sample{at: now.Add(-time.Second)}, nextRelease: now.Add(time.Hour)}
-		k.adjust(sample{at: now, live: 64 * mib, allocated: 1024 * mib})
+		k.adjust(sample{at: now, live: 32 * mib, allocated: 1024 * mib})
 		return k.percent
 	}
 	done := Transfer()
 	during := adjusted()
-	if done(); during != 75 || adjusted() != 150 {
+	if done(); during != 100 || adjusted() != 150 {
 		t.Errorf("GOGC is %d during a transfer, and %d after it", during, adjusted())
 	}
 }
@@ -138,7 +138,7 @@ func TestLoadingRaisesTheHeadroom(t *testing.T) {
 
 func TestHeadroomFitsTheMachine(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
-	for limit, want := range map[string]int{"max": 400, "251658240": 50, "67108864": 25} {
+	for limit, want := range map[string]int{"max": 240, "251658240": 50, "67108864": 25} {
 		memory := machineMemory(fstest.MapFS{
 			"proc/meminfo":             {Data: []byte("MemTotal:        4000000 kB\n")},
 			"sys/fs/cgroup/memory.max": {Data: []byte(limit + "\n")},
@@ -173,4 +173,16 @@ func TestWaitingForACPUDoesNotDelayTheNextRelease(t *testing.T) {
 	if k.adjust(sample{at: stalled, free: 64 * mib}); k.nextRelease.IsZero() || k.nextRelease.After(time.Now()) {
 		t.Errorf("the next release is at %v", k.nextRelease)
 	}
+}
+
+func TestNextCollection(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	collected := nextCollection()
+	select {
+	case <-collected:
+		t.Error("notified without a collection")
+	default:
+	}
+	debug.FreeOSMemory()
+	<-collected
 }
