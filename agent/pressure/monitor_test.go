@@ -39,8 +39,8 @@ func TestPodsThatUseReservedMemoryCausePressure(t *testing.T) {
 }
 
 func TestOnlyTheDefaultMemoryThresholdShrinksOnASmallMachine(t *testing.T) {
-	for want, hard := range map[string][]string{"25Mi": nil, "100Mi": {"memory.available<100Mi"}} {
-		got := newMonitor(t, pressure.Settings{Hard: hard}).Thresholds(corev1.ResourceList{"memory": resource.MustParse("250Mi")})
+	for want, hard := range map[string][]string{"64Mi": nil, "100Mi": {"memory.available<100Mi"}} {
+		got := newMonitor(t, pressure.Settings{Hard: hard}).Thresholds(corev1.ResourceList{"memory": resource.MustParse("256Mi")})
 		if got.Memory().String() != want {
 			t.Errorf("the threshold with the settings %q is %v, want %s", hard, got.Memory(), want)
 		}

@@ -39,6 +39,14 @@ if kubectl get events -A | grep -E 'Evict|InsufficientMemory|OOM'; then exit 1; 
 if grep -r --include=memory.{events,oom_control} '^oom_kill [1-9]' /sys/fs/cgroup; then exit 1; fi
 [ "$(kubectl get pods | grep -cE '1/1 +Running +0 ')" = 5 ]`
 
+// leak runs a pod that takes 1 MiB more each second, and fails unless the node evicts it and keeps the other pods.
+const leak = `
+muster image load images/busybox.tar
+kubectl run leak --image busybox --image-pull-policy Never --restart Never -- \
+	awk 'BEGIN { s = "x"; for (i = 0; i < 20; i++) s = s s; while (system("sleep 1") == 0) kept[i++] = s i }'
+kubectl wait pod/leak --for jsonpath='{.status.reason}'=Evicted --timeout 3m
+[ "$(kubectl get pods | grep -cE '1/1 +Running +0 ')" = 5 ]`
+
 // refaults prints how many pages were read again after the kernel had dropped them.
 const refaults = `cd /sys/fs/cgroup; [ -e memory.stat ] || cd memory
 awk '/workingset_refault_file/ { n = $2 } END { print n }' memory.stat`
@@ -76,5 +84,8 @@ func runQuickStart(b *testing.B, site *machines.Site, release string, limit int6
 		reread[i] *= float64(os.Getpagesize()) / (1 << 20)
 	}
 	machine.Must(b, unharmed)
+	if limit != noLimit {
+		machine.Must(b, "cd "+release+leak)
+	}
 	return took, reread
 }

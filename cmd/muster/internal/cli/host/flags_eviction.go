@@ -13,7 +13,7 @@ import (
 func addEvictionFlags(c *cobra.Command, s *pressure.Settings) {
 	f := c.Flags()
 	f.StringSliceVar(&s.Hard, "eviction-hard", nil,
-		"`THRESHOLDS` that trigger immediate pod eviction, such as memory.available<500Mi,nodefs.available<5%; 0% disables a threshold, and omitted signals keep kubelet's defaults, but at most 10% for memory")
+		"`THRESHOLDS` that trigger immediate pod eviction, such as memory.available<500Mi,nodefs.available<5%; 0% disables a threshold, and omitted signals keep kubelet's defaults, but at most 25% for memory")
 	f.StringSliceVar(&s.Soft, "eviction-soft", nil, "`THRESHOLDS` that trigger pod eviction after --eviction-soft-grace-period, such as memory.available<1Gi")
 	f.StringToStringVar(&s.SoftGracePeriod, "eviction-soft-grace-period", nil, "grace `PERIODS` for which each --eviction-soft threshold must be exceeded before pods are evicted, such as memory.available=1m30s")
 	f.IntVar(&s.MaxPodGracePeriod, "eviction-max-pod-grace-period", 0, "maximum termination grace period in `SECONDS` for pods evicted by --eviction-soft; a negative value uses each pod's own grace period")
