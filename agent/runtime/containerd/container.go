@@ -47,6 +47,7 @@ func (r *Runtime) CreateAndStart(ctx context.Context, podUID string, c runtime.C
 		if err := r.remove(ctx, podUID, old); err != nil {
 			return runtime.Container{}, err
 		}
+		r.owners.set(id, podUID) // The removal has forgotten it.
 	} else if !errdefs.IsNotFound(err) {
 		return runtime.Container{}, fmt.Errorf("look up container %s: %w", c.Name, err)
 	}
