@@ -49,9 +49,13 @@ func TestResourceUseLevelsOff(t *testing.T) {
 	var warm []sample
 	rounds, failed := 0, 0
 	for start, ticks := time.Now(), time.Tick(period); ; <-ticks {
+		writes := c.writes.Load()
 		if err := c.round(ctx, rounds); err != nil {
-			t.Logf("round %d failed: %v", rounds, err)
+			t.Errorf("round %d failed: %v", rounds, err)
 			failed++
+		}
+		if c.writes.Load() == writes {
+			t.Errorf("no additional write succeeded in round %d", rounds)
 		}
 		rounds++
 		s, err := c.sample(ctx)
@@ -71,11 +75,8 @@ func TestResourceUseLevelsOff(t *testing.T) {
 		}
 	}
 	t.Logf("%d rounds, of which %d failed, and %d additional writes", rounds, failed, c.writes.Load())
-	if failed > rounds/10 || c.writes.Load() == 0 {
-		t.Error("too much of the load failed")
-	}
-	if *duration < 2*warmUp {
-		t.Logf("growth is only checked in runs of at least %v", 2*warmUp)
+	if *duration < warmUp*3/2 {
+		t.Logf("growth is only checked in runs of at least %v", warmUp*3/2)
 		return
 	}
 	checkGrowth(t, warm)
@@ -107,6 +108,8 @@ func floor(samples []sample, name string) int64 {
 // one block in each round.
 func tolerance(name string, value int64) int64 {
 	switch {
+	case strings.HasPrefix(name, "memory heap"):
+		return max(value/20, 1<<10)
 	case strings.HasPrefix(name, "memory"):
 		return max(value/10, 3<<10)
 	case strings.HasPrefix(name, "disk"):
