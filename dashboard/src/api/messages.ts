@@ -203,6 +203,7 @@ export declare namespace cluster {
     level: number
     hashIndex: string
     networking?: cluster.Networking
+    refreshSeconds: number
   }
   type Member = {
     id: string
