@@ -39,10 +39,11 @@ test-hosts: images debian-docker ## The quick start and a traffic matrix on each
 	@$(MAKE) --no-print-directory package OUT=build/hosts/release >/dev/null
 	$(HOSTS) -run TestHosts $(ARGS)
 
-test-all: setup ## Every test target, including QEMU and third-party suites; takes hours, needs root
-	@scripts/stages lint check-generated check-compatibility test test-kernel test-e2e test-long chaos-sim chaos bench-overload fuzz \
-		test-wan test-vm test-hosts test-power test-package compose-check chaos-compose test-compose-vm \
-		test-databases test-docker-compose test-envtest test-helm test-login test-monitoring test-operators test-plugins test-promql test-differential conformance conformance-ipvs gateway-conformance cyclonus
+qualify: setup ## Run and record each suite and benchmark that this commit has not passed; ARGS=-status lists them; takes many hours, needs root
+	@go build -o build/qualify/ ./integration/cmd/qualify && build/qualify/qualify $(ARGS)
+
+test-all: ## The same as qualify, without the benchmarks
+	@$(MAKE) --no-print-directory qualify ARGS='-skip ^bench'
 
 test-power: ## Cut the power of a machine in QEMU that runs a cluster, and check what remains
 	scripts/test-vm power

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -42,6 +44,16 @@ func Quantile(durations []time.Duration, q float64) float64 {
 	}
 	sorted := slices.Sorted(slices.Values(durations))
 	return float64(sorted[int(q*float64(len(sorted)-1)+0.5)]) / float64(time.Millisecond)
+}
+
+// Machine describes this machine's CPUs.
+func Machine() string {
+	model := runtime.GOARCH
+	info, _ := os.ReadFile("/proc/cpuinfo") // The architecture is the fallback.
+	if match := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(info); match != nil {
+		model = string(match[1])
+	}
+	return fmt.Sprintf("%d cores, %s", runtime.NumCPU(), model)
 }
 
 // Write prints rows as a table and stores them in dir/<suite>.json.

@@ -12,7 +12,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -63,7 +62,7 @@ func run(ctx context.Context) error {
 	if o.Muster, err = filepath.Abs(o.Muster); err != nil {
 		return err
 	}
-	results := &report.Comparison{Machine: machine(), Versions: map[string]string{}}
+	results := &report.Comparison{Machine: report.Machine(), Versions: map[string]string{}}
 	if err := prepare(ctx, results, strings.Split(*systems, ","), cases, o.Muster); err != nil {
 		return err
 	}
@@ -142,15 +141,6 @@ func prepare(ctx context.Context, results *report.Comparison, systems []string, 
 		fmt.Printf("%-24s %s\n", filepath.Base(program), version)
 	}
 	return nil
-}
-
-func machine() string {
-	model := runtime.GOARCH
-	info, _ := os.ReadFile("/proc/cpuinfo") // The architecture is the fallback.
-	if match := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(info); match != nil {
-		model = string(match[1])
-	}
-	return fmt.Sprintf("%d cores, %s", runtime.NumCPU(), model)
 }
 
 func write(results *report.Comparison, dir, suite string) error {

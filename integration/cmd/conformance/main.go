@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/musterhq/muster/integration/bench/report"
 	"github.com/musterhq/muster/integration/conformance/kubernetes"
 )
 
@@ -33,6 +34,9 @@ func run(ctx context.Context) error {
 	}
 	specs, err := conformance.Run(ctx, o)
 	if err != nil {
+		return err
+	}
+	if err := report.Save(o.Dir, "specs", specs); err != nil {
 		return err
 	}
 	summary, err := os.Create(filepath.Join(o.Dir, "summary.txt"))
@@ -57,7 +61,7 @@ func options() (conformance.Options, []conformance.Skip, error) {
 	flag.IntVar(&o.Procs, "procs", 4, "number of specs to run in parallel; serial specs always run alone")
 	flag.StringVar(&o.Kubectl, "kubectl", "bin/kubectl", "path of the kubectl binary that the suite uses")
 	flag.StringVar(&o.Kubeconfig, "kubeconfig", os.Getenv("KUBECONFIG"), "kubeconfig `file` of the cluster")
-	flag.StringVar(&o.Dir, "out", "build/conformance", "`directory` for report.json, suite.log and summary.txt")
+	flag.StringVar(&o.Dir, "out", "build/conformance", "`directory` for report.json, specs.json, suite.log and summary.txt")
 	flag.DurationVar(&o.Timeout, "timeout", 3*time.Hour, "time limit for the whole run")
 	focus := flag.String("focus", "", "run specs whose names match this regular `expression`")
 	part := flag.Bool("sample", false, "run only the specs listed in sample.txt")

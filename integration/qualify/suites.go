@@ -1,0 +1,82 @@
+package qualify
+
+// Suite is the unit that is run, recorded and repeated after an interruption.
+type Suite struct {
+	Name string
+	// Title says what the manual's table counts. Benchmarks have none.
+	Title   string
+	Command string
+	report  format
+}
+
+func target(name, title string, report format) Suite {
+	return Suite{name, title, "make " + name, report}
+}
+
+func (s Suite) with(args string) Suite {
+	s.Command += " ARGS='" + args + "'"
+	return s
+}
+
+// selection is a part of Kubernetes' end-to-end specs. Specs mostly wait, so more of them run than there are cores.
+func selection(name, title, procs string) Suite {
+	return Suite{"conformance-" + name, title, "make conformance", specs}.with("-" + name + " -procs " + procs)
+}
+
+// Suites returns everything that a release must pass. Suites that often find bugs come first, because a fix
+// outdates the results so far.
+func Suites() []Suite {
+	chaosRounds := lines(`round \d+, seed \d+: \d`)
+	return []Suite{
+		{"ci", "Unit, kernel and end-to-end tests", ".ci/run", goTestEvents},
+		target("conformance", "Kubernetes conformance", specs).with("-procs 8"),
+		selection("stable", "Other stable specs of all SIGs", "8"),
+		selection("plugins", "CSI, DRA and device plugin specs", "6"),
+		selection("network", "Service and network specs", "8"),
+		selection("networkpolicies", "NetworkPolicy specs", "4"),
+		selection("autoscaling", "Autoscaling specs", "3"),
+		target("gateway-conformance", "Gateway API conformance", goTestLog("build/gateway/suite.log", 1)),
+		target("cyclonus", "Cyclonus' NetworkPolicy cases, without SCTP", lines(`^passed +[\d.]+s`)),
+		target("test-differential", "The same requests against Kubernetes", goTestEvents),
+
+		target("test-e2e-long", "Upgrades, restores and key rotation", goTestEvents),
+		target("test-kernel-long", "Disk faults and long simulations", goTestEvents),
+		target("test-random", "Property tests with random seeds", goTestEvents),
+		target("race", "Tests with the race detector", goTestEvents),
+		target("crash-points", "Servers killed at every failpoint", goTestEvents),
+		target("chaos-sim", "Linearizability in virtual time, seeds", lines(`^seed \d+: \d`)),
+		target("chaos", "Linearizability of real processes, rounds", chaosRounds),
+		target("chaos-compose", "Linearizability in containers, rounds", chaosRounds),
+		target("fuzz", "Fuzz targets", lines(`^  elapsed: `)),
+
+		target("test-hosts", "Docker, firewalls, SELinux and arm64", goTestOutput),
+		target("test-wan", "NAT, latency and packet loss", goTestOutput),
+		target("test-vm", "IPVS, cgroup v2 and kernel WireGuard", goTestOutput),
+		target("test-power", "Power loss", goTestOutput),
+		target("test-package", "The Debian package's life cycle", lines(`^test-package: passed`)),
+		target("compose-check", "The cluster in containers", goTestEvents),
+		target("test-compose-vm", "The cluster in containers, with IPVS", goTestOutput),
+		target("conformance-ipvs", "The conformance sample with IPVS, as one test", goTestOutput),
+		target("conformance-wan", "The conformance sample behind NAT, as one test", goTestOutput),
+
+		target("test-databases", "PostgreSQL, Patroni and Redis", goTestEvents),
+		target("test-docker-compose", "The same projects with Docker Compose", goTestEvents),
+		target("test-envtest", "Other projects' envtest suites", goTestOutput),
+		target("test-helm", "Helm and Flux", goTestEvents),
+		target("test-login", "OIDC login", goTestEvents),
+		target("test-monitoring", "The same queries against Prometheus", goTestEvents),
+		target("test-operators", "Third-party operators", goTestEvents),
+		target("test-plugins", "Third-party CSI drivers and device plugins", goTestEvents),
+		target("test-promql", "Prometheus' PromQL tests", goTestOutput).with("-v"),
+		target("soak", "Two hours of churn, rollouts and backups", goTestOutput),
+
+		target("bench", "", figures("comparison")),
+		target("bench-api", "", figures("api")).with("-run failover"),
+		target("bench-growth", "", figures("growth")).with("-run growth"),
+		target("bench-overload", "", figures("overload")),
+		target("bench-store", "", figures("store")).with(`-run "put/members=3/callers=64|list|watchers=1000"`),
+		target("bench-podstart", "", figures("podstart")),
+		target("bench-install", "", figures("install")),
+		target("bench-ingress", "", figures("ingress")),
+	}
+}
