@@ -1,6 +1,11 @@
 package state
 
-import "context"
+import (
+	"context"
+	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
+)
 
 // maxWatchBatch bounds the events that Next returns in one call.
 const maxWatchBatch = 512
@@ -8,6 +13,10 @@ const maxWatchBatch = 512
 // The watchers of a topic with more than maxUnpaced of them take turns, watchersPerCPU at a time. One event then does
 // not delay other requests, and a watcher that has waited for its turn gets several events in one batch.
 const maxUnpaced, watchersPerCPU = 64, 4
+
+// burstDelay is how long such a watcher collects events after a batch of several, because a message costs much more
+// than an event in it. Single changes are not delayed.
+const burstDelay = 50 * time.Millisecond
 
 // Watcher is a cursor over the committed events of a resource. It buffers nothing, needs no closing, and is
 // not safe for concurrent use.
@@ -18,6 +27,8 @@ type Watcher struct {
 	history *history
 	key     topicKey
 	cursor  uint64
+	crowded bool      // at the last wait
+	due     time.Time // of the next batch
 }
 
 // Watch returns a watcher of a resource's changes after a revision, optionally restricted to a namespace and
@@ -50,11 +61,17 @@ func (s *Store) WaitChange(ctx context.Context, resource string, after uint64) {
 // A watcher of an index value sees a change if the entry has the value before or after it, so it also sees
 // entries leave.
 func (w *Watcher) Next(ctx context.Context) ([]Event, error) {
+	if delay := time.Until(w.due); delay > 0 && !wait.Sleep(ctx, delay) {
+		return nil, context.Cause(ctx)
+	}
 	h := w.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for {
 		events, err := w.take()
+		if w.crowded && len(events) > 1 && len(events) < maxWatchBatch {
+			w.due = time.Now().Add(burstDelay)
+		}
 		if len(events) > 0 || err != nil {
 			return events, err
 		}
@@ -114,6 +131,7 @@ func (w *Watcher) wait(ctx context.Context) error {
 		t.wake = make(chan struct{})
 	}
 	wake, crowded := t.wake, t.waiters > maxUnpaced && !w.Urgent
+	w.crowded = crowded
 	h.mu.Unlock()
 	defer func() {
 		h.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -130,4 +131,39 @@ func allocations(t *testing.T, watchers int, topic func(int) (string, string)) (
 		a.stop()
 	})
 	return count
+}
+
+func TestCrowdGetsBurstInFewBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const watchers, burst = 1000, 20
+		s := state.New()
+		a := gather(t, s, watchers, func(int) (string, string) { return "", "" })
+		// receive returns the number of batches in which all watchers get a number of events.
+		receive := func(events int) (batches int) {
+			for missing := events * watchers; missing > 0; batches++ {
+				missing -= <-a.got
+			}
+			synctest.Wait()
+			return batches
+		}
+		synctest.Wait()
+		begin := time.Now()
+		for i := range 3 {
+			putPod(s, i)
+			receive(1)
+		}
+		do(s, put(key("pods", "ns", "a"), "a pod"), put(key("pods", "ns", "b"), "a pod"))
+		if receive(2); time.Since(begin) > 0 {
+			t.Errorf("single changes were delayed by %v", time.Since(begin))
+		}
+		go func() {
+			for i := range burst {
+				time.Sleep(time.Millisecond)
+				putPod(s, i)
+			}
+		}()
+		if batches := receive(burst); batches > 3*watchers || time.Since(begin) > 50*time.Millisecond {
+			t.Errorf("the burst took %d batches and %v", batches, time.Since(begin))
+		}
+	})
 }
