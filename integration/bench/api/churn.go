@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/musterhq/muster/integration/bench/load"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -61,6 +62,7 @@ func (c *churn) during(ctx context.Context, f func() error) error {
 	creating, stopCreating := context.WithCancel(ctx)
 	var watcher, lives sync.WaitGroup
 	watcher.Go(func() { c.watch(watching) })
+	watcher.Go(func() { c.removeAbandonedEndpoints(watching) })
 	prefix, begin := c.newName(), time.Now()
 	lives.Go(func() {
 		for i := 0; ; i++ {
@@ -92,6 +94,21 @@ func (c *churn) watch(ctx context.Context) {
 			}
 			return false
 		})
+	}
+}
+
+// removeAbandonedEndpoints deletes the Service's pods that failed requests have left. They would make every change
+// of the EndpointSlice larger, so that the load after a trigger would exceed the load before it.
+func (c *churn) removeAbandonedEndpoints(ctx context.Context) {
+	pods := c.client.CoreV1().Pods(metav1.NamespaceDefault)
+	for wait.Sleep(ctx, 2*time.Second) {
+		list, err := pods.List(ctx, metav1.ListOptions{LabelSelector: labels.FormatLabels(endpointLabels)})
+		for i := 0; err == nil && i < len(list.Items); i++ {
+			p := &list.Items[i]
+			if _, live := c.started.Load(p.Name); !live && p.DeletionTimestamp == nil {
+				err = pods.Delete(ctx, p.Name, metav1.DeleteOptions{})
+			}
+		}
 	}
 }
 
