@@ -14,8 +14,8 @@ const maxWatchBatch = 512
 // not delay other requests, and a watcher that has waited for its turn gets several events in one batch.
 const maxUnpaced, watchersPerCPU = 64, 4
 
-// burstDelay is how long such a watcher collects events after a batch of several, because a message costs much more
-// than an event in it. Single changes are not delayed.
+// burstDelay is how long a watcher of a crowded topic collects events after a batch of several, because a message costs
+// much more than an event in it. The first batch of a burst is not delayed.
 const burstDelay = 50 * time.Millisecond
 
 // Watcher is a cursor over the committed events of a resource. It buffers nothing, needs no closing, and is
@@ -61,10 +61,10 @@ func (s *Store) WaitChange(ctx context.Context, resource string, after uint64) {
 // A watcher of an index value sees a change if the entry has the value before or after it, so it also sees
 // entries leave.
 func (w *Watcher) Next(ctx context.Context) ([]Event, error) {
-	if delay := time.Until(w.due); delay > 0 && !wait.Sleep(ctx, delay) {
+	h := w.history
+	if delay := time.Until(w.due); delay > 0 && (!wait.Sleep(ctx, delay) || h.crowds.Wait(ctx) != nil) {
 		return nil, context.Cause(ctx)
 	}
-	h := w.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for {
