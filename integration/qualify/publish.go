@@ -47,6 +47,9 @@ func (c Checkout) render() (map[string]string, error) {
 	}
 	for _, page := range pages {
 		text, err := os.ReadFile(c.path(page))
+		if err == nil && !block.Match(text) {
+			err = errors.New("the page has no block for results")
+		}
 		files[page] = block.ReplaceAllStringFunc(string(text), func(old string) string {
 			var out bytes.Buffer
 			name := block.FindStringSubmatch(old)[1]

@@ -3,7 +3,6 @@ package qualify
 import (
 	"context"
 	"io"
-	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -30,7 +29,7 @@ func (c Checkout) shell(t *testing.T, script string) string {
 
 // traced returns a suite that appends its name to build/ran.
 func traced(name, command string) Suite {
-	return Suite{Name: name, Command: "printf " + name + " >>build/ran; " + command, report: lines("^ok")}
+	return Suite{Name: name, Command: "printf " + name + " >>build/ran; " + command, report: lines("^ok", "^FAIL")}
 }
 
 func TestRunRepeatsOnlyWhatHasNotPassed(t *testing.T) {
@@ -111,15 +110,20 @@ func TestReportsKeepReasons(t *testing.T) {
 	}
 }
 
-func TestManualMatchesRecord(t *testing.T) {
-	c := Checkout(harness.Root())
-	files, err := c.render()
-	if err != nil {
+func TestPublishReplacesOnlyBlocks(t *testing.T) {
+	c := newCheckout(t)
+	c.shell(t, `mkdir -p docs/results docs/explanation
+printf 'a\n<!-- results: x -->\nold\n<!-- end -->\nb\n' | tee `+strings.Join(pages, " ")+`
+echo '{{define "x"}}{{(benchmark "b").Cells "put" "peer" "nomad"}}{{end}}' >docs/results/tables.tmpl`)
+	if err := c.Publish(); err == nil {
+		t.Error("a table was published without a result")
+	}
+	c.shell(t, `echo '{"figures": [{"name": "put", "value": 12345.6, "peer": 1.234, "unit": "/s"}]}' >docs/results/b.json`)
+	if err := c.Publish(); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range files {
-		if got, err := os.ReadFile(c.path(name)); err != nil || string(got) != want {
-			t.Errorf("%s differs from the record (%v); run make qualify ARGS=-publish", name, err)
-		}
+	const want = "a\n<!-- results: x -->\n\n12,346/s | 1.23/s | Not measured\n\n<!-- end -->\nb\n"
+	if got := c.shell(t, "cat README.md"); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

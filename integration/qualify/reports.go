@@ -64,13 +64,28 @@ func goTestLog(file string, depth int) format {
 	}}
 }
 
-// lines counts each line of the output that matches a regular expression as a passed case.
-func lines(passed string) format {
+// lines counts the lines of the output that match regular expressions as passed and failed cases.
+func lines(passed, failed string) format {
 	return format{parse: func(report []byte, r *Result) error {
-		r.Passed = len(regexp.MustCompile("(?m)"+passed).FindAll(report, -1))
+		r.Passed = len(matching(report, passed))
+		for _, line := range matching(report, failed) {
+			r.Failed.add("see the suite's log", line)
+		}
 		return nil
 	}}
 }
+
+func matching(report []byte, expression string) []string {
+	return regexp.MustCompile("(?m)"+expression+".*").FindAllString(string(report), -1)
+}
+
+// goBenchmarks is the output of go test -bench.
+var goBenchmarks = format{parse: func(report []byte, r *Result) (err error) {
+	if found := matching(report, `^Benchmark\S+\s+\d+\s`); found != nil {
+		r.Figures, err = json.Marshal(found)
+	}
+	return err
+}}
 
 // figures is the report of a benchmark.
 func figures(name string) format {

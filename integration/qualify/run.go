@@ -25,16 +25,16 @@ const (
 // Run runs each suite that has not passed on the checked-out commit, also after another suite has failed. With keep,
 // a pass on an earlier commit counts too. An interrupted suite leaves the record unchanged.
 func (c Checkout) Run(ctx context.Context, suites []Suite, keep bool, progress io.Writer) error {
-	commit, err := c.candidate(ctx)
-	if err != nil {
-		return err
-	}
 	for i, s := range suites {
+		commit, err := c.candidate(ctx)
+		if err != nil {
+			return err
+		}
 		last, err := c.load(s.Name)
 		if err != nil {
 			return err
 		}
-		if last.stands(commit, keep) {
+		if last.stands(s, commit, keep) {
 			continue
 		}
 		fmt.Fprintf(progress, "%s [%d/%d] %s (log: %s/%s.log)\n", time.Now().Format(time.TimeOnly), i+1, len(suites), s.Command, logDir, s.Name)
@@ -50,8 +50,8 @@ func (c Checkout) Run(ctx context.Context, suites []Suite, keep bool, progress i
 	return nil
 }
 
-func (r *Result) stands(commit string, keep bool) bool {
-	return r != nil && r.Error == "" && (keep || r.Commit == commit)
+func (r *Result) stands(s Suite, commit string, keep bool) bool {
+	return r != nil && r.Error == "" && r.Command == s.Command && (keep || r.Commit == commit)
 }
 
 // run returns an error only if the run says nothing about the commit.
@@ -72,7 +72,8 @@ func (c Checkout) run(ctx context.Context, s Suite, commit string) (*Result, err
 	if ctx.Err() != nil {
 		return nil, errors.New("the run was interrupted; run the same command again to continue")
 	}
-	if now, err := c.candidate(ctx); now != commit {
+	// A failed fuzz target saves its input among the sources.
+	if now, err := c.candidate(ctx); now != commit && failure == nil {
 		return nil, errors.Join(errors.New("the sources changed during the run"), err)
 	}
 	r := &Result{Command: s.Command, Commit: commit, Machine: report.Machine(), Seconds: int(time.Since(began).Seconds()), Failed: Cases{}, Skipped: Cases{}}
@@ -91,7 +92,7 @@ func (c Checkout) execute(ctx context.Context, command string, log io.Writer) er
 	cmd := exec.CommandContext(ctx, "bash", "-c", command)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = string(c), log, log
 	// These variables would select a part of a suite, or make it test an older build.
-	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "ARGS=", "ONLY=", "FOCUS=", "SUITE=", "ARCH=", "DURATION=", "SEED=", "SEEDS=", "EXCEPT=", "PROFILE=")
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "GOFLAGS=", "ARGS=", "ONLY=", "FOCUS=", "SUITE=", "ARCH=", "DURATION=", "SEED=", "SEEDS=", "EXCEPT=", "PROFILE=")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = cleanupTime
@@ -112,12 +113,12 @@ func (c Checkout) Status(ctx context.Context, suites []Suite, keep bool, out io.
 		if err != nil {
 			return err
 		}
-		if !r.stands(commit, keep) {
+		if !r.stands(s, commit, keep) {
 			open = append(open, s.Name)
 		}
 		state := "passed"
 		switch {
-		case r == nil:
+		case r == nil || r.Command != s.Command:
 			fmt.Fprintf(table, "%s\tnot run\t-\t-\t-\n", s.Name)
 			continue
 		case r.Error != "":

@@ -26,7 +26,7 @@ func selection(name, title, procs string) Suite {
 // Suites returns everything that a release must pass. Suites that often find bugs come first, because a fix
 // outdates the results so far.
 func Suites() []Suite {
-	chaosRounds := lines(`round \d+, seed \d+: \d`)
+	chaosRounds := lines(`round \d+, seed \d+: \d`, `(round \d+, seed \d+: \D|^--- FAIL)`)
 	return []Suite{
 		{"ci", "Unit, kernel and end-to-end tests", ".ci/run", goTestEvents},
 		target("conformance", "Kubernetes conformance", specs).with("-procs 8"),
@@ -36,7 +36,7 @@ func Suites() []Suite {
 		selection("networkpolicies", "NetworkPolicy specs", "4"),
 		selection("autoscaling", "Autoscaling specs", "3"),
 		target("gateway-conformance", "Gateway API conformance", goTestLog("build/gateway/suite.log", 1)),
-		target("cyclonus", "Cyclonus' NetworkPolicy cases, without SCTP", lines(`^passed +[\d.]+s`)),
+		target("cyclonus", "Cyclonus' NetworkPolicy cases, without SCTP", lines(`^passed +[\d.]+s`, `^FAILED`)),
 		target("test-differential", "The same requests against Kubernetes", goTestEvents),
 
 		target("test-e2e-long", "Upgrades, restores and key rotation", goTestEvents),
@@ -44,16 +44,16 @@ func Suites() []Suite {
 		target("test-random", "Property tests with random seeds", goTestEvents),
 		target("race", "Tests with the race detector", goTestEvents),
 		target("crash-points", "Servers killed at every failpoint", goTestEvents),
-		target("chaos-sim", "Linearizability in virtual time, seeds", lines(`^seed \d+: \d`)),
+		target("chaos-sim", "Linearizability in virtual time, seeds", lines(`^seed \d+: \d`, `^seed \d+ failed`)),
 		target("chaos", "Linearizability of real processes, rounds", chaosRounds),
 		target("chaos-compose", "Linearizability in containers, rounds", chaosRounds),
-		target("fuzz", "Fuzz targets", lines(`^  elapsed: `)),
+		target("fuzz", "Fuzz targets", lines(`^  elapsed: `, `^fuzz: \w+ failed`)),
 
 		target("test-hosts", "Docker, firewalls, SELinux and arm64", goTestOutput),
 		target("test-wan", "NAT, latency and packet loss", goTestOutput),
 		target("test-vm", "IPVS, cgroup v2 and kernel WireGuard", goTestOutput),
 		target("test-power", "Power loss", goTestOutput),
-		target("test-package", "The Debian package's life cycle", lines(`^test-package: passed`)),
+		target("test-package", "The Debian package's life cycle", lines(`^test-package: passed`, `^FAIL: `)),
 		target("compose-check", "The cluster in containers", goTestEvents),
 		target("test-compose-vm", "The cluster in containers, with IPVS", goTestOutput),
 		target("conformance-ipvs", "The conformance sample with IPVS, as one test", goTestOutput),
@@ -68,6 +68,7 @@ func Suites() []Suite {
 		target("test-operators", "Third-party operators", goTestEvents),
 		target("test-plugins", "Third-party CSI drivers and device plugins", goTestEvents),
 		target("test-promql", "Prometheus' PromQL tests", goTestOutput).with("-v"),
+		target("screenshots", "Accessibility of the dashboard", goTestOutput),
 		target("soak", "Two hours of churn, rollouts and backups", goTestOutput),
 
 		target("bench", "", figures("comparison")),
@@ -78,5 +79,8 @@ func Suites() []Suite {
 		target("bench-podstart", "", figures("podstart")),
 		target("bench-install", "", figures("install")),
 		target("bench-ingress", "", figures("ingress")),
+		target("bench-dashboard", "", goBenchmarks),
+		target("bench-volumes", "", goBenchmarks),
+		target("bench-wan", "", goBenchmarks),
 	}
 }
