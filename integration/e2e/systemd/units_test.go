@@ -53,6 +53,9 @@ func TestMachine(t *testing.T) {
 		m.Must(t, "ip addr del 10.0.0.1/24 dev eth0; ip addr add 10.0.0.7/24 dev eth0; ip route add default via 10.0.0.254")
 		m.Wait(t, machines.Admin+"kubectl get endpoints kubernetes", "10.0.0.7:")
 	})
+	t.Run("doctor reports a stopped upgrader", func(t *testing.T) {
+		m.Must(t, "systemctl stop muster-upgrade; muster doctor || true; systemctl start muster-upgrade", "an upgrade would wait")
+	})
 	t.Run("a revoked node rejoins with a new token", func(t *testing.T) {
 		m.Must(t, "muster node revoke first", "is also a server")
 		m.Wait(t, "! muster health", "certificate was revoked")

@@ -38,27 +38,28 @@ type Reading[T any] func(context.Context) (T, error)
 
 // Machine provides the inputs of the checks. A nil Reading skips its check.
 type Machine struct {
-	Kernel         Reading[Kernel]
-	Cgroups        Reading[Cgroups]
-	Containerd     Reading[string] // its version
-	Unit           Reading[Unit]
-	Sockets        Reading[[]Socket]
-	Firewalls      Reading[firewall.Plan]
-	Forwarding     Reading[firewall.Plan]
-	Path           Reading[podnetwork.Path]
-	Addresses      Reading[Addresses]
-	Pressure       Reading[node.Pressure]
-	Sync           Reading[time.Duration] // of a small write to the data directory's disk
-	Clock          Reading[bool]          // whether it is synchronized
-	Members        Reading[Members]
-	WireGuard      Reading[WireGuard]
-	Failures       Reading[[]string] // of the server and the node
-	Traffic        Reading[[]connectivity.Fault]
-	Peers          Reading[[]PeerProbe]
-	DNS            Reading[string] // the address that responded
-	Backups        Reading[*health.Backups]
-	Volumes        Reading[health.Check]
-	PendingVersion Reading[string] // the binary of an installed version that is not in use
+	Kernel          Reading[Kernel]
+	Cgroups         Reading[Cgroups]
+	Containerd      Reading[string] // its version
+	Unit            Reading[Unit]
+	Sockets         Reading[[]Socket]
+	Firewalls       Reading[firewall.Plan]
+	Forwarding      Reading[firewall.Plan]
+	Path            Reading[podnetwork.Path]
+	Addresses       Reading[Addresses]
+	Pressure        Reading[node.Pressure]
+	Sync            Reading[time.Duration] // of a small write to the data directory's disk
+	Clock           Reading[bool]          // whether it is synchronized
+	Members         Reading[Members]
+	WireGuard       Reading[WireGuard]
+	Failures        Reading[[]string] // of the server and the node
+	Traffic         Reading[[]connectivity.Fault]
+	Peers           Reading[[]PeerProbe]
+	DNS             Reading[string] // the address that responded
+	Backups         Reading[*health.Backups]
+	Volumes         Reading[health.Check]
+	PendingVersion  Reading[string] // the binary of an installed version that is not in use
+	StoppedUpgrader Reading[string] // the state of its service
 
 	Certificates Reading[certificates.Certificate] // the most urgent one
 }
@@ -97,6 +98,7 @@ func Examine(ctx context.Context, m Machine) []Finding {
 		{"backups", on(m.Backups, evaluateBackups)},
 		{"volumes", on(m.Volumes, evaluateVolumes)},
 		{"version", on(m.PendingVersion, evaluatePendingVersion)},
+		{"upgrader", on(m.StoppedUpgrader, evaluateStoppedUpgrader)},
 	} {
 		if f, ok := c.check(ctx); ok {
 			f.Check = c.name

@@ -50,6 +50,7 @@ func This(c Config) Machine {
 	if here.server {
 		m.Backups = readBackups(c.DataDir)
 	}
+	m.StoppedUpgrader = readStoppedUpgrader()
 	m.PendingVersion = readPendingVersion(layout.Layout{Root: "/"})
 	if here.node {
 		m.DNS, m.Unit = readDNS(here.plan.APIName()+"."), readUnit()

@@ -2,6 +2,9 @@ package doctor
 
 import (
 	"context"
+	"os/exec"
+	"strings"
+	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
 )
@@ -20,5 +23,28 @@ func evaluatePendingVersion(program string) Finding {
 		Status: Warning, Detail: program + " is installed, but not in use yet.",
 		Remedy: lines("`muster upgrade status` or `journalctl -u muster-upgrade` shows what the upgrade is waiting for.",
 			"To switch immediately, run this command and restart Muster's service:", "  ln -sfn "+program+" /usr/bin/muster"),
+	}
+}
+
+// readStoppedUpgrader is nil unless systemd runs Muster, and has an upgrader that it does not run.
+func readStoppedUpgrader() Reading[string] {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	systemctl := func(args string) *exec.Cmd { return exec.CommandContext(ctx, "systemctl", strings.Fields(args)...) }
+	if systemctl("is-active muster muster-server muster-agent").Run() != nil || systemctl("cat muster-upgrade").Run() != nil {
+		return nil
+	}
+	out, _ := systemctl("is-active muster-upgrade").Output() // The exit status repeats the output.
+	state := strings.TrimSpace(string(out))
+	if state != "inactive" && state != "failed" {
+		return nil
+	}
+	return func(context.Context) (string, error) { return state, nil }
+}
+
+func evaluateStoppedUpgrader(state string) Finding {
+	return Finding{
+		Status: Warning, Detail: "muster-upgrade.service is not running (" + state + "), so an upgrade would wait for this machine.",
+		Remedy: "Start it: systemctl start muster-upgrade",
 	}
 }
