@@ -67,7 +67,7 @@ func monitored(t *testing.T, name string, test func(a *agent, m *node.Monitor, r
 		defer server.Stop()
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})
 		stalls := &node.Stalls{}
-		running.Go(func() { _ = stalls.Run(ctx) })
+		running.Go(func() { _ = stalls.Run(ctx, slog.New(slog.DiscardHandler)) })
 		m := node.NewMonitor(client, caches, deaf{}, node.NewProber(nil, a.dial), slog.New(slog.DiscardHandler)).WithStalls(stalls)
 		n := withReady(corev1.ConditionFalse)
 		n.Name = "n1"

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -33,11 +34,15 @@ type Stalls struct {
 }
 
 // Run observes the process until ctx is canceled.
-func (s *Stalls) Run(ctx context.Context) error {
-	for running := true; running; running = tick.Wait(ctx, stallTick) {
-		s.last(time.Now())
+func (s *Stalls) Run(ctx context.Context, log *slog.Logger) error {
+	for before := time.Now(); ; before = time.Now() {
+		if s.last(before); !tick.Wait(ctx, stallTick) {
+			return nil
+		}
+		if gap := time.Since(before); gap >= minStall {
+			log.Warn("this process did not run: the machine was paused, or is short of CPU time or memory", "component", "nodemonitor", "duration", gap.Round(time.Second))
+		}
 	}
-	return nil
 }
 
 // last returns when the last stall ended. The first goroutine that runs after a stall detects it.

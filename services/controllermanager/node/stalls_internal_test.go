@@ -1,6 +1,7 @@
 package node
 
 import (
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,7 +28,7 @@ func TestStallSuspendsEvictionsAndExcusesProbes(t *testing.T) {
 		expect("at first", before, 0, false)
 		time.Sleep(5 * time.Minute) // Without Run, this is a stall.
 		expect("right after the stall", before, returnGrace, true)
-		go func() { _ = stalls.Run(t.Context()) }()
+		go func() { _ = stalls.Run(t.Context(), slog.New(slog.DiscardHandler)) }()
 		time.Sleep(time.Minute)
 		expect("later", time.Now().Add(-30*time.Second), 0, false)
 	})

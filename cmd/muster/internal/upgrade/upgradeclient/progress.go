@@ -90,7 +90,7 @@ func (v Status) Summary() string {
 	case p.Phase != upgradestatus.Done:
 		return strings.TrimSpace("No upgrade has been started. " + memberclient.LevelHint(v.members))
 	case len(v.Order.Only)+len(v.Order.Skip) > 0:
-		return title + " is done on the selected machines. `muster upgrade status` shows the others."
+		return title + " is done on the selected machines. The other machines keep their version."
 	case v.Order.Back || v.Level > v.Order.Level:
 		return fmt.Sprintf("%s is done. The cluster is at feature level %d.", title, v.Level)
 	case memberclient.LevelHint(v.members) == "":

@@ -117,6 +117,7 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 		}
 		if node := s.nodes.troubled[m.GetId()]; node != nil && node.cause == nodeNotReady { // One machine has failed.
 			node.explanation += " The machine is also a server: " + p.explanation
+			node.next += " A permanently lost server also needs `muster member replace`."
 			return
 		}
 	default:

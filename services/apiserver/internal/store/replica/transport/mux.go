@@ -39,6 +39,8 @@ type Mux struct {
 
 	mu    sync.Mutex
 	conns map[*trackedConn]struct{}
+
+	warned atomic.Int64 // the Unix second of the last failed handshake
 }
 
 func NewMux(listener net.Listener, epoch *Epoch, config *tls.Config, logger *slog.Logger, raftClosed func()) *Mux {
@@ -99,7 +101,8 @@ func (m *Mux) route(ctx context.Context, raw net.Conn) {
 	defer cancel()
 	ready, protocol, err := m.handshake(bounded, conn)
 	if err != nil {
-		if !errors.Is(err, errPortProbe) {
+		// After a stall, the listen queue is full of connections that their peers have given up.
+		if !errors.Is(err, errPortProbe) && m.warned.Swap(time.Now().Unix()) != time.Now().Unix() {
 			m.logger.Warn("Raft peer handshake failed", "peer", raw.RemoteAddr().String(), "error", err)
 		}
 		_ = conn.Close()
