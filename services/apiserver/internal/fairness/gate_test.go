@@ -2,6 +2,7 @@ package fairness_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"sync"
 	"testing"
@@ -267,12 +268,12 @@ func BenchmarkPlace(b *testing.B) {
 func TestListsOfAgentsDoNotDelayTheirOtherRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, node := newCluster(t), part(pki.NodeIdentity("n1"))
-		watch := c.Classify(node, on("watch", "", "nodes", ""))
 		start := time.Now()
 		var lists sync.WaitGroup
-		for range 150 { // more than the queue of another level holds
+		for i := range 150 { // more than the queue of another level holds
 			lists.Go(func() {
-				seat, err := c.AcquireWatch(node, watch, 5000)
+				agent := part(pki.NodeIdentity(fmt.Sprint("n", i)))
+				seat, err := c.AcquireWatch(agent, c.Classify(agent, on("watch", "", "nodes", "")), 5000)
 				if err != nil {
 					t.Error(err)
 				}
