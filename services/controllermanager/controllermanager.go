@@ -251,7 +251,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	g.Go(func() error { return m.ingress.Run(ctx) })
 	g.Go(func() error { return m.liveness.Run(ctx) })
-	g.Go(func() error { return m.stalls.Run(ctx, m.cfg.Logger) })
+	g.Go(func() error { return m.stalls.Run(ctx, m.cfg.Logger.With("component", "nodemonitor")) })
 	g.Go(func() error { return m.elect(ctx) })
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("controller manager: %w", err)

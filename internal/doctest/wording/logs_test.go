@@ -28,6 +28,7 @@ var bound = []struct{ files, key, by string }{
 // processWide lists the prefixes of messages about the process that writes them, or about its work
 // on all objects.
 var processWide = []string{
+	"this process did not run: the machine was paused, or is short of CPU time or memory",
 	"configuration may not work",
 	// The process starts, waits, fails or stops.
 	"panic", "vitals", "systemd notification", "component failed", "not ready", "serving", "node is waiting for its server",

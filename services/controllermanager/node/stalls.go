@@ -40,7 +40,7 @@ func (s *Stalls) Run(ctx context.Context, log *slog.Logger) error {
 			return nil
 		}
 		if gap := time.Since(before); gap >= minStall {
-			log.Warn("this process did not run: the machine was paused, or is short of CPU time or memory", "component", "nodemonitor", "duration", gap.Round(time.Second))
+			log.Warn("this process did not run: the machine was paused, or is short of CPU time or memory", "duration", gap.Round(time.Second))
 		}
 	}
 }
