@@ -23,6 +23,9 @@ const (
 	// servingSearchInterval applies while calls fail on a server that reports itself healthy. The other servers are
 	// then probably no better.
 	servingSearchInterval = 2 * time.Minute
+	// redialInterval is the budget's interval for trial connections to the address of a silent server. They rarely help,
+	// and they delay the clients that have no connection at all.
+	redialInterval = time.Minute
 	// searchStagger is the time after which a search also tries the next server.
 	searchStagger = 250 * time.Millisecond
 )
@@ -48,14 +51,25 @@ func checkHealth(ctx context.Context, conn *grpc.ClientConn) health {
 	return serving
 }
 
+// budget is a retry budget of searchBurst attempts. The zero value is full.
+type budget struct{ repaid time.Time }
+
+func (b *budget) allows(interval time.Duration) bool {
+	return time.Until(b.repaid) <= (searchBurst-1)*interval
+}
+
+func (b *budget) spend(interval time.Duration) {
+	b.repaid = time.Now().Add(max(time.Until(b.repaid), 0) + wait.Jitter(interval))
+}
+
 // search looks for a better server on trial connections, while the client keeps its connection and its watches. If
 // all servers are overloaded, the clients thus stay where they are. It is not safe for concurrent use.
 type search struct {
 	cfg   Config
 	links *links
-	// repaid is when the budget will be full again. Each health has its own, so that a quorum loss does not delay
-	// the failover from a silent server.
-	repaid [serving + 1]time.Time
+	// Each health has its own budget, so that a quorum loss does not delay the failover from a silent server.
+	budgets [serving + 1]budget
+	redials budget
 	// connected is set when a server accepts a trial connection.
 	connected atomic.Bool
 }
@@ -63,21 +77,24 @@ type search struct {
 // better returns a server that is serving, or at least healthier than that of a connection. It returns "" if there
 // is none, or if the retry budget is spent.
 func (s *search) better(ctx context.Context, k *link, than health) string {
-	repaid, interval := &s.repaid[than], searchInterval
+	searches, interval := &s.budgets[than], searchInterval
 	if than == serving {
 		interval, than = servingSearchInterval, notServing
 	}
-	if time.Until(*repaid) > (searchBurst-1)*interval {
+	if !searches.allows(interval) {
 		return ""
 	}
 	defer func() {
 		if s.connected.Swap(false) { // A search that has reached no server is free.
-			*repaid = time.Now().Add(max(time.Until(*repaid), 0) + wait.Jitter(interval))
+			searches.spend(interval)
 		}
 	}()
 	candidates := s.links.alternatives(k.address)
 	// The address may be a load balancer, or only this connection may be broken.
-	if than == silent || len(candidates) == 0 {
+	if than == silent && s.redials.allows(redialInterval) {
+		s.redials.spend(redialInterval)
+		candidates = append(candidates, k.address)
+	} else if than != silent && len(candidates) == 0 {
 		candidates = append(candidates, k.address)
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -113,7 +113,7 @@ func TestClientLeavesOnlyForABetterServer(t *testing.T) {
 				}
 				conn.writes.Store(0)
 				time.Sleep(stall - time.Second)
-				if _, dials := s.first(); dials > len(test.servers)*int(stall/(4*time.Second)) || conn.writes.Load() > 10 {
+				if _, dials := s.first(); dials > 15+(len(test.servers)-1)*int(stall/(4*time.Second)) || conn.writes.Load() > 10 {
 					t.Errorf("the client has opened %d connections, and written %d times to the stalled one", dials, conn.writes.Load())
 				}
 				if time.Sleep(time.Minute); conn.life.Err() != nil {

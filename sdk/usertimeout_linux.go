@@ -17,6 +17,8 @@ func setUserTimeout(conn net.Conn, timeout time.Duration) {
 	if raw, err := tcp.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds()))
+			// With that timeout, a single unanswered TCP keepalive would close the connection to a stalled server.
+			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_KEEPALIVE, 0)
 		})
 	}
 }
