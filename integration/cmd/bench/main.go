@@ -72,7 +72,7 @@ func run(ctx context.Context) error {
 	}
 	// The generator shares the CPUs with the servers, so it trades memory for CPU time.
 	debug.SetGCPercent(800)
-	debug.SetMemoryLimit(9 << 30)
+	debug.SetMemoryLimit(6 << 30)
 	if err := api.Run(ctx, cases, o, results); err != nil {
 		return errors.Join(err, results.Print(os.Stdout))
 	}

@@ -29,6 +29,9 @@ const (
 	// maxCPUShare is the share of total CPU time that collections may use before the headroom grows, up to
 	// half the live size or headroom.
 	maxCPUShare = 0.005
+	// If a collection takes more than slowCollection CPU seconds, that limit is the whole live size. The collection then
+	// has time to finish in the background. Otherwise requests would have to assist it.
+	slowCollection = 1
 	// While a process loads its state, at least minLoadRate bytes a second and 1/minSurvivalDivisor of its allocations
 	// stay live. Collections then free little, so the heap may grow by loadingPercent.
 	minLoadRate, minSurvivalDivisor = 32 << 20, 4
@@ -55,7 +58,11 @@ func percent(live uint64, allocRate, cost float64, processors int) int {
 	if live < headroom {
 		atRest = max(size, minHeadroom)
 	}
-	busy := min(cost*allocRate/(maxCPUShare*float64(processors)), max(size/2, headroom))
+	limit := size / 2
+	if cost > slowCollection {
+		limit = size
+	}
+	busy := min(cost*allocRate/(maxCPUShare*float64(processors)), max(limit, headroom))
 	return int(min(100*max(atRest, busy)/size, maxPercent))
 }
 

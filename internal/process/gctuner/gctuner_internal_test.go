@@ -27,6 +27,7 @@ func TestPercent(t *testing.T) {
 		{"little is allocated", 200, 10, 0.025, 25},
 		{"collections take their share", 200, 16, 0.05, 40},
 		{"never more than half its size", 200, 1000, 0.1, 50},
+		{"unless its collections are slow", 600, 30, 2.5, 100},
 		{"a small one that is busy", 32, 400, 0.015, 150},
 	} {
 		if got := percent(test.live*mib, test.allocRate*mib, test.cost, 2); got != test.want {
