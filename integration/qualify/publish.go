@@ -85,7 +85,7 @@ func (c Checkout) tests() (all []recordedSuite, err error) {
 // benchmark gives the templates the figures of a suite.
 type benchmark struct {
 	report.Comparison
-	// Source names the commit and the machine.
+	// Source names the command, the commit and the machine.
 	Source string
 }
 
@@ -94,7 +94,7 @@ func (c Checkout) benchmark(suite string) (*benchmark, error) {
 	if err != nil || r == nil || r.Error != "" {
 		return nil, errors.Join(err, fmt.Errorf("the record has no successful run of %s", suite))
 	}
-	b := &benchmark{Source: fmt.Sprintf("Measured at commit %.8s on %s.", r.Commit, r.Machine)}
+	b := &benchmark{Source: fmt.Sprintf("Measured with `%s` at commit %.8s, on %s.", r.Command, r.Commit, r.Machine)}
 	var rows []report.Row
 	if json.Unmarshal(r.Figures, &rows) != nil {
 		return b, json.Unmarshal(r.Figures, &b.Comparison)

@@ -13,14 +13,15 @@ func target(name, title string, report format) Suite {
 	return Suite{name, title, "make " + name, report}
 }
 
-func (s Suite) with(args string) Suite {
+// With returns the suite with other arguments for its make target.
+func (s Suite) With(args string) Suite {
 	s.Command += " ARGS='" + args + "'"
 	return s
 }
 
 // selection is a part of Kubernetes' end-to-end specs. Specs mostly wait, so more of them run than there are cores.
 func selection(name, title, procs string) Suite {
-	return Suite{"conformance-" + name, title, "make conformance", specs}.with("-" + name + " -procs " + procs)
+	return Suite{"conformance-" + name, title, "make conformance", specs}.With("-" + name + " -procs " + procs)
 }
 
 // Suites returns everything that a release must pass. Suites that often find bugs come first, because a fix
@@ -29,7 +30,7 @@ func Suites() []Suite {
 	chaosRounds := lines(`round \d+, seed \d+: \d`, `(round \d+, seed \d+: \D|^--- FAIL)`)
 	return []Suite{
 		{"ci", "Unit, kernel and end-to-end tests", ".ci/run", goTestEvents},
-		target("conformance", "Kubernetes conformance", specs).with("-procs 8"),
+		target("conformance", "Kubernetes conformance", specs).With("-procs 8"),
 		selection("stable", "Other stable specs of all SIGs", "8"),
 		selection("plugins", "CSI, DRA and device plugin specs", "6"),
 		selection("network", "Service and network specs", "8"),
@@ -67,15 +68,15 @@ func Suites() []Suite {
 		target("test-monitoring", "The same queries against Prometheus", goTestEvents),
 		target("test-operators", "Third-party operators", goTestEvents),
 		target("test-plugins", "Third-party CSI drivers and device plugins", goTestEvents),
-		target("test-promql", "Prometheus' PromQL tests", goTestOutput).with("-v"),
+		target("test-promql", "Prometheus' PromQL tests", goTestOutput).With("-v"),
 		target("screenshots", "Accessibility of the dashboard", goTestOutput),
 		target("soak", "Two hours of churn, rollouts and backups", goTestOutput),
 
 		target("bench", "", figures("comparison")),
-		target("bench-api", "", figures("api")).with("-run failover"),
-		target("bench-growth", "", figures("growth")).with("-run growth"),
+		target("bench-api", "", figures("api")).With("-run failover"),
+		target("bench-growth", "", figures("growth")).With("-run growth"),
 		target("bench-overload", "", figures("overload")),
-		target("bench-store", "", figures("store")).with(`-run "put/members=3/callers=64|list|watchers=1000"`),
+		target("bench-store", "", figures("store")).With(`-run "put/members=3/callers=64|list|watchers=1000"`),
 		target("bench-podstart", "", figures("podstart")),
 		target("bench-install", "", figures("install")),
 		target("bench-ingress", "", figures("ingress")),

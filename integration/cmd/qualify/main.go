@@ -30,6 +30,7 @@ func run(ctx context.Context) error {
 	flag.TextVar(&only, "run", regexp.MustCompile(""), "select the suites whose names match this regular `expression`")
 	flag.TextVar(&skip, "skip", regexp.MustCompile("^$"), "omit the suites whose names match this regular `expression`")
 	keep := flag.Bool("keep", false, "do not repeat suites that have passed on an earlier commit")
+	with := flag.String("with", "", "`arguments` for the selected make targets, such as '-rounds 1'; the results are recorded, but qualify nothing")
 	status := flag.Bool("status", false, "print the record, and run nothing")
 	publish := flag.Bool("publish", false, "write the record into the manual's tables, and run nothing")
 	flag.Parse()
@@ -38,6 +39,9 @@ func run(ctx context.Context) error {
 	}
 	checkout := qualify.Checkout(harness.Root())
 	suites := slices.DeleteFunc(qualify.Suites(), func(s qualify.Suite) bool { return !only.MatchString(s.Name) || skip.MatchString(s.Name) })
+	for i := 0; *with != "" && i < len(suites); i++ {
+		suites[i] = suites[i].With(*with)
+	}
 	switch {
 	case *publish:
 		return checkout.Publish()
