@@ -84,19 +84,22 @@ func (s *search) better(ctx context.Context, k *link, than health) string {
 	if !searches.allows(interval) {
 		return ""
 	}
-	defer func() {
-		if s.connected.Swap(false) { // A search that has reached no server is free.
-			searches.spend(interval)
-		}
-	}()
 	candidates := s.links.alternatives(k.address)
 	// The address may be a load balancer, or only this connection may be broken.
-	if than == silent && s.redials.allows(redialInterval) {
-		s.redials.spend(redialInterval)
-		candidates = append(candidates, k.address)
-	} else if than != silent && len(candidates) == 0 {
+	redial := than == silent && s.redials.allows(redialInterval)
+	if redial || than != silent && len(candidates) == 0 {
 		candidates = append(candidates, k.address)
 	}
+	defer func() {
+		connected := s.connected.Swap(false)
+		if connected { // A search that has reached no server is free.
+			searches.spend(interval)
+		}
+		// If the server's machine is reachable, a failed dial means that its listen queue is full.
+		if redial && (connected || k.acknowledged.Load()) {
+			s.redials.spend(redialInterval)
+		}
+	}()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var trials sync.WaitGroup

@@ -37,6 +37,8 @@ type link struct {
 	reads   atomic.Int64 // reads that returned bytes
 	rtt     rtt.Estimator
 	once    sync.Once
+	// acknowledged is set if the kernel closes the connection unless the peer's machine acknowledges its data.
+	acknowledged atomic.Bool
 }
 
 func newLinks(addresses []string, dialer func(context.Context, string) (net.Conn, error), publish func([]string)) *links {
@@ -79,7 +81,7 @@ func (l *links) dial(ctx context.Context, address string) (net.Conn, error) {
 // observe records the duration of the dial or of a probe.
 func (k *link) observe(roundTrip time.Duration) {
 	k.rtt.Observe(roundTrip)
-	setUserTimeout(k.Conn, k.rtt.Timeout(unackedTimeout))
+	k.acknowledged.Store(setUserTimeout(k.Conn, k.rtt.Timeout(unackedTimeout)))
 }
 
 // Read counts successful reads, so that a busy connection needs no probe.

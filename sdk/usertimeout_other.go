@@ -9,4 +9,4 @@ import (
 
 // setUserTimeout does nothing on systems without TCP_USER_TIMEOUT. The probe still detects an unresponsive
 // server.
-func setUserTimeout(net.Conn, time.Duration) {}
+func setUserTimeout(net.Conn, time.Duration) bool { return false }
