@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"google.golang.org/grpc/metadata"
 	"k8s.io/apimachinery/pkg/util/validation"
-	"k8s.io/utils/lru"
 
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -72,14 +72,18 @@ type AuthenticatorConfig struct {
 // in Kubernetes: an untrusted or expired certificate gets 401 and a Status, whereas a failed handshake would
 // give kubectl a TLS alert and make it retry.
 type Authenticator struct {
-	config   AuthenticatorConfig
-	verified *lru.Cache // of [sha256.Size]byte
-	users    *lru.Cache // access.User by *x509.Certificate
+	config AuthenticatorConfig
+	// The keys are hashes of certificates, so that the caches keep nothing of a closed connection.
+	verified *lru.Cache[[sha256.Size]byte, struct{}]
+	users    *lru.Cache[[sha256.Size]byte, access.User]
 }
 
 // NewAuthenticator returns an Authenticator.
 func NewAuthenticator(config AuthenticatorConfig) *Authenticator {
-	return &Authenticator{config: config, verified: lru.New(certificateCacheSize), users: lru.New(certificateCacheSize)}
+	a := &Authenticator{config: config}
+	a.verified, _ = lru.New[[sha256.Size]byte, struct{}](certificateCacheSize) // The size is valid.
+	a.users, _ = lru.New[[sha256.Size]byte, access.User](certificateCacheSize)
+	return a
 }
 
 // Authenticate returns the caller of an HTTP request, which is the anonymous user if there are no
@@ -122,9 +126,6 @@ func (a *Authenticator) Anonymous(path string) bool {
 func (a *Authenticator) check(leaf *x509.Certificate) error {
 	now := time.Now()
 	inTime := now.After(leaf.NotBefore) && now.Before(leaf.NotAfter)
-	if _, known := a.users.Get(leaf); known && inTime {
-		return nil
-	}
 	key := sha256.Sum256(leaf.Raw)
 	if _, known := a.verified.Get(key); known && inTime {
 		return nil
@@ -132,15 +133,12 @@ func (a *Authenticator) check(leaf *x509.Certificate) error {
 	if err := a.config.Verify(leaf); err != nil {
 		return err
 	}
-	a.verified.Add(key, nil)
+	a.verified.Add(key, struct{}{})
 	return nil
 }
 
 // ForgetCertificates clears the verification cache. Call it when the trusted CAs change.
-func (a *Authenticator) ForgetCertificates() {
-	a.verified.Clear()
-	a.users.Clear()
-}
+func (a *Authenticator) ForgetCertificates() { a.verified.Purge() }
 
 // certificateUser returns the user of a verified certificate.
 func (a *Authenticator) certificateUser(ctx context.Context, leaf *x509.Certificate) (access.User, error) {
@@ -170,14 +168,15 @@ func (a *Authenticator) caughtUp(ctx context.Context) error {
 }
 
 func (a *Authenticator) userOf(leaf *x509.Certificate) access.User {
-	if user, ok := a.users.Get(leaf); ok {
-		return user.(access.User)
+	sum := sha256.Sum256(leaf.Raw)
+	if user, ok := a.users.Get(sum); ok {
+		return user
 	}
-	id, sum := pki.IdentityOf(leaf), sha256.Sum256(leaf.Raw)
+	id := pki.IdentityOf(leaf)
 	user := authenticated(access.User{Name: id.User, Groups: id.Groups, Extra: map[string][]string{
 		credentialID: {certificateIDPrefix + hex.EncodeToString(sum[:])},
 	}})
-	a.users.Add(leaf, user)
+	a.users.Add(sum, user)
 	return user
 }
 

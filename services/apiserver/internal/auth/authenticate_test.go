@@ -6,10 +6,12 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"google.golang.org/grpc/metadata"
 
@@ -123,4 +125,19 @@ func TestTokens(t *testing.T) {
 			t.Error("an expired token was taken")
 		}
 	})
+}
+
+func TestCertificateOfClosedConnectionIsFreed(t *testing.T) {
+	authn := auth.NewAuthenticator(auth.AuthenticatorConfig{Verify: func(*x509.Certificate) error { return nil }})
+	leaf := &x509.Certificate{Raw: []byte("certificate")}
+	kept := weak.Make(leaf)
+	r := httptest.NewRequest("GET", "/api", nil)
+	r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}}
+	if _, err := authn.Authenticate(r); err != nil {
+		t.Fatal(err)
+	}
+	if runtime.GC(); kept.Value() != nil {
+		t.Error("the authenticator has kept the certificate")
+	}
+	runtime.KeepAlive(authn)
 }
