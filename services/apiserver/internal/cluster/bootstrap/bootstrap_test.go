@@ -111,6 +111,7 @@ func TestController(t *testing.T) {
 		if slice, _ = get[*discoveryv1.EndpointSlice](t, s, kind.GVK, "default", "kubernetes"); len(slice.Endpoints) != 2 {
 			t.Errorf("an edited EndpointSlice was not restored: %+v", slice)
 		}
+		synctest.Wait() // A pass that began at this instant has already seen that the server leads.
 		leading.Store(false)
 		before = replica.Store().View().Revision()
 		addresses.Store([]netip.AddrPort{netip.MustParseAddrPort("192.0.2.9:6443")})
