@@ -91,6 +91,7 @@ func TestLevelRisesWhenAllSupportIt(t *testing.T) {
 			}
 			s.levels(1, s.members...)
 		}
+		time.Sleep(time.Second) // Until the reconnection backoff ends, a restarted member counts as away too.
 		away := s.members[2]
 		if err := away.halt(); err != nil {
 			t.Fatal(err)
