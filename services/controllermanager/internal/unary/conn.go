@@ -70,6 +70,8 @@ func (c *Conn) Invoke(ctx context.Context, method string, args, reply any, opts 
 	err := c.call(method, deadline, request, response)
 	if !stop() {
 		c.err = ctx.Err() // The deadline has made the connection unusable.
+	} else if c.err != nil && !deadline.IsZero() && !time.Now().Before(deadline) {
+		c.err = context.DeadlineExceeded // The server noticed the deadline first, and reset the stream.
 	}
 	if err != nil {
 		return fmt.Errorf("call %s: %w", method, cmp.Or(c.err, err))
