@@ -246,11 +246,13 @@ func TestWaitsForATypeThatIsNotServed(t *testing.T) {
 		var said strings.Builder
 		in := run(t, c, informer.Options{Logger: slog.New(slog.NewTextHandler(&said, nil))})
 		time.Sleep(time.Hour)
+		synctest.Wait()
 		if in.HasSynced() || strings.Count(said.String(), "\n") != 1 {
 			t.Errorf("synced %v, and said %q, want one line", in.HasSynced(), said.String())
 		}
 		cluster.Unserve()
 		time.Sleep(5 * time.Second)
+		synctest.Wait()
 		if !in.HasSynced() || in.Len() != 1 {
 			t.Errorf("5 s after the upgrade: synced %v, %d objects", in.HasSynced(), in.Len())
 		}
