@@ -45,12 +45,6 @@ type Replica interface {
 // a leader after this time has lost quorum.
 const readTimeout = 10 * time.Second
 
-// Limits of the cache of JSON encodings.
-const (
-	jsonCacheEntries = 4096
-	jsonCacheLargest = 32 << 10 // bytes
-)
-
 // Config is what New needs.
 type Config struct {
 	// DeletionPause separates the two writes of MarkAndDelete.
@@ -89,7 +83,7 @@ type Service struct {
 	virtualHandlers map[string]VirtualHandler
 	auth            *auth.Authorizer
 	now             func() time.Time
-	json            *lru.Cache[*state.Entry, []byte]
+	json            jsonCache
 
 	measures map[string]Measurer
 
@@ -119,7 +113,7 @@ func New(cfg Config) (*Service, error) {
 		return nil, fmt.Errorf("new object service: %w", err)
 	}
 	return &Service{
-		log: cfg.Logger, kinds: newKinds(cfg), replica: cfg.Replica, virtualHandlers: cfg.VirtualHandlers, measures: cfg.Measures, now: cfg.Now, json: cache,
+		log: cfg.Logger, kinds: newKinds(cfg), replica: cfg.Replica, virtualHandlers: cfg.VirtualHandlers, measures: cfg.Measures, now: cfg.Now, json: jsonCache{encodings: cache},
 		auth: cfg.Authorizer, admission: admission.New(cfg.Kinds, cfg.Admission), hooks: cfg.Admission.Hooks, deletionPause: cfg.DeletionPause,
 		fields: cfg.Fields,
 	}, nil
@@ -153,23 +147,6 @@ type Target struct {
 
 func (t Target) key() state.Key {
 	return state.Key{Resource: t.Kind.StoreResource(), Namespace: t.Namespace, Name: t.Name}
-}
-
-// JSON returns the object's JSON encoding, from the cache if possible. The bytes are shared and must not be
-// modified.
-func (s *Service) JSON(o Stored) ([]byte, error) {
-	if o.entry == nil || o.seenAs != nil || o.defined || o.protobufSize() > jsonCacheLargest {
-		return o.AppendJSON(nil)
-	}
-	if out, ok := s.json.Get(o.entry); ok {
-		return out, nil
-	}
-	out, err := o.AppendJSON(nil)
-	if err != nil {
-		return nil, err
-	}
-	s.json.Add(o.entry, out)
-	return out, nil
 }
 
 // Ready returns nil if this member can make a linearizable read before ctx ends.
