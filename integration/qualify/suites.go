@@ -75,7 +75,9 @@ func Suites() []Suite {
 		target("bench", "", figures("comparison")),
 		target("bench-api", "", figures("api")).With("-run failover"),
 		target("bench-growth", "", figures("growth")).With("-run growth"),
-		target("bench-overload", "", figures("overload")),
+		Suite{"bench-agents", "", "make bench-overload", figures("overload")}.With("-run ^agents"),
+		// The default rate can saturate two cores, and a recovery needs spare capacity.
+		target("bench-overload", "", figures("overload")).With("-churn-rate 10"),
 		target("bench-store", "", figures("store")).With(`-run "put/members=3/callers=64|list|watchers=1000"`),
 		target("bench-podstart", "", figures("podstart")),
 		target("bench-install", "", figures("install")),

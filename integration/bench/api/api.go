@@ -26,8 +26,9 @@ type Options struct {
 	Warmup, Duration time.Duration
 	// Settle and Idle are the same for a server without load.
 	Settle, Idle time.Duration
-	// Churn is the time for which pods are created and deleted on simulated agents.
-	Churn time.Duration
+	// Churn is the time for which pods are created and deleted on simulated agents, at ChurnRate pods a second.
+	Churn     time.Duration
+	ChurnRate int
 	// Progress receives a line for each step.
 	Progress io.Writer
 }

@@ -16,9 +16,8 @@ import (
 )
 
 const (
-	// churnRate is the number of pods that are created, and deleted, per second. One of them is the
-	// endpoint of a Service, so its changes reach every agent.
-	churnRate = 50
+	// One in podsPerEndpoint pods is the endpoint of a Service, so its changes reach every agent.
+	podsPerEndpoint = 50
 	// churnTimeout limits the life of a pod. A step that fails counts as having taken this long.
 	churnTimeout = 30 * time.Second
 	// apiSLO and startupSLO are Kubernetes' objectives for the 99th percentile.
@@ -56,6 +55,11 @@ func newChurn(b *bed) *churn {
 	return &churn{bed: b, times: map[string][]time.Duration{}, steps: map[*corev1.Pod]podStep{}}
 }
 
+// timeFor returns the time in which a number of pods are created.
+func (c *churn) timeFor(pods int) time.Duration {
+	return time.Duration(pods) * time.Second / time.Duration(c.options.ChurnRate)
+}
+
 // during creates pods until f returns, and waits until they have been deleted.
 func (c *churn) during(ctx context.Context, f func() error) error {
 	watching, stopWatching := context.WithCancel(ctx)
@@ -66,8 +70,8 @@ func (c *churn) during(ctx context.Context, f func() error) error {
 	prefix, begin := c.newName(), time.Now()
 	lives.Go(func() {
 		for i := 0; ; i++ {
-			p, due := pod(prefix+"-"+podName(i)), begin.Add(time.Duration(i)*time.Second/churnRate)
-			if i%churnRate == 0 {
+			p, due := pod(prefix+"-"+podName(i)), begin.Add(c.timeFor(i))
+			if i%podsPerEndpoint == 0 {
 				p.Labels = endpointLabels
 			}
 			if !wait.Sleep(creating, time.Until(due)) {

@@ -18,6 +18,8 @@ import (
 const (
 	// steadyTime is how long a cluster must meet all objectives to count as recovered.
 	steadyTime = 10 * time.Second
+	// maxLag is how late an agent of a recovered cluster may receive a new endpoint.
+	maxLag = 4 * time.Second
 	// recoveryTimeout fails a case whose cluster stays overloaded.
 	recoveryTimeout = 5 * time.Minute
 	// progressInterval is the time between reports of what a cluster still lacks.
@@ -32,6 +34,7 @@ func recovery(apply trigger) measure {
 			return nil, err
 		}
 		c, before := newChurn(b), b.agents.Errors.Load()
+		silence := c.timeFor(podsPerEndpoint) + maxLag
 		var took time.Duration
 		var u usage
 		err := c.during(ctx, func() (err error) {
@@ -40,7 +43,7 @@ func recovery(apply trigger) measure {
 			}
 			b.progress("the trigger has ended")
 			u, err = b.observe(ctx, "", func() (err error) {
-				took, err = b.steady(ctx, steadyTime, func() error { return errors.Join(c.healthy(), b.agents.Synced(time.Now().Add(-startupSLO))) })
+				took, err = b.steady(ctx, steadyTime, func() error { return errors.Join(c.healthy(), b.agents.Synced(time.Now().Add(-silence))) })
 				return err
 			})
 			return err

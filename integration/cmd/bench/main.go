@@ -48,12 +48,13 @@ func run(ctx context.Context) error {
 	flag.DurationVar(&o.Idle, "idle", 15*time.Second, "time to measure an idle server")
 	flag.DurationVar(&o.Settle, "settle", 10*time.Second, "time to wait before measuring an idle server")
 	flag.DurationVar(&o.Churn, "churn", 30*time.Second, "time to create and delete pods on simulated agents")
+	flag.IntVar(&o.ChurnRate, "churn-rate", 50, "`pods` to create and delete per second on simulated agents")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q; select cases with -run", flag.Arg(0))
 	}
-	if o.Rounds < 1 || min(o.Duration, o.Idle, o.Churn) < time.Second {
-		return errors.New("-rounds must be at least 1, and -duration, -idle and -churn at least 1s")
+	if min(o.Rounds, o.ChurnRate) < 1 || min(o.Duration, o.Idle, o.Churn) < time.Second {
+		return errors.New("-rounds and -churn-rate must be at least 1, and -duration, -idle and -churn at least 1s")
 	}
 	cases, err := selectCases(*suite, *pattern)
 	if err != nil {
