@@ -2,9 +2,11 @@ package sdk
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"google.golang.org/grpc"
@@ -70,8 +72,6 @@ type search struct {
 	// Each health has its own budget, so that a quorum loss does not delay the failover from a silent server.
 	budgets [serving + 1]budget
 	redials budget
-	// connected is set when a server accepts a trial connection.
-	connected atomic.Bool
 }
 
 // better returns a server that is serving, or at least healthier than that of a connection. It returns "" if there
@@ -90,13 +90,14 @@ func (s *search) better(ctx context.Context, k *link, than health) string {
 	if redial || than != silent && len(candidates) == 0 {
 		candidates = append(candidates, k.address)
 	}
+	dials := &trialDials{from: k}
 	defer func() {
-		connected := s.connected.Swap(false)
-		if connected { // A search that has reached no server is free.
+		if dials.connected.Load() { // A search that has reached no server is free.
 			searches.spend(interval)
 		}
-		// If the server's machine is reachable, a failed dial means that its listen queue is full.
-		if redial && (connected || k.acknowledged.Load()) {
+		if dials.down.Load() { // The connection is dead, so the client must notice quickly when the server is back.
+			s.redials = budget{}
+		} else if redial && dials.redialed.Load() {
 			s.redials.spend(redialInterval)
 		}
 	}()
@@ -106,7 +107,7 @@ func (s *search) better(ctx context.Context, k *link, than health) string {
 	found := make(chan string, len(candidates))
 	for i, address := range candidates {
 		trials.Go(func() {
-			if wait.Sleep(ctx, time.Duration(i)*searchStagger) && s.try(ctx, address, k.rtt.Timeout(connectTimeout)) > than {
+			if wait.Sleep(ctx, time.Duration(i)*searchStagger) && s.try(ctx, dials, address, k.rtt.Timeout(connectTimeout)) > than {
 				found <- address
 				cancel()
 			}
@@ -117,26 +118,40 @@ func (s *search) better(ctx context.Context, k *link, than health) string {
 	return <-found
 }
 
-// dialOnce returns a dialer for one connection. gRPC would dial again as soon as an attempt has timed out.
-func (s *search) dialOnce() func(context.Context, string) (net.Conn, error) {
+// trialDials records what the dials of one search have cost the servers.
+type trialDials struct {
+	from      *link
+	connected atomic.Bool // to any server
+	// These describe the address of from.
+	redialed, down atomic.Bool
+}
+
+// once returns a dialer for one connection. gRPC would dial again as soon as an attempt has timed out.
+func (d *trialDials) once() func(context.Context, string) (net.Conn, error) {
 	var used atomic.Bool
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		if used.Swap(true) {
 			return nil, net.ErrClosed
 		}
-		conn, err := s.links.raw(ctx, address)
+		same := address == d.from.address
+		// If the server's machine is reachable, a dial that times out has found a full listen queue.
+		d.redialed.CompareAndSwap(false, same && d.from.acknowledged.Load())
+		conn, err := d.from.owner.raw(ctx, address)
 		if err == nil {
-			s.connected.Store(true)
+			d.connected.Store(true)
+			d.redialed.CompareAndSwap(false, same)
+		} else if same && (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.EHOSTUNREACH)) {
+			d.down.Store(true)
 		}
 		return conn, err
 	}
 }
 
 // try checks a server's health on a new connection. Connecting and the check may each take timeout.
-func (s *search) try(ctx context.Context, address string, timeout time.Duration) health {
+func (s *search) try(ctx context.Context, dials *trialDials, address string, timeout time.Duration) health {
 	res := manual.NewBuilderWithScheme("muster")
 	res.InitialState(state([]string{address}))
-	conn, err := grpc.NewClient("muster:///"+address, transportOptions(s.cfg, res, s.dialOnce(), timeout)...)
+	conn, err := grpc.NewClient("muster:///"+address, transportOptions(s.cfg, res, dials.once(), timeout)...)
 	if err != nil {
 		return silent
 	}
