@@ -1,33 +1,49 @@
 package objects
 
 import (
-	"sync/atomic"
+	"sync"
 	"time"
-
-	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
 // Limits of the cache of JSON encodings.
 const (
-	jsonCacheEntries = 4096
+	jsonCacheBytes   = 8 << 20
 	jsonCacheLargest = 32 << 10 // bytes
-	// The cache keeps replaced and deleted objects alive, and a small cluster takes hours to evict them.
-	jsonCachePeriod = 5 * time.Minute
+	// The cache also keeps replaced and deleted objects alive.
+	jsonCacheLifetime = 5 * time.Minute
 )
 
-// jsonCache holds recent JSON encodings. The first addition in each jsonCachePeriod empties it.
+// jsonCache holds recent JSON encodings. It is emptied when it is full or old, and is safe for concurrent use.
 type jsonCache struct {
-	encodings *lru.Cache[*state.Entry, []byte]
-	period    atomic.Int64
+	mu        sync.RWMutex
+	encodings map[*state.Entry][]byte
+	size      int
+}
+
+func (c *jsonCache) get(entry *state.Entry) []byte {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.encodings[entry]
 }
 
 func (c *jsonCache) add(entry *state.Entry, encoding []byte) {
-	if period := time.Now().UnixNano() / int64(jsonCachePeriod); c.period.Swap(period) != period {
-		c.encodings.Purge()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.encodings == nil {
+		time.AfterFunc(jsonCacheLifetime, c.release)
 	}
-	c.encodings.Add(entry, encoding)
+	if c.size += cap(encoding); c.encodings == nil || c.size > jsonCacheBytes {
+		c.encodings, c.size = map[*state.Entry][]byte{}, cap(encoding)
+	}
+	c.encodings[entry] = encoding
+}
+
+func (c *jsonCache) release() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.encodings = nil
 }
 
 // JSON returns the object's JSON encoding, from the cache if possible. The bytes are shared and must not be
@@ -36,7 +52,7 @@ func (s *Service) JSON(o Stored) ([]byte, error) {
 	if o.entry == nil || o.seenAs != nil || o.defined || o.protobufSize() > jsonCacheLargest {
 		return o.AppendJSON(nil)
 	}
-	if out, ok := s.json.encodings.Get(o.entry); ok {
+	if out := s.json.get(o.entry); out != nil {
 		return out, nil
 	}
 	out, err := o.AppendJSON(nil)

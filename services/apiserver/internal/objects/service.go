@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/fields"
 
@@ -83,7 +82,7 @@ type Service struct {
 	virtualHandlers map[string]VirtualHandler
 	auth            *auth.Authorizer
 	now             func() time.Time
-	json            jsonCache
+	json            *jsonCache
 
 	measures map[string]Measurer
 
@@ -108,12 +107,8 @@ func New(cfg Config) (*Service, error) {
 	if cfg.Fields == nil {
 		cfg.Fields = fieldmanager.New(cfg.Kinds.Kinds())
 	}
-	cache, err := lru.New[*state.Entry, []byte](jsonCacheEntries)
-	if err != nil {
-		return nil, fmt.Errorf("new object service: %w", err)
-	}
 	return &Service{
-		log: cfg.Logger, kinds: newKinds(cfg), replica: cfg.Replica, virtualHandlers: cfg.VirtualHandlers, measures: cfg.Measures, now: cfg.Now, json: jsonCache{encodings: cache},
+		log: cfg.Logger, kinds: newKinds(cfg), replica: cfg.Replica, virtualHandlers: cfg.VirtualHandlers, measures: cfg.Measures, now: cfg.Now, json: &jsonCache{},
 		auth: cfg.Authorizer, admission: admission.New(cfg.Kinds, cfg.Admission), hooks: cfg.Admission.Hooks, deletionPause: cfg.DeletionPause,
 		fields: cfg.Fields,
 	}, nil
