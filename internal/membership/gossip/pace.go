@@ -50,6 +50,20 @@ type instance struct {
 	started  time.Time
 	needed   atomic.Int64 // when a sample last justified slowdown, as the time since started
 	replaced atomic.Bool
+	created  chan struct{} // closed when memberlist.Create has returned
+}
+
+// PacketCh implements memberlist.Transport. memberlist receives before it has added its own member, and a message
+// about that member could then leave it marked as dead.
+func (in *instance) PacketCh() <-chan *memberlist.Packet {
+	<-in.created
+	return in.NodeAwareTransport.PacketCh()
+}
+
+// StreamCh implements memberlist.Transport, and waits as PacketCh does.
+func (in *instance) StreamCh() <-chan net.Conn {
+	<-in.created
+	return in.NodeAwareTransport.StreamCh()
 }
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport. memberlist dials to join, to exchange state,

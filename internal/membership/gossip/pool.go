@@ -127,7 +127,8 @@ func (p *Pool) listen() (memberlist.NodeAwareTransport, error) {
 
 // start creates the current instance.
 func (p *Pool) start(transport memberlist.NodeAwareTransport, slowdown int) (err error) {
-	p.current = &instance{NodeAwareTransport: transport, slowdown: slowdown, tooSlow: make(chan string, 1), started: time.Now()}
+	p.current = &instance{NodeAwareTransport: transport, slowdown: slowdown, tooSlow: make(chan string, 1), started: time.Now(), created: make(chan struct{})}
+	defer close(p.current.created)
 	if p.current.list, err = memberlist.Create(p.settings(p.current)); err != nil {
 		return fmt.Errorf("gossip on %s: %w", p.config.Listen, err)
 	}
