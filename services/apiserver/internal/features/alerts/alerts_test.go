@@ -50,8 +50,8 @@ func TestOnlyTransitionsAreStoredAndARestartRepeatsNothing(t *testing.T) {
 		c.wait(time.Minute)
 		c.expect("hook", "firing A, firing B")
 		c.stop()
-		c.start()
 		_, _, revision := c.take("manager"), c.take("watchdog"), c.Store().Revision()
+		c.start()
 		c.wait(3*time.Hour + time.Second)
 		c.expect("hook")
 		if refreshes, beats := len(c.take("manager")), len(c.take("watchdog")); refreshes < 180 || refreshes > 181 || beats != refreshes {

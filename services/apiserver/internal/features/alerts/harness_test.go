@@ -84,6 +84,7 @@ func (c *cluster) start() {
 	var running sync.WaitGroup
 	running.Go(func() { _ = c.service.Run(ctx) })
 	c.stop = func() { cancel(); running.Wait() }
+	synctest.Wait() // for the first pass
 }
 
 // after changes the fakes, and lets time pass.
