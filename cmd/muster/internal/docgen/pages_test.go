@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -68,15 +69,20 @@ func TestCommandsInPages(t *testing.T) {
 	}
 }
 
+var commandTree = sync.OnceValue(func() *cobra.Command {
+	c := cli.Command()
+	c.InitDefaultHelpCmd()
+	c.InitDefaultCompletionCmd()
+	return c
+})
+
 // checkCode checks inline code, which may be a command or a single flag.
 func checkCode(code string) error {
 	if !strings.HasPrefix(code, "--") {
 		return checkLine(code)
 	}
 	flag := strings.TrimLeft(regexp.MustCompile(`^[\w-]+`).FindString(code), "-")
-	c := cli.Command()
-	c.InitDefaultCompletionCmd()
-	if flag != "help" && !known(c, flag) {
+	if flag != "help" && !known(commandTree(), flag) {
 		return fmt.Errorf("%s: muster has no such flag; write another program's flag after that program's name", code)
 	}
 	return nil
@@ -130,9 +136,7 @@ func checkLine(line string) error {
 var errAlias = errors.New("an alias that the help does not list")
 
 func checkWords(words []string) error {
-	c := cli.Command()
-	c.InitDefaultHelpCmd()
-	c.InitDefaultCompletionCmd()
+	c := commandTree()
 	words = cli.ComposeArguments(c, words)
 	for i, word := range words {
 		name, _, _ := strings.Cut(word, "=")
