@@ -131,6 +131,8 @@ func quantity(value float64, unit string) string {
 	switch {
 	case unit == "ms" && value >= 1000:
 		value, unit = value/1000, " s"
+	case unit == "s" && value < 0.001:
+		return "0 s"
 	case unit == "us":
 		unit = " µs"
 	case strings.HasSuffix(unit, "s/s"), unit == "/s":
