@@ -3,7 +3,7 @@ SHELL      := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 NAME       ?= dev
 DATA_DIR   ?= /var/lib/muster-dev/$(NAME)
-VERSION    ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo v0.0.0-dev)
+VERSION    ?= $(shell scripts/version)
 COMMIT     ?= $(shell git rev-parse --short=8 HEAD 2>/dev/null || echo unknown)
 # The commit's date, so that builds are reproducible.
 DATE       ?= $(shell TZ=UTC0 git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null || echo 1970-01-01T00:00:00Z)

@@ -62,6 +62,7 @@ func TestVersionsAreNamesOfDirectories(t *testing.T) {
 	}
 	for pair, want := range map[[2]string]bool{
 		{"1.2.0", "v1.2.0"}: true, {"1.0.0+3.gabc", "v1.0.0-3-gabc"}: true, {"0.0.0+20260101.4b3ab64", "4b3ab64"}: true,
+		{"0.4.0+20260101.4b3ab64", "v0.4.0-20260101.4b3ab64"}: true, {"0.4.0+20260101.4b3ab64", "v0.4.0"}: false,
 		{"1.2.0", "v1.2.1"}: false, {"1.2.0", "2.0"}: false, {"1.2.0", ""}: false,
 	} {
 		if order.SameVersion(pair[0], pair[1]) != want {
