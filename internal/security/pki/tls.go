@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // ServerTLS returns a server configuration. Client certificates are verified against the cluster CA according
@@ -49,12 +50,16 @@ func (k *KeyPair) ClientTLS(serverName string, alpn ...string) *tls.Config {
 	}
 }
 
+// ControlALPN is offered after "h2" by every member that is not a node, and by administrators. It is never negotiated
+// and grants nothing, but keeps their handshakes out of the queue of reconnecting agents.
+const ControlALPN = "muster-control"
+
 // PeerTLS returns a configuration for either end of a connection between members. Both sides present a
 // certificate from the cluster CA, and check authorizes the peer by its identity instead of its address.
 func (k *KeyPair) PeerTLS(check func(Identity) error, alpn ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS13,
-		NextProtos:           alpn,
+		NextProtos:           k.offered(alpn),
 		GetCertificate:       func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return k.current.Load(), nil },
 		GetClientCertificate: k.clientCertificate,
 		ClientAuth:           tls.RequireAnyClientCert,
@@ -72,6 +77,14 @@ func (k *KeyPair) PeerTLS(check func(Identity) error, alpn ...string) *tls.Confi
 			return check(IdentityOf(leaf))
 		},
 	}
+}
+
+// offered adds ControlALPN to the protocols of a gRPC connection, unless the certificate is a node's.
+func (k *KeyPair) offered(alpn []string) []string {
+	if k == nil || k.current.Load() == nil || !slices.Contains(alpn, "h2") || k.Identity().NodeName() != "" {
+		return alpn
+	}
+	return append(slices.Clip(alpn), ControlALPN)
 }
 
 func (k *KeyPair) clientCertificate(*tls.CertificateRequestInfo) (*tls.Certificate, error) {

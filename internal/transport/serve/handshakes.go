@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/process/pace"
+	"github.com/musterhq/muster/internal/security/pki"
 )
 
 const (
@@ -23,6 +24,8 @@ const (
 	minRejectedQueue = 64
 
 	httpALPN = "http/1.1"
+	// otherALPN stands for all protocols without a dedicated queue, such as the one that the CLI offers with a token.
+	otherALPN = ""
 )
 
 // errTooManyHandshakes reaches the client as the TLS alert internal_error, on which the SDK backs off.
@@ -34,19 +37,20 @@ type handshakeGate interface {
 	Waiting() int
 }
 
-// ControlALPN is offered after "h2" by the scheduler and the controller manager. It is never negotiated and grants
-// nothing, but selects a queue for the handshake.
-const ControlALPN = "muster-control"
-
 // PaceHandshakes makes a listener's TLS handshakes give way to established connections, and rejects those that
-// wait too long. Otherwise thousands of simultaneous handshakes would all time out, and all be repeated. HTTP clients,
-// the control plane and each of the given ALPN protocols have a separate queue, and do not wait for reconnecting agents.
+// wait too long. Otherwise thousands of simultaneous handshakes would all time out, and all be repeated. Only clients
+// that offer nothing but "h2" wait behind reconnecting agents. HTTP clients, the control plane, each of the given ALPN
+// protocols and all remaining clients have a separate queue.
 func PaceHandshakes(config *tls.Config, protocols ...string) {
+	paceHandshakes(config, pace.NewGate(handshakesPerCPU), separateGates(protocols...))
+}
+
+func separateGates(protocols ...string) map[string]handshakeGate {
 	separate := map[string]handshakeGate{}
-	for _, protocol := range append([]string{httpALPN, ControlALPN}, protocols...) {
+	for _, protocol := range append([]string{httpALPN, pki.ControlALPN, otherALPN}, protocols...) {
 		separate[protocol] = pace.NewGate(handshakesPerCPU)
 	}
-	paceHandshakes(config, pace.NewGate(handshakesPerCPU), separate)
+	return separate
 }
 
 func paceHandshakes(config *tls.Config, common handshakeGate, separate map[string]handshakeGate) {
@@ -54,7 +58,9 @@ func paceHandshakes(config *tls.Config, common handshakeGate, separate map[strin
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		gate, patience := common, grpcPatience
 		for _, protocol := range hello.SupportedProtos {
-			gate = cmp.Or(separate[protocol], gate)
+			if protocol != "h2" {
+				gate = cmp.Or(separate[protocol], separate[otherALPN])
+			}
 		}
 		if len(hello.SupportedProtos) == 0 || slices.Contains(hello.SupportedProtos, httpALPN) {
 			gate, patience = separate[httpALPN], httpPatience

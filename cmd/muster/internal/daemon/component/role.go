@@ -144,7 +144,7 @@ func (r Role) Run(ctx context.Context, i Instance) error {
 func (r Role) run(ctx context.Context, i Instance) (err error) {
 	i.metrics = metrics.New()
 	client, err := sdk.Dial(sdk.Config{
-		Servers: i.Servers, TLS: i.Own.PeerTLS(pki.IsServer, "h2", serve.ControlALPN), UserAgent: "muster-" + r.Name, Answered: metrics.Calls(i.metrics),
+		Servers: i.Servers, TLS: i.Own.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-" + r.Name, Answered: metrics.Calls(i.metrics),
 		Shared: i.Shared, Logger: i.Logger,
 	})
 	if err != nil {
