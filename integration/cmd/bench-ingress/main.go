@@ -1,5 +1,5 @@
 // Command bench-ingress compares the ingress proxy with nginx, HAProxy and Caddy over loopback. See
-// docs/explanation/benchmarks.md for the method.
+// docs/contributing/benchmarks.md for the method.
 package main
 
 import (

@@ -4,7 +4,7 @@
 // goroutines that are in system calls. The default timer slack adds 50 µs (PR_SET_TIMERSLACK(2const)). On a
 // leader that wrote 430 entries per second, sysmon woke 5,500 times per second. Mostly the write had already
 // finished; otherwise the processor went to a thread that had to be woken and found little to do. A longer
-// slack coalesces these wakeups. docs/explanation/benchmarks.md has the measurements.
+// slack coalesces these wakeups.
 package timerslack
 
 import (

@@ -24,8 +24,7 @@ func counts() []int {
 	return []int{10_000, 100_000}
 }
 
-// noiseSize is what an object of 1 KiB takes with its metadata, in bytes: 1,120 as
-// in docs/explanation/benchmarks.md.
+// noiseSize is what an object of 1 KiB takes with its metadata, in bytes.
 const noiseSize = 1120
 
 // noisy puts object i with a value that does not compress.
