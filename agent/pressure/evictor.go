@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	resourcehelper "k8s.io/component-helpers/resource"
 	"k8s.io/utils/ptr"
 
@@ -20,6 +21,10 @@ import (
 const (
 	// interval is the monitoring period, as in Kubernetes.
 	interval = 10 * time.Second
+	// Near a hard memory threshold, the period shrinks to the time that memoryGrowth needs to reach it. Below the
+	// threshold, a small machine soon drops the agent's own pages, and is then too slow to evict a pod.
+	minInterval  = time.Second
+	memoryGrowth = 32 << 20 // bytes per second
 	// taintDelay gives the cluster time to taint the node before a pod is evicted. Otherwise the pod's
 	// replacement would be scheduled here and rejected.
 	taintDelay = 250 * time.Millisecond
@@ -60,17 +65,24 @@ type Evictor struct {
 	Notify func(eventType, reason, message string)
 	Logger *slog.Logger
 
+	// period is the time until the next check.
+	period time.Duration
 	// reported is when the node last said why it evicts no pod.
 	reported time.Time
 }
 
-// Run checks the thresholds every ten seconds until ctx ends.
+// Run checks the thresholds until ctx ends: every ten seconds, and more often while memory is almost short.
 func (e *Evictor) Run(ctx context.Context) error {
-	tick := time.NewTicker(interval)
+	e.period = interval
+	tick := time.NewTicker(e.period)
 	defer tick.Stop()
 	for wait.For(ctx, tick.C, wait.Forever) {
+		before := e.period
 		if err := e.reclaim(ctx); err != nil && ctx.Err() == nil {
 			e.Logger.Warn("reclaiming node resources failed", "error", err)
+		}
+		if e.period != before {
+			tick.Reset(e.period)
 		}
 	}
 	return ctx.Err()
@@ -79,10 +91,12 @@ func (e *Evictor) Run(ctx context.Context) error {
 // reclaim frees some of the resource that is most urgently short.
 func (e *Evictor) reclaim(ctx context.Context) (err error) {
 	defer panics.Recover(e.Logger, "reclaiming node resources", &err)
-	_, due, _, err := e.Monitor.sample(ctx)
+	_, due, observed, err := e.Monitor.sample(ctx)
 	if err != nil || len(due) == 0 {
+		e.period = e.periodAfter(observed)
 		return err
 	}
+	e.period = interval // The kernel needs time to free what an evicted pod used.
 	signal := due[0].Signal
 	e.Notify(corev1.EventTypeWarning, "EvictionThresholdMet", fmt.Sprintf("Attempting to reclaim %s", signal.Resource()))
 	if signal.onDisk() {
@@ -94,11 +108,22 @@ func (e *Evictor) reclaim(ctx context.Context) (err error) {
 	if !wait.Sleep(ctx, taintDelay) {
 		return ctx.Err()
 	}
-	_, due, observed, err := e.Monitor.sample(ctx)
+	_, due, observed, err = e.Monitor.sample(ctx)
 	if err != nil || len(due) == 0 {
 		return err
 	}
 	return e.evict(ctx, due, observed)
+}
+
+// periodAfter returns the monitoring period after a sample that requires no eviction.
+func (e *Evictor) periodAfter(observed Observations) time.Duration {
+	memory := observed.Signals[Memory]
+	hard := e.Monitor.Thresholds(corev1.ResourceList{corev1.ResourceMemory: *resource.NewQuantity(memory.Capacity, resource.BinarySI)})
+	if memory.Capacity == 0 || hard.Memory().IsZero() {
+		return interval
+	}
+	left := time.Duration((memory.Available-hard.Memory().Value())/memoryGrowth) * time.Second
+	return min(max(left, minInterval), interval)
 }
 
 // reclaimDisk removes dead containers, and unused images if they are on the affected filesystem.

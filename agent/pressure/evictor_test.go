@@ -82,3 +82,39 @@ func TestHistoriesAreReleasedBeforePodsAndOnlyIfThatHelps(t *testing.T) {
 		})
 	}
 }
+
+// leakyNode has 256 MiB, of which a pod takes 4 MiB each second.
+type leakyNode struct {
+	shortNode
+	begin   time.Time
+	evicted []int64 // the available MiB at each eviction
+}
+
+func (n *leakyNode) available() int64 { return 150 - int64(4*time.Since(n.begin).Seconds()) }
+
+func (n *leakyNode) observe(context.Context) (pressure.Observations, error) {
+	o := pressure.Observation{Available: n.available() << 20, Capacity: 256 << 20}
+	return pressure.Observations{Signals: map[pressure.Signal]pressure.Observation{pressure.Memory: o}}, nil
+}
+
+func (n *leakyNode) Evict(context.Context, string, pod.Eviction) error {
+	n.evicted = append(n.evicted, n.available())
+	return nil
+}
+
+func TestALeakIsEvictedCloseToTheThreshold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &leakyNode{begin: time.Now()}
+		monitor, err := pressure.NewMonitor(pressure.Settings{}, n.observe)
+		if err != nil {
+			t.Fatal(err)
+		}
+		e := pressure.Evictor{Monitor: monitor, Pods: n, Notify: func(_, _, _ string) {}, Logger: slog.New(slog.DiscardHandler)}
+		ctx, cancel := context.WithTimeout(t.Context(), 31*time.Second)
+		defer cancel()
+		_ = e.Run(ctx)
+		if len(n.evicted) != 1 || n.evicted[0] < 58 {
+			t.Errorf("pods were evicted with %v MiB available, want one eviction just below 64 MiB", n.evicted)
+		}
+	})
+}
