@@ -28,6 +28,9 @@ const maxStandby = time.Hour
 // requestWatch has the local server or agent watch the inputs of a step. It returns nil if the upgrader must keep
 // polling. Another version is not relied on, because that version may have to be rolled back.
 func (u *upgrader) requestWatch() *net.UnixConn {
+	if u.Layout.Installing() { // A new process would wait for an interrupted installation again.
+		return nil
+	}
 	if self := programOf(os.Getpid()); !layout.Same(self, u.Layout.Link()) || !layout.Same(self, u.Layout.Upgrader()) {
 		return nil
 	}

@@ -3,10 +3,13 @@ package upgrader
 import (
 	"errors"
 	"net"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/standby"
 )
 
@@ -35,5 +38,31 @@ func TestStandbyLastsUntilTheWatchNeedsTheUpgrader(t *testing.T) {
 				return afterwards()
 			})
 		})
+	}
+}
+
+func TestNoStandbyWhileInstalling(t *testing.T) {
+	l, self := layout.Layout{Root: t.TempDir()}, programOf(os.Getpid())
+	for _, file := range []string{l.Link(), l.Binary("old"), l.Socket()} {
+		must(t, os.MkdirAll(filepath.Dir(file), 0o755))
+	}
+	member, err := net.ListenUnix("unix", &net.UnixAddr{Name: l.Socket()})
+	must(t, err, os.Symlink(self, l.Link()), os.Symlink(self, l.Upgrader()))
+	defer member.Close()
+	go func() {
+		for conn, err := member.Accept(); err == nil; conn, err = member.Accept() {
+			_, _ = conn.Write([]byte{0})
+			_ = conn.Close()
+		}
+	}()
+	for _, want := range []bool{true, false} {
+		watch := (&upgrader{Config: Config{Layout: l}}).requestWatch()
+		if watch != nil {
+			must(t, watch.Close())
+		}
+		if (watch != nil) != want {
+			t.Errorf("installing: %t, standing by: %t", l.Installing(), watch != nil)
+		}
+		must(t, os.WriteFile(l.Binary("old")+".kept", nil, 0o600))
 	}
 }
