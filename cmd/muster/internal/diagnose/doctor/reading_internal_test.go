@@ -214,3 +214,21 @@ func TestNoContainerd(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestStoppedUpgrader(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("PATH", dir)
+	// systemctl is sh, so its subcommands are the scripts in the directory.
+	if err := errors.Join(os.Symlink("/bin/sh", "systemctl"), os.WriteFile("cat", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for state, want := range map[string]bool{"active": false, "inactive": true, "failed": true, "activating": true} {
+		if err := os.WriteFile("is-active", []byte("echo "+state), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := readStoppedUpgrader() != nil; got != want {
+			t.Errorf("an upgrader that is %s is reported: %t", state, got)
+		}
+	}
+}

@@ -36,7 +36,7 @@ func readStoppedUpgrader() Reading[string] {
 	}
 	out, _ := systemctl("is-active muster-upgrade").Output() // The exit status repeats the output.
 	state := strings.TrimSpace(string(out))
-	if state != "inactive" && state != "failed" {
+	if state != "inactive" && state != "failed" && state != "activating" { // An upgrader that keeps exiting is activating.
 		return nil
 	}
 	return func(context.Context) (string, error) { return state, nil }
@@ -45,6 +45,6 @@ func readStoppedUpgrader() Reading[string] {
 func evaluateStoppedUpgrader(state string) Finding {
 	return Finding{
 		Status: Warning, Detail: "muster-upgrade.service is not running (" + state + "), so an upgrade would wait for this machine.",
-		Remedy: "Start it: systemctl start muster-upgrade",
+		Remedy: "Start it: systemctl start muster-upgrade. If it exits again, check its log: journalctl -u muster-upgrade",
 	}
 }
