@@ -25,14 +25,14 @@ var servers = []string{"server1", "server2", "server3"}
 // cluster is a dev cluster of three servers and one node, whose binaries can be replaced.
 type cluster struct{ *harness.Cluster }
 
-func newCluster(t *testing.T, binary string) *cluster {
+func newCluster(t *testing.T, binary string, flags ...string) *cluster {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "") // t.TempDir is too long for the path of a Unix socket.
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	c, err := harness.UpBy(t.Context(), binary, "upgrade", filepath.Join(dir, "c"), len(servers), 1)
+	c, err := harness.UpBy(t.Context(), binary, "upgrade", filepath.Join(dir, "c"), len(servers), 1, flags...)
 	t.Cleanup(func() {
 		if err := c.Down(context.Background()); err != nil {
 			t.Error(err)
