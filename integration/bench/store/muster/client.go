@@ -68,12 +68,17 @@ func (c *client) Get(ctx context.Context, namespace, name string) error {
 	return err
 }
 
-func (c *client) List(ctx context.Context, namespace string, limit int) (int, error) {
-	page, err := sdk.List[*corev1.ConfigMap](ctx, c.sdk, sdk.ListOptions{Namespace: namespace, Limit: int64(limit)})
-	if err != nil {
-		return 0, err
+// List continues until it has limit objects, because the server ends a page at a size limit.
+func (c *client) List(ctx context.Context, namespace string, limit int) (n int, err error) {
+	for next := ""; ; {
+		page, err := sdk.List[*corev1.ConfigMap](ctx, c.sdk, sdk.ListOptions{Namespace: namespace, Limit: int64(limit - n), Continue: next})
+		if err != nil {
+			return n, err
+		}
+		if n, next = n+len(page.Items), page.Continue; next == "" || n >= limit {
+			return n, nil
+		}
 	}
-	return len(page.Items), nil
 }
 
 func (c *client) Watch(ctx context.Context, namespace string, ready func(), seen func(int)) error {
