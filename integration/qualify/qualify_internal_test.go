@@ -29,7 +29,7 @@ func (c Checkout) shell(t *testing.T, script string) string {
 
 // traced returns a suite that appends its name to build/ran.
 func traced(name, command string) Suite {
-	return Suite{Name: name, Command: "printf " + name + " >>build/ran; " + command, report: lines("^ok", "^FAIL")}
+	return Suite{Name: name, Command: "printf " + name + " >>build/ran; " + command, report: lines("^(ok)", "^(FAIL)")}
 }
 
 func TestRunRepeatsOnlyWhatHasNotPassed(t *testing.T) {

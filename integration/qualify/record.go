@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/musterhq/muster/internal/linux/durable"
 )
@@ -36,6 +38,15 @@ type Cases map[string][]string
 
 func (c Cases) add(reason, name string) { c[reason] = append(c[reason], name) }
 
+func (c Cases) hasPrefix(prefix string) bool {
+	for _, names := range c {
+		if slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, prefix) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // Count returns the number of cases.
 func (c Cases) Count() (n int) {
 	for _, names := range c {
@@ -45,7 +56,7 @@ func (c Cases) Count() (n int) {
 }
 
 func (r *Result) String() string {
-	if r.Figures != nil {
+	if r.Figures != nil && r.Error == "" {
 		return "measured"
 	}
 	return fmt.Sprintf("%d passed, %d failed, %d skipped", r.Passed, r.Failed.Count(), r.Skipped.Count())

@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	conformance "github.com/musterhq/muster/integration/conformance/kubernetes"
@@ -52,6 +54,15 @@ var (
 	// goTestOutput is the output of go test -v.
 	goTestOutput = goTestLog("", 0)
 	specs        = format{"build/conformance/specs.json", countSpecs}
+	// certifiedSpecs are the conformance specs, of which none may be skipped.
+	certifiedSpecs = format{specs.files, func(report []byte, r *Result) error {
+		if err := countSpecs(report, r); err != nil || len(r.Skipped) == 0 {
+			return err
+		}
+		return errors.New("conformance specs were skipped")
+	}}
+	// printedSpecs are the conformance specs in the output of a Go test that runs integration/cmd/conformance.
+	printedSpecs = lines(`^passed +[\d.]+s  (.*)`, `^(?:(?:failed|unasked) +[\d.]+s  |skipped +\d+ specs: |--- FAIL: )(.*)`)
 )
 
 // goTestLog is a file with the output of go test -v. For depth, see countTests.
@@ -64,24 +75,42 @@ func goTestLog(file string, depth int) format {
 	}}
 }
 
-// lines counts the lines of the output that match regular expressions as passed and failed cases.
+// seeLog is the reason of a failed case whose report gives none.
+const seeLog = "see the suite's log"
+
+// lines finds passed and failed cases in the output with two regular expressions, whose first group names the case.
+// A case counts once, and has failed if both match.
 func lines(passed, failed string) format {
 	return format{parse: func(report []byte, r *Result) error {
-		r.Passed = len(matching(report, passed))
-		for _, line := range matching(report, failed) {
-			r.Failed.add("see the suite's log", line)
+		failures := matching(report, failed)
+		for _, name := range failures {
+			r.Failed.add(seeLog, name)
+		}
+		for _, name := range matching(report, passed) {
+			if !slices.Contains(failures, name) {
+				r.Passed++
+			}
 		}
 		return nil
 	}}
 }
 
-func matching(report []byte, expression string) []string {
-	return regexp.MustCompile("(?m)"+expression+".*").FindAllString(string(report), -1)
+// matching returns the distinct values of the expression's first group.
+func matching(report []byte, expression string) (found []string) {
+	for _, match := range regexp.MustCompile("(?m)"+expression).FindAllSubmatch(report, -1) {
+		if value := string(match[1]); !slices.Contains(found, value) {
+			found = append(found, value)
+		}
+	}
+	return found
 }
 
-// goBenchmarks is the output of go test -bench.
+// goBenchmarks is the output of go test -bench, including the figures that a benchmark prints as "NAME: NUMBER UNIT".
 var goBenchmarks = format{parse: func(report []byte, r *Result) (err error) {
-	if found := matching(report, `^Benchmark\S+\s+\d+\s`); found != nil {
+	for _, name := range matching(report, `^ *--- FAIL: (\S+)`) {
+		r.Failed.add(seeLog, name)
+	}
+	if found := matching(report, `^ *(Benchmark\S+\s+\d+\s.*|(?:[^:\n]+: )+\d+ \S+)$`); found != nil {
 		r.Figures, err = json.Marshal(found)
 	}
 	return err
@@ -89,7 +118,12 @@ var goBenchmarks = format{parse: func(report []byte, r *Result) (err error) {
 
 // figures is the report of a benchmark.
 func figures(name string) format {
-	return format{"build/bench/" + name + ".json", func(report []byte, r *Result) error { return json.Unmarshal(report, &r.Figures) }}
+	return format{"build/bench/" + name + ".json", func(report []byte, r *Result) error {
+		if string(bytes.TrimSpace(report)) == "null" { // No case was selected.
+			return nil
+		}
+		return json.Unmarshal(report, &r.Figures)
+	}}
 }
 
 var logLine = regexp.MustCompile(`^\s+\w+\.go:\d+: (.{1,300})`)
@@ -97,27 +131,41 @@ var logLine = regexp.MustCompile(`^\s+\w+\.go:\d+: (.{1,300})`)
 // countTests counts tests and subtests in the events of go test -json. If depth is not 0, only the subtests at that
 // depth count. A test's last log line is the reason why it did not pass.
 func countTests(events []byte, depth int, r *Result) error {
-	reasons := map[string]string{}
+	reasons, running := map[string]string{}, map[string]bool{}
 	for decoder := json.NewDecoder(bytes.NewReader(events)); decoder.More(); {
 		var e struct{ Action, Package, Test, Output string }
 		if err := decoder.Decode(&e); err != nil {
 			return err
 		}
+		name := strings.TrimSpace(strings.TrimPrefix(e.Package, "github.com/musterhq/muster/") + " " + e.Test)
+		if e.Test == "" && e.Action == "fail" && name != "" && !r.Failed.hasPrefix(name+" ") {
+			r.Failed.add("the package failed in its build, its setup or an unfinished test", name)
+		}
 		if e.Test == "" || depth != 0 && strings.Count(e.Test, "/") != depth {
 			continue
 		}
-		name := strings.TrimSpace(strings.TrimPrefix(e.Package, "github.com/musterhq/muster/") + " " + e.Test)
 		switch reason := cmp.Or(reasons[name], "the test logged no reason"); e.Action {
+		case "run":
+			running[name] = true
 		case "output":
 			if match := logLine.FindStringSubmatch(e.Output); match != nil {
 				reasons[name] = match[1]
 			}
 		case "pass":
 			r.Passed++
+			delete(running, name)
 		case "fail":
 			r.Failed.add(reason, name)
+			delete(running, name)
 		case "skip":
 			r.Skipped.add(reason, name)
+			delete(running, name)
+		}
+	}
+	// A timeout or a crash ends the test binary without results for the running tests.
+	if r.Error != "" {
+		for _, name := range slices.Sorted(maps.Keys(running)) {
+			r.Failed.add("the test did not finish", name)
 		}
 	}
 	return nil

@@ -77,7 +77,11 @@ func (c Checkout) run(ctx context.Context, s Suite, commit string) (*Result, err
 		return nil, errors.Join(errors.New("the sources changed during the run"), err)
 	}
 	r := &Result{Command: s.Command, Commit: commit, Machine: report.Machine(), Seconds: int(time.Since(began).Seconds()), Failed: Cases{}, Skipped: Cases{}}
-	switch err := cmp.Or(failure, s.report.read(c, log.Name(), r)); {
+	if failure != nil {
+		r.Error = failure.Error()
+	}
+	switch err := s.report.read(c, log.Name(), r); {
+	case failure != nil:
 	case err != nil:
 		r.Error = err.Error()
 	case len(r.Failed) > 0:
@@ -85,6 +89,7 @@ func (c Checkout) run(ctx context.Context, s Suite, commit string) (*Result, err
 	case r.Passed == 0 && r.Figures == nil:
 		r.Error = "the suite reported no results"
 	}
+	r.redact(c.privateNames(ctx))
 	return r, nil
 }
 
@@ -92,7 +97,8 @@ func (c Checkout) execute(ctx context.Context, command string, log io.Writer) er
 	cmd := exec.CommandContext(ctx, "bash", "-c", command)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = string(c), log, log
 	// These variables would select a part of a suite, or make it test an older build.
-	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "GOFLAGS=", "ARGS=", "ONLY=", "FOCUS=", "SUITE=", "ARCH=", "DURATION=", "SEED=", "SEEDS=", "EXCEPT=", "PROFILE=")
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "GOFLAGS=", "ARGS=", "ONLY=", "FOCUS=", "SUITE=", "ARCH=", "PLATFORMS=", "DURATION=",
+		"SEED=", "SEEDS=", "EXCEPT=", "PROFILE=")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = cleanupTime

@@ -1,5 +1,7 @@
 package qualify
 
+import "strings"
+
 // Suite is the unit that is run, recorded and repeated after an interruption.
 type Suite struct {
 	Name string
@@ -13,9 +15,14 @@ func target(name, title string, report format) Suite {
 	return Suite{name, title, "make " + name, report}
 }
 
-// With returns the suite with other arguments for its make target.
+// With returns the suite with additional arguments for its make target.
 func (s Suite) With(args string) Suite {
-	s.Command += " ARGS='" + args + "'"
+	args = strings.ReplaceAll(args, "'", `'\''`)
+	if strings.Contains(s.Command, " ARGS='") {
+		s.Command = strings.TrimSuffix(s.Command, "'") + " " + args + "'"
+	} else {
+		s.Command += " ARGS='" + args + "'"
+	}
 	return s
 }
 
@@ -27,17 +34,17 @@ func selection(name, title, procs string) Suite {
 // Suites returns everything that a release must pass. Suites that often find bugs come first, because a fix
 // outdates the results so far.
 func Suites() []Suite {
-	chaosRounds := lines(`round \d+, seed \d+: \d`, `(round \d+, seed \d+: \D|^--- FAIL)`)
+	chaosRounds := lines(`(round \d+, seed \d+): \d+ operations`, `(round \d+, seed \d+|^--- FAIL: \S+):? \D`)
 	return []Suite{
 		{"ci", "Unit, kernel and end-to-end tests", ".ci/run", goTestEvents},
-		target("conformance", "Kubernetes conformance", specs).With("-procs 8"),
+		target("conformance", "Kubernetes conformance", certifiedSpecs).With("-procs 8"),
 		selection("stable", "Other stable specs of all SIGs", "8"),
 		selection("plugins", "CSI, DRA and device plugin specs", "6"),
 		selection("network", "Service and network specs", "8"),
 		selection("networkpolicies", "NetworkPolicy specs", "4"),
 		selection("autoscaling", "Autoscaling specs", "3"),
 		target("gateway-conformance", "Gateway API conformance", goTestLog("build/gateway/suite.log", 1)),
-		target("cyclonus", "Cyclonus' NetworkPolicy cases, without SCTP", lines(`^passed +[\d.]+s`, `^FAILED`)),
+		target("cyclonus", "Cyclonus' NetworkPolicy cases, without SCTP", lines(`^passed +[\d.]+s  (.*)`, `^FAILED +[\d.]+s  (.*)`)),
 		target("test-differential", "The same requests against Kubernetes", goTestEvents),
 
 		target("test-e2e-long", "Upgrades, restores and key rotation", goTestEvents),
@@ -45,20 +52,20 @@ func Suites() []Suite {
 		target("test-random", "Property tests with random seeds", goTestEvents),
 		target("race", "Tests with the race detector", goTestEvents),
 		target("crash-points", "Servers killed at every failpoint", goTestEvents),
-		target("chaos-sim", "Linearizability in virtual time, seeds", lines(`^seed \d+: \d`, `^seed \d+ failed`)),
+		target("chaos-sim", "Linearizability in virtual time, seeds", lines(`^(seed \d+): \d`, `^(seed \d+) failed`)),
 		target("chaos", "Linearizability of real processes, rounds", chaosRounds),
 		target("chaos-compose", "Linearizability in containers, rounds", chaosRounds),
-		target("fuzz", "Fuzz targets", lines(`^  elapsed: `, `^fuzz: \w+ failed`)),
+		target("fuzz", "Fuzz targets", lines(`^(Fuzz\w+ +\S+)\n  elapsed: `, `^fuzz: (\w+) failed`)),
 
 		target("test-hosts", "Docker, firewalls, SELinux and arm64", goTestOutput),
 		target("test-wan", "NAT, latency and packet loss", goTestOutput),
 		target("test-vm", "IPVS, cgroup v2 and kernel WireGuard", goTestOutput),
 		target("test-power", "Power loss", goTestOutput),
-		target("test-package", "The Debian package's life cycle", lines(`^test-package: passed`, `^FAIL: `)),
+		target("test-package", "The Debian package's life cycle", lines(`^(test-package): passed`, `^FAIL: (.*)`)),
 		target("compose-check", "The cluster in containers", goTestEvents),
 		target("test-compose-vm", "The cluster in containers, with IPVS", goTestOutput),
-		target("conformance-ipvs", "The conformance sample with IPVS, as one test", goTestOutput),
-		target("conformance-wan", "The conformance sample behind NAT, as one test", goTestOutput),
+		target("conformance-ipvs", "The conformance sample and Service specs with IPVS", printedSpecs),
+		target("conformance-wan", "The conformance sample behind NAT", printedSpecs),
 
 		target("test-databases", "PostgreSQL, Patroni and Redis", goTestEvents),
 		target("test-docker-compose", "The same projects with Docker Compose", goTestEvents),
