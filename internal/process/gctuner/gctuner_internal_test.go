@@ -152,6 +152,28 @@ func TestHeadroomFitsTheMachine(t *testing.T) {
 	}
 }
 
+func TestMachineMemoryFollowsTheCgroup(t *testing.T) {
+	for _, c := range []struct {
+		name, cgroup, file string
+		want               uint64
+	}{
+		{"a unit", "0::/system.slice/muster.service\n", "system.slice/muster.service/memory.max", 256 * mib},
+		{"its slice", "0::/system.slice/muster.service\n", "system.slice/memory.max", 256 * mib},
+		{"another unit", "0::/system.slice/muster.service\n", "system.slice/cron.service/memory.max", 4096 * mib},
+		{"cgroup v1", "5:cpu:/\n4:memory:/muster\n0::/\n", "memory/muster/memory.limit_in_bytes", 256 * mib},
+		{"a container without a cgroup namespace", "4:memory:/docker/1\n", "memory/memory.limit_in_bytes", 256 * mib},
+	} {
+		got := machineMemory(fstest.MapFS{
+			"proc/meminfo":            {Data: []byte("MemTotal:        4194304 kB\n")},
+			"proc/self/cgroup":        {Data: []byte(c.cgroup)},
+			"sys/fs/cgroup/" + c.file: {Data: []byte("268435456\n")},
+		})
+		if got != c.want {
+			t.Errorf("with a limit on %s: %d MiB, want %d", c.name, got/mib, c.want/mib)
+		}
+	}
+}
+
 func TestAnIdleProcessCollectsOnceForEachRelease(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	debug.FreeOSMemory()

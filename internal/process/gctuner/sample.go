@@ -3,7 +3,9 @@ package gctuner
 import (
 	"fmt"
 	"io/fs"
+	"path"
 	"runtime/metrics"
+	"strings"
 	"time"
 )
 
@@ -42,8 +44,8 @@ func read() sample {
 	}
 }
 
-// machineMemory returns the bytes of memory of the machine, or of the container that the process runs in. It returns 0
-// if that is unknown.
+// machineMemory returns the bytes of memory of the machine, or the lowest limit of the process's cgroup and its
+// ancestors, such as a container or a systemd unit with MemoryMax. It returns 0 if that is unknown.
 func machineMemory(root fs.FS) uint64 {
 	scan := func(file, format string) (n uint64) {
 		text, _ := fs.ReadFile(root, file)
@@ -51,9 +53,18 @@ func machineMemory(root fs.FS) uint64 {
 		return n
 	}
 	memory := scan("proc/meminfo", "MemTotal: %d") << 10
-	for _, file := range []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"} {
-		if limit := scan(file, "%d"); limit > 0 {
-			memory = min(memory, limit)
+	cgroups, _ := fs.ReadFile(root, "proc/self/cgroup")
+	for _, hierarchy := range []struct{ controller, mount, file string }{
+		{"", "sys/fs/cgroup", "memory.max"}, {"memory", "sys/fs/cgroup/memory", "memory.limit_in_bytes"},
+	} {
+		_, own, _ := strings.Cut(string(cgroups), ":"+hierarchy.controller+":/")
+		own, _, _ = strings.Cut(own, "\n")
+		dir := hierarchy.mount
+		for name := range strings.SplitSeq("/"+own, "/") {
+			dir = path.Join(dir, name)
+			if limit := scan(path.Join(dir, hierarchy.file), "%d"); limit > 0 {
+				memory = min(memory, limit)
+			}
 		}
 	}
 	return memory
