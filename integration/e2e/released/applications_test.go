@@ -59,22 +59,13 @@ type session struct {
 
 func (s session) run(command string) string {
 	s.Helper()
-	out, err := s.shell.Run(s.Context(), command)
-	if err != nil {
-		s.Fatalf("%s: %v\n%s", command, err, out)
-	}
-	return strings.TrimSpace(out)
+	return s.shell.Must(s, command)
 }
 
-// await repeats a command until its output contains want.
+// await pauses before each attempt, to leave CPU time for the upgrade.
 func (s session) await(command, want string) {
 	s.Helper()
-	poll.NoError(s, func() error {
-		if out, _ := s.shell.Run(s.Context(), "sleep 0.5; "+command); !strings.Contains(out, want) {
-			return fmt.Errorf("%s: no %q in\n%s", command, want, out)
-		}
-		return nil
-	})
+	s.shell.Wait(s, "sleep 0.5; "+command, want)
 }
 
 // request sends requests from the node to the address that a command prints, each on a new connection. The returned function

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
-	"github.com/musterhq/muster/internal/testing/poll"
 )
 
 // shop is the tutorial's application in a dedicated cluster.
@@ -41,26 +40,12 @@ func (s shop) in(t testing.TB) shop {
 
 func (s shop) run(command string) string {
 	s.Helper()
-	out, err := s.shell.Run(s.Context(), command)
-	if err != nil {
-		s.Fatalf("%s: %v\n%s", command, err, out)
-	}
-	return strings.TrimSpace(out)
+	return s.shell.Must(s, command)
 }
 
-// await repeats a command until its output contains all texts.
-func (s shop) await(command string, texts ...string) (out string) {
+func (s shop) await(command string, texts ...string) string {
 	s.Helper()
-	poll.NoError(s, func() error {
-		out, _ = s.shell.Run(s.Context(), command)
-		for _, text := range texts {
-			if !strings.Contains(out, text) {
-				return fmt.Errorf("%s: no %q in\n%s", command, text, out)
-			}
-		}
-		return nil
-	})
-	return out
+	return s.shell.Wait(s, command, texts...)
 }
 
 // awaitStatus waits for texts in the status, in which single spaces separate the columns.

@@ -3,10 +3,12 @@ package harness
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/internal/testing/poll"
@@ -35,6 +37,31 @@ func (c *Cluster) Shell(t testing.TB, env ...string) Shell {
 func (s Shell) Run(ctx context.Context, command string) (string, error) {
 	out, _, err := s.Streams(ctx, "exec 2>&1\n"+command)
 	return out, err
+}
+
+// Must is like Run, but ends the test if the command fails. It trims the output.
+func (s Shell) Must(t testing.TB, command string) string {
+	t.Helper()
+	out, err := s.Run(t.Context(), command)
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+	return strings.TrimSpace(out)
+}
+
+// Wait repeats a command until its output contains all texts, whatever its exit status is.
+func (s Shell) Wait(t testing.TB, command string, texts ...string) (out string) {
+	t.Helper()
+	poll.NoError(t, func() error {
+		out, _ = s.Run(t.Context(), command)
+		for _, text := range texts {
+			if !strings.Contains(out, text) {
+				return fmt.Errorf("%s: no %q in\n%s", command, text, out)
+			}
+		}
+		return nil
+	})
+	return out
 }
 
 // Streams runs a command and returns its standard output and standard error.
