@@ -30,12 +30,12 @@ func (c Checkout) gitOnSources(ctx context.Context, args ...string) (string, err
 
 // candidate returns the last commit that changed the sources. It fails if the sources have uncommitted changes.
 func (c Checkout) candidate(ctx context.Context) (string, error) {
-	changes, err := c.gitOnSources(ctx, "status", "--porcelain")
+	changes, err := c.gitOnSources(ctx, "status", "--porcelain", "--untracked-files=normal")
 	if err != nil {
 		return "", err
 	}
 	if changes != "" {
 		return "", fmt.Errorf("results describe a commit, so commit or stash these changes:\n%s", changes)
 	}
-	return c.gitOnSources(ctx, "log", "-1", "--format=%H")
+	return c.gitOnSources(ctx, "log", "-1", "--no-show-signature", "--format=%H")
 }

@@ -14,7 +14,7 @@ const commitAll = "git add -A; git -c user.name=test -c user.email=test@example.
 
 func newCheckout(t *testing.T) Checkout {
 	c := Checkout(t.TempDir())
-	c.shell(t, "git init -q; echo build >.gitignore; mkdir -p build/test; "+commitAll)
+	c.shell(t, "git init -q; git config status.showUntrackedFiles no; echo build >.gitignore; mkdir -p build/test; "+commitAll)
 	return c
 }
 
@@ -88,7 +88,7 @@ func TestSuiteWithoutFreshPassesFails(t *testing.T) {
 	for command, want := range map[string]string{pass: "", "true": "the suite reported no results", pass + fail: "tests failed", pass + "false": "exit status 1"} {
 		c := newCheckout(t)
 		c.shell(t, pass)
-		if err := c.Run(t.Context(), []Suite{{Name: "a", Command: command, report: goTestEvents}}, false, io.Discard); err != nil {
+		if err := c.Run(t.Context(), []Suite{{Name: "a", Command: command, report: goTestEvents("x")}}, false, io.Discard); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := c.load("a"); err != nil || r.Error != want {

@@ -49,8 +49,6 @@ func (f format) read(c Checkout, log string, r *Result) (err error) {
 }
 
 var (
-	// goTestEvents are the files of scripts/go-test.
-	goTestEvents = format{"build/test/*.json", func(report []byte, r *Result) error { return countTests(report, 0, r) }}
 	// goTestOutput is the output of go test -v.
 	goTestOutput = goTestLog("", 0)
 	specs        = format{"build/conformance/specs.json", countSpecs}
@@ -64,6 +62,11 @@ var (
 	// printedSpecs are the conformance specs in the output of a Go test that runs integration/cmd/conformance.
 	printedSpecs = lines(`^passed +[\d.]+s  (.*)`, `^(?:(?:failed|unasked) +[\d.]+s  |skipped +\d+ specs: |--- FAIL: )(.*)`)
 )
+
+// goTestEvents are the files that scripts/go-test writes for the names that match a glob pattern.
+func goTestEvents(names string) format {
+	return format{"build/test/" + names + ".json", func(report []byte, r *Result) error { return countTests(report, 0, r) }}
+}
 
 // goTestLog is a file with the output of go test -v. For depth, see countTests.
 func goTestLog(file string, depth int) format {

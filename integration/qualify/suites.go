@@ -15,6 +15,9 @@ func target(name, title string, report format) Suite {
 	return Suite{name, title, "make " + name, report}
 }
 
+// goTests is a make target that runs scripts/go-test.
+func goTests(name, title string) Suite { return target(name, title, goTestEvents(name)) }
+
 // With returns the suite with additional arguments for its make target.
 func (s Suite) With(args string) Suite {
 	args = strings.ReplaceAll(args, "'", `'\''`)
@@ -36,7 +39,7 @@ func selection(name, title, procs string) Suite {
 func Suites() []Suite {
 	chaosRounds := lines(`(round \d+, seed \d+): \d+ operations`, `(round \d+, seed \d+|^--- FAIL: \S+):? \D`)
 	return []Suite{
-		{"ci", "Unit, kernel and end-to-end tests", ".ci/run", goTestEvents},
+		{"ci", "Unit, kernel and end-to-end tests", ".ci/run", goTestEvents("*")},
 		target("conformance", "Kubernetes conformance", certifiedSpecs).With("-procs 8"),
 		selection("stable", "Other stable specs of all SIGs", "8"),
 		selection("plugins", "CSI, DRA and device plugin specs", "6"),
@@ -45,13 +48,13 @@ func Suites() []Suite {
 		selection("autoscaling", "Autoscaling specs", "3"),
 		target("gateway-conformance", "Gateway API conformance", goTestLog("build/gateway/suite.log", 1)),
 		target("cyclonus", "Cyclonus' NetworkPolicy cases, without SCTP", lines(`^passed +[\d.]+s  (.*)`, `^FAILED +[\d.]+s  (.*)`)),
-		target("test-differential", "The same requests against Kubernetes", goTestEvents),
+		goTests("test-differential", "The same requests against Kubernetes"),
 
-		target("test-e2e-long", "Upgrades, restores and key rotation", goTestEvents),
-		target("test-kernel-long", "Disk faults and long simulations", goTestEvents),
-		target("test-random", "Property tests with random seeds", goTestEvents),
-		target("race", "Tests with the race detector", goTestEvents),
-		target("crash-points", "Servers killed at every failpoint", goTestEvents),
+		goTests("test-e2e-long", "Upgrades, restores and key rotation"),
+		goTests("test-kernel-long", "Disk faults and long simulations"),
+		goTests("test-random", "Property tests with random seeds"),
+		goTests("race", "Tests with the race detector"),
+		goTests("crash-points", "Servers killed at every failpoint"),
 		target("chaos-sim", "Linearizability in virtual time, seeds", lines(`^(seed \d+): \d`, `^(seed \d+) failed`)),
 		target("chaos", "Linearizability of real processes, rounds", chaosRounds),
 		target("chaos-compose", "Linearizability in containers, rounds", chaosRounds),
@@ -62,19 +65,19 @@ func Suites() []Suite {
 		target("test-vm", "IPVS, cgroup v2 and kernel WireGuard", goTestOutput),
 		target("test-power", "Power loss", goTestOutput),
 		target("test-package", "The Debian package's life cycle", lines(`^(test-package): passed`, `^FAIL: (.*)`)),
-		target("compose-check", "The cluster in containers", goTestEvents),
+		goTests("compose-check", "The cluster in containers"),
 		target("test-compose-vm", "The cluster in containers, with IPVS", goTestOutput),
 		target("conformance-ipvs", "The conformance sample and Service specs with IPVS", printedSpecs),
 		target("conformance-wan", "The conformance sample behind NAT", printedSpecs),
 
-		target("test-databases", "PostgreSQL, Patroni and Redis", goTestEvents),
-		target("test-docker-compose", "The same projects with Docker Compose", goTestEvents),
+		goTests("test-databases", "PostgreSQL, Patroni and Redis"),
+		goTests("test-docker-compose", "The same projects with Docker Compose"),
 		target("test-envtest", "Other projects' envtest suites", goTestOutput),
-		target("test-helm", "Helm and Flux", goTestEvents),
-		target("test-login", "OIDC login", goTestEvents),
-		target("test-monitoring", "The same queries against Prometheus", goTestEvents),
-		target("test-operators", "Third-party operators", goTestEvents),
-		target("test-plugins", "Third-party CSI drivers and device plugins", goTestEvents),
+		goTests("test-helm", "Helm and Flux"),
+		goTests("test-login", "OIDC login"),
+		goTests("test-monitoring", "The same queries against Prometheus"),
+		goTests("test-operators", "Third-party operators"),
+		goTests("test-plugins", "Third-party CSI drivers and device plugins"),
 		target("test-promql", "Prometheus' PromQL tests", goTestOutput).With("-v"),
 		target("screenshots", "Accessibility of the dashboard", goTestOutput),
 		target("soak", "Two hours of churn, rollouts and backups", goTestOutput),
