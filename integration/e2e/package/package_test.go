@@ -53,7 +53,11 @@ func read(t *testing.T, path string) string {
 // buildPackages returns a directory with a release for this architecture.
 func buildPackages(t testing.TB) string {
 	t.Helper()
-	out := t.TempDir()
+	return buildPackagesIn(t, t.TempDir())
+}
+
+func buildPackagesIn(t testing.TB, out string) string {
+	t.Helper()
 	run(t, harness.Root(), "make", "--no-print-directory", "package", "ARCH=amd64", "OUT="+out, "URL="+releaseURL)
 	return out
 }
@@ -74,9 +78,12 @@ func TestPackages(t *testing.T) {
 		}
 	})
 	t.Run("reproducible", func(t *testing.T) {
-		if first, second := read(t, filepath.Join(out, "SHA256SUMS")), read(t, filepath.Join(buildPackages(t), "SHA256SUMS")); first != second {
+		shared := t.TempDir()
+		run(t, shared, "sh", "-c", "chmod g+s . && mkdir muster-main stage")
+		if first, second := read(t, filepath.Join(out, "SHA256SUMS")), read(t, filepath.Join(buildPackagesIn(t, shared), "SHA256SUMS")); first != second {
 			t.Errorf("two builds differ:\n%s\n%s", first, second)
 		}
+		run(t, shared, "ls", "muster-main", "stage")
 	})
 	t.Run("SBOM", func(t *testing.T) {
 		var bom struct{ Components []struct{ PURL string } }
