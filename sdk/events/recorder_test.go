@@ -3,6 +3,7 @@ package events_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -158,6 +159,26 @@ func TestDeletedEventIsMadeAgain(t *testing.T) {
 			if err := sdk.Delete[*corev1.Event](t.Context(), c, "web", all[0].Name, sdk.DeleteOptions{}); err != nil {
 				t.Fatal(err)
 			}
+		}
+	})
+}
+
+func TestTerminatingNamespaceLogsNoWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sdktest.New(t).Client(t)
+		if _, err := sdk.Create(t.Context(), c, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "web", Finalizers: []string{"example.com/keep"}}}); err != nil {
+			t.Fatal(err)
+		}
+		if err := sdk.Delete[*corev1.Namespace](t.Context(), c, "", "web", sdk.DeleteOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		var log strings.Builder
+		r := events.New(events.Config{Client: c, Component: "kubelet", Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		r.Event(pod, corev1.EventTypeNormal, "Killing", "Stopping container main")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := r.Run(ctx); err != nil || log.Len() > 0 || len(list(t, c)) > 0 {
+			t.Errorf("Run: %v, log %q, events %v; want no error, log or event", err, &log, list(t, c))
 		}
 	})
 }

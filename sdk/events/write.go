@@ -55,7 +55,8 @@ func (r *Recorder) write(ctx context.Context, batch []*entry) {
 			r.written.Remove(e.key)
 			err = r.create(ctx, e)
 		}
-		if err != nil && ctx.Err() == nil {
+		// A terminating namespace routinely rejects the events about its stopping pods.
+		if err != nil && ctx.Err() == nil && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 			ev := e.event
 			r.log.Warn("event write failed", "event", ev.Namespace+"/"+ev.Name, "reason", ev.Reason, "error", err)
 		}
