@@ -55,7 +55,8 @@ func TestRead(t *testing.T) {
 	failed["Failure"] = map[string]any{"Message": "no answer\nsecond line", "Location": map[string]any{"FileName": "/a/pods.go", "LineNumber": 7}}
 	unable := spec("skipped", "sig-node", "needs a GPU", "Conformance")
 	unable["Failure"] = map[string]any{"Message": "no GPU here"}
-	input := report(t, failed, unable,
+	cleanup := map[string]any{"LeafNodeType": "AfterSuite", "State": "failed", "Failure": map[string]any{"Message": "leaked"}}
+	input := report(t, failed, unable, cleanup, map[string]any{"LeafNodeType": "BeforeSuite", "State": "passed"},
 		spec("passed", "sig-node", "runs", "Conformance"), spec("skipped", "sig-node", "is left out", "Conformance"),
 		spec("skipped", "sig-node", "is too late", "Conformance"), spec("skipped", "sig-apps", "is out of focus", "Conformance"),
 		spec("passed", "sig-node", "is no conformance spec"))
@@ -68,6 +69,7 @@ func TestRead(t *testing.T) {
 		{"[sig-node] Pods is too late", conformance.Unasked, "the run ended before it", s},
 		{"[sig-node] Pods needs a GPU", conformance.Skipped, "by the suite: no GPU here", s},
 		{"[sig-node] Pods runs", conformance.Passed, "", s},
+		{"[suite] AfterSuite", conformance.Failed, "leaked", 0},
 	}
 	if err != nil || !cmp.Equal(got, want) {
 		t.Fatalf("%v: %s", err, cmp.Diff(want, got))

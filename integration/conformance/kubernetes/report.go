@@ -73,6 +73,9 @@ func Read(r io.Reader, choice Choice, skips []Skip, focus *regexp.Regexp) ([]Spe
 			if report.LeafNodeType == "It" && choice.has(labels) && files.MatchString(report.LeafNodeLocation.FileName) {
 				specs = append(specs, report.spec(skips, focus))
 			}
+			if report.LeafNodeType != "It" && report.Failure.Message != "" { // The suite's setup or cleanup failed.
+				specs = append(specs, Spec{"[suite] " + report.LeafNodeType, Failed, firstLine(report.Failure.Message), report.RunTime})
+			}
 		}
 	}
 	slices.SortFunc(specs, func(a, b Spec) int { return strings.Compare(a.Name, b.Name) })
