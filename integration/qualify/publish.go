@@ -68,14 +68,17 @@ type recordedSuite struct {
 	*Result
 }
 
-// tests returns the suites that have a result, except for benchmarks.
+// tests returns all suites except the benchmarks. A suite that has not run with its own command has no Result.
 func (c Checkout) tests() (all []recordedSuite, err error) {
 	for _, s := range Suites() {
 		r, err := c.load(s.Name)
 		if err != nil {
 			return nil, err
 		}
-		if r != nil && s.Title != "" {
+		if r != nil && r.Command != s.Command {
+			r = nil
+		}
+		if s.Title != "" {
 			all = append(all, recordedSuite{s, r})
 		}
 	}
