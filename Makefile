@@ -6,7 +6,7 @@ DATA_DIR   ?= /var/lib/muster-dev/$(NAME)
 VERSION    ?= $(shell scripts/version)
 COMMIT     ?= $(shell git rev-parse --short=8 HEAD 2>/dev/null || echo unknown)
 # The commit's date, so that builds are reproducible.
-DATE       ?= $(shell TZ=UTC0 git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null || echo 1970-01-01T00:00:00Z)
+DATE       ?= $(shell TZ=UTC0 git log -1 --no-show-signature --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null || echo 1970-01-01T00:00:00Z)
 STAMP      := github.com/musterhq/muster/internal/version
 LDFLAGS    := -s -w -X $(STAMP).Version=$(VERSION) -X $(STAMP).Commit=$(COMMIT) -X $(STAMP).Date=$(DATE)
 # Fewer garbage collections speed up the compiler. It then needs up to 0.5 GB per core; the linker needs 1.6 GB.
