@@ -92,6 +92,25 @@ func TestSleepingServiceIsRunning(t *testing.T) {
 	})
 }
 
+func TestUpLetsNodesWithdrawOldPods(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		update := func() time.Duration {
+			start := time.Now()
+			c.must(c.up("services: {web: {image: healthy}}", options{ForceRecreate: true}))
+			return time.Since(start)
+		}
+		update()
+		alone := update()
+		old := list[*corev1.Pod](c.Context(), c)[0]
+		old.Finalizers = []string{"example.com/slow"}
+		_, err := c.api.Transact(c.Context(), sdk.UpdateOp(old))
+		c.must(err)
+		if delay := update() - alone; delay < 400*time.Millisecond || delay > time.Second {
+			c.Errorf("a terminating pod delayed the command by %v, want half a second", delay)
+		}
+	})
+}
+
 func TestWithoutWait(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		file := c.load(`

@@ -39,6 +39,8 @@ const (
 	crashPatience = 15 * time.Second
 	// A new container without a health check must keep running for this long, as with Docker Compose.
 	firstRun, laterRun = 500 * time.Millisecond, 2 * time.Second
+	// withdrawal lets the nodes remove a terminating pod from its Services, so that it gets no request after the command.
+	withdrawal = 500 * time.Millisecond
 )
 
 // verdict is how far a service is from a goal.
@@ -101,6 +103,9 @@ func evaluate(s snapshot, stored sdk.Object, of service, g goal) verdict {
 	case r.observed && reached >= r.desired && len(r.old) == 0 && !r.surplus:
 		if g == working && r.state != nil && !r.state.Phase.Final() {
 			return verdict{text: "checking the update"}
+		}
+		if leaving >= 0 {
+			best.hold = max(best.hold, withdrawal)
 		}
 		return verdict{done: true, hold: best.hold, text: cmp.Or(best.text, "no replicas")}
 	case r.failure != "" && v.fault != nil:
