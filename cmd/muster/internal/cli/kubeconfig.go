@@ -50,7 +50,7 @@ data directory.`,
   muster kubeconfig --server https://api.example.com:6443 --output admin.kubeconfig
 
   # Connect through an SSH tunnel
-  ssh -N -L 7443:localhost:6443 server1 &
+  ssh -f -N -L 7443:localhost:6443 server1
   muster kubeconfig --server https://localhost:7443 --output tunnel.kubeconfig`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
