@@ -72,6 +72,29 @@ func TestDiscovery(t *testing.T) {
 	}
 }
 
+// The hashes are those that Kubernetes publishes.
+func TestStorageVersionHashes(t *testing.T) {
+	t.Parallel()
+	client := discovery.NewDiscoveryClientForConfigOrDie(loopback.Start(t).Config(pki.AdminIdentity()))
+	for _, c := range []struct{ version, resource, want string }{
+		{"v1", "pods", "xPOwRZ+Yhw8="},
+		{"v1", "pods/status", ""},
+		{"v1", "componentstatuses", ""},
+		{"autoscaling/v1", "horizontalpodautoscalers", "qwQve8ut294="},
+		{"events.k8s.io/v1", "events", "r2yiGXH7wu8="},
+		{"authentication.k8s.io/v1", "tokenreviews", ""},
+	} {
+		list, err := client.ServerResourcesForGroupVersion(c.version)
+		if err != nil {
+			t.Fatal(err)
+		}
+		i := slices.IndexFunc(list.APIResources, func(r metav1.APIResource) bool { return r.Name == c.resource })
+		if got := list.APIResources[i].StorageVersionHash; got != c.want {
+			t.Errorf("%s %s has the hash %q, want %q", c.version, c.resource, got, c.want)
+		}
+	}
+}
+
 // resourcesOf is a line for each resource and subresource, sorted.
 func resourcesOf(t *testing.T, client discovery.DiscoveryInterface) []string {
 	t.Helper()

@@ -1,6 +1,8 @@
 package rest
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"maps"
 	"net/http"
 	"slices"
@@ -110,7 +112,7 @@ func (h *Handler) resourceList(w http.ResponseWriter, r *http.Request, gv schema
 func resourcesOf(k *registry.Kind) []metav1.APIResource {
 	out := []metav1.APIResource{{
 		Name: k.Resource, SingularName: k.Singular, Namespaced: k.Namespaced, Kind: k.GVK.Kind,
-		Verbs: k.Verbs, ShortNames: k.ShortNames, Categories: k.Categories,
+		Verbs: k.Verbs, ShortNames: k.ShortNames, Categories: k.Categories, StorageVersionHash: storageVersionHash(k),
 	}}
 	for _, sub := range k.Subresources {
 		res := metav1.APIResource{Name: k.Resource + "/" + sub.Name, Namespaced: k.Namespaced, Kind: sub.GVK.Kind, Verbs: sub.Verbs}
@@ -120,6 +122,20 @@ func resourcesOf(k *registry.Kind) []metav1.APIResource {
 		out = append(out, res)
 	}
 	return out
+}
+
+// storageVersionHash changes with a kind's storage version, so that a client can migrate the stored objects.
+func storageVersionHash(k *registry.Kind) string {
+	switch {
+	case !slices.Contains(k.Verbs, "watch"): // The kind is not stored.
+		return ""
+	case k.Conversion != nil:
+		k = k.Conversion.Stored
+	case k.Stored != nil:
+		k = k.Stored.Kind
+	}
+	sum := sha256.Sum256([]byte(k.GVK.Group + "/" + k.GVK.Version + "/" + k.GVK.Kind))
+	return base64.StdEncoding.EncodeToString(sum[:8])
 }
 
 func (h *Handler) paths() []string {
