@@ -228,6 +228,9 @@ func (h *Handler) serveCaller(w *responseWriter, r *http.Request) error {
 	if err := h.authorizePath(r); err != nil {
 		return err
 	}
+	if _, err := timeoutOf(r); err != nil && !isWatch(r) {
+		return err
+	}
 	if document, ok := h.documents[r.URL.Path]; ok {
 		document.ServeHTTP(w, r)
 		return nil

@@ -167,6 +167,8 @@ func TestMalformedRequests(t *testing.T) {
 			`PatchOptions.meta.k8s.io "" is invalid: force: Forbidden: may not be specified for non-apply patch`},
 		{"timeout", "GET", cms + "?timeout=soon", "", nil, 400, badRequest,
 			`invalid timeout specified in the request URL - time: invalid duration "soon"`},
+		{"timeout of a document", "GET", "/version?timeout=soon", "", nil, 400, badRequest,
+			`invalid timeout specified in the request URL - time: invalid duration "soon"`},
 		{"limit", "GET", cms + "?limit=few", "", nil, 400, badRequest, `strconv.ParseInt: parsing "few": invalid syntax`},
 		{"watch's timeout", "GET", cms + "?watch=1&timeoutSeconds=x", "", nil, 400, badRequest, `strconv.ParseInt: parsing "x": invalid syntax`},
 		{"label selector", "GET", cms + "?labelSelector=a==b==c", "", nil, 400, badRequest, "unable to parse requirement: found '==', expected: ',' or 'end of string'"},
