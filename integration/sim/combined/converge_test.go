@@ -89,6 +89,7 @@ func (w *world) cleanUp() {
 		time.Sleep(time.Second)
 	}
 	_ = w.inflict("repair")
+	w.mark("troubled") // The Ingress disappears before the pods do.
 	_ = sdk.Delete[*networkingv1.Ingress](w.ctx, w.client, w.namespace, name, sdk.DeleteOptions{})
 	_ = w.deleteWorkload()
 	w.await("leftovers", time.Minute, func() bool {
