@@ -122,7 +122,7 @@ func (r *Runtime) start(ctx context.Context, s sandboxRecord, ctr client.Contain
 		r.reweigh(s.CgroupPath)
 		// Taken before the start: a short process may have ended right after it.
 		rec.StartedAt = time.Now()
-		if err = task.Start(ctx); err == nil {
+		if err = startTask(ctx, task); err == nil {
 			if err := r.state.writeExit(podUID, ctr.ID(), rec); err != nil {
 				return runtime.Container{}, err
 			}
@@ -142,16 +142,33 @@ func (r *Runtime) start(ctx context.Context, s sandboxRecord, ctr client.Contain
 	return r.inspect(ctx, podUID, ctr)
 }
 
-// newTaskGrace is how long the creation of a task may continue after it was cancelled.
-const newTaskGrace = 10 * time.Second
+// taskGrace is how long the creation or the start of a task may continue after it was cancelled.
+const taskGrace = 10 * time.Second
+
+// withTaskGrace returns a context that ends taskGrace after ctx.
+func withTaskGrace(ctx context.Context) (context.Context, context.CancelFunc) {
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(taskGrace, cancel) })
+	return lasting, func() { stop(); cancel() }
+}
 
 // newTask lets runc finish when ctx ends. If the call is cancelled, containerd forgets the task
 // while runc still runs in the container's cgroup. The new task has not run its program yet.
 func newTask(ctx context.Context, ctr client.Container, io cio.Creator, opts ...client.NewTaskOpts) (client.Task, error) {
-	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	ctx, cancel := withTaskGrace(ctx)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(newTaskGrace, cancel) })()
-	return ctr.NewTask(lasting, io, opts...)
+	return ctr.NewTask(ctx, io, opts...)
+}
+
+// startTask waits for a start that it has requested, even if ctx ends. Otherwise the container could begin to run after
+// the pod's termination has found nothing to stop.
+func startTask(ctx context.Context, task client.Task) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	ctx, cancel := withTaskGrace(ctx)
+	defer cancel()
+	return task.Start(ctx)
 }
 
 // startMessage returns runc's error on one line, as containerd's CRI plugin does.

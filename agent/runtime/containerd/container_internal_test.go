@@ -35,3 +35,24 @@ func TestCancelledTaskCreationFinishesUnlessItHangs(t *testing.T) {
 		}
 	})
 }
+
+// slowTask takes two seconds to start.
+type slowTask struct{ client.Task }
+
+func (slowTask) Start(ctx context.Context) error {
+	_, err := slowContainer{takes: 2 * time.Second}.NewTask(ctx, nil)
+	return err
+}
+
+func TestCancelledStartFinishesOnlyIfItHasBegun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := startTask(ctx, slowTask{}); err != nil {
+			t.Errorf("cancelled during the start: %v", err)
+		}
+		if err := startTask(ctx, slowTask{}); err == nil {
+			t.Error("the task started although the call was already cancelled")
+		}
+	})
+}

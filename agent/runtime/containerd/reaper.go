@@ -74,7 +74,7 @@ func (r *Runtime) startReaper(ctx context.Context, s sandboxRecord) (*reaper, er
 	if err != nil {
 		return nil, err
 	}
-	if err := task.Start(ctx); err != nil {
+	if err := startTask(ctx, task); err != nil {
 		return nil, err
 	}
 	p := &reaper{Pid: int(task.Pid())}
