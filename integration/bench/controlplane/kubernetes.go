@@ -51,7 +51,9 @@ func (c *ControlPlane) StartKubernetes(ctx context.Context, benchmark bool, flag
 	if err := c.Await(ctx, "/readyz"); err != nil {
 		return err
 	}
-	if err := errors.Join(run("kube-scheduler", flags, client), run("kube-controller-manager", flags, client, controllers)); err != nil {
+	// With this feature, the scheduler waits forever for an alpha API that is not served.
+	scheduler := []string{"--feature-gates=DRADeviceTaints=false"}
+	if err := errors.Join(run("kube-scheduler", flags, client, scheduler), run("kube-controller-manager", flags, client, controllers)); err != nil {
 		return err
 	}
 	return c.Await(ctx, defaultAccount)

@@ -45,6 +45,16 @@
   reason: Pod-level requests get their defaults after the fields are tracked.
   version: The feature gate PodLevelResourcesFixDefaulting is on.
 - difference: value
+  field: spec.resources.requests.memory
+  request: ^Pod/.* /spec/resources
+  reason: Pod-level requests get defaults even if the pod has no pod-level limits.
+  version: The feature gate PodLevelResourcesFixDefaulting is on.
+- difference: value
+  field: status.qosClass
+  request: ^Pod/.* /spec/resources = \{\}
+  reason: Empty pod-level resources do not decide the QoS class.
+  version: The feature gate PodLevelResourcesFixKubeletQOSClass is on.
+- difference: value
   field: metadata.managedFields.*f:spec.f:devices
   request: ^ResourceSlice/
   reason: An empty list of devices is omitted.
