@@ -1,5 +1,5 @@
 apiVersion: gateway.networking.k8s.io/v1
-date: "2026-12-25T20:32:26Z"
+date: "2026-12-31T03:21:21Z"
 gatewayAPIChannel: standard
 gatewayAPIVersion: v1.6.3
 implementation:
@@ -8,7 +8,7 @@ implementation:
   organization: musterhq
   project: muster
   url: https://github.com/musterhq/muster
-  version: "23264e02"
+  version: v0.4.0+20261231031708.2db032a1
 kind: ConformanceReport
 mode: default
 profiles:
