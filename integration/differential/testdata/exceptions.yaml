@@ -55,6 +55,11 @@
   reason: Empty pod-level resources do not decide the QoS class.
   version: The feature gate PodLevelResourcesFixKubeletQOSClass is on.
 - difference: value
+  field: status.conditions(.Unused)?
+  request: ': persistentvolumeclaims/'
+  reason: PVCs have the condition Unused.
+  version: The feature gate PersistentVolumeClaimUnusedSinceTime is on.
+- difference: value
   field: metadata.managedFields.*f:spec.f:devices
   request: ^ResourceSlice/
   reason: An empty list of devices is omitted.
