@@ -228,8 +228,11 @@ func (h *Handler) serveCaller(w *responseWriter, r *http.Request) error {
 	if err := h.authorizePath(r); err != nil {
 		return err
 	}
-	if _, err := timeoutOf(r); err != nil && !isWatch(r) {
-		return err
+	if _, err := timeoutOf(r); err != nil {
+		// Requests for resources are checked later, because streams and proxies ignore the parameter.
+		if parseRoutePrefix(r.URL.Path).resource == "" {
+			return err
+		}
 	}
 	if document, ok := h.documents[r.URL.Path]; ok {
 		document.ServeHTTP(w, r)

@@ -90,6 +90,7 @@ func TestProxy(t *testing.T) {
 		want         string
 	}{
 		{"GET", "pods/web/proxy/a/b?c=d&watch=true", 200, `GET /a/b?c=d&watch=true  "" forwarded="` + base + `pods/web/proxy/a/b"`},
+		{"GET", "pods/web/proxy/a?timeout=30", 200, `GET /a?timeout=30  "" forwarded="` + base + `pods/web/proxy/a"`},
 		{"POST", "pods/web:" + port + "/proxy/a/", 200, `POST /a/ text "" forwarded="` + base + `pods/web:` + port + `/proxy/a/"`},
 		{"DELETE", "services/svc:http/proxy/a", 200, `DELETE /a text`},
 		{"PUT", "services/http:svc:80/proxy/", 200, `PUT / text`},
