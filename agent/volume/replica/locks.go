@@ -34,7 +34,8 @@ func (l *locks) acquire(ctx context.Context, preempt bool, keys ...string) (_ co
 		}
 		other := l.held[keys[i]]
 		l.mu.Unlock()
-		if preempt {
+		// A transfer that its sender has canceled can arrive after the transfer that replaces it.
+		if preempt && ctx.Err() == nil {
 			other.cancel(errPreempted)
 		}
 		if !wait.For(ctx, other.done, wait.Forever) {
