@@ -100,6 +100,8 @@ var masks = []struct {
 	{regexp.MustCompile(`\b[bcdfghjklmnpqrstvwxz24-9]{6,10}\b`), "HASH"},
 	{regexp.MustCompile(`-[bcdfghjklmnpqrstvwxz24-9]{5}\b`), "-SUFFIX"},
 	{regexp.MustCompile(`\bfake-node-\d`), "NODE"},
+	// Kubernetes keeps a Deployment's first Progressing condition if the new pods exist before it has counted them as missing.
+	{regexp.MustCompile(`^(NewReplicaSetCreated|ReplicaSetUpdated|Created new replica set ".*"|ReplicaSet ".*" is progressing\.)$`), "PROGRESSING"},
 }
 
 // cellMask matches the ages and node ports in a table.

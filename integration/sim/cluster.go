@@ -253,13 +253,14 @@ func (c *Cluster) Eventually(within time.Duration, f func(ctx context.Context) e
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
+	deadline, _ := ctx.Deadline()
 	var last error
 	for {
 		err := f(ctx)
 		if err == nil {
 			return
 		}
-		if last == nil || ctx.Err() == nil { // else it says only that time is up
+		if last == nil || time.Now().Before(deadline) { // A later error reports only the timeout.
 			last = err
 		}
 		select {

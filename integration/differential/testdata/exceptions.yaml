@@ -108,6 +108,11 @@
   request: ^Pod/minimal create /spec/volumes/0/(fc|flexVolume|iscsi) =
   reason: No node can mount the volume, and Muster warns about that.
   documented: You get a warning for such a volume in a pod
+- difference: warning
+  field: Warning
+  request: '^volumes: DELETE .*/persistentvolumeclaims/late'
+  reason: Replacing the pods of a deleted PVC loses its data, and Muster warns about that.
+  documented: The API server warns a client that deletes a PVC or PersistentVolume in use
 
 # Input that Kubernetes accepts, and then ignores or cannot act on.
 - difference: rejected
