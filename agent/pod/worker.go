@@ -118,7 +118,7 @@ func (w *worker) set(pod *corev1.Pod) {
 	if old == nil && podsleep.Sleeping(pod) {
 		w.sleeper.Holds.AssumeAsleep()
 	}
-	if old != nil && !needsSync(old, pod) && !(podstate.MarkedLost(pod) && !podstate.MarkedLost(old)) {
+	if old != nil && !needsSync(old, pod) && !podstate.MarkedLost(pod) {
 		return
 	}
 	if old != nil && shortensTermination(old, pod) && w.interrupt != nil {

@@ -62,12 +62,11 @@ func (s *Writer) write(pod *corev1.Pod, status corev1.PodStatus) {
 }
 
 // rewrite submits a status that another component has overwritten. It is written again unless pod is older
-// than the last write.
+// than the last write. A pending write is no exception, because the server may have applied it already.
 func (s *Writer) rewrite(pod *corev1.Pod, status corev1.PodStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.latest != nil && sameStatus(*s.latest, status) &&
-		(s.pending != nil || newer(pod.ResourceVersion, s.version) != pod.ResourceVersion || pod.ResourceVersion == s.version) {
+	if s.latest != nil && sameStatus(*s.latest, status) && newer(pod.ResourceVersion, s.version) == s.version {
 		return
 	}
 	s.store(pod, status)

@@ -1,0 +1,54 @@
+package status
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// slowAPI responds to each write with the next resourceVersion that the test sends.
+type slowAPI chan string
+
+func (a slowAPI) UpdateStatus(ctx context.Context, _ *corev1.Pod) (string, error) {
+	select {
+	case version := <-a:
+		return version, nil
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+}
+
+func (a slowAPI) respond(version string) (written bool) {
+	synctest.Wait()
+	select {
+	case a <- version:
+		return true
+	default:
+		return false
+	}
+}
+
+func TestStatusOverwrittenBeforeTheResponseIsRewritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api, running := make(slowAPI), corev1.PodStatus{Phase: corev1.PodRunning}
+		at := func(version string) *corev1.Pod {
+			return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: version}}
+		}
+		w := NewWriter(api, slog.New(slog.DiscardHandler))
+		go w.Run(t.Context())
+		w.rewrite(at("10"), running)
+		synctest.Wait()
+		w.rewrite(at("12"), running)
+		if !api.respond("11") || !api.respond("13") {
+			t.Fatal("the status was not written after version 12")
+		}
+		synctest.Wait()
+		if w.rewrite(at("12"), running); api.respond("14") {
+			t.Error("the status was written again for an outdated pod")
+		}
+	})
+}
