@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"net/netip"
 
 	corev1 "k8s.io/api/core/v1"
@@ -8,6 +9,12 @@ import (
 
 // Hint lets tests play gossip.
 func (m *Monitor) Hint(name string) { m.hint(name) }
+
+// WriteLate plays a former leader whose write arrives late.
+func (m *Monitor) WriteLate(ctx context.Context, name string, v Verdict) error {
+	n, _ := m.nodes.Get("", name)
+	return m.write(ctx, n, v, corev1.NodeReady)
+}
 
 // Overload reports that the process is short of CPU time.
 func (m *Monitor) Overload() { m.stalls.sample(maxQueueDelay) }

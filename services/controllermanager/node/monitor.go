@@ -107,8 +107,12 @@ func (m *Monitor) Run(ctx context.Context) error {
 		if now != nil {
 			m.follow(ctx, &running, now)
 		}
-		if before != nil && now != nil && (external(before) != external(now) || nodelink.AgentAddress(before) != nodelink.AgentAddress(now)) {
+		switch {
+		case before == nil || now == nil:
+		case external(before) != external(now) || nodelink.AgentAddress(before) != nodelink.AgentAddress(now):
 			m.hint(now.Name)
+		case readiness(before) == corev1.ConditionTrue && readiness(now) != corev1.ConditionTrue:
+			m.dispute(now.Name)
 		}
 	})
 	defer remove()
@@ -154,6 +158,7 @@ func (m *Monitor) check(ctx context.Context, node *corev1.Node, t *target) time.
 	if !certain {
 		return failingInterval
 	}
+	t.ready.Store(report.Ready)
 	t.health = t.health.After(report, time.Now())
 	if !t.health.downSince.IsZero() { // The agent may have responded during a stall.
 		t.health.downSince = later(t.health.downSince, m.stalls.last(time.Now()))

@@ -88,6 +88,19 @@ func monitored(t *testing.T, name string, test func(a *agent, m *node.Monitor, r
 	})
 }
 
+func TestLateWriteOfAFormerLeaderIsCorrected(t *testing.T) {
+	monitored(t, "n1", func(_ *agent, m *node.Monitor, ready func() corev1.NodeCondition) {
+		time.Sleep(time.Second)
+		if err := m.WriteLate(context.Background(), "n1", node.Verdict{Status: corev1.ConditionUnknown}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(100 * time.Millisecond)
+		if c := ready(); c.Status != corev1.ConditionTrue {
+			t.Errorf("a responding node has the condition %+v", c)
+		}
+	})
+}
+
 // TestHintTriggersAnImmediateProbe measures what the controller takes of the three
 // seconds that a dead node's endpoints may stay: two probes and one write.
 func TestHintTriggersAnImmediateProbe(t *testing.T) {

@@ -18,6 +18,8 @@ type target struct {
 	poke  chan struct{} // requests another probe during the current one; capacity 1
 	// roundTrip is the measured round-trip time to the node, or 0.
 	roundTrip atomic.Int64
+	// ready is true if the agent was ready at the last conclusive probe.
+	ready atomic.Bool
 
 	// The running probe owns the remaining fields.
 	due       time.Time // of this probe; zero for the first
@@ -114,6 +116,16 @@ func (m *Monitor) hint(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if t := m.targets[name]; t != nil {
+		t.wake()
+	}
+}
+
+// dispute probes a node that was marked as not ready although its last probe succeeded. A former leader's write
+// can arrive late, and fast failover can start before the next regular probe.
+func (m *Monitor) dispute(name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if t := m.targets[name]; t != nil && t.ready.Load() {
 		t.wake()
 	}
 }
