@@ -139,6 +139,8 @@ func errorText(address string, err error) string {
 		return TooOld
 	case codes.DeadlineExceeded:
 		return fmt.Sprintf("timed out waiting for %s (--timeout)", address)
+	case codes.Unavailable:
+		return "the component on this machine does not respond: " + status.Convert(err).Message()
 	}
 	return status.Convert(err).Message()
 }
