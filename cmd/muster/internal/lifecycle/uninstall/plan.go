@@ -74,7 +74,11 @@ func (m Machine) Plan(o Options) []Step {
 		}
 		return steps
 	}
-	add("delete "+m.DataDir, func(context.Context) error { return m.removeData(o) })
+	deletion := "delete " + m.DataDir
+	if len(m.Volumes) > 0 && !o.Volumes {
+		deletion += ", except for the data of persistent volumes"
+	}
+	add(deletion, func(context.Context) error { return m.removeData(o) })
 	return steps
 }
 
