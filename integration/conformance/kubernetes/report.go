@@ -106,5 +106,5 @@ func (r specReport) spec(skips []Skip, focus *regexp.Regexp) Spec {
 
 func firstLine(text string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-	return line
+	return fmt.Sprintf("%.500s", line) // Some specs print a whole object in one line.
 }
