@@ -98,10 +98,10 @@ func series(values []float64, name string, pairs ...string) storage.Series {
 
 func TestOldKillIsNotNewAfterAGap(t *testing.T) {
 	kill := series([]float64{1, 1}, killsMetric)
-	if kills := reduce([]storage.Series{kill, series([]float64{0, 0}, pulseMetric)}, "n1", end).Kills; len(kills) != 0 {
+	if kills := reduce([]storage.Series{kill, series([]float64{0, 0}, pulseMetric)}, "n1", end).Kills; len(kills) != 1 || !kills[0].Undated {
 		t.Errorf("after the agent's restart: %v", kills)
 	}
-	if kills := reduce([]storage.Series{kill, series([]float64{0, 0, 0, 0}, pulseMetric)}, "n1", end).Kills; len(kills) != 1 {
+	if kills := reduce([]storage.Series{kill, series([]float64{0, 0, 0, 0}, pulseMetric)}, "n1", end).Kills; len(kills) != 1 || kills[0].Undated {
 		t.Errorf("in a new container: %v", kills)
 	}
 }

@@ -125,9 +125,12 @@ func (t *tally) add(l labels.Labels, samples []sample) {
 			}
 		}
 	case killsMetric:
+		kill := problems.Kill{Namespace: l.Get("namespace"), Pod: l.Get("pod"), Container: l.Get("container"), At: samples[0].at, Undated: true}
 		if rises := t.rises(samples); len(rises) > 0 {
-			at := rises[len(rises)-1].at
-			t.kills = append(t.kills, problems.Kill{Namespace: l.Get("namespace"), Pod: l.Get("pod"), Container: l.Get("container"), At: at})
+			kill.At, kill.Undated = rises[len(rises)-1].at, false
+		}
+		if !kill.Undated || samples[0].value > 0 {
+			t.kills = append(t.kills, kill)
 		}
 	case pulseMetric:
 	default:

@@ -190,6 +190,9 @@ func (s *podRules) kills() {
 		if pod == nil || !s.mayMeasure(pod.Namespace) || !podstate.Active(pod) || !runsSince(pod, kill.Container, kill.At) {
 			continue
 		}
+		if kill.Undated && runsSince(pod, kill.Container, kill.At.Add(-time.Minute)) {
+			continue // Only the start of a new container dates such a kill.
+		}
 		w := workloadOf(pod)
 		text := fmt.Sprintf("Container %s of pod %s keeps running, but the kernel killed a process in it %s.",
 			kill.Container, pod.Name, forMemory(pod, kill.Container))

@@ -52,6 +52,8 @@ type Interval struct {
 type Kill struct {
 	Namespace, Pod, Container string
 	At                        time.Time
+	// Undated is true if the history begins at At, so that the kill may be as old as the container.
+	Undated bool
 }
 
 // VolumeUsage is the last measurement of a mounted PVC. Capacity and Available are those of the whole filesystem,

@@ -100,6 +100,10 @@ func TestKilledProcesses(t *testing.T) {
 	source := parse(t, site()...)
 	source.measured.Kills = []problems.Kill{{Namespace: "shop", Pod: "web-1", Container: "app", At: now.Add(-time.Minute)}}
 	expect(t, find(source), "DEGRADED OutOfMemory deployments.apps/web [Pod/web-1] … keeps running, … limit of 64Mi.")
+	source.measured.Kills[0].Undated = true
+	expect(t, find(source))
+	source.measured.Kills[0].At = now.Add(-time.Hour + 15*time.Second) // The container has just started.
+	expect(t, find(source), "DEGRADED OutOfMemory deployments.apps/web")
 	source.measured.Kills[0].At = now.Add(-2 * time.Hour) // in an earlier pod with that name
 	expect(t, find(source))
 }
