@@ -64,7 +64,7 @@ test('following resumes without gaps or duplicates, also in the dock', async ({ 
   await page.getByRole('button', { name: 'Follow in the dock' }).click()
   await page.getByRole('link', { name: 'Pods', exact: true }).click()
   const log = page.getByRole('region', { name: 'Dock' }).getByRole('log')
-  await expect(log).toContainText('line-2.')
+  await expect(log).toContainText(/line-\d+\./) // The first lines may have scrolled out of view.
   const last = numbersIn(await log.innerText()).at(-1) ?? 0
   await socket?.close()
   await expect(log).toContainText(`line-${last + 6}.`)
