@@ -293,7 +293,12 @@
   reason: Controllers generate the name of a pod before they create it.
   documented: A `ReplicaFailure` condition always names the rejected pod
 - difference: value
-  field: events.(Pod.SchedulingGated|PersistentVolumeClaim.WaitForPodScheduled|StatefulSet.SuccessfulUpdate)|metadata.generation|status.observedGeneration
-  request: '^(scheduling|volumes|statefulset): .*: events$|^deployment: .*: replicasets/'
+  field: events.(StatefulSet.SuccessfulUpdate|Pod.FailedScheduling)
+  request: '^statefulset: .*: events$'
+  reason: The result is the same. Whether the scheduler sees a pod before its PVC is bound depends on timing.
+  documented: Controllers can reach the same state in different steps
+- difference: value
+  field: events.(Pod.SchedulingGated|PersistentVolumeClaim.WaitForPodScheduled)|metadata.generation|status.observedGeneration
+  request: '^(scheduling|volumes): .*: events$|^deployment: .*: replicasets/'
   reason: The result is the same. The number of writes to a ReplicaSet depends on timing.
   documented: Controllers can reach the same state in different steps
