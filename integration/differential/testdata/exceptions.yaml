@@ -110,7 +110,7 @@
   documented: You get a warning for such a volume in a pod
 - difference: warning
   field: Warning
-  request: '^volumes: DELETE .*/persistentvolumeclaims/late'
+  request: '^volumes: DELETE .*/(persistentvolumeclaims/late|pods/user)'
   reason: Replacing the pods of a deleted PVC loses its data, and Muster warns about that.
   documented: The API server warns a client that deletes a PVC or PersistentVolume in use
 
