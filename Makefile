@@ -98,9 +98,21 @@ test-e2e: setup images debian-docker debian-kubectl debian-nginx released browse
 test-long: setup ## Upgrades, key rotation, crash points, random seeds and the race detector; needs root
 	@scripts/stages test-random crash-points test-kernel-long test-e2e-long race
 
-test-e2e-long: images debian-kubectl released browser
-	@$(TOOL) -n nfpm >/dev/null && scripts/setup vde-switch vde-wirefilter tcpdump
-	@EXCEPT=e2e/hosts/ scripts/go-test $@ long integration/e2e/upgrade integration/e2e -- -tags e2e,long -skip '^TestConformance$$' $(E2E) -timeout 60m $(ARGS)
+test-e2e-long:
+	@scripts/stages test-cluster-long test-workloads-long test-volumes-long
+
+# The parts are qualified separately, so that a failure does not discard hours. test-hosts, test-wan and screenshots run the other long tests.
+E2E_LONG = scripts/go-test $@ long $1 -- -tags e2e,long -skip '^TestScreens' $(E2E) -timeout 60m $(ARGS)
+
+test-cluster-long: images debian-kubectl released
+	@$(TOOL) -n nfpm >/dev/null
+	@EXCEPT='e2e/(hosts|wan|dashboard|observability|rollout|sequences|volumes|plugins)/' $(call E2E_LONG,integration/e2e/upgrade integration/e2e)
+
+test-workloads-long: images browser
+	@$(call E2E_LONG,$(addprefix integration/e2e/,dashboard observability rollout))
+
+test-volumes-long: images
+	@$(call E2E_LONG,$(addprefix integration/e2e/,volumes sequences plugins))
 
 test-kernel-long: images debian-alerts
 	@scripts/go-test $@ long agent cmd internal sdk services integration/{sim,api,chaos,ingress,volumesim} -- -tags root,long -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 20m $(ARGS)

@@ -50,7 +50,9 @@ func Suites() []Suite {
 		target("cyclonus", "Cyclonus' NetworkPolicy cases, without SCTP", lines(`^passed +[\d.]+s  (.*)`, `^FAILED +[\d.]+s  (.*)`)),
 		goTests("test-differential", "The same requests against Kubernetes"),
 
-		goTests("test-e2e-long", "Upgrades, restores and key rotation"),
+		goTests("test-cluster-long", "Installation, upgrades, restores and key rotation"),
+		goTests("test-workloads-long", "Rollouts, metrics, logs and the dashboard"),
+		goTests("test-volumes-long", "Volume backups, moves and failover"),
 		goTests("test-kernel-long", "Disk faults and long simulations"),
 		goTests("test-random", "Property tests with random seeds"),
 		goTests("race", "Tests with the race detector"),
