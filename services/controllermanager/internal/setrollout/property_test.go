@@ -13,11 +13,15 @@ import (
 	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
+const readyTimeout = 4 * tick
+
 // model is what a history has to lead to, whatever disturbs it.
 type model struct {
 	*cluster
 	stable  string
 	aborted bool
+	// returned is true if the last template was already the stable one.
+	returned bool
 	// touched are the slots that got a pod of a newer image than stable.
 	touched map[string]bool
 	phase   rollout.Phase
@@ -33,7 +37,7 @@ func TestRandomHistories(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			w := workload{daemon: r.IntN(2) == 0, surge: r.IntN(2) == 0, parallel: r.IntN(2) == 0, size: 1 + r.IntN(4), limit: 1 + r.IntN(2)}
 			w = checked(w, []string{"halt", "rollback"}[r.IntN(2)])
-			w.annotations[rollout.ReadyTimeoutAnnotation] = "20s"
+			w.annotations[rollout.ReadyTimeoutAnnotation] = readyTimeout.String()
 			t.Logf("%+v", w)
 			inCluster(t, w, func(c *cluster) {
 				m := &model{cluster: c, stable: "v1", touched: map[string]bool{}}
@@ -57,6 +61,7 @@ func (m *model) template(r *rand.Rand) {
 	next := []string{"v1", "v2", "v3", "crash1", "crash2", "unready"}[r.IntN(6)]
 	m.t.Logf("apply %s to %q", next, m)
 	m.aborted = m.aborted && next == m.set.image
+	m.returned = next == m.stable
 	m.apply(next)
 }
 
@@ -152,6 +157,10 @@ func (m *model) finish() {
 		if m.run(tick); m.phase.Final() {
 			break
 		}
+	}
+	// A return to the stable template succeeds immediately, but an unready pod first gets its ready timeout.
+	if m.returned {
+		m.run(readyTimeout)
 	}
 	m.run(2 * tick)
 	all := strings.TrimSpace(strings.Repeat(m.stable+" ", m.set.size))
