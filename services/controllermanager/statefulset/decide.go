@@ -218,9 +218,11 @@ func (d *decision) scaleDown() bool {
 		return true
 	}
 	// One unavailable pod may be the reason for scaling down. If other excess pods are unavailable too,
-	// delete none, unless the pod runs no process because it has terminated or cannot start.
+	// delete none, unless the pod runs no process because it has terminated or cannot start. The pods
+	// of an unproven revision may never recover, and would block both the verdict and the rollback.
 	last, rest := d.surplus[0], d.surplus[1:]
-	if d.available(last) || podstate.Terminal(last) || cannotStart(last) || !slices.ContainsFunc(rest, func(p *corev1.Pod) bool { return !d.available(p) }) {
+	if d.available(last) || podstate.Terminal(last) || cannotStart(last) || d.Rollout.Unproven(revisionOf(last)) ||
+		!slices.ContainsFunc(rest, func(p *corev1.Pod) bool { return !d.available(p) }) {
 		d.delete(last)
 	}
 	return false

@@ -91,6 +91,14 @@ func (r *Rollout) Replaces(pod *corev1.Pod) bool {
 	return r != nil && !r.KeepsPods() && r.broken[pod.UID]
 }
 
+// Unproven reports whether the set has a stable revision, and the named revision is another one.
+func (r *Rollout) Unproven(revision string) bool {
+	if r != nil && r.State.Proven() {
+		return revision != r.Name
+	}
+	return r != nil && r.Checked() && revision != r.State.Stable
+}
+
 // findBroken finds the pods for Replaces. Other unready pods may be recovering or migrating their data.
 func (r *Rollout) findBroken() {
 	o := r.observed

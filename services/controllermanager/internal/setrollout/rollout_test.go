@@ -142,6 +142,19 @@ func TestHaltedSetAcceptsAnotherTemplate(t *testing.T) {
 	})
 }
 
+// Kubernetes does not scale down an OrderedReady StatefulSet while two of its excess pods are unready.
+func TestExcessPodsDoNotBlockTheRollback(t *testing.T) {
+	inCluster(t, checked(workload{}, "halt"), func(c *cluster) {
+		c.apply("crash")
+		c.run(20 * time.Second)
+		c.expect(rollout.Halted, "crash? crash? crash?", failure)
+		c.scale(1)
+		c.request(rollout.Abort)
+		c.run(tick)
+		c.expect(rollout.RolledBack, "v1", failure)
+	})
+}
+
 func TestRetryReplacesFailedPods(t *testing.T) {
 	inEachKind(t, "halt", func(c *cluster) {
 		c.set.down = "1"
