@@ -43,7 +43,8 @@ func TestReadinessIsRestoredAfterNodeNotReady(t *testing.T) {
 		if got := ready(); got != corev1.ConditionTrue {
 			t.Errorf("after the node came back its pod is ready: %s", got)
 		}
-		callLost() // with a stale view of the node
+		callLost()           // with a stale view of the node
+		r.after(time.Second) // Rewrites are rate-limited.
 		if got := ready(); got != corev1.ConditionTrue {
 			t.Errorf("after a late word its pod is ready: %s", got)
 		}

@@ -24,6 +24,10 @@ type API interface {
 	UpdateStatus(ctx context.Context, pod *corev1.Pod) (resourceVersion string, err error)
 }
 
+// rewriteInterval is the minimum time between two rewrites. While the agent's copy of its Node is stale, the node
+// controller overwrites each of them immediately.
+const rewriteInterval = 250 * time.Millisecond
+
 // Writer writes one pod's status in the background. It writes only the latest status, only if it
 // changed, and retries until it succeeds.
 type Writer struct {
@@ -36,6 +40,9 @@ type Writer struct {
 	latest  *corev1.PodStatus // submitted last
 	version string            // resourceVersion after the last write
 	idle    chan struct{}     // closed while nothing is pending or being written
+
+	rewriting   bool // pending is a rewrite
+	nextRewrite time.Time
 }
 
 // NewWriter returns a Writer, which Run starts.
@@ -70,6 +77,7 @@ func (s *Writer) rewrite(pod *corev1.Pod, status corev1.PodStatus) {
 		return
 	}
 	s.store(pod, status)
+	s.rewriting = true
 }
 
 // store hands a status to Run; the lock is held.
@@ -77,7 +85,7 @@ func (s *Writer) store(pod *corev1.Pod, status corev1.PodStatus) {
 	s.latest = &status
 	p := pod.DeepCopy()
 	p.Status = *status.DeepCopy()
-	s.pending = p
+	s.pending, s.rewriting = p, false
 	select {
 	case <-s.idle:
 		s.idle = make(chan struct{})
@@ -121,13 +129,19 @@ func (s *Writer) Run(ctx context.Context) {
 func (s *Writer) writePending(ctx context.Context) (left bool, err error) {
 	s.mu.Lock()
 	pod := s.pending
-	if pod != nil {
-		pod.ResourceVersion = newer(pod.ResourceVersion, s.version)
-	}
-	s.mu.Unlock()
 	if pod == nil {
+		s.mu.Unlock()
 		return false, nil
 	}
+	if early := time.Until(s.nextRewrite); s.rewriting && early > 0 {
+		s.mu.Unlock()
+		return wait.For(ctx, s.kick, early), nil
+	}
+	if s.rewriting {
+		s.nextRewrite = time.Now().Add(rewriteInterval)
+	}
+	pod.ResourceVersion = newer(pod.ResourceVersion, s.version)
+	s.mu.Unlock()
 	version, err := s.update(ctx, pod)
 	if err != nil && !apierrors.IsNotFound(err) {
 		if ctx.Err() == nil {

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -43,12 +44,23 @@ func TestStatusOverwrittenBeforeTheResponseIsRewritten(t *testing.T) {
 		w.rewrite(at("10"), running)
 		synctest.Wait()
 		w.rewrite(at("12"), running)
-		if !api.respond("11") || !api.respond("13") {
+		if !api.respond("11") || api.respond("13") {
+			t.Fatal("the first rewrite is missing, or the second one was not delayed")
+		}
+		if time.Sleep(rewriteInterval); !api.respond("13") {
 			t.Fatal("the status was not written after version 12")
 		}
 		synctest.Wait()
-		if w.rewrite(at("12"), running); api.respond("14") {
+		w.rewrite(at("12"), running)
+		if time.Sleep(rewriteInterval); api.respond("14") {
 			t.Error("the status was written again for an outdated pod")
+		}
+		w.rewrite(at("14"), running)
+		api.respond("15")
+		w.rewrite(at("16"), running)
+		synctest.Wait()
+		if w.write(at("16"), corev1.PodStatus{Phase: corev1.PodFailed}); !api.respond("17") {
+			t.Error("a delayed rewrite delayed a new status")
 		}
 	})
 }
