@@ -155,6 +155,26 @@ func TestExcessPodsDoNotBlockTheRollback(t *testing.T) {
 	})
 }
 
+func TestUnreadyStablePodsBlockTheScaleDown(t *testing.T) {
+	inCluster(t, checked(workload{}, "halt"), func(c *cluster) {
+		setReady := func(ready bool, pods ...*corev1.Pod) {
+			for _, pod := range pods {
+				must(sdk.UpdateStatus(c.t.Context(), c.client, running(pod.DeepCopy(), ready, 0)))
+			}
+			c.settle()
+		}
+		setReady(false, c.pods[1:]...)
+		c.scale(1)
+		c.run(time.Minute)
+		if want := "v1 v1? v1?"; c.String() != want {
+			c.t.Fatalf("pods %q, want %q", c, want)
+		}
+		setReady(true, c.pods[1])
+		c.run(tick)
+		c.expect(rollout.Succeeded, "v1", success)
+	})
+}
+
 func TestRetryReplacesFailedPods(t *testing.T) {
 	inEachKind(t, "halt", func(c *cluster) {
 		c.set.down = "1"
