@@ -23,24 +23,25 @@ type clusterAPI struct{ client *sdk.Client }
 
 // UpdateStatus retries on conflict. It overwrites the fields that the node owns, and keeps other components'
 // conditions from the latest version.
-func (a clusterAPI) UpdateStatus(ctx context.Context, pod *corev1.Pod) (resourceVersion string, err error) {
+func (a clusterAPI) UpdateStatus(ctx context.Context, pod *corev1.Pod) (resourceVersion string, merged bool, err error) {
 	stored, err := sdk.UpdateStatus(ctx, a.client, pod)
+	merged = apierrors.IsConflict(err)
 	for apierrors.IsConflict(err) {
 		now, getErr := sdk.Get[*corev1.Pod](ctx, a.client, pod.Namespace, pod.Name)
 		if getErr != nil {
-			return "", getErr
+			return "", false, getErr
 		}
 		if now.UID != pod.UID {
-			return "", apierrors.NewNotFound(corev1.Resource("pods"), pod.Name)
+			return "", false, apierrors.NewNotFound(corev1.Resource("pods"), pod.Name)
 		}
 		again := now.DeepCopy() // with its current labels and annotations
 		again.Status = status.MergeForeign(*pod.Status.DeepCopy(), now.Status)
 		stored, err = sdk.UpdateStatus(ctx, a.client, again)
 	}
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
-	return stored.ResourceVersion, nil
+	return stored.ResourceVersion, merged, nil
 }
 
 func (a clusterAPI) Delete(ctx context.Context, pod *corev1.Pod) error {

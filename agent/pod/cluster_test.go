@@ -82,24 +82,24 @@ func (c *cluster) maybePanic(call string) {
 	delete(c.panics, call)
 }
 
-func (c *cluster) UpdateStatus(_ context.Context, p *corev1.Pod) (string, error) {
+func (c *cluster) UpdateStatus(_ context.Context, p *corev1.Pod) (string, bool, error) {
 	c.maybePanic("UpdateStatus " + string(p.UID))
 	c.mu.Lock()
 	if c.down {
 		c.mu.Unlock()
-		return "", fmt.Errorf("the API is unavailable")
+		return "", false, fmt.Errorf("the API is unavailable")
 	}
 	stored, ok := c.pods[p.Name]
 	if !ok {
 		c.mu.Unlock()
-		return "", apierrors.NewNotFound(schema.GroupResource{Resource: "pods"}, p.Name)
+		return "", false, apierrors.NewNotFound(schema.GroupResource{Resource: "pods"}, p.Name)
 	}
 	stored.Status = *p.Status.DeepCopy()
 	c.writes++
 	now := stored.DeepCopy()
 	c.mu.Unlock()
 	c.manager.Set(now)
-	return "", nil
+	return "", false, nil
 }
 
 func (c *cluster) Delete(_ context.Context, p *corev1.Pod) error {

@@ -20,8 +20,8 @@ import (
 // API writes statuses. A missing pod is a Kubernetes NotFound error.
 type API interface {
 	// UpdateStatus writes a pod's status, even if the pod has changed since its resourceVersion, and returns
-	// the new resourceVersion.
-	UpdateStatus(ctx context.Context, pod *corev1.Pod) (resourceVersion string, err error)
+	// the new resourceVersion. merged reports that the pod had changed.
+	UpdateStatus(ctx context.Context, pod *corev1.Pod) (resourceVersion string, merged bool, err error)
 }
 
 // rewriteInterval is the minimum time between two rewrites. While the agent's copy of its Node is stale, the node
@@ -39,6 +39,7 @@ type Writer struct {
 	pending *corev1.Pod
 	latest  *corev1.PodStatus // submitted last
 	version string            // resourceVersion after the last write
+	merged  string            // resourceVersion after the last write that found another component's change
 	idle    chan struct{}     // closed while nothing is pending or being written
 
 	rewriting   bool // pending is a rewrite
@@ -69,7 +70,8 @@ func (s *Writer) write(pod *corev1.Pod, status corev1.PodStatus) {
 }
 
 // rewrite submits a status that another component has overwritten. It is written again unless pod is older
-// than the last write. A pending write is no exception, because the server may have applied it already.
+// than the last write, even while a write is pending, because the server may have applied that write already.
+// The status can be delayed by rewriteInterval.
 func (s *Writer) rewrite(pod *corev1.Pod, status corev1.PodStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,9 +142,11 @@ func (s *Writer) writePending(ctx context.Context) (left bool, err error) {
 	if s.rewriting {
 		s.nextRewrite = time.Now().Add(rewriteInterval)
 	}
-	pod.ResourceVersion = newer(pod.ResourceVersion, s.version)
+	if newer(s.merged, pod.ResourceVersion) == pod.ResourceVersion { // The pod lacks only this Writer's changes.
+		pod.ResourceVersion = newer(pod.ResourceVersion, s.version)
+	}
 	s.mu.Unlock()
-	version, err := s.update(ctx, pod)
+	version, merged, err := s.update(ctx, pod)
 	if err != nil && !apierrors.IsNotFound(err) {
 		if ctx.Err() == nil {
 			s.log.Warn("pod status update failed", "error", err)
@@ -152,6 +156,9 @@ func (s *Writer) writePending(ctx context.Context) (left bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.version = newer(s.version, version)
+	if merged {
+		s.merged = version
+	}
 	if s.pending != pod {
 		return true, nil // A newer status was submitted meanwhile.
 	}
@@ -160,7 +167,7 @@ func (s *Writer) writePending(ctx context.Context) (left bool, err error) {
 	return false, nil
 }
 
-func (s *Writer) update(ctx context.Context, pod *corev1.Pod) (version string, err error) {
+func (s *Writer) update(ctx context.Context, pod *corev1.Pod) (version string, merged bool, err error) {
 	defer panics.Recover(s.log, "writing a pod's status", &err)
 	return s.api.UpdateStatus(ctx, pod)
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"log/slog"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,12 +15,12 @@ import (
 // slowAPI responds to each write with the next resourceVersion that the test sends.
 type slowAPI chan string
 
-func (a slowAPI) UpdateStatus(ctx context.Context, _ *corev1.Pod) (string, error) {
+func (a slowAPI) UpdateStatus(ctx context.Context, _ *corev1.Pod) (string, bool, error) {
 	select {
 	case version := <-a:
-		return version, nil
+		return version, false, nil
 	case <-ctx.Done():
-		return "", ctx.Err()
+		return "", false, ctx.Err()
 	}
 }
 
@@ -61,6 +62,45 @@ func TestStatusOverwrittenBeforeTheResponseIsRewritten(t *testing.T) {
 		synctest.Wait()
 		if w.write(at("16"), corev1.PodStatus{Phase: corev1.PodFailed}); !api.respond("17") {
 			t.Error("a delayed rewrite delayed a new status")
+		}
+	})
+}
+
+// versionedAPI stores one pod, and merges a write whose resourceVersion is outdated.
+type versionedAPI struct {
+	status          corev1.PodStatus
+	version, merges int
+}
+
+func (a *versionedAPI) UpdateStatus(_ context.Context, pod *corev1.Pod) (string, bool, error) {
+	status, merged := *pod.Status.DeepCopy(), pod.ResourceVersion != strconv.Itoa(a.version)
+	if merged {
+		status = MergeForeign(status, a.status)
+		a.merges++
+	}
+	a.status = status
+	a.version++
+	return strconv.Itoa(a.version), merged, nil
+}
+
+func TestWritesFromAStalePodKeepOtherConditions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api, cached := &versionedAPI{version: 10}, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "10"}}
+		w := NewWriter(api, slog.New(slog.DiscardHandler))
+		go w.Run(t.Context())
+		writeTwice := func() {
+			for _, phase := range []corev1.PodPhase{corev1.PodPending, corev1.PodRunning} {
+				w.write(cached, corev1.PodStatus{Phase: phase})
+				synctest.Wait()
+			}
+		}
+		if writeTwice(); api.version != 12 || api.merges != 0 {
+			t.Fatalf("version %d after %d conflicts, want 12 and no conflict with the Writer's own changes", api.version, api.merges)
+		}
+		api.status.Conditions = []corev1.PodCondition{{Type: "example.com/gate", Status: corev1.ConditionTrue}}
+		api.version++
+		if writeTwice(); api.status.Phase != corev1.PodRunning || len(api.status.Conditions) != 1 {
+			t.Errorf("status %+v, want Running with the readiness gate", api.status)
 		}
 	})
 }
