@@ -91,12 +91,12 @@ func (r *Rollout) Replaces(pod *corev1.Pod) bool {
 	return r != nil && !r.KeepsPods() && r.broken[pod.UID]
 }
 
-// Unproven reports whether the set has a stable revision, and the named revision is another one.
+// Unproven reports whether the set has a stable revision, and the named revision is not the stable revision.
 func (r *Rollout) Unproven(revision string) bool {
 	if r != nil && r.State.Proven() {
 		return revision != r.Name
 	}
-	return r != nil && r.Checked() && revision != r.State.Stable
+	return r != nil && r.State.Stable != "" && revision != r.State.Stable
 }
 
 // findBroken finds the pods for Replaces. Other unready pods may be recovering or migrating their data.

@@ -155,6 +155,27 @@ func TestExcessPodsDoNotBlockTheRollback(t *testing.T) {
 	})
 }
 
+// The stable revision has no state if one change added both the checks and the failed template.
+func TestExcessPodsDoNotBlockTheReturnToAnUncheckedRevision(t *testing.T) {
+	set := checked(workload{}, "halt")
+	checks := set.annotations
+	set.annotations = nil
+	inCluster(t, set, func(c *cluster) {
+		c.set.annotations = checks
+		c.apply("v2")
+		c.run(tick)
+		for _, pod := range c.pods[1:] {
+			must(sdk.UpdateStatus(c.t.Context(), c.client, running(pod.DeepCopy(), false, 2)))
+		}
+		c.run(20 * time.Second)
+		c.expect(rollout.Halted, "v2 v2? v2?", failure)
+		c.set.size = 1
+		c.apply("v1")
+		c.run(tick)
+		c.expect(rollout.Succeeded, "v1", success)
+	})
+}
+
 func TestUnreadyStablePodsBlockTheScaleDown(t *testing.T) {
 	inCluster(t, checked(workload{}, "halt"), func(c *cluster) {
 		setReady := func(ready bool, pods ...*corev1.Pod) {
