@@ -36,6 +36,8 @@ var scripts = []string{
 	"deployment canary slow-failover manual single sleep: apply good, wait 4, power-off 2, wait 5, repair, wait 8, power-off 2, wait 5, repair, wait 5",
 	"deployment rolling single sleep: apply crash, wait 160",
 	"daemonset one-shot: apply crash, wait 10",
+	"deployment canary one-shot: apply crash, fill-disk 2, wait 8",
+	"daemonset rolling keep-completed: apply late",
 	"deployment rolling healthcheck fallback keep-completed: apply late, wait 30, power-off 2, wait 5, repair, apply unready, wait 10",
 }
 

@@ -145,7 +145,7 @@ func (w *world) checkVerdict(stable release) {
 	now := w.now
 	promoted := w.requested[rollout.Promote] || w.requested[rollout.PromoteFull]
 	passed := now.state.Phase == rollout.Succeeded && !promoted && !w.empty && stable.good() && stable != now.version && !w.proven[now.version]
-	hidden := now.version.is("late") && (w.slept || w.stale) || now.version.is("errors") && w.unmeasured
+	hidden := now.version.is("late") && (w.slept || w.stale || w.has("keep-completed") && !w.outlived) || now.version.is("errors") && w.unmeasured
 	switch {
 	case now.failed() && now.version.good() && !w.requested[rollout.Abort] && !w.misconfigured && !w.stale:
 		w.violate("good-rejected", "%s", now.state.Message)

@@ -33,6 +33,8 @@ type model struct {
 	slept, unmeasured bool
 	// stale is set if a new pod's agent has been killed. Its node stays Ready for longer than the scripts' timeouts.
 	stale bool
+	// outlived is set if a stable pod has served while a new pod was completed. Only then do the checks reject a completion.
+	outlived bool
 
 	// marks has the last time of each event, and since the beginning of each condition that lasts.
 	marks, since map[string]time.Time
@@ -92,12 +94,14 @@ func (w *world) learn() {
 	}
 	if now.revision != "" && now.revision != w.revision && !now.paused {
 		w.revision, w.misconfigured, w.empty, w.slept, w.unmeasured = now.revision, false, false, false, false
-		w.stale = false
+		w.stale, w.outlived = false, false
 		clear(w.requested)
 	}
 	w.empty = w.empty || now.replicas == 0
 	w.misconfigured = w.misconfigured || !now.config.good() || now.count(podView.misconfigured) > 0
 	w.stale = w.stale || w.agentless && now.count(func(p podView) bool { return p.node == w.broken && p.version == now.version }) > 0
+	w.outlived = w.outlived || now.count(func(p podView) bool { return p.completed && p.version == now.version }) > 0 &&
+		now.count(func(p podView) bool { return p.ready && !p.completed && p.version == w.stable }) > 0
 	w.slept = w.slept || now.count(func(p podView) bool { return p.asleep && p.version == now.version }) > 0
 	w.unmeasured = w.unmeasured || !w.has("ingress") || w.has("rolling") || w.load == 0 || w.broken == proxyNode
 	switch {

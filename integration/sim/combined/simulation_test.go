@@ -25,6 +25,8 @@ type simulation struct {
 	*sim.Cluster
 	traps traps
 	pager *pager
+	// configs has the last configuration of each pod, by UID.
+	configs sync.Map
 
 	mu sync.Mutex
 	// trials has the proxy's counts, by trial.
@@ -60,7 +62,13 @@ func (s *simulation) settle(*observer) { time.Sleep(time.Nanosecond) }
 func (s *simulation) node(name string) *sim.Node { return s.Nodes[number(name[len("node"):])-1] }
 
 func (s *simulation) configOf(p *corev1.Pod) release {
-	return variable(s.node(p.Spec.NodeName).Runtime.Config(string(p.UID), "c"), "CONFIG")
+	config := variable(s.node(p.Spec.NodeName).Runtime.Config(string(p.UID), "c"), "CONFIG")
+	if config != "" {
+		s.configs.Store(p.UID, config)
+	} else if last, ok := s.configs.Load(p.UID); ok && p.Status.Phase == corev1.PodSucceeded {
+		return last.(release) // Disk pressure removes the containers of a completed pod.
+	}
+	return config
 }
 
 func (s *simulation) breakNode(fault, name string) (repair func()) {
