@@ -46,6 +46,7 @@ func Suites() []Suite {
 		selection("network", "Service and network specs", "8"),
 		selection("networkpolicies", "NetworkPolicy specs", "4"),
 		selection("autoscaling", "Autoscaling specs", "3"),
+		selection("gang", "Gang scheduling specs", "1"),
 		target("gateway-conformance", "Gateway API conformance", goTestLog("build/gateway/suite.log", 1)),
 		target("cyclonus", "Cyclonus' NetworkPolicy cases, without SCTP", lines(`^passed +[\d.]+s  (.*)`, `^FAILED +[\d.]+s  (.*)`)),
 		goTests("test-differential", "The same requests against Kubernetes"),

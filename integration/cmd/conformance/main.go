@@ -67,6 +67,7 @@ func options() (conformance.Options, []conformance.Skip, error) {
 	part := flag.Bool("sample", false, "run only the specs listed in sample.txt")
 	stable := flag.Bool("stable", false, "run the other stable specs instead of the conformance specs")
 	autoscaling := flag.Bool("autoscaling", false, "run the autoscaling specs instead of the conformance specs; takes 30 minutes or more")
+	gang := flag.Bool("gang", false, "run the gang scheduling specs instead of the conformance specs")
 	policies := flag.Bool("networkpolicies", false, "run the NetworkPolicy specs instead of the conformance specs")
 	network := flag.Bool("network", false, "run the additional Service and network specs instead of the conformance specs")
 	plugins := flag.Bool("plugins", false, "run the mock CSI, device plugin and DRA specs instead of the conformance specs")
@@ -93,6 +94,8 @@ func options() (conformance.Options, []conformance.Skip, error) {
 		o.Choice = conformance.Stable
 	case *autoscaling:
 		o.Choice = conformance.Autoscaling
+	case *gang:
+		o.Choice = conformance.Gang
 	case *policies:
 		o.Choice = conformance.NetworkPolicies
 	case *network:

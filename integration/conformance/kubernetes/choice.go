@@ -41,6 +41,10 @@ var (
 	Autoscaling = ofFeature("HPA", "")
 	// NetworkPolicies are those about what gets through to pods and out of them.
 	NetworkPolicies = ofFeature("NetworkPolicy", networkPoliciesTable)
+	// Gang are the scheduler's specs for gang scheduling, which Kubernetes disables by default. None is skipped.
+	Gang = Choice{filter: "sig-scheduling && FeatureGate: containsAny GenericWorkload", has: func(labels []string) bool {
+		return slices.Contains(labels, "sig-scheduling") && slices.Contains(labels, "FeatureGate:GenericWorkload")
+	}}
 	// Network are those about Services and the network that are no conformance specs.
 	Network = Choice{filter: "sig-network && !" + conformanceLabel, skips: networkTable, has: func(labels []string) bool {
 		return slices.Contains(labels, "sig-network") && !slices.Contains(labels, conformanceLabel)
