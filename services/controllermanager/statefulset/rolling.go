@@ -126,5 +126,5 @@ func cannotStart(pod *corev1.Pod) bool {
 	if c := podstate.Condition(pod, corev1.PodScheduled); c != nil && c.Status == corev1.ConditionFalse {
 		return true
 	}
-	return !podstate.EverRan(pod) && podstate.FailureOf(pod).Persistent()
+	return pod.Status.Phase != corev1.PodRunning && !podstate.EverRan(pod) && podstate.FailureOf(pod).Persistent()
 }
