@@ -35,6 +35,7 @@ var scripts = []string{
 	"deployment blue-green single sleep: apply good, promote-full, wait 1, apply late, wait 1, rollout-undo, wait 3",
 	"deployment canary slow-failover manual single sleep: apply good, wait 4, power-off 2, wait 5, repair, wait 8, power-off 2, wait 5, repair, wait 5",
 	"deployment rolling single sleep: apply crash, wait 160",
+	"deployment canary single: drain 1, wait 5, drain 3, wait 25, pause on, apply late, partition 2, wait 10, cordon off, pause off, wait 3",
 	"daemonset one-shot: apply crash, wait 10",
 	"deployment canary one-shot: apply crash, fill-disk 2, wait 8",
 	"daemonset rolling keep-completed: apply late",
