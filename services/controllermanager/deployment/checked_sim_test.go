@@ -121,7 +121,7 @@ func (c *cluster) observe() deployment.Observed {
 				pod.UID = "pod"
 				pod.Annotations = map[string]string{configrestart.StateAnnotation: configrestart.Outdated.Value(pod)}
 			}
-			if strings.HasPrefix(imageOf(rs), "crashing") {
+			if strings.Contains(imageOf(rs), "crashing") {
 				pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "c", RestartCount: 2}}
 			}
 			o.Pods = append(o.Pods, pod)

@@ -182,3 +182,18 @@ func TestDefaultPreviewHeaderCannotBeGuessed(t *testing.T) {
 		}
 	}
 }
+
+// After a pause, a first revision that only crashed counts as stable. It must not block the revision that fixes it.
+func TestPausedRevisionThatNeverWorkedIsReplaced(t *testing.T) {
+	for _, strategy := range []string{"rolling", "canary", "blue-green"} {
+		t.Run(strategy, func(t *testing.T) {
+			c := newCluster(t, 0, intstr.FromString("25%"), intstr.FromString("25%"), rollout.StrategyAnnotation, strategy)
+			c.play([]stage{
+				{func(c *cluster) { c.image("unready-crashing"); c.scale(4) }, 5, "unready-crashing=4(0)"},
+				{pause(true), 5, "unready-crashing=4(0)"},
+				{image("v2"), 5, "unready-crashing=4(0)"},
+				{pause(false), 500, "v2=4(4) Succeeded"},
+			})
+		})
+	}
+}
