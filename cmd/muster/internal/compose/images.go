@@ -75,7 +75,7 @@ func (s *supplier) supply(ctx context.Context, u *unit, of service) (err error) 
 		return nil
 	}
 	if err := s.provide(ctx, config); err != nil {
-		return fmt.Errorf("service %s has build:, but %w", of.Name, err)
+		return fmt.Errorf("service %s has a build section, but %w", of.Name, err)
 	}
 	return nil
 }

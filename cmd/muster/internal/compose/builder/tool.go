@@ -59,7 +59,7 @@ func (t Tool) run(ctx context.Context, in io.Reader, out io.Writer, args ...stri
 	c := t.command(ctx, args...)
 	c.Stdin, c.Stdout, c.Stderr = in, out, &messages
 	if err := c.Run(); err != nil {
-		return fmt.Errorf("%s %s: %s", t, args[0], cmp.Or(strings.TrimSpace(messages.String()), err.Error()))
+		return fmt.Errorf("`%s %s` failed: %s", t, args[0], cmp.Or(strings.TrimSpace(messages.String()), err.Error()))
 	}
 	return nil
 }
