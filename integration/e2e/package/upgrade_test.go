@@ -19,7 +19,7 @@ type machine struct{ root, tree string }
 func newMachine(t *testing.T, tree, control string) *machine {
 	t.Helper()
 	m := &machine{root: t.TempDir(), tree: tree}
-	run(t, "/", "sh", "-c", `cp -L --parents $(ldd /bin/sh /bin/readlink /bin/ln /bin/rm /bin/mv /bin/rmdir /bin/grep | grep -o '/[^ :]*' | sort -u) "$0"`, m.root)
+	run(t, "/", "sh", "-c", `cp -L --parents $(ldd /bin/sh /bin/readlink /bin/ln /bin/rm /bin/mv /bin/rmdir /bin/grep /bin/find | grep -o '/[^ :]*' | sort -u) "$0"`, m.root)
 	if err := os.CopyFS(filepath.Join(tree, "DEBIAN"), os.DirFS(control)); err != nil {
 		t.Fatal(err)
 	}
@@ -125,19 +125,9 @@ func checkUpgrades(t *testing.T, tree, control string) {
 	if said := m.dpkg(t, "--purge", "muster"); !m.hasData() || !strings.Contains(said, "reboot the machine") {
 		t.Errorf("purging went below a mount: %s", said)
 	}
-	m.install(t, "1.3")
 	m.write(t, "proc/self/mountinfo", "")
-	const volumes = "var/lib/muster/agent/agent/volumes/"
-	for _, path := range []string{volumes + "pvc-1/file", "var/lib/muster/agent/agent/pods/1/file", "var/lib/muster/agent/pki/ca.crt", "var/lib/muster/.hidden"} {
-		m.write(t, path, "data")
-	}
-	said := m.dpkg(t, "--purge", "muster")
-	left := strings.Fields(run(t, filepath.Join(m.root, "var/lib/muster"), "find", ".", "-type", "f"))
-	if !slices.Equal(left, []string{"./agent/agent/volumes/pvc-1/file"}) || !strings.Contains(said, "/"+strings.TrimSuffix(volumes, "/")) {
-		t.Errorf("purging left %q, want the data of persistent volumes alone: %s", left, said)
-	}
-	if err := os.Remove(filepath.Join(m.root, volumes, "pvc-1/file")); err != nil {
-		t.Fatal(err)
+	for _, dataDir := range []string{"/var/lib/muster/agent", "/var/lib/muster", "/var/lib/muster/my data/agent"} {
+		m.checkPurge(t, dataDir)
 	}
 	m.install(t, "1.3")
 	m.write(t, "proc/self/mountinfo", "9 1 8:1 / /var/lib/muster rw - ext4 /dev/sda rw\n")
@@ -147,5 +137,27 @@ func checkUpgrades(t *testing.T, tree, control string) {
 	m.write(t, "var/lib/muster/server/state", "data")
 	if said := m.dpkg(t, "--purge", "muster"); m.hasData() {
 		t.Errorf("purging left the data: %s", said)
+	}
+}
+
+// checkPurge purges a node that has the given data directory.
+func (m *machine) checkPurge(t *testing.T, dataDir string) {
+	m.install(t, "1.3")
+	volumes := dataDir + "/agent/volumes"
+	kept := []string{"/srv/agent/volumes/pvc-2/file", "/srv/file", volumes + "/pvc-1/file", "/var/lib/muster/images/app.tar"}
+	for _, path := range append(kept, dataDir+"/agent/pods/1/file", dataDir+"/pki/ca.crt", "/var/lib/muster/.hidden") {
+		m.write(t, path, "data")
+	}
+	run(t, m.root, "ln", "-s", "/srv", "var/lib/muster/disk")
+	said := m.dpkg(t, "--purge", "muster")
+	left := strings.Split(strings.TrimSpace(run(t, m.root, "find", "srv", "var/lib/muster", "!", "-type", "d", "-printf", `/%p\n`, "-delete")), "\n")
+	slices.Sort(left)
+	if slices.Sort(kept); !slices.Equal(left, kept) {
+		t.Errorf("the purge left %q, want %q", left, kept)
+	}
+	for _, want := range []string{"kept in " + volumes + "\n", "kept in /var/lib/muster/images\n", "kept in /srv\n", "has deleted the cluster data"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("the purge did not print %q:\n%s", want, said)
+		}
 	}
 }
