@@ -64,7 +64,8 @@ func TestAdditionalServiceCIDR(t *testing.T) {
 			t.Fatal(err)
 		}
 		further := to(&networkingv1.ServiceCIDR{ObjectMeta: metav1.ObjectMeta{Name: "further"}})
-		// The range goes while a Service is about to take an address of it.
+		synctest.Wait() // The hook runs once, so the controller's first writes must not trigger it.
+		// The ServiceCIDR is deleted after a Service's address has been allocated, and before that is committed.
 		replica.BeforeApply = func() {
 			if _, err := s.Delete(admin, further, metav1.DeleteOptions{}); err != nil {
 				t.Error(err)

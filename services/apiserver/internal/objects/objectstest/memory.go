@@ -28,7 +28,7 @@ type Replica struct {
 
 	mu    sync.Mutex
 	index uint64
-	// BeforeApply is called, if set, before each transaction is applied.
+	// BeforeApply is called once, if set, before the next transaction of any writer is applied.
 	BeforeApply func()
 	// BeforeRead is called, if set, before each linearizable read. Its writes simulate changes that this
 	// member had not yet received.
