@@ -138,6 +138,8 @@ func quantity(value float64, unit string) string {
 		return "0 s"
 	case unit == "us":
 		unit = " µs"
+	case unit == "1000/s":
+		value, unit = value*1000, "/s"
 	case strings.HasSuffix(unit, "s/s"), unit == "/s":
 		unit = "/s"
 	case strings.HasPrefix(unit, "%"):
