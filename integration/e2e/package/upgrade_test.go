@@ -122,10 +122,11 @@ func checkUpgrades(t *testing.T, tree, control string) {
 		t.Error("removing the package removed the data")
 	}
 	m.write(t, "proc/self/mountinfo", "9 1 8:1 /srv /var/lib/muster/agent/volume rw - ext4 /dev/sda rw\n")
-	if said := m.dpkg(t, "--purge", "muster"); !m.hasData() || !strings.Contains(said, "reboot the machine") {
+	if said := m.dpkg(t, "--purge", "muster"); !m.hasData() || !strings.Contains(said, "agent/volume is still mounted") {
 		t.Errorf("purging went below a mount: %s", said)
 	}
-	m.write(t, "proc/self/mountinfo", "")
+	m.write(t, "proc/self/mountinfo", "9 1 8:1 / /var/lib/muster/agent/agent/volumes rw - ext4 /dev/sdb rw\n") // a dedicated disk
+	m.checkPurgeWithSymlinks(t)
 	for _, dataDir := range []string{"/var/lib/muster/agent", "/var/lib/muster", "/var/lib/muster/my data/agent"} {
 		m.checkPurge(t, dataDir)
 	}
@@ -144,7 +145,7 @@ func checkUpgrades(t *testing.T, tree, control string) {
 func (m *machine) checkPurge(t *testing.T, dataDir string) {
 	m.install(t, "1.3")
 	volumes := dataDir + "/agent/volumes"
-	kept := []string{"/srv/agent/volumes/pvc-2/file", "/srv/file", volumes + "/pvc-1/file", "/var/lib/muster/images/app.tar"}
+	kept := []string{"/srv/agent/volumes/pvc-2/file", "/srv/file", volumes + "/pvc-1/file", "/var/lib/muster/images/APP.TAR"}
 	for _, path := range append(kept, dataDir+"/agent/pods/1/file", dataDir+"/pki/ca.crt", "/var/lib/muster/.hidden") {
 		m.write(t, path, "data")
 	}
@@ -158,6 +159,22 @@ func (m *machine) checkPurge(t *testing.T, dataDir string) {
 	for _, want := range []string{"kept in " + volumes + "\n", "kept in /var/lib/muster/images\n", "kept in /srv\n", "has deleted the cluster data"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("the purge did not print %q:\n%s", want, said)
+		}
+	}
+}
+
+// checkPurgeWithSymlinks purges with a symlink into the data directory, and with one in its place.
+func (m *machine) checkPurgeWithSymlinks(t *testing.T) {
+	for _, c := range []struct{ link, undo, want string }{
+		{"ln -s server muster/images", "rm muster/images", "/images is a symlink into /var/lib/muster\n"},
+		{"mv muster moved && ln -s moved muster", "mv -T moved muster", "kept in /var/lib/moved\n"},
+	} {
+		m.install(t, "1.3")
+		run(t, m.root+"/var/lib", "sh", "-c", c.link)
+		output := m.dpkg(t, "--purge", "muster")
+		run(t, m.root+"/var/lib", "sh", "-c", c.undo)
+		if !m.hasData() || !strings.Contains(output, c.want) {
+			t.Errorf("after %s, the purge must keep the data and print %q:\n%s", c.link, c.want, output)
 		}
 	}
 }
