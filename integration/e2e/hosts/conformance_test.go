@@ -39,7 +39,7 @@ func TestConformance(t *testing.T) {
 	const specs = `mkdir -p "$OUT"; "$SUITE"/run -suite "$SUITE"/e2e.test -ginkgo "$SUITE"/ginkgo -out "$OUT" `
 	// The guest needs longer to unpack the first image than a spec waits for a pod. The other images share its layers.
 	run("images", `bin/muster image load "$SUITE"/images/*.tar
-bin/kubectl run first-pull --image "$("$SUITE"/e2e.test --list-images | grep /agnhost: | tail -n 1)"
+bin/kubectl run first-pull --image "$("$SUITE"/e2e.test --list-images | grep /e2e-test-images/agnhost: | sort -V | tail -n 1)"
 bin/kubectl wait --for condition=Ready --timeout 15m pod/first-pull; bin/kubectl delete pod first-pull`)
 	if os.Getenv("FOCUS") != "" {
 		run("focus", specs+`-procs 1 -focus "$FOCUS"`)
