@@ -34,17 +34,16 @@ func TestConformance(t *testing.T) {
 			}
 		})
 	}
-	// Three concurrent specs saturate the emulated CPU. The Service specs retry for minutes, but others have
-	// short limits, such as 15 seconds for a preStop hook.
-	const specs = `mkdir -p "$OUT"; "$SUITE"/run -suite "$SUITE"/e2e.test -ginkgo "$SUITE"/ginkgo -out "$OUT" `
+	// Concurrent specs saturate the emulated CPU, so that hooks time out and the node becomes NotReady.
+	const specs = `mkdir -p "$OUT"; "$SUITE"/run -suite "$SUITE"/e2e.test -ginkgo "$SUITE"/ginkgo -out "$OUT" -procs 1 `
 	// The guest needs longer to unpack the first image than a spec waits for a pod. The other images share its layers.
 	run("images", `bin/muster image load "$SUITE"/images/*.tar
 bin/kubectl run first-pull --image "$("$SUITE"/e2e.test --list-images | grep /e2e-test-images/agnhost: | sort -V | tail -n 1)"
 bin/kubectl wait --for condition=Ready --timeout 15m pod/first-pull; bin/kubectl delete pod first-pull`)
 	if os.Getenv("FOCUS") != "" {
-		run("focus", specs+`-procs 1 -focus "$FOCUS"`)
+		run("focus", specs+`-focus "$FOCUS"`)
 		return
 	}
-	run("services", specs+`-procs 3 -focus '\[sig-network\] Services'`)
-	run("sample", specs+"-procs 1 -sample")
+	run("services", specs+`-focus '\[sig-network\] Services'`)
+	run("sample", specs+"-sample")
 }
