@@ -115,7 +115,9 @@ func (c *cluster) withCrashes(version string) {
 	c.crash(first)
 	c.run(second, "new upgrade status", "is running", "current machine: first")
 	first.PowerOn(c.t)
-	c.await(second, "new upgrade status | grep '3 of 5 machines are done'")
+	for i := range c.servers { // The time limit applies to each server.
+		c.await(second, fmt.Sprintf("new upgrade status | grep '[%d-3] of 5 machines are done'", i+1))
+	}
 	c.expect(version, c.servers...)
 	c.crash(first)
 	c.run(second, "! muster upgrade confirm", "the upgrade is running")
