@@ -81,6 +81,7 @@ func withTenants(t *testing.T, scenario func(t *testing.T, c tenants)) {
 			c.awaitVolume(namespace, func(*corev1.PersistentVolume) bool { return true })
 		}
 		c.apply(t, "{apiVersion: v1, kind: Node, metadata: {name: node3}, spec: {unschedulable: true}}")
+		time.Sleep(time.Second) // The controller must see the cordon before it chooses a standby.
 		c.apply(t, "{apiVersion: v1, kind: PersistentVolume, metadata: {name: "+c.volumes["victim"].Name+
 			`, annotations: {muster.io/standby: "true", muster.io/failover: automatic}}}`)
 		c.awaitVolume("victim", func(pv *corev1.PersistentVolume) bool { return localvolume.PlacementOf(pv).Standby == "node2" })

@@ -34,9 +34,11 @@ func (w *world) failed(name string) (ok bool, reason string) {
 func TestAbandonedPodsFail(t *testing.T) {
 	inWorld(t, func(w *world) {
 		_, stop := w.manage("a")
-		w.node(1).become(silent)
+		w.node(1).become(silent) // The node may answer one probe first, and is then Ready for a few seconds.
 		create(w, held("orphan", "ghost"))
-		create(w, held("waiting", ""))
+		waiting := held("waiting", "")
+		waiting.Spec.NodeSelector = map[string]string{"matches": "no-node"}
+		create(w, waiting)
 		create(w, held("stuck", "n1"))
 		w.within(45*time.Second, "the pod of no node fails", func() bool {
 			ok, reason := w.failed("orphan")
