@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/internal/model/podstate"
 	model "github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 )
@@ -161,7 +160,7 @@ func (c *checked) findStable() *appsv1.ReplicaSet {
 			return c.latest // The template had returned to the stable set.
 		}
 	}
-	if running := active(c.all()); len(running) == 1 && c.wasComplete(running[0]) {
+	if running := active(c.all()); len(running) == 1 && wasComplete(c.d.Status) {
 		return running[0]
 	}
 	best := slices.MaxFunc(byAge(c.all()), func(a, b *appsv1.ReplicaSet) int {
@@ -171,14 +170,6 @@ func (c *checked) findStable() *appsv1.ReplicaSet {
 		return nil
 	}
 	return best
-}
-
-// wasComplete reports whether the only active set had finished its rollout, even if it is unavailable now. A pause
-// overwrites that information. The set then counts if it has run, because an unchecked rollout is the greater risk.
-func (c *checked) wasComplete(rs *appsv1.ReplicaSet) bool {
-	reason := progressReason(c.d.Status)
-	paused := reason == reasonPaused || reason == reasonResumed
-	return reason == reasonAvailable || paused && slices.ContainsFunc(c.podsOf(rs), podstate.EverRan)
 }
 
 // supersede hands the traffic back to the stable set. Only the latest set's weight divides the traffic, so every

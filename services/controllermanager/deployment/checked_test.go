@@ -1,6 +1,7 @@
 package deployment_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -183,17 +184,32 @@ func TestDefaultPreviewHeaderCannotBeGuessed(t *testing.T) {
 	}
 }
 
-// After a pause, a first revision that only crashed counts as stable. It must not block the revision that fixes it.
-func TestPausedRevisionThatNeverWorkedIsReplaced(t *testing.T) {
-	for _, strategy := range []string{"rolling", "canary", "blue-green"} {
-		t.Run(strategy, func(t *testing.T) {
-			c := newCluster(t, 0, intstr.FromString("25%"), intstr.FromString("25%"), rollout.StrategyAnnotation, strategy)
-			c.play([]stage{
-				{func(c *cluster) { c.image("unready-crashing"); c.scale(4) }, 5, "unready-crashing=4(0)"},
-				{pause(true), 5, "unready-crashing=4(0)"},
-				{image("v2"), 5, "unready-crashing=4(0)"},
-				{pause(false), 500, "v2=4(4) Succeeded"},
+// A pause overwrites the condition that says whether the first revision was complete.
+func TestPauseDoesNotChangeTheStableRevision(t *testing.T) {
+	for _, pauses := range []int{0, 1, 2} {
+		for _, first := range []string{"completes", "unready-crashing"} {
+			t.Run(fmt.Sprint(first, "/pauses=", pauses), func(t *testing.T) {
+				c := newCluster(t, 0, intstr.FromInt32(1), intstr.FromInt32(0), rollout.StrategyAnnotation, "rolling")
+				c.image(first)
+				c.scale(1)
+				c.wait(5)
+				name := c.newest().Name
+				c.actual[name], c.capacity = actual{replicas: 1}, -1 // The pod is evicted, and its replacement is Pending.
+				c.wait(5)
+				for range pauses {
+					c.pause(false)
+					c.wait(5)
+					c.pause(true)
+					c.wait(5)
+				}
+				c.image("v2")
+				c.wait(5)
+				c.pause(false)
+				c.wait(5)
+				if got, want := c.state().Stable == name, first == "completes"; got != want {
+					t.Errorf("the first revision is stable: %t, want %t (%s)", got, want, c)
+				}
 			})
-		})
+		}
 	}
 }
