@@ -1,6 +1,7 @@
 package pod_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -31,6 +32,11 @@ func TestReadinessGateTakesEffectImmediately(t *testing.T) {
 			if got := r.ready("gated"); got != (status == corev1.ConditionTrue) {
 				t.Errorf("the gate is %s, and ready is %t", status, got)
 			}
+		}
+		p := r.pod("gated")
+		p.Status.Conditions = slices.DeleteFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == gate })
+		if r.apply(p); r.ready("gated") || condition(r.pod("gated"), gate) != nil {
+			t.Errorf("after the gate's condition was removed, the conditions are %+v", r.pod("gated").Status.Conditions)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -182,13 +183,16 @@ func newer(a, b string) string {
 	return a
 }
 
-// MergeForeign copies the conditions and fields that other components own from the stored status.
+// MergeForeign copies the conditions and fields that other components own from the stored status, and removes
+// the conditions that those components have removed.
 func MergeForeign(own, inCluster corev1.PodStatus) corev1.PodStatus {
 	own.ResourceClaimStatuses, own.ExtendedResourceClaimStatus = inCluster.ResourceClaimStatuses, inCluster.ExtendedResourceClaimStatus
+	own.Conditions = slices.DeleteFunc(own.Conditions, func(c corev1.PodCondition) bool {
+		// The agent sets DisruptionTarget too.
+		return !agentOwns(c.Type) && c.Reason != corev1.PodReasonTerminationByKubelet && condition(&inCluster, c.Type) == nil
+	})
 	for _, c := range inCluster.Conditions {
-		switch c.Type {
-		case corev1.PodReadyToStartContainers, corev1.PodInitialized, corev1.ContainersReady, corev1.PodReady, corev1.PodScheduled,
-			corev1.PodResizePending, corev1.PodResizeInProgress, corev1.AllContainersRestarting, podsleep.Condition, dockercompat.Healthy:
+		if agentOwns(c.Type) {
 			continue
 		}
 		if old := condition(&own, c.Type); old == nil {
@@ -198,4 +202,13 @@ func MergeForeign(own, inCluster corev1.PodStatus) corev1.PodStatus {
 		}
 	}
 	return own
+}
+
+func agentOwns(t corev1.PodConditionType) bool {
+	switch t {
+	case corev1.PodReadyToStartContainers, corev1.PodInitialized, corev1.ContainersReady, corev1.PodReady, corev1.PodScheduled,
+		corev1.PodResizePending, corev1.PodResizeInProgress, corev1.AllContainersRestarting, podsleep.Condition, dockercompat.Healthy:
+		return true
+	}
+	return false
 }
