@@ -121,9 +121,12 @@ func checkUpgrades(t *testing.T, tree, control string) {
 	if !m.hasData() {
 		t.Error("removing the package removed the data")
 	}
-	m.write(t, "proc/self/mountinfo", "9 1 8:1 /srv /var/lib/muster/agent/volume rw - ext4 /dev/sda rw\n")
-	if said := m.dpkg(t, "--purge", "muster"); !m.hasData() || !strings.Contains(said, "agent/volume is still mounted") {
-		t.Errorf("purging went below a mount: %s", said)
+	for source, mount := range map[string]string{"/": "agent/volume", "/var/lib/muster/server": "agent/agent/volumes"} {
+		m.write(t, "proc/self/mountinfo", "9 1 8:1 "+source+" /var/lib/muster/"+mount+" rw - ext4 /dev/sda rw\n")
+		if said := m.dpkg(t, "--purge", "muster"); !m.hasData() || !strings.Contains(said, mount+" is still mounted") {
+			t.Errorf("the purge ignored the mount of %s on %s: %s", source, mount, said)
+		}
+		m.install(t, "1.3")
 	}
 	m.write(t, "proc/self/mountinfo", "9 1 8:1 / /var/lib/muster/agent/agent/volumes rw - ext4 /dev/sdb rw\n") // a dedicated disk
 	m.checkPurgeWithSymlinks(t)
@@ -150,6 +153,9 @@ func (m *machine) checkPurge(t *testing.T, dataDir string) {
 		m.write(t, path, "data")
 	}
 	run(t, m.root, "ln", "-s", "/srv", "var/lib/muster/disk")
+	run(t, m.root, "ln", "-s", "file", "."+dataDir+"/agent/pods/1/agent")
+	run(t, m.root, "ln", "-s", "APP.TAR", "var/lib/muster/images/latest.tar")
+	kept = append(kept, "/var/lib/muster/images/latest.tar")
 	said := m.dpkg(t, "--purge", "muster")
 	left := strings.Split(strings.TrimSpace(run(t, m.root, "find", "srv", "var/lib/muster", "!", "-type", "d", "-printf", `/%p\n`, "-delete")), "\n")
 	slices.Sort(left)
@@ -163,10 +169,12 @@ func (m *machine) checkPurge(t *testing.T, dataDir string) {
 	}
 }
 
-// checkPurgeWithSymlinks purges with a symlink into the data directory, and with one in its place.
+// checkPurgeWithSymlinks purges with symlinks into the data directory, and with one in its place.
 func (m *machine) checkPurgeWithSymlinks(t *testing.T) {
 	for _, c := range []struct{ link, undo, want string }{
 		{"ln -s server muster/images", "rm muster/images", "/images is a symlink into /var/lib/muster\n"},
+		{"mkdir muster/images && ln -s ../server/state muster/images/a.tar", "rm -r muster/images", "/a.tar is a symlink into"},
+		{"mkdir -p muster/agent/volumes && ln -s ../../server muster/agent/volumes/pvc", "rm -r muster/agent", "/pvc is a symlink into"},
 		{"mv muster moved && ln -s moved muster", "mv -T moved muster", "kept in /var/lib/moved\n"},
 	} {
 		m.install(t, "1.3")
