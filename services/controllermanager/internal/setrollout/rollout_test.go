@@ -142,6 +142,19 @@ func TestHaltedSetAcceptsAnotherTemplate(t *testing.T) {
 	})
 }
 
+// The return to the stable template succeeds before the unready pod is replaced, so no stable pod is left.
+func TestTemplateIsCheckedAgainAfterABriefReturn(t *testing.T) {
+	inCluster(t, checked(workload{size: 1}, "rollback"), func(c *cluster) {
+		c.apply("unready")
+		c.run(tick)
+		c.apply("v1")
+		c.expect(rollout.Succeeded, "unready?", waiting)
+		c.apply("unready")
+		c.run(5 * time.Minute)
+		c.expect(rollout.RolledBack, "v1", failure)
+	})
+}
+
 // Kubernetes does not scale down an OrderedReady StatefulSet while two of its excess pods are unready.
 func TestExcessPodsDoNotBlockTheRollback(t *testing.T) {
 	inCluster(t, checked(workload{}, "halt"), func(c *cluster) {

@@ -27,10 +27,11 @@ func (o Observed) predecessor() (stable string, touched []uint32) {
 			break
 		}
 	}
+	earlier := rollout.StateOf(o.History.Current) // of an earlier rollout of the same template
 	switch {
 	case last != nil && !last.Proven() && last.Stable != "":
 		return last.Stable, last.Touched
-	case len(o.Census.Pods) == 1 && len(o.Census.Pods[o.History.Current.Name]) > 0:
+	case len(o.Census.Pods) == 1 && len(o.Census.Pods[o.History.Current.Name]) > 0 && (earlier == nil || earlier.Proven()):
 		return "", nil // The revision was rolled out before the annotation was added.
 	case last.Proven():
 		return stable, nil
