@@ -23,10 +23,14 @@ func (w *world) converge() {
 	if w.cordoned {
 		w.do("cordon off")
 	}
-	if w.has("quota") {
-		replicas := max(w.now.replicas, w.load)
-		w.do(fmt.Sprint("quota ", replicas+when(w.has("blue-green"), replicas, 1))) // the least that a rollout needs
+	covered := -1
+	fitQuota := func() {
+		if replicas := max(w.now.replicas, w.load); w.has("quota") && replicas > covered {
+			covered = replicas
+			w.do(fmt.Sprint("quota ", replicas+when(w.has("blue-green"), replicas, 1))) // the least that a rollout needs
+		}
 	}
+	fitQuota()
 	if w.now.paused {
 		w.do("pause off")
 	}
@@ -34,6 +38,7 @@ func (w *world) converge() {
 		w.do("configure good")
 	}
 	w.await("convergence", patience, func() bool {
+		fitQuota() // The autoscaler can overshoot the load.
 		w.assist()
 		return w.lasts("converged", w.converged(), 10*time.Second)
 	})
