@@ -11,6 +11,7 @@ const (
 	FirstRelease  = "4b3ab64"
 	SecondRelease = "324d21b"
 	ThirdRelease  = "ad4ce6d8"
+	FourthRelease = "b4af3f16"
 )
 
 // Released returns the path of a release's binary, and builds it from the Git history if
