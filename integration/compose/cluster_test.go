@@ -93,7 +93,7 @@ func TestExamples(t *testing.T) {
 			answers[curlFrom(t, node, "http://"+address+"/")] = true
 		}
 		ip := kubectl(t, "get", "node", node, "-o", "jsonpath={.status.addresses[0].address}")
-		must(t)(harness.Output(t.Context(), "env", curl("http://"+ip+":30000/")...))
+		harness.MustOutput(t, "env", curl("http://"+ip+":30000/")...)
 	}
 	if len(answers) != 3 {
 		t.Errorf("three nodes got answers %v, want one of each of three pods", answers)

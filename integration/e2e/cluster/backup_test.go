@@ -47,21 +47,10 @@ func underLoad(t *testing.T, c *harness.Cluster) (acknowledged *atomic.Int64, st
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	c := harness.NewCluster(t, 3, 0)
-	muster := func(args ...string) string {
-		t.Helper()
-		out, err := harness.Run(t.Context(), "", harness.Muster(), args...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return out
-	}
 	const objects = `jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.resourceVersion} {.data}{"\n"}{end}`
 	get := func(kubeconfig string) map[string]string {
 		t.Helper()
-		out, err := harness.Run(t.Context(), "", harness.OwnKubectl(), "--kubeconfig", kubeconfig, "get", "configmaps", "-o", objects)
-		if err != nil {
-			t.Fatal(err)
-		}
+		out := harness.MustRun(t, harness.OwnKubectl(), "--kubeconfig", kubeconfig, "get", "configmaps", "-o", objects)
 		found := map[string]string{}
 		for line := range strings.Lines(out) {
 			name, rest, _ := strings.Cut(line, " ")
@@ -82,9 +71,9 @@ func TestBackup(t *testing.T) {
 	})
 	dir := t.TempDir()
 	file := filepath.Join(dir, "a.snap")
-	name, address := followerOf(t, muster("members", "--kubeconfig", c.Kubeconfig()))
+	name, address := followerOf(t, harness.MustRun(t, harness.Muster(), "members", "--kubeconfig", c.Kubeconfig()))
 	before := acknowledged.Load()
-	saved := muster("snapshot", "save", file, "--kubeconfig", c.Kubeconfig(), "--server", address)
+	saved := harness.MustRun(t, harness.Muster(), "snapshot", "save", file, "--kubeconfig", c.Kubeconfig(), "--server", address)
 	after := acknowledged.Load() + 1 // one may have been on its way
 	poll.NoError(t, func() error {
 		if n := acknowledged.Load(); n < after+3 {
@@ -96,7 +85,7 @@ func TestBackup(t *testing.T) {
 	old := get(c.Kubeconfig())
 
 	// Inspect.
-	told := muster("snapshot", "inspect", file)
+	told := harness.MustRun(t, harness.Muster(), "snapshot", "inspect", file)
 	for _, words := range []string{"Server:", name, "configmaps", "_servers", "sha256 " + after256(told)} {
 		if !strings.Contains(told+saved, words) {
 			t.Errorf("%q is not in\n%s\n%s", words, saved, told)
@@ -108,14 +97,12 @@ func TestBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	raw[len(raw)/2] ^= 1
-	write(t, hurt, string(raw))
+	harness.WriteFile(t, hurt, string(raw))
 	out, err := harness.Run(t.Context(), "", harness.Muster(), "snapshot", "inspect", hurt)
 	refusal(t, out, err, hurt, "snapshot is damaged: block at offset")
 
 	// Restore, where server1 was.
-	if _, err := c.Dev(t.Context(), "kill", "server1"); err != nil {
-		t.Fatal(err)
-	}
+	c.MustDev(t, "kill", "server1")
 	m := &machine{namespace: "muster-" + c.Name + ".server1"}
 	into := filepath.Join(dir, "server")
 	identity := []string{"--name", "server1", "--advertise-address", addressOf(t, c, 11), "--data-dir"}
@@ -152,18 +139,16 @@ func TestBackup(t *testing.T) {
 	})
 	t.Run("old members", func(t *testing.T) {
 		server.says(t, "Raft peer handshake failed")
-		if out := muster("members", "--kubeconfig", kubeconfig); strings.Count(out, ":6443") != 1 || !strings.Contains(out, "leader") {
+		if out := harness.MustRun(t, harness.Muster(), "members", "--kubeconfig", kubeconfig); strings.Count(out, ":6443") != 1 || !strings.Contains(out, "leader") {
 			t.Errorf("the restored cluster's members:\n%s", out)
 		}
 		out, err := harness.Run(t.Context(), "", harness.OwnKubectl(), "--kubeconfig", c.Kubeconfig(), "--server", "https://"+addressOf(t, c, 11)+":6443", "get", "configmaps")
 		refusal(t, out, err, "x509")
 		old := &machine{namespace: "muster-" + c.Name + ".server2"}
-		if _, err := c.Dev(t.Context(), "kill", "server2"); err != nil {
-			t.Fatal(err)
-		}
+		c.MustDev(t, "kill", "server2")
 		again := old.start(t, harness.Muster(), "server", "--name", "server2", "--advertise-address", addressOf(t, c, 12), "--data-dir", filepath.Join(c.Dir, "server2"))
 		again.says(t, "server is ready") // with server3, in the old cluster
-		if out := muster("members", "--kubeconfig", kubeconfig); strings.Count(out, ":6443") != 1 {
+		if out := harness.MustRun(t, harness.Muster(), "members", "--kubeconfig", kubeconfig); strings.Count(out, ":6443") != 1 {
 			t.Errorf("the restored cluster's members:\n%s", out)
 		}
 	})

@@ -40,9 +40,7 @@ func TestJobsEnd(t *testing.T) {
 		return kubectl(t, append([]string{"-n", namespace}, args...)...)
 	}
 	in("apply", "-f", filepath.Join(harness.Root(), "deploy", "examples", "parts-job.yaml"))
-	if out, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), picky, "-n", namespace, "apply", "-f", "-"); err != nil {
-		t.Fatal(err, out)
-	}
+	cluster.PipeToKubectl(t, picky, "-n", namespace, "apply", "-f", "-")
 	in("wait", "--for=condition=Complete", "job/parts-job")
 	in("wait", "--for=condition=Failed", "job/picky")
 

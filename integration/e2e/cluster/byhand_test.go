@@ -14,7 +14,7 @@ import (
 
 func addressOf(t *testing.T, c *harness.Cluster, host byte) string {
 	t.Helper()
-	return netip.AddrFrom4([4]byte{10, 89, indexOf(t, c), host}).String()
+	return netip.AddrFrom4([4]byte{10, 89, c.State(t).Index, host}).String()
 }
 
 // asNobody is the prefix of a command that is to run without root.

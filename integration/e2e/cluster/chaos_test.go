@@ -111,13 +111,9 @@ func TestLeaderKilledWhileWritesRun(t *testing.T) {
 	go func() { w.run(ctx, 8); close(done) }()
 	waitWrites(t, w, 200)
 	leader := leader(t)
-	if _, err := cluster.Dev(t.Context(), "kill", leader); err != nil {
-		t.Fatal(err)
-	}
+	cluster.MustDev(t, "kill", leader)
 	waitWrites(t, w, w.acknowledged()+200)
-	if _, err := cluster.Dev(t.Context(), "start", leader); err != nil {
-		t.Fatal(err)
-	}
+	cluster.MustDev(t, "start", leader)
 	waitWrites(t, w, w.acknowledged()+200)
 	cancel()
 	<-done
@@ -160,13 +156,9 @@ func TestAgentKilledItsPodsRunOnAndAreAdopted(t *testing.T) {
 	ip := kubectl(t, "-n", "agent", "get", "service", "whoami-clusterip", "-o", "jsonpath={.spec.clusterIP}")
 	pods := podsOf(t, "agent")
 	awaitAnswers(t, "node1", ip+":8080", pods)
-	if _, err := cluster.Dev(t.Context(), "kill", "node1/agent"); err != nil {
-		t.Fatal(err)
-	}
+	cluster.MustDev(t, "kill", "node1/agent")
 	answers(t, "node1", ip+":8080", pods)
-	if _, err := cluster.Dev(t.Context(), "start", "node1/agent"); err != nil {
-		t.Fatal(err)
-	}
+	cluster.MustDev(t, "start", "node1/agent")
 	kubectl(t, "wait", "--for=condition=Ready", "node/node1")
 	// A write to a pod shows that the new agent has taken the pods over.
 	kubectl(t, "-n", "agent", "scale", "deployment/whoami-deployment", "--replicas=5")

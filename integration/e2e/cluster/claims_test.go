@@ -132,11 +132,7 @@ func TestDataIsBackedUpByExec(t *testing.T) {
 	kubectl(t, "-n", "db", "wait", "--for=condition=Ready", "pod/db")
 	run := func(stdin, script string) string {
 		t.Helper()
-		out, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), stdin, "-n", "db", "exec", "-i", "db", "--", "sh", "-ec", script)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return out
+		return cluster.PipeToKubectl(t, stdin, "-n", "db", "exec", "-i", "db", "--", "sh", "-ec", script)
 	}
 	before := run("", "head -c 1000000 /dev/urandom >/data/table; sha256sum /data/table")
 	archive := run("", "tar c -C /data .; rm /data/table")

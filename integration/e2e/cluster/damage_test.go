@@ -33,9 +33,7 @@ func TestDamagedServersRefuseToStart(t *testing.T) {
 	run("create", "configmap", "kept", "--from-literal", "a=b")
 	// Read through server2, so that its own log holds the entry.
 	run("--server", "https://"+addressOf(t, c, 12)+":6443", "get", "configmap", "kept")
-	if _, err := c.Dev(t.Context(), "kill", "server2"); err != nil {
-		t.Fatal(err)
-	}
+	c.MustDev(t, "kill", "server2")
 	dir, sound := filepath.Join(c.Dir, "server2"), filepath.Join(c.Dir, "sound")
 	if err := os.Rename(dir, sound); err != nil {
 		t.Fatal(err)
@@ -106,9 +104,7 @@ func TestDamagedServersRefuseToStart(t *testing.T) {
 	if err := copyFile(filepath.Join(other, "pki/server.crt"), filepath.Join(dir, "pki/server.crt")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Dev(t.Context(), "start", "server2"); err != nil {
-		t.Fatal(err)
-	}
+	c.MustDev(t, "start", "server2")
 	if err := poll.Until(t.Context(), func() error {
 		_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "--server", "https://"+addressOf(t, c, 12)+":6443", "get", "configmap", "kept")
 		return err
@@ -131,9 +127,7 @@ func TestDamagedServersRefuseToStart(t *testing.T) {
 
 // replace does to a server that is lost what its message tells to do.
 func replace(t *testing.T, c *harness.Cluster, name, dir string) {
-	if _, err := c.Dev(t.Context(), "kill", name); err != nil {
-		t.Fatal(err)
-	}
+	c.MustDev(t, "kill", name)
 	members := func(args ...string) (string, error) {
 		return harness.Run(t.Context(), "", harness.Muster(), append(append([]string{"members"}, args...), "--kubeconfig", c.Kubeconfig())...)
 	}
@@ -183,9 +177,7 @@ func copyFile(from, to string) error {
 // copyDir copies with the holes of preallocated files.
 func copyDir(t *testing.T, from, to string) {
 	t.Helper()
-	if _, err := harness.Run(t.Context(), "", "cp", "-a", "--sparse=always", from, to); err != nil {
-		t.Fatal(err)
-	}
+	harness.MustRun(t, "cp", "-a", "--sparse=always", from, to)
 }
 
 func remove(patterns ...string) error {

@@ -4,7 +4,6 @@ package cluster_test
 
 import (
 	"crypto/rand"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,9 +16,7 @@ func TestEncryptionKeyFile(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, nil, 239)
 	dir, key := filepath.Join(m.dir, "server"), filepath.Join(m.dir, "muster.key")
-	if err := os.WriteFile(key, []byte(rand.Text()+rand.Text()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, key, rand.Text()+rand.Text())
 	server := []string{"server", "--data-dir", dir, "--name", "first", "--advertise-address", m.ip}
 	t.Run("with it", func(t *testing.T) { // the server ends with this
 		m.start(t, append(append([]string{harness.Muster()}, server...), "--encryption-key-file", key)...).says(t, "server is ready")

@@ -29,13 +29,6 @@ import (
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
-func write(t *testing.T, path, content string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // caller is somebody who calls the shared cluster with credentials of his own.
 type caller struct {
 	server, ca string
@@ -52,10 +45,10 @@ func newCaller(t *testing.T, pair *pki.KeyPair, flags ...string) caller {
 	access := config.Clusters[config.Contexts[config.CurrentContext].Cluster]
 	dir := t.TempDir()
 	c := caller{server: access.Server, ca: filepath.Join(dir, "ca.crt"), pair: pair, flags: flags}
-	write(t, c.ca, string(access.CertificateAuthorityData))
+	harness.WriteFile(t, c.ca, string(access.CertificateAuthorityData))
 	if pair != nil {
-		write(t, filepath.Join(dir, "crt"), string(pair.CertificatePEM()))
-		write(t, filepath.Join(dir, "key"), string(pair.KeyPEM()))
+		harness.WriteFile(t, filepath.Join(dir, "crt"), string(pair.CertificatePEM()))
+		harness.WriteFile(t, filepath.Join(dir, "key"), string(pair.KeyPEM()))
 		c.flags = append(c.flags, "--client-certificate", filepath.Join(dir, "crt"), "--client-key", filepath.Join(dir, "key"))
 	}
 	return c
@@ -165,10 +158,7 @@ func TestWhoIsNobodyIsForbidden(t *testing.T) {
 func TestABearerTokenIsItsUser(t *testing.T) {
 	t.Parallel()
 	token := func(args ...string) string {
-		out, err := harness.Output(t.Context(), harness.Muster(), append([]string{"token", "user", "--kubeconfig", cluster.Kubeconfig()}, args...)...)
-		if err != nil {
-			t.Fatal(err)
-		}
+		out := harness.MustOutput(t, harness.Muster(), append([]string{"token", "user", "--kubeconfig", cluster.Kubeconfig()}, args...)...)
 		return strings.TrimSpace(out)
 	}
 	for _, binary := range []string{harness.OwnKubectl(), harness.DebianKubectl()} {
@@ -293,7 +283,7 @@ func TestGossipNeedsTheKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gateway := netip.AddrFrom4([4]byte{10, 89, indexOf(t, cluster), 1})
+	gateway := netip.AddrFrom4([4]byte{10, 89, cluster.State(t).Index, 1})
 	sees := func(name, port string, key []byte, within time.Duration) error {
 		pool, err := gossip.New(gossip.Config{
 			Role: gossip.Node, Name: name, Listen: gateway.String() + ":" + port, Advertise: gateway, Key: key,

@@ -26,15 +26,9 @@ import (
 // BenchmarkNewRoute measures the time from the call that creates an Ingress to its first answer,
 // while the proxies run.
 func BenchmarkNewRoute(b *testing.B) {
-	check := func(err error) {
-		b.Helper()
-		if err != nil {
-			b.Fatal(err)
-		}
-	}
 	run := func(args ...string) string {
 		out, err := cluster.Kubectl(context.Background(), harness.OwnKubectl(), "", append([]string{"-n", "routes"}, args...)...)
-		check(err)
+		harness.Must(b, err)
 		return out
 	}
 	run("create", "namespace", "routes")
@@ -44,12 +38,12 @@ func BenchmarkNewRoute(b *testing.B) {
 	run("-n", "muster-ingress", "rollout", "status", "daemonset/proxy")
 	address := strings.Fields(run("get", "ingress", "site", "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}"))[0]
 	config, err := kubeconfig.Load(cluster.Kubeconfig())
-	check(err)
+	harness.Must(b, err)
 	client, err := sdk.Dial(config)
-	check(err)
+	harness.Must(b, err)
 	defer client.Close()
 	site, err := sdk.Get[*networkingv1.Ingress](b.Context(), client, "routes", "site")
-	check(err)
+	harness.Must(b, err)
 	var took []time.Duration
 	for b.Loop() {
 		name := fmt.Sprint("r", len(took))
@@ -58,8 +52,8 @@ func BenchmarkNewRoute(b *testing.B) {
 			ObjectMeta: metav1.ObjectMeta{Namespace: "routes", Name: name},
 			Spec:       networkingv1.IngressSpec{Rules: []networkingv1.IngressRule{{Host: name + ".example.com", IngressRuleValue: site.Spec.Rules[0].IngressRuleValue}}},
 		})
-		check(err)
-		check(untilRouted(b.Context(), address, name+".example.com"))
+		harness.Must(b, err)
+		harness.Must(b, untilRouted(b.Context(), address, name+".example.com"))
 		took = append(took, time.Since(begin))
 	}
 	slices.Sort(took)

@@ -122,9 +122,7 @@ func TestPodsResolveAndReachServices(t *testing.T) {
 	pods := podsOf(t, "names")
 	// A pod asks by the new name, by short name and by the full name.
 	manifest := fmt.Sprintf(asker, "until wget -qO- http://whoami.corp.example:8080; do sleep 0.1; done && wget -qO- http://whoami-clusterip:8080 && wget -qO- http://whoami-clusterip.names.svc.cluster.local:8080 && cat /etc/resolv.conf")
-	if out, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), manifest, "-n", "names", "apply", "-f", "-"); err != nil {
-		t.Fatal(err, out)
-	}
+	cluster.PipeToKubectl(t, manifest, "-n", "names", "apply", "-f", "-")
 	kubectl(t, "-n", "names", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/asker")
 	logs := kubectl(t, "-n", "names", "logs", "asker")
 	if n := len(regexp.MustCompile(`I'm (`+strings.Join(pods, "|")+`)\n`).FindAllString(logs, -1)); n != 3 {

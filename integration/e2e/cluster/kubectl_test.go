@@ -123,7 +123,7 @@ func TestKubectl(t *testing.T) {
 func newKubectl(t *testing.T, binary, namespace, edit string) harness.Kubectl {
 	t.Helper()
 	home := t.TempDir()
-	write(t, filepath.Join(home, "edit.sed"), edit)
+	harness.WriteFile(t, filepath.Join(home, "edit.sed"), edit)
 	return harness.Kubectl{
 		Path: binary, Old: binary == harness.DebianKubectl(),
 		Env:   []string{"KUBECONFIG=" + cluster.Kubeconfig(), "HOME=" + home, "KUBE_EDITOR=sed -i -f " + filepath.Join(home, "edit.sed")},

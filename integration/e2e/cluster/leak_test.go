@@ -4,7 +4,6 @@ package cluster_test
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -93,10 +92,7 @@ func count(t *testing.T) map[string]int {
 			"snapshots": "ctr --address $(echo DIR/NODE/containerd/containerd.sock) -n muster snapshot ls | wc -l",
 		} {
 			command = strings.NewReplacer("DIR", cluster.Dir, "NODE", node).Replace(command)
-			out, err := cluster.Exec(t.Context(), node, "sh", "-c", command)
-			if err != nil {
-				t.Fatal(err)
-			}
+			out := cluster.MustExec(t, node, "sh", "-c", command)
 			var value int
 			if _, err := fmt.Sscan(strings.TrimSpace(out), &value); err != nil {
 				t.Fatalf("%s: %q", command, out)
@@ -132,11 +128,8 @@ var vitalsLine = regexp.MustCompile(`msg=vitals.* goroutines=(\d+) fds=(\d+)`)
 
 func vitalsIn(t *testing.T, log string) (found [][2]int) {
 	t.Helper()
-	data, err := os.ReadFile(log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range vitalsLine.FindAllStringSubmatch(string(data), -1) {
+	data := harness.ReadFile(t, log)
+	for _, m := range vitalsLine.FindAllStringSubmatch(data, -1) {
 		goroutines, _ := strconv.Atoi(m[1])
 		fds, _ := strconv.Atoi(m[2])
 		found = append(found, [2]int{goroutines, fds})
@@ -147,10 +140,7 @@ func vitalsIn(t *testing.T, log string) (found [][2]int) {
 // pidOf reads a process's id from dev status.
 func pidOf(t *testing.T, member, process string) int {
 	t.Helper()
-	out, err := cluster.Dev(t.Context(), "status")
-	if err != nil {
-		t.Fatal(err)
-	}
+	out := cluster.MustDev(t, "status")
 	for line := range strings.Lines(out) {
 		if f := strings.Fields(line); len(f) > 3 && f[0] == member && f[2] == process {
 			pid, err := strconv.Atoi(f[3])

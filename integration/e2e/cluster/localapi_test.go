@@ -29,9 +29,7 @@ func TestKubectlOnANodeOutlivesAServer(t *testing.T) {
 		t.Errorf("kubectl calls another port:\n%s", out)
 	}
 	lost := leader(t)
-	if out, err := cluster.Dev(t.Context(), "cut", lost); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	cluster.MustDev(t, "cut", lost)
 	defer func() {
 		if out, err := cluster.Dev(contextOf(t), "heal", lost); err != nil {
 			t.Errorf("%v\n%s", err, out)
@@ -47,19 +45,11 @@ func TestOnePortIsEnough(t *testing.T) {
 	t.Parallel()
 	_, port, _ := strings.Cut(kubectl(t, "config", "view", "-o", "jsonpath={.clusters[0].cluster.server}"), "127.0.0.1:")
 	config := filepath.Join(t.TempDir(), "config")
-	muster := func(args ...string) string {
-		t.Helper()
-		out, err := harness.Run(t.Context(), "", harness.Muster(), args...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return out
-	}
-	muster("kubeconfig", "--kubeconfig", cluster.Kubeconfig(), "--server", "https://localhost:"+port, "--output", config)
-	if out := muster("members", "--kubeconfig", config); !strings.Contains(out, "server3") {
+	harness.MustRun(t, harness.Muster(), "kubeconfig", "--kubeconfig", cluster.Kubeconfig(), "--server", "https://localhost:"+port, "--output", config)
+	if out := harness.MustRun(t, harness.Muster(), "members", "--kubeconfig", config); !strings.Contains(out, "server3") {
 		t.Errorf("members:\n%s", out)
 	}
-	if out := muster("image", "ls", "--kubeconfig", config); !strings.Contains(out, "whoami") {
+	if out := harness.MustRun(t, harness.Muster(), "image", "ls", "--kubeconfig", config); !strings.Contains(out, "whoami") {
 		t.Errorf("images:\n%s", out)
 	}
 	if out, err := harness.Run(t.Context(), "", harness.OwnKubectl(), "--kubeconfig", config, "get", "nodes"); err != nil || !strings.Contains(out, "node1") {

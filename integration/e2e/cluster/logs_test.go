@@ -24,11 +24,7 @@ func TestLogsLieWhereCollectorsLook(t *testing.T) {
 	dir := "/var/log/pods/collect_talker_" + kubectl(t, "-n", "collect", "get", "pod", "talker", "-o", "jsonpath={.metadata.uid}")
 	on := func(command string) string {
 		t.Helper()
-		out, err := cluster.Exec(t.Context(), "node2", "sh", "-c", command)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return out
+		return cluster.MustExec(t, "node2", "sh", "-c", command)
 	}
 	if out := on("cat " + dir + "/main/0.log /var/log/containers/talker_collect_main-*.log"); strings.Count(out, " stdout F collect me\n") != 2 {
 		t.Errorf("the log and its link say %q", out)

@@ -4,13 +4,11 @@ package cluster_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -38,7 +36,7 @@ func newMachine(t *testing.T, c *harness.Cluster, host byte) *machine {
 		in("link", "add", "eth0", "type", "veth", "peer", "name", "eth1")
 		in("link", "set", "eth1", "up")
 	} else {
-		index := indexOf(t, c)
+		index := c.State(t).Index
 		m.ip = netip.AddrFrom4([4]byte{10, 89, index, host}).String()
 		outside := m.namespace
 		ip(t, "link", "add", outside, "type", "veth", "peer", "name", "eth0", "netns", m.namespace)
@@ -57,19 +55,6 @@ func ip(t *testing.T, args ...string) {
 	if _, err := harness.Run(contextOf(t), "", "ip", args...); err != nil {
 		t.Fatal(err)
 	}
-}
-
-func indexOf(t *testing.T, c *harness.Cluster) byte {
-	t.Helper()
-	content, err := os.ReadFile(filepath.Join(c.Dir, "cluster.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var state struct{ Index byte }
-	if err := json.Unmarshal(content, &state); err != nil {
-		t.Fatal(err)
-	}
-	return state.Index
 }
 
 // inside are nsenter's arguments. (ip netns exec would hide the cgroups.)

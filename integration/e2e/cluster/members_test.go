@@ -4,7 +4,6 @@ package cluster_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"os"
@@ -83,45 +82,25 @@ func (s *strict) viaKubectl(ctx context.Context, c *harness.Cluster) {
 // endServer ends a dev cluster's server in order, and waits for its end.
 func endServer(t *testing.T, c *harness.Cluster, name string) {
 	t.Helper()
-	content, err := os.ReadFile(filepath.Join(c.Dir, "cluster.json"))
-	if err != nil {
+	pid := c.Member(t, name).Processes[0].PID
+	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	var state struct {
-		Members []struct {
-			Name      string
-			Processes []struct{ Pid int }
+	poll.NoError(t, func() error {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		// Its first thread is a zombie while others are still ending.
+		threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+		if err == nil && (!strings.Contains(string(stat), ") Z ") || len(threads) > 1) {
+			return fmt.Errorf("%s runs: %s", name, stat)
 		}
-	}
-	if err := json.Unmarshal(content, &state); err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range state.Members {
-		if m.Name != name {
-			continue
-		}
-		pid := m.Processes[0].Pid
-		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
-			t.Fatal(err)
-		}
-		poll.NoError(t, func() error {
-			stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-			// Its first thread is a zombie while others are still ending.
-			threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
-			if err == nil && (!strings.Contains(string(stat), ") Z ") || len(threads) > 1) {
-				return fmt.Errorf("%s runs: %s", name, stat)
-			}
-			return nil
-		})
-	}
+		return nil
+	})
 }
 
 // startServer starts a dev cluster's server and waits until it is ready.
 func startServer(t *testing.T, c *harness.Cluster, host byte) {
 	t.Helper()
-	if out, err := c.Dev(t.Context(), "start", fmt.Sprintf("server%d", host-10)); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	c.MustDev(t, "start", fmt.Sprintf("server%d", host-10))
 	poll.NoError(t, func() error {
 		_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "--server", "https://"+addressOf(t, c, host)+":6443", "get", "--raw", "/readyz")
 		return err
@@ -168,12 +147,6 @@ func TestRecoverFromALostMajority(t *testing.T) {
 	kubectl := func(args ...string) (string, error) {
 		return c.Kubectl(t.Context(), harness.OwnKubectl(), "", args...)
 	}
-	dev := func(verb, member string) {
-		t.Helper()
-		if out, err := c.Dev(t.Context(), verb, member); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-	}
 	recoverServer := func(args ...string) (string, error) {
 		return harness.Run(t.Context(), "", harness.Muster(), append([]string{"server", "recover", "--data-dir", filepath.Join(c.Dir, "server1")}, args...)...)
 	}
@@ -183,12 +156,12 @@ func TestRecoverFromALostMajority(t *testing.T) {
 	}
 	out, err := recoverServer(sure)
 	refusal(t, out, err, "in use by another process", "is this server already running?")
-	dev("kill", "server1")
+	c.MustDev(t, "kill", "server1")
 	out, err = recoverServer(sure)
 	refusal(t, out, err, "the cluster has a leader, server", "there is nothing to recover")
 
-	dev("kill", "server2")
-	dev("kill", "server3")
+	c.MustDev(t, "kill", "server2")
+	c.MustDev(t, "kill", "server3")
 	out, err = recoverServer()
 	refusal(t, out, err, "ends at entry", "The other members are server2, server3", "nothing was changed", sure)
 	if out, err := recoverServer(sure); err != nil || !strings.Contains(out, "is now the only member, in epoch 1") {

@@ -33,9 +33,7 @@ func TestNodeLostItsEndpointsLeaveAndRequestsSucceed(t *testing.T) {
 		kubectl(t, "wait", "--for=condition=Ready", "node/node2")
 	}()
 	start := time.Now()
-	if _, err := cluster.Dev(t.Context(), "kill", "node2"); err != nil {
-		t.Fatal(err)
-	}
+	cluster.MustDev(t, "kill", "node2")
 	awaitEndpointsGone(t, "node", onNode2)
 	// Endpoints also leave when only the agent is down, but much later, and with Ready False.
 	if ready := kubectl(t, "get", "node", "node2", "-o", `jsonpath={.status.conditions[?(@.type=="Ready")].status}`); ready != "Unknown" {

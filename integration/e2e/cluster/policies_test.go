@@ -65,11 +65,7 @@ func TestNetworkPolicies(t *testing.T) {
 	t.Cleanup(func() { deleteNamespace(t, "guarded") })
 	in := func(manifest string, args ...string) string {
 		t.Helper()
-		out, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), manifest, append([]string{"-n", "guarded"}, args...)...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return out
+		return cluster.PipeToKubectl(t, manifest, append([]string{"-n", "guarded"}, args...)...)
 	}
 	in(guarded, "apply", "-f", "-")
 	in("", "rollout", "status", "daemonset/whoami")

@@ -19,14 +19,12 @@ func TestTagLoadedWhileAServerIsDown(t *testing.T) {
 	load := func(content string) {
 		t.Helper()
 		dir := t.TempDir()
-		write(t, filepath.Join(dir, "file"), content)
+		harness.WriteFile(t, filepath.Join(dir, "file"), content)
 		for _, args := range [][]string{
 			{"image", "pack", "--image", "tagged:1", "--file", dir + "/file:/file", "--entrypoint", "/file", "--output", dir + "/image.tar"},
 			{"image", "load", "--kubeconfig", c.Kubeconfig(), dir + "/image.tar"},
 		} {
-			if out, err := harness.Run(t.Context(), "", harness.Muster(), args...); err != nil {
-				t.Fatalf("%v\n%s", err, out)
-			}
+			harness.MustRun(t, harness.Muster(), args...)
 		}
 	}
 	const image = "/v2/docker.io/library/tagged/"
@@ -38,17 +36,13 @@ func TestTagLoadedWhileAServerIsDown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Dev(t.Context(), "kill", "server2"); err != nil {
-		t.Fatal(err)
-	}
+	c.MustDev(t, "kill", "server2")
 	load("new")
 	want, err := ask(11, "manifests/1")
 	if err != nil || want == old {
 		t.Fatalf("loaded anew: %v\n%s", err, want)
 	}
-	if _, err := c.Dev(t.Context(), "start", "server2"); err != nil {
-		t.Fatal(err)
-	}
+	c.MustDev(t, "start", "server2")
 	var got string
 	if err := poll.Until(t.Context(), func() (err error) {
 		got, err = ask(12, "manifests/1")

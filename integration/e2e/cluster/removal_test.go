@@ -20,11 +20,7 @@ func TestRemovedServers(t *testing.T) {
 	c := harness.NewCluster(t, 3, 0)
 	members := func(args ...string) string {
 		t.Helper()
-		out, err := harness.Run(t.Context(), "", harness.Muster(), append(append([]string{"members"}, args...), "--kubeconfig", c.Kubeconfig())...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return out
+		return harness.MustRun(t, harness.Muster(), append(append([]string{"members"}, args...), "--kubeconfig", c.Kubeconfig())...)
 	}
 	const again = "to join again, move"
 	removed := []string{"was removed from the cluster", again, "muster token create"}
@@ -44,9 +40,7 @@ func TestRemovedServers(t *testing.T) {
 	args3 := []string{"server", "--name", "server3", "--advertise-address", addressOf(t, c, 13), "--data-dir", dir3}
 
 	// Removed while it was down, it does not come back with its old data.
-	if _, err := c.Dev(t.Context(), "kill", "server3"); err != nil {
-		t.Fatal(err)
-	}
+	c.MustDev(t, "kill", "server3")
 	members("remove", "server3")
 	for range 3 {
 		machine3.refuses(t, args3, removed...)

@@ -21,9 +21,7 @@ func TestCertificatesAreRenewed(t *testing.T) {
 	t.Parallel()
 	c := harness.NewCluster(t, 1, 1)
 	for _, target := range []string{"server1", "node1/agent"} {
-		if _, err := c.Dev(t.Context(), "kill", target); err != nil {
-			t.Fatal(err)
-		}
+		c.MustDev(t, "kill", target)
 	}
 	server, node := filepath.Join(c.Dir, "server1"), filepath.Join(c.Dir, "node1")
 	ca, err := pki.LoadCA(join.PKIDir(server))
@@ -52,9 +50,7 @@ func TestCertificatesAreRenewed(t *testing.T) {
 		old[p.name] = pair.Leaf().SerialNumber.String()
 	}
 	for _, target := range []string{"server1", "node1/agent"} {
-		if _, err := c.Dev(t.Context(), "start", target); err != nil {
-			t.Fatal(err)
-		}
+		c.MustDev(t, "start", target)
 	}
 	for _, p := range pairs {
 		poll.NoError(t, func() error {

@@ -28,9 +28,7 @@ func TestStart(t *testing.T) {
 		dir, config := filepath.Join(m.dir, "d"), filepath.Join(m.dir, "muster.yaml")
 		settings := fmt.Sprintf("name: %s\nadvertise-address: %s\ndata-dir: %s\ncontainerd: %s\ncgroup-parent: %s/%s\n%s",
 			name, m.ip, dir, containerd(t, m), group, name, chosen)
-		if err := os.WriteFile(config, []byte(settings), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.WriteFile(t, config, settings)
 		systemd := listenAsSystemd(t, filepath.Join(m.dir, "notify"))
 		p := m.start(t, append([]string{"env", "NOTIFY_SOCKET=" + systemd.LocalAddr().String(), harness.Muster(), "start", "--config", config}, more...)...)
 		if err := isReady(systemd); err != nil {
@@ -48,9 +46,7 @@ func TestStart(t *testing.T) {
 		}
 		return out
 	}
-	if err := c.LoadImages(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, c.LoadImages(t.Context()))
 	kubectl("", "get", "node", "one") // since it is ready
 	images := func(args ...string) string {
 		t.Helper()
@@ -190,9 +186,7 @@ func removeCgroups(t *testing.T, group string) {
 func TestMachinesJoin(t *testing.T) {
 	t.Parallel()
 	c := harness.NewCluster(t, 1, 1)
-	if err := c.LoadImages(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, c.LoadImages(t.Context()))
 	serverMachine, nodeMachine := newMachine(t, c, 220), newMachine(t, c, 221)
 	word := c.Token(t, "--ttl", "1h")
 	args := []string{"server", "--name", "further", "--advertise-address", serverMachine.ip, "--data-dir", filepath.Join(serverMachine.dir, "s")}
@@ -224,9 +218,7 @@ func TestMachinesJoin(t *testing.T) {
 		t.Fatalf("%v\n%s", err, agent.log())
 	}
 	pod := `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"there"},"spec":{"nodeName":"further","terminationGracePeriodSeconds":1,"containers":[{"name":"c","image":"jwilder/whoami"}]}}`
-	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), pod, "apply", "-f", "-"); err != nil {
-		t.Fatal(err)
-	}
+	c.PipeToKubectl(t, pod, "apply", "-f", "-")
 	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "wait", "--for=condition=Ready", "pod/there"); err != nil {
 		described, _ := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "describe", "pod", "there")
 		t.Fatalf("%v\n%s\n%s", err, described, agent.log())
@@ -255,7 +247,7 @@ func containerd(t *testing.T, m *machine) string {
 	t.Helper()
 	socket := filepath.Join(m.dir, "c.sock")
 	config := filepath.Join(m.dir, "config.toml")
-	write(t, config, `version = 2
+	harness.WriteFile(t, config, `version = 2
 root = "`+filepath.Join(m.dir, "root")+`"
 state = "`+filepath.Join(m.dir, "state")+`"
 disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.snapshotter.v1.aufs", "io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.devmapper", "io.containerd.snapshotter.v1.zfs"]

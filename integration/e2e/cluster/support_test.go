@@ -16,11 +16,7 @@ import (
 // kubectl runs our own kubectl and ends the test when it fails.
 func kubectl(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := cluster.Kubectl(t.Context(), harness.OwnKubectl(), "", args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
+	return cluster.MustKubectl(t, args...)
 }
 
 // deleteNamespace deletes a namespace and waits until it is gone. The example

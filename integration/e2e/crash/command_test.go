@@ -196,15 +196,9 @@ func (m *machine) restore(file string) {
 // recovery ends the recovery from a lost majority. The server can be started then.
 func (m *machine) recovery() {
 	c := harness.NewCluster(m.t, 3, 0)
-	dev := func(verb, member string) {
-		m.t.Helper()
-		if out, err := c.Dev(m.t.Context(), verb, member); err != nil {
-			m.t.Fatalf("%v\n%s", err, out)
-		}
-	}
-	dev("kill", "server1")
-	dev("kill", "server2")
-	dev("kill", "server3")
+	c.MustDev(m.t, "kill", "server1")
+	c.MustDev(m.t, "kill", "server2")
+	c.MustDev(m.t, "kill", "server3")
 	whole := filepath.Join(c.Dir, "server1")
 	for _, p := range failpoint.Points("server/recover/") {
 		if out, err := exec.Command("cp", "-a", whole, whole+".before").CombinedOutput(); err != nil {
@@ -215,14 +209,14 @@ func (m *machine) recovery() {
 		if out, err := m.muster(args...); err == nil || !strings.Contains(out, "already the only member of its cluster: start it") {
 			m.t.Errorf("after %s: %v\n%s", p.Name, err, out)
 		}
-		dev("start", "server1")
+		c.MustDev(m.t, "start", "server1")
 		if err := poll.Until(m.t.Context(), func() error {
 			_, err := harness.Run(m.t.Context(), "", harness.Muster(), "members", "--kubeconfig", c.Kubeconfig())
 			return err
 		}); err != nil {
 			m.t.Errorf("after %s: %v", p.Name, err)
 		}
-		dev("kill", "server1")
+		c.MustDev(m.t, "kill", "server1")
 		if err := os.RemoveAll(whole); err != nil {
 			m.t.Fatal(err)
 		}

@@ -30,13 +30,8 @@ type browser struct {
 func newBrowser(t testing.TB, servers, nodes int, flags ...string) *browser {
 	t.Helper()
 	c := harness.NewCluster(t, servers, nodes, flags...)
-	if err := c.LoadImages(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	out, err := harness.Output(t.Context(), harness.Muster(), "dashboard", "--kubeconfig", c.Kubeconfig())
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, c.LoadImages(t.Context()))
+	out := harness.MustOutput(t, harness.Muster(), "dashboard", "--kubeconfig", c.Kubeconfig())
 	link, err := url.Parse(strings.TrimSpace(out))
 	if err != nil {
 		t.Fatal(err)

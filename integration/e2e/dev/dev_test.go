@@ -4,7 +4,6 @@
 package dev_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -18,34 +17,14 @@ import (
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
-func kubectl(t *testing.T, c *harness.Cluster, args ...string) string {
-	t.Helper()
-	out, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
-}
-
 // processes are all that a cluster recorded.
 func processes(t *testing.T, c *harness.Cluster) []int {
 	t.Helper()
-	type process struct{ Pid int }
-	var state struct {
-		Balancer process
-		Members  []struct{ Processes []process }
-	}
-	content, err := os.ReadFile(filepath.Join(c.Dir, "cluster.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.Unmarshal(content, &state); err != nil {
-		t.Fatal(err)
-	}
-	out := []int{state.Balancer.Pid}
+	state := c.State(t)
+	out := []int{state.Balancer.PID}
 	for _, m := range state.Members {
 		for _, p := range m.Processes {
-			out = append(out, p.Pid)
+			out = append(out, p.PID)
 		}
 	}
 	return out
@@ -53,11 +32,9 @@ func processes(t *testing.T, c *harness.Cluster) []int {
 
 func runPod(t *testing.T, c *harness.Cluster) {
 	t.Helper()
-	if err := c.LoadImages(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	kubectl(t, c, "run", "sleeper", "--image", "busybox", "--command", "--", "sleep", "3600")
-	kubectl(t, c, "wait", "--for=condition=Ready", "pod/sleeper")
+	harness.Must(t, c.LoadImages(t.Context()))
+	c.MustKubectl(t, "run", "sleeper", "--image", "busybox", "--command", "--", "sleep", "3600")
+	c.MustKubectl(t, "wait", "--for=condition=Ready", "pod/sleeper")
 }
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -78,9 +55,7 @@ func TestDownLeavesNothingWhateverHappened(t *testing.T) {
 			}
 		},
 		"a node was killed": func(t *testing.T, c *harness.Cluster) {
-			if _, err := c.Dev(t.Context(), "kill", "node1"); err != nil {
-				t.Fatal(err)
-			}
+			c.MustDev(t, "kill", "node1")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,20 +83,18 @@ func TestUpAfterAStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := harness.NewCluster(t, 1, 1)
-	kubectl(t, c, "create", "configmap", "kept")
+	c.MustKubectl(t, "create", "configmap", "kept")
 	for _, step := range []struct{ command, state string }{
 		{"stop", "stopped"}, {"stop", "stopped"}, {"up", "running"}, {"kill node1", "partial"}, {"kill server1", "stopped"}, {"up", "running"},
 	} {
 		words := strings.Fields(step.command)
-		if _, err := c.Dev(t.Context(), words[0], words[1:]...); err != nil {
-			t.Fatal(err)
-		}
+		c.MustDev(t, words[0], words[1:]...)
 		out, err := harness.Output(t.Context(), harness.Muster(), "dev", "ls")
 		if want := step.state + " 1 1 " + c.Dir; err != nil || !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 			t.Errorf("after %s, want %q: %v\n%s", step.command, want, err, out)
 		}
 	}
-	kubectl(t, c, "get", "configmap", "kept")
+	c.MustKubectl(t, "get", "configmap", "kept")
 	if err := c.Down(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -130,8 +103,8 @@ func TestUpAfterAStop(t *testing.T) {
 
 func TestClustersSideBySide(t *testing.T) {
 	a, b := harness.NewCluster(t, 1, 1), harness.NewCluster(t, 1, 1, "--pool")
-	kubectl(t, a, "create", "namespace", "only-in-a")
-	if out := kubectl(t, b, "get", "namespaces"); strings.Contains(out, "only-in-a") {
+	a.MustKubectl(t, "create", "namespace", "only-in-a")
+	if out := b.MustKubectl(t, "get", "namespaces"); strings.Contains(out, "only-in-a") {
 		t.Errorf("two clusters share state:\n%s", out)
 	}
 	if err := a.Down(t.Context()); err != nil {
@@ -149,10 +122,10 @@ func TestClustersSideBySide(t *testing.T) {
 func askExample(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	for _, example := range []string{"whoami-deployment", "whoami-loadbalancer"} {
-		kubectl(t, c, "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples", example+".yaml"))
+		c.MustKubectl(t, "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples", example+".yaml"))
 	}
-	kubectl(t, c, "rollout", "status", "deployment/whoami-deployment")
-	address := kubectl(t, c, "get", "service", "whoami-loadbalancer", "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}")
+	c.MustKubectl(t, "rollout", "status", "deployment/whoami-deployment")
+	address := c.MustKubectl(t, "get", "service", "whoami-loadbalancer", "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}")
 	if !strings.HasPrefix(address, "10.89.") || !strings.HasSuffix(address, ".200") {
 		t.Fatalf("the load balancer has %q, want the first address of the pool", address)
 	}
@@ -170,9 +143,7 @@ func TestKubectlSurvivesTheLossOfAnyServer(t *testing.T) {
 	c := harness.NewCluster(t, 3, 0)
 	for i := 1; i <= 3; i++ {
 		server := fmt.Sprintf("server%d", i)
-		if _, err := c.Dev(t.Context(), "kill", server); err != nil {
-			t.Fatal(err)
-		}
+		c.MustDev(t, "kill", server)
 		if err := poll.Until(t.Context(), func() error {
 			_, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "create", "configmap", server)
 			if err != nil && strings.Contains(err.Error(), "already exists") {
@@ -182,9 +153,7 @@ func TestKubectlSurvivesTheLossOfAnyServer(t *testing.T) {
 		}); err != nil {
 			t.Errorf("without %s: %v", server, err)
 		}
-		if _, err := c.Dev(t.Context(), "start", server); err != nil {
-			t.Fatal(err)
-		}
+		c.MustDev(t, "start", server)
 		poll.NoError(t, func() error {
 			out, err := c.Dev(t.Context(), "status")
 			if err == nil && strings.Count(out, "yes") != 3 {
@@ -193,7 +162,7 @@ func TestKubectlSurvivesTheLossOfAnyServer(t *testing.T) {
 			return err
 		})
 	}
-	out := kubectl(t, c, "get", "configmaps", "-o", "name")
+	out := c.MustKubectl(t, "get", "configmaps", "-o", "name")
 	for i := 1; i <= 3; i++ {
 		if !strings.Contains(out, fmt.Sprintf("configmap/server%d", i)) {
 			t.Errorf("a write that was acknowledged is lost: %s", out)

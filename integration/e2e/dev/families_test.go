@@ -41,14 +41,10 @@ spec:
 // A cluster whose machines, pods and services have IPv6 alone does what others do.
 func TestIPv6Alone(t *testing.T) {
 	c := harness.NewCluster(t, 1, 2, "--pod-cidr", "fd00:10:244::/56")
-	if err := c.LoadImages(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), ofIPv6, "apply", "-f", "-"); err != nil {
-		t.Fatal(err)
-	}
-	kubectl(t, c, "wait", "--for=condition=Ready", "pod", "--all")
-	node2 := kubectl(t, c, "get", "node", "node2", "-o", "jsonpath={.status.addresses[0].address}")
+	harness.Must(t, c.LoadImages(t.Context()))
+	c.PipeToKubectl(t, ofIPv6, "apply", "-f", "-")
+	c.MustKubectl(t, "wait", "--for=condition=Ready", "pod", "--all")
+	node2 := c.MustKubectl(t, "get", "node", "node2", "-o", "jsonpath={.status.addresses[0].address}")
 	curl := []string{"curl", "-gsS", "--max-time", "5"}
 	for _, a := range []struct{ from, url, want string }{
 		{"node1", "http://[fd00:10:96::77]", "I'm web"},
@@ -64,11 +60,11 @@ func TestIPv6Alone(t *testing.T) {
 			return err
 		})
 	}
-	if out := kubectl(t, c, "exec", "shell", "--", "nslookup", "web.default.svc.cluster.local."); !strings.Contains(out, "Address: fd00:10:96::77") {
+	if out := c.MustKubectl(t, "exec", "shell", "--", "nslookup", "web.default.svc.cluster.local."); !strings.Contains(out, "Address: fd00:10:96::77") {
 		t.Errorf("a pod's DNS says\n%s", out)
 	}
-	got := kubectl(t, c, "get", "service", "web", "-o", "jsonpath={.spec.ipFamilies} {.spec.ipFamilyPolicy}") +
-		kubectl(t, c, "get", "pod", "shell", "-o", "jsonpath= {.status.podIPs} {.status.hostIPs[*].ip}")
+	got := c.MustKubectl(t, "get", "service", "web", "-o", "jsonpath={.spec.ipFamilies} {.spec.ipFamilyPolicy}") +
+		c.MustKubectl(t, "get", "pod", "shell", "-o", "jsonpath= {.status.podIPs} {.status.hostIPs[*].ip}")
 	if want := `["IPv6"] SingleStack [{"ip":"fd00:10:244:`; !strings.HasPrefix(got, want) || strings.Contains(got, ".") {
 		t.Errorf("families and addresses are %s", got)
 	}

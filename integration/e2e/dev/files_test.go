@@ -15,10 +15,7 @@ func TestEachNodeHasItsOwnFiles(t *testing.T) {
 	c := harness.NewCluster(t, 1, 2)
 	on := func(member, script string) string {
 		t.Helper()
-		out, err := c.Exec(t.Context(), member, "sh", "-c", script)
-		if err != nil {
-			t.Fatal(err)
-		}
+		out := c.MustExec(t, member, "sh", "-c", script)
 		return strings.TrimSpace(out)
 	}
 	checkResolvConf(t, c)
@@ -38,36 +35,26 @@ func TestEachNodeHasItsOwnFiles(t *testing.T) {
 	agent := on("node1", "readlink /proc/self/ns/mnt")
 	for _, verb := range []string{"kill", "start"} {
 		for _, process := range []string{"node1/agent", "node1/containerd"} {
-			dev(t, c, verb, process)
+			c.MustDev(t, verb, process)
 		}
 	}
 	if again := on("node1", "readlink /proc/self/ns/mnt"); again != agent {
 		t.Errorf("new processes of the node are in %s, what runs on is in %s", again, agent)
 	}
 	// After a power cut the disk is as it was, and /run is empty.
-	dev(t, c, "kill", "node1")
-	dev(t, c, "start", "node1")
+	c.MustDev(t, "kill", "node1")
+	c.MustDev(t, "start", "node1")
 	checkResolvConf(t, c)
 	if out := on("node1", "ls -d /var/log/muster-test /run/muster-test /run/systemd 2>/dev/null; true"); !strings.Contains(out, "/var/log/muster-test") || strings.Contains(out, "/run/muster-test") {
 		t.Errorf("after a power cut there is\n%s", out)
 	}
 }
 
-func dev(t *testing.T, c *harness.Cluster, verb, target string) {
-	t.Helper()
-	if _, err := c.Dev(t.Context(), verb, target); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // checkResolvConf checks that node1 has the file given by --resolv-conf, not this machine's.
 func checkResolvConf(t *testing.T, c *harness.Cluster) {
 	t.Helper()
-	want, err := os.ReadFile(strings.TrimPrefix(harness.OwnNames(), "--resolv-conf="))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if out, err := c.Exec(t.Context(), "node1", "cat", "/etc/resolv.conf"); err != nil || out != string(want) {
+	want := harness.ReadFile(t, strings.TrimPrefix(harness.OwnNames(), "--resolv-conf="))
+	if out, err := c.Exec(t.Context(), "node1", "cat", "/etc/resolv.conf"); err != nil || out != want {
 		t.Errorf("node1 has %q, %v", out, err)
 	}
 }

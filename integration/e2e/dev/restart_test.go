@@ -3,10 +3,7 @@
 package dev_test
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -24,21 +21,11 @@ func TestUpAfterAReboot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var state struct{ Index int }
-	content, err := os.ReadFile(filepath.Join(c.Dir, "cluster.json"))
-	if err == nil {
-		err = json.Unmarshal(content, &state)
-	}
-	if err == nil {
-		_, err = harness.Run(t.Context(), "", "ip", "link", "delete", fmt.Sprintf("muster-dev%d", state.Index))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.MustRun(t, "ip", "link", "delete", fmt.Sprintf("muster-dev%d", c.State(t).Index))
 	// The kernel takes a moment to end what was killed; the cluster runs until then.
 	poll.NoError(t, func() error {
 		_, err := c.Dev(t.Context(), "up")
 		return err
 	})
-	kubectl(t, c, "wait", "--for=jsonpath={.status.containerStatuses[0].restartCount}=1", "pod/sleeper")
+	c.MustKubectl(t, "wait", "--for=jsonpath={.status.containerStatuses[0].restartCount}=1", "pod/sleeper")
 }

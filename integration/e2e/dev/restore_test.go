@@ -24,24 +24,16 @@ const running = `{"apiVersion":"v1","kind":"List","items":[
 // steps that the command prints. The pods run on, with their addresses and connections.
 func TestRestoredClusterKeepsItsPods(t *testing.T) {
 	c := harness.NewCluster(t, 1, 2)
-	if err := c.LoadImages(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Kubectl(t.Context(), harness.OwnKubectl(), running, "apply", "-f", "-"); err != nil {
-		t.Fatal(err)
-	}
-	kubectl(t, c, "wait", "--for=condition=Ready", "pods", "--all")
+	harness.Must(t, c.LoadImages(t.Context()))
+	c.PipeToKubectl(t, running, "apply", "-f", "-")
+	c.MustKubectl(t, "wait", "--for=condition=Ready", "pods", "--all")
 	const pods = `jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.status.podIP} {.status.containerStatuses[0].containerID} {.status.containerStatuses[0].restartCount}{"\n"}{end}`
-	before := kubectl(t, c, "get", "pods", "-o", pods)
-	ip := strings.Fields(kubectl(t, c, "get", "endpointslices", "kubernetes", "-o", "jsonpath={.endpoints[0].addresses[0]}"))[0]
+	before := c.MustKubectl(t, "get", "pods", "-o", pods)
+	ip := strings.Fields(c.MustKubectl(t, "get", "endpointslices", "kubernetes", "-o", "jsonpath={.endpoints[0].addresses[0]}"))[0]
 
 	file := filepath.Join(t.TempDir(), "a.snap")
-	if out, err := harness.Run(t.Context(), "", harness.Muster(), "snapshot", "save", file, "--kubeconfig", c.Kubeconfig()); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	if _, err := c.Dev(t.Context(), "kill", "server1"); err != nil {
-		t.Fatal(err)
-	}
+	harness.MustRun(t, harness.Muster(), "snapshot", "save", file, "--kubeconfig", c.Kubeconfig())
+	c.MustDev(t, "kill", "server1")
 	restored := &harness.Cluster{Name: c.Name, Dir: filepath.Join(c.Dir, "restored")}
 	identity := []string{"--name", "server1", "--advertise-address", ip, "--data-dir", restored.Dir}
 	out, err := c.Exec(t.Context(), "server1", append([]string{harness.Muster(), "snapshot", "restore", file}, identity...)...)
@@ -55,28 +47,26 @@ func TestRestoredClusterKeepsItsPods(t *testing.T) {
 	})
 	word := restored.Token(t, "--role", "node")
 	for _, node := range []string{"node1", "node2"} {
-		if _, err := c.Dev(t.Context(), "kill", node+"/agent"); err != nil {
-			t.Fatal(err)
-		}
+		c.MustDev(t, "kill", node+"/agent")
 		background(t, c, node, "agent", "--join", word, "--name", node, "--data-dir", filepath.Join(c.Dir, node),
 			"--containerd", filepath.Join(c.Dir, node, "containerd", "containerd.sock"), "--cgroup-parent", "/muster-dev/"+c.Name+"/"+node)
 	}
-	kubectl(t, restored, "wait", "--for=condition=Ready", "nodes", "--all")
-	kubectl(t, restored, "wait", "--for=condition=Ready", "pods", "--all")
+	restored.MustKubectl(t, "wait", "--for=condition=Ready", "nodes", "--all")
+	restored.MustKubectl(t, "wait", "--for=condition=Ready", "pods", "--all")
 
-	if after := kubectl(t, restored, "get", "pods", "-o", pods); after != before {
+	if after := restored.MustKubectl(t, "get", "pods", "-o", pods); after != before {
 		t.Errorf("the pods are\n%s\nand were\n%s", after, before)
 	}
-	if found := kubectl(t, restored, "exec", "asks", "--", "nslookup", "web.default.svc.cluster.local."); !strings.Contains(found, "10.96.77.1") {
+	if found := restored.MustKubectl(t, "exec", "asks", "--", "nslookup", "web.default.svc.cluster.local."); !strings.Contains(found, "10.96.77.1") {
 		t.Errorf("the Service's name leads to\n%s", found)
 	}
-	kubectl(t, restored, "run", "new", "--image", "jwilder/whoami", "--image-pull-policy", "Never")
-	kubectl(t, restored, "wait", "--for=condition=Ready", "pod/new")
-	if address := kubectl(t, restored, "get", "pod", "new", "-o", "jsonpath={.status.podIP}"); address == "" || strings.Contains(before, " "+address+" ") {
+	restored.MustKubectl(t, "run", "new", "--image", "jwilder/whoami", "--image-pull-policy", "Never")
+	restored.MustKubectl(t, "wait", "--for=condition=Ready", "pod/new")
+	if address := restored.MustKubectl(t, "get", "pod", "new", "-o", "jsonpath={.status.podIP}"); address == "" || strings.Contains(before, " "+address+" ") {
 		t.Errorf("a new pod has the address %q of an old one", address)
 	}
 	// Before the first answer, the pods behind the Service were not ready yet.
-	log := kubectl(t, restored, "logs", "asks")
+	log := restored.MustKubectl(t, "logs", "asks")
 	if _, since, ok := strings.Cut(log, "answered"); !ok || strings.Contains(since, "failed") {
 		t.Errorf("the Service did not always answer:\n%s", log)
 	}

@@ -19,7 +19,7 @@ import (
 // cluster that comes back stops.
 func TestRestoredClusterKeepsItsIdentity(t *testing.T) {
 	c := harness.NewCluster(t, 3, 1)
-	kubectl(t, c, "create", "secret", "generic", "db", "--from-literal", "password=sesame")
+	c.MustKubectl(t, "create", "secret", "generic", "db", "--from-literal", "password=sesame")
 	poll.NoError(t, func() error { // A server that has just begun names its place within seconds.
 		out, err := harness.Run(t.Context(), "", harness.Muster(), "backup", "now", "--kubeconfig", c.Kubeconfig())
 		if err == nil && !strings.Contains(out, "server1/backups: saved") {
@@ -27,18 +27,13 @@ func TestRestoredClusterKeepsItsIdentity(t *testing.T) {
 		}
 		return err
 	})
-	kubectl(t, c, "delete", "secret", "db")
+	c.MustKubectl(t, "delete", "secret", "db")
 	identity := map[string][]string{}
 	for _, server := range []string{"server1", "server2", "server3"} {
-		out, err := c.Exec(t.Context(), server, "ip", "-4", "-brief", "address", "show", "eth0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		out := c.MustExec(t, server, "ip", "-4", "-brief", "address", "show", "eth0")
 		ip, _, _ := strings.Cut(strings.Fields(out)[2], "/")
 		identity[server] = []string{"--name", server, "--advertise-address", ip, "--data-dir", filepath.Join(c.Dir, server)}
-		if _, err := c.Dev(t.Context(), "kill", server); err != nil {
-			t.Fatal(err)
-		}
+		c.MustDev(t, "kill", server)
 	}
 	old := filepath.Join(c.Dir, "server1.old")
 	if err := os.Rename(filepath.Join(c.Dir, "server1"), old); err != nil {
@@ -48,9 +43,7 @@ func TestRestoredClusterKeepsItsIdentity(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
-	if _, err := c.Exec(t.Context(), "server1", append([]string{harness.Muster(), "snapshot", "restore", files[len(files)-1], "--keep-identity"}, identity["server1"]...)...); err != nil {
-		t.Fatal(err)
-	}
+	c.MustExec(t, "server1", append([]string{harness.Muster(), "snapshot", "restore", files[len(files)-1], "--keep-identity"}, identity["server1"]...)...)
 	background(t, c, "server1", append([]string{"server"}, identity["server1"]...)...)
 
 	// The node tells of a pod that it is given, although it has no image for it.

@@ -20,9 +20,7 @@ func TestBesideDocker(t *testing.T) {
 	const pack = `cd "$0"; cp "$1/deploy/package/install.sh" .; mkdir -m 755 -p empty/DEBIAN
 printf '%s\n' 'Package: muster' 'Version: 1' 'Architecture: all' 'Maintainer: none' 'Description: none' >empty/DEBIAN/control
 dpkg-deb --build empty muster_1_amd64.deb; sha256sum *.deb >SHA256SUMS`
-	if _, err := harness.Run(t.Context(), "", "sh", "-ec", pack, release, harness.Root()); err != nil {
-		t.Fatal(err)
-	}
+	harness.MustRun(t, "sh", "-ec", pack, release, harness.Root())
 	c := newCluster(t, release)
 	c.onBoot = func(t testing.TB, m *machines.Machine) {
 		m.Install(t, harness.Muster(), harness.Root())

@@ -95,7 +95,7 @@ func TestScaleOnIngressRequests(t *testing.T) {
 	kubectl.Output(t, "-n", "requests", "wait", "--for=jsonpath={.spec.replicas}=2", "deployment/site")
 	t.Logf("load step until 2 replicas: %s", time.Since(step).Round(100*time.Millisecond))
 
-	other := kubectlAs(namespaceUser(t, c, "requests-other", "cluster-admin"))
+	other := harness.KubectlAs(namespaceUser(t, c, "requests-other", "cluster-admin"))
 	rate := func(namespace string) string {
 		return "get --raw /apis/custom.metrics.k8s.io/v1beta2/namespaces/" + namespace + "/ingresses.networking.k8s.io/site/requests-per-second"
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 func TestLogsSurviveAKilledAgent(t *testing.T) {
-	c, kubectl := newCluster(t, 1, 1)
+	c, kubectl := harness.NewExampleCluster(t, 1, 1)
 	muster := musterAs(c.Kubeconfig())
 	kubectl.Do(t, harness.Step{Args: `run counter --image busybox -l app=counter -- sh -c 'trap exit TERM; i=0; while true; do i=$((i+1)); echo $i; sleep 0.1; done'`})
 	kubectl.Do(t, harness.Step{Args: `run crasher --image busybox -- sh -c 'echo crashed; exit 1'`})
@@ -46,10 +46,10 @@ func TestLogsSurviveAKilledAgent(t *testing.T) {
 	followMore()
 	muster.Do(t, harness.Step{Args: "logs crasher", Want: `crashed`, Poll: true})
 
-	dev(t, c, "kill", "node1/agent")
+	c.MustDev(t, "kill", "node1/agent")
 	muster.Do(t, harness.Step{Args: "logs counter", Want: `Warning: logs from node node1 are missing`})
 	kubectl.Do(t, harness.Step{Args: "delete pod crasher --force"})
-	dev(t, c, "start", "node1/agent")
+	c.MustDev(t, "start", "node1/agent")
 	followMore()
 	followMore()
 	for i, got := range followed[:len(followed)-1] { // The last line may be incomplete.

@@ -58,44 +58,12 @@ func sharedCluster(t testing.TB) (*harness.Cluster, harness.Kubectl) {
 	if shared.err != nil {
 		t.Fatal(shared.err)
 	}
-	return shared.cluster, administrator(t, shared.cluster)
-}
-
-// newCluster starts a dedicated cluster with the example images. The flags are those of `muster dev up`.
-func newCluster(t testing.TB, servers, nodes int, flags ...string) (*harness.Cluster, harness.Kubectl) {
-	t.Helper()
-	c := harness.NewCluster(t, servers, nodes, flags...)
-	if err := c.LoadImages(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return c, administrator(t, c)
-}
-
-// administrator returns the administrator's kubectl. A failed test logs the cluster's pods and events.
-func administrator(t testing.TB, c *harness.Cluster) harness.Kubectl {
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(c.Kubectl(context.Background(), harness.OwnKubectl(), "", "get", "pods,events", "-A", "-o", "wide"))
-		}
-	})
-	return kubectlAs(c.Kubeconfig())
-}
-
-func kubectlAs(kubeconfig string) harness.Kubectl {
-	return harness.Kubectl{Path: harness.OwnKubectl(), Args: []string{"--kubeconfig", kubeconfig}}
+	return shared.cluster, shared.cluster.Admin(t)
 }
 
 // musterAs runs the client commands of muster in the same way as kubectl's.
 func musterAs(kubeconfig string) harness.Kubectl {
 	return harness.Kubectl{Path: harness.Muster(), Env: []string{"KUBECONFIG=" + kubeconfig}}
-}
-
-// dev runs `muster dev VERB TARGET`.
-func dev(t testing.TB, c *harness.Cluster, verb, target string) {
-	t.Helper()
-	if _, err := c.Dev(t.Context(), verb, target); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // namespaceUser returns the path of a kubeconfig for the user NAMESPACE-ROLE, who has a ClusterRole,
@@ -104,8 +72,8 @@ func namespaceUser(t *testing.T, c *harness.Cluster, namespace, role string) str
 	t.Helper()
 	user, path := namespace+"-"+role, filepath.Join(t.TempDir(), "kubeconfig")
 	musterAs(c.Kubeconfig()).Output(t, "token", "user", user, "--ttl", "1h", "--output", path)
-	kubectlAs(c.Kubeconfig()).Output(t, "create", "rolebinding", user, "--clusterrole", role, "--user", user, "-n", namespace)
-	kubectlAs(path).Output(t, "config", "set-context", "--current", "--namespace", namespace)
+	harness.KubectlAs(c.Kubeconfig()).Output(t, "create", "rolebinding", user, "--clusterrole", role, "--user", user, "-n", namespace)
+	harness.KubectlAs(path).Output(t, "config", "set-context", "--current", "--namespace", namespace)
 	return path
 }
 

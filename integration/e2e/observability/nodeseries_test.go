@@ -16,7 +16,7 @@ import (
 
 // Nodes record real containers and a real proxy, keep sampling without servers, and end a deleted pod's series.
 func TestNodeSeries(t *testing.T) {
-	c, kubectl := newCluster(t, 1, 1)
+	c, kubectl := harness.NewExampleCluster(t, 1, 1)
 	for _, args := range []string{
 		"create deployment web --image jwilder/whoami --port 8000",
 		"expose deployment web --port 80 --target-port 8000",
@@ -42,11 +42,11 @@ func TestNodeSeries(t *testing.T) {
 		awaitSamples(t, c.Kubeconfig(), expression+" > 0")
 	}
 
-	dev(t, c, "kill", "server1")
+	c.MustDev(t, "kill", "server1")
 	down := time.Now()
 	<-time.After(20 * time.Second) // longer than the sampling interval
 	up := time.Now()
-	dev(t, c, "start", "server1")
+	c.MustDev(t, "start", "server1")
 	awaitSamples(t, c.Kubeconfig(), fmt.Sprintf("count_over_time(container_memory_rss%s[%ds] @ %d) > 0", web, up.Unix()-down.Unix()-1, up.Unix()))
 
 	kubectl.Do(t, harness.Step{Args: "delete deployment web --cascade=foreground"})

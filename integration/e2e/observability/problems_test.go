@@ -69,13 +69,7 @@ func TestProblemsOfRealApplications(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = unix.Unmount(disk, unix.MNT_DETACH) })
 	c := harness.NewCluster(t, 1, 1)
-	must := func(_ string, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must("", c.LoadImages(t.Context()))
+	harness.Must(t, c.LoadImages(t.Context()))
 	deploy := func(namespace, script string) {
 		volumes, mounts := "", ""
 		if namespace == "full" {
@@ -83,14 +77,14 @@ func TestProblemsOfRealApplications(t *testing.T) {
 		}
 		names := strings.NewReplacer("NS", namespace, "SCRIPT", script, "VOLUMES", volumes, "MOUNTS", mounts,
 			"FRONTEND", ingressconfig.IngressFrontend+"."+ingressconfig.Namespace)
-		must(c.Kubectl(t.Context(), harness.OwnKubectl(), names.Replace(problemSite), "apply", "-f", "-"))
+		c.PipeToKubectl(t, names.Replace(problemSite), "apply", "-f", "-")
 	}
 	for namespace, b := range realBreakages {
 		deploy(namespace, b.script)
 	}
-	must(c.Kubectl(t.Context(), harness.OwnKubectl(), strings.Replace(problemExtras, "DISK", disk, 1), "apply", "-f", "-"))
+	c.PipeToKubectl(t, strings.Replace(problemExtras, "DISK", disk, 1), "apply", "-f", "-")
 	user := filepath.Join(t.TempDir(), "kubeconfig")
-	must(harness.Run(t.Context(), "", harness.Muster(), "token", "user", "user", "--output", user, "--kubeconfig", c.Kubeconfig()))
+	harness.MustRun(t, harness.Muster(), "token", "user", "user", "--output", user, "--kubeconfig", c.Kubeconfig())
 
 	for namespace, b := range realBreakages {
 		var command string
@@ -103,7 +97,7 @@ func TestProblemsOfRealApplications(t *testing.T) {
 			command = found[0].GetCommand()
 			return nil
 		})
-		must(harness.Run(t.Context(), "", "env", "KUBECONFIG="+user, "PATH="+filepath.Dir(harness.Muster())+":"+os.Getenv("PATH"), "sh", "-c", command))
+		harness.MustRun(t, "env", "KUBECONFIG="+user, "PATH="+filepath.Dir(harness.Muster())+":"+os.Getenv("PATH"), "sh", "-c", command)
 	}
 
 	for namespace := range realBreakages {

@@ -57,11 +57,11 @@ spec:
 
 // The steps are those of "Recover a deleted namespace" in docs/how-to/change-history.md.
 func TestRecoverDeletedNamespace(t *testing.T) {
-	c, kubectl := newCluster(t, 3, 1)
+	c, kubectl := harness.NewExampleCluster(t, 3, 1)
 	muster := musterAs(c.Kubeconfig())
 	restart := func(target string) {
-		dev(t, c, "kill", target)
-		dev(t, c, "start", target)
+		c.MustDev(t, "kill", target)
+		c.MustDev(t, "start", target)
 		kubectl.Do(t, harness.Step{Args: "get --raw /readyz", Poll: true})
 	}
 	muster.Do(t, harness.Step{Args: "apply --atomic -n shop -f -", Stdin: deletedShop})

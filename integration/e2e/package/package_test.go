@@ -41,15 +41,6 @@ func one(t *testing.T, pattern string) string {
 	return found[0]
 }
 
-func read(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(content)
-}
-
 // buildPackages returns a directory with a release for this architecture.
 func buildPackages(t testing.TB) string {
 	t.Helper()
@@ -69,10 +60,10 @@ func TestPackages(t *testing.T) {
 	run(t, out, "dpkg-deb", "--control", deb, control)
 
 	t.Run("checksums", func(t *testing.T) {
-		sums := read(t, filepath.Join(out, "SHA256SUMS"))
+		sums := harness.ReadFile(t, filepath.Join(out, "SHA256SUMS"))
 		for _, pattern := range []string{"muster_*_amd64.deb", "muster-*.x86_64.rpm", "muster_*_linux_amd64.tar.gz", "muster_*.cdx.json", "install.sh"} {
 			path := one(t, filepath.Join(out, pattern))
-			if line := fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(read(t, path))), filepath.Base(path)); !strings.Contains(sums, line) {
+			if line := fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(harness.ReadFile(t, path))), filepath.Base(path)); !strings.Contains(sums, line) {
 				t.Errorf("SHA256SUMS lacks %s", line)
 			}
 		}
@@ -80,17 +71,17 @@ func TestPackages(t *testing.T) {
 	t.Run("reproducible", func(t *testing.T) {
 		shared := t.TempDir()
 		run(t, shared, "sh", "-c", "chmod g+s . && mkdir muster-main stage")
-		if first, second := read(t, filepath.Join(out, "SHA256SUMS")), read(t, filepath.Join(buildPackagesIn(t, shared), "SHA256SUMS")); first != second {
+		if first, second := harness.ReadFile(t, filepath.Join(out, "SHA256SUMS")), harness.ReadFile(t, filepath.Join(buildPackagesIn(t, shared), "SHA256SUMS")); first != second {
 			t.Errorf("two builds differ:\n%s\n%s", first, second)
 		}
 		run(t, shared, "ls", "muster-main", "stage")
 	})
 	t.Run("SBOM", func(t *testing.T) {
 		var bom struct{ Components []struct{ PURL string } }
-		if err := json.Unmarshal([]byte(read(t, one(t, filepath.Join(out, "*.cdx.json")))), &bom); err != nil {
+		if err := json.Unmarshal([]byte(harness.ReadFile(t, one(t, filepath.Join(out, "*.cdx.json")))), &bom); err != nil {
 			t.Fatal(err)
 		}
-		licenses := read(t, filepath.Join(root, "usr/share/doc/muster/THIRD_PARTY_LICENSES"))
+		licenses := harness.ReadFile(t, filepath.Join(root, "usr/share/doc/muster/THIRD_PARTY_LICENSES"))
 		for _, module := range []string{"github.com/hashicorp/raft", "k8s.io/kubectl"} {
 			if !strings.Contains(fmt.Sprint(bom), "{pkg:golang/"+module+"@v") || !strings.Contains(licenses, module+": LICENSE") {
 				t.Errorf("the SBOM or the licenses lack %s", module)
@@ -111,7 +102,7 @@ func TestPackages(t *testing.T) {
 		run(t, out, binary, "version")
 	})
 	t.Run("control", func(t *testing.T) {
-		got := read(t, filepath.Join(control, "control"))
+		got := harness.ReadFile(t, filepath.Join(control, "control"))
 		for _, line := range []string{
 			`Depends: containerd \| containerd\.io, ca-certificates`,
 			`Maintainer: [^<]+ <\S+@\S+>`,
@@ -121,7 +112,7 @@ func TestPackages(t *testing.T) {
 				t.Errorf("no line is %s:\n%s", line, got)
 			}
 		}
-		if got := read(t, filepath.Join(control, "conffiles")); strings.TrimSpace(got) != "/etc/muster/muster.yaml" {
+		if got := harness.ReadFile(t, filepath.Join(control, "conffiles")); strings.TrimSpace(got) != "/etc/muster/muster.yaml" {
 			t.Errorf("conffiles: %q", got)
 		}
 		for _, script := range []string{"preinst", "postinst", "prerm", "postrm"} {
@@ -129,7 +120,7 @@ func TestPackages(t *testing.T) {
 		}
 	})
 	t.Run("manual", func(t *testing.T) {
-		packed, err := gzip.NewReader(strings.NewReader(read(t, filepath.Join(root, "usr/share/man/man1/muster-start.1.gz"))))
+		packed, err := gzip.NewReader(strings.NewReader(harness.ReadFile(t, filepath.Join(root, "usr/share/man/man1/muster-start.1.gz"))))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -138,14 +129,14 @@ func TestPackages(t *testing.T) {
 			t.Errorf("the page of muster start does not have its flags (%v):\n%s", err, page)
 		}
 		for _, shell := range []string{"bash-completion/completions/muster", "zsh/vendor-completions/_muster", "fish/vendor_completions.d/muster.fish"} {
-			if !strings.Contains(read(t, filepath.Join(root, "usr/share", shell)), "__complete") {
+			if !strings.Contains(harness.ReadFile(t, filepath.Join(root, "usr/share", shell)), "__complete") {
 				t.Errorf("%s completes nothing", shell)
 			}
 		}
 	})
 	t.Run("network managers", func(t *testing.T) {
 		for _, file := range []string{"systemd/network/10-muster.network", "NetworkManager/conf.d/muster.conf"} {
-			if got := read(t, filepath.Join(root, "usr/lib", file)); !strings.Contains(got, "muster*") {
+			if got := harness.ReadFile(t, filepath.Join(root, "usr/lib", file)); !strings.Contains(got, "muster*") {
 				t.Errorf("%s leaves the pods' bridge to others:\n%s", file, got)
 			}
 		}
@@ -160,24 +151,22 @@ func checkUnits(t *testing.T, root string) {
 	binary := one(t, filepath.Join(root, "usr/libexec/muster/*/muster"))
 	for _, unit := range []string{"muster", "muster-server", "muster-agent"} {
 		path := filepath.Join(root, "usr/lib/systemd/system", unit+".service")
-		command := start.FindStringSubmatch(read(t, path))
+		command := start.FindStringSubmatch(harness.ReadFile(t, path))
 		if command == nil {
 			t.Errorf("%s does not start muster with its configuration", unit)
 			continue
 		}
-		if read(t, path) != read(t, filepath.Join(harness.Root(), "deploy/package", unit+".service")) {
+		if harness.ReadFile(t, path) != harness.ReadFile(t, filepath.Join(harness.Root(), "deploy/package", unit+".service")) {
 			t.Errorf("the package's %s.service is not the one that other tests run", unit)
 		}
-		checkSettings(t, unit, read(t, path))
-		settings := read(t, filepath.Join(root, command[2]))
+		checkSettings(t, unit, harness.ReadFile(t, path))
+		settings := harness.ReadFile(t, filepath.Join(root, command[2]))
 		if unit == "muster" { // which has every flag that the examples in the file name
 			settings = regexp.MustCompile(`(?m)^#([a-z]|  )`).ReplaceAllString(settings, "$1")
 		}
 		// The mistake comes last: all that is installed was read before.
 		wrong := filepath.Join(t.TempDir(), "muster.yaml")
-		if err := os.WriteFile(wrong, []byte(settings+"\nlog-levl: info\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.WriteFile(t, wrong, settings+"\nlog-levl: info\n")
 		said, err := exec.CommandContext(t.Context(), binary, command[1], "--config", wrong).CombinedOutput()
 		if err == nil || !strings.Contains(string(said), "did you mean `log-level`?") {
 			t.Errorf("muster %s read its configuration: %v %s", command[1], err, said)

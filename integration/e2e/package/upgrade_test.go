@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
 // machine is a directory in which dpkg installs the package and runs its scripts, with the
@@ -46,9 +48,7 @@ func (m *machine) write(t *testing.T, path, content string) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.WriteFile(t, path, content)
 }
 
 func (m *machine) dpkg(t *testing.T, args ...string) string {
@@ -67,11 +67,9 @@ func (m *machine) install(t *testing.T, version string) {
 		}
 	}
 	control := filepath.Join(m.tree, "DEBIAN/control")
-	changed := regexp.MustCompile(`(?m)^Version: .*$`).ReplaceAllString(read(t, control), "Version: "+version)
+	changed := regexp.MustCompile(`(?m)^Version: .*$`).ReplaceAllString(harness.ReadFile(t, control), "Version: "+version)
 	for path, content := range map[string]string{filepath.Join(dir, "muster"): "new " + version, control: changed} {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.WriteFile(t, path, content)
 	}
 	run(t, m.tree, "ln", "-sfn", "/usr/libexec/muster/"+version+"/muster", link)
 	deb := filepath.Join(t.TempDir(), "muster.deb")
@@ -88,7 +86,7 @@ func (m *machine) expectVersions(t *testing.T, want ...string) {
 	var got []string
 	for _, path := range found {
 		version := filepath.Base(filepath.Dir(path))
-		if got = append(got, version); filepath.Base(path) != "muster" || read(t, path) != "new "+version {
+		if got = append(got, version); filepath.Base(path) != "muster" || harness.ReadFile(t, path) != "new "+version {
 			t.Errorf("%s is not the program of its version", path)
 		}
 	}

@@ -53,15 +53,8 @@ func BenchmarkAttach(b *testing.B) {
 func benchmarkAttach(b *testing.B, volumes int) {
 	b.StopTimer()
 	driver := loopdriver.New(b)
-	c, _ := newCluster(b, 1, 1)
+	c, _ := harness.NewExampleCluster(b, 1, 1)
 	driver.Install(b, c)
-	kubectl := func(stdin string, args ...string) string {
-		out, err := c.Kubectl(b.Context(), harness.OwnKubectl(), stdin, args...)
-		if err != nil {
-			b.Fatal(err)
-		}
-		return out
-	}
 	var setup, pods strings.Builder
 	for i := range volumes {
 		name, node := fmt.Sprint("v", i), fmt.Sprint("n", i/20)
@@ -73,17 +66,17 @@ func benchmarkAttach(b *testing.B, volumes int) {
 		setup.WriteString(manifest)
 		fmt.Fprintf(&pods, boundPod, name, node)
 	}
-	kubectl(setup.String(), "create", "--validate=false", "-f", "-")
-	poll.True(b, "the PVCs are bound", func() bool { return strings.Count(kubectl("", "get", "pvc"), "Bound") == volumes })
+	c.PipeToKubectl(b, setup.String(), "create", "--validate=false", "-f", "-")
+	poll.True(b, "the PVCs are bound", func() bool { return strings.Count(c.MustKubectl(b, "get", "pvc"), "Bound") == volumes })
 
 	b.StartTimer()
-	kubectl(pods.String(), "create", "--validate=false", "-f", "-")
+	c.PipeToKubectl(b, pods.String(), "create", "--validate=false", "-f", "-")
 	poll.True(b, "the driver has attached the volumes", func() bool {
 		attached, _ := filepath.Glob(filepath.Join(driver.Pool, "*.attached"))
 		return len(attached) == volumes
 	})
 	poll.True(b, "the nodes list the volumes", func() bool {
-		return strings.Count(kubectl("", "get", "nodes", "-o", "jsonpath={.items[*].status.volumesAttached}"), loopdriver.Name) == volumes
+		return strings.Count(c.MustKubectl(b, "get", "nodes", "-o", "jsonpath={.items[*].status.volumesAttached}"), loopdriver.Name) == volumes
 	})
 	b.StopTimer()
 }

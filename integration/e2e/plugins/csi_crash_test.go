@@ -61,7 +61,7 @@ type writer struct {
 
 func TestCSIVolumeSurvivesCrashes(t *testing.T) {
 	w := writer{t: t, driver: loopdriver.New(t)}
-	w.cluster, w.kubectl = newCluster(t, 3, 2)
+	w.cluster, w.kubectl = harness.NewExampleCluster(t, 3, 2)
 	w.driver.Install(t, w.cluster)
 	var manifest string
 	w.volume, manifest = w.driver.Provision(t, "data", "Filesystem")
@@ -72,9 +72,9 @@ func TestCSIVolumeSurvivesCrashes(t *testing.T) {
 	t.Log("killing the driver and the agent under a running pod")
 	w.killDriver("node1")
 	w.awaitWrites("node1")
-	dev(t, w.cluster, "kill", "node1/agent")
+	w.cluster.MustDev(t, "kill", "node1/agent")
 	w.awaitWrites("node1")
-	dev(t, w.cluster, "start", "node1/agent")
+	w.cluster.MustDev(t, "start", "node1/agent")
 	w.do("wait node/node1 --for condition=Ready")
 	w.kubectl.Do(t, harness.Step{Args: "exec writer-0 -- test -s /data/log", Poll: true})
 	w.kubectl.Do(t, harness.Step{Args: "get pod writer-0 --no-headers", Want: `Running  0 `})
@@ -90,7 +90,7 @@ func TestCSIVolumeSurvivesCrashes(t *testing.T) {
 
 	t.Log("losing the node, and deleting its pod by force")
 	w.do("uncordon node1")
-	dev(t, w.cluster, "kill", "node2")
+	w.cluster.MustDev(t, "kill", "node2")
 	w.kubectl.Do(t, harness.Step{Args: "get node node2", Want: "NotReady", Poll: true})
 	w.do("delete pod writer-0 --force --ignore-not-found")
 	w.kubectl.Do(t, harness.Step{Args: "describe pod writer-0", Want: `(?s)Node:  node1/.*FailedAttachVolume.*Waiting for detach`, Poll: true})
@@ -99,7 +99,7 @@ func TestCSIVolumeSurvivesCrashes(t *testing.T) {
 	}
 	w.do("taint node node2 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
 	w.awaitWrites("node1")
-	dev(t, w.cluster, "start", "node2")
+	w.cluster.MustDev(t, "start", "node2")
 	w.do("taint node node2 node.kubernetes.io/out-of-service-")
 	w.kubectl.Do(t, harness.Step{Args: "get node node2 -o jsonpath={.status.volumesInUse}", Want: `^$`, Poll: true})
 	w.move("node1", "node2", func() {})
@@ -113,8 +113,8 @@ func (w writer) do(args string) {
 
 func (w writer) restart(target string) {
 	w.t.Helper()
-	dev(w.t, w.cluster, "kill", target)
-	dev(w.t, w.cluster, "start", target)
+	w.cluster.MustDev(w.t, "kill", target)
+	w.cluster.MustDev(w.t, "start", target)
 }
 
 // move injects the fault as soon as the writer has stopped on the old node.

@@ -51,7 +51,7 @@ const password = "correct-horse-battery"
 
 func TestBrokenCSIDriverAffectsOnlyItsVolumes(t *testing.T) {
 	driver := loopdriver.New(t)
-	c, kubectl := newCluster(t, 1, 1)
+	c, kubectl := harness.NewExampleCluster(t, 1, 1)
 	driver.Install(t, c)
 	do := func(steps ...harness.Step) {
 		t.Helper()
@@ -104,9 +104,7 @@ func TestBrokenCSIDriverAffectsOnlyItsVolumes(t *testing.T) {
 	othersWork("during-probe")
 	do(warning("new", "not responding; check CSI driver "+loopdriver.Name),
 		harness.Step{Args: "delete pod fuse"}, warning("new", "lost its connection to CSI driver "+loopdriver.Name))
-	if _, err := c.Exec(t.Context(), "node1", "umount", "--no-canonicalize", target); err != nil {
-		t.Fatal(err)
-	}
+	c.MustExec(t, "node1", "umount", "--no-canonicalize", target)
 	do(running("new"), harness.Step{Args: "delete pod new"})
 }
 

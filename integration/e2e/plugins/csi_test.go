@@ -38,7 +38,7 @@ spec:
 
 func TestCSIVolumesFollowTheirPod(t *testing.T) {
 	driver := loopdriver.New(t)
-	c, kubectl := newCluster(t, 1, 2)
+	c, kubectl := harness.NewExampleCluster(t, 1, 2)
 	files, filesManifest := driver.Provision(t, "files", "Filesystem")
 	raw, rawManifest := driver.Provision(t, "raw", "Block")
 	on := func(node string) string { return strings.ReplaceAll(volumeUser, "NODE", node) }

@@ -82,7 +82,7 @@ func widgetUser(name string) string {
 }
 
 func TestPodsKeepTheirDevices(t *testing.T) {
-	c, kubectl := newCluster(t, 1, 1)
+	c, kubectl := harness.NewExampleCluster(t, 1, 1)
 	do := func(steps ...harness.Step) {
 		t.Helper()
 		for _, step := range steps {
@@ -98,14 +98,14 @@ func TestPodsKeepTheirDevices(t *testing.T) {
 	do(harness.Step{Args: "apply -f -", Stdin: widgetUser("first")}, first)
 
 	t.Log("after an agent restart, the preferred device is still taken")
-	dev(t, c, "kill", "node1/agent")
-	dev(t, c, "start", "node1/agent")
+	c.MustDev(t, "kill", "node1/agent")
+	c.MustDev(t, "start", "node1/agent")
 	devicePlugin{preferred: "zero"}.register(t, c)
 	do(harness.Step{Args: "apply -f -", Stdin: widgetUser("second")}, second, first, restarts("0"))
 
 	t.Log("after a reboot, the pods wait for the plugin and get the same devices")
-	dev(t, c, "kill", "node1")
-	dev(t, c, "start", "node1")
+	c.MustDev(t, "kill", "node1")
+	c.MustDev(t, "start", "node1")
 	do(harness.Step{Args: "get events --field-selector reason=WaitingForDevices", Want: "pod/first", Poll: true})
 	devicePlugin{preferred: "full"}.register(t, c)
 	do(restarts("1"), first, second)

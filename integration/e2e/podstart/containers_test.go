@@ -20,16 +20,16 @@ type containers struct{ client *client.Client }
 
 func newContainers(b *testing.B, c *harness.Cluster) containers {
 	daemon, err := client.New(filepath.Join(c.Dir, "node1", "containerd", "containerd.sock"), client.WithDefaultNamespace("alone"))
-	must(b, err)
+	harness.Must(b, err)
 	b.Cleanup(func() { daemon.Close() })
 	archive, err := os.Open(filepath.Join(harness.Root(), "build", "images", "whoami.tar"))
-	must(b, err)
+	harness.Must(b, err)
 	defer archive.Close()
 	_, err = daemon.Import(b.Context(), archive)
-	must(b, err)
+	harness.Must(b, err)
 	img, err := daemon.GetImage(b.Context(), image)
-	must(b, err)
-	must(b, img.Unpack(b.Context(), ""))
+	harness.Must(b, err)
+	harness.Must(b, img.Unpack(b.Context(), ""))
 	return containers{client: daemon}
 }
 

@@ -23,11 +23,11 @@ type pods struct {
 
 func newPods(b *testing.B, c *harness.Cluster) pods {
 	config, err := clientcmd.BuildConfigFromFlags("", c.Kubeconfig())
-	must(b, err)
+	harness.Must(b, err)
 	config.QPS = -1
 	client := typedcorev1.NewForConfigOrDie(config).Pods(metav1.NamespaceDefault)
 	watcher, err := client.Watch(b.Context(), metav1.ListOptions{})
-	must(b, err)
+	harness.Must(b, err)
 	b.Cleanup(watcher.Stop)
 	return pods{client, watcher.ResultChan()}
 }
@@ -46,7 +46,7 @@ func (p pods) start(b *testing.B, n int) {
 
 func (p pods) remove(b *testing.B, n int) {
 	// A container that has only just started may not handle SIGTERM yet.
-	must(b, p.client.DeleteCollection(b.Context(), *metav1.NewDeleteOptions(1), metav1.ListOptions{}))
+	harness.Must(b, p.client.DeleteCollection(b.Context(), *metav1.NewDeleteOptions(1), metav1.ListOptions{}))
 	p.await(b, n, func(event watch.EventType, _ *corev1.Pod) bool { return event == watch.Deleted })
 }
 

@@ -34,7 +34,7 @@ type starter interface {
 // node's containerd starts as many containers without Muster. The results are medians. (make bench-podstart)
 func BenchmarkPodStart(b *testing.B) {
 	c := harness.NewCluster(b, 1, 1)
-	must(b, c.LoadImages(b.Context()))
+	harness.Must(b, c.LoadImages(b.Context()))
 	pods, containers := newPods(b, c), newContainers(b, c)
 	for _, s := range []starter{pods, containers} { // Pull and unpack the image.
 		s.start(b, 1)
@@ -58,7 +58,7 @@ func BenchmarkPodStart(b *testing.B) {
 				report.New(fmt.Sprintf("start/%d/cpu", size.n), report.Quantile(muster.cpu, 0.5), "ms", report.Quantile(alone.cpu, 0.5)))
 		})
 	}
-	must(b, report.Write(os.Stdout, filepath.Join(harness.Root(), "build", "bench"), "podstart", rows))
+	harness.Must(b, report.Write(os.Stdout, filepath.Join(harness.Root(), "build", "bench"), "podstart", rows))
 }
 
 type samples struct{ wall, cpu []time.Duration }
@@ -76,7 +76,7 @@ func (s *samples) measure(b *testing.B, with starter, n int, settle time.Duratio
 // cpuTime returns the CPU time of all processes in the benchmark's cgroup namespace.
 func cpuTime(b *testing.B) time.Duration {
 	usage, err := cgroupstats.Usage("/")
-	must(b, err)
+	harness.Must(b, err)
 	return usage.CPU
 }
 
@@ -87,12 +87,5 @@ func concurrently(b *testing.B, n int, do func(name string) error) {
 	for i := range n {
 		group.Go(func() error { return do(fmt.Sprint("whoami-", i)) })
 	}
-	must(b, group.Wait())
-}
-
-func must(b *testing.B, err error) {
-	b.Helper()
-	if err != nil {
-		b.Fatal(err)
-	}
+	harness.Must(b, group.Wait())
 }

@@ -35,7 +35,7 @@ spec:
 
 // The steps are those of docs/how-to/restart-on-change.md.
 func TestRestartOnChange(t *testing.T) {
-	_, kubectl := newCluster(t, 1, 1)
+	_, kubectl := harness.NewExampleCluster(t, 1, 1)
 	await := func(args, want string) { kubectl.Do(t, harness.Step{Args: args, Want: want, Poll: true}) }
 	setMode := func(mode string) {
 		kubectl.Output(t, "patch", "configmap", "settings", "-p", `{"data":{"mode":"`+mode+`"}}`)

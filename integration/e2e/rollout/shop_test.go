@@ -23,7 +23,7 @@ type shop struct {
 }
 
 func newShop(t testing.TB, servers, nodes int) shop {
-	c, _ := newCluster(t, servers, nodes)
+	c, _ := harness.NewExampleCluster(t, servers, nodes)
 	s := shop{TB: t, cluster: c, shell: newTutorialShell(t, c)}
 	s.run("muster apply --wait -f deploy/examples/rollouts/shop.yaml")
 	s.ingress = "http://" + s.run("kubectl get ingress shop -o jsonpath='{.status.loadBalancer.ingress[0].ip}'")
@@ -96,9 +96,7 @@ func (s shop) awaitStable() {
 // and counts the responses by version and by status code. A request without a response has the code 000.
 func (s shop) load(node, url string) (stop func() map[string]int) {
 	running := filepath.Join(s.TempDir(), "running")
-	if err := os.WriteFile(running, nil, 0o600); err != nil {
-		s.Fatal(err)
-	}
+	harness.WriteFile(s, running, "")
 	done := make(chan string, 1)
 	go func() {
 		out, err := s.cluster.Exec(s.Context(), node, "sh", "-c",

@@ -40,11 +40,6 @@ func requestSleeper(url string) error {
 func TestSleepAndWake(t *testing.T) {
 	s, kubectl := newSleeper(t, 1)
 	ingress := s.ingress(t)
-	dev := func(verb, target string) {
-		if _, err := s.Dev(t.Context(), verb, target); err != nil {
-			t.Fatal(err)
-		}
-	}
 	s.awaitSleep(t)
 	kubectl.Do(t, harness.Step{Args: "logs deployment/web", Want: "listening"})
 	kubectl.Do(t, harness.Step{Args: "get pods", Want: `1/1\s+Sleeping\s+0\s`})
@@ -54,13 +49,13 @@ func TestSleepAndWake(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.awaitSleep(t)
-	dev("kill", "node1/agent")
-	dev("start", "node1/agent")
+	s.MustDev(t, "kill", "node1/agent")
+	s.MustDev(t, "start", "node1/agent")
 	s.firstByte(t)
 	s.awaitSleep(t)
-	dev("pause", "server1")
+	s.MustDev(t, "pause", "server1")
 	s.firstByte(t)
-	dev("resume", "server1")
+	s.MustDev(t, "resume", "server1")
 	kubectl.Do(t, harness.Step{Args: "get pods", Want: `1/1\s+Sleeping\s+0\s`, Poll: true})
 	kubectl.Do(t, harness.Step{Args: "logs deployment/web", Want: `(?s)(listening.*){5}`, Poll: true})
 	kubectl.Do(t, harness.Step{Args: "delete pods --all", Want: "deleted"})
@@ -125,7 +120,7 @@ func TestConnectionsRaceWithSleep(t *testing.T) {
 }
 
 func TestFiftySleepingApplications(t *testing.T) {
-	c, _ := newCluster(t, 1, 1)
+	c, _ := harness.NewExampleCluster(t, 1, 1)
 	s, manifests := sleeper{Cluster: c}, ""
 	for i := range 50 {
 		manifests += fmt.Sprintf(sleepingApp, "web"+strconv.Itoa(i), "1h")

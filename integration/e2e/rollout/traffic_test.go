@@ -85,15 +85,9 @@ func TestTraffic(t *testing.T) {
 // TestFailuresDuringCanary checks that the loss of the leader or of the canary's node does not change a verdict.
 func TestFailuresDuringCanary(t *testing.T) {
 	s := newShop(t, 3, 2)
-	dev := func(verb, member string) {
-		t.Helper()
-		if _, err := s.cluster.Dev(t.Context(), verb, member); err != nil {
-			t.Fatal(err)
-		}
-	}
 	killLeader := func() string {
 		leader := strings.Fields(s.run("muster members | grep -i ' leader '"))[0]
-		dev("kill", leader)
+		s.cluster.MustDev(t, "kill", leader)
 		return leader
 	}
 	// The load and the proxy that it uses are on node1, and all new pods on node2.
@@ -108,14 +102,14 @@ func TestFailuresDuringCanary(t *testing.T) {
 	leader := killLeader()
 	s.awaitStatus("RolledBack", "Errors Failing")
 	s.wantOnly(stop(), "200", "500", "first", "bad")
-	dev("start", leader)
+	s.cluster.MustDev(t, "start", leader)
 	s.restore()
 
 	stop = s.load("node1", s.ingress)
 	s.release("VERSION=good", "rollout=canary", "rollout-steps=20% manual, 20% 5s")
 	s.awaitStatus("AwaitingApproval", "Errors Passing")
 	s.run("kubectl uncordon node1")
-	dev("kill", "node2")
+	s.cluster.MustDev(t, "kill", "node2")
 	s.await("kubectl get pods -l app=shop --field-selector spec.nodeName=node1 | grep -c '1/1 *Running'", "3")
 	s.awaitStatus("AwaitingApproval", "Readiness Passing", "Errors Passing")
 	s.run("muster rollout promote deployment/shop")

@@ -14,7 +14,7 @@ import (
 
 // TestTutorial runs the console blocks of the tutorial on rollouts.
 func TestTutorial(t *testing.T) {
-	c, _ := newCluster(t, 1, 1)
+	c, _ := harness.NewExampleCluster(t, 1, 1)
 	manual.Follow(t, newTutorialShell(t, c), manual.Blocks(t, "tutorials/rollouts.md")...)
 }
 

@@ -47,15 +47,12 @@ type sleeper struct {
 
 func (s sleeper) kubectl(t testing.TB, stdin string, args ...string) string {
 	t.Helper()
-	out, err := s.Kubectl(t.Context(), harness.OwnKubectl(), stdin, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	out := s.PipeToKubectl(t, stdin, args...)
 	return strings.TrimSpace(out)
 }
 
 func newSleeper(t testing.TB, nodes int) (sleeper, harness.Kubectl) {
-	c, kubectl := newCluster(t, 1, nodes)
+	c, kubectl := harness.NewExampleCluster(t, 1, nodes)
 	s := sleeper{Cluster: c}
 	s.kubectl(t, fmt.Sprintf(sleepingApp, "web", "1s"), "apply", "-f", "-")
 	s.kubectl(t, "", "rollout", "status", "deployment/web")
@@ -73,10 +70,7 @@ func (s sleeper) awaitSleep(t testing.TB) {
 // firstByte requests the Service from the node.
 func (s sleeper) firstByte(t testing.TB) time.Duration {
 	t.Helper()
-	out, err := s.Exec(t.Context(), "node1", "curl", "-sSf", "-m", "30", "-o", "/dev/null", "-w", "%{time_starttransfer}s", s.service)
-	if err != nil {
-		t.Fatal(err)
-	}
+	out := s.MustExec(t, "node1", "curl", "-sSf", "-m", "30", "-o", "/dev/null", "-w", "%{time_starttransfer}s", s.service)
 	took, err := time.ParseDuration(strings.TrimSpace(out))
 	if err != nil {
 		t.Fatal(err)

@@ -36,14 +36,14 @@ func startEnvtest(t *testing.T, flags string, serverFlags ...string) (admin, rea
 		}
 	}
 	_, err := environment.Start()
-	must(t, err)
-	t.Cleanup(func() { must(t, environment.Stop()) })
+	harness.Must(t, err)
+	t.Cleanup(func() { harness.Must(t, environment.Stop()) })
 	user, err := environment.AddUser(envtest.User{Name: "reader"}, nil)
-	must(t, err)
+	harness.Must(t, err)
 	config, err := user.KubeConfig()
-	must(t, err)
-	must(t, os.WriteFile(dir+"/admin", environment.KubeConfig, 0o600))
-	must(t, os.WriteFile(dir+"/reader", config, 0o600))
+	harness.Must(t, err)
+	harness.Must(t, os.WriteFile(dir+"/admin", environment.KubeConfig, 0o600))
+	harness.Must(t, os.WriteFile(dir+"/reader", config, 0o600))
 	return dir + "/admin", dir + "/reader"
 }
 
@@ -97,7 +97,7 @@ func TestSimulatedNodeFailure(t *testing.T) {
 func TestSimulatedNodes(t *testing.T) {
 	plane := sdktest.StartControlPlane(t, "--controllers=all", "--scheduler", "--nodes=2")
 	_, err := sdk.Get[*corev1.Node](t.Context(), plane.Client, "", "node2")
-	must(t, err)
+	harness.Must(t, err)
 	session(t, plane.Kubeconfig,
 		harness.Step{Args: "create -f testdata/workloads.yaml"},
 		harness.Step{Args: "-n a get statefulset db", Want: "2/2", Poll: true},

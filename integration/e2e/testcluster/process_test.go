@@ -38,13 +38,6 @@ func TestMain(m *testing.M) {
 	harness.Main(m)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func shell(t *testing.T, dir, script string) string {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), "sh", "-c", script)
@@ -67,10 +60,10 @@ func TestSixteenUnprivilegedClustersEndWithTheirTests(t *testing.T) {
 	tests.Env = []string{victim + "=1", "PATH=" + dir, "TMPDIR=" + dir, "HOME=" + dir, "KUBEBUILDER_ASSETS=" + dir + "/assets"}
 	tests.Stderr, tests.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	_, err := tests.StdinPipe()
-	must(t, err)
+	harness.Must(t, err)
 	out, err := tests.StdoutPipe()
-	must(t, err)
-	must(t, tests.Start())
+	harness.Must(t, err)
+	harness.Must(t, tests.Start())
 	defer func() { _ = tests.Wait() }() // Until then, the parent is a zombie.
 	defer func() { _ = tests.Process.Kill() }()
 	lines := bufio.NewReader(out)
@@ -93,7 +86,7 @@ func TestSixteenUnprivilegedClustersEndWithTheirTests(t *testing.T) {
 	if public := shell(t, dir, "ss -Hltun not src 127.0.0.1"); public != "" {
 		t.Errorf("sockets outside loopback:\n%s", public)
 	}
-	must(t, tests.Process.Kill())
+	harness.Must(t, tests.Process.Kill())
 	poll.True(t, "nothing is left", func() bool { return state() == "0 processes, 0 directories" })
 }
 
@@ -122,7 +115,7 @@ func interruptInTerminal(t *testing.T, dir, command string) string {
 
 func TestCommandHandlesCtrlC(t *testing.T) {
 	dir := t.TempDir()
-	must(t, os.WriteFile(dir+"/suite", []byte(`trap 'kubectl get services -o name; exit 3' INT; : >ready; while :; do sleep 0.1; done`), 0o600))
+	harness.WriteFile(t, dir+"/suite", `trap 'kubectl get services -o name; exit 3' INT; : >ready; while :; do sleep 0.1; done`)
 	if got := interruptInTerminal(t, dir, "muster test-cluster run sh suite"); !strings.HasSuffix(got, "service/kubernetes\r\nstatus 3") {
 		t.Errorf("the command did not finish its cleanup: %q", got)
 	}
@@ -130,7 +123,7 @@ func TestCommandHandlesCtrlC(t *testing.T) {
 
 func TestExportLineIsQuoted(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "my tests")
-	must(t, os.Mkdir(dir, 0o700))
+	harness.Must(t, os.Mkdir(dir, 0o700))
 	if got, want := interruptInTerminal(t, dir, "muster test-cluster run --write-kubeconfig ready"), "KUBECONFIG='"+dir+"/ready'"; !strings.Contains(got, want) {
 		t.Errorf("printed %q, want %q", got, want)
 	}

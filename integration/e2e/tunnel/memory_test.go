@@ -54,23 +54,17 @@ func startDirect(ctx context.Context, client kubernetes.Interface, token string,
 func measure(b *testing.B, start func(context.Context, kubernetes.Interface, string, int) (wait func(), err error)) {
 	// After a burst of allocations, the server keeps up to 128 MiB of headroom, which it releases gradually.
 	const nodes, settle = 500, time.Minute
-	check := func(err error) {
-		b.Helper()
-		if err != nil {
-			b.Fatal(err)
-		}
-	}
 	for b.Loop() {
 		cluster := harness.NewCluster(b, 1, 0, "--node-cidr-mask-size=26")
 		config, err := clientcmd.BuildConfigFromFlags("", cluster.Kubeconfig())
-		check(err)
+		harness.Must(b, err)
 		config.QPS = -1
 		client, err := kubernetes.NewForConfig(config)
-		check(err)
+		harness.Must(b, err)
 		resident := func() float64 {
 			time.Sleep(settle)
 			bytes, err := process.Resident(serverPID(b, cluster))
-			check(err)
+			harness.Must(b, err)
 			return float64(bytes) / 1e6
 		}
 		before := resident()
@@ -85,7 +79,7 @@ func measure(b *testing.B, start func(context.Context, kubernetes.Interface, str
 		}
 		cancel()
 		wait()
-		check(err)
+		harness.Must(b, err)
 	}
 }
 

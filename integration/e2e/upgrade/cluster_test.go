@@ -102,8 +102,6 @@ cmp $want /proc/$(systemctl show --property=MainPID --value muster-{server,agent
 // broken builds a version that does not work.
 func broken(t *testing.T, version string) string {
 	path := filepath.Join(t.TempDir(), "muster")
-	if _, err := harness.Run(t.Context(), "", "go", "build", "-ldflags", "-X main.version="+version, "-o", path, "./broken"); err != nil {
-		t.Fatal(err)
-	}
+	harness.MustRun(t, "go", "build", "-ldflags", "-X main.version="+version, "-o", path, "./broken")
 	return path
 }

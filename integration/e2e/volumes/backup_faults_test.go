@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -31,7 +30,7 @@ func (c backupCluster) change() {
 func TestBackupsSurviveDirectoryFaults(t *testing.T) {
 	dir, disk, key := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "key")
 	c := newBackupCluster(t, "--backup-to="+dir, "--backup-keep=3")
-	onServer := func(script string) string { return c.dev("exec", "server1", "--", "bash", "-ec", script) }
+	onServer := func(script string) string { return c.MustDev(c.t, "exec", "server1", "--", "bash", "-ec", script) }
 	onServer("mount -t tmpfs -o size=2G tmpfs " + disk + "; mount --bind " + disk + " " + dir)
 	defer c.shell("umount " + dir + " " + disk + " || true")
 	withRestic := func(command string) string {
@@ -82,12 +81,8 @@ func TestBackupsSurviveKillsAndBucketFaults(t *testing.T) {
 	if err := bucket.CreateBucket("backups"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := harness.Run(t.Context(), "", "ip", "address", "replace", address, "dev", "lo"); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(work+"/s3", []byte("aws_access_key_id = a\naws_secret_access_key = b\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.MustRun(t, "ip", "address", "replace", address, "dev", "lo")
+	harness.WriteFile(t, work+"/s3", "aws_access_key_id = a\naws_secret_access_key = b\n")
 	var fault atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
 	// on replaces the handler of some requests for the PVC's repository, unless do returns false.
 	on := func(method, dir string, do func(http.ResponseWriter, *http.Request) bool) {
@@ -122,7 +117,7 @@ func TestBackupsSurviveKillsAndBucketFaults(t *testing.T) {
 	}
 	restart := func(process string) {
 		fault.Store(nil)
-		c.dev("start", process)
+		c.MustDev(c.t, "start", process)
 		c.kubectl.Do(t, harness.Step{Args: "exec writer -- true", Poll: true})
 	}
 	const saved = "Volumes backed up: 1 of 1"

@@ -41,7 +41,7 @@ func newBackupCluster(t *testing.T, serverFlags ...string) backupCluster {
 	for i, flag := range serverFlags {
 		serverFlags[i] = "--extra-server-flag=" + flag
 	}
-	c, kubectl := newCluster(t, 1, 1, serverFlags...)
+	c, kubectl := harness.NewExampleCluster(t, 1, 1, serverFlags...)
 	kubectl.Do(t, harness.Step{Args: "apply -f -", Stdin: backedUpPod})
 	kubectl.Do(t, harness.Step{Args: "wait --for=condition=Ready pod/writer --timeout=2m"})
 	return backupCluster{c, t, kubectl}
@@ -56,22 +56,9 @@ func (c backupCluster) backup(fails bool, want string, args ...string) {
 	}
 }
 
-func (c backupCluster) dev(args ...string) string {
-	c.t.Helper()
-	out, err := c.Dev(c.t.Context(), args[0], args[1:]...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return out
-}
-
 func (c backupCluster) shell(script string) string {
 	c.t.Helper()
-	out, err := harness.Run(c.t.Context(), "", "bash", "-euo", "pipefail", "-c", script)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return out
+	return harness.MustRun(c.t, "bash", "-euo", "pipefail", "-c", script)
 }
 
 // TestBackupOfDeletedVolumeNeedsOnlyTheKey runs the commands of "Restore a volume without Muster" in the manual, after
@@ -81,20 +68,20 @@ func TestBackupOfDeletedVolumeNeedsOnlyTheKey(t *testing.T) {
 	dir, work := t.TempDir(), t.TempDir()
 	c := newBackupCluster(t, "--backup-to="+dir)
 	volume := c.kubectl.Output(t, "get", "pv", "-o", `jsonpath={.items[0].metadata.annotations.muster\.io/path}`)
-	want := c.dev("exec", "node1", "--", "sh", "-ec", "cd "+volume+`
+	want := c.MustDev(c.t, "exec", "node1", "--", "sh", "-ec", "cd "+volume+`
 		echo precious >file; chown 12:34 file; chmod 4750 file; setfattr -n user.a -v b file
 		ln file hard; ln -s file soft; mkdir -m 1700 dir; truncate -s 64M sparse; echo end >>sparse; `+describe)
 	c.backup(false, "pending")
 	c.backup(false, "Volumes backed up: 1 of 1", "now")
 
-	c.dev("kill", "node1")
+	c.MustDev(c.t, "kill", "node1")
 	c.backup(true, "default/notes", "now")
-	c.dev("start", "node1")
+	c.MustDev(c.t, "start", "node1")
 	c.kubectl.Do(t, harness.Step{Args: "delete pod/writer pvc/notes --ignore-not-found"})
 	c.kubectl.Do(t, harness.Step{Args: "get pv", Want: "No resources found", Poll: true})
 	c.backup(false, "", "key", "--replace", work+"/recovery.key")
 	c.backup(false, "test restore succeeded", "now")
-	c.dev("stop")
+	c.MustDev(c.t, "stop")
 
 	manual, err := page.Read(filepath.Join(harness.Root(), "docs/how-to/volume-backups.md"))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 type diskCluster struct{ *harness.Cluster }
 
 func newDiskCluster(tb testing.TB, kind string, nodes int, flags ...string) diskCluster {
-	cluster, _ := newCluster(tb, 1, nodes, flags...)
+	cluster, _ := harness.NewExampleCluster(tb, 1, nodes, flags...)
 	c := diskCluster{cluster}
 	for i := range nodes {
 		node := fmt.Sprint("node", i+1)
@@ -23,7 +23,7 @@ func newDiskCluster(tb testing.TB, kind string, nodes int, flags ...string) disk
 			tb.Fatal(err)
 		}
 		// The mount, and with it the loop device, ends with the node's mount namespace.
-		c.onNode(tb, node, "sh", "-ec", `truncate -s 8G "$1"; mkfs.$2 -q "$1"; mkdir -p "$3"; mount -o loop "$1" "$3"`,
+		c.MustExec(tb, node, "sh", "-ec", `truncate -s 8G "$1"; mkfs.$2 -q "$1"; mkdir -p "$3"; mount -o loop "$1" "$3"`,
 			"sh", filepath.Join(c.Dir, node+".img"), kind, c.disk(node))
 	}
 	c.muster(tb, "volume", "snapshot-api")
@@ -33,15 +33,6 @@ func newDiskCluster(tb testing.TB, kind string, nodes int, flags ...string) disk
 // disk returns a node's volumes directory.
 func (c diskCluster) disk(node string) string {
 	return filepath.Join(c.Dir, node, "agent", "volumes")
-}
-
-func (c diskCluster) kubectl(tb testing.TB, stdin string, args ...string) string {
-	tb.Helper()
-	out, err := c.Kubectl(tb.Context(), harness.OwnKubectl(), stdin, args...)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return out
 }
 
 func (c diskCluster) muster(tb testing.TB, args ...string) {
@@ -54,11 +45,4 @@ func (c diskCluster) muster(tb testing.TB, args ...string) {
 func (c diskCluster) try(tb testing.TB, args ...string) error {
 	_, err := harness.Run(tb.Context(), "", harness.Muster(), append(args, "--kubeconfig", c.Kubeconfig())...)
 	return err
-}
-
-func (c diskCluster) onNode(tb testing.TB, node string, command ...string) {
-	tb.Helper()
-	if _, err := c.Exec(tb.Context(), node, command...); err != nil {
-		tb.Fatal(err)
-	}
 }

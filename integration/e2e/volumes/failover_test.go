@@ -73,7 +73,7 @@ type ledger struct {
 
 func newLedger(t *testing.T, parameters string) *ledger {
 	l := &ledger{T: t}
-	l.cluster, l.kubectl = newCluster(t, 1, 2)
+	l.cluster, l.kubectl = harness.NewExampleCluster(t, 1, 2)
 	l.kubectl.Do(t, harness.Step{Args: "apply -f -", Stdin: fmt.Sprintf(ledgerManifest, parameters), Want: "statefulset.apps/ledger created"})
 	l.awaitWriteOn("")
 	l.volume = l.kubectl.Output(t, "get", "pvc", "a-ledger-0", "-o", "jsonpath={.spec.volumeName}")
@@ -140,17 +140,10 @@ func (l *ledger) check(number int, node string) {
 	}
 }
 
-func (l *ledger) dev(verb, node string) {
-	l.Helper()
-	if _, err := l.cluster.Dev(l.Context(), verb, node); err != nil {
-		l.Fatal(err)
-	}
-}
-
 // rejoin starts the former primary, which must keep its data aside and become the standby.
 func (l *ledger) rejoin(node string) {
 	l.Helper()
-	l.dev("start", node)
+	l.cluster.MustDev(l, "start", node)
 	l.awaitPlacement(func(p localvolume.Placement) bool { return p.Standby == node && len(p.Former) == 0 })
 	l.kubectl.Do(l.T, harness.Step{Args: "get events --field-selector reason=VolumeDataSetAside", Want: node, Poll: true})
 	l.awaitReplicated()
@@ -197,7 +190,7 @@ func TestManualPromotion(t *testing.T) {
 	promote := []string{"annotate", "pv", l.volume, localvolume.AnnotationPromote + "=0"}
 	l.kubectl.Output(t, promote...)
 	primary, p := l.awaitPlacement(func(p localvolume.Placement) bool { return strings.HasPrefix(p.Problem, localvolume.PromotionFailed) })
-	l.dev("kill", primary)
+	l.cluster.MustDev(l, "kill", primary)
 	l.kubectl.Do(t, harness.Step{Args: "get node " + primary, Want: "NotReady", Poll: true})
 	l.kubectl.Output(t, promote...)
 	l.awaitWriteOn(p.Standby)
@@ -210,7 +203,7 @@ func TestAutomaticFailover(t *testing.T) {
 	primary, p := l.awaitPlacement(func(p localvolume.Placement) bool { return p.Armed })
 	number := l.awaitReplicated()
 	start := time.Now()
-	l.dev("kill", primary)
+	l.cluster.MustDev(l, "kill", primary)
 	l.awaitWriteOn(p.Standby)
 	t.Logf("the pod writes again %v after the power cut", time.Since(start))
 	l.check(number, primary)

@@ -55,8 +55,8 @@ func BenchmarkIOBetweenSnapshots(b *testing.B) {
 
 func newFioCluster(b *testing.B, kind string) diskCluster {
 	c := newDiskCluster(b, kind, 1)
-	c.kubectl(b, fmt.Sprintf(fioPod, filepath.Join(c.disk("node1"), ".plain")), "apply", "-f", "-")
-	c.kubectl(b, "", "wait", "--for=condition=Ready", "pod/fio", "--timeout=2m")
+	c.PipeToKubectl(b, fmt.Sprintf(fioPod, filepath.Join(c.disk("node1"), ".plain")), "apply", "-f", "-")
+	c.MustKubectl(b, "wait", "--for=condition=Ready", "pod/fio", "--timeout=2m")
 	for _, dir := range []string{"/mnt", "/srv"} {
 		c.fio(b, dir, "--name=fill", "--rw=write", "--bs=1m", "--end_fsync=1")
 	}
@@ -68,10 +68,10 @@ func (c diskCluster) compare(b *testing.B, job []string) {
 	iops := map[string][]float64{}
 	order := []string{"/mnt", "/srv"}
 	for b.Loop() {
-		c.kubectl(b, "", "delete", "volumesnapshots", "--all")
+		c.MustKubectl(b, "delete", "volumesnapshots", "--all")
 		c.muster(b, "volume", "snapshot", "fio")
 		for _, dir := range order {
-			c.onNode(b, "node1", "sync", "-f", c.disk("node1"))
+			c.MustExec(b, "node1", "sync", "-f", c.disk("node1"))
 			iops[dir] = append(iops[dir], c.fio(b, dir, job...))
 		}
 		slices.Reverse(order) // Neither directory always follows the snapshot.
@@ -84,7 +84,7 @@ func (c diskCluster) compare(b *testing.B, job []string) {
 
 // fio runs a job in the pod, and returns its I/O operations per second.
 func (c diskCluster) fio(b *testing.B, dir string, job ...string) float64 {
-	out := c.kubectl(b, "", append([]string{
+	out := c.MustKubectl(b, append([]string{
 		"exec", "fio", "--", "chroot", "/host", "/usr/bin/fio", "--output-format=json", "--size=256m", "--filename=" + dir + "/file",
 	}, job...)...)
 	var result struct {

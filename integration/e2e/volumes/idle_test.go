@@ -5,8 +5,6 @@ package volumes_test
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -51,28 +49,21 @@ const (
 // BenchmarkIdleStandbys reports the percentage of a core that standbys add to a server and two agents together,
 // with manual and with automatic failover. It takes about ten minutes.
 func BenchmarkIdleStandbys(b *testing.B) {
-	c, _ := newCluster(b, 1, 2)
-	kubectl := func(stdin string, args ...string) string {
-		out, err := c.Kubectl(b.Context(), harness.OwnKubectl(), stdin, args...)
-		if err != nil {
-			b.Fatalf("%v\n%s", err, out)
-		}
-		return out
-	}
-	kubectl(fmt.Sprintf(idleSet, idleVolumes), "apply", "-f", "-")
-	kubectl("", "rollout", "status", "statefulset/idle", "--timeout=5m")
+	c, _ := harness.NewExampleCluster(b, 1, 2)
+	c.PipeToKubectl(b, fmt.Sprintf(idleSet, idleVolumes), "apply", "-f", "-")
+	c.MustKubectl(b, "rollout", "status", "statefulset/idle", "--timeout=5m")
 	baseline := idleLoad(b, c)
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(baseline, "baseline-%core")
 	for _, failover := range []string{"manual", "automatic"} {
-		kubectl("", "annotate", "pv", "--all", "--overwrite", localvolume.AnnotationStandby+"=true", localvolume.AnnotationFailover+"="+failover)
-		kubectl("", "wait", "pvc", "--all", "--for=condition="+string(localvolume.ConditionStandby), "--timeout=5m")
+		c.MustKubectl(b, "annotate", "pv", "--all", "--overwrite", localvolume.AnnotationStandby+"=true", localvolume.AnnotationFailover+"="+failover)
+		c.MustKubectl(b, "wait", "pvc", "--all", "--for=condition="+string(localvolume.ConditionStandby), "--timeout=5m")
 		time.Sleep(localvolume.DefaultInterval) // Leave out the first copies, and the arming.
 		b.ReportMetric(idleLoad(b, c)-baseline, failover+"-%core")
 
 		// Standbys that do nothing must not pass for cheap.
 		var claims corev1.PersistentVolumeClaimList
-		if err := json.Unmarshal([]byte(kubectl("", "get", "pvc", "-o", "json")), &claims); err != nil || len(claims.Items) != idleVolumes {
+		if err := json.Unmarshal([]byte(c.MustKubectl(b, "get", "pvc", "-o", "json")), &claims); err != nil || len(claims.Items) != idleVolumes {
 			b.Fatalf("found %d PVCs: %v", len(claims.Items), err)
 		}
 		for _, claim := range claims.Items {
@@ -83,7 +74,7 @@ func BenchmarkIdleStandbys(b *testing.B) {
 			}
 		}
 	}
-	placements := kubectl("", "get", "pv", "-o", `jsonpath={.items[*].metadata.annotations.muster\.io/placement}`)
+	placements := c.MustKubectl(b, "get", "pv", "-o", `jsonpath={.items[*].metadata.annotations.muster\.io/placement}`)
 	if armed := strings.Count(placements, `"armed":true`); armed != idleVolumes {
 		b.Errorf("only %d volumes are armed", armed)
 	}
@@ -91,26 +82,12 @@ func BenchmarkIdleStandbys(b *testing.B) {
 
 // idleLoad returns the percentage of a core that the servers and agents use during idleWindow.
 func idleLoad(b *testing.B, c *harness.Cluster) float64 {
-	var state struct {
-		Members []struct {
-			Processes []struct {
-				Name string `json:"name"`
-				Pid  int    `json:"pid"`
-			} `json:"processes"`
-		} `json:"members"`
-	}
-	content, err := os.ReadFile(filepath.Join(c.Dir, "cluster.json"))
-	if err == nil {
-		err = json.Unmarshal(content, &state)
-	}
-	if err != nil {
-		b.Fatal(err)
-	}
+	state := c.State(b)
 	used := func() (sum time.Duration) {
 		for _, member := range state.Members {
 			for _, p := range member.Processes {
 				if p.Name != "containerd" {
-					sum += process.Used(p.Pid)
+					sum += process.Used(p.PID)
 				}
 			}
 		}

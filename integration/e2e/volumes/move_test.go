@@ -29,7 +29,7 @@ spec:
 
 // TestMoveAndPromoteCommands follows the guide to standbys and moves.
 func TestMoveAndPromoteCommands(t *testing.T) {
-	c, kubectl := newCluster(t, 1, 2)
+	c, kubectl := harness.NewExampleCluster(t, 1, 2)
 	muster := func(fails bool, want string, args ...string) string {
 		t.Helper()
 		out, err := harness.Run(t.Context(), "", harness.Muster(), append(args, "--kubeconfig", c.Kubeconfig())...)
@@ -74,9 +74,7 @@ func TestMoveAndPromoteCommands(t *testing.T) {
 	primary := locate()
 	awaitStandby()
 
-	if _, err := c.Dev(t.Context(), "kill", primary); err != nil {
-		t.Fatal(err)
-	}
+	c.MustDev(t, "kill", primary)
 	kubectl.Do(t, harness.Step{Args: "wait --for=condition=Ready=Unknown node/" + primary + " --timeout=2m"})
 	muster(true, "confirmation requires a terminal", "volume", "promote", "data-notes-0")
 	muster(false, "are lost", "volume", "promote", "data-notes-0", "--yes", "--timeout=2m")

@@ -62,12 +62,12 @@ func BenchmarkPostgres(b *testing.B) {
 	for _, kind := range []string{"btrfs", "xfs", "ext4"} {
 		b.Run(kind, func(b *testing.B) {
 			c := newDiskCluster(b, kind, 2, "--extra-server-flag=--backup-to="+b.TempDir())
-			c.kubectl(b, "", "cordon", "node2")
+			c.MustKubectl(b, "cordon", "node2")
 			for _, claim := range []string{"db-data", "db-wal"} {
-				c.kubectl(b, fmt.Sprintf(postgresClaim, claim, "null"), "apply", "-f", "-")
+				c.PipeToKubectl(b, fmt.Sprintf(postgresClaim, claim, "null"), "apply", "-f", "-")
 			}
-			c.kubectl(b, fmt.Sprintf(postgresPod, "db", "db", fmt.Sprintf(loadPostgres, *pgbenchScale)), "apply", "-f", "-")
-			c.awaitPod(b, "db", func(string) bool { return strings.Contains(c.kubectl(b, "", "logs", "db", "--tail=20"), "progress:") })
+			c.PipeToKubectl(b, fmt.Sprintf(postgresPod, "db", "db", fmt.Sprintf(loadPostgres, *pgbenchScale)), "apply", "-f", "-")
+			c.awaitPod(b, "db", func(string) bool { return strings.Contains(c.MustKubectl(b, "logs", "db", "--tail=20"), "progress:") })
 			var pauses []time.Duration
 			taken := 0
 			for b.Loop() {
@@ -91,9 +91,9 @@ func BenchmarkPostgres(b *testing.B) {
 func (c diskCluster) awaitPod(b *testing.B, pod string, done func(phase string) bool) {
 	b.Helper()
 	for deadline := time.Now().Add(10 * time.Minute); time.Now().Before(deadline); time.Sleep(time.Second) {
-		switch phase := c.kubectl(b, "", "get", "pod", pod, "-o", "jsonpath={.status.phase}"); {
+		switch phase := c.MustKubectl(b, "get", "pod", pod, "-o", "jsonpath={.status.phase}"); {
 		case phase == "Failed":
-			b.Fatalf("pod %s failed:\n%s", pod, c.kubectl(b, "", "logs", pod, "--tail=50"))
+			b.Fatalf("pod %s failed:\n%s", pod, c.MustKubectl(b, "logs", pod, "--tail=50"))
 		case phase != "Pending" && done(phase):
 			return
 		}
@@ -104,7 +104,7 @@ func (c diskCluster) awaitPod(b *testing.B, pod string, done func(phase string) 
 // check starts the database in the PVCs with a prefix, checks it, and deletes it. fill runs while the pod waits.
 func (c diskCluster) check(b *testing.B, prefix string, fill func(volume string) error) {
 	b.Helper()
-	c.kubectl(b, fmt.Sprintf(postgresPod, "check", prefix, checkPostgres), "apply", "-f", "-")
+	c.PipeToKubectl(b, fmt.Sprintf(postgresPod, "check", prefix, checkPostgres), "apply", "-f", "-")
 	var errs [2]error
 	var filling sync.WaitGroup
 	for i, volume := range []string{"data", "wal"} {
@@ -114,12 +114,12 @@ func (c diskCluster) check(b *testing.B, prefix string, fill func(volume string)
 		b.Fatal(errs)
 	}
 	c.awaitPod(b, "check", func(phase string) bool { return phase == "Succeeded" })
-	c.kubectl(b, "", "delete", "pod/check", "pvc/"+prefix+"-data", "pvc/"+prefix+"-wal")
+	c.MustKubectl(b, "delete", "pod/check", "pvc/"+prefix+"-data", "pvc/"+prefix+"-wal")
 	fmt.Printf("%s %s: %s passed pg_amcheck\n", time.Now().Format(time.TimeOnly), b.Name(), prefix) // b.Log truncates.
 }
 
 func (c diskCluster) checkSnapshot(b *testing.B, set string) (pause time.Duration, ok bool) {
-	defer c.kubectl(b, "", "delete", "volumesnapshots", "--all")
+	defer c.MustKubectl(b, "delete", "volumesnapshots", "--all")
 	began := time.Now()
 	if err := c.try(b, "volume", "snapshot", "db", "--set", set); err != nil {
 		fmt.Println(err)
@@ -128,10 +128,10 @@ func (c diskCluster) checkSnapshot(b *testing.B, set string) (pause time.Duratio
 	took := time.Since(began)
 	for _, volume := range []string{"data", "wal"} {
 		source := fmt.Sprintf("{apiGroup: snapshot.storage.k8s.io, kind: VolumeSnapshot, name: db-%s-%s}", volume, set)
-		c.kubectl(b, fmt.Sprintf(postgresClaim, set+"-"+volume, source), "apply", "-f", "-")
+		c.PipeToKubectl(b, fmt.Sprintf(postgresClaim, set+"-"+volume, source), "apply", "-f", "-")
 	}
 	c.check(b, set, func(string) error { return nil })
-	events := c.kubectl(b, "", "get", "events", "--field-selector=involvedObject.name=db-data-"+set)
+	events := c.MustKubectl(b, "get", "events", "--field-selector=involvedObject.name=db-data-"+set)
 	match := regexp.MustCompile(`paused the pods for (\S+)\.`).FindStringSubmatch(events)
 	if match == nil {
 		b.Fatalf("no event reports the pause:\n%s", events)
@@ -161,14 +161,12 @@ func (c diskCluster) checkBackup(b *testing.B) {
 }
 
 func (c diskCluster) checkStandby(b *testing.B) {
-	c.onNode(b, "node1", "fstrim", c.disk("node1"))
-	c.kubectl(b, "", "uncordon", "node2")
-	c.kubectl(b, "", "annotate", "pv", "--all", localvolume.AnnotationStandby+"=true", localvolume.AnnotationInterval+"=10s")
-	c.kubectl(b, "", "wait", "--for=condition="+string(localvolume.ConditionStandby), "pvc/db-data", "pvc/db-wal", "--timeout=10m")
+	c.MustExec(b, "node1", "fstrim", c.disk("node1"))
+	c.MustKubectl(b, "uncordon", "node2")
+	c.MustKubectl(b, "annotate", "pv", "--all", localvolume.AnnotationStandby+"=true", localvolume.AnnotationInterval+"=10s")
+	c.MustKubectl(b, "wait", "--for=condition="+string(localvolume.ConditionStandby), "pvc/db-data", "pvc/db-wal", "--timeout=10m")
 	time.Sleep(20 * time.Second) // Later generations are journaled.
-	if _, err := c.Dev(b.Context(), "kill", "node1"); err != nil {
-		b.Fatal(err)
-	}
-	c.kubectl(b, "", "taint", "node", "node1", "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
+	c.MustDev(b, "kill", "node1")
+	c.MustKubectl(b, "taint", "node", "node1", "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
 	c.check(b, "db", func(string) error { return nil })
 }

@@ -31,19 +31,17 @@ func TestSnapshotFaultsDoNotHarmThePod(t *testing.T) {
 	c := newDiskCluster(t, "ext4", 1)
 	// The large file makes the pause long enough to hit.
 	const script = "head -c 100000000 /dev/urandom >/a/large; touch /tmp/full; while :; do echo >>/a/log; echo >>/b/log; echo >>/a/large; usleep 10000; done"
-	c.kubectl(t, fmt.Sprintf(counterManifest, "writer", script, "null", "null"), "apply", "-f", "-")
-	c.kubectl(t, "", "wait", "--for=condition=Ready", "--timeout=2m", "pod/writer")
-	c.kubectl(t, "", "exec", "writer", "--", "sh", "-c", "until [ -e /tmp/full ]; do sleep 0.1; done")
+	c.PipeToKubectl(t, fmt.Sprintf(counterManifest, "writer", script, "null", "null"), "apply", "-f", "-")
+	c.MustKubectl(t, "wait", "--for=condition=Ready", "--timeout=2m", "pod/writer")
+	c.MustKubectl(t, "exec", "writer", "--", "sh", "-c", "until [ -e /tmp/full ]; do sleep 0.1; done")
 
 	c.muster(t, "volume", "snapshot", "writer", "--set", "killed", "--wait=false")
-	c.onNode(t, "node1", "timeout", "60", "sh", "-ec", killDuringPause, "sh", c.disk("node1"))
-	if _, err := c.Dev(t.Context(), "start", "node1/agent"); err != nil {
-		t.Fatal(err)
-	}
-	c.kubectl(t, "", "wait", "--for=jsonpath={.status.readyToUse}=true", "--timeout=2m", "volumesnapshots", "--all")
+	c.MustExec(t, "node1", "timeout", "60", "sh", "-ec", killDuringPause, "sh", c.disk("node1"))
+	c.MustDev(t, "start", "node1/agent")
+	c.MustKubectl(t, "wait", "--for=jsonpath={.status.readyToUse}=true", "--timeout=2m", "volumesnapshots", "--all")
 
 	filler := filepath.Join(c.disk("node1"), ".filler")
-	c.onNode(t, "node1", "sh", "-ec", `fallocate -l $(($(df -B1 --output=avail "${1%/*}" | tail -1) - 50000000)) "$1"`, "sh", filler)
+	c.MustExec(t, "node1", "sh", "-ec", `fallocate -l $(($(df -B1 --output=avail "${1%/*}" | tail -1) - 50000000)) "$1"`, "sh", filler)
 	err := c.try(t, "volume", "snapshot", "writer", "--set", "full")
 	if t.Log(err); err == nil || !strings.Contains(err.Error(), "Free or add disk space") {
 		t.Fatal("the snapshot on a full disk did not fail with advice")
@@ -53,10 +51,10 @@ func TestSnapshotFaultsDoNotHarmThePod(t *testing.T) {
 		return strings.Contains(out, "not enough free disk space")
 	}
 	poll.True(t, "doctor reports the full disk", reported)
-	c.onNode(t, "node1", "rm", filler)
+	c.MustExec(t, "node1", "rm", filler)
 	c.muster(t, "volume", "snapshot", "writer", "--set", "freed")
 	poll.True(t, "doctor no longer reports the full disk", func() bool { return !reported() })
-	if got := c.kubectl(t, "", "get", "pod/writer", "-o", "jsonpath={.status.phase} {.status.containerStatuses[0].restartCount}"); got != "Running 0" {
+	if got := c.MustKubectl(t, "get", "pod/writer", "-o", "jsonpath={.status.phase} {.status.containerStatuses[0].restartCount}"); got != "Running 0" {
 		t.Errorf("the pod's phase and restarts are %q", got)
 	}
 }

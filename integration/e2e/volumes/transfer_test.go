@@ -43,7 +43,7 @@ func transferShell(t testing.TB, c *harness.Cluster) func(script string) (string
 }
 
 func TestImportAndExport(t *testing.T) {
-	c, kubectl := newCluster(t, 1, 2)
+	c, kubectl := harness.NewExampleCluster(t, 1, 2)
 	shell := transferShell(t, c)
 	run := func(fails bool, want, script string) {
 		t.Helper()
@@ -80,7 +80,7 @@ func TestImportAndExport(t *testing.T) {
 // data on the disk. Run it with -benchtime 1x; it needs restic on the host.
 func BenchmarkImport(b *testing.B) {
 	const restic = "RESTIC_PASSWORD=benchmark restic --quiet --no-cache --repo repository "
-	c, _ := newCluster(b, 1, 1)
+	c, _ := harness.NewExampleCluster(b, 1, 1)
 	for _, shape := range [][2]string{
 		{"large-file", "head -c 1G /dev/urandom >in/file"},
 		{"small-files", "for d in $(seq 100); do mkdir in/$d; head -c 4000K /dev/urandom | split -a 3 -b 4K - in/$d/; done"},

@@ -39,12 +39,10 @@ spec:
 
 // The writer appends to its two volumes in turn, so at any instant they differ by at most one line.
 func TestSnapshotsOfAPodShowOneInstant(t *testing.T) {
-	c, kubectl := newCluster(t, 1, 2)
+	c, kubectl := harness.NewExampleCluster(t, 1, 2)
 	volume := func(args ...string) {
 		t.Helper()
-		if out, err := harness.Run(t.Context(), "", harness.Muster(), slices.Concat([]string{"volume"}, args, []string{"--kubeconfig", c.Kubeconfig()})...); err != nil {
-			t.Fatal(out, err)
-		}
+		harness.MustRun(t, harness.Muster(), slices.Concat([]string{"volume"}, args, []string{"--kubeconfig", c.Kubeconfig()})...)
 	}
 	start := func(name, script, a, b string) {
 		t.Helper()

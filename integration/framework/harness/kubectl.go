@@ -43,6 +43,11 @@ type Kubectl struct {
 	Names []string
 }
 
+// KubectlAs returns OwnKubectl for the user of a kubeconfig file.
+func KubectlAs(kubeconfig string) Kubectl {
+	return Kubectl{Path: OwnKubectl(), Args: []string{"--kubeconfig", kubeconfig}}
+}
+
 // Do takes a step. The test ends when the outcome is another one.
 func (k Kubectl) Do(t *testing.T, s Step) {
 	t.Helper()

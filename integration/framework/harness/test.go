@@ -32,6 +32,24 @@ func NewClusterOf(t testing.TB, muster string, servers, nodes int, flags ...stri
 	return c
 }
 
+// NewExampleCluster is NewCluster with the example images. It also returns the result of Admin.
+func NewExampleCluster(t testing.TB, servers, nodes int, flags ...string) (*Cluster, Kubectl) {
+	t.Helper()
+	c := NewCluster(t, servers, nodes, flags...)
+	Must(t, c.LoadImages(t.Context()))
+	return c, c.Admin(t)
+}
+
+// Admin returns the administrator's kubectl. A failed test logs the cluster's pods, volume attachments and events.
+func (c *Cluster) Admin(t testing.TB) Kubectl {
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(c.Kubectl(context.Background(), OwnKubectl(), "", "get", "pods,volumeattachments,events", "-A", "-o", "wide"))
+		}
+	})
+	return KubectlAs(c.Kubeconfig())
+}
+
 // ShortTempDir is like t.TempDir, but its path is short enough to hold Unix sockets.
 func ShortTempDir(t testing.TB) string {
 	t.Helper()
@@ -46,10 +64,7 @@ func ShortTempDir(t testing.TB) string {
 // Token creates a join token. The flags are those of `muster token create`.
 func (c *Cluster) Token(t testing.TB, flags ...string) string {
 	t.Helper()
-	out, err := Output(t.Context(), Muster(), append([]string{"token", "create", "--kubeconfig", c.Kubeconfig()}, flags...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	out := MustOutput(t, Muster(), append([]string{"token", "create", "--kubeconfig", c.Kubeconfig()}, flags...)...)
 	return strings.TrimSpace(out)
 }
 
