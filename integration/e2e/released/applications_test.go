@@ -4,7 +4,6 @@ package released_test
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,10 +12,17 @@ import (
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
-// TestUpgradeDuringARollout upgrades a cluster of the last release that has a volume, a backup and a canary that awaits
-// approval. No request to the Ingress or the Service may fail.
+// TestUpgradeDuringARollout upgrades a cluster that has a volume, a backup and a canary that awaits approval, from each
+// release with these features. No request to the Ingress or the Service may fail.
 func TestUpgradeDuringARollout(t *testing.T) {
-	released := releases[len(releases)-1].binary(t)
+	for _, r := range releases {
+		if r.level >= 3 {
+			t.Run("from "+r.commit, func(t *testing.T) { upgradeDuringARollout(t, r.binary(t)) })
+		}
+	}
+}
+
+func upgradeDuringARollout(t *testing.T, released string) {
 	c := newCluster(t, released, "--extra-server-flag=--backup-to="+t.TempDir())
 	s := session{t, c, c.Shell(t, "OLD="+released, "ROOT="+harness.Root())}
 	s.run(`$OLD apply --wait -f "$ROOT/deploy/examples/whoami-deployment.yaml" -f "$ROOT/deploy/examples/rollouts/shop.yaml"`)
@@ -35,7 +41,7 @@ func TestUpgradeDuringARollout(t *testing.T) {
 	upgradeServers(t, c, released)
 	c.replaceAgent(t, harness.Muster())
 	s.await(fmt.Sprintf("pods=$(%s) && case $pods in *%s*) ;; ?*) echo replaced ;; esac", proxies, oldProxy), "replaced")
-	s.run("muster member raise-level")
+	s.run("muster member raise-level") // This changes nothing if the release has the highest level.
 
 	s.await("muster rollout status deployment/shop --watch=false", "AwaitingApproval")
 	s.run("muster rollout promote deployment/shop && muster rollout status deployment/shop")
@@ -81,9 +87,7 @@ func (s session) request(address string) (stop func()) {
 		`until [ -e "$0.stop" ]; do `+curl+`--rate 10/s -w '%{http_code}\n' "$1/?[1-10]"; done >"$0" 2>&1`, responses, url)...)
 	return func() {
 		s.Helper()
-		if err := os.WriteFile(responses+".stop", nil, 0o600); err != nil {
-			s.Fatal(err)
-		}
+		harness.WriteFile(s, responses+".stop", "")
 		poll.True(s, "the requests end", loop.exited)
 		counts := map[string]int{}
 		for line := range strings.Lines(s.run("cat " + responses)) {

@@ -3,12 +3,8 @@
 package released_test
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,60 +23,20 @@ type cluster struct{ *harness.Cluster }
 
 func newCluster(t *testing.T, binary string, flags ...string) *cluster {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "") // t.TempDir is too long for the path of a Unix socket.
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	c, err := harness.UpBy(t.Context(), binary, "upgrade", filepath.Join(dir, "c"), len(servers), 1, flags...)
-	t.Cleanup(func() {
-		if err := c.Down(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.LoadImages(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	c := harness.NewClusterOf(t, binary, len(servers), 1, flags...)
+	harness.Must(t, c.LoadImages(t.Context()))
 	return &cluster{c}
-}
-
-// member is an entry of the cluster's cluster.json.
-type member struct {
-	Name, IP  string
-	Processes []struct{ PID int }
-}
-
-func (c *cluster) member(t *testing.T, name string) member {
-	t.Helper()
-	content, err := os.ReadFile(filepath.Join(c.Dir, "cluster.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var state struct{ Members []member }
-	if err := json.Unmarshal(content, &state); err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range state.Members {
-		if m.Name == name {
-			return m
-		}
-	}
-	t.Fatalf("the cluster has no member %s", name)
-	return member{}
 }
 
 // serverFlag makes kubectl bypass the load balancer.
 func (c *cluster) serverFlag(t *testing.T, name string) string {
 	t.Helper()
-	return "--server=https://" + c.member(t, name).IP + ":6443"
+	return "--server=https://" + c.Member(t, name).IP + ":6443"
 }
 
 func (c *cluster) kubectl(t *testing.T, args ...string) string {
 	t.Helper()
-	return run(t, harness.OwnKubectl(), append([]string{"--kubeconfig", c.Kubeconfig()}, args...)...)
+	return harness.MustOutput(t, harness.OwnKubectl(), append([]string{"--kubeconfig", c.Kubeconfig()}, args...)...)
 }
 
 // await repeats kubectl until it succeeds and its output contains want.
@@ -103,7 +59,7 @@ func (c *cluster) startArgs(process string) []string {
 // stopServer shuts a server down gracefully.
 func (c *cluster) stopServer(t *testing.T, name string) {
 	t.Helper()
-	pid := c.member(t, name).Processes[0].PID
+	pid := c.Member(t, name).Processes[0].PID
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
@@ -112,23 +68,21 @@ func (c *cluster) stopServer(t *testing.T, name string) {
 
 func (c *cluster) startServer(t *testing.T, name, binary string) {
 	t.Helper()
-	run(t, binary, c.startArgs(name)...)
+	harness.MustOutput(t, binary, c.startArgs(name)...)
 	c.await(t, "ok", c.serverFlag(t, name), "get", "--raw", "/readyz")
 }
 
 func (c *cluster) replaceAgent(t *testing.T, binary string) {
 	t.Helper()
-	if _, err := c.Dev(t.Context(), "kill", "node1/agent"); err != nil {
-		t.Fatal(err)
-	}
-	run(t, binary, c.startArgs("node1/agent")...)
+	c.MustDev(t, "kill", "node1/agent")
+	harness.MustOutput(t, binary, c.startArgs("node1/agent")...)
 	c.await(t, "True", "get", "node", "node1", "-o", `jsonpath={.status.conditions[?(@.type=="Ready")].status}`)
 }
 
 // awaitSameState waits until all servers run the version under test and report the same state hash.
 func (c *cluster) awaitSameState(t *testing.T) {
 	t.Helper()
-	version := run(t, harness.Muster(), "--version")
+	version := harness.MustOutput(t, harness.Muster(), "--version")
 	poll.NoError(t, func() error {
 		out, err := harness.Output(t.Context(), harness.Muster(), "members", "--kubeconfig", c.Kubeconfig(), "-o", "json")
 		if err != nil {

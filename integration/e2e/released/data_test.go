@@ -30,7 +30,7 @@ const (
 // TestReleasedDataOpens opens a data directory and restores a backup of each release, and
 // compares the objects with those that the release served.
 func TestReleasedDataOpens(t *testing.T) {
-	run(t, "ip", "address", "add", serverAddress+"/24", "dev", "lo")
+	harness.MustOutput(t, "ip", "address", "add", serverAddress+"/24", "dev", "lo")
 	t.Cleanup(func() {
 		if _, err := harness.Output(context.Background(), "ip", "address", "del", serverAddress+"/24", "dev", "lo"); err != nil {
 			t.Error(err)
@@ -41,7 +41,7 @@ func TestReleasedDataOpens(t *testing.T) {
 			fixture := filepath.Join("testdata", strconv.Itoa(r.level))
 			want := readObjects(t, filepath.Join(fixture, "objects.json.gz"))
 			tmp := t.TempDir()
-			run(t, "tar", "-xzf", filepath.Join(fixture, "data.tar.gz"), "-C", tmp)
+			harness.MustOutput(t, "tar", "-xzf", filepath.Join(fixture, "data.tar.gz"), "-C", tmp)
 			data := filepath.Join(tmp, serverName)
 
 			t.Run("data directory", func(t *testing.T) { checkServes(t, harness.Muster(), data, want) })
@@ -53,7 +53,7 @@ func TestReleasedDataOpens(t *testing.T) {
 				if r.level >= 2 { // These backups are encrypted.
 					args = append(args, "--key-file", filepath.Join(data, "recovery.key"), "--keep-identity")
 				}
-				run(t, harness.Muster(), args...)
+				harness.MustOutput(t, harness.Muster(), args...)
 				checkServes(t, harness.Muster(), restored, want)
 			})
 		})

@@ -47,7 +47,7 @@ func startLoad(t *testing.T, c *cluster) *load {
 	}
 	var addresses []string
 	for _, server := range servers {
-		addresses = append(addresses, c.member(t, server).IP+":6442")
+		addresses = append(addresses, c.Member(t, server).IP+":6442")
 	}
 	client, err := sdk.Dial(sdk.Config{Servers: addresses, TLS: admin.PeerTLS(pki.IsServer, "h2")})
 	if err != nil {

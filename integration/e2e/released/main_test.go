@@ -3,9 +3,7 @@
 package released_test
 
 import (
-	"bytes"
 	"os/exec"
-	"sync"
 	"syscall"
 	"testing"
 
@@ -23,7 +21,12 @@ type release struct {
 	level int
 }
 
-var releases = []release{{harness.FirstRelease, 1}, {harness.SecondRelease, 2}, {harness.ThirdRelease, 3}}
+var releases = []release{
+	{harness.FirstRelease, 1},
+	{harness.SecondRelease, 2},
+	{harness.ThirdRelease, 3},
+	{harness.FourthRelease, 4},
+}
 
 func (r release) binary(t *testing.T) string {
 	t.Helper()
@@ -34,30 +37,18 @@ func (r release) binary(t *testing.T) string {
 	return path
 }
 
-// run returns the standard output of a command that must succeed.
-func run(t *testing.T, name string, args ...string) string {
-	t.Helper()
-	out, err := harness.Output(t.Context(), name, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
-}
-
 // process is a command that runs in the background.
 type process struct {
 	cmd  *exec.Cmd
 	done chan struct{}
-
-	mu  sync.Mutex
-	out bytes.Buffer
+	out  harness.Buffer
 }
 
 // start runs a command until stop is called or the test ends.
 func start(t *testing.T, name string, args ...string) *process {
 	t.Helper()
 	p := &process{cmd: exec.Command(name, args...), done: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = p, p
+	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.out
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -69,22 +60,10 @@ func start(t *testing.T, name string, args ...string) *process {
 		_ = p.cmd.Process.Kill()
 		<-p.done
 		if t.Failed() {
-			t.Logf("output of %s:\n%s", p.cmd, p.output())
+			t.Logf("output of %s:\n%s", p.cmd, p.out.String())
 		}
 	})
 	return p
-}
-
-func (p *process) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.out.Write(b)
-}
-
-func (p *process) output() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.out.String()
 }
 
 func (p *process) exited() bool {

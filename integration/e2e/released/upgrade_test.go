@@ -72,7 +72,7 @@ func portForward(t *testing.T, c *cluster, server string) (stop func()) {
 		"port-forward", "deployment/whoami-deployment", ":8000")
 	var address string
 	kubectl.await(t, func() error {
-		if address = regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(kubectl.output()); address == "" {
+		if address = regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(kubectl.out.String()); address == "" {
 			return errors.New("port-forward has not printed its address")
 		}
 		return nil
@@ -146,9 +146,9 @@ func raiseLevel(t *testing.T, c *cluster, r release) {
 	if r.level < 3 {
 		checkRejected(t, "muster member raise-level", harness.OwnKubectl(), useLevel3...)
 	}
-	run(t, harness.Muster(), "members", "raise-level", "--kubeconfig", c.Kubeconfig())
-	run(t, harness.OwnKubectl(), useLevel2...)
-	run(t, harness.OwnKubectl(), useLevel3...)
+	harness.MustOutput(t, harness.Muster(), "members", "raise-level", "--kubeconfig", c.Kubeconfig())
+	harness.MustOutput(t, harness.OwnKubectl(), useLevel2...)
+	harness.MustOutput(t, harness.OwnKubectl(), useLevel3...)
 	c.awaitSameState(t) // Every server has now applied the new level.
 
 	c.stopServer(t, "server3")
@@ -159,8 +159,8 @@ func raiseLevel(t *testing.T, c *cluster, r release) {
 	checkRejected(t, tooOld, r.binary(t), c.startArgs("server3")...)
 	c.startServer(t, "server3", harness.Muster())
 
-	token := strings.TrimSpace(run(t, harness.Muster(), "token", "create", "--role", "server", "--kubeconfig", c.Kubeconfig()))
-	ip := c.member(t, "server1").IP
+	token := strings.TrimSpace(harness.MustOutput(t, harness.Muster(), "token", "create", "--role", "server", "--kubeconfig", c.Kubeconfig()))
+	ip := c.Member(t, "server1").IP
 	bridge := ip[:strings.LastIndex(ip, ".")] + ".1" // The test's own address in the cluster's network.
 	checkRejected(t, "too old for this cluster", r.binary(t),
 		"server", "--join", token, "--name", "server4", "--advertise-address", bridge, "--data-dir", filepath.Join(t.TempDir(), "server4"))
@@ -171,7 +171,7 @@ func checkRejected(t *testing.T, message, name string, args ...string) {
 	t.Helper()
 	p := start(t, name, args...)
 	poll.True(t, p.cmd.String()+" exits", p.exited)
-	if p.cmd.ProcessState.Success() || !strings.Contains(p.output(), message) {
+	if p.cmd.ProcessState.Success() || !strings.Contains(p.out.String(), message) {
 		t.Errorf("%s: %s, want a failure with %q", p.cmd, p.cmd.ProcessState, message)
 	}
 }
