@@ -116,29 +116,41 @@ func marshal(obj any, url string) ([]byte, error) {
 func Decode[T Marshaler](a *anypb.Any) (T, error) { return unwrap[T](a) }
 
 // unwrap is Decode without the type constraint.
-func unwrap[T any](a *anypb.Any) (T, error) {
-	return decode[T](exchange.Object{TypeURL: a.GetTypeUrl(), Parts: [2][]byte{a.GetValue()}})
+func unwrap[T any](a *anypb.Any) (T, error) { return decode[T](objectOf(a)) }
+
+func objectOf(a *anypb.Any) exchange.Object {
+	return exchange.Object{TypeURL: a.GetTypeUrl(), Parts: [2][]byte{a.GetValue()}}
 }
 
 func decode[T any](o exchange.Object) (T, error) {
-	var none T
-	if o.TypeURL == "" {
-		return none, fmt.Errorf("decode %s: the response contains no object", TypeNameOf[T]())
-	}
 	obj := blank[T]()
-	if u, ok := any(obj).(*unstructured.Unstructured); ok {
-		if err := unmarshalAny(o, u); err != nil {
-			return none, fmt.Errorf("decode %s: %w", strings.TrimPrefix(o.TypeURL, typeURLPrefix), err)
-		}
-		return obj, nil
-	}
-	if got, want := strings.TrimPrefix(o.TypeURL, typeURLPrefix), TypeNameOf[T](); got != want {
-		return none, fmt.Errorf("decode %s: the response contains a %s", want, got)
-	}
-	if err := unmarshal(o, obj); err != nil {
-		return none, fmt.Errorf("decode %s: %w", TypeNameOf[T](), err)
+	if err := decodeInto(o, obj); err != nil {
+		var none T
+		return none, err
 	}
 	return obj, nil
+}
+
+// decodeInto decodes o into an empty object, which must be unstructured or have the type of o.
+func decodeInto(o exchange.Object, obj any) error {
+	got := strings.TrimPrefix(o.TypeURL, typeURLPrefix)
+	want := typeName(reflect.TypeOf(obj))
+	if o.TypeURL == "" {
+		return fmt.Errorf("decode %s: the response contains no object", want)
+	}
+	if u, ok := obj.(*unstructured.Unstructured); ok {
+		if err := unmarshalAny(o, u); err != nil {
+			return fmt.Errorf("decode %s: %w", got, err)
+		}
+		return nil
+	}
+	if got != want {
+		return fmt.Errorf("decode %s: the response contains a %s", want, got)
+	}
+	if err := unmarshal(o, obj); err != nil {
+		return fmt.Errorf("decode %s: %w", want, err)
+	}
+	return nil
 }
 
 func unmarshal(o exchange.Object, obj any) error {

@@ -11,107 +11,114 @@ import (
 
 type objectKey struct{ namespace, name string }
 
-func keyOf[T sdk.AnyObject](obj T) objectKey { return objectKey{obj.GetNamespace(), obj.GetName()} }
+func keyOf(obj sdk.AnyObject) objectKey { return objectKey{obj.GetNamespace(), obj.GetName()} }
 
 // store holds objects by name and by index. Any goroutine may read it; writers hold the informer's dispatch
 // lock.
-type store[T sdk.AnyObject] struct {
+type store struct {
 	mu      sync.RWMutex
-	objects map[objectKey]T
-	indexes map[string]*index[T]
+	objects map[objectKey]sdk.AnyObject
+	indexes map[string]*index
 	encoded map[objectKey][]byte // nil unless mutations are tracked
 }
 
-type index[T sdk.AnyObject] struct {
-	values func(T) []string
+type index struct {
+	values func(sdk.AnyObject) []string
 	keys   keySets
 }
 
-func newStore[T sdk.AnyObject](track bool) *store[T] {
-	s := &store[T]{objects: map[objectKey]T{}, indexes: map[string]*index[T]{}}
+func newStore(track bool) *store {
+	s := &store{objects: map[objectKey]sdk.AnyObject{}, indexes: map[string]*index{}}
 	if track {
 		s.encoded = map[objectKey][]byte{}
 	}
 	return s
 }
 
-func (s *store[T]) addIndex(name string, values func(T) []string) {
+func (s *store) addIndex(name string, values func(sdk.AnyObject) []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.indexes[name] != nil {
 		return
 	}
-	ix := &index[T]{values: values, keys: keySets{}}
+	ix := &index{values: values, keys: keySets{}}
 	for k, obj := range s.objects {
 		ix.keys.add(k, values(obj))
 	}
 	s.indexes[name] = ix
 }
 
-func (s *store[T]) get(namespace, name string) (T, bool) {
+// get returns nil if the object is not cached.
+func (s *store) get(namespace, name string) sdk.AnyObject {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	obj, ok := s.objects[objectKey{namespace, name}]
-	return obj, ok
+	return s.objects[objectKey{namespace, name}]
 }
 
-func (s *store[T]) list() []T {
+// query selects all objects, or those that have one of the values in an index.
+type query struct {
+	all    bool
+	index  string
+	values []string
+}
+
+// read calls reserve with an estimate of the number of selected objects, and then add once for each object. For an
+// unknown index, it calls neither. Both run under the store's lock.
+func (s *store) read(q query, reserve func(int), add func(sdk.AnyObject)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	out := make([]T, 0, len(s.objects))
-	for _, obj := range s.objects {
-		out = append(out, obj)
+	if q.all {
+		reserve(len(s.objects))
+		for _, obj := range s.objects {
+			add(obj)
+		}
+		return
 	}
-	return out
-}
-
-func (s *store[T]) byIndex(name string, values ...string) []T {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	ix := s.indexes[name]
+	ix := s.indexes[q.index]
 	if ix == nil {
-		return nil
+		return
 	}
-	if len(values) == 1 {
-		out := make([]T, 0, len(ix.keys[values[0]].many))
-		ix.keys.each(values[0], func(k objectKey) { out = append(out, s.objects[k]) })
-		return out
+	if len(q.values) == 1 {
+		reserve(len(ix.keys[q.values[0]].many))
+		ix.keys.each(q.values[0], func(k objectKey) { add(s.objects[k]) })
+		return
 	}
-	out, found := []T{}, map[objectKey]bool{}
-	for _, v := range values {
+	reserve(0)
+	found := map[objectKey]bool{}
+	for _, v := range q.values {
 		ix.keys.each(v, func(k objectKey) {
 			if !found[k] {
-				out, found[k] = append(out, s.objects[k]), true
+				found[k] = true
+				add(s.objects[k])
 			}
 		})
 	}
-	return out
 }
 
-func (s *store[T]) indexed(name string) bool {
+func (s *store) indexed(name string) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.indexes[name] != nil
 }
 
-func (s *store[T]) len() int {
+func (s *store) len() int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return len(s.objects)
 }
 
 // reserve allocates capacity for n objects if the store is empty.
-func (s *store[T]) reserve(n int) (empty bool) {
+func (s *store) reserve(n int) (empty bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if empty = len(s.objects) == 0; empty {
-		s.objects = make(map[objectKey]T, n)
+		s.objects = make(map[objectKey]sdk.AnyObject, n)
 	}
 	return empty
 }
 
 // put stores obj and returns the previous version.
-func (s *store[T]) put(obj T) (old T) {
+func (s *store) put(obj sdk.AnyObject) (old sdk.AnyObject) {
 	k := keyOf(obj)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +140,7 @@ func (s *store[T]) put(obj T) (old T) {
 	return old
 }
 
-func (s *store[T]) remove(obj T) bool {
+func (s *store) remove(obj sdk.AnyObject) bool {
 	k := keyOf(obj)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +156,7 @@ func (s *store[T]) remove(obj T) bool {
 	return true
 }
 
-func (s *store[T]) modified() []string {
+func (s *store) modified() []string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var out []string
