@@ -9,9 +9,8 @@ COMMIT     ?= $(shell git rev-parse --short=8 HEAD 2>/dev/null || echo unknown)
 DATE       ?= $(shell TZ=UTC0 git log -1 --no-show-signature --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null || echo 1970-01-01T00:00:00Z)
 STAMP      := github.com/musterhq/muster/internal/version
 LDFLAGS    := -s -w -X $(STAMP).Version=$(VERSION) -X $(STAMP).Commit=$(COMMIT) -X $(STAMP).Date=$(DATE)
-# Fewer garbage collections speed up the compiler. It then needs up to 0.5 GB per core; the linker needs 1.6 GB.
-GO         := GOGC=$(or $(GOGC),400) go
-GO_BUILD   := $(GO) build -ldflags '$(LDFLAGS)'
+# dev or release; see scripts/goflags. Benchmarks measure the build that ships.
+BUILD      ?= $(if $(filter bench%,$(MAKECMDGOALS)),release,dev)
 # kubectl 1.N is module version 0.N.
 KUBERNETES  = $(shell sed -n 's|.*k8s.io/kubectl v0\(\S*\).*|v1\1|p' integration/go.mod)
 KUBECTL     = $(foreach m,component-base/version client-go/pkg/version,-X k8s.io/$m.gitVersion=$(KUBERNETES) -X k8s.io/$m.gitMajor=1 -X k8s.io/$m.gitMinor=$(word 2,$(subst ., ,$(KUBERNETES))))
@@ -33,11 +32,11 @@ CONCURRENT := ./sdk/... ./agent ./agent/{network,network/proxy,network/dns,pod/.
 	./services/{apiserver,controllermanager} ./services/{scheduler,ingress}/... ./services/apiserver/internal/{store/replica,store/state,objects,endpoints/rest,endpoints/rpc,fairness}/...
 export KUBECONFIG := $(DATA_DIR)/kubeconfig
 # Where Go and Node.js are installed when the machine has none that is new enough.
-export PATH := $(CURDIR)/build/go/bin:$(CURDIR)/build/node/bin:$(PATH)
-# VCS stamping fails in another user's clone, and LDFLAGS sets the version anyway. Binaries, tests
-# and linters use the same flags, so that they share the build cache. The linker would strip the debug information.
-export GOFLAGS := $(strip $(GOFLAGS) -buildvcs=false -trimpath -gcflags=all=-dwarf=false)
+export PATH := $(shell scripts/cache-dir go)/bin:$(shell scripts/cache-dir node)/bin:$(PATH)
+BUILD_FLAGS := $(or $(shell scripts/goflags $(BUILD)),$(error scripts/goflags failed))
+export GOFLAGS := $(strip $(subst $(BUILD_FLAGS),,$(GOFLAGS)) $(BUILD_FLAGS))
 export CGO_ENABLED := 0
+MAKEFLAGS += --no-print-directory
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -nE 's/^([a-z][a-z0-9-]*):( .*)?$$/\1/p' Makefile scripts/suites.mk)
@@ -46,56 +45,83 @@ help: ## List the targets
 	@echo 'Start with make up and make test. Targets:'
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-setup: ## Install missing Debian packages and the required version of Go
-	@scripts/setup
+setup: ## Install Go and the Debian packages for all of CI; other targets install only what they need
+	@scripts/setup @cluster @volumes @machines @clients
+	@echo 'setup: all dependencies are installed'
 
-build: ## Build bin/muster (static, version stamped) and bin/kubectl
-	@mkdir -p bin
-	$(GO_BUILD) -o bin/muster ./cmd/muster
-	$(GO) build -ldflags '-s -w $(KUBECTL)' -o bin/kubectl ./integration/cmd/kubectl
+setup-go:
+	@scripts/setup --go
 
-images: build ## Build the images of deploy/examples into build/images
+setup-cluster setup-volumes setup-machines setup-clients setup-vm: setup-%: setup-go
+	@scripts/setup @$*
+
+build: muster kubectl ## Build bin/muster (static, version stamped) and bin/kubectl; BUILD=release optimizes fully
+
+modules: setup-go
+	@scripts/go-download ./cmd/muster
+
+muster: modules
+	@scripts/go-build bin/muster ./cmd/muster -ldflags '$(LDFLAGS)'
+
+kubectl: setup-go
+	@scripts/go-download ./integration/cmd/kubectl
+	@scripts/go-build bin/kubectl ./integration/cmd/kubectl -ldflags '-s -w $(KUBECTL)'
+
+example-programs: setup-go
+	@go build -ldflags '-s -w' -o build/images/ ./deploy/examples/{whoami,queue}
+
+# The examples need no module, so they compile the standard library for Muster while its modules are downloaded.
+muster: example-programs
+
+example-images: setup-cluster muster example-programs
 	@scripts/images
 
-package: ## Build the .deb, .rpm, archive and install script for ARCH='amd64 arm64' into build/packages
+images: example-images kubectl ## Build the binaries, and the images of deploy/examples into build/images
+
+package: setup-go ## Build the .deb, .rpm, archive and install script for ARCH='amd64 arm64' into build/packages
 	@OUT='$(or $(OUT),build/packages)' URL='$(URL)' VERSION='$(VERSION)' DATE='$(DATE)' LDFLAGS='$(LDFLAGS)' KUBECTL='$(KUBECTL)' \
 		NFPM="$$($(TOOL) -n nfpm)" scripts/package $(or $(PLATFORMS),$(addprefix linux/,$(or $(ARCH),amd64 arm64)))
 
-install: ## Build the package, install it and start a cluster; ARGS='--join TOKEN' joins one; needs root
-	@scripts/setup --go
-	@$(MAKE) --no-print-directory package ARCH=$$(go env GOARCH) OUT=build/packages
+install: setup-go ## Build the package, install it and start a cluster; ARGS='--join TOKEN' joins one; needs root
+	@$(MAKE) package ARCH=$$(go env GOARCH) OUT=build/packages
 	@sh build/packages/install.sh $(ARGS)
 
 release: ## Build release VERSION=v1.2.3 for all platforms into build/release; see RELEASING.md
 	@scripts/release '$(VERSION)' '$(or $(OUT),build/release)'
 
-up: setup build images ## Start a local cluster (3 servers, 2 nodes), deploy the examples and query their Service
+up: ## Start a local cluster (3 servers, 2 nodes), deploy the examples and query their Service
+	@[ "$$(id -u)" = 0 ] || { echo 'up: a cluster needs root; run sudo make up' >&2; exit 1; }
+	@$(MAKE) -j 3 example-images
 	@scripts/up $(NAME) $(DATA_DIR)
 
 down: ## Remove the local cluster and its data
-	@[ -x bin/muster ] || $(MAKE) --no-print-directory build
+	@[ -x bin/muster ] || $(MAKE) muster
 	@bin/muster dev down --yes --name $(NAME) --data-dir $(DATA_DIR)
 
-test: ## The unit tests and, as root, the quick start on a real cluster
+test: setup-go ## The quick unit tests of every component and, as root, the quick start on a real cluster
 	@scripts/test
 
-test-unit: ## Unit tests and clusters in virtual time; needs only Go
+test-unit: setup-go ## All unit tests and clusters in virtual time; needs only Go
 	@GOGC=400 scripts/go-test $@ - $(PACKAGES) -- -timeout 15m $(ARGS)
+
+test-unit-quick test-unit-slow: test-unit-%: setup-go
+	@packages=$$(scripts/unit-packages $*); \
+	GOGC=400 scripts/go-test $@ - $$packages -- -timeout 15m $(ARGS)
 
 test-dashboard: ## The unit tests of the dashboard
 	@scripts/dashboard test
 
-test-quickstart: setup images ## The README's quick start on a real cluster; needs root
+test-quickstart: images ## The README's quick start on a real cluster; needs root
 	@scripts/go-test $@ e2e integration/e2e/quickstart -- -tags e2e -count 1 $(ARGS)
 
-test-kernel: setup images cni-plugins ## Packages against the kernel and containerd, each in its own namespaces; needs root
+test-kernel: setup-volumes setup-machines images cni-plugins ## Packages against the kernel and containerd, each in its own namespaces; needs root
 	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal sdk services integration -- -tags root -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 15m $(ARGS)
 
 test-e2e: setup images debian-docker debian-kubectl debian-nginx released browser ## End-to-end tests: real clusters, the dashboard, released data, the manual under systemd; needs root
 	@scripts/go-test $@-cluster e2e integration/e2e/{cluster,dashboard} -- -tags e2e $(E2E) -timeout 25m $(ARGS) || failed=1; \
 	EXCEPT='e2e/(cluster|dashboard|quickstart)/' scripts/go-test $@ e2e integration/api integration -- -tags e2e $(E2E) -timeout 25m $(ARGS); exit $${failed:-0}
 
-test-long: setup ## Upgrades, key rotation, crash points, random seeds and the race detector; needs root
+test-long: ## Upgrades, key rotation, crash points, random seeds and the race detector; needs root
 	@scripts/stages test-random crash-points test-kernel-long test-e2e-long race
 
 test-e2e-long:
@@ -104,42 +130,42 @@ test-e2e-long:
 # The parts are qualified separately, so that a failure does not discard hours. test-hosts, test-wan and screenshots run the other long tests.
 E2E_LONG = scripts/go-test $@ long $1 -- -tags e2e,long -skip '^TestScreens' $(E2E) -timeout 60m $(ARGS)
 
-test-cluster-long: images debian-kubectl released
+test-cluster-long: setup images debian-kubectl released
 	@$(TOOL) -n nfpm >/dev/null
 	@EXCEPT='e2e/(hosts|wan|dashboard|observability|rollout|sequences|volumes|plugins)/' $(call E2E_LONG,integration/e2e/upgrade integration/e2e)
 
-test-workloads-long: images browser
+test-workloads-long: setup images browser
 	@$(call E2E_LONG,$(addprefix integration/e2e/,dashboard observability rollout))
 
-test-volumes-long: images
+test-volumes-long: setup images
 	@$(call E2E_LONG,$(addprefix integration/e2e/,volumes sequences plugins))
 
-test-kernel-long: images debian-alerts
+test-kernel-long: setup images debian-alerts
 	@scripts/go-test $@ long agent cmd internal sdk services integration/{sim,api,chaos,ingress,volumesim} -- -tags root,long -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 20m $(ARGS)
 
-crash-points: ## Kill Raft members at every failpoint, one at a time and all together
+crash-points: setup-go ## Kill Raft members at every failpoint, one at a time and all together
 	@scripts/go-test $@ - ./services/apiserver/internal/store/crash -- -count 1 -timeout 20m -args -every
 
-test-random:
+test-random: setup-go
 	@MUSTER_TEST_SEED=random scripts/go-test $@ - $(RANDOMIZED) -- -count 1 -timeout 25m $(ARGS)
 
-race: ## The concurrent packages with the race detector
+race: setup-go ## The concurrent packages with the race detector
 	@command -v gcc >/dev/null || scripts/setup gcc libc6-dev
 	@CGO_ENABLED=1 scripts/go-test $@ - $(CONCURRENT) -- -race -count 1 -timeout 30m $(ARGS)
 
-lint: ## Lint and type-check every Go and TypeScript file, the protos and the workflow
+lint: setup-go ## Lint and type-check every Go and TypeScript file, the protos and the workflow
 	@scripts/lint
 
-check-compatibility: ## Fail if the SDK, protos, commands or flags break programs written for the release
+check-compatibility: setup-go ## Fail if the SDK, protos, commands or flags break programs written for the release
 	@scripts/check-compatibility
 
-check-size: build ## Fail if bin/muster exceeds its budget in scripts/budgets.txt
+check-size: muster ## Fail if bin/muster exceeds its budget in scripts/budgets.txt
 	@scripts/check-size
 
-proto: ## Regenerate the protobuf code, the OpenAPI markers, the command reference and the dashboard's assets
+proto: setup-go ## Regenerate the protobuf code, the OpenAPI markers, the command reference and the dashboard's assets
 	$(GENERATE)
 
-check-generated: ## Fail if a generated file is out of date
+check-generated: setup-go ## Fail if a generated file is out of date
 	@before=$$($(GENERATED) | xargs sha256sum); \
 	$(GENERATE); \
 	[ "$$before" = "$$($(GENERATED) | xargs sha256sum)" ] || \
@@ -161,8 +187,8 @@ debian-kubectl:
 debian-nginx:
 	@scripts/debian-file nginx usr/sbin/nginx
 
-released:
-	@for commit in 4b3ab64 324d21b ad4ce6d8; do scripts/released $$commit >/dev/null; done
+released: setup-go
+	@for commit in 4b3ab64 324d21b ad4ce6d8 b4af3f16; do scripts/released $$commit >/dev/null; done
 
 cni-plugins:
 	@GOWORK=off GOBIN=$(CURDIR)/build/cni go install github.com/containernetworking/plugins/plugins/{main/bridge,ipam/host-local,meta/portmap}@v1.10.0

@@ -1,61 +1,61 @@
 # The Compose cluster, and the suites and benchmarks that CI does not run. The Makefile includes this file.
 
 compose-setup:
-	@scripts/setup $$(deploy/compose/engine packages)
+	@scripts/setup @cluster $$(deploy/compose/engine packages)
 
 # Tests have no route to this machine's engine or to the outside, so they start an engine.
 compose-engine: compose-setup
 	@command -v dockerd >/dev/null || scripts/setup docker.io
 	@deploy/compose/images base
 
-compose-up: compose-setup build images ## Start a cluster in Docker containers: 3 API servers, 2 schedulers, 2 controller managers, 3 nodes
+compose-up: compose-setup images ## Start a cluster in Docker containers: 3 API servers, 2 schedulers, 2 controller managers, 3 nodes
 	@deploy/compose/up
 
 compose-down: ## Remove the Compose cluster and its data
 	@deploy/compose/down
 
-compose-check: compose-engine build images ## Start the Compose cluster, inject faults and check that its removal leaves nothing; needs root
+compose-check: compose-engine images ## Start the Compose cluster, inject faults and check that its removal leaves nothing; needs root
 	@scripts/go-test $@ long integration/compose -- -tags long -exec $(CURDIR)/scripts/isolate -count 1 -timeout 15m
 
-test-differential: build ## Send the same requests to Kubernetes and to Muster, and compare; needs root and micromamba
+test-differential: setup-cluster build ## Send the same requests to Kubernetes and to Muster, and compare; needs root and micromamba
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/differential -- -tags long -count 1 -timeout 60m $(ARGS)
 
-test-wan: images ## Clusters behind NAT and on slow links, in a simulated internet; ARGS='-run TestNAT -keep' keeps the machines; needs root
+test-wan: setup-machines images ## Clusters behind NAT and on slow links, in a simulated internet; ARGS='-run TestNAT -keep' keeps the machines; needs root
 	@scripts/setup vde-switch vde-wirefilter tcpdump
 	go test -tags e2e,long -skip '^TestConformance$$' -count 1 -v -timeout 60m ./integration/e2e/wan -soak 10m $(ARGS)
 
-bench-wan: images ## Measure the time from a change of a node's public address until its pods are reachable; needs root
+bench-wan: setup-machines images ## Measure the time from a change of a node's public address until its pods are reachable; needs root
 	go test -tags e2e,long -run '^$$' -bench AddressChange -benchtime 10x -timeout 20m ./integration/e2e/wan $(ARGS)
 
-test-vm: setup images ## IPVS, cgroup v2, project quotas and the quick start on Debian's kernel, under QEMU
+test-vm: setup setup-vm images ## IPVS, cgroup v2, project quotas and the quick start on Debian's kernel, under QEMU
 	scripts/test-vm
 
 HOSTS = go test -tags e2e,long -count 1 -parallel 2 -v -timeout 120m ./integration/e2e/hosts
 
-test-hosts: images debian-docker ## The quick start and a traffic matrix on each kind of host; ARCH=amd64 ARGS='-run Hosts/ufw' runs a part; needs root
+test-hosts: setup setup-vm images debian-docker ## The quick start and a traffic matrix on each kind of host; ARCH=amd64 ARGS='-run Hosts/ufw' runs a part; needs root
 	@scripts/setup mmdebstrap qemu-system-arm && scripts/debian-unpack ufw ufw iptables && scripts/debian-unpack firewalld firewalld dbus
 	@GOWORK=off GOBIN=$(CURDIR)/build/hosts/containerd2 go install -tags no_cri github.com/containerd/containerd/v2/cmd/containerd{,-shim-runc-v2}@v2.4.2
 	@for arch in $(or $(ARCH),amd64 arm64); do scripts/vm-host $$arch; GOARCH=$$arch go build -o build/hosts/whoami-$$arch ./deploy/examples/whoami; done
-	@$(MAKE) --no-print-directory package OUT=build/hosts/release >/dev/null
+	@$(MAKE) package OUT=build/hosts/release >/dev/null
 	$(HOSTS) -run TestHosts $(ARGS)
 
-qualify: setup ## Run and record each suite and benchmark that this commit has not passed; ARGS=-status lists them; takes many hours, needs root
+qualify: setup setup-vm ## Run and record each suite and benchmark that this commit has not passed; ARGS=-status lists them; takes many hours, needs root
 	@go build -o build/qualify/ ./integration/cmd/qualify && build/qualify/qualify $(ARGS)
 
 test-all: ## The same as qualify, without the benchmarks
-	@$(MAKE) --no-print-directory qualify ARGS='-skip ^bench'
+	@$(MAKE) qualify ARGS='-skip ^bench'
 
-test-power: ## Cut the power of a machine in QEMU that runs a cluster, and check what remains
+test-power: setup setup-vm ## Cut the power of a machine in QEMU that runs a cluster, and check what remains
 	scripts/test-vm power
 
-test-package: images ## Install the .deb on a Debian with systemd under QEMU, use it, upgrade and remove it
+test-package: setup setup-vm images ## Install the .deb on a Debian with systemd under QEMU, use it, upgrade and remove it
 	@scripts/setup mmdebstrap && scripts/test-package
 
-test-compose-vm: images ## Test the Compose cluster with cgroup v2 and IPVS on Debian's kernel, under QEMU; slow
+test-compose-vm: setup setup-vm images ## Test the Compose cluster with cgroup v2 and IPVS on Debian's kernel, under QEMU; slow
 	@scripts/setup mmdebstrap && deploy/compose/images base
 	scripts/vm-compose
 
-test-databases test-helm test-login test-monitoring test-operators test-plugins: test-%: images
+test-databases test-helm test-login test-monitoring test-operators test-plugins: test-%: setup-volumes setup-machines images
 	@scripts/go-test $@ long integration/thirdparty/$* -- -tags long -p 1 -count 1 -timeout 60m $(ARGS)
 test-databases: database-images ## Kill the nodes of PostgreSQL, Patroni and Redis while clients write; needs root
 test-helm: ## Install, upgrade, roll back and remove a chart with Helm, and apply canaries with kubectl, Helm and Flux; needs root
@@ -65,41 +65,41 @@ test-monitoring: ARGS += $(if $(RULES),-args -rules '$(abspath $(RULES))')
 test-operators: ## Build and run third-party operators; slow, needs root
 test-plugins: ## Build and run third-party CSI drivers, a device plugin, csi-sanity and crictl; slow, needs root
 
-test-docker-compose: images ## Run the same Compose projects with Docker Compose and with Muster; needs root, docker-compose and traefik
+test-docker-compose: setup-machines images ## Run the same Compose projects with Docker Compose and with Muster; needs root, docker-compose and traefik
 	@scripts/debian-unpack servers postgresql-15 postgresql-client-15 redis-server redis-tools nginx
 	@scripts/debian-unpack builders podman buildah iptables
 	@integration/thirdparty/dockercompose/testdata/unpack-docker build/hosts/docker-sid
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/dockercompose -- -tags long -parallel 4 -count 1 -timeout 60m $(ARGS)
 
-test-envtest: build ## Run other projects' envtest suites on Muster and on Kubernetes, and compare results, time and memory; ONLY=jobset; needs root and micromamba
+test-envtest: setup-cluster build ## Run other projects' envtest suites on Muster and on Kubernetes, and compare results, time and memory; ONLY=jobset; needs root and micromamba
 	go test -tags long -count 1 -parallel 3 -v -bench Start -benchtime 9x -timeout 120m ./integration/thirdparty/envtest $(ARGS)
 
-test-promql: ## Run Prometheus' PromQL test suite against the metrics history store
+test-promql: setup-go ## Run Prometheus' PromQL test suite against the metrics history store
 	GOWORK=off go -C integration/conformance/promql test -count 1 . $(ARGS)
 
-fuzz: ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patch selects targets (make test runs the seeds)
+fuzz: setup-go ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patch selects targets (make test-unit runs the seeds)
 	@scripts/fuzz $(or $(DURATION),30s) "$(ONLY)"
 
 # With PROFILE=DIR, these four targets measure a build with a profiler, and save the profiles of each case.
-BENCH = $(if $(PROFILE),$(GO_BUILD) -overlay integration/bench/controlplane/testdata/overlay.json -o bin/muster-profiled ./cmd/muster &&) \
+BENCH = $(if $(PROFILE),go build -ldflags '$(LDFLAGS)' -overlay integration/bench/controlplane/testdata/overlay.json -o bin/muster-profiled ./cmd/muster &&) \
 	go run ./integration/cmd/bench $(if $(PROFILE),-muster bin/muster-profiled -profile '$(PROFILE)')
 
-bench: build ## Compare Muster with Kubernetes and Nomad; ARGS='-systems muster -run create -rounds 1', PROFILE=DIR; needs root and micromamba
+bench: setup-cluster build ## Compare Muster with Kubernetes and Nomad; ARGS='-systems muster -run create -rounds 1', PROFILE=DIR; needs root and micromamba
 	$(BENCH) $(ARGS)
 
-bench-api: build images ## Measure more API requests, controllers and failover; ARGS='-run create/members=1 -systems muster,kubernetes'; needs root
+bench-api: images ## Measure more API requests, controllers and failover; ARGS='-run create/members=1 -systems muster,kubernetes'; needs root
 	$(BENCH) -suite api -systems muster $(ARGS)
 
-bench-growth: build ## Measure clusters of up to 5,000 simulated agents and 150,000 pods; ARGS='-run growth'; needs root
+bench-growth: setup-cluster build ## Measure clusters of up to 5,000 simulated agents and 150,000 pods; ARGS='-run growth'; needs root
 	$(BENCH) -suite growth -rounds 1 $(ARGS)
 
-bench-overload: build ## Stall, restart and overload a server with 5,000 simulated agents, and measure its recovery; ARGS='-run stall=15 -rounds 1'; needs root
+bench-overload: setup-cluster build ## Stall, restart and overload a server with 5,000 simulated agents, and measure its recovery; ARGS='-run stall=15 -rounds 1'; needs root
 	$(BENCH) -suite overload -systems muster $(ARGS)
 
 bench-podstart: images ## Compare the start of 1 and 110 pods with containerd alone; ARGS='-benchtime 1x'; needs root
 	go test -tags e2e,long -run '^$$' -bench PodStart -benchtime 3x -timeout 15m ./integration/e2e/podstart $(ARGS)
 
-bench-install: images ## Measure the time from the install script to a responding Service, on new machines; ARGS='-benchtime 1x'; needs root
+bench-install: setup-machines images ## Measure the time from the install script to a responding Service, on new machines; ARGS='-benchtime 1x'; needs root
 	@$(TOOL) -n nfpm >/dev/null
 	go test -tags e2e,long -run '^$$' -bench Install -benchtime 3x -timeout 15m ./integration/e2e/package $(ARGS)
 
@@ -109,26 +109,26 @@ bench-dashboard: images browser ## Measure the dashboard in Chromium, with 20,00
 screenshots: images browser ## Check every screen of the dashboard with axe, and save screenshots in build/screenshots; needs root
 	go test -tags e2e,long -run TestScreens -count 1 -v -timeout 30m ./integration/e2e/dashboard
 
-bench-store: ## Compare the store with etcd; ARGS='-run put/members=3 -rounds 1', or -growth
+bench-store: setup-cluster ## Compare the store with etcd; ARGS='-run put/members=3 -rounds 1', or -growth
 	@scripts/setup etcd-server
 	go run ./integration/cmd/bench-store $(ARGS)
 
-bench-ingress: build ## Compare the ingress proxy with nginx, HAProxy and Caddy; ARGS='-run http/64 -rounds 1'; needs root
+bench-ingress: setup-cluster build ## Compare the ingress proxy with nginx, HAProxy and Caddy; ARGS='-run http/64 -rounds 1'; needs root
 	@scripts/setup wrk liblua5.3-0 libopentracing-c-wrapper0
 	@scripts/debian-file nginx usr/sbin/nginx && scripts/debian-file haproxy usr/sbin/haproxy && scripts/debian-file caddy usr/bin/caddy
 	go run ./integration/cmd/bench-ingress $(ARGS)
 
-bench-volumes: setup images ## Compare the backup, restore and import of volumes with restic and tar; needs root and 8 GiB in TMPDIR
+bench-volumes: setup-volumes images ## Compare the backup, restore and import of volumes with restic and tar; needs root and 8 GiB in TMPDIR
 	go test -run - -bench Throughput -benchtime 1x -timeout 30m ./agent/volume/nodebackup
 	go test -tags e2e,long -run - -bench Import -benchtime 1x -timeout 30m ./integration/e2e/volumes
 
-soak: images ## Run pod churn, rollouts and backups for DURATION=2h, and check that resource use levels off; needs root
+soak: setup-volumes images ## Run pod churn, rollouts and backups for DURATION=2h, and check that resource use levels off; needs root
 	go test -tags e2e,long -count 1 -v -timeout 0 ./integration/e2e/soak -duration $(or $(DURATION),2h) -samples $(CURDIR)/build/soak.jsonl
 
-chaos-sim: ## Inject faults in virtual time and check linearizability; SEEDS=100, or SEED=N for one run
+chaos-sim: setup-go ## Inject faults in virtual time and check linearizability; SEEDS=100, or SEED=N for one run
 	@go run ./integration/cmd/chaos sim -seeds $(or $(SEEDS),100) -seed $(or $(SEED),0)
 
-chaos: images ## Inject faults into real processes for DURATION=10m, test load balancer failover, and combine features; needs root
+chaos: setup-volumes images ## Inject faults into real processes for DURATION=10m, test load balancer failover, and combine features; needs root
 	@go run ./integration/cmd/chaos run -duration $(or $(DURATION),10m) -seed $(or $(SEED),0)
 	@go run ./integration/cmd/chaos address
 	@MUSTER_TEST_SEED=$(or $(SEED),random) FORMAT=standard-verbose scripts/go-test $@ long integration/sim/combined -- \
@@ -137,27 +137,27 @@ chaos: images ## Inject faults into real processes for DURATION=10m, test load b
 chaos-compose: compose-engine build ## Inject faults into the Compose cluster
 	@go run ./integration/cmd/chaos run -compose -duration $(or $(DURATION),10m) -seed $(or $(SEED),0)
 
-conformance: $(if $(SUITE),,build) ## Run Kubernetes' conformance suite: FOCUS='\[sig-cli\]', ARGS=-plugins; SUITE=DIR reuses a build; slow, needs root
+conformance: setup-cluster $(if $(SUITE),,build) ## Run Kubernetes' conformance suite: FOCUS='\[sig-cli\]', ARGS=-plugins; SUITE=DIR reuses a build; slow, needs root
 	@scripts/setup mmdebstrap
 	@scripts/conformance -focus '$(FOCUS)' $(ARGS)
 
-conformance-sample: build ## Run a sample of the conformance specs
+conformance-sample: setup-cluster build ## Run a sample of the conformance specs
 	@scripts/setup mmdebstrap
 	@scripts/conformance -sample
 
-conformance-wan: build ## Run the sample, or the specs in FOCUS, on a public server and two nodes behind NAT; SUITE=DIR reuses a build; needs root
+conformance-wan: setup-cluster setup-machines build ## Run the sample, or the specs in FOCUS, on a public server and two nodes behind NAT; SUITE=DIR reuses a build; needs root
 	@[ -n '$(SUITE)' ] || { scripts/setup mmdebstrap && scripts/conformance -build; }
 	SUITE='$(abspath $(or $(SUITE),build/conformance))' go test -tags e2e,long -run TestConformance -count 1 -v -timeout 60m ./integration/e2e/wan
 
-conformance-ipvs: build ## Run the sample and the Service specs, or the specs in FOCUS, with IPVS and cgroup v2 under QEMU; SUITE=DIR reuses a build; needs root
+conformance-ipvs: setup setup-vm build ## Run the sample and the Service specs, or the specs in FOCUS, with IPVS and cgroup v2 under QEMU; SUITE=DIR reuses a build; needs root
 	@scripts/setup mmdebstrap && scripts/vm-host amd64 && { [ -n '$(SUITE)' ] || scripts/conformance -build; }
-	@$(MAKE) --no-print-directory package ARCH=amd64 OUT=build/hosts/release >/dev/null
+	@$(MAKE) package ARCH=amd64 OUT=build/hosts/release >/dev/null
 	SUITE='$(abspath $(or $(SUITE),build/conformance))' $(HOSTS) -run TestConformance
 
-cyclonus: build ## Run the Cyclonus NetworkPolicy suite; ARGS=-sample runs a subset
+cyclonus: setup-cluster build ## Run the Cyclonus NetworkPolicy suite; ARGS=-sample runs a subset
 	@scripts/cyclonus $(ARGS)
 
-gateway-conformance: build ## Run Gateway API's conformance suite; ARGS='-test.run /HTTPRouteCORS' runs a subset; needs root
+gateway-conformance: setup-cluster build ## Run Gateway API's conformance suite; ARGS='-test.run /HTTPRouteCORS' runs a subset; needs root
 	@scripts/gateway-conformance $(ARGS)
 
 debian-alerts: debian-prometheus

@@ -29,9 +29,10 @@ func newOutside(t *testing.T) *outside {
 	o := &outside{dir: dir}
 	o.commit = strings.TrimSpace(o.run(t, harness.Root(), "git", "rev-parse", "HEAD"))
 	cache := strings.TrimSpace(o.run(t, dir, "go", "env", "GOMODCACHE"))
+	flags := strings.TrimSpace(o.run(t, harness.Root(), "scripts/goflags"))
 	o.env = []string{
 		"GOMODCACHE=" + filepath.Join(dir, "modules"), "GOPROXY=file://" + filepath.Join(cache, "cache", "download"),
-		"GOPRIVATE=" + module, "GONOSUMDB=*", "GOWORK=off", "GOFLAGS=-modcacherw -trimpath -gcflags=all=-dwarf=false", "CGO_ENABLED=0", "GOBIN=" + dir,
+		"GOPRIVATE=" + module, "GONOSUMDB=*", "GOWORK=off", "GOFLAGS=-modcacherw " + flags, "CGO_ENABLED=0", "GOBIN=" + dir,
 		"GIT_CONFIG_COUNT=2", "GIT_CONFIG_KEY_0=url.file://" + harness.Root() + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
 		"GIT_CONFIG_KEY_1=safe.directory", "GIT_CONFIG_VALUE_1=*",
 	}

@@ -5,9 +5,9 @@
 package quickstart_test
 
 import (
+	"fmt"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
@@ -29,14 +29,16 @@ func TestQuickStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	responses := regexp.MustCompile(`(?m)^I'm (whoami-deployment-\S+)$`).FindAllString(out, -1)
-	if pods := slices.Compact(slices.Sorted(slices.Values(responses))); len(responses) != 8 || len(pods) != 3 {
-		t.Errorf("%d responses from %d pods, want 8 from 3:\n%s", len(responses), len(pods), out)
+	if len(responses) != 8 {
+		t.Errorf("%d responses, want 8:\n%s", len(responses), out)
 	}
 	for _, want := range []string{`(?m)^\S+ .*Running.* node1 `, `(?m)^\S+ .*Running.* node2 `, `Try next:`, `https://\S+/login#\S+`} {
 		if !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("the output does not match %s:\n%s", want, out)
 		}
 	}
+
+	checkClusterIP(t, c)
 
 	if _, err := c.Dev(t.Context(), "kill", "server1"); err != nil {
 		t.Fatal(err)
@@ -54,6 +56,27 @@ func TestQuickStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	poll.NoError(t, before.Restored)
+}
+
+// checkClusterIP waits until eight requests to the cluster IP reach all three pods. On a busy machine, the service
+// proxy may lag behind the pods' readiness.
+func checkClusterIP(t *testing.T, c *harness.Cluster) {
+	t.Helper()
+	url := c.MustKubectl(t, "get", "service", "whoami-clusterip", "-o", "jsonpath=http://{.spec.clusterIP}:{.spec.ports[0].port}/")
+	poll.NoError(t, func() error {
+		responses := map[string]int{}
+		for range 8 {
+			out, err := c.Exec(t.Context(), "node1", "curl", "-fsS", "--noproxy", "*", "--max-time", "5", url)
+			if err != nil {
+				return err
+			}
+			responses[out]++
+		}
+		if len(responses) != 3 {
+			return fmt.Errorf("responses: %v, want them from 3 pods", responses)
+		}
+		return nil
+	})
 }
 
 // TestQuickStartHasNoRouteOut checks that the namespace of a test has no interface that leads outside.
