@@ -4,8 +4,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/host"
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/security/pki"
 )
 
@@ -13,5 +13,5 @@ func hostCommands() map[string][]*cobra.Command { return host.Commands() }
 
 // adminAccess issues an administrator certificate with the CA in a server's data directory.
 func adminAccess(serverDir string) (kubeconfig.Access, error) {
-	return server.AdminAccess(serverDir, pki.CertificateLife)
+	return provision.AdminAccess(serverDir, pki.CertificateLife)
 }

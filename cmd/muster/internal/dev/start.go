@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -44,7 +44,7 @@ func (c *Cluster) responds(ctx context.Context, m *Member, process string) bool 
 	case process == containerdProcess:
 		return accepts(ctx, "unix", c.containerdSocket(m))
 	case m.Role == Node:
-		return accepts(ctx, "tcp", provision.Address(m.IP.String(), agent.DefaultPort))
+		return accepts(ctx, "tcp", provision.Address(m.IP.String(), nodelink.AgentPort))
 	}
 	a, err := c.newAPI(provision.Address(m.IP.String(), provision.RESTPort))
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/ruleset"
 	"github.com/musterhq/muster/agent/network/wireguard"
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/combined"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/ports"
@@ -62,7 +61,7 @@ func (r rule) address() netip.Addr {
 
 // memberRules returns the rules for Muster's ports, with the other machine as the source.
 func (n needs) memberRules() (rules []rule) {
-	gossip, wireGuard := span(provision.GossipPort, combined.NodeGossipPort), span(nodelink.RelayPort, nodelink.WireGuardPort)
+	gossip, wireGuard := span(provision.GossipPort, provision.NodeGossipPort), span(nodelink.RelayPort, nodelink.WireGuardPort)
 	tcpPorts := []string{span(provision.GRPCPort, provision.ControllerManagerPort), gossip, strconv.Itoa(nodelink.AgentPort)}
 	udpPorts := []string{wireGuard, gossip}
 	if n.node && !n.plugins {

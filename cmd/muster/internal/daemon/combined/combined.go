@@ -31,9 +31,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver"
 )
 
-// NodeGossipPort is the node's gossip port, because the server uses the default port.
-const NodeGossipPort = provision.GossipPort + 1
-
 const (
 	tokenTTL       = 5 * time.Minute
 	requestTimeout = 15 * time.Second
@@ -61,7 +58,7 @@ func Run(ctx context.Context, c Config) error {
 	c.Node.Name, c.Node.NodeIP = c.Server.Name, c.Server.AdvertiseAddress
 	c.Node.ExternalIP = c.Server.ExternalIP
 	c.Server.Eviction = c.Node.Eviction
-	c.Node.GossipPort, c.Node.BesideServer = NodeGossipPort, true
+	c.Node.GossipPort, c.Node.BesideServer = provision.NodeGossipPort, true
 	if err := node.CheckRoot(); err != nil {
 		return err // before a cluster is created
 	}
@@ -280,7 +277,7 @@ func (c *Config) ownNode() []string {
 func (c *Config) token(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	access, err := server.AdminAccess(c.Server.DataDir, tokenTTL)
+	access, err := provision.AdminAccess(c.Server.DataDir, tokenTTL)
 	if err != nil {
 		return "", err
 	}

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/notify"
+	"github.com/musterhq/muster/internal/model/nodelink"
 )
 
 const (
@@ -40,7 +40,7 @@ func (n *node) terminatePods(ctx context.Context, ip netip.Addr) {
 	n.config.Logger.Info("machine is shutting down; terminating pods")
 	// A closed agent port looks like an upgrade, and the pods would keep receiving traffic. An unresponsive
 	// port looks like a failed machine.
-	if end, err := blackhole(ctx, netip.AddrPortFrom(ip, agent.DefaultPort).String()); err == nil {
+	if end, err := blackhole(ctx, netip.AddrPortFrom(ip, nodelink.AgentPort).String()); err == nil {
 		defer end()
 		time.Sleep(failureDetection)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 )
 
@@ -19,7 +20,7 @@ func TestAdminAccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, state := range []string{"there", "lost"} {
-		access, err := server.AdminAccess(identity.DataDir, time.Hour)
+		access, err := provision.AdminAccess(identity.DataDir, time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,11 +42,11 @@ func TestAdminAccess(t *testing.T) {
 	if err := m.Save(identity.DataDir); err != nil {
 		t.Fatal(err)
 	}
-	access, err := server.AdminAccess(identity.DataDir, time.Hour)
+	access, err := provision.AdminAccess(identity.DataDir, time.Hour)
 	if err != nil || access.Server != "https://127.0.0.1:6443" || !slices.Equal(access.GRPC, []string{"127.0.0.1:6442"}) {
 		t.Errorf("after a recovery: %+v, %v", access, err)
 	}
-	if _, err := server.AdminAccess(t.TempDir(), time.Hour); err == nil || !strings.Contains(err.Error(), "does not contain a server") {
+	if _, err := provision.AdminAccess(t.TempDir(), time.Hour); err == nil || !strings.Contains(err.Error(), "does not contain a server") {
 		t.Errorf("an empty directory: %v", err)
 	}
 }

@@ -15,9 +15,7 @@ import (
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/agent/network"
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/combined"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
@@ -225,11 +223,11 @@ func (a access) endpoints(servers []*clusterv1.Member, nodes []*corev1.Node) []E
 			}
 			gossip := provision.GossipPort
 			if isServer[address.Address] {
-				gossip = combined.NodeGossipPort
+				gossip = provision.NodeGossipPort
 			}
 			add(n.Name, provision.Address(address.Address, gossip))
 			if a.server {
-				add(n.Name, provision.Address(address.Address, agent.DefaultPort))
+				add(n.Name, provision.Address(address.Address, nodelink.AgentPort))
 			}
 			break
 		}

@@ -14,10 +14,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/agent/network/podnetwork"
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/combined"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/services/apiserver"
 )
 
@@ -49,8 +48,8 @@ var ports = map[int]func(netip.Addr) bool{
 	provision.SchedulerPort:         anywhere,
 	provision.ControllerManagerPort: anywhere,
 	provision.GossipPort:            anywhere,
-	combined.NodeGossipPort:         notLoopback,
-	agent.DefaultPort:               notLoopback,
+	provision.NodeGossipPort:        notLoopback,
+	nodelink.AgentPort:              notLoopback,
 	provision.LocalPort:             anywhere,
 	proxyHealthPort:                 anywhere,
 	// The cluster's DNS listens on a dedicated address.

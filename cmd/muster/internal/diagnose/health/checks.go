@@ -10,13 +10,13 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/security/pki"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	"github.com/musterhq/muster/services/apiserver"
@@ -97,7 +97,7 @@ func (m member) checkNode(ctx context.Context, host string) []Check {
 	if err != nil {
 		return failed(err.Error())
 	}
-	address := provision.Address(host, agent.DefaultPort)
+	address := provision.Address(host, nodelink.AgentPort)
 	conn, err := join.Connect(address, keys.PeerTLS(pki.IsNode(m.Name), "h2"), nil)
 	if err != nil {
 		return failed(err.Error())

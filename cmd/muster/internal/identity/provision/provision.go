@@ -35,6 +35,7 @@ const (
 	GRPCPort              = 6442
 	RaftPort              = 6444
 	GossipPort            = 7946
+	NodeGossipPort        = GossipPort + 1 // of a node on the same machine as a server
 	SchedulerPort         = 6445
 	ControllerManagerPort = 6446
 	// LocalPort is the loopback port on which a node forwards to a healthy API server.

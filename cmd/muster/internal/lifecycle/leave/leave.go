@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/uninstall"
@@ -99,7 +98,7 @@ func Prepare(ctx context.Context, machine uninstall.Machine) (_ *Departure, err 
 }
 
 func (d *Departure) prepareServer(ctx context.Context, m uninstall.Member) error {
-	access, err := server.AdminAccess(m.Dir, adminCertTTL)
+	access, err := provision.AdminAccess(m.Dir, adminCertTTL)
 	if err != nil {
 		return err
 	}

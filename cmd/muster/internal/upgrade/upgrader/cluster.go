@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
@@ -62,7 +61,7 @@ func (c *cluster) connect(ctx context.Context) error {
 	access := kubeconfig.Access{GRPC: node.APIAddresses}
 	switch {
 	case c.server != "":
-		access, err = server.AdminAccess(own.Dir, time.Hour) // to transfer leadership
+		access, err = provision.AdminAccess(own.Dir, time.Hour) // to transfer leadership
 	case c.node != "":
 		access.KeyPair, err = join.LoadPair(node.Dir, provision.NodePair)
 	default:

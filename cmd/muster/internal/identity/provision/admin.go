@@ -1,4 +1,4 @@
-package server
+package provision
 
 import (
 	"errors"
@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
 )
@@ -37,7 +36,7 @@ func AdminAccess(dataDir string, life time.Duration) (kubeconfig.Access, error) 
 	}
 	access := kubeconfig.Access{Cluster: authority.ClusterName(), GRPC: membership.APIAddresses, KeyPair: pair}
 	if len(access.GRPC) == 0 { // after a recovery, until the server has run
-		access.GRPC = []string{provision.Address("127.0.0.1", provision.GRPCPort)}
+		access.GRPC = []string{Address("127.0.0.1", GRPCPort)}
 	}
 	// The server's kubeconfig has the address that kubectl should use.
 	if old, err := kubeconfig.Load(filepath.Join(dataDir, "kubeconfig")); err == nil {
@@ -48,7 +47,7 @@ func AdminAccess(dataDir string, life time.Duration) (kubeconfig.Access, error) 
 	if err != nil {
 		return kubeconfig.Access{}, adminError(dataDir, err)
 	}
-	access.Server = "https://" + provision.Address(host, provision.RESTPort)
+	access.Server = "https://" + Address(host, RESTPort)
 	return access, nil
 }
 
