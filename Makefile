@@ -10,12 +10,12 @@ DATE       ?= $(shell TZ=UTC0 git log -1 --no-show-signature --date=format-local
 STAMP      := github.com/musterhq/muster/internal/version
 LDFLAGS    := -s -w -X $(STAMP).Version=$(VERSION) -X $(STAMP).Commit=$(COMMIT) -X $(STAMP).Date=$(DATE)
 # dev or release; see scripts/goflags. Benchmarks measure the build that ships.
-BUILD      ?= $(if $(filter bench%,$(MAKECMDGOALS)),release,dev)
+BUILD      := $(if $(filter bench%,$(MAKECMDGOALS)),release,$(or $(MUSTER_BUILD),dev))
+export MUSTER_BUILD := $(BUILD)
 # kubectl 1.N is module version 0.N.
 KUBERNETES  = $(shell sed -n 's|.*k8s.io/kubectl v0\(\S*\).*|v1\1|p' integration/go.mod)
 KUBECTL     = $(foreach m,component-base/version client-go/pkg/version,-X k8s.io/$m.gitVersion=$(KUBERNETES) -X k8s.io/$m.gitMajor=1 -X k8s.io/$m.gitMinor=$(word 2,$(subst ., ,$(KUBERNETES))))
-# Tools have their own go.mod, so they are built outside the workspace.
-TOOL       := GOWORK=off go tool -modfile=scripts/tools.mod
+TOOL       := scripts/tool
 INPLACE    := $(foreach p,muster/store muster/api muster/cluster/v1/replica.proto muster/history/v1/journal.proto,--path proto/$p)
 GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/endpoints/openapi ./services/apiserver/internal/endpoints/descriptors ./cmd/muster/internal/{apply/gatewayapi,apply/snapshotapi,docgen} \
 	./services/apiserver/internal/features/dashboard/jsonrpc/typegen && scripts/dashboard run build
@@ -23,7 +23,7 @@ GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/end
 	find dashboard/src/api/messages.ts services/apiserver/internal/features/dashboard/dist -type f; } | sort
 # The slowest packages come first, so that they do not run alone at the end.
 PACKAGES   := ./integration/sim ./cmd/muster/internal/cli ./integration/... ./...
-RANDOMIZED  = $(shell go list -f '{{.ImportPath}} {{.Deps}} {{.TestImports}} {{.XTestImports}}' $(PACKAGES) | awk '/internal\/testing\/randtest/ {print $$1}')
+RANDOMIZED  = $$(go list -f '{{.ImportPath}} {{.Deps}} {{.TestImports}} {{.XTestImports}}' $(PACKAGES) | awk '/internal\/testing\/randtest/ {print $$1}')
 # Two packages at a time. Their tests mostly wait, so more of them run than there are cores. The parallel tests of
 # e2e/cluster need two cores, so only the dashboard's tests run with that package, during its serial tests.
 E2E        := -p 2 -parallel 4 -count 1
@@ -106,6 +106,8 @@ test-unit: setup-go ## All unit tests and clusters in virtual time; needs only G
 
 test-unit-quick test-unit-slow: test-unit-%: setup-go
 	@packages=$$(scripts/unit-packages $*); \
+	scripts/go-download -test $$packages; \
+	echo "Compiling and testing $$(wc -w <<<"$$packages") packages. The first result can take a minute."; \
 	GOGC=400 scripts/go-test $@ - $$packages -- -timeout 15m $(ARGS)
 
 test-dashboard: ## The unit tests of the dashboard

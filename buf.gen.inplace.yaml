@@ -1,7 +1,7 @@
 version: v2
 clean: false
 plugins:
-  - local: [go, tool, -modfile=scripts/tools.mod, protoc-gen-go-vtproto]
+  - local: [scripts/tool, protoc-gen-go-vtproto]
     out: proto
     opt:
       - paths=source_relative

@@ -97,7 +97,7 @@ func (c Checkout) execute(ctx context.Context, command string, log io.Writer) er
 	cmd := exec.CommandContext(ctx, "bash", "-c", command)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = string(c), log, log
 	// These variables would select a part of a suite, or make it test an older build.
-	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "GOFLAGS=", "ARGS=", "ONLY=", "FOCUS=", "SUITE=", "ARCH=", "PLATFORMS=", "DURATION=",
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "GOFLAGS=", "MUSTER_BUILD=release", "ARGS=", "ONLY=", "FOCUS=", "SUITE=", "ARCH=", "PLATFORMS=", "DURATION=",
 		"SEED=", "SEEDS=", "EXCEPT=", "PROFILE=")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }

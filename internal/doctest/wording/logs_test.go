@@ -20,7 +20,7 @@ var bound = []struct{ files, key, by string }{
 	{"agent/pod/podcertificate/", "pod", "agent/pod/worker.go"},
 	{"internal/membership/join/renew.go", "user", "internal/membership/join/renew.go"},
 	{"sdk/election/", "lease", "sdk/election/election.go"},
-	{"sdk/informer/", "type", "sdk/informer/informer.go"},
+	{"sdk/informer/", "type", "sdk/informer/cache.go"},
 	{"services/apiserver/internal/cluster/rotation/", "server", "services/apiserver/internal/cluster/rotation/service.go"},
 	{"services/apiserver/internal/store/replica/", "member", "services/apiserver/internal/store/replica/config.go"},
 }
