@@ -104,6 +104,8 @@ test: setup-go ## The quick unit tests of every component and, as root, the quic
 test-unit: setup-go ## All unit tests and clusters in virtual time; needs only Go
 	@GOGC=400 scripts/go-test $@ - $(PACKAGES) -- -timeout 15m $(ARGS)
 
+test-unit-quick: ## The unit tests of make test
+test-unit-slow: ## The unit tests that make test omits
 test-unit-quick test-unit-slow: test-unit-%: setup-go
 	@packages=$$(scripts/unit-packages $*); \
 	scripts/go-download -test $$packages; \

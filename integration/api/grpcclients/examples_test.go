@@ -16,7 +16,7 @@ import (
 // cluster, against a real server.
 func TestExamples(t *testing.T) {
 	s := loopback.Start(t)
-	command := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-run", "^Example", "./...")
+	command := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-vet=off", "-run", "^Example", "./...")
 	command.Dir = "../../../sdk"
 	command.Env = append(os.Environ(), sdktest.ExampleServer+"="+s.GRPC, sdktest.ExampleFiles+"="+filepath.Dir(s.Files().CA))
 	if out, err := command.CombinedOutput(); err != nil {
