@@ -37,7 +37,7 @@ func startDirect(ctx context.Context, client kubernetes.Interface, token string,
 	}
 	// The fleet shares one certificate, but every tunnelled node joins.
 	for i := range nodes - 1 {
-		request := join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: "spare-" + strconv.Itoa(i), Level: 4}
+		request := join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: "spare-" + strconv.Itoa(i), Level: 5}
 		if _, err := join.Join(ctx, request); err != nil {
 			return func() {}, err
 		}

@@ -49,7 +49,7 @@ kubectl rollout status deployment hello`)
 	if after := c.run(first, pods); after != before {
 		t.Errorf("the containers were %s, and are %s", before, after)
 	}
-	c.run(c.servers[1], "muster upgrade confirm", "feature level 4")
+	c.run(c.servers[1], "muster upgrade confirm", "feature level 5")
 	c.run(c.servers[1], "! muster upgrade rollback", "cannot roll back: the feature level was raised")
 
 	// After a day the version in use becomes the upgrader.

@@ -35,7 +35,7 @@ func startBackedUp(t *testing.T, to storage.Config) (ca *pki.CA) {
 			return backup.Identity{CACertificate: ca.CertificatePEM(), CAKey: ca.KeyPEM(), ServiceAccountKey: account, GossipKey: make([]byte, 32)}, nil
 		}}
 	})
-	says(t, 0, "level 4", "members", "raise-level")
+	says(t, 0, "level 5", "members", "raise-level")
 	return ca
 }
 

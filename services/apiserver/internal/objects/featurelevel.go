@@ -34,7 +34,7 @@ func (p *plan) toLevel(k *registry.Kind, obj registry.Object) {
 // template. Only namespaced kinds have templates.
 func (p *plan) checkLevel(ctx context.Context, k *registry.Kind, obj, old registry.Object) error {
 	level := p.View.Level()
-	if level > 3 {
+	if level > 4 {
 		return nil
 	}
 	if user, _ := access.UserFrom(ctx); k.Namespaced && user.Role() == accessv1.Role_ROLE_CONTROLLER_MANAGER {

@@ -70,6 +70,7 @@ type Definition[T Object] struct {
 	ValidateLevel1       func(obj T) field.ErrorList
 	ValidateLevel2       func(obj T) field.ErrorList
 	ValidateLevel3       func(obj T) field.ErrorList
+	ValidateLevel4       func(obj T) field.ErrorList
 	ValidateUpdate       func(obj, old T) field.ErrorList
 	ValidateStatusUpdate func(obj, old T) field.ErrorList
 	ValidateName         func(name string, prefix bool) []string
@@ -160,6 +161,7 @@ func define[P Object](gv schema.GroupVersion, list runtime.Object, d Definition[
 		ValidateLevel1:       adaptResult(d.ValidateLevel1),
 		ValidateLevel2:       adaptResult(d.ValidateLevel2),
 		ValidateLevel3:       adaptResult(d.ValidateLevel3),
+		ValidateLevel4:       adaptResult(d.ValidateLevel4),
 		ValidateUpdate:       adaptCheck(d.ValidateUpdate),
 		ValidateStatusUpdate: adaptCheck(d.ValidateStatusUpdate),
 		ValidateName:         d.ValidateName,

@@ -146,6 +146,8 @@ type Kind struct {
 	ValidateLevel2 func(obj Object) field.ErrorList
 	// ValidateLevel3 is ValidateLevel1 for release ad4ce6d8, which supports feature level 3.
 	ValidateLevel3 func(obj Object) field.ErrorList
+	// ValidateLevel4 is ValidateLevel1 for release v0.4.0, which supports feature level 4.
+	ValidateLevel4 func(obj Object) field.ErrorList
 	// ValidateUpdate checks a change, immutable fields included. Validate is
 	// called as well.
 	ValidateUpdate func(obj, old Object) field.ErrorList

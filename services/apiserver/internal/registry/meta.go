@@ -88,7 +88,12 @@ func (k *Kind) ValidateLevel(obj Object, level uint32) field.ErrorList {
 		}
 	}
 	if level <= 3 && k.ValidateLevel3 != nil {
-		return k.ValidateLevel3(obj)
+		if errs := k.ValidateLevel3(obj); len(errs) > 0 {
+			return errs
+		}
+	}
+	if level <= 4 && k.ValidateLevel4 != nil {
+		return k.ValidateLevel4(obj)
 	}
 	return nil
 }

@@ -101,8 +101,11 @@ func (s *versionRules) outdatedNodes(level uint32) {
 			effects = append(effects, "It also does not support "+strings.Join(links, ", ")+".")
 		}
 	}
-	if level > trafficLevel {
+	if level >= 4 && len(s.nodesBelow(4)) > 0 {
 		effects = append(effects, "Below feature level 4, a node does not report a failed disk, so no standby replaces its volumes.")
+	}
+	if level >= 5 {
+		effects = append(effects, "Below feature level 5, a node may start a pod while its predecessor still writes to the same volume.")
 	}
 	if s.namespace != "" && len(dependents) == 0 {
 		return

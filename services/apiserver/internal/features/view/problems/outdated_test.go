@@ -36,6 +36,8 @@ func TestOutdatedMembers(t *testing.T) {
 		"during an upgrade": {2, 2, list{current(""), level2}, nil},
 		"not yet confirmed": {3, 4, list{current(""), level3, canary}, nil},
 		"skipped node":      {4, 4, list{level3}, list{"DEGRADED NodeOutdated nodes/n3 [] | Node n3 runs an older version … failed disk"}},
+		"node of v0.4.0": {5, 5, list{agentNode("n4", "v1.37.0+muster.v4", "", "MusterLevel4")},
+			list{"DEGRADED NodeOutdated nodes/n4 [] | Node n4 runs an older version … Below feature level 5"}},
 		"canary and sleep": {3, 4, list{level2, level3, canary, sleepy},
 			list{"DEGRADED NodeOutdated nodes/n2 [Deployment/web StatefulSet/db] … previews and canary weights"}},
 		"several nodes": {4, 4, list{level2, level3},
