@@ -32,7 +32,7 @@ const dnsConfigRetry = time.Minute
 func (m *Manager) prepareDNS(ctx context.Context, group *errgroup.Group) (start func() (<-chan struct{}, error), err error) {
 	server, err := dns.New(dns.Config{
 		Address: m.cfg.ClusterDNS, Device: podnetwork.DNSDevice, Domain: m.cfg.ClusterDomain, Watcher: m.repairs.kernel,
-		Services: m.cfg.Services, EndpointSlices: m.cfg.EndpointSlices,
+		Services: m.cfg.Services, EndpointSlices: m.cfg.EndpointSlices, Namespaces: m.namespacesAt,
 		Known:       func() bool { return m.checkpointed || m.cfg.Services.HasSynced() && m.cfg.EndpointSlices.HasSynced() },
 		ServiceCIDR: m.cfg.ServiceCIDR, ClusterCIDR: m.cfg.ClusterCIDR,
 		Second: []netip.Prefix{m.cfg.Plan.Second.ServiceCIDR, m.cfg.Plan.Second.PodCIDR}, Metrics: m.cfg.Metrics, Logger: m.cfg.Logger,

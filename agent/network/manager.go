@@ -67,9 +67,10 @@ type Manager struct {
 	reachability
 	*customDNS
 
-	cfg      *Config
-	repairs  repairer
-	programs proxy.Programs
+	cfg          *Config
+	repairs      repairer
+	programs     proxy.Programs
+	podAddresses podAddresses
 	// checkpointed is true if the informers were preloaded from a checkpoint.
 	checkpointed bool
 
@@ -93,7 +94,8 @@ func New(cfg Config) *Manager {
 		cfg: &cfg, repairs: repairer{cfg: &cfg}, nodeAddresses: nodeAddresses{cfg: &cfg}, overlay: overlay{cfg: &cfg},
 		monitor:      monitor{cfg: &cfg, healthChanged: make(chan struct{}, 1)},
 		reachability: reachability{cfg: &cfg}, customDNS: newCustomDNS(cfg.Client, cfg.Logger),
-		started: make(chan struct{}), registered: make(chan struct{}), ready: make(chan struct{}),
+		podAddresses: podAddresses{uids: map[netip.Addr]string{}},
+		started:      make(chan struct{}), registered: make(chan struct{}), ready: make(chan struct{}),
 	}
 	dns.AddIndexes(cfg.Services, cfg.EndpointSlices)
 	if cfg.Connect == nil {
@@ -147,7 +149,7 @@ func (m *Manager) Setup(ctx context.Context, upgraded bool) (pod.Network, error)
 	if err := await(ctx, m.ready); err != nil {
 		return nil, err
 	}
-	return m.network, nil
+	return recordingNetwork{m.network, &m.podAddresses}, nil
 }
 
 // Ready reports whether the network is set up.

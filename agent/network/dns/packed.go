@@ -16,6 +16,10 @@ type packed struct {
 	// the first address.
 	run struct{ from, size, count int }
 
+	// If private is set, clients outside that namespace get the answer public instead.
+	private string
+	public  *packed
+
 	ours    bool // a cluster name
 	version uint64
 	stored  time.Time

@@ -31,6 +31,9 @@ func (s *Server) respond(dst []byte, q *query, raw []byte, client netip.AddrPort
 			return q.refuse(dst, dns.RcodeServerFailure), true
 		}
 	}
+	if found.private != "" && !s.inNamespace(client.Addr().Unmap(), found.private) {
+		found = found.public
+	}
 	size := q.size
 	if tcp {
 		size = dns.MaxMsgSize
@@ -75,6 +78,9 @@ func (s *Server) resolve(r *routes, q *query) (*packed, error) {
 		return nil, err
 	}
 	p.ours, p.version = true, version
+	if err := s.restrictAlias(p, asked); err != nil {
+		return nil, err
+	}
 	r.cache.put(string(q.key), p)
 	return p, nil
 }

@@ -47,6 +47,8 @@ type Config struct {
 
 	Services       Services
 	EndpointSlices EndpointSlices
+	// Namespaces returns the namespaces of this node's pods that have a client's address. It may be nil.
+	Namespaces func(client netip.Addr) []string
 	// Known reports whether the caches have synced; nil means always. Until they have, a missing name gets
 	// SERVFAIL instead of NXDOMAIN, as in CoreDNS.
 	Known func() bool

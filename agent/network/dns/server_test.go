@@ -119,6 +119,7 @@ func cluster() (*view[*corev1.Service], *view[*discoveryv1.EndpointSlice]) {
 		endpointSlice("eager", pod("10.244.2.3", "db-2", false)),
 		endpointSlice("zeros", pod("2001:DB8:0::", "", true)),
 		endpointSlice("eager", pod("10.244.3.2", "", true)),
+		endpointSlice("remote", pod("127.0.0.3", "", true), pod("127.0.0.5", "", true)),
 		endpointSlice("many", many...),
 		endpointSlice("moving", pod("10.244.3.1", "", true), pod("10.244.3.2", "twin", true)), // On its way
 		endpointSlice("moving", pod("10.244.3.1", "", true), pod("10.244.3.3", "twin", true)), // to another slice.
@@ -163,6 +164,7 @@ func serveAt(t *testing.T, at netip.Addr, upstreams ...netip.AddrPort) string {
 	t.Helper()
 	services, endpoints := cluster()
 	s, err := agentdns.New(agentdns.Config{Address: at, Port: port, Services: services, EndpointSlices: endpoints,
+		Namespaces:  func(client netip.Addr) []string { return namespaces[client.String()] },
 		ServiceCIDR: netip.MustParsePrefix("10.96.0.0/12"), ClusterCIDR: netip.MustParsePrefix("10.244.0.0/16"),
 		Second:    []netip.Prefix{netip.MustParsePrefix("fd00:10:96::/112"), netip.MustParsePrefix("fd00:10:244::/56")},
 		Upstreams: append([]netip.AddrPort{}, upstreams...), Logger: slog.New(slog.DiscardHandler)})

@@ -31,6 +31,8 @@ type result struct {
 	answer []dns.RR
 	extra  []dns.RR
 	alias  string // the target of a CNAME in answer, to be followed
+	// private is the only namespace whose pods may see the result, or "".
+	private string
 }
 
 var notFound = result{rcode: dns.RcodeNameError}
