@@ -3,7 +3,9 @@ package pod
 import (
 	"context"
 
+	appsv1 "k8s.io/api/apps/v1"
 	authenticationv1 "k8s.io/api/authentication/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
 	nodev1 "k8s.io/api/node/v1"
@@ -52,6 +54,24 @@ func (a clusterAPI) Delete(ctx context.Context, pod *corev1.Pod) error {
 		return nil
 	}
 	return err
+}
+
+func (a clusterAPI) Pod(ctx context.Context, namespace, name string) (*corev1.Pod, error) {
+	return sdk.Get[*corev1.Pod](ctx, a.client, namespace, name)
+}
+
+func (a clusterAPI) Controller(ctx context.Context, namespace string, ref *metav1.OwnerReference) (metav1.Object, error) {
+	switch ref.APIVersion + " " + ref.Kind {
+	case "apps/v1 ReplicaSet":
+		return sdk.Get[*appsv1.ReplicaSet](ctx, a.client, namespace, ref.Name)
+	case "apps/v1 Deployment":
+		return sdk.Get[*appsv1.Deployment](ctx, a.client, namespace, ref.Name)
+	case "apps/v1 DaemonSet":
+		return sdk.Get[*appsv1.DaemonSet](ctx, a.client, namespace, ref.Name)
+	case "batch/v1 Job":
+		return sdk.Get[*batchv1.Job](ctx, a.client, namespace, ref.Name)
+	}
+	return nil, nil
 }
 
 func (a clusterAPI) ConfigMap(ctx context.Context, namespace, name string) (*corev1.ConfigMap, error) {

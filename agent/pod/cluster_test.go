@@ -38,6 +38,8 @@ type cluster struct {
 	onDelete  func(p *corev1.Pod)
 	onAttach  func(ctx context.Context) error // nil attaches immediately
 	disks     disks
+	// workloads has the controllers of pods, by name. The node may not read any other.
+	workloads map[string]metav1.Object
 }
 
 func (c *cluster) put(p *corev1.Pod) {

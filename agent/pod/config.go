@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/apicache"
 	"github.com/musterhq/muster/agent/pod/containerconfig"
 	"github.com/musterhq/muster/agent/pod/env"
+	"github.com/musterhq/muster/agent/pod/predecessor"
 	"github.com/musterhq/muster/agent/pod/status"
 	"github.com/musterhq/muster/agent/pod/volumes"
 	"github.com/musterhq/muster/agent/probe"
@@ -41,6 +42,7 @@ type API interface {
 	Delete(ctx context.Context, pod *corev1.Pod) error
 	RuntimeClass(ctx context.Context, name string) (*nodev1.RuntimeClass, error)
 	apicache.API
+	predecessor.API
 }
 
 // Runtime is the part of a container runtime that runs pods.

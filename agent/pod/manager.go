@@ -33,6 +33,8 @@ type Manager struct {
 	filler    *imagefill.Filler
 	synced    chan struct{}
 	admission *admission.Queue
+	// orphansKnown is closed once every pod in the runtime has a worker.
+	orphansKnown chan struct{}
 	// signer is the ID of the key that must have signed all tokens; nil accepts any.
 	signer atomic.Pointer[string]
 	once   sync.Once
@@ -58,7 +60,7 @@ func New(cfg Config) *Manager {
 	}
 	m := &Manager{
 		cfg: cfg, crash: image.NewBackoff(10*time.Second, 5*time.Minute), filler: &imagefill.Filler{Node: cfg.NodeName},
-		synced: make(chan struct{}), workers: make(map[string]*worker),
+		synced: make(chan struct{}), orphansKnown: make(chan struct{}), workers: make(map[string]*worker),
 	}
 	m.ledger = allocation.New(allocation.Config{
 		Dir: cfg.Dir, Allocatable: cfg.Allocatable, Granted: m.Resync, Logger: cfg.Logger,
@@ -164,6 +166,7 @@ func (m *Manager) spawn(w *worker) {
 		m.mu.Unlock()
 		if ctx.Err() == nil { // Otherwise the pod still runs and keeps its allocation.
 			m.ledger.Remove(w.UID)
+			m.wakeQueued()
 		}
 	})
 }

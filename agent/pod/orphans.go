@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/internal/process/wait"
 )
@@ -34,11 +37,8 @@ func (m *Manager) findOrphans(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	var uids []string
-	for _, p := range pods {
-		uids = append(uids, p.Sandbox.PodUID)
-	}
-	uids = slices.Concat(uids, m.cfg.Volumes.Pods(), m.cfg.KubeletPods.List())
+	m.removeOrphanedSandboxes(pods)
+	uids := slices.Concat(m.cfg.Volumes.Pods(), m.cfg.KubeletPods.List())
 	for _, dir := range []string{m.cfg.Dir, m.cfg.Logs.Dir} {
 		entries, err := os.ReadDir(dir)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -52,15 +52,40 @@ func (m *Manager) findOrphans(ctx context.Context) (err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, uid := range uids {
-		if uid == "" {
-			continue // A stray directory such as "copy_" is not a pod, and an empty UID would remove every pod's data.
-		}
-		if _, ok := m.workers[uid]; !ok {
-			if w := m.worker(uid, "unknown"); w != nil {
-				m.cfg.Logger.Info("removing an orphaned pod", "uid", uid)
-				w.markGone()
-			}
-		}
+		m.removeIfOrphaned(uid)
 	}
 	return nil
+}
+
+// removeOrphanedSandboxes also names the orphans, so that their successors wait for them.
+func (m *Manager) removeOrphanedSandboxes(pods []runtime.Pod) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range pods {
+		m.removeIfOrphaned(p.Sandbox.PodUID)
+		if w := m.workers[p.Sandbox.PodUID]; w != nil {
+			w.mu.Lock()
+			w.orphan = types.NamespacedName{Namespace: p.Sandbox.Namespace, Name: p.Sandbox.Name}
+			w.mu.Unlock()
+		}
+	}
+	select {
+	case <-m.orphansKnown:
+	default:
+		close(m.orphansKnown)
+	}
+}
+
+// removeIfOrphaned starts the removal of a pod that has no worker. The lock is held.
+func (m *Manager) removeIfOrphaned(uid string) {
+	if uid == "" {
+		return // A stray directory such as "copy_" is not a pod, and an empty UID would remove every pod's data.
+	}
+	if _, ok := m.workers[uid]; ok {
+		return
+	}
+	if w := m.worker(uid, "unknown"); w != nil {
+		m.cfg.Logger.Info("removing an orphaned pod", "uid", uid)
+		w.markGone()
+	}
 }

@@ -24,6 +24,9 @@ func (w *worker) runContainers(ctx context.Context, pod *corev1.Pod, a *plan.Act
 	if !w.state.Found {
 		w.publish(pod) // Report Pending. The state of an adopted pod is still incomplete here.
 	}
+	if waits, err := w.awaitsPredecessor(ctx, pod); waits {
+		return w.observe(pod).UntilDeadline(), err
+	}
 	starting := len(a.Start) > 0
 	if starting { // Devices are not part of admission, because a hung plugin would then block all new pods.
 		err = w.eachProvider(ctx, pod, func(p device.Provider) error { return p.Prepare(ctx, pod) })

@@ -35,6 +35,7 @@ func (w *worker) terminate(ctx context.Context, pod *corev1.Pod, grace time.Dura
 	if err := w.state.Refresh(ctx); err != nil {
 		return err
 	}
+	w.recordStop()
 	w.status.Initialized, w.status.Stopped = w.observe(pod).Actions().Initialized, true
 	releaseErr := w.releaseDevices(ctx, pod)
 	w.publish(w.current(pod))
@@ -58,6 +59,10 @@ func (w *worker) remove(ctx context.Context, pod *corev1.Pod) error {
 	if err := w.stopAll(ctx, pod, lifecycle.MinGracePeriod); err != nil {
 		return err
 	}
+	if err := w.state.Refresh(ctx); err != nil {
+		return err
+	}
+	w.recordStop()
 	// A broken CSI driver must not hold the devices, nor a broken DRA driver the volumes.
 	return errors.Join(w.releaseDevices(ctx, pod), w.cleanUp(ctx))
 }
@@ -154,6 +159,7 @@ func (w *worker) finish(ctx context.Context, pod *corev1.Pod, grace time.Duratio
 	if err := w.state.Refresh(ctx); err != nil {
 		return err
 	}
+	w.recordStop()
 	releaseErr := w.releaseDevices(ctx, pod)
 	if !podstate.Terminal(pod) {
 		w.publish(pod)

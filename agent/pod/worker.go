@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pod/apicache"
@@ -40,13 +41,17 @@ type worker struct {
 	wake chan struct{}
 	// finished is true once a terminated pod has released everything except its containers.
 	finished atomic.Bool
+	// stopped is true once no container of the pod runs or will start. queued is true while the pod waits for another
+	// pod to stop.
+	stopped, queued atomic.Bool
 
 	mu          sync.Mutex // guards what follows
 	spec        *corev1.Pod
 	gone        bool
-	interrupt   context.CancelFunc // cancels the current sync; nil between syncs
-	eviction    *Eviction          // nil when the pod is not to be evicted
-	cleanupDone chan struct{}      // closed when dead containers are removed; nil unless requested
+	orphan      types.NamespacedName // the name in the runtime, if the agent never had the spec
+	interrupt   context.CancelFunc   // cancels the current sync; nil between syncs
+	eviction    *Eviction            // nil when the pod is not to be evicted
+	cleanupDone chan struct{}        // closed when dead containers are removed; nil unless requested
 
 	// What follows belongs to run, except for the methods that say otherwise.
 	state      *runstate.Tracker

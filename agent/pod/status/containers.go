@@ -85,9 +85,9 @@ func (o *observation) absent(c *corev1.Container, old *corev1.ContainerStatus) c
 // creating returns the default waiting reason.
 func (o *observation) creating() corev1.ContainerStateWaiting {
 	if len(o.Pod.Spec.InitContainers) > 0 {
-		return corev1.ContainerStateWaiting{Reason: "PodInitializing"}
+		return corev1.ContainerStateWaiting{Reason: "PodInitializing", Message: o.Delay}
 	}
-	return corev1.ContainerStateWaiting{Reason: "ContainerCreating"}
+	return corev1.ContainerStateWaiting{Reason: "ContainerCreating", Message: o.Delay}
 }
 
 // restartsInNewSandbox reports whether a container exited with a former sandbox, and will be started in the

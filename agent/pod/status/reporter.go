@@ -31,6 +31,8 @@ type Reporter struct {
 
 	// Initialized is that of the last plan.
 	Initialized bool
+	// Delay says why the pod's first container does not start yet, or is "".
+	Delay string
 	// Stopped is true if the pod is being deleted and all its containers have exited.
 	Stopped bool
 }

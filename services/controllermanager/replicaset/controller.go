@@ -151,7 +151,8 @@ func (c *Controller[T]) plan(ctx context.Context, rs set[T], candidates, owned [
 	}
 	return Decide(Observed{
 		Set: rs.ReplicaSet, Pods: owned, Related: c.related(rs), PendingCreates: len(pendingCreates), PendingReplacements: pendingReplacements, Now: now,
-		PendingDeletes: func(pod *corev1.Pod) bool { return pendingDeletes[pod.UID] },
+		PendingDeletes:    func(pod *corev1.Pod) bool { return pendingDeletes[pod.UID] },
+		DelaysReplacement: func(pod *corev1.Pod) bool { return c.eligibility.delaysReplacement(rs.ReplicaSet, pod) },
 		NodeReady: func(name string) bool {
 			node, ok := c.nodes.Get("", name)
 			return ok && nodestate.Ready(node)

@@ -39,6 +39,8 @@ type Observed struct {
 	NodeReady func(name string) bool
 	// PendingDeletes reports whether a pod's deletion was requested but is not visible yet.
 	PendingDeletes func(*corev1.Pod) bool
+	// DelaysReplacement reports whether a terminating pod must stop before its replacement is created. It may be nil.
+	DelaysReplacement func(*corev1.Pod) bool
 	// Now is the current time.
 	Now time.Time
 }
@@ -60,14 +62,15 @@ type Plan struct {
 // Decide compares the pods with the set's desired replicas.
 func Decide(o Observed) Plan {
 	var activePods []*corev1.Pod
-	ending := int32(0)
+	ending, writing := int32(0), 0
 	for _, pod := range o.Pods {
 		switch {
 		case podstate.Spent(pod):
-		case pod.DeletionTimestamp != nil:
+		case pod.DeletionTimestamp != nil, o.PendingDeletes != nil && o.PendingDeletes(pod):
 			ending++
-		case o.PendingDeletes != nil && o.PendingDeletes(pod):
-			ending++
+			if o.stillWrites(pod) {
+				writing++
+			}
 		default:
 			activePods = append(activePods, pod)
 		}
@@ -87,6 +90,7 @@ func Decide(o Observed) Plan {
 		plan.Delete = append(plan.Delete, victims(o, pairs.replicas, min(-missing, burst))...)
 		return plan
 	}
+	missing = max(missing-writing, 0)
 	stranded := pairs.stranded(o, &plan)
 	if missing+len(stranded) == 0 || recreating(o.Pods) {
 		return plan

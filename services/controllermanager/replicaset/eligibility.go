@@ -57,16 +57,28 @@ func usesHost(pod *corev1.PodSpec) bool {
 // allowsSurge reports whether more pods than spec.replicas may run. A set without a controller
 // has no upper limit: it replaces every deleted pod while that pod is still running.
 func (e eligibility) allowsSurge(rs *appsv1.ReplicaSet) bool {
-	owner := metav1.GetControllerOfNoCopy(rs)
-	if owner == nil {
+	if metav1.GetControllerOfNoCopy(rs) == nil {
 		return true
 	}
-	d, ok := e.deployments.Get(rs.Namespace, owner.Name)
-	if !ok || d.UID != owner.UID || d.Spec.Strategy.RollingUpdate == nil {
+	d := e.deploymentOf(rs)
+	if d == nil || d.Spec.Strategy.RollingUpdate == nil {
 		return false
 	}
 	surge, err := intstr.GetScaledValueFromIntOrPercent(d.Spec.Strategy.RollingUpdate.MaxSurge, 1, true)
 	return err == nil && surge > 0
+}
+
+// deploymentOf returns the Deployment that controls a set, or nil.
+func (e eligibility) deploymentOf(rs *appsv1.ReplicaSet) *appsv1.Deployment {
+	owner := metav1.GetControllerOfNoCopy(rs)
+	if owner == nil {
+		return nil
+	}
+	d, ok := e.deployments.Get(rs.Namespace, owner.Name)
+	if !ok || d.UID != owner.UID {
+		return nil
+	}
+	return d
 }
 
 // portable reports whether a pod on another node sees the same data in the volume, and may use

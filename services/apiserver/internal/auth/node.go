@@ -12,8 +12,8 @@ import (
 // in Kubernetes' wording.
 type nodeRule func(a *Authorizer, r Request) (allowed bool, reason string)
 
-// nodeRules covers the resources that Kubernetes' node authorizer checks per object. For other resources, the
-// rules table applies.
+// nodeRules covers the resources that Kubernetes' node authorizer checks per object, and the workloads of the
+// node's pods. For other resources, the rules table applies.
 var nodeRules = map[schema.GroupResource]nodeRule{
 	{Resource: "secrets"}:                                              (*Authorizer).nodeReads,
 	{Resource: "configmaps"}:                                           (*Authorizer).nodeReads,
@@ -22,6 +22,10 @@ var nodeRules = map[schema.GroupResource]nodeRule{
 	{Group: "storage.k8s.io", Resource: "volumeattachments"}:           (*Authorizer).nodeGets,
 	{Group: "resource.k8s.io", Resource: "resourceclaims"}:             (*Authorizer).nodeGets,
 	{Group: "resource.k8s.io", Resource: "resourceslices"}:             (*Authorizer).nodeSlices,
+	{Group: "apps", Resource: "replicasets"}:                           (*Authorizer).nodeGets,
+	{Group: "apps", Resource: "deployments"}:                           (*Authorizer).nodeGets,
+	{Group: "apps", Resource: "daemonsets"}:                            (*Authorizer).nodeGets,
+	{Group: "batch", Resource: "jobs"}:                                 (*Authorizer).nodeGets,
 	{Resource: "serviceaccounts"}:                                      (*Authorizer).nodeAccounts,
 	{Group: "coordination.k8s.io", Resource: "leases"}:                 (*Authorizer).nodeLeases,
 	{Group: "storage.k8s.io", Resource: "csinodes"}:                    (*Authorizer).nodeCSI,

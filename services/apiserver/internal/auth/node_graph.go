@@ -38,6 +38,8 @@ func (g graph) NodeReads(node, resource, namespace, name string) bool {
 		}
 		return resource == "persistentvolumeclaims" && claimsFrom(view, node, namespace, name) ||
 			resource == "secrets" && mountsWithSecret(view, node, namespace, name)
+	case replicaSets, deployments, daemonSets, jobs:
+		return controlsPodOn(view, node, resource, namespace, name)
 	case volumeAttachments:
 		return attachedTo(view, node, name)
 	case resourceSlices:

@@ -1,0 +1,80 @@
+package predecessor
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/musterhq/muster/internal/model/stopfirst"
+)
+
+// membership reports whether a pod belongs to a workload.
+type membership func(*corev1.Pod) bool
+
+// stopFirstWorkload returns the members of the pod's workload, or nil if the workload does not stop first. Membership
+// follows the selector, so that it includes the pods of other revisions, and of a workload that was deleted and
+// created again.
+func stopFirstWorkload(ctx context.Context, api API, pod *corev1.Pod) (membership, error) {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	if owner == nil {
+		return nil, nil
+	}
+	workload, err := topController(ctx, api, pod.Namespace, owner)
+	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
+		// Servers before feature level 5 deny the request. A needless wait is better than a second writer.
+		return func(other *corev1.Pod) bool {
+			ref := metav1.GetControllerOfNoCopy(other)
+			return ref != nil && ref.UID == owner.UID
+		}, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("get the workload of %s %s: %w", owner.Kind, owner.Name, err)
+	}
+	given := stopFirstSelector(workload)
+	if given == nil {
+		return nil, nil
+	}
+	selector, err := metav1.LabelSelectorAsSelector(given)
+	if err != nil {
+		return nil, fmt.Errorf("read the selector of %s: %w", workload.GetName(), err)
+	}
+	return func(other *corev1.Pod) bool { return selector.Matches(labels.Set(other.Labels)) }, nil
+}
+
+// topController returns the pod's controller, or the controller of its ReplicaSet.
+func topController(ctx context.Context, api API, namespace string, owner *metav1.OwnerReference) (metav1.Object, error) {
+	controller, err := api.Controller(ctx, namespace, owner)
+	if err != nil {
+		return nil, err
+	}
+	if set, ok := controller.(*appsv1.ReplicaSet); ok {
+		if parent := metav1.GetControllerOfNoCopy(set); parent != nil {
+			return api.Controller(ctx, namespace, parent)
+		}
+	}
+	return controller, nil
+}
+
+func stopFirstSelector(workload metav1.Object) *metav1.LabelSelector {
+	switch w := workload.(type) {
+	case *appsv1.Deployment:
+		if stopfirst.Deployment(w) {
+			return w.Spec.Selector
+		}
+	case *appsv1.DaemonSet:
+		if stopfirst.DaemonSet(w) {
+			return w.Spec.Selector
+		}
+	case *batchv1.Job:
+		if stopfirst.Job(w) {
+			return w.Spec.Selector
+		}
+	}
+	return nil
+}
