@@ -143,10 +143,10 @@ func (s *Service) Pack(r *transferv1.PackRequest, stream transferv1.NodeTransfer
 }
 
 func (s *Service) pack(ctx context.Context, v *transferv1.Volume, send func(*transferv1.PackResponse) error) error {
-	var handle string
+	var handle, claim string
 	var size int64
 	err := s.locked(ctx, v, func(pv *corev1.PersistentVolume, _ []string) error {
-		handle, size = pv.Spec.CSI.VolumeHandle, volumebinding.Size(pv.Spec.Capacity)
+		handle, claim, size = pv.Spec.CSI.VolumeHandle, claimOf(pv), volumebinding.Size(pv.Spec.Capacity)
 		return s.cfg.Replicas.Intact(handle)
 	})
 	if err != nil {
@@ -165,6 +165,9 @@ func (s *Service) pack(ctx context.Context, v *transferv1.Volume, send func(*tra
 		}
 		return send(&transferv1.PackResponse{Part: &transferv1.ExportResponse{Data: data}})
 	})
+	if err := archive.WriteOrigin(out, claim); err != nil {
+		return err
+	}
 	summary, err := archive.Pack(ctx, out, trees[0].Dir, archive.Level(v.GetPodSecurity()))
 	// A capture that became invalid explains a failed read.
 	if err := cmp.Or(trees[0].Verify(ctx), err); err != nil {

@@ -125,11 +125,8 @@ func (i importer) check(pv *corev1.PersistentVolume, pods []string) error {
 // stage receives the archive into a new directory, and syncs it.
 func (i importer) stage(ctx context.Context, pv *corev1.PersistentVolume, dir string) (*transferv1.Summary, error) {
 	size := volumebinding.Size(pv.Spec.Capacity)
-	if err := i.cfg.Local.Prepare(dir, size); err != nil {
+	if err := i.cfg.Local.Prepare(dir, withMargin(size)); err != nil { // commit lowers the quota.
 		return nil, err
-	}
-	options := archive.Options{
-		Level: archive.Level(i.volume.GetPodSecurity()), StripComponents: int(i.start.GetStripComponents()), Limit: size,
 	}
 	var summary archive.Summary
 	request := space.Request{Kind: space.Volume, Handle: pv.Spec.CSI.VolumeHandle, Paths: []string{dir}}
@@ -139,7 +136,7 @@ func (i importer) stage(ctx context.Context, pv *corev1.PersistentVolume, dir st
 		}
 		ctx, cancel := budget.WithTime(ctx, size)
 		defer cancel()
-		summary, err = archive.Unpack(ctx, &archive.Receiver{Receive: func() ([]byte, error) { return i.await(ctx) }}, dir, options)
+		summary, err = i.extract(ctx, pv, &archive.Receiver{Receive: func() ([]byte, error) { return i.await(ctx) }}, dir)
 		return budget.Explain(ctx, err)
 	})
 	switch {
@@ -148,10 +145,10 @@ func (i importer) stage(ctx context.Context, pv *corev1.PersistentVolume, dir st
 			"the files need more than the volume's size of %s: use a larger --size, or expand an existing PVC", volumebinding.Bytes(size))
 	case err != nil:
 		return nil, err
-	case summary.Files == 0:
-		return nil, status.Error(codes.InvalidArgument, "the source has no files to import")
 	}
-	return summaryOf(summary), directory.Sync(dir)
+	result := summaryOf(summary)
+	result.Warnings = append(result.Warnings, warnOfExcess(summary, size)...)
+	return result, directory.Sync(dir)
 }
 
 // await is like receive, but gives up on a silent client, which would keep the volume and one of the node's transfers.

@@ -40,6 +40,8 @@ const (
 type Summary struct {
 	// Files counts the entries other than the root, and Bytes is the total length of the regular files.
 	Files, Bytes int64
+	// Space is Unpack's estimate of the files' disk space.
+	Space int64
 
 	omitted map[string]omission // by description
 }

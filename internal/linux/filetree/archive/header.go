@@ -26,6 +26,7 @@ const (
 const (
 	gnuVolumeLabel    = 'V'
 	gnuIncrementalDir = 'D'
+	gnuContinuation   = 'M'
 )
 
 // fileTypes maps the types of tar to those of entries.
@@ -120,13 +121,13 @@ func entryOf(h *tar.Header, strip int) (e filetree.Entry, err error) {
 	return e, err
 }
 
-// cleanPath treats an absolute path as relative to the root, as tar does.
+// cleanPath treats an absolute path as relative to the root, as tar does. Pack adds "./" and "/" to a directory's path.
 func cleanPath(path string, strip int) (string, error) {
 	names := slices.DeleteFunc(strings.Split(path, "/"), func(name string) bool { return name == "" || name == "." })
 	switch {
 	case slices.Contains(names, ".."):
 		return "", errors.New(`a path must not contain ".."`)
-	case len(path) > filetree.MaxPath || len(names) > filetree.MaxDepth:
+	case len(path) > filetree.MaxPath+len(".//") || len(names) > filetree.MaxDepth:
 		return "", filetree.ErrPath
 	case len(names) < strip:
 		return "", nil

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/musterhq/muster/internal/linux/filetree"
 )
@@ -23,6 +25,8 @@ const (
 	lengthFactor, lengthMargin = 4, 1 << 30
 	// maxPadding bounds the zeros after the end marker.
 	maxPadding = 64 << 20
+	// maxOmittedBytes bounds the memory for the paths of omitted files. A hard link to an additional one fails.
+	maxOmittedBytes = 16 << 20
 )
 
 var (
@@ -39,6 +43,8 @@ type Options struct {
 	StripComponents int
 	// Limit is the disk space that the files may take, in bytes. Zero disables the limit.
 	Limit int64
+	// AnyLength accepts an archive that is much longer than Limit. Pack stores small holes as zeros.
+	AnyLength bool
 }
 
 type unpacker struct {
@@ -50,6 +56,9 @@ type unpacker struct {
 	summary Summary
 	// used is the disk space of the files other than directories.
 	used int64
+	// omitted has the paths of the files that the level does not allow.
+	omitted      map[string]bool
+	omittedBytes int
 }
 
 // Unpack creates the files of an untrusted archive in dir, and reads r to its end. Pages of zeros become holes. It
@@ -61,10 +70,10 @@ func Unpack(ctx context.Context, r io.Reader, dir string, o Options) (Summary, e
 	}
 	defer tree.Close()
 	in := &counter{Reader: r, left: math.MaxInt64}
-	if o.Limit > 0 && o.Limit < (math.MaxInt64-lengthMargin)/lengthFactor {
+	if !o.AnyLength && o.Limit > 0 && o.Limit < (math.MaxInt64-lengthMargin)/lengthFactor {
 		in.left = lengthFactor*o.Limit + lengthMargin
 	}
-	u := &unpacker{Options: o, in: in, tar: tar.NewReader(in), tree: tree, buffer: make([]byte, bufferSize)}
+	u := &unpacker{Options: o, in: in, tar: tar.NewReader(in), tree: tree, buffer: make([]byte, bufferSize), omitted: map[string]bool{}}
 	for err == nil {
 		err = u.next(ctx)
 	}
@@ -82,6 +91,7 @@ func Unpack(ctx context.Context, r io.Reader, dir string, o Options) (Summary, e
 	if err := tree.Finish(); err != nil {
 		return Summary{}, err
 	}
+	u.summary.Space = u.space()
 	return u.summary, u.checkLimit()
 }
 
@@ -95,6 +105,9 @@ func (u *unpacker) next(ctx context.Context) error {
 	if err != nil && !errors.Is(err, tar.ErrInsecurePath) {
 		return err
 	}
+	if err := checkWhole(h, u.tar); err != nil {
+		return err
+	}
 	if h.Typeflag == tar.TypeXGlobalHeader || h.Typeflag == gnuVolumeLabel {
 		return nil
 	}
@@ -102,7 +115,7 @@ func (u *unpacker) next(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("entry %.200q: %w", h.Name, err)
 	}
-	if e.Path == "" || !u.Level.admit(&e, &u.summary) {
+	if e.Path == "" || !u.admit(&e) {
 		return nil
 	}
 	if hasOnlyTextACL(h) {
@@ -125,6 +138,21 @@ func (u *unpacker) next(ctx context.Context) error {
 		return err
 	}
 	return u.checkLimit()
+}
+
+// admit is Level.admit, and also omits the hard links to an omitted file.
+func (u *unpacker) admit(e *filetree.Entry) bool {
+	if u.omitted[e.LinkTo] {
+		e.Mode |= fs.ModeDevice // The level omits no other type.
+	}
+	if u.Level.admit(e, &u.summary) {
+		delete(u.omitted, e.Path)
+		return true
+	}
+	if u.omittedBytes += len(e.Path) + nameSize; u.omittedBytes <= maxOmittedBytes {
+		u.omitted[strings.Clone(e.Path)] = true
+	}
+	return false
 }
 
 func (u *unpacker) create(ctx context.Context, e filetree.Entry) error {
@@ -193,12 +221,14 @@ func (u *unpacker) write(ctx context.Context, f *filetree.File, part []byte, off
 	return err
 }
 
+func (u *unpacker) space() int64 { return u.used + u.tree.Directories*pageSize }
+
 // checkLimit does not rely on a project quota, which many disks lack and ext4 does not enforce for root.
 func (u *unpacker) checkLimit() error {
 	if max(u.summary.Files, u.tree.Directories) > filetree.MaxEntries {
 		return filetree.ErrEntries
 	}
-	if u.Limit > 0 && u.used+u.tree.Directories*pageSize > u.Limit {
+	if u.Limit > 0 && u.space() > u.Limit {
 		return ErrTooLarge
 	}
 	return nil
