@@ -81,6 +81,8 @@ hostnames of its service, and --domain none removes all.`,
 	flags.StringVar(&f.DockerVolumes, "docker-volumes", "",
 		"`ACTION` for a new volume whose name also exists in Docker or Podman: "+
 			"import copies its data, and ignore starts empty (default: stop)")
+	flags.BoolVar(&f.IgnoreLocalChanges, "ignore-local-changes", false,
+		"keep the data of a PVC although the relative directory that it was copied from has changed since")
 	addRemoveOrphans(c, &f.RemoveOrphans)
 	addTranslationFlags(c, &f.Domains, &f.Skip, &f.Node)
 	f.add(c)

@@ -11,9 +11,11 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/volumetransfer"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
+	"github.com/musterhq/muster/sdk"
 )
 
 // transferFlags are the flags that import and export share.
@@ -30,7 +32,7 @@ func (f *transferFlags) add(c *cobra.Command) {
 	cmdline.AddNamespaceFlag(c, &f.namespace)
 }
 
-type transferFunc func(transferv1.TransferServiceClient, *volumetransfer.Progress) (volumetransfer.Result, error)
+type transferFunc func(*sdk.Client, *volumetransfer.Progress) (volumetransfer.Result, error)
 
 // run performs a transfer with progress, and prints its warnings.
 func (f *transferFlags) run(c *cobra.Command, verb, claim string, transfer transferFunc) (volumetransfer.Result, error) {
@@ -41,7 +43,7 @@ func (f *transferFlags) run(c *cobra.Command, verb, claim string, transfer trans
 	defer client.Close()
 	f.namespace = cmp.Or(f.namespace, access.Namespace, "default")
 	progress, stop := volumetransfer.StartProgress(c.ErrOrStderr(), cmdline.IsTerminal(c.ErrOrStderr()))
-	result, err := transfer(transferv1.NewTransferServiceClient(client.Conn()), progress)
+	result, err := transfer(client, progress)
 	stop()
 	if err != nil {
 		return result, fmt.Errorf("%s PVC %s/%s: %w", verb, f.namespace, claim, err)
@@ -105,14 +107,18 @@ such as device files, is omitted with a warning.`,
 				}
 			}
 			result, err := f.run(c, "import into", args[0],
-				func(client transferv1.TransferServiceClient, progress *volumetransfer.Progress) (volumetransfer.Result, error) {
+				func(client *sdk.Client, progress *volumetransfer.Progress) (volumetransfer.Result, error) {
 					source, err := volumetransfer.OpenSource(args[1], cmdline.Stdin(c), progress)
 					if err != nil {
 						return volumetransfer.Result{}, err
 					}
 					defer source.Close()
 					start.Namespace, start.Claim = f.namespace, args[0]
-					return volumetransfer.Import(c.Context(), client, start, source, progress)
+					result, err := volumetransfer.Import(c.Context(), transferv1.NewTransferServiceClient(client.Conn()), start, source, progress)
+					if err == nil && args[1] != volumetransfer.Standard {
+						compose.NoteImport(c.Context(), client, f.namespace, args[0], args[1])
+					}
+					return result, err
 				})
 			if err != nil {
 				return err
@@ -167,9 +173,9 @@ You need permission to create pods in the namespace.`,
 				return err
 			}
 			result, err := f.run(c, "export", args[0],
-				func(client transferv1.TransferServiceClient, progress *volumetransfer.Progress) (volumetransfer.Result, error) {
+				func(client *sdk.Client, progress *volumetransfer.Progress) (volumetransfer.Result, error) {
 					request := &transferv1.ExportRequest{Namespace: f.namespace, Claim: args[0]}
-					return volumetransfer.Export(c.Context(), client, request, to, progress)
+					return volumetransfer.Export(c.Context(), transferv1.NewTransferServiceClient(client.Conn()), request, to, progress)
 				})
 			if err != nil {
 				return err

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -23,53 +21,38 @@ const blockSize, gibibyte = 4096, 1 << 30
 
 // fill is the first data of a PVC: a local file or directory, or a tool's volume.
 type fill struct {
-	path   string
-	tool   builder.Tool
-	volume string
-	// files excludes the top directory, and bytes is the disk space. measure sets both.
-	files, bytes int64
-	isDirectory  bool
-	copied       bool
+	// name is the short form of path.
+	path, name string
+	tool       builder.Tool
+	volume     string
+	copied     bool
+	// measure sets the survey.
+	survey
 }
 
 func (f *fill) String() string {
 	if f.tool != "" {
 		return fmt.Sprintf("the %s volume %s", f.tool, f.volume)
 	}
-	return f.path
+	return f.name
 }
 
 // measure reads the sizes, because an import must fit into its PVC.
-func (f *fill) measure(ctx context.Context) error {
-	count := func(size int64) { f.files, f.bytes = f.files+1, f.bytes+(size/blockSize+1)*blockSize }
-	if f.tool != "" {
-		return f.pipe(ctx, func(archive io.Reader) error {
-			for entries := tar.NewReader(archive); ; {
-				header, err := entries.Next()
-				if err != nil {
-					return ignore(err, func(err error) bool { return errors.Is(err, io.EOF) })
-				}
-				if strings.Trim(header.Name, "./") != "" {
-					count(header.Size)
-				}
-			}
-		})
-	}
-	root, err := filepath.EvalSymlinks(f.path)
-	if err != nil {
-		return ignore(err, os.IsNotExist) // Docker creates a missing directory.
-	}
-	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		info, err := entry.Info()
-		if path == root && entry.IsDir() {
-			f.isDirectory = true
-		} else if err == nil {
-			count(info.Size())
-		}
+func (f *fill) measure(ctx context.Context) (err error) {
+	if f.tool == "" {
+		f.survey, err = surveyPath(ctx, f.path)
 		return err
+	}
+	return f.pipe(ctx, func(archive io.Reader) error {
+		for entries := tar.NewReader(archive); ; {
+			header, err := entries.Next()
+			if err != nil {
+				return ignore(err, func(err error) bool { return errors.Is(err, io.EOF) })
+			}
+			if strings.Trim(header.Name, "./") != "" {
+				f.count(header.Size)
+			}
+		}
 	})
 }
 
@@ -151,6 +134,9 @@ func (d *deployment) copy(ctx context.Context, f *fill, claim, node string) (str
 		err = f.pipe(ctx, func(archive io.Reader) error { return send(volumetransfer.Standard, archive) })
 	}
 	if f.copied = true; errors.Is(err, volumetransfer.ErrHasData) { // An import is atomic, so an earlier one has succeeded.
+		if f.tool == "" && f.differsFrom(claimIn(d.before, claim)) && !d.IgnoreLocalChanges {
+			return "", d.outdatedCopy(f, claim)
+		}
 		d.report("volume "+claim, "already has its data")
 		return node, nil
 	}

@@ -28,6 +28,8 @@ type UpOptions struct {
 	Node                    string
 	// DockerVolumes is ImportVolumes, IgnoreVolumes, or "" if the user has not decided.
 	DockerVolumes string
+	// IgnoreLocalChanges keeps the data of a PVC although the relative path that it was copied from has changed.
+	IgnoreLocalChanges bool
 	// Command is the user's command line, for advice.
 	Command string
 	Builder builder.Tool
@@ -63,6 +65,8 @@ type deployment struct {
 	orphans, strays []*unit
 	// fills has the data for the volumes that have none yet, by PVC.
 	fills map[string]*fill
+	// digests has the new values of digestAnnotation, by PVC.
+	digests map[string]string
 }
 
 // Up creates or updates a project. It is safe to interrupt at any point, and to run again.

@@ -64,10 +64,11 @@ func wasImported(claim sdk.Object) bool {
 func (d *deployment) planVolumes(ctx context.Context) error {
 	d.fills = map[string]*fill{}
 	var local map[string]builder.Tool
-	var errs, undecided []error
+	var undecided []error
+	errs := []error{d.planDirectories(ctx)}
 	for _, v := range d.volumes() {
 		claim := claimIn(d.before, v.Claim)
-		if !blank(claim) {
+		if !blank(claim) || v.Upload != "" {
 			continue
 		}
 		if local == nil && v.DockerName != "" && d.DockerVolumes != IgnoreVolumes {
@@ -78,13 +79,13 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 				d.warn("new volumes start empty, and it is unknown whether Docker has their data: %v", err)
 			}
 		}
-		f := &fill{path: v.Upload, tool: local[v.DockerName], volume: v.DockerName}
+		f := &fill{tool: local[v.DockerName], volume: v.DockerName}
 		switch {
 		case f.tool != "" && d.DockerVolumes == "":
 			undecided = append(undecided, fmt.Errorf("volume %s would start empty, but %s exists", v.Claim, f))
 		case f.tool != "" && d.DryRun:
 			d.fills[v.Claim] = f
-		case f.tool != "" || f.path != "":
+		case f.tool != "":
 			if err := f.measure(ctx); err != nil {
 				errs = append(errs, fmt.Errorf("read %s: %w", f, err))
 			} else if f.files > 0 || v.External && claim == nil {
@@ -124,13 +125,17 @@ func (d *deployment) warnOfUnimported(local map[string]builder.Tool) {
 func (d *deployment) completeClaim(m manifest) {
 	name := m.key().name
 	size := volumebinding.Size(m.typed.(*corev1.PersistentVolumeClaim).Spec.Resources.Requests)
+	digest := d.digests[name]
 	if live := claimIn(d.before, name); live != nil {
 		size = max(size, volumebinding.Size(live.Spec.Resources.Requests))
+		digest = cmp.Or(digest, live.Annotations[digestAnnotation])
 	}
+	m.annotate(digestAnnotation, digest)
 	m.annotate(unfilledAnnotation, "")
 	if f := d.fills[name]; f != nil {
 		if size = f.claimSize(size); !f.copied {
 			m.annotate(unfilledAnnotation, "true")
+			m.annotate(digestAnnotation, "")
 		}
 	}
 	request := resource.NewQuantity(size, resource.BinarySI).String()

@@ -26,6 +26,22 @@ type File struct {
 	Owner string
 }
 
+// Stat is os.Stat, but a path that leads through a dangling symlink is an error instead of missing. The symlink's
+// target may be on a disk that is not mounted.
+func Stat(name string) (fs.FileInfo, error) {
+	info, err := os.Stat(name)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return info, err
+	}
+	for at := name; at != filepath.Dir(at); at = filepath.Dir(at) {
+		target, notLink := os.Readlink(at)
+		if _, broken := os.Stat(at); notLink == nil && broken != nil {
+			return nil, fmt.Errorf("%s is a symlink to %s, which does not exist", display(at), target)
+		}
+	}
+	return nil, err
+}
+
 // ReadTree returns a file, or the files below a directory in lexical order. It follows symlinks.
 func ReadTree(root string) (files []File, err error) {
 	var size int64

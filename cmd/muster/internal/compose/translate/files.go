@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -29,7 +28,7 @@ var (
 // other files go into a PVC, once.
 func (c *container) mountLocal(m mount) {
 	short := c.project.Local[m.Source]
-	info, err := os.Stat(m.Source)
+	info, err := project.Stat(m.Source)
 	missing := errors.Is(err, fs.ErrNotExist)
 	isFile := err == nil && !info.IsDir()
 	root := c.writtenRoot(m.Source)
@@ -39,6 +38,8 @@ func (c *container) mountLocal(m mount) {
 	case missing && (m.Bind != nil && !bool(m.Bind.CreateHostPath) || fileName().MatchString(m.Source) && path.Ext(m.Target) != "" ||
 		path.Base(short) == "Caddyfile"):
 		c.reject(m.at, "%s does not exist; create the file, or a directory", short)
+	case err != nil && !missing && (root == "" || fileName().MatchString(m.Source)): // Only a directory's mount is known without reading.
+		c.reject(m.at, "cannot read %s: %v; make it readable, or mount an absolute path of a node", short, err)
 	case root != "" && (!isFile || stateFile().MatchString(m.Source)):
 		c.mountUpload(m, root)
 	case missing:
@@ -72,15 +73,20 @@ func (c *container) mountUpload(m mount, root string) {
 	short := c.project.Local[root]
 	volume := Volume{Claim: hashedName("bind-"+sanitize(short), short)}
 	subPath := filepath.ToSlash(strings.TrimPrefix(m.Source, root))
-	if info, err := os.Stat(root); err == nil {
+	info, err := project.Stat(root)
+	missing := errors.Is(err, fs.ErrNotExist)
+	if !missing { // `up` reports a path that it cannot read, because it knows whether the PVC needs the files.
 		volume.Upload = root
-		if !info.IsDir() {
-			subPath = info.Name()
-		}
-		if c.claims[volume.Claim] == nil {
-			c.warn(m.at,
-				"%s is copied to the PVC %s only once; a mount with :ro and at most 1 MiB follows your changes", short, volume.Claim)
-		}
+	}
+	if err == nil && !info.IsDir() {
+		subPath = info.Name()
+	}
+	switch {
+	case c.claims[volume.Claim] != nil:
+	case missing:
+		c.warn(m.at, "%s does not exist, and is not created; the service's files go to the PVC %s", short, volume.Claim)
+	default:
+		c.warn(m.at, "%s is copied to the PVC %s only once; a mount with :ro and at most 1 MiB follows your changes", short, volume.Claim)
 	}
 	claim := c.mountClaim(m, volume, m.Extensions, m.at, subPath)
 	claim.object.Annotations[AnnotationMount] = MountBind

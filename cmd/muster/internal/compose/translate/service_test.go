@@ -91,7 +91,7 @@ func TestMounts(t *testing.T) {
 			Deployment readOnly:true},{mountPath:/html/a.conf`,
 		`volumes: ["./large:/a:ro"]`:                                                      "volumes shop/large Group\nwarnings only once",
 		`volumes: ["./app.db:/app.db"]`:                                                   "volumes shop/app.db Group\nDeployment subPath:app.db",
-		`volumes: ["./conf.d:/etc/conf.d"]`:                                               "volumes Upload: Group",
+		`volumes: ["./conf.d:/etc/conf.d"]`:                                               "volumes Upload: Group\nwarnings is not created",
 		`volumes: ["./a.conf:/a.conf"]`:                                                   "error ./a.conf does not exist",
 		`volumes: ["/srv:/srv"]`:                                                          "error /srv is on one machine",
 		`volumes: ["/etc/localtime:/etc/localtime"]`:                                      "Deployment hostPath",
