@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/status"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/restart"
 )
 
@@ -60,6 +61,11 @@ func (r *containers) start(ctx context.Context, pod *corev1.Pod, s plan.Start, f
 	}
 	if err != nil {
 		return 0, err
+	}
+	if imagevolume.Inspects(c) {
+		r.configs.Inspect(c.Name, img)
+		r.waits[c.Name] = waiting{Reason: imagevolume.ReasonInspected, Message: "The image is on the node. This container does not start."}
+		return 0, nil
 	}
 	defer r.configs.ReleaseBinds()
 	cfg, err := r.configs.Container(ctx, pod, containerconfig.Instance{

@@ -69,6 +69,9 @@ func (w *worker) pass(ctx context.Context, pod *corev1.Pod, gone bool) (again ti
 	if !gone && !podstate.Terminal(pod) {
 		w.state.FindMissing(&pod.Spec, w.reported(pod))
 	}
+	if err := w.configs.AdoptImageVolumes(ctx, pod); err != nil {
+		return 0, false, err
+	}
 	if !gone && pod.DeletionTimestamp != nil {
 		w.sleeper.ObserveDeletion()
 	}

@@ -35,6 +35,9 @@ func (w *worker) terminate(ctx context.Context, pod *corev1.Pod, grace time.Dura
 	if err := w.state.Refresh(ctx); err != nil {
 		return err
 	}
+	if err := w.configs.SaveImageVolumes(ctx, pod); err != nil {
+		return err
+	}
 	w.recordStop()
 	w.status.Initialized, w.status.Stopped = w.observe(pod).Actions().Initialized, true
 	releaseErr := w.releaseDevices(ctx, pod)
@@ -61,6 +64,10 @@ func (w *worker) remove(ctx context.Context, pod *corev1.Pod) error {
 	}
 	if err := w.state.Refresh(ctx); err != nil {
 		return err
+	}
+	_ = w.configs.SaveImageVolumes(ctx, pod) // A forced deletion does not wait. An event reports the error.
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
 	w.recordStop()
 	// A broken CSI driver must not hold the devices, nor a broken DRA driver the volumes.
@@ -158,6 +165,10 @@ func (w *worker) finish(ctx context.Context, pod *corev1.Pod, grace time.Duratio
 	}
 	if err := w.state.Refresh(ctx); err != nil {
 		return err
+	}
+	_ = w.configs.SaveImageVolumes(ctx, pod) // An eviction does not wait. An event reports the error.
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
 	w.recordStop()
 	releaseErr := w.releaseDevices(ctx, pod)

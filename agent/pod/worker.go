@@ -107,7 +107,8 @@ func newWorker(m *Manager, uid, name string) *worker {
 	w.status = &status.Reporter{
 		Scope: scope, Writer: status.NewWriter(cfg.API, scope.Log), Resizer: w.resizer, Ledger: m.ledger,
 		Devices: cfg.Devices, RuntimeName: cfg.RuntimeName, NodeReady: cfg.NodeReady,
-		OnRunning: func() { cfg.Metrics.start(time.Since(arrived)) },
+		ImageVolumes: w.configs.TemporaryVolumes,
+		OnRunning:    func() { cfg.Metrics.start(time.Since(arrived)) },
 	}
 	return w
 }

@@ -33,6 +33,8 @@ type Volumes interface {
 	Groups(podUID string) []int64
 	// Size returns the size in bytes of a mounted local volume, and 0 for other volumes.
 	Size(podUID, volume string) int64
+	// Mount returns the host path of a volume, and mounts the volume if necessary.
+	Mount(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) (path string, err error)
 }
 
 // Builder builds the configurations of one pod. The node's settings are those of pod.Config.
@@ -49,6 +51,9 @@ type Builder struct {
 	Capacity                          corev1.ResourceList
 	CgroupParent, BindDir, SeccompDir string
 	SELinux                           bool
+
+	// temporary has the directories of the VOLUMEs of each container's latest instance, by container and path.
+	temporary map[string]map[string]string
 }
 
 // Instance is a container that is about to start.

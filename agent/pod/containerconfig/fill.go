@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
-	"strconv"
 
-	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
@@ -18,8 +15,9 @@ import (
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
-// Images is the part of a container runtime that mounts images.
+// Images is the part of a container runtime that reads and mounts images.
 type Images interface {
+	Image(ctx context.Context, ref string) (runtime.Image, error)
 	MountImage(ctx context.Context, ref, target string) error
 	UnmountImage(ctx context.Context, target string) error
 }
@@ -29,6 +27,13 @@ func (b *Builder) fill(ctx context.Context, pod *corev1.Pod, in Instance, volume
 	if in.Attempt > 0 || in.Resumes {
 		return nil
 	}
+	if err := b.Filler.Fill(ctx, b.fillRequest(pod, in, volume, mount, image)); err != nil {
+		return fmt.Errorf("fill volume %q with the image's files at %s: %w", volume, mount.Container, err)
+	}
+	return nil
+}
+
+func (b *Builder) fillRequest(pod *corev1.Pod, in Instance, volume string, mount runtime.Mount, image imagefill.Image) imagefill.Request {
 	r := imagefill.Request{Dir: mount.Host, Path: mount.Container, Size: b.Volumes.Size(b.UID, volume), Image: image}
 	if sc := pod.Spec.SecurityContext; sc != nil {
 		r.FSGroup = sc.FSGroup
@@ -36,23 +41,7 @@ func (b *Builder) fill(ctx context.Context, pod *corev1.Pod, in Instance, volume
 	if sc := in.Container.SecurityContext; sc != nil {
 		r.NoPrivileges = !ptr.Deref(sc.AllowPrivilegeEscalation, true)
 	}
-	if err := b.Filler.Fill(ctx, r); err != nil {
-		return fmt.Errorf("fill volume %q with the image's files at %s: %w", volume, mount.Container, err)
-	}
-	return nil
-}
-
-// imageMount returns a private directory with the files of a VOLUME of the image. A container that wakes keeps its directory.
-func (b *Builder) imageMount(ctx context.Context, in Instance, index int, path string, image imagefill.Image) (runtime.Mount, error) {
-	mount := runtime.Mount{Host: filepath.Join(b.ImageVolumesDir(in.Container.Name, in.Attempt), strconv.Itoa(index)), Container: path}
-	if in.KeepsImageVolumes {
-		// Agents before feature level 4 copied the files with their owners in the user namespace's range.
-		var st unix.Stat_t
-		mount.Shifted = unix.Stat(mount.Host, &st) == nil && st.Uid > math.MaxUint16
-	} else if err := imagefill.Replace(ctx, mount.Host, image, path); err != nil {
-		return mount, fmt.Errorf("copy the image's files at %s: %w", path, err)
-	}
-	return mount, nil
+	return r
 }
 
 // imageRoot is where the image is mounted. Its parent exists for as long as the runtime may have a view of the image.

@@ -60,18 +60,11 @@ func (b *Builder) mounts(ctx context.Context, pod *corev1.Pod, in Instance, opti
 		return nil, err
 	}
 	out = append(out, message)
-	taken[message.Container] = true
-	for i, path := range in.Image.Volumes {
-		path = filepath.Join("/", path)
-		if taken[path] {
-			continue
-		}
-		mount, err := b.imageMount(ctx, in, i, path, image)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, mount)
+	temporary, err := b.imageMounts(ctx, pod, in, out, image)
+	if err != nil {
+		return nil, err
 	}
+	out = append(out, temporary...)
 	slices.SortStableFunc(out, func(a, b runtime.Mount) int { return depth(a.Container) - depth(b.Container) })
 	return out, makeMountPoints(pod, c, out)
 }

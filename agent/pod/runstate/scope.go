@@ -26,6 +26,11 @@ func (s Scope) MessagePath(container string, attempt int) string {
 	return filepath.Join(s.Dir, "messages", container, strconv.Itoa(attempt))
 }
 
+// KeptImageVolumesDir returns the directory of the image's VOLUMEs that all instances of a container use.
+func (s Scope) KeptImageVolumesDir(container string) string {
+	return filepath.Join(s.Dir, "image-volumes", container, "kept")
+}
+
 // ImageVolumesDir returns the directory of the image's VOLUMEs for a container instance.
 func (s Scope) ImageVolumesDir(container string, attempt int) string {
 	return filepath.Join(s.Dir, "image-volumes", container, strconv.Itoa(attempt))

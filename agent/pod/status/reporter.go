@@ -26,6 +26,8 @@ type Reporter struct {
 	Devices     []device.Provider
 	RuntimeName string
 	NodeReady   func() bool
+	// ImageVolumes returns the temporary directories of a container's VOLUMEs.
+	ImageVolumes func(container string) []corev1.VolumeMountStatus
 	// OnRunning is called when the phase changes from Pending to Running.
 	OnRunning func()
 
@@ -92,6 +94,9 @@ func (o *observation) status() corev1.PodStatus {
 	}
 	s.InitContainerStatuses = o.containers(o.Pod.Spec.InitContainers, s.InitContainerStatuses, true)
 	s.ContainerStatuses = o.containers(o.Pod.Spec.Containers, s.ContainerStatuses, false)
+	for i, c := range s.ContainerStatuses {
+		s.ContainerStatuses[i].VolumeMounts = o.ImageVolumes(c.Name)
+	}
 	s.EphemeralContainerStatuses = o.ephemeralStatuses(s.EphemeralContainerStatuses)
 	s.Phase = phase(&o.Pod.Spec, s)
 	if o.Sleep.Record != nil {

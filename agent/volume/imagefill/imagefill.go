@@ -1,4 +1,5 @@
-// Package imagefill copies an image's files into an empty volume, as Docker does.
+// Package imagefill copies an image's files into an empty volume, as Docker does. It also moves the temporary directory
+// of an image's VOLUME into a volume.
 //
 // The files are copied into a staging directory inside the volume, so that they count against its quota. One rename
 // commits the copy, and its entries are then moved up. The next fill discards an uncommitted copy, and completes a
@@ -79,7 +80,16 @@ type volume struct {
 
 // Fill fills r.Dir if it is an empty directory, and completes an interrupted fill.
 func (f *Filler) Fill(ctx context.Context, r Request) error {
-	dir, err := os.OpenFile(r.Dir, unix.O_RDONLY|unix.O_DIRECTORY, 0)
+	err := f.use(ctx, r.Dir, func(v volume) error { return v.fillIfEmpty(ctx, r) })
+	if errors.Is(err, os.ErrPermission) || errors.Is(err, errors.ErrUnsupported) { // NFS with root_squash is the usual cause.
+		err = fmt.Errorf("%w: to leave the volume empty, set nocopy in the Compose file, or remove the path from fillVolumes", err)
+	}
+	return err
+}
+
+// use locks a directory, finishes what a crash has left in it, and calls do.
+func (f *Filler) use(ctx context.Context, path string, do func(volume) error) error {
+	dir, err := os.OpenFile(path, unix.O_RDONLY|unix.O_DIRECTORY, 0)
 	if errors.Is(err, unix.ENOTDIR) { // The subPath is a file.
 		return nil
 	}
@@ -104,17 +114,14 @@ func (f *Filler) Fill(ctx context.Context, r Request) error {
 	if err := v.complete(); err != nil {
 		return err
 	}
-	if empty, err := v.isEmpty(); !empty {
-		return err
-	}
-	err = v.fill(ctx, r)
-	if errors.Is(err, os.ErrPermission) || errors.Is(err, errors.ErrUnsupported) { // NFS with root_squash is the usual cause.
-		err = fmt.Errorf("%w: to leave the volume empty, set nocopy in the Compose file, or remove the path from fillVolumes", err)
-	}
+	err = do(v)
 	return errors.Join(err, v.remove(v.staging))
 }
 
-func (v volume) fill(ctx context.Context, r Request) error {
+func (v volume) fillIfEmpty(ctx context.Context, r Request) error {
+	if empty, err := v.isEmpty(); !empty {
+		return err
+	}
 	source, err := r.Image.directory(r.Path)
 	if err != nil {
 		return err
@@ -130,15 +137,20 @@ func (v volume) fill(ctx context.Context, r Request) error {
 	if err := v.stage(ctx, source, r); err != nil {
 		return err
 	}
-	// A running container or another node may have written files meanwhile.
+	_, err = v.commit()
+	return err
+}
+
+// commit moves the staged copy into place, unless a running container or another node has written files meanwhile.
+func (v volume) commit() (done bool, err error) {
 	empty, err := v.isEmpty()
 	if err == nil && empty {
 		err = os.NewSyscallError("commit the copy", unix.Renameat(v.fd(), v.staging, v.fd(), committed))
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = v.complete()
 	}
-	return v.complete()
+	return empty && err == nil, err
 }
 
 func (v volume) fd() int { return int(v.Fd()) }

@@ -13,6 +13,7 @@ func internalKeys() []Key {
 		written(Annotation, "muster.io/rollout-traffic", slice, "How a rollout divides requests"),
 		written(Annotation, "muster.io/restart-state", pod, "The pod's configuration is outdated"),
 		written(Annotation, "muster.io/replaces", pod, "The pod on an unreachable node that this pod replaces"),
+		written(Annotation, "muster.io/image-volume-handover", pod, "The PVCs that get the files of the pod's `VOLUME` paths when it stops"),
 		written(Label, "muster.io/may-sleep", slice, "The pods can sleep"),
 
 		written(Annotation, "muster.io/path", volume, "The volume's directory"),

@@ -1,0 +1,112 @@
+// Package imagevolume has what agents and clients agree on about the paths that an image declares as VOLUME.
+//
+// A VOLUME that lies in a writable PVC, host path or NFS volume is a part of that volume. Any other VOLUME without a
+// mount gets a temporary directory, which ends with its pod at the latest.
+package imagevolume
+
+import (
+	"encoding/json"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/poddata"
+)
+
+const (
+	// InspectCommand is the command of a container that only asks for its image. The agent pulls the image, reports its
+	// VOLUMEs as temporary, and leaves the container waiting with ReasonInspected. Other nodes pull the image too, and
+	// then fail to start the command.
+	InspectCommand  = "/muster.io/inspect-image"
+	ReasonInspected = "ImageInspected"
+
+	// StatusName is the name of a temporary directory in the volumeMounts of a container's status. It is not a valid
+	// name for a pod's volume.
+	StatusName = ".image-volume"
+
+	// HandoverAnnotation on a pod is a JSON list of Handovers.
+	HandoverAnnotation = "muster.io/image-volume-handover"
+)
+
+// Inspects reports whether a container has InspectCommand.
+func Inspects(c *corev1.Container) bool { return len(c.Command) == 1 && c.Command[0] == InspectCommand }
+
+// Temporary returns the paths of the VOLUMEs that a container has in temporary directories.
+func Temporary(status *corev1.ContainerStatus) (paths []string) {
+	for _, m := range status.VolumeMounts {
+		if m.Name == StatusName {
+			paths = append(paths, m.MountPath)
+		}
+	}
+	return paths
+}
+
+// Place is where storage that outlives the pod has a container's path.
+type Place struct {
+	poddata.Location
+	Mount *corev1.VolumeMount
+	// Below is the path relative to the mount, or "" for the mount itself.
+	Below string
+}
+
+// Locate returns the place of an absolute, clean path. It returns false unless the container's innermost mount that
+// contains the path is writable and outlives the pod.
+func Locate(spec *corev1.PodSpec, c *corev1.Container, target string) (Place, bool) {
+	var place Place
+	for i, m := range c.VolumeMounts {
+		below, ok := Within(path.Join("/", m.MountPath), target)
+		if ok && (place.Mount == nil || len(below) < len(place.Below)) {
+			place.Mount, place.Below = &c.VolumeMounts[i], below
+		}
+	}
+	if place.Mount == nil || place.Mount.ReadOnly {
+		return Place{}, false
+	}
+	locations := poddata.Of(spec)
+	i := slices.IndexFunc(locations, func(l poddata.Location) bool { return l.Volume == place.Mount.Name && l.Writable })
+	if i < 0 {
+		return Place{}, false
+	}
+	place.Location = locations[i]
+	return place, true
+}
+
+// Within returns target relative to dir, or "" if they are equal, and whether dir contains target. Both are absolute and clean.
+func Within(dir, target string) (below string, ok bool) {
+	if dir == target {
+		return "", true
+	}
+	return strings.CutPrefix(target, strings.TrimSuffix(dir, "/")+"/")
+}
+
+// Handover asks the agent to move a temporary directory into a PVC when the pod has stopped. The PVC has a local volume
+// on the pod's node.
+type Handover struct {
+	Container string `json:"container"`
+	// Path is the VOLUME.
+	Path string `json:"path"`
+	// Claim is the name of the PVC, and SubPath the directory in it, or "" for its root.
+	Claim   string `json:"claim"`
+	SubPath string `json:"subPath,omitempty"`
+}
+
+// Handovers returns the value of a pod's HandoverAnnotation.
+func Handovers(pod *corev1.Pod) (handovers []Handover, err error) {
+	text, ok := pod.Annotations[HandoverAnnotation]
+	if !ok {
+		return nil, nil
+	}
+	if err := json.Unmarshal([]byte(text), &handovers); err != nil {
+		return nil, fmt.Errorf("read the annotation %s: %w", HandoverAnnotation, err)
+	}
+	for _, h := range handovers {
+		if h.Claim == "" || h.SubPath != "" && !filepath.IsLocal(h.SubPath) {
+			return nil, fmt.Errorf("the annotation %s needs the name of a PVC, and a subPath within that PVC", HandoverAnnotation)
+		}
+	}
+	return handovers, nil
+}
