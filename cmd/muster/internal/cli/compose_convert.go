@@ -23,8 +23,8 @@ func newComposeConvert() *cobra.Command {
 		Long: `Print the Kubernetes objects of a Compose project, including its Secrets. The command needs
 no cluster. With --quiet, it only checks the project.
 
-Unlike up, applying the objects builds no images, copies no files into volumes, and
-ignores depends_on.`,
+Unlike up, applying the objects builds no images, creates no PVC for an image's VOLUME,
+copies no files into volumes, and ignores depends_on.`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			file, err := f.load(c, nil)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,6 +41,8 @@ type cluster struct {
 	dir  string
 	// output has the output of the last command.
 	output strings.Builder
+	// outdated is true while the node cannot read images.
+	outdated atomic.Bool
 
 	mu sync.Mutex
 	// events has "+SERVICE" for each pod that was created, and "-SERVICE" for each that has terminated.
@@ -87,7 +90,7 @@ func ownedBy(owner sdk.Object, kind string) []metav1.OwnerReference {
 }
 
 func (c *cluster) reconcile(ctx context.Context) {
-	pods, wanted := list[*corev1.Pod](ctx, c), map[types.UID]bool{}
+	pods, wanted := c.inspect(ctx, list[*corev1.Pod](ctx, c)), map[types.UID]bool{}
 	ensure := func(owner sdk.Object, kind string, template corev1.PodTemplateSpec) {
 		wanted[owner.GetUID()] = true
 		if !slices.ContainsFunc(pods, func(p *corev1.Pod) bool { return metav1.IsControlledBy(p, owner) }) {
@@ -181,6 +184,7 @@ func behaviour(pod *corev1.Pod, age time.Duration) corev1.PodStatus {
 	case image == "huge":
 		status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: "False", Message: "Insufficient memory"}}
 	}
+	c.VolumeMounts = temporaryVolumes(&pod.Spec, &pod.Spec.Containers[0])
 	status.ContainerStatuses = []corev1.ContainerStatus{c}
 	return status
 }

@@ -65,6 +65,9 @@ func (s *supplier) supply(ctx context.Context, u *unit, of service) (err error) 
 		switch err := s.pull(ctx, u, of); {
 		case err == nil:
 			return nil
+		case s.Pull && errors.Is(err, image.ErrDenied):
+			return fmt.Errorf("service %s: %w: change the image's tag instead of using --pull, or have an administrator "+
+				"bind you to a ClusterRole with nonResourceURLs [/v2/*] and verbs [get]", of.Name, err)
 		case s.Pull && !isBuilt:
 			return fmt.Errorf("service %s: %w: log in with `docker login`, or change the image's tag instead of using --pull", of.Name, err)
 		case !isBuilt:
@@ -101,11 +104,12 @@ func (s *supplier) pull(ctx context.Context, u *unit, of service) error {
 	return nil
 }
 
-// resolve looks a tag up as a node does: in the built-in registry, and then in the image's own.
+// resolve looks a tag up as a node does: in the built-in registry, and then in the image's own. Only the built-in
+// registry can say that it lacks the tag, because anyone may own the same name in a public registry.
 func (s *supplier) resolve(ctx context.Context, tag string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
-	if digest, err := image.Digest(ctx, s.targets, tag); digest != "" || err != nil && !errors.Is(err, image.ErrDenied) {
+	if digest, err := image.Digest(ctx, s.targets, tag); digest != "" || err != nil {
 		return digest, err
 	}
 	reference, err := name.ParseReference(tag)

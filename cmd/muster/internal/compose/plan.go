@@ -76,6 +76,10 @@ func (d *deployment) translateOptions() translate.Options {
 	for name, image := range d.remembered.Images {
 		options.Images[name] = image.Reference
 	}
+	options.ReadsImages, options.ImageVolumes = true, d.remembered.Volumes
+	for _, claim := range d.claims(d.before) {
+		options.Claims = append(options.Claims, claim.Name)
+	}
 	return options
 }
 

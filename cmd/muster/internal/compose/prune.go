@@ -34,7 +34,7 @@ func (c *Client) unneeded(s snapshot, updated []string, wanted func(sdk.Object) 
 	var references strings.Builder
 	for _, o := range all[sdk.Object](s) {
 		k := keyOf(o)
-		prunable := templateOf(o) == nil && k.kind != claimKind && k.kind != "Pod" && k != c.recordKey()
+		prunable := templateOf(o) == nil && k.kind != claimKind && (k.kind != "Pod" || isInspection(o)) && k != c.recordKey()
 		if prunable && c.owns(o) && !wanted(o) && !untouched[serviceLabel(o)] && len(o.GetOwnerReferences()) == 0 {
 			objects = append(objects, o)
 		} else {

@@ -26,6 +26,10 @@ type record struct {
 	Node    string   `json:"node,omitempty"`
 	// Images has the images that were built or pulled, by their names in the Compose file.
 	Images map[string]pinned `json:"images,omitempty"`
+	// Volumes has the VOLUMEs of the images that were read, in the order of the services' first deployment.
+	Volumes []translate.ImageVolumes `json:"imageVolumes,omitempty"`
+	// Checked has a hash of the pod template whose images were last pulled and read, by service.
+	Checked map[string]string `json:"checked,omitempty"`
 }
 
 // pinned is an image with a digest. Created is set if the image was built.
@@ -37,7 +41,7 @@ type pinned struct {
 func (c *Client) recordKey() key { return key{"ConfigMap", "compose-" + translate.Name(c.Project)} }
 
 func (c *Client) record(s snapshot) (record, error) {
-	r := record{Images: map[string]pinned{}}
+	r := record{Images: map[string]pinned{}, Checked: map[string]string{}}
 	stored, ok := s[c.recordKey()].(*corev1.ConfigMap)
 	if !ok || !c.owns(stored) {
 		return r, nil

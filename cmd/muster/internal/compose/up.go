@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -85,31 +86,37 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.prepare(ctx); err != nil {
 		return unchanged(err)
 	}
-	for _, warning := range d.plan.Warnings {
-		d.warn("%s", warning)
-	}
+	d.printWarnings(nil)
 	for _, u := range d.strays {
 		d.warn("service %s is no longer in the Compose file, but keeps running: remove it with --remove-orphans", u.name())
 	}
-	d.warnOfAbandonedVolumes()
 	undecided := d.planVolumes(ctx)
 	results, rejected := d.dryRun(ctx)
 	if err := unchanged(d.checkOwners(), d.checkRenames(), d.checkPorts(ctx), rejected, undecided); err != nil {
 		return err
 	}
 	if d.DryRun {
+		d.warnOfAbandonedVolumes()
 		return d.printDiff(results)
 	}
 	if err := d.provideImages(ctx); err != nil {
 		return err
 	}
-	if err := d.translate(); err != nil {
-		return err
+	if err := d.readImages(ctx); err != nil {
+		return unchanged(err)
 	}
+	d.warnOfAbandonedVolumes()
+	handovers := d.planHandovers()
 	if err := d.applyObjects(ctx); err != nil {
 		return err
 	}
-	if err := d.fillVolumes(ctx); err != nil || d.NoStart {
+	if err := d.requestHandovers(ctx, handovers); err != nil {
+		return err
+	}
+	if err := d.fillVolumes(ctx); err != nil {
+		return err
+	}
+	if err := d.provisionHandovers(ctx, handovers); err != nil || d.NoStart {
 		return err
 	}
 	updated, err := d.startUnits(ctx)
@@ -119,6 +126,15 @@ func (d *deployment) run(ctx context.Context) error {
 	return d.printAddresses(ctx)
 }
 
+// printWarnings prints the warnings of the plan that are not among the printed ones.
+func (d *deployment) printWarnings(printed []string) {
+	for _, warning := range d.plan.Warnings {
+		if !slices.Contains(printed, warning) {
+			d.warn("%s", warning)
+		}
+	}
+}
+
 // objectSteps returns the writes that precede the workloads.
 func (d *deployment) objectSteps() ([]step, error) {
 	names := map[string]bool{}
@@ -126,6 +142,8 @@ func (d *deployment) objectSteps() ([]step, error) {
 		names[builder.ImageName(d.file.Project, s)] = true
 	}
 	maps.DeleteFunc(d.remembered.Images, func(name string, _ pinned) bool { return !names[name] })
+	maps.DeleteFunc(d.remembered.Checked, func(service, _ string) bool { return !d.file.Declares(service) })
+	d.remembered.Volumes = slices.DeleteFunc(d.remembered.Volumes, func(v translate.ImageVolumes) bool { return !d.file.Declares(v.Service) })
 	record, err := newManifest(d.recordManifest(d.remembered))
 	if err != nil {
 		return nil, err
@@ -144,12 +162,16 @@ func (d *deployment) namespace() *corev1.Namespace {
 	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: d.Namespace}}
 }
 
-func (d *deployment) applyObjects(ctx context.Context) error {
-	if d.newNamespace {
-		if _, err := sdk.Create(ctx, d.API, d.namespace()); ignore(err, apierrors.IsAlreadyExists) != nil {
-			return err
-		}
+func (d *deployment) createNamespace(ctx context.Context) error {
+	if !d.newNamespace {
+		return nil
 	}
+	d.newNamespace = false
+	_, err := sdk.Create(ctx, d.API, d.namespace())
+	return ignore(err, apierrors.IsAlreadyExists)
+}
+
+func (d *deployment) applyObjects(ctx context.Context) error {
 	if err := d.stop(ctx, d.view, d.orphans, nil); err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func (t *translator) mountsOf(s *service, spec *types.ContainerSpec, at project.
 	}
 	var inherited []mount
 	if spec != &s.ContainerSpec { // A pre_start hook has the service's volumes.
-		inherited = t.mountsOf(s, &s.ContainerSpec, s.at)
+		inherited = append(t.mountsOf(s, &s.ContainerSpec, s.at), t.imageMounts(s)...)
 	} else {
 		inherited = t.volumesFrom(s)
 	}
@@ -49,9 +49,10 @@ func (t *translator) volumesFrom(s *service) (mounts []mount) {
 			continue
 		}
 		shared := t.mountsOf(other, &other.ContainerSpec, other.at)
-		if len(shared) == 0 {
-			t.warn(at, "volumes_from does not include the image's VOLUME paths; list them in the volumes of %s", name)
+		if len(shared) == 0 && !t.options.ReadsImages {
+			t.warn(at, "only up reads the image's VOLUME paths; list them in the volumes of %s", name)
 		}
+		shared = append(shared, t.imageMounts(other)...)
 		for _, m := range shared {
 			if m.ReadOnly = m.ReadOnly || mode == "ro"; m.Type != types.VolumeTypeTmpfs {
 				mounts = append(mounts, m)
@@ -96,6 +97,7 @@ func (c *container) mountAll() {
 	for _, ref := range c.spec.Configs {
 		c.mountObject("configs", "/", types.FileReferenceConfig(ref), types.FileObjectConfig(c.project.Configs[ref.Source]))
 	}
+	c.mountImageVolumes()
 	c.allowNestedMounts()
 }
 
@@ -146,14 +148,6 @@ func (c *container) noteWrites(m mount, claim *claim) {
 func program(image string) string {
 	name := path.Base(image)
 	return name[:strings.IndexAny(name+":", ":@")]
-}
-
-// warnOfTemporaryData reports a database that relies on its image's VOLUME, which Docker passes on to a new container.
-func (c *container) warnOfTemporaryData() {
-	isServer := slices.Contains([]string{"postgres", "postgis", "mysql", "mariadb", "mongo"}, program(c.spec.Image)) && !c.pod.isJob
-	if isServer && len(c.pod.writes)+len(c.spec.Tmpfs) == 0 {
-		c.warn(c.at.At("image"), "the database has no volume, so an update or a restart loses its data; add one to volumes")
-	}
 }
 
 func memory(limit types.UnitBytes) corev1.VolumeSource {

@@ -40,6 +40,18 @@ type Options struct {
 	NodeIP string
 	// Images has the references with digests of the built and pulled images, by their names in the project.
 	Images map[string]string
+	// ReadsImages is true if the caller reads the images, and then translates with ImageVolumes.
+	ReadsImages bool
+	// ImageVolumes lists the services in the order of their first deployment.
+	ImageVolumes []ImageVolumes
+	// Claims are the PVCs that exist.
+	Claims []string
+}
+
+// ImageVolumes has the absolute paths that a service's image declares as VOLUME.
+type ImageVolumes struct {
+	Service string   `json:"service"`
+	Paths   []string `json:"paths,omitempty"`
 }
 
 // Plan is a translated project. Its objects have no status, and their order is stable.

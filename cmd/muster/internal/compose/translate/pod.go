@@ -135,7 +135,7 @@ func (t *translator) buildPod(p *pod) {
 		c.setHealthcheck()
 		c.setLifecycle()
 		c.publishPorts()
-		c.warnOfTemporaryData()
+		c.warnOfUnreadImage()
 		p.Spec.Containers = append(p.Spec.Containers, c.finish())
 		t.addService(s)
 		t.place(s)

@@ -77,8 +77,7 @@ func (c *container) mountVolume(m mount) {
 		if c.service.GetScale() > 1 {
 			c.warn(m.at, "the replicas share the anonymous volume at %s; use tmpfs for a directory of each replica", m.Target)
 		}
-		name := hashedName(m.owner.Name+"-"+path.Base(m.Target), m.owner.Name, m.Target)
-		claim := c.mountClaim(m, Volume{Claim: name}, m.Extensions, m.at, options.Subpath)
+		claim := c.mountClaim(m, Volume{Claim: anonymousClaim(m.owner, m.Target)}, m.Extensions, m.at, options.Subpath)
 		claim.object.Annotations[AnnotationMount] = MountAnonymous
 	case cmp.Or(declared.Driver, "local") != "local":
 		c.reject(at.At("driver"),
@@ -108,6 +107,10 @@ func (c *container) mountVolume(m mount) {
 	if !options.NoCopy {
 		c.docker.FillVolumes = append(c.docker.FillVolumes, m.Target)
 	}
+}
+
+func anonymousClaim(owner *service, target string) string {
+	return hashedName(owner.Name+"-"+path.Base(target), owner.Name, target)
 }
 
 func (c *container) mountNamed(m mount, declared types.VolumeConfig, subPath string) {

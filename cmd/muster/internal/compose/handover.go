@@ -1,0 +1,145 @@
+package compose
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/model/imagevolume"
+	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/poddata"
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/sdk"
+)
+
+// handover has the temporary directories of a running pod that its agent moves into new PVCs when the pod stops.
+type handover struct {
+	unit  *unit
+	pod   *corev1.Pod
+	moves []imagevolume.Handover
+}
+
+// planHandovers finds the pods that have a VOLUME in a temporary directory, for which the plan has a lasting place.
+// Their workloads are removed before they are applied, so that the data is in its place before a new pod starts.
+func (d *deployment) planHandovers() (handovers []handover) {
+	for _, u := range d.units {
+		pods := slices.DeleteFunc(d.livePods(u), func(pod *corev1.Pod) bool { return !hasTemporaryVolumes(pod) })
+		if len(pods) == 0 {
+			continue
+		}
+		h, replaces := handover{unit: u, pod: pods[0]}, false
+		for _, of := range u.services {
+			for _, target := range imagevolume.Temporary(statusOf(h.pod, of.Container)) {
+				replaces = d.planMove(&h, of, target) || replaces
+			}
+		}
+		if len(h.moves) > 0 {
+			handovers = append(handovers, h)
+			d.placeOnNodeOf(h)
+		}
+		if live := d.view.now()[keyOf(u.workload)]; replaces && live != nil {
+			u.predecessors = append(u.predecessors, &unit{workload: live, services: u.services})
+		}
+	}
+	return handovers
+}
+
+func hasTemporaryVolumes(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return len(imagevolume.Temporary(&c)) > 0 })
+}
+
+// planMove reports whether the files of a VOLUME get a lasting place when the pod stops.
+func (d *deployment) planMove(h *handover, of service, target string) bool {
+	planned := &templateOf(h.unit.workload).Spec
+	to, lasts := imagevolume.Locate(planned, containerIn(planned, of.Container), target)
+	if !lasts {
+		return false
+	}
+	move := imagevolume.Handover{Container: of.Container, Path: target, Claim: to.Name, SubPath: path.Join(to.Mount.SubPath, to.Below)}
+	from, hides := imagevolume.Locate(&h.pod.Spec, containerIn(&h.pod.Spec, of.Container), target)
+	requested, _ := imagevolume.Handovers(h.pod) // An interrupted `up` may have provisioned the PVC.
+	isNew := blank(claimIn(d.before, to.Name)) && d.fills[to.Name] == nil || slices.Contains(requested, move)
+	switch {
+	case hides && from.Overlaps(to.Location): // The agent needs no request.
+	case to.Kind == poddata.Claim && isNew:
+		h.moves = append(h.moves, move)
+	case !hides:
+		d.warn("service %s: the files at %s in pod %s are not copied, because the new mount has other data", of.Name, target, h.pod.Name)
+		return false
+	}
+	d.report(of.Name, "keeping the files of the image's VOLUME "+target)
+	return true
+}
+
+// placeOnNodeOf keeps the first data of the other volumes of the pod on the node of the handover.
+func (d *deployment) placeOnNodeOf(h handover) {
+	for _, move := range h.moves {
+		target := slices.IndexFunc(d.plan.Volumes, func(v translate.Volume) bool { return v.Claim == move.Claim })
+		for i, v := range d.plan.Volumes {
+			if v.Group == d.plan.Volumes[target].Group && v.Node == "" {
+				d.plan.Volumes[i].Node = h.pod.Spec.NodeName
+			}
+		}
+	}
+}
+
+// requestHandovers annotates the pods before their PVCs are bound, so that a repeated `up` recognizes those PVCs.
+func (d *deployment) requestHandovers(ctx context.Context, handovers []handover) error {
+	var steps []step
+	for _, h := range handovers {
+		annotations := map[string]any{imagevolume.HandoverAnnotation: toJSON(h.moves)}
+		patch := toJSON(map[string]any{"metadata": map[string]any{"annotations": annotations}})
+		op := sdk.PatchOp[*corev1.Pod](d.Namespace, h.pod.Name, "", types.MergePatchType, []byte(patch))
+		steps = append(steps, step{subject: keyOf(h.pod).String(), ops: []sdk.Operation{op}})
+	}
+	return d.commit(ctx, steps)
+}
+
+// provisionHandovers gives each PVC a local volume on its pod's node, or fails while the pod still runs.
+func (d *deployment) provisionHandovers(ctx context.Context, handovers []handover) error {
+	for _, h := range handovers {
+		for _, move := range h.moves {
+			placed, err := d.provisionOn(ctx, move.Claim, access.HostLabel(h.pod.Spec.NodeName))
+			if err != nil {
+				return err
+			}
+			if !placed {
+				return fmt.Errorf("service %s keeps running, because its files at %s are only on node %s, and PVC %s got no local volume there\n"+
+					"to keep the files, uncordon the node or free up its disk (`kubectl describe pvc -n %s %[4]s` has the cause), and repeat the command\n"+
+					"if the PVC has another StorageClass, delete the PVC, and list %[2]s in the service's volumes with x-muster.storage_class: %[6]s\n"+
+					"to discard the files, run `muster compose down %[1]s`, and repeat the command",
+					h.unit.name(), move.Path, h.pod.Spec.NodeName, move.Claim, d.Namespace, volumebinding.LocalClass)
+			}
+		}
+	}
+	return nil
+}
+
+// provisionOn reports whether a PVC has a local volume on a node, after it has requested one for an unbound PVC.
+func (d *deployment) provisionOn(ctx context.Context, name, host string) (bool, error) {
+	claim, err := sdk.Get[*corev1.PersistentVolumeClaim](ctx, d.API, d.Namespace, name)
+	if err != nil {
+		return false, err
+	}
+	if claim.Spec.VolumeName == "" {
+		if err := d.commit(ctx, []step{d.patchClaim(name, "annotations", map[string]any{localvolume.AnnotationProvisionOn: host})}); err != nil {
+			return false, err
+		}
+	}
+	local := volumebinding.LocalName(claim.UID)
+	bound, err := d.view.within(ctx, briefly, func(s snapshot) bool {
+		now := claimIn(s, name)
+		return now != nil && now.Spec.VolumeName == local && now.Annotations[volumebinding.AnnotationProvisioner] == volumebinding.LocalProvisioner
+	})
+	if !bound {
+		return false, err
+	}
+	volume, err := sdk.Get[*corev1.PersistentVolume](ctx, d.API, "", local)
+	return err != nil || volumebinding.LocalHost(volume) == host, nil // The user of one namespace cannot read the volume.
+}

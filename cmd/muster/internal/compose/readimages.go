@@ -1,0 +1,167 @@
+package compose
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/model/imagevolume"
+)
+
+// readImages has the nodes pull and read the images of the units that change, and translates the project with the
+// images' digests and VOLUMEs. It leaves nothing behind, except a new namespace.
+func (d *deployment) readImages(ctx context.Context) error {
+	printed, checked := d.plan.Warnings, len(d.objects)
+	if err := errors.Join(d.translate(), d.createNamespace(ctx)); err != nil {
+		return err
+	}
+	var inspections []*inspection
+	for _, u := range d.units {
+		if d.needsInspection(u) {
+			inspections = append(inspections, newInspection(u))
+		}
+	}
+	if err := d.inspectAll(ctx, inspections); err != nil {
+		return err
+	}
+	var read []string
+	for _, i := range inspections {
+		if d.rememberVolumes(i) {
+			read = append(read, i.unit.name())
+		}
+	}
+	if err := d.translate(); err != nil {
+		return err
+	}
+	for _, u := range d.units {
+		if u.hasAny(read) {
+			d.remembered.Checked[u.name()] = templateHash(u)
+		}
+	}
+	d.printWarnings(printed)
+	d.warnOfUnimportedImageVolumes()
+	if len(d.objects) == checked {
+		return nil
+	}
+	_, rejected := d.dryRun(ctx) // The VOLUMEs have added PVCs.
+	return errors.Join(d.checkOwners(), rejected)
+}
+
+func templateHash(u *unit) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(toJSON(templateOf(u.workload)))))
+}
+
+// needsInspection reports whether a unit gets other pods than were checked before, or runs an image with unknown VOLUMEs.
+func (d *deployment) needsInspection(u *unit) bool {
+	live := d.before[keyOf(u.workload)]
+	if config := d.file.Services[u.name()]; config.GetScale() == 0 || live != nil && d.NoRecreate {
+		return false
+	}
+	if live == nil || d.recreates(u) || d.remembered.Checked[u.name()] != templateHash(u) {
+		return true
+	}
+	for _, pod := range d.livePods(u) {
+		for _, of := range u.services {
+			unknown := func(path string) bool { return !slices.Contains(d.knownVolumes(of.Name), path) }
+			if slices.ContainsFunc(imagevolume.Temporary(statusOf(pod, of.Container)), unknown) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// livePods returns the pods that run a unit's services now, oldest first.
+func (d *deployment) livePods(u *unit) (pods []*corev1.Pod) {
+	s := d.view.now()
+	if live := s[keyOf(u.workload)]; live != nil {
+		pods = podsOf(s, live)
+	}
+	for _, old := range u.predecessors {
+		pods = append(pods, podsOf(s, old.workload)...)
+	}
+	return slices.DeleteFunc(pods, terminating)
+}
+
+func (d *deployment) inspectAll(parent context.Context, inspections []*inspection) error {
+	ctx := parent
+	if d.WaitTimeout > 0 {
+		var cancel context.CancelFunc
+		late := fmt.Errorf("the nodes have not pulled the images after %v: repeat the command, or raise --wait-timeout", d.WaitTimeout)
+		ctx, cancel = context.WithTimeoutCause(parent, d.WaitTimeout, late)
+		defer cancel()
+	}
+	group, running := errgroup.WithContext(ctx)
+	for _, i := range inspections {
+		group.Go(func() error { return d.inspect(running, i) })
+	}
+	err := group.Wait()
+	for _, i := range inspections { // A quota may admit only one more pod.
+		if err == nil && len(inspections) > 1 && errors.Is(i.obstacle, errRejected) {
+			err = d.inspect(ctx, i)
+		}
+	}
+	if name := pullFailure(err); name != "" {
+		err = errors.Join(err, d.adviseLocalImage(parent, name))
+	}
+	return err
+}
+
+// rememberVolumes records the result of an inspection, and reports whether it has one. Otherwise the services keep the
+// VOLUMEs of their previous images, and those that their pods report.
+func (d *deployment) rememberVolumes(i *inspection) bool {
+	for _, of := range i.unit.services {
+		paths := i.volumes[i.imageOf(of)]
+		if i.volumes == nil {
+			paths = slices.Clone(d.knownVolumes(of.Name))
+			for _, pod := range d.livePods(i.unit) {
+				paths = append(paths, imagevolume.Temporary(statusOf(pod, of.Container))...)
+			}
+			slices.Sort(paths)
+		}
+		entry := translate.ImageVolumes{Service: of.Name, Paths: slices.Compact(paths)}
+		if index := d.indexOfVolumes(of.Name); index >= 0 {
+			d.remembered.Volumes[index] = entry
+		} else {
+			d.remembered.Volumes = append(d.remembered.Volumes, entry)
+		}
+	}
+	if i.volumes == nil {
+		d.warn("service %s: its image was not read, so a VOLUME that the Compose file does not list may lose its files: %v",
+			i.unit.name(), i.obstacle)
+	}
+	return i.volumes != nil
+}
+
+func (d *deployment) indexOfVolumes(service string) int {
+	return slices.IndexFunc(d.remembered.Volumes, func(v translate.ImageVolumes) bool { return v.Service == service })
+}
+
+func (d *deployment) knownVolumes(service string) []string {
+	if i := d.indexOfVolumes(service); i >= 0 {
+		return d.remembered.Volumes[i].Paths
+	}
+	return nil
+}
+
+// warnOfUnimportedImageVolumes reports the data that an import of a named volume omits.
+func (d *deployment) warnOfUnimportedImageVolumes() {
+	for _, u := range d.units {
+		spec := &templateOf(u.workload).Spec
+		for _, of := range u.services {
+			for _, path := range d.knownVolumes(of.Name) {
+				place, _ := imagevolume.Locate(spec, containerIn(spec, of.Container), path)
+				if f := d.fills[place.Name]; f != nil && f.tool != "" && place.Below != "" {
+					d.warn("service %s: the files at %s are not copied, because Docker has them in an anonymous volume and not in %s: "+
+						"see \"Copy an anonymous volume\" in docs/how-to/migrate-from-compose.md", of.Name, path, f)
+				}
+			}
+		}
+	}
+}
