@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/model/poddata"
 )
 
 // checkRenames rejects a new service that would run alongside its former self, on the same files. A database's lock
@@ -33,11 +35,9 @@ type write struct{ repository, source, subPath, target string }
 
 func writes(pod *corev1.PodSpec) (list []write) {
 	sources := map[string]string{}
-	for _, v := range pod.Volumes {
-		if v.PersistentVolumeClaim != nil {
-			sources[v.Name] = v.PersistentVolumeClaim.ClaimName
-		} else if v.HostPath != nil {
-			sources[v.Name] = v.HostPath.Path
+	for _, l := range poddata.Of(pod) {
+		if l.Kind != poddata.NFS {
+			sources[l.Volume] = cmp.Or(l.Name, l.Path)
 		}
 	}
 	for _, c := range pod.Containers {

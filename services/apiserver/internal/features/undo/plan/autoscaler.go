@@ -30,16 +30,16 @@ func (p *planner) stoppedTarget(o *Object) string {
 				continue
 			}
 		}
-		if len(p.lost(p.claimsWhenStarted(target))) > 0 {
+		if len(p.lost(p.claimsWhenStarted(target))) > 0 || p.hazardOf(target).why != "" {
 			return key.String()
 		}
 	}
 	return ""
 }
 
-// starter names an existing autoscaler that could scale a workload with PVCs up from zero, or returns "".
+// starter names an existing autoscaler that could scale a workload with data up from zero, or returns "".
 func (p *planner) starter(o *Object) string {
-	if field(o, "spec", "replicas") == nil || len(p.claimsWhenStarted(o)) == 0 {
+	if field(o, "spec", "replicas") == nil || len(p.claimsWhenStarted(o)) == 0 && p.hazardOf(o).why == "" {
 		return ""
 	}
 	autoscalers, allowed := p.autoscalersOf(o)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -47,6 +48,8 @@ type Restore struct {
 	Volumes []*Object
 	// Awaited has the snapshots that the cluster's PVCs are waiting for, by the name of the PVC.
 	Awaited map[string]string
+	// MissingHostData returns why the pods of a spec could miss the data of a host path, or "". It may be nil.
+	MissingHostData func(spec *corev1.PodSpec, volumeNodes *corev1.VolumeNodeAffinity, path string) string
 }
 
 // Base returns the index of the backup whose objects are restored.

@@ -69,6 +69,7 @@ type planner struct {
 	intact  map[Key]bool // the existing PVCs that a restore accepts
 
 	claimsBelow map[*Object][]Key              // by top owner; computed on first use
+	podsBelow   map[*Object][]*Object          // the workloads of each top owner; computed on first use
 	autoscalers map[string][]*Object           // by namespace; read on first use
 	secretUsers map[string]map[string][]string // by namespace and Secret; computed on first use
 }

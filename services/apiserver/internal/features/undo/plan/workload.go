@@ -96,6 +96,9 @@ func (p *planner) makeSafe(o, was *Object) bool {
 	if podSpecPath(key.Kind) == nil {
 		lost = p.lost(p.dependentClaims(was))
 	}
+	if hazard := p.hostHazard(o, was); hazard.why != "" {
+		return p.avoidHazard(o, hazard, lost)
+	}
 	if len(lost) > 0 || atZero(o) {
 		if starter := p.starter(o); starter != "" {
 			if lost = p.lost(p.claimsWhenStarted(o)); len(lost) > 0 {

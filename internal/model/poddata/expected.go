@@ -1,0 +1,51 @@
+package poddata
+
+import (
+	"encoding/json"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// AnnotationExpected lists Expected values in JSON. The restore of a cluster sets it on Namespaces, pods and
+// PersistentVolumes, and new pods inherit it from their Namespace.
+const AnnotationExpected = "muster.io/expected-host-paths"
+
+// Expected is a host path that had data before the cluster was restored. No pod starts where that data is missing.
+type Expected struct {
+	Path string `json:"path"`
+	// Nodes had the path, which must still exist on them. Without Nodes, the machines are new, and the path must have
+	// files on whichever node a pod runs.
+	Nodes []string `json:"nodes,omitempty"`
+}
+
+// ExpectedBy returns the value of an object's AnnotationExpected.
+func ExpectedBy(obj metav1.Object) []Expected {
+	var all []Expected
+	if value := obj.GetAnnotations()[AnnotationExpected]; value != "" {
+		_ = json.Unmarshal([]byte(value), &all) // Only Muster writes a valid value.
+	}
+	return all
+}
+
+// SetExpected sets an object's AnnotationExpected, or removes it if there are no values.
+func SetExpected(obj *metav1.ObjectMeta, all []Expected) {
+	if len(all) == 0 {
+		delete(obj.Annotations, AnnotationExpected)
+		return
+	}
+	metav1.SetMetaDataAnnotation(obj, AnnotationExpected, EncodeExpected(all))
+}
+
+// EncodeExpected returns a value for AnnotationExpected.
+func EncodeExpected(all []Expected) string {
+	value, _ := json.Marshal(all) // Strings can always be encoded.
+	return string(value)
+}
+
+// Needed returns the values whose directories contain one of the host paths in mounts.
+func Needed(all []Expected, mounts []Location) []Expected {
+	return slices.DeleteFunc(slices.Clone(all), func(e Expected) bool {
+		return !slices.ContainsFunc(mounts, func(l Location) bool { return l.Kind == HostPath && Within(l.Path, e.Path) })
+	})
+}
