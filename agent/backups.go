@@ -6,8 +6,12 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/nodebackup"
+	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/internal/model/poddata"
 )
 
 // runningTimeout is how long the runtime may take to list a pod's containers.
@@ -15,13 +19,30 @@ const runningTimeout = 10 * time.Second
 
 func (a *Agent) newBackups() *nodebackup.Service {
 	return nodebackup.New(nodebackup.Config{
-		Local: localVolumes(a.cfg.DataDir), Capture: a.snapshots.Capture, Fill: a.snapshots.Space().Fill, Replacing: a.replicas.Replacing,
+		Local: localVolumes(a.cfg.DataDir), Capture: a.snapshots.CaptureWith, Fill: a.snapshots.Space().Fill, Replacing: a.replicas.Replacing,
 		InUse: func(handle string) bool {
 			volumes := a.volumes.Load()
 			return volumes == nil || volumes.Writable(handle, a.mayBeRunning)
 		},
 		Intact: a.replicas.Intact,
+		Host:   nodebackup.Host{DataDir: a.cfg.DataDir, Pods: func() []*corev1.Pod { return a.pods.List() }, MayBeRunning: a.mayBeRunning},
 	})
+}
+
+// hostWriters returns the UIDs of the pods that keep data in a directory of the node, or above it.
+func (a *Agent) hostWriters(dir snapshot.HostDir) (pods []string, known bool) {
+	overlaps := func(path string) bool {
+		return slices.ContainsFunc([]string{dir.Path, dir.Resolved}, func(other string) bool {
+			return poddata.Within(path, other) || poddata.Within(other, path)
+		})
+	}
+	known = a.pods.HasSynced()
+	for _, pod := range a.pods.List() {
+		if slices.ContainsFunc(poddata.HostDataOf(pod), overlaps) {
+			pods = append(pods, string(pod.UID))
+		}
+	}
+	return pods, known
 }
 
 // mayBeRunning is false only if the runtime confirms that all containers of a pod have exited.

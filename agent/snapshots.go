@@ -35,6 +35,7 @@ func (a *Agent) newSnapshots() *snapshot.Manager {
 			}
 			return nil, false
 		},
+		HostUsers: a.hostWriters,
 		Awaited: func(handle string) (awaited, known bool) {
 			own := a.ownVolumes.Load()
 			return own != nil && slices.ContainsFunc(own.List(), func(pv *corev1.PersistentVolume) bool {

@@ -41,7 +41,7 @@ import (
 const closedMethods = `
 agent.AgentService: Ping Reach Usage InspectService InspectPorts Logs Exec Dial
 api.ObjectService: ClearNamespace
-backup.BackupService: GetStatus RequestBackup GetKey ConfirmKey Save
+backup.BackupService: GetStatus RequestBackup SetHostPathPolicy GetKey ConfirmKey Save
 cluster.ClusterService: CreateToken CreateUserToken AddServer PromoteServer RemoveServer TransferLeadership RaiseFeatureLevel
 cluster.ClusterService: SaveSnapshot InspectService WatchLiveness
 cluster.ReplicaService: Forward AddMember RemoveMember HandOver RaiseLevel Status
@@ -59,7 +59,7 @@ support.SupportService: Report
 transfer.NodeTransferService: Unpack Pack
 volume.NodeBackupService: Transfer HasData
 volume.ReplicaService: Status Seal Fence Activate Retire
-volume.RestoreService: RestoreNamespace PreviewRestore
+volume.RestoreService: RestoreNamespace PreviewRestore RestoreHostPath
 volume.SnapshotService: CreateSnapshots ListSnapshots DeleteSnapshot`
 
 // untargetedMethods concern only the caller or the cluster as a whole: a request cannot name another's object.
@@ -133,6 +133,8 @@ func (c tenants) probes(t *testing.T) map[string][]probe {
 		"alerts.AlertService/TestReceiver":   each(`{"name": "y"}`),
 		"alerts.AlertService/AddSilence":     each(`{"namespace": "victim", "duration": "1s"}`, `{"duration": "1s"}`),
 		"alerts.AlertService/RemoveSilence":  each(&alertsv1.RemoveSilenceRequest{Id: c.silenceVictim(t)}),
+
+		"backup.BackupService/ListHostPaths": each(`{"node": "node1"}`, named, anywhere),
 
 		"edit.EditService/Apply": each(`{"dryRun": true, "fieldManager": "test", "namespace": "victim",
 			"objects": ["{\"apiVersion\": \"v1\", \"kind\": \"Secret\", \"metadata\": {\"name\": \"x\"}}"]}`),

@@ -91,6 +91,15 @@ func (n volumeAgents) HasData(ctx context.Context, node *corev1.Node, handle str
 	return remote.HasData(ctx, conn, handle)
 }
 
+func (n volumeAgents) InspectHostPath(ctx context.Context, node *corev1.Node, path string) (exists, hasData bool, err error) {
+	conn, err := n.connect(node)
+	if err != nil {
+		return false, false, err
+	}
+	defer conn.Close()
+	return remote.InspectHostPath(ctx, conn, path)
+}
+
 func (n volumeAgents) Restore(
 	ctx context.Context, node *corev1.Node, volume remote.Volume, size int64, progress func(restic.Progress),
 ) error {

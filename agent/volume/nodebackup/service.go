@@ -1,4 +1,4 @@
-// Package nodebackup copies local volumes to and from restic repositories at a server's request.
+// Package nodebackup copies local volumes and host paths to and from restic repositories at a server's request.
 package nodebackup
 
 import (
@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/agent/volume/snapshot"
@@ -23,8 +24,9 @@ import (
 // Config configures a Service.
 type Config struct {
 	Local directory.Driver
-	// Capture is snapshot.Manager's method.
-	Capture func(ctx context.Context, handles []string) ([]snapshot.Tree, func(), error)
+	Host  Host
+	// Capture is snapshot.Manager.CaptureWith.
+	Capture func(ctx context.Context, handles []string, hostDirs map[string]snapshot.HostDir) ([]snapshot.Tree, func(), error)
 	// Fill is space.Keeper's method.
 	Fill func(ctx context.Context, handle string, size int64, fill func(ctx context.Context, dir string) error) error
 	// Intact, if set, returns a driver.ErrLost for a volume whose directory exists, but is not its data.
@@ -67,6 +69,9 @@ func (s *Service) Transfer(stream volumev1.NodeBackupService_TransferServer) err
 		case <-ctx.Done():
 			return statusOf(context.Cause(ctx))
 		}
+		if request.GetRestore().GetVolume().GetHostPath() != "" {
+			return statusOf(s.cfg.Host.restore(ctx, session, request.GetRestore()))
+		}
 		if request.GetRestore() != nil {
 			return statusOf(s.restore(ctx, session, request.GetRestore()))
 		}
@@ -76,6 +81,10 @@ func (s *Service) Transfer(stream volumev1.NodeBackupService_TransferServer) err
 
 // HasData implements NodeBackupService.
 func (s *Service) HasData(_ context.Context, request *volumev1.HasDataRequest) (*volumev1.HasDataResponse, error) {
+	if path := request.GetHostPath(); path != "" {
+		exists, has, err := volume.InspectHostPath(path)
+		return &volumev1.HasDataResponse{Exists: exists, HasData: has}, statusOf(err)
+	}
 	if err := directory.CheckHandle(request.GetHandle()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -110,15 +119,21 @@ func (s *Service) lost(handle string) bool {
 func (s *Service) backUp(ctx context.Context, session *remote.Session, volumes []*volumev1.TransferVolume) error {
 	// A volume without a directory is not stored as empty: the node may have lost the data, and an empty snapshot
 	// would displace the good snapshots.
+	hostDirs, err := s.cfg.Host.sources(volumes)
+	if err != nil {
+		return err
+	}
 	var handles []string
 	for _, v := range volumes {
-		if _, err := os.Lstat(s.cfg.Local.Path(v.GetHandle())); !errors.Is(err, fs.ErrNotExist) && !s.lost(v.GetHandle()) {
+		if v.GetHostPath() != "" {
+			handles = append(handles, v.GetHandle())
+		} else if _, err := os.Lstat(s.cfg.Local.Path(v.GetHandle())); !errors.Is(err, fs.ErrNotExist) && !s.lost(v.GetHandle()) {
 			handles = append(handles, v.GetHandle())
 		}
 	}
 	captured := map[string]snapshot.Tree{}
 	if len(handles) > 0 {
-		trees, release, err := s.cfg.Capture(ctx, handles)
+		trees, release, err := s.cfg.Capture(ctx, handles, hostDirs)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package nodebackup_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/test/bufconn"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/driver"
@@ -57,12 +59,14 @@ type node struct {
 	server      *grpc.Server
 	captureTime time.Duration
 	released    chan struct{}
+	pods        []*corev1.Pod
 }
 
 func newNode(t testing.TB) *node {
 	n := &node{local: directory.Driver{Dir: t.TempDir()}, released: make(chan struct{}, 100)}
 	n.conn, n.server = connect(t, nodebackup.New(nodebackup.Config{
 		Local: n.local, InUse: func(handle string) bool { return handle == "mounted" },
+		Host: nodebackup.Host{DataDir: n.local.Dir, Pods: func() []*corev1.Pod { return n.pods }, MayBeRunning: func(string) bool { return true }},
 		Fill: space.New(space.Config{Local: n.local}).Fill,
 		Intact: func(handle string) error {
 			if handle == "replaced" {
@@ -70,10 +74,10 @@ func newNode(t testing.TB) *node {
 			}
 			return nil
 		},
-		Capture: func(_ context.Context, handles []string) (trees []snapshot.Tree, release func(), err error) {
+		Capture: func(_ context.Context, handles []string, hostDirs map[string]snapshot.HostDir) (trees []snapshot.Tree, release func(), err error) {
 			time.Sleep(n.captureTime)
 			for _, handle := range handles {
-				trees = append(trees, snapshot.Tree{Handle: handle, Dir: n.local.Path(handle)})
+				trees = append(trees, snapshot.Tree{Handle: handle, Dir: cmp.Or(hostDirs[handle].Resolved, n.local.Path(handle))})
 			}
 			return trees, func() { n.released <- struct{}{} }, nil
 		},

@@ -13,6 +13,7 @@ import (
 	podvolume "github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/agent/volume/csi"
 	"github.com/musterhq/muster/internal/model/csimigration"
+	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
@@ -48,6 +49,9 @@ func (s *Volumes) find(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) (
 	}
 	if block {
 		return source{}, fmt.Errorf("volume %s has volumeMode Block, which needs a CSI driver", v.Name)
+	}
+	if err := podvolume.CheckHostPaths(poddata.ExpectedBy(pv), pod.Spec.NodeName); err != nil {
+		return source{}, err
 	}
 	src, err := persistent(pv, readOnly)
 	src.Claim, src.deleting = claim.Name, claim.DeletionTimestamp != nil

@@ -35,6 +35,17 @@ type Tree struct {
 // release is called, unless Tree.Verify fails, and do not block other captures. ctx must last until then. Capture
 // does not take the volumes' locks, so the caller may hold them.
 func (m *Manager) Capture(ctx context.Context, handles []string) (trees []Tree, release func(), err error) {
+	return m.CaptureWith(ctx, handles, nil)
+}
+
+// HostDir is a directory outside the volumes directory.
+type HostDir struct {
+	// Path is what pods mount, and Resolved is the same path without symlinks.
+	Path, Resolved string
+}
+
+// CaptureWith is Capture, but the handles in hostDirs stand for those directories.
+func (m *Manager) CaptureWith(ctx context.Context, handles []string, hostDirs map[string]HostDir) (trees []Tree, release func(), err error) {
 	for _, handle := range handles {
 		if err := directory.CheckHandle(handle); err != nil {
 			return nil, nil, err
@@ -42,7 +53,11 @@ func (m *Manager) Capture(ctx context.Context, handles []string) (trees []Tree, 
 	}
 	shadows, targets := make([]*shadow, len(handles)), make([]*target, len(handles))
 	for i, handle := range handles {
-		shadows[i] = m.hold(handle)
+		if dir, ok := hostDirs[handle]; ok {
+			shadows[i] = m.hold(m.newHostTarget(handle, dir))
+		} else {
+			shadows[i] = m.hold(m.newTarget(handle, m.scratch()))
+		}
 		targets[i] = shadows[i].target
 	}
 	lease, err := m.update(ctx, shadows, targets)

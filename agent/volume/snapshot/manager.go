@@ -46,6 +46,8 @@ type Config struct {
 	Local directory.Driver
 	// Users returns the UIDs of the pods that have mounted a volume.
 	Users func(handle string) (pods []string, known bool)
+	// HostUsers returns the UIDs of the pods that can write to a HostDir.
+	HostUsers func(HostDir) (pods []string, known bool)
 	// Awaited reports whether a volume is waiting for a snapshot's data.
 	Awaited func(snapshot string) (awaited, known bool)
 	// Freezer returns the freezer of a pod's cgroup, or fs.ErrNotExist if the pod has none.

@@ -1,6 +1,8 @@
 package snapshot
 
 import (
+	"strings"
+
 	"github.com/musterhq/muster/internal/linux/btrfs"
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
@@ -28,7 +30,7 @@ func (m *Manager) Method() Method {
 
 // growth estimates by how many bytes dest grows when it becomes a copy of source. The estimate may be too low.
 func (m *Manager) growth(source, dest string) int64 {
-	if m.Method() != Copy {
+	if m.Method() != Copy && strings.HasPrefix(source, m.cfg.Local.Dir) { // A host path may be on another disk.
 		return 0
 	}
 	from, _ := safedir.Usage(source)

@@ -38,7 +38,7 @@ type freezers map[string]cgroup.Freezer
 func (m *Manager) writers(ctx context.Context, targets []*target) (freezers, error) {
 	pods := freezers{}
 	for _, t := range targets {
-		users, known := m.cfg.Users(t.Handle)
+		users, known := m.users(t)
 		if !known {
 			return nil, errStarting
 		}
@@ -54,6 +54,13 @@ func (m *Manager) writers(ctx context.Context, targets []*target) (freezers, err
 		}
 	}
 	return pods, nil
+}
+
+func (m *Manager) users(t *target) (pods []string, known bool) {
+	if t.host != nil {
+		return m.cfg.HostUsers(*t.host)
+	}
+	return m.cfg.Users(t.Handle)
 }
 
 // paused calls do while the pods are frozen, and returns for how long they were. The pods are thawed at the

@@ -28,16 +28,16 @@ type shadow struct {
 	size int64
 }
 
-// hold returns a volume's shadow, or a temporary one if that is in use.
-func (m *Manager) hold(handle string) *shadow {
-	fresh := &shadow{target: m.newTarget(handle, m.scratch()), held: true}
+// hold returns the shadow of a new target's volume, or a temporary one if that is in use.
+func (m *Manager) hold(t *target) *shadow {
+	fresh, handle := &shadow{target: t, held: true}, t.Handle
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch kept := m.shadows[handle]; {
 	case fresh.subvolume:
 	case kept == nil || kept.emptied || !kept.held && missing(kept.Dir):
 		m.shadows[handle] = fresh
-	case !kept.held:
+	case !kept.held && kept.source == t.source:
 		kept.held = true
 		return kept
 	}

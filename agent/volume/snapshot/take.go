@@ -64,7 +64,7 @@ func (m *Manager) take(ctx context.Context, targets []*target, request space.Req
 
 // root returns the directory of a volume that has its data.
 func (m *Manager) root(t *target) (fs.FileInfo, error) {
-	if m.cfg.Intact != nil {
+	if m.cfg.Intact != nil && t.host == nil {
 		if err := m.cfg.Intact(t.Handle); errors.Is(err, driver.ErrLost) {
 			return nil, err
 		}

@@ -18,6 +18,17 @@ type target struct {
 	source    string
 	subvolume bool
 	mirror    filetree.Mirror
+	// host is set if the source is not a local volume.
+	host *HostDir
+}
+
+// newHostTarget always mirrors, because the directory may be on any file system.
+func (m *Manager) newHostTarget(handle string, from HostDir) *target {
+	dir := m.scratch()
+	return &target{
+		Tree: Tree{Handle: handle, Dir: dir}, source: from.Resolved, host: &from,
+		mirror: filetree.Mirror{Source: from.Resolved, Copy: dir, Settle: m.cfg.Settle},
+	}
 }
 
 func (m *Manager) newTarget(handle, dir string) *target {

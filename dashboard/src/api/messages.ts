@@ -140,6 +140,7 @@ export declare namespace backup {
   }
   type GetStatusRequest = {
     volumes: boolean
+    hostPaths: boolean
   }
   type GetStatusResponse = {
     inactive: string
@@ -176,6 +177,9 @@ export declare namespace backup {
     size: string
     repository: string
     snapshot: string
+    hostPath: string
+    node: string
+    workloads: string[]
   }
   type VolumeState = 'VOLUME_STATE_UNSPECIFIED' | 'VOLUME_STATE_PROTECTED' | 'VOLUME_STATE_PENDING' | 'VOLUME_STATE_FAILED' | 'VOLUME_STATE_EXCLUDED' | 'VOLUME_STATE_UNPROTECTED'
 }

@@ -26,9 +26,11 @@ var (
 	ErrNoData = errors.New("the volume has no data on its node")
 )
 
-// Volume is a local volume and its repository.
+// Volume is a local volume or a host path, and its repository.
 type Volume struct {
-	Handle     string
+	Handle string
+	// HostPath is empty for a local volume.
+	HostPath   string
 	Repository *restic.Repository
 	// Snapshot is the snapshot to restore. For a backup it is the parent, and may be zero or missing.
 	Snapshot restic.ID
@@ -38,7 +40,7 @@ type Volume struct {
 }
 
 func (v Volume) message(tree restic.ID) *volumev1.TransferVolume {
-	return &volumev1.TransferVolume{Handle: v.Handle, Key: v.Repository.MasterKey(), Tree: tree[:]}
+	return &volumev1.TransferVolume{Handle: v.Handle, HostPath: v.HostPath, Key: v.Repository.MasterKey(), Tree: tree[:]}
 }
 
 // Result is the outcome of one volume's backup.
@@ -143,6 +145,17 @@ func HasData(ctx context.Context, conn grpc.ClientConnInterface, handle string) 
 		return false, streamError(err)
 	}
 	return response.GetHasData(), nil
+}
+
+// InspectHostPath reports whether a path exists on the agent's node, and whether it has data.
+func InspectHostPath(ctx context.Context, conn grpc.ClientConnInterface, path string) (exists, hasData bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
+	defer cancel()
+	response, err := volumev1.NewNodeBackupServiceClient(conn).HasData(ctx, &volumev1.HasDataRequest{HostPath: path})
+	if err != nil {
+		return false, false, streamError(err)
+	}
+	return response.GetExists(), response.GetHasData(), nil
 }
 
 // streamError converts the status with which a call ended.

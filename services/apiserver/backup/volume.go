@@ -24,6 +24,9 @@ type Volume struct {
 	// Namespace and Claim name the volume's PVC, if it has one.
 	Namespace string `json:"namespace,omitempty"`
 	Claim     string `json:"claim,omitempty"`
+	// Node and HostPath are set for a host path.
+	Node     string `json:"node,omitempty"`
+	HostPath string `json:"hostPath,omitempty"`
 	// Repository is the path of the restic repository, relative to Location.
 	Repository string `json:"repository"`
 	Password   string `json:"password,omitempty"`

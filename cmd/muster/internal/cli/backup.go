@@ -47,7 +47,7 @@ it somewhere that survives the loss of all servers.`,
   muster backup restore --namespace shop
   muster backup restore-cluster FILE`,
 	})
-	c.AddCommand(newBackupList(), newBackupNow(), newBackupSave(), newBackupInspect(), newBackupKey(), newBackupRestore())
+	c.AddCommand(newBackupList(), newBackupNow(), newBackupSave(), newBackupInspect(), newBackupKey(), newBackupRestore(), newBackupHostPath())
 	return c
 }
 
@@ -63,7 +63,7 @@ func (f *accessFlags) backups(do func(backupv1.BackupServiceClient) error) error
 
 func (f *accessFlags) backupStatus(ctx context.Context, volumes bool) (s *backupv1.GetStatusResponse, err error) {
 	err = f.backups(func(client backupv1.BackupServiceClient) error {
-		s, err = backupclient.Call(ctx, "get backup status", client.GetStatus, &backupv1.GetStatusRequest{Volumes: volumes})
+		s, err = backupclient.Call(ctx, "get backup status", client.GetStatus, &backupv1.GetStatusRequest{Volumes: volumes, HostPaths: volumes})
 		return err
 	})
 	return s, err
@@ -76,9 +76,9 @@ func newBackupStatus() *cobra.Command {
 		Use:   "status",
 		Short: "Show whether backups are current and restorable",
 		Long: `Show, for each backup destination, the time of the last backup, the result of its test
-restore, and the time of the next backup. List every volume that the backups do not
-cover, and why, including the PVCs that wait for a restore. With -o json, the output
-includes all volumes.
+restore, and the time of the next backup. List every volume and host path that the
+backups do not cover, and why, including the PVCs that wait for a restore. With -o json,
+the output includes all volumes and host paths.
 
 The command exits with status 1 if a backup of the cluster or of a volume failed, or if
 a backup failed its test restore or is overdue.`,

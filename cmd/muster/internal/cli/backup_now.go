@@ -32,7 +32,7 @@ To save a file on this machine instead, use ` + "`muster backup save`" + `.`,
 				if s == nil {
 					return err
 				}
-				s, unread := backupclient.Call(c.Context(), "get backup status", client.GetStatus, &backupv1.GetStatusRequest{Volumes: true})
+				s, unread := backupclient.Call(c.Context(), "get backup status", client.GetStatus, &backupv1.GetStatusRequest{Volumes: true, HostPaths: true})
 				if unread != nil {
 					return errors.Join(err, unread)
 				}

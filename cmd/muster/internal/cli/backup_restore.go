@@ -40,6 +40,8 @@ this command. Repeat the command to continue an interrupted restore. Without --p
 
 Nothing is overwritten: objects and PVCs that exist are left unchanged. The command
 fails if a volume does not get its data, and restores that volume's workloads stopped.
+So is a workload whose host path lacks its data, and a copy of a workload that writes
+to a host path or an NFS export, because the copy would use the original's files.
 Unfinished Jobs are restored suspended, and checked rollouts at their stable revision.
 
 To restore a whole cluster, use ` + "`muster backup restore-cluster`" + `.`,
@@ -66,14 +68,14 @@ To restore a whole cluster, use ` + "`muster backup restore-cluster`" + `.`,
 	f.StringVar(&request.TargetClaim, "as", "", "new `NAME` for the PVC in --pvc")
 	f.StringVar(&request.TargetNamespace, "into", "", "`NAMESPACE` to restore into (default: the one in --namespace)")
 	f.StringVar(&request.Backup, "from", "", "`BACKUP` to restore, from muster backup list (default: the newest that has the namespace, and the newest that has each volume's data)")
-	f.BoolVar(&request.KeepExisting, "keep-existing", false, "accept the present data of the PVCs that exist, instead of failing for each of them")
+	f.BoolVar(&request.KeepExisting, "keep-existing", false, "accept the present data of the PVCs and host paths that exist, instead of failing for each of them")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be restored without changing anything")
 	f.StringVar(&o.keyFile, "key-file", "", "recovery key `FILE`, for a backup of another cluster or of this cluster before its restore")
 	return c
 }
 
 // complete validates the request, and adds the keys.
-func (o *restoreOptions) complete() error {
+func (o *restoreOptions) complete() (err error) {
 	switch r := o.request; {
 	case r.GetNamespace() == "":
 		return cmdline.UsageError(errors.New("--namespace is required; to restore a whole cluster, use `muster backup restore-cluster`"))
@@ -81,17 +83,24 @@ func (o *restoreOptions) complete() error {
 		return cmdline.UsageError(errors.New("--as requires --pvc; to restore into another namespace, use --into"))
 	case r.GetKeepExisting() && r.GetClaim() != "":
 		return cmdline.UsageError(errors.New("--keep-existing cannot be combined with --pvc; to restore alongside a PVC, use --as"))
-	case o.keyFile == "":
-		return nil
 	}
-	keys, err := backup.ReadKeys(o.keyFile, backup.KeyFiles{})
+	o.request.Keys, err = readKeyFile(o.keyFile)
+	return err
+}
+
+// readKeyFile returns the recovery keys in the file of --key-file, which may be unset.
+func readKeyFile(file string) (texts []string, err error) {
+	if file == "" {
+		return nil, nil
+	}
+	keys, err := backup.ReadKeys(file, backup.KeyFiles{})
 	if err != nil {
-		return fmt.Errorf("--key-file: %w", err)
+		return nil, fmt.Errorf("--key-file: %w", err)
 	}
 	for _, key := range keys {
-		o.request.Keys = append(o.request.Keys, string(key))
+		texts = append(texts, string(key))
 	}
-	return nil
+	return texts, nil
 }
 
 func (o *restoreOptions) run(c *cobra.Command) error {

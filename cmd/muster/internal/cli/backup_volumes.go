@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/internal/model/objectdiff"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 )
 
@@ -39,11 +40,17 @@ func printVolumeBackups(out io.Writer, s *backupv1.GetStatusResponse) error {
 		if v.GetClaim() != "" {
 			name = v.GetNamespace() + "/" + v.GetClaim()
 		}
+		if v.GetHostPath() != "" {
+			name = objectdiff.Printable(v.GetName())
+		}
 		if reason == s.GetVolumesInactive() {
 			reason, _, _ = strings.Cut(reason, ":")
 		}
-		state := strings.ToLower(strings.TrimPrefix(v.GetState().String(), "VOLUME_STATE_"))
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", name, state, backupTime(v.GetTaken()), cmp.Or(reason, "-"))
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", name, volumeState(v), backupTime(v.GetTaken()), cmp.Or(reason, "-"))
 	}
 	return w.Flush()
+}
+
+func volumeState(v *backupv1.Volume) string {
+	return strings.ToLower(strings.TrimPrefix(v.GetState().String(), "VOLUME_STATE_"))
 }

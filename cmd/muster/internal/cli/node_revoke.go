@@ -12,7 +12,9 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/backupclient"
 	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -61,11 +63,15 @@ func revokeNode(c *cobra.Command, flags *accessFlags, request *credentialv1.Revo
 	defer cancel()
 	name, out := request.GetName(), c.OutOrStdout()
 	isServer := slices.Contains(memberNames(ctx, client, access), name)
-	if confirm.DryRun {
-		return previewRevocation(ctx, client, name, isServer, out)
+	paths, _ := backupclient.HostPaths(ctx, client, &backupv1.ListHostPathsRequest{Node: name}) // A revocation must not depend on it.
+	plan, loss := revocationPlan(name, isServer), backupclient.DescribeLoss(paths)
+	if loss != "" {
+		plan += "\n" + loss
 	}
-	plan := revocationPlan(name, isServer)
-	if isServer && confirm.Unattended(c) {
+	if confirm.DryRun {
+		return previewRevocation(ctx, client, name, plan, out)
+	}
+	if (isServer || loss != "") && confirm.Unattended(c) {
 		c.PrintErrln(plan)
 	}
 	if err := confirm.AskAbout(c, plan); err != nil {
@@ -112,13 +118,13 @@ To undo the revocation, run muster token create, add join: TOKEN to /etc/muster/
 	return plan
 }
 
-func previewRevocation(ctx context.Context, client *sdk.Client, name string, isServer bool, out io.Writer) error {
+func previewRevocation(ctx context.Context, client *sdk.Client, name, plan string, out io.Writer) error {
 	if _, err := sdk.Get[*corev1.Node](ctx, client, "", name); apierrors.IsNotFound(err) {
 		_, _ = fmt.Fprintf(out, "There is no Node %s, so a revocation would only invalidate the certificates of that name.\n", name)
 	} else if err != nil {
 		return grpccall.Wrap("get node", err)
 	} else {
-		_, _ = fmt.Fprintln(out, revocationPlan(name, isServer))
+		_, _ = fmt.Fprintln(out, plan)
 	}
 	_, _ = fmt.Fprintln(out, "Nothing was changed (dry run).")
 	return nil

@@ -16,8 +16,10 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/backupclient"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/process/wait"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -42,7 +44,8 @@ next step. The last lines of a failing container's log are included if you may r
 them. Pods that are starting and rollouts in progress are not problems. The list has
 at most 100 problems, and uses only objects that you have permission to list.
 
-The command exits with status 1 if it finds a problem.`,
+An administrator also sees the host paths whose data no backup protects. They are not
+problems. The command exits with status 1 if it finds a problem.`,
 		Example: `  muster status
   muster status -n shop --watch
   muster status -o json`,
@@ -91,6 +94,9 @@ func (f *statusFlags) run(c *cobra.Command) error {
 			return err
 		})
 	})
+	if err == nil && !f.watch {
+		f.noteHostPaths(c, client)
+	}
 	switch {
 	case f.watch && c.Context().Err() != nil:
 		return nil
@@ -102,6 +108,16 @@ func (f *statusFlags) run(c *cobra.Command) error {
 		return fmt.Errorf("found %d problems", total)
 	}
 	return nil
+}
+
+// noteHostPaths names the unprotected host paths. Other callers than administrators, and older servers, have none.
+func (f *statusFlags) noteHostPaths(c *cobra.Command, client *sdk.Client) {
+	paths, _ := backupclient.HostPaths(c.Context(), client, &backupv1.ListHostPathsRequest{Namespace: f.namespace})
+	out := c.OutOrStdout()
+	if !f.output.IsTable() {
+		out = c.ErrOrStderr()
+	}
+	_, _ = io.WriteString(out, backupclient.DescribeUnprotected(paths))
 }
 
 // checkNamespace keeps a mistyped namespace from looking healthy.

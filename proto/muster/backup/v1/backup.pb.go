@@ -27,6 +27,63 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// HostPathPolicy says whether backups include a host path.
+type HostPathPolicy int32
+
+const (
+	// HOST_PATH_POLICY_UNSPECIFIED is rejected.
+	HostPathPolicy_HOST_PATH_POLICY_UNSPECIFIED HostPathPolicy = 0
+	// HOST_PATH_POLICY_INCLUDE backs the directory up.
+	HostPathPolicy_HOST_PATH_POLICY_INCLUDE HostPathPolicy = 1
+	// HOST_PATH_POLICY_EXCLUDE omits the path, which then no longer counts as unprotected.
+	HostPathPolicy_HOST_PATH_POLICY_EXCLUDE HostPathPolicy = 2
+	// HOST_PATH_POLICY_NONE withdraws an earlier decision.
+	HostPathPolicy_HOST_PATH_POLICY_NONE HostPathPolicy = 3
+)
+
+// Enum value maps for HostPathPolicy.
+var (
+	HostPathPolicy_name = map[int32]string{
+		0: "HOST_PATH_POLICY_UNSPECIFIED",
+		1: "HOST_PATH_POLICY_INCLUDE",
+		2: "HOST_PATH_POLICY_EXCLUDE",
+		3: "HOST_PATH_POLICY_NONE",
+	}
+	HostPathPolicy_value = map[string]int32{
+		"HOST_PATH_POLICY_UNSPECIFIED": 0,
+		"HOST_PATH_POLICY_INCLUDE":     1,
+		"HOST_PATH_POLICY_EXCLUDE":     2,
+		"HOST_PATH_POLICY_NONE":        3,
+	}
+)
+
+func (x HostPathPolicy) Enum() *HostPathPolicy {
+	p := new(HostPathPolicy)
+	*p = x
+	return p
+}
+
+func (x HostPathPolicy) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (HostPathPolicy) Descriptor() protoreflect.EnumDescriptor {
+	return file_muster_backup_v1_backup_proto_enumTypes[0].Descriptor()
+}
+
+func (HostPathPolicy) Type() protoreflect.EnumType {
+	return &file_muster_backup_v1_backup_proto_enumTypes[0]
+}
+
+func (x HostPathPolicy) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use HostPathPolicy.Descriptor instead.
+func (HostPathPolicy) EnumDescriptor() ([]byte, []int) {
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{0}
+}
+
 // VolumeState says whether backups cover a volume.
 type VolumeState int32
 
@@ -76,11 +133,11 @@ func (x VolumeState) String() string {
 }
 
 func (VolumeState) Descriptor() protoreflect.EnumDescriptor {
-	return file_muster_backup_v1_backup_proto_enumTypes[0].Descriptor()
+	return file_muster_backup_v1_backup_proto_enumTypes[1].Descriptor()
 }
 
 func (VolumeState) Type() protoreflect.EnumType {
-	return &file_muster_backup_v1_backup_proto_enumTypes[0]
+	return &file_muster_backup_v1_backup_proto_enumTypes[1]
 }
 
 func (x VolumeState) Number() protoreflect.EnumNumber {
@@ -89,14 +146,16 @@ func (x VolumeState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VolumeState.Descriptor instead.
 func (VolumeState) EnumDescriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{0}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{1}
 }
 
 // GetStatusRequest selects optional parts of the status.
 type GetStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// volumes requests the status of each PersistentVolume.
-	Volumes       bool `protobuf:"varint,1,opt,name=volumes,proto3" json:"volumes,omitempty"`
+	Volumes bool `protobuf:"varint,1,opt,name=volumes,proto3" json:"volumes,omitempty"`
+	// host_paths requests the status of each host path that has data or a policy.
+	HostPaths     bool `protobuf:"varint,2,opt,name=host_paths,json=hostPaths,proto3" json:"host_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +197,13 @@ func (x *GetStatusRequest) GetVolumes() bool {
 	return false
 }
 
+func (x *GetStatusRequest) GetHostPaths() bool {
+	if x != nil {
+		return x.HostPaths
+	}
+	return false
+}
+
 // GetStatusResponse is the backup status.
 type GetStatusResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -149,7 +215,8 @@ type GetStatusResponse struct {
 	KeyFetched *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=key_fetched,json=keyFetched,proto3" json:"key_fetched,omitempty"`
 	// places are the backup destinations, ordered by name.
 	Places []*Place `protobuf:"bytes,4,rep,name=places,proto3" json:"places,omitempty"`
-	// volumes are all PersistentVolumes, ordered by namespace and PVC, if they were requested.
+	// volumes are all PersistentVolumes, ordered by namespace and PVC, and then the host paths, if they
+	// were requested.
 	Volumes []*Volume `protobuf:"bytes,5,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// volumes_inactive explains why no volume is backed up. It is empty if volume backups are enabled.
 	VolumesInactive string `protobuf:"bytes,6,opt,name=volumes_inactive,json=volumesInactive,proto3" json:"volumes_inactive,omitempty"`
@@ -229,11 +296,11 @@ func (x *GetStatusResponse) GetVolumesInactive() string {
 	return ""
 }
 
-// Volume is the backup status of a PersistentVolume. With several destinations, it describes the
-// newest backup.
+// Volume is the backup status of a PersistentVolume or a host path. With several destinations, it
+// describes the newest backup.
 type Volume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// name is the name of the PersistentVolume.
+	// name is the name of the PersistentVolume, or NODE:PATH.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// namespace is the namespace of the volume's PVC, if it has one.
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -250,7 +317,13 @@ type Volume struct {
 	// repository is the directory or S3 URL of the restic repository.
 	Repository string `protobuf:"bytes,8,opt,name=repository,proto3" json:"repository,omitempty"`
 	// snapshot is the ID of that backup's restic snapshot.
-	Snapshot      string `protobuf:"bytes,9,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Snapshot string `protobuf:"bytes,9,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	// host_path is set for a host path.
+	HostPath string `protobuf:"bytes,10,opt,name=host_path,json=hostPath,proto3" json:"host_path,omitempty"`
+	// node is the node of a host path.
+	Node string `protobuf:"bytes,11,opt,name=node,proto3" json:"node,omitempty"`
+	// workloads keep data in a host path. Each is NAMESPACE/KIND/NAME.
+	Workloads     []string `protobuf:"bytes,12,rep,name=workloads,proto3" json:"workloads,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +421,230 @@ func (x *Volume) GetSnapshot() string {
 	return ""
 }
 
+func (x *Volume) GetHostPath() string {
+	if x != nil {
+		return x.HostPath
+	}
+	return ""
+}
+
+func (x *Volume) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Volume) GetWorkloads() []string {
+	if x != nil {
+		return x.Workloads
+	}
+	return nil
+}
+
+// ListHostPathsRequest selects host paths.
+type ListHostPathsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// node, if set, limits the list to one node.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// namespace, if set, limits the list to the paths that the workloads of one namespace use.
+	Namespace     string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListHostPathsRequest) Reset() {
+	*x = ListHostPathsRequest{}
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListHostPathsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListHostPathsRequest) ProtoMessage() {}
+
+func (x *ListHostPathsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListHostPathsRequest.ProtoReflect.Descriptor instead.
+func (*ListHostPathsRequest) Descriptor() ([]byte, []int) {
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ListHostPathsRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ListHostPathsRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+// ListHostPathsResponse holds the host paths.
+type ListHostPathsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// host_paths are ordered by node and path. They include the directories of hostPath and local
+	// PersistentVolumes.
+	HostPaths     []*Volume `protobuf:"bytes,1,rep,name=host_paths,json=hostPaths,proto3" json:"host_paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListHostPathsResponse) Reset() {
+	*x = ListHostPathsResponse{}
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListHostPathsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListHostPathsResponse) ProtoMessage() {}
+
+func (x *ListHostPathsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListHostPathsResponse.ProtoReflect.Descriptor instead.
+func (*ListHostPathsResponse) Descriptor() ([]byte, []int) {
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ListHostPathsResponse) GetHostPaths() []*Volume {
+	if x != nil {
+		return x.HostPaths
+	}
+	return nil
+}
+
+// SetHostPathPolicyRequest is a decision about a directory and everything below it.
+type SetHostPathPolicyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// node is the name of the Node.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// path is absolute.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// policy is the decision.
+	Policy        HostPathPolicy `protobuf:"varint,3,opt,name=policy,proto3,enum=muster.backup.v1.HostPathPolicy" json:"policy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetHostPathPolicyRequest) Reset() {
+	*x = SetHostPathPolicyRequest{}
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetHostPathPolicyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetHostPathPolicyRequest) ProtoMessage() {}
+
+func (x *SetHostPathPolicyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetHostPathPolicyRequest.ProtoReflect.Descriptor instead.
+func (*SetHostPathPolicyRequest) Descriptor() ([]byte, []int) {
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SetHostPathPolicyRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *SetHostPathPolicyRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *SetHostPathPolicyRequest) GetPolicy() HostPathPolicy {
+	if x != nil {
+		return x.Policy
+	}
+	return HostPathPolicy_HOST_PATH_POLICY_UNSPECIFIED
+}
+
+// SetHostPathPolicyResponse is empty.
+type SetHostPathPolicyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetHostPathPolicyResponse) Reset() {
+	*x = SetHostPathPolicyResponse{}
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetHostPathPolicyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetHostPathPolicyResponse) ProtoMessage() {}
+
+func (x *SetHostPathPolicyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetHostPathPolicyResponse.ProtoReflect.Descriptor instead.
+func (*SetHostPathPolicyResponse) Descriptor() ([]byte, []int) {
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{6}
+}
+
 // Place is a backup destination: a directory on one server, or a bucket that servers may share.
 type Place struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -379,7 +676,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[3]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -391,7 +688,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[3]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -404,7 +701,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{3}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Place) GetName() string {
@@ -507,7 +804,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[4]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -519,7 +816,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[4]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -532,7 +829,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{4}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *File) GetName() string {
@@ -593,7 +890,7 @@ type RequestBackupRequest struct {
 
 func (x *RequestBackupRequest) Reset() {
 	*x = RequestBackupRequest{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[5]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +902,7 @@ func (x *RequestBackupRequest) String() string {
 func (*RequestBackupRequest) ProtoMessage() {}
 
 func (x *RequestBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[5]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +915,7 @@ func (x *RequestBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestBackupRequest.ProtoReflect.Descriptor instead.
 func (*RequestBackupRequest) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{5}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{9}
 }
 
 // RequestBackupResponse identifies the request.
@@ -633,7 +930,7 @@ type RequestBackupResponse struct {
 
 func (x *RequestBackupResponse) Reset() {
 	*x = RequestBackupResponse{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[6]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +942,7 @@ func (x *RequestBackupResponse) String() string {
 func (*RequestBackupResponse) ProtoMessage() {}
 
 func (x *RequestBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[6]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +955,7 @@ func (x *RequestBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestBackupResponse.ProtoReflect.Descriptor instead.
 func (*RequestBackupResponse) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{6}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RequestBackupResponse) GetRequest() uint64 {
@@ -679,7 +976,7 @@ type GetKeyRequest struct {
 
 func (x *GetKeyRequest) Reset() {
 	*x = GetKeyRequest{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[7]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +988,7 @@ func (x *GetKeyRequest) String() string {
 func (*GetKeyRequest) ProtoMessage() {}
 
 func (x *GetKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[7]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +1001,7 @@ func (x *GetKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetKeyRequest) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{7}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetKeyRequest) GetReplace() bool {
@@ -729,7 +1026,7 @@ type GetKeyResponse struct {
 
 func (x *GetKeyResponse) Reset() {
 	*x = GetKeyResponse{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[8]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +1038,7 @@ func (x *GetKeyResponse) String() string {
 func (*GetKeyResponse) ProtoMessage() {}
 
 func (x *GetKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[8]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +1051,7 @@ func (x *GetKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetKeyResponse) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{8}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetKeyResponse) GetKeys() []string {
@@ -789,7 +1086,7 @@ type ConfirmKeyRequest struct {
 
 func (x *ConfirmKeyRequest) Reset() {
 	*x = ConfirmKeyRequest{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[9]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +1098,7 @@ func (x *ConfirmKeyRequest) String() string {
 func (*ConfirmKeyRequest) ProtoMessage() {}
 
 func (x *ConfirmKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[9]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +1111,7 @@ func (x *ConfirmKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmKeyRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmKeyRequest) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{9}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ConfirmKeyRequest) GetKeyId() string {
@@ -833,7 +1130,7 @@ type ConfirmKeyResponse struct {
 
 func (x *ConfirmKeyResponse) Reset() {
 	*x = ConfirmKeyResponse{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[10]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +1142,7 @@ func (x *ConfirmKeyResponse) String() string {
 func (*ConfirmKeyResponse) ProtoMessage() {}
 
 func (x *ConfirmKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[10]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +1155,7 @@ func (x *ConfirmKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmKeyResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmKeyResponse) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{10}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{14}
 }
 
 // SaveRequest holds the preconditions of a backup.
@@ -872,7 +1169,7 @@ type SaveRequest struct {
 
 func (x *SaveRequest) Reset() {
 	*x = SaveRequest{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[11]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -884,7 +1181,7 @@ func (x *SaveRequest) String() string {
 func (*SaveRequest) ProtoMessage() {}
 
 func (x *SaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[11]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -897,7 +1194,7 @@ func (x *SaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveRequest.ProtoReflect.Descriptor instead.
 func (*SaveRequest) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{11}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SaveRequest) GetOnlyIfFetched() bool {
@@ -922,7 +1219,7 @@ type SaveResponse struct {
 
 func (x *SaveResponse) Reset() {
 	*x = SaveResponse{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[12]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +1231,7 @@ func (x *SaveResponse) String() string {
 func (*SaveResponse) ProtoMessage() {}
 
 func (x *SaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[12]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1244,7 @@ func (x *SaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveResponse.ProtoReflect.Descriptor instead.
 func (*SaveResponse) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{12}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SaveResponse) GetContent() []byte {
@@ -975,9 +1272,11 @@ var File_muster_backup_v1_backup_proto protoreflect.FileDescriptor
 
 const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1dmuster/backup/v1/backup.proto\x12\x10muster.backup.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\",\n" +
+	"\x1dmuster/backup/v1/backup.proto\x12\x10muster.backup.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"K\n" +
 	"\x10GetStatusRequest\x12\x18\n" +
-	"\avolumes\x18\x01 \x01(\bR\avolumes\"\x93\x02\n" +
+	"\avolumes\x18\x01 \x01(\bR\avolumes\x12\x1d\n" +
+	"\n" +
+	"host_paths\x18\x02 \x01(\bR\thostPaths\"\x93\x02\n" +
 	"\x11GetStatusResponse\x12\x1a\n" +
 	"\binactive\x18\x01 \x01(\tR\binactive\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12;\n" +
@@ -985,7 +1284,7 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"keyFetched\x12/\n" +
 	"\x06places\x18\x04 \x03(\v2\x17.muster.backup.v1.PlaceR\x06places\x122\n" +
 	"\avolumes\x18\x05 \x03(\v2\x18.muster.backup.v1.VolumeR\avolumes\x12)\n" +
-	"\x10volumes_inactive\x18\x06 \x01(\tR\x0fvolumesInactive\"\x9f\x02\n" +
+	"\x10volumes_inactive\x18\x06 \x01(\tR\x0fvolumesInactive\"\xee\x02\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n" +
@@ -997,7 +1296,22 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\n" +
 	"repository\x18\b \x01(\tR\n" +
 	"repository\x12\x1a\n" +
-	"\bsnapshot\x18\t \x01(\tR\bsnapshot\"\xdc\x02\n" +
+	"\bsnapshot\x18\t \x01(\tR\bsnapshot\x12\x1b\n" +
+	"\thost_path\x18\n" +
+	" \x01(\tR\bhostPath\x12\x12\n" +
+	"\x04node\x18\v \x01(\tR\x04node\x12\x1c\n" +
+	"\tworkloads\x18\f \x03(\tR\tworkloads\"H\n" +
+	"\x14ListHostPathsRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\"P\n" +
+	"\x15ListHostPathsResponse\x127\n" +
+	"\n" +
+	"host_paths\x18\x01 \x03(\v2\x18.muster.backup.v1.VolumeR\thostPaths\"|\n" +
+	"\x18SetHostPathPolicyRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x128\n" +
+	"\x06policy\x18\x03 \x01(\x0e2 .muster.backup.v1.HostPathPolicyR\x06policy\"\x1b\n" +
+	"\x19SetHostPathPolicyResponse\"\xdc\x02\n" +
 	"\x05Place\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservers\x18\x02 \x03(\tR\aservers\x12/\n" +
@@ -1039,17 +1353,24 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\acontent\x18\x01 \x01(\fR\acontent\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1f\n" +
 	"\vkey_fetched\x18\x03 \x01(\bR\n" +
-	"keyFetched*\xb3\x01\n" +
+	"keyFetched*\x89\x01\n" +
+	"\x0eHostPathPolicy\x12 \n" +
+	"\x1cHOST_PATH_POLICY_UNSPECIFIED\x10\x00\x12\x1c\n" +
+	"\x18HOST_PATH_POLICY_INCLUDE\x10\x01\x12\x1c\n" +
+	"\x18HOST_PATH_POLICY_EXCLUDE\x10\x02\x12\x19\n" +
+	"\x15HOST_PATH_POLICY_NONE\x10\x03*\xb3\x01\n" +
 	"\vVolumeState\x12\x1c\n" +
 	"\x18VOLUME_STATE_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16VOLUME_STATE_PROTECTED\x10\x01\x12\x18\n" +
 	"\x14VOLUME_STATE_PENDING\x10\x02\x12\x17\n" +
 	"\x13VOLUME_STATE_FAILED\x10\x03\x12\x19\n" +
 	"\x15VOLUME_STATE_EXCLUDED\x10\x04\x12\x1c\n" +
-	"\x18VOLUME_STATE_UNPROTECTED\x10\x052\xda\x03\n" +
+	"\x18VOLUME_STATE_UNPROTECTED\x10\x052\xb9\x05\n" +
 	"\rBackupService\x12\\\n" +
 	"\tGetStatus\x12\".muster.backup.v1.GetStatusRequest\x1a#.muster.backup.v1.GetStatusResponse\"\x06\xba\xeb\x18\x02\x02\x03\x12g\n" +
-	"\rRequestBackup\x12&.muster.backup.v1.RequestBackupRequest\x1a'.muster.backup.v1.RequestBackupResponse\"\x05\xba\xeb\x18\x01\x02\x12R\n" +
+	"\rRequestBackup\x12&.muster.backup.v1.RequestBackupRequest\x1a'.muster.backup.v1.RequestBackupResponse\"\x05\xba\xeb\x18\x01\x02\x12h\n" +
+	"\rListHostPaths\x12&.muster.backup.v1.ListHostPathsRequest\x1a'.muster.backup.v1.ListHostPathsResponse\"\x06\xba\xeb\x18\x02\x02\x06\x12s\n" +
+	"\x11SetHostPathPolicy\x12*.muster.backup.v1.SetHostPathPolicyRequest\x1a+.muster.backup.v1.SetHostPathPolicyResponse\"\x05\xba\xeb\x18\x01\x02\x12R\n" +
 	"\x06GetKey\x12\x1f.muster.backup.v1.GetKeyRequest\x1a .muster.backup.v1.GetKeyResponse\"\x05\xba\xeb\x18\x01\x02\x12^\n" +
 	"\n" +
 	"ConfirmKey\x12#.muster.backup.v1.ConfirmKeyRequest\x1a$.muster.backup.v1.ConfirmKeyResponse\"\x05\xba\xeb\x18\x01\x02\x12N\n" +
@@ -1067,52 +1388,63 @@ func file_muster_backup_v1_backup_proto_rawDescGZIP() []byte {
 	return file_muster_backup_v1_backup_proto_rawDescData
 }
 
-var file_muster_backup_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_backup_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_muster_backup_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_muster_backup_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_muster_backup_v1_backup_proto_goTypes = []any{
-	(VolumeState)(0),              // 0: muster.backup.v1.VolumeState
-	(*GetStatusRequest)(nil),      // 1: muster.backup.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),     // 2: muster.backup.v1.GetStatusResponse
-	(*Volume)(nil),                // 3: muster.backup.v1.Volume
-	(*Place)(nil),                 // 4: muster.backup.v1.Place
-	(*File)(nil),                  // 5: muster.backup.v1.File
-	(*RequestBackupRequest)(nil),  // 6: muster.backup.v1.RequestBackupRequest
-	(*RequestBackupResponse)(nil), // 7: muster.backup.v1.RequestBackupResponse
-	(*GetKeyRequest)(nil),         // 8: muster.backup.v1.GetKeyRequest
-	(*GetKeyResponse)(nil),        // 9: muster.backup.v1.GetKeyResponse
-	(*ConfirmKeyRequest)(nil),     // 10: muster.backup.v1.ConfirmKeyRequest
-	(*ConfirmKeyResponse)(nil),    // 11: muster.backup.v1.ConfirmKeyResponse
-	(*SaveRequest)(nil),           // 12: muster.backup.v1.SaveRequest
-	(*SaveResponse)(nil),          // 13: muster.backup.v1.SaveResponse
-	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 15: google.protobuf.Duration
+	(HostPathPolicy)(0),               // 0: muster.backup.v1.HostPathPolicy
+	(VolumeState)(0),                  // 1: muster.backup.v1.VolumeState
+	(*GetStatusRequest)(nil),          // 2: muster.backup.v1.GetStatusRequest
+	(*GetStatusResponse)(nil),         // 3: muster.backup.v1.GetStatusResponse
+	(*Volume)(nil),                    // 4: muster.backup.v1.Volume
+	(*ListHostPathsRequest)(nil),      // 5: muster.backup.v1.ListHostPathsRequest
+	(*ListHostPathsResponse)(nil),     // 6: muster.backup.v1.ListHostPathsResponse
+	(*SetHostPathPolicyRequest)(nil),  // 7: muster.backup.v1.SetHostPathPolicyRequest
+	(*SetHostPathPolicyResponse)(nil), // 8: muster.backup.v1.SetHostPathPolicyResponse
+	(*Place)(nil),                     // 9: muster.backup.v1.Place
+	(*File)(nil),                      // 10: muster.backup.v1.File
+	(*RequestBackupRequest)(nil),      // 11: muster.backup.v1.RequestBackupRequest
+	(*RequestBackupResponse)(nil),     // 12: muster.backup.v1.RequestBackupResponse
+	(*GetKeyRequest)(nil),             // 13: muster.backup.v1.GetKeyRequest
+	(*GetKeyResponse)(nil),            // 14: muster.backup.v1.GetKeyResponse
+	(*ConfirmKeyRequest)(nil),         // 15: muster.backup.v1.ConfirmKeyRequest
+	(*ConfirmKeyResponse)(nil),        // 16: muster.backup.v1.ConfirmKeyResponse
+	(*SaveRequest)(nil),               // 17: muster.backup.v1.SaveRequest
+	(*SaveResponse)(nil),              // 18: muster.backup.v1.SaveResponse
+	(*timestamppb.Timestamp)(nil),     // 19: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 20: google.protobuf.Duration
 }
 var file_muster_backup_v1_backup_proto_depIdxs = []int32{
-	14, // 0: muster.backup.v1.GetStatusResponse.key_fetched:type_name -> google.protobuf.Timestamp
-	4,  // 1: muster.backup.v1.GetStatusResponse.places:type_name -> muster.backup.v1.Place
-	3,  // 2: muster.backup.v1.GetStatusResponse.volumes:type_name -> muster.backup.v1.Volume
-	0,  // 3: muster.backup.v1.Volume.state:type_name -> muster.backup.v1.VolumeState
-	14, // 4: muster.backup.v1.Volume.taken:type_name -> google.protobuf.Timestamp
-	15, // 5: muster.backup.v1.Place.every:type_name -> google.protobuf.Duration
-	5,  // 6: muster.backup.v1.Place.files:type_name -> muster.backup.v1.File
-	14, // 7: muster.backup.v1.Place.next:type_name -> google.protobuf.Timestamp
-	14, // 8: muster.backup.v1.File.taken:type_name -> google.protobuf.Timestamp
-	14, // 9: muster.backup.v1.File.tried:type_name -> google.protobuf.Timestamp
-	1,  // 10: muster.backup.v1.BackupService.GetStatus:input_type -> muster.backup.v1.GetStatusRequest
-	6,  // 11: muster.backup.v1.BackupService.RequestBackup:input_type -> muster.backup.v1.RequestBackupRequest
-	8,  // 12: muster.backup.v1.BackupService.GetKey:input_type -> muster.backup.v1.GetKeyRequest
-	10, // 13: muster.backup.v1.BackupService.ConfirmKey:input_type -> muster.backup.v1.ConfirmKeyRequest
-	12, // 14: muster.backup.v1.BackupService.Save:input_type -> muster.backup.v1.SaveRequest
-	2,  // 15: muster.backup.v1.BackupService.GetStatus:output_type -> muster.backup.v1.GetStatusResponse
-	7,  // 16: muster.backup.v1.BackupService.RequestBackup:output_type -> muster.backup.v1.RequestBackupResponse
-	9,  // 17: muster.backup.v1.BackupService.GetKey:output_type -> muster.backup.v1.GetKeyResponse
-	11, // 18: muster.backup.v1.BackupService.ConfirmKey:output_type -> muster.backup.v1.ConfirmKeyResponse
-	13, // 19: muster.backup.v1.BackupService.Save:output_type -> muster.backup.v1.SaveResponse
-	15, // [15:20] is the sub-list for method output_type
-	10, // [10:15] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	19, // 0: muster.backup.v1.GetStatusResponse.key_fetched:type_name -> google.protobuf.Timestamp
+	9,  // 1: muster.backup.v1.GetStatusResponse.places:type_name -> muster.backup.v1.Place
+	4,  // 2: muster.backup.v1.GetStatusResponse.volumes:type_name -> muster.backup.v1.Volume
+	1,  // 3: muster.backup.v1.Volume.state:type_name -> muster.backup.v1.VolumeState
+	19, // 4: muster.backup.v1.Volume.taken:type_name -> google.protobuf.Timestamp
+	4,  // 5: muster.backup.v1.ListHostPathsResponse.host_paths:type_name -> muster.backup.v1.Volume
+	0,  // 6: muster.backup.v1.SetHostPathPolicyRequest.policy:type_name -> muster.backup.v1.HostPathPolicy
+	20, // 7: muster.backup.v1.Place.every:type_name -> google.protobuf.Duration
+	10, // 8: muster.backup.v1.Place.files:type_name -> muster.backup.v1.File
+	19, // 9: muster.backup.v1.Place.next:type_name -> google.protobuf.Timestamp
+	19, // 10: muster.backup.v1.File.taken:type_name -> google.protobuf.Timestamp
+	19, // 11: muster.backup.v1.File.tried:type_name -> google.protobuf.Timestamp
+	2,  // 12: muster.backup.v1.BackupService.GetStatus:input_type -> muster.backup.v1.GetStatusRequest
+	11, // 13: muster.backup.v1.BackupService.RequestBackup:input_type -> muster.backup.v1.RequestBackupRequest
+	5,  // 14: muster.backup.v1.BackupService.ListHostPaths:input_type -> muster.backup.v1.ListHostPathsRequest
+	7,  // 15: muster.backup.v1.BackupService.SetHostPathPolicy:input_type -> muster.backup.v1.SetHostPathPolicyRequest
+	13, // 16: muster.backup.v1.BackupService.GetKey:input_type -> muster.backup.v1.GetKeyRequest
+	15, // 17: muster.backup.v1.BackupService.ConfirmKey:input_type -> muster.backup.v1.ConfirmKeyRequest
+	17, // 18: muster.backup.v1.BackupService.Save:input_type -> muster.backup.v1.SaveRequest
+	3,  // 19: muster.backup.v1.BackupService.GetStatus:output_type -> muster.backup.v1.GetStatusResponse
+	12, // 20: muster.backup.v1.BackupService.RequestBackup:output_type -> muster.backup.v1.RequestBackupResponse
+	6,  // 21: muster.backup.v1.BackupService.ListHostPaths:output_type -> muster.backup.v1.ListHostPathsResponse
+	8,  // 22: muster.backup.v1.BackupService.SetHostPathPolicy:output_type -> muster.backup.v1.SetHostPathPolicyResponse
+	14, // 23: muster.backup.v1.BackupService.GetKey:output_type -> muster.backup.v1.GetKeyResponse
+	16, // 24: muster.backup.v1.BackupService.ConfirmKey:output_type -> muster.backup.v1.ConfirmKeyResponse
+	18, // 25: muster.backup.v1.BackupService.Save:output_type -> muster.backup.v1.SaveResponse
+	19, // [19:26] is the sub-list for method output_type
+	12, // [12:19] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_muster_backup_v1_backup_proto_init() }
@@ -1125,8 +1457,8 @@ func file_muster_backup_v1_backup_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_backup_v1_backup_proto_rawDesc), len(file_muster_backup_v1_backup_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   13,
+			NumEnums:      2,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

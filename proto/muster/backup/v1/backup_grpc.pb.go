@@ -22,24 +22,31 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	BackupService_GetStatus_FullMethodName     = "/muster.backup.v1.BackupService/GetStatus"
-	BackupService_RequestBackup_FullMethodName = "/muster.backup.v1.BackupService/RequestBackup"
-	BackupService_GetKey_FullMethodName        = "/muster.backup.v1.BackupService/GetKey"
-	BackupService_ConfirmKey_FullMethodName    = "/muster.backup.v1.BackupService/ConfirmKey"
-	BackupService_Save_FullMethodName          = "/muster.backup.v1.BackupService/Save"
+	BackupService_GetStatus_FullMethodName         = "/muster.backup.v1.BackupService/GetStatus"
+	BackupService_RequestBackup_FullMethodName     = "/muster.backup.v1.BackupService/RequestBackup"
+	BackupService_ListHostPaths_FullMethodName     = "/muster.backup.v1.BackupService/ListHostPaths"
+	BackupService_SetHostPathPolicy_FullMethodName = "/muster.backup.v1.BackupService/SetHostPathPolicy"
+	BackupService_GetKey_FullMethodName            = "/muster.backup.v1.BackupService/GetKey"
+	BackupService_ConfirmKey_FullMethodName        = "/muster.backup.v1.BackupService/ConfirmKey"
+	BackupService_Save_FullMethodName              = "/muster.backup.v1.BackupService/Save"
 )
 
 // BackupServiceClient is the client API for BackupService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// BackupService is served by every server. All RPCs except GetStatus require feature level 2, and
-// return FAILED_PRECONDITION below it.
+// BackupService is served by every server. All RPCs except GetStatus and ListHostPaths require
+// feature level 2, and return FAILED_PRECONDITION below it.
 type BackupServiceClient interface {
 	// GetStatus returns the backup status, as known to the server that handles the call.
 	GetStatus(ctx context.Context, in *GetStatusRequest, opts ...grpc.CallOption) (*GetStatusResponse, error)
 	// RequestBackup requests a backup to every destination. It does not wait for the backups.
 	RequestBackup(ctx context.Context, in *RequestBackupRequest, opts ...grpc.CallOption) (*RequestBackupResponse, error)
+	// ListHostPaths returns the host paths in which workloads keep data. A node may list only its own.
+	ListHostPaths(ctx context.Context, in *ListHostPathsRequest, opts ...grpc.CallOption) (*ListHostPathsResponse, error)
+	// SetHostPathPolicy decides whether backups include a directory of a node. It requires feature
+	// level 5.
+	SetHostPathPolicy(ctx context.Context, in *SetHostPathPolicyRequest, opts ...grpc.CallOption) (*SetHostPathPolicyResponse, error)
 	// GetKey returns the current and previous recovery keys.
 	GetKey(ctx context.Context, in *GetKeyRequest, opts ...grpc.CallOption) (*GetKeyResponse, error)
 	// ConfirmKey records that the caller has saved a recovery key. Confirming a replacement key
@@ -72,6 +79,26 @@ func (c *backupServiceClient) RequestBackup(ctx context.Context, in *RequestBack
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RequestBackupResponse)
 	err := c.cc.Invoke(ctx, BackupService_RequestBackup_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *backupServiceClient) ListHostPaths(ctx context.Context, in *ListHostPathsRequest, opts ...grpc.CallOption) (*ListHostPathsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListHostPathsResponse)
+	err := c.cc.Invoke(ctx, BackupService_ListHostPaths_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *backupServiceClient) SetHostPathPolicy(ctx context.Context, in *SetHostPathPolicyRequest, opts ...grpc.CallOption) (*SetHostPathPolicyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetHostPathPolicyResponse)
+	err := c.cc.Invoke(ctx, BackupService_SetHostPathPolicy_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -121,13 +148,18 @@ type BackupService_SaveClient = grpc.ServerStreamingClient[SaveResponse]
 // All implementations must embed UnimplementedBackupServiceServer
 // for forward compatibility.
 //
-// BackupService is served by every server. All RPCs except GetStatus require feature level 2, and
-// return FAILED_PRECONDITION below it.
+// BackupService is served by every server. All RPCs except GetStatus and ListHostPaths require
+// feature level 2, and return FAILED_PRECONDITION below it.
 type BackupServiceServer interface {
 	// GetStatus returns the backup status, as known to the server that handles the call.
 	GetStatus(context.Context, *GetStatusRequest) (*GetStatusResponse, error)
 	// RequestBackup requests a backup to every destination. It does not wait for the backups.
 	RequestBackup(context.Context, *RequestBackupRequest) (*RequestBackupResponse, error)
+	// ListHostPaths returns the host paths in which workloads keep data. A node may list only its own.
+	ListHostPaths(context.Context, *ListHostPathsRequest) (*ListHostPathsResponse, error)
+	// SetHostPathPolicy decides whether backups include a directory of a node. It requires feature
+	// level 5.
+	SetHostPathPolicy(context.Context, *SetHostPathPolicyRequest) (*SetHostPathPolicyResponse, error)
 	// GetKey returns the current and previous recovery keys.
 	GetKey(context.Context, *GetKeyRequest) (*GetKeyResponse, error)
 	// ConfirmKey records that the caller has saved a recovery key. Confirming a replacement key
@@ -151,6 +183,12 @@ func (UnimplementedBackupServiceServer) GetStatus(context.Context, *GetStatusReq
 }
 func (UnimplementedBackupServiceServer) RequestBackup(context.Context, *RequestBackupRequest) (*RequestBackupResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RequestBackup not implemented")
+}
+func (UnimplementedBackupServiceServer) ListHostPaths(context.Context, *ListHostPathsRequest) (*ListHostPathsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListHostPaths not implemented")
+}
+func (UnimplementedBackupServiceServer) SetHostPathPolicy(context.Context, *SetHostPathPolicyRequest) (*SetHostPathPolicyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetHostPathPolicy not implemented")
 }
 func (UnimplementedBackupServiceServer) GetKey(context.Context, *GetKeyRequest) (*GetKeyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetKey not implemented")
@@ -218,6 +256,42 @@ func _BackupService_RequestBackup_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _BackupService_ListHostPaths_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListHostPathsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BackupServiceServer).ListHostPaths(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: BackupService_ListHostPaths_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BackupServiceServer).ListHostPaths(ctx, req.(*ListHostPathsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _BackupService_SetHostPathPolicy_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetHostPathPolicyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BackupServiceServer).SetHostPathPolicy(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: BackupService_SetHostPathPolicy_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BackupServiceServer).SetHostPathPolicy(ctx, req.(*SetHostPathPolicyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _BackupService_GetKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetKeyRequest)
 	if err := dec(in); err != nil {
@@ -279,6 +353,14 @@ var BackupService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RequestBackup",
 			Handler:    _BackupService_RequestBackup_Handler,
+		},
+		{
+			MethodName: "ListHostPaths",
+			Handler:    _BackupService_ListHostPaths_Handler,
+		},
+		{
+			MethodName: "SetHostPathPolicy",
+			Handler:    _BackupService_SetHostPathPolicy_Handler,
 		},
 		{
 			MethodName: "GetKey",

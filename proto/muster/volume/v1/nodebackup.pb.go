@@ -83,7 +83,9 @@ func (TransferVerb) EnumDescriptor() ([]byte, []int) {
 type HasDataRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// handle identifies the volume on the node.
-	Handle        string `protobuf:"bytes,1,opt,name=handle,proto3" json:"handle,omitempty"`
+	Handle string `protobuf:"bytes,1,opt,name=handle,proto3" json:"handle,omitempty"`
+	// host_path selects a path of the node instead. It requires the declared feature MusterLevel5.
+	HostPath      string `protobuf:"bytes,2,opt,name=host_path,json=hostPath,proto3" json:"host_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -125,11 +127,20 @@ func (x *HasDataRequest) GetHandle() string {
 	return ""
 }
 
+func (x *HasDataRequest) GetHostPath() string {
+	if x != nil {
+		return x.HostPath
+	}
+	return ""
+}
+
 // HasDataResponse describes a volume.
 type HasDataResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// has_data is true if the volume has a directory that is not empty.
-	HasData       bool `protobuf:"varint,1,opt,name=has_data,json=hasData,proto3" json:"has_data,omitempty"`
+	HasData bool `protobuf:"varint,1,opt,name=has_data,json=hasData,proto3" json:"has_data,omitempty"`
+	// exists is true if a host path exists, even if it is empty.
+	Exists        bool `protobuf:"varint,2,opt,name=exists,proto3" json:"exists,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -167,6 +178,13 @@ func (*HasDataResponse) Descriptor() ([]byte, []int) {
 func (x *HasDataResponse) GetHasData() bool {
 	if x != nil {
 		return x.HasData
+	}
+	return false
+}
+
+func (x *HasDataResponse) GetExists() bool {
+	if x != nil {
+		return x.Exists
 	}
 	return false
 }
@@ -497,7 +515,10 @@ type TransferVolume struct {
 	// key is the repository's master key, in restic's JSON encoding.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// tree is the ID of the tree to restore, or of the optional parent of a backup.
-	Tree          []byte `protobuf:"bytes,3,opt,name=tree,proto3" json:"tree,omitempty"`
+	Tree []byte `protobuf:"bytes,3,opt,name=tree,proto3" json:"tree,omitempty"`
+	// host_path, if set, is the directory of the node that takes the place of a local volume. It
+	// requires the declared feature MusterLevel5.
+	HostPath      string `protobuf:"bytes,4,opt,name=host_path,json=hostPath,proto3" json:"host_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -551,6 +572,13 @@ func (x *TransferVolume) GetTree() []byte {
 		return x.Tree
 	}
 	return nil
+}
+
+func (x *TransferVolume) GetHostPath() string {
+	if x != nil {
+		return x.HostPath
+	}
+	return ""
 }
 
 // TransferOperation is a storage operation. Each operation gets one reply.
@@ -867,11 +895,13 @@ var File_muster_volume_v1_nodebackup_proto protoreflect.FileDescriptor
 
 const file_muster_volume_v1_nodebackup_proto_rawDesc = "" +
 	"\n" +
-	"!muster/volume/v1/nodebackup.proto\x12\x10muster.volume.v1\x1a\x1bmuster/access/v1/role.proto\"(\n" +
+	"!muster/volume/v1/nodebackup.proto\x12\x10muster.volume.v1\x1a\x1bmuster/access/v1/role.proto\"E\n" +
 	"\x0eHasDataRequest\x12\x16\n" +
-	"\x06handle\x18\x01 \x01(\tR\x06handle\",\n" +
+	"\x06handle\x18\x01 \x01(\tR\x06handle\x12\x1b\n" +
+	"\thost_path\x18\x02 \x01(\tR\bhostPath\"D\n" +
 	"\x0fHasDataResponse\x12\x19\n" +
-	"\bhas_data\x18\x01 \x01(\bR\ahasData\"\xd0\x01\n" +
+	"\bhas_data\x18\x01 \x01(\bR\ahasData\x12\x16\n" +
+	"\x06exists\x18\x02 \x01(\bR\x06exists\"\xd0\x01\n" +
 	"\x0fTransferRequest\x12:\n" +
 	"\x06backup\x18\x01 \x01(\v2 .muster.volume.v1.TransferBackupH\x00R\x06backup\x12=\n" +
 	"\arestore\x18\x02 \x01(\v2!.muster.volume.v1.TransferRestoreH\x00R\arestore\x127\n" +
@@ -887,11 +917,12 @@ const file_muster_volume_v1_nodebackup_proto_rawDesc = "" +
 	"\avolumes\x18\x01 \x03(\v2 .muster.volume.v1.TransferVolumeR\avolumes\"_\n" +
 	"\x0fTransferRestore\x128\n" +
 	"\x06volume\x18\x01 \x01(\v2 .muster.volume.v1.TransferVolumeR\x06volume\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"S\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"p\n" +
 	"\x0eTransferVolume\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\tR\x06handle\x12\x15\n" +
 	"\x03key\x18\x02 \x01(\fB\x03\x80\x01\x01R\x03key\x12\x12\n" +
-	"\x04tree\x18\x03 \x01(\fR\x04tree\"\xaf\x01\n" +
+	"\x04tree\x18\x03 \x01(\fR\x04tree\x12\x1b\n" +
+	"\thost_path\x18\x04 \x01(\tR\bhostPath\"\xaf\x01\n" +
 	"\x11TransferOperation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x122\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x1e.muster.volume.v1.TransferVerbR\x04verb\x12\x12\n" +

@@ -97,7 +97,144 @@ func (x RestoreNamespaceResponse_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RestoreNamespaceResponse_State.Descriptor instead.
 func (RestoreNamespaceResponse_State) EnumDescriptor() ([]byte, []int) {
-	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{3, 0}
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{5, 0}
+}
+
+// RestoreHostPathRequest selects a host path.
+type RestoreHostPathRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// path is the directory that was included in backups.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// node is the node that had the directory. It is optional if the backups have only one such node.
+	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// target_path is the directory to create. It defaults to path.
+	TargetPath string `protobuf:"bytes,3,opt,name=target_path,json=targetPath,proto3" json:"target_path,omitempty"`
+	// target_node is the node to restore to. It defaults to node.
+	TargetNode string `protobuf:"bytes,4,opt,name=target_node,json=targetNode,proto3" json:"target_node,omitempty"`
+	// backup is the backup's file name. It defaults to the newest in which the directory has files.
+	Backup string `protobuf:"bytes,5,opt,name=backup,proto3" json:"backup,omitempty"`
+	// keys are additional recovery keys, for the backups of another cluster.
+	Keys          []string `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreHostPathRequest) Reset() {
+	*x = RestoreHostPathRequest{}
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreHostPathRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreHostPathRequest) ProtoMessage() {}
+
+func (x *RestoreHostPathRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreHostPathRequest.ProtoReflect.Descriptor instead.
+func (*RestoreHostPathRequest) Descriptor() ([]byte, []int) {
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RestoreHostPathRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RestoreHostPathRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RestoreHostPathRequest) GetTargetPath() string {
+	if x != nil {
+		return x.TargetPath
+	}
+	return ""
+}
+
+func (x *RestoreHostPathRequest) GetTargetNode() string {
+	if x != nil {
+		return x.TargetNode
+	}
+	return ""
+}
+
+func (x *RestoreHostPathRequest) GetBackup() string {
+	if x != nil {
+		return x.Backup
+	}
+	return ""
+}
+
+func (x *RestoreHostPathRequest) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// RestoreHostPathResponse reports one step.
+type RestoreHostPathResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// step has the backup or NODE:PATH as its subject.
+	Step          *RestoreNamespaceResponse `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreHostPathResponse) Reset() {
+	*x = RestoreHostPathResponse{}
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreHostPathResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreHostPathResponse) ProtoMessage() {}
+
+func (x *RestoreHostPathResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreHostPathResponse.ProtoReflect.Descriptor instead.
+func (*RestoreHostPathResponse) Descriptor() ([]byte, []int) {
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RestoreHostPathResponse) GetStep() *RestoreNamespaceResponse {
+	if x != nil {
+		return x.Step
+	}
+	return nil
 }
 
 // PreviewRestoreRequest describes a restore.
@@ -111,7 +248,7 @@ type PreviewRestoreRequest struct {
 
 func (x *PreviewRestoreRequest) Reset() {
 	*x = PreviewRestoreRequest{}
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[0]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -123,7 +260,7 @@ func (x *PreviewRestoreRequest) String() string {
 func (*PreviewRestoreRequest) ProtoMessage() {}
 
 func (x *PreviewRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[0]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -136,7 +273,7 @@ func (x *PreviewRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRestoreRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{0}
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PreviewRestoreRequest) GetRestore() *RestoreNamespaceRequest {
@@ -157,7 +294,7 @@ type PreviewRestoreResponse struct {
 
 func (x *PreviewRestoreResponse) Reset() {
 	*x = PreviewRestoreResponse{}
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[1]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -169,7 +306,7 @@ func (x *PreviewRestoreResponse) String() string {
 func (*PreviewRestoreResponse) ProtoMessage() {}
 
 func (x *PreviewRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[1]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -182,7 +319,7 @@ func (x *PreviewRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRestoreResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{1}
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PreviewRestoreResponse) GetStep() *RestoreNamespaceResponse {
@@ -209,7 +346,8 @@ type RestoreNamespaceRequest struct {
 	// keys are additional recovery keys, for the backups of another cluster.
 	Keys []string `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`
 	// keep_existing accepts the present data of the PersistentVolumeClaims that exist. Otherwise each
-	// is reported as STATE_FAILED, unless an earlier call has restored it.
+	// is reported as STATE_FAILED, unless an earlier call has restored it. It also accepts host paths
+	// that exist, but are empty.
 	KeepExisting  bool `protobuf:"varint,7,opt,name=keep_existing,json=keepExisting,proto3" json:"keep_existing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -217,7 +355,7 @@ type RestoreNamespaceRequest struct {
 
 func (x *RestoreNamespaceRequest) Reset() {
 	*x = RestoreNamespaceRequest{}
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[2]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -229,7 +367,7 @@ func (x *RestoreNamespaceRequest) String() string {
 func (*RestoreNamespaceRequest) ProtoMessage() {}
 
 func (x *RestoreNamespaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[2]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -242,7 +380,7 @@ func (x *RestoreNamespaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreNamespaceRequest.ProtoReflect.Descriptor instead.
 func (*RestoreNamespaceRequest) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{2}
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RestoreNamespaceRequest) GetNamespace() string {
@@ -317,7 +455,7 @@ type RestoreNamespaceResponse struct {
 
 func (x *RestoreNamespaceResponse) Reset() {
 	*x = RestoreNamespaceResponse{}
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[3]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -329,7 +467,7 @@ func (x *RestoreNamespaceResponse) String() string {
 func (*RestoreNamespaceResponse) ProtoMessage() {}
 
 func (x *RestoreNamespaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_restore_proto_msgTypes[3]
+	mi := &file_muster_volume_v1_restore_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -342,7 +480,7 @@ func (x *RestoreNamespaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreNamespaceResponse.ProtoReflect.Descriptor instead.
 func (*RestoreNamespaceResponse) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{3}
+	return file_muster_volume_v1_restore_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RestoreNamespaceResponse) GetSubject() string {
@@ -398,7 +536,18 @@ var File_muster_volume_v1_restore_proto protoreflect.FileDescriptor
 
 const file_muster_volume_v1_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1emuster/volume/v1/restore.proto\x12\x10muster.volume.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\\\n" +
+	"\x1emuster/volume/v1/restore.proto\x12\x10muster.volume.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\xb3\x01\n" +
+	"\x16RestoreHostPathRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1f\n" +
+	"\vtarget_path\x18\x03 \x01(\tR\n" +
+	"targetPath\x12\x1f\n" +
+	"\vtarget_node\x18\x04 \x01(\tR\n" +
+	"targetNode\x12\x16\n" +
+	"\x06backup\x18\x05 \x01(\tR\x06backup\x12\x17\n" +
+	"\x04keys\x18\x06 \x03(\tB\x03\x80\x01\x01R\x04keys\"Y\n" +
+	"\x17RestoreHostPathResponse\x12>\n" +
+	"\x04step\x18\x01 \x01(\v2*.muster.volume.v1.RestoreNamespaceResponseR\x04step\"\\\n" +
 	"\x15PreviewRestoreRequest\x12C\n" +
 	"\arestore\x18\x01 \x01(\v2).muster.volume.v1.RestoreNamespaceRequestR\arestore\"X\n" +
 	"\x16PreviewRestoreResponse\x12>\n" +
@@ -429,10 +578,11 @@ const file_muster_volume_v1_restore_proto_rawDesc = "" +
 	"\rSTATE_WAITING\x10\x05\x12\x13\n" +
 	"\x0fSTATE_RESTORING\x10\x06\x12\x12\n" +
 	"\x0eSTATE_RESTORED\x10\a\x12\x11\n" +
-	"\rSTATE_SKIPPED\x10\b2\xf2\x01\n" +
+	"\rSTATE_SKIPPED\x10\b2\xe3\x02\n" +
 	"\x0eRestoreService\x12r\n" +
 	"\x10RestoreNamespace\x12).muster.volume.v1.RestoreNamespaceRequest\x1a*.muster.volume.v1.RestoreNamespaceResponse\"\x05\xba\xeb\x18\x01\x020\x01\x12l\n" +
-	"\x0ePreviewRestore\x12'.muster.volume.v1.PreviewRestoreRequest\x1a(.muster.volume.v1.PreviewRestoreResponse\"\x05\xba\xeb\x18\x01\x020\x01B<Z:github.com/musterhq/muster/proto/muster/volume/v1;volumev1b\x06proto3"
+	"\x0ePreviewRestore\x12'.muster.volume.v1.PreviewRestoreRequest\x1a(.muster.volume.v1.PreviewRestoreResponse\"\x05\xba\xeb\x18\x01\x020\x01\x12o\n" +
+	"\x0fRestoreHostPath\x12(.muster.volume.v1.RestoreHostPathRequest\x1a).muster.volume.v1.RestoreHostPathResponse\"\x05\xba\xeb\x18\x01\x020\x01B<Z:github.com/musterhq/muster/proto/muster/volume/v1;volumev1b\x06proto3"
 
 var (
 	file_muster_volume_v1_restore_proto_rawDescOnce sync.Once
@@ -447,29 +597,34 @@ func file_muster_volume_v1_restore_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_volume_v1_restore_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_volume_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_muster_volume_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_muster_volume_v1_restore_proto_goTypes = []any{
 	(RestoreNamespaceResponse_State)(0), // 0: muster.volume.v1.RestoreNamespaceResponse.State
-	(*PreviewRestoreRequest)(nil),       // 1: muster.volume.v1.PreviewRestoreRequest
-	(*PreviewRestoreResponse)(nil),      // 2: muster.volume.v1.PreviewRestoreResponse
-	(*RestoreNamespaceRequest)(nil),     // 3: muster.volume.v1.RestoreNamespaceRequest
-	(*RestoreNamespaceResponse)(nil),    // 4: muster.volume.v1.RestoreNamespaceResponse
-	(*timestamppb.Timestamp)(nil),       // 5: google.protobuf.Timestamp
+	(*RestoreHostPathRequest)(nil),      // 1: muster.volume.v1.RestoreHostPathRequest
+	(*RestoreHostPathResponse)(nil),     // 2: muster.volume.v1.RestoreHostPathResponse
+	(*PreviewRestoreRequest)(nil),       // 3: muster.volume.v1.PreviewRestoreRequest
+	(*PreviewRestoreResponse)(nil),      // 4: muster.volume.v1.PreviewRestoreResponse
+	(*RestoreNamespaceRequest)(nil),     // 5: muster.volume.v1.RestoreNamespaceRequest
+	(*RestoreNamespaceResponse)(nil),    // 6: muster.volume.v1.RestoreNamespaceResponse
+	(*timestamppb.Timestamp)(nil),       // 7: google.protobuf.Timestamp
 }
 var file_muster_volume_v1_restore_proto_depIdxs = []int32{
-	3, // 0: muster.volume.v1.PreviewRestoreRequest.restore:type_name -> muster.volume.v1.RestoreNamespaceRequest
-	4, // 1: muster.volume.v1.PreviewRestoreResponse.step:type_name -> muster.volume.v1.RestoreNamespaceResponse
-	0, // 2: muster.volume.v1.RestoreNamespaceResponse.state:type_name -> muster.volume.v1.RestoreNamespaceResponse.State
-	5, // 3: muster.volume.v1.RestoreNamespaceResponse.taken:type_name -> google.protobuf.Timestamp
-	3, // 4: muster.volume.v1.RestoreService.RestoreNamespace:input_type -> muster.volume.v1.RestoreNamespaceRequest
-	1, // 5: muster.volume.v1.RestoreService.PreviewRestore:input_type -> muster.volume.v1.PreviewRestoreRequest
-	4, // 6: muster.volume.v1.RestoreService.RestoreNamespace:output_type -> muster.volume.v1.RestoreNamespaceResponse
-	2, // 7: muster.volume.v1.RestoreService.PreviewRestore:output_type -> muster.volume.v1.PreviewRestoreResponse
-	6, // [6:8] is the sub-list for method output_type
-	4, // [4:6] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	6, // 0: muster.volume.v1.RestoreHostPathResponse.step:type_name -> muster.volume.v1.RestoreNamespaceResponse
+	5, // 1: muster.volume.v1.PreviewRestoreRequest.restore:type_name -> muster.volume.v1.RestoreNamespaceRequest
+	6, // 2: muster.volume.v1.PreviewRestoreResponse.step:type_name -> muster.volume.v1.RestoreNamespaceResponse
+	0, // 3: muster.volume.v1.RestoreNamespaceResponse.state:type_name -> muster.volume.v1.RestoreNamespaceResponse.State
+	7, // 4: muster.volume.v1.RestoreNamespaceResponse.taken:type_name -> google.protobuf.Timestamp
+	5, // 5: muster.volume.v1.RestoreService.RestoreNamespace:input_type -> muster.volume.v1.RestoreNamespaceRequest
+	3, // 6: muster.volume.v1.RestoreService.PreviewRestore:input_type -> muster.volume.v1.PreviewRestoreRequest
+	1, // 7: muster.volume.v1.RestoreService.RestoreHostPath:input_type -> muster.volume.v1.RestoreHostPathRequest
+	6, // 8: muster.volume.v1.RestoreService.RestoreNamespace:output_type -> muster.volume.v1.RestoreNamespaceResponse
+	4, // 9: muster.volume.v1.RestoreService.PreviewRestore:output_type -> muster.volume.v1.PreviewRestoreResponse
+	2, // 10: muster.volume.v1.RestoreService.RestoreHostPath:output_type -> muster.volume.v1.RestoreHostPathResponse
+	8, // [8:11] is the sub-list for method output_type
+	5, // [5:8] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_muster_volume_v1_restore_proto_init() }
@@ -483,7 +638,7 @@ func file_muster_volume_v1_restore_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_volume_v1_restore_proto_rawDesc), len(file_muster_volume_v1_restore_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

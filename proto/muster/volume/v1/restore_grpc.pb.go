@@ -21,6 +21,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	RestoreService_RestoreNamespace_FullMethodName = "/muster.volume.v1.RestoreService/RestoreNamespace"
 	RestoreService_PreviewRestore_FullMethodName   = "/muster.volume.v1.RestoreService/PreviewRestore"
+	RestoreService_RestoreHostPath_FullMethodName  = "/muster.volume.v1.RestoreService/RestoreHostPath"
 )
 
 // RestoreServiceClient is the client API for RestoreService service.
@@ -37,6 +38,9 @@ type RestoreServiceClient interface {
 	// PreviewRestore reports what RestoreNamespace would do, and changes nothing. It does not run
 	// admission, and does not read the volumes' data.
 	PreviewRestore(ctx context.Context, in *PreviewRestoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PreviewRestoreResponse], error)
+	// RestoreHostPath creates a directory of a node from a backup. The directory must be missing or
+	// empty, and appears only when it is complete. The restore stops if the call ends.
+	RestoreHostPath(ctx context.Context, in *RestoreHostPathRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RestoreHostPathResponse], error)
 }
 
 type restoreServiceClient struct {
@@ -85,6 +89,25 @@ func (c *restoreServiceClient) PreviewRestore(ctx context.Context, in *PreviewRe
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RestoreService_PreviewRestoreClient = grpc.ServerStreamingClient[PreviewRestoreResponse]
 
+func (c *restoreServiceClient) RestoreHostPath(ctx context.Context, in *RestoreHostPathRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RestoreHostPathResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RestoreService_ServiceDesc.Streams[2], RestoreService_RestoreHostPath_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[RestoreHostPathRequest, RestoreHostPathResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RestoreService_RestoreHostPathClient = grpc.ServerStreamingClient[RestoreHostPathResponse]
+
 // RestoreServiceServer is the server API for RestoreService service.
 // All implementations must embed UnimplementedRestoreServiceServer
 // for forward compatibility.
@@ -99,6 +122,9 @@ type RestoreServiceServer interface {
 	// PreviewRestore reports what RestoreNamespace would do, and changes nothing. It does not run
 	// admission, and does not read the volumes' data.
 	PreviewRestore(*PreviewRestoreRequest, grpc.ServerStreamingServer[PreviewRestoreResponse]) error
+	// RestoreHostPath creates a directory of a node from a backup. The directory must be missing or
+	// empty, and appears only when it is complete. The restore stops if the call ends.
+	RestoreHostPath(*RestoreHostPathRequest, grpc.ServerStreamingServer[RestoreHostPathResponse]) error
 	mustEmbedUnimplementedRestoreServiceServer()
 }
 
@@ -114,6 +140,9 @@ func (UnimplementedRestoreServiceServer) RestoreNamespace(*RestoreNamespaceReque
 }
 func (UnimplementedRestoreServiceServer) PreviewRestore(*PreviewRestoreRequest, grpc.ServerStreamingServer[PreviewRestoreResponse]) error {
 	return status.Error(codes.Unimplemented, "method PreviewRestore not implemented")
+}
+func (UnimplementedRestoreServiceServer) RestoreHostPath(*RestoreHostPathRequest, grpc.ServerStreamingServer[RestoreHostPathResponse]) error {
+	return status.Error(codes.Unimplemented, "method RestoreHostPath not implemented")
 }
 func (UnimplementedRestoreServiceServer) mustEmbedUnimplementedRestoreServiceServer() {}
 func (UnimplementedRestoreServiceServer) testEmbeddedByValue()                        {}
@@ -158,6 +187,17 @@ func _RestoreService_PreviewRestore_Handler(srv interface{}, stream grpc.ServerS
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RestoreService_PreviewRestoreServer = grpc.ServerStreamingServer[PreviewRestoreResponse]
 
+func _RestoreService_RestoreHostPath_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(RestoreHostPathRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RestoreServiceServer).RestoreHostPath(m, &grpc.GenericServerStream[RestoreHostPathRequest, RestoreHostPathResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RestoreService_RestoreHostPathServer = grpc.ServerStreamingServer[RestoreHostPathResponse]
+
 // RestoreService_ServiceDesc is the grpc.ServiceDesc for RestoreService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -174,6 +214,11 @@ var RestoreService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "PreviewRestore",
 			Handler:       _RestoreService_PreviewRestore_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "RestoreHostPath",
+			Handler:       _RestoreService_RestoreHostPath_Handler,
 			ServerStreams: true,
 		},
 	},

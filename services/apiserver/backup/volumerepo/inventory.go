@@ -26,6 +26,9 @@ func (s Set) SaveInventory(ctx context.Context, of backup.Name, volumes []backup
 			// A PersistentVolume's claimRef is not validated.
 			claim = strings.Join(strings.Fields(strings.TrimLeft(v.Namespace, "#")+"/"+v.Claim), "")
 		}
+		if v.HostPath != "" {
+			claim = strings.Join(strings.Fields(v.Node+":"+v.HostPath), "_")
+		}
 		text = fmt.Appendf(text, "%s %s %s %s\n", claim, v.Handle, v.Snapshot, v.Taken.UTC().Format(time.RFC3339))
 	}
 	name := s.Path(strings.TrimSuffix(of.String(), ageSuffix) + inventorySuffix)

@@ -56,7 +56,7 @@ func GuardData(r *Request, manager string) error {
 	return nil
 }
 
-// warnInUse tells a client that deletes a PVC or a PersistentVolume in use how to keep the data.
+// warnInUse tells a client of the data that its deletion affects.
 func warnInUse(r *Request) {
 	switch obj := r.Old.(type) {
 	case *corev1.PersistentVolumeClaim:
@@ -65,6 +65,10 @@ func warnInUse(r *Request) {
 		if hasHolder(r, claim, func(pod *corev1.Pod) bool { return pod.DeletionTimestamp == nil }) {
 			r.Warn(volumebinding.Held{Claim: claim, Volume: peekVolume(r, claim.Spec.VolumeName)}.String())
 		}
+	case *corev1.Pod:
+		warnOfDrain(r, obj)
+	case *corev1.Node:
+		warnOfHostPaths(r, obj.Name)
 	case *corev1.PersistentVolume:
 		to := obj.Spec.ClaimRef
 		if to != nil && obj.Status.Phase == corev1.VolumeBound && obj.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {

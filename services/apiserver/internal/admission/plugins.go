@@ -22,7 +22,7 @@ func plugins(o Options) Plugins {
 		{name: "PodResizeValidator", check: checkPodResize},
 		{name: "NodeDeclaredFeatureValidator", admit: admitBindingFeatures, check: checkNodeFeatures},
 		{name: "DashboardPort", templates: true, check: o.DashboardPort.check},
-		{name: "WorkloadAnnotations", templates: true, check: checkAnnotations},
+		{name: "WorkloadAnnotations", templates: true, admit: inheritExpected, check: checkAnnotations},
 		{name: "PolicyParameters", check: parameters{o.Authorizer}.check},
 	}
 }

@@ -38,7 +38,8 @@ data. The volumes of a Node that you delete are restored on other nodes. If no o
 machine returns, use --new-machines. The command names the volumes whose data the backup
 lacks. With --new-machines, it then fails after it has restored everything else, unless
 those volumes are excluded from backups. If the backup includes volumes, the images of the
-built-in registry are restored.
+built-in registry are restored. Host paths are not: their pods wait until the data is in
+place, for example from ` + "`muster backup host-path restore`" + `.
 
 The cluster keeps its CIDRs and DNS domain, and objects keep their resourceVersion.
 New resource versions start far ahead of any that a client has seen, so old watches

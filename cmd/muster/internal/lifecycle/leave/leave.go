@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/backupclient"
 	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/uninstall"
 	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
 	"github.com/musterhq/muster/internal/membership/join"
@@ -24,6 +25,7 @@ import (
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -53,6 +55,8 @@ type Departure struct {
 	pods      []*corev1.Pod
 	// claims are the PVCs whose volumes are on this machine.
 	claims []string
+	// hostPaths are the directories of this machine in which workloads keep data.
+	hostPaths []*backupv1.Volume
 	// held are the deleted PVCs that exist only because of the node's pods.
 	held []volumebinding.Held
 	// schedulable counts the other nodes that accept pods.
@@ -139,6 +143,9 @@ func (d *Departure) prepareNode(ctx context.Context, m uninstall.Member) error {
 	if d.held, err = volumeclient.HeldOn(ctx, d.asNode, d.node); err != nil {
 		return err
 	}
+	if d.hostPaths, err = backupclient.HostPaths(ctx, d.asNode, &backupv1.ListHostPathsRequest{Node: d.node}); err != nil {
+		return err
+	}
 	nodes, err := sdk.List[*corev1.Node](ctx, d.asNode, sdk.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("list nodes: %w", err)
@@ -223,6 +230,9 @@ func (d *Departure) Consequences() []string {
 		out = append(out, fmt.Sprintf("The cluster loses the volumes of these PersistentVolumeClaims, which are on this machine's disk: %s.\n"+
 			"Their pods stay Pending until you promote a standby or restore a backup. Their snapshots are on this disk too. "+
 			"To keep the volumes, add --move-volumes.", strings.Join(d.claims, ", ")))
+	}
+	if loss := backupclient.DescribeLoss(d.hostPaths); loss != "" {
+		out = append(out, loss)
 	}
 	for _, held := range d.held {
 		out = append(out, held.String()+".")

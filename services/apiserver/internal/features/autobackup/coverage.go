@@ -18,10 +18,11 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
 	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
+	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// volume is a PersistentVolume as backups see it, or a PVC that has data but no PersistentVolume, and so no name.
+// volume is a PersistentVolume or a host path as backups see it, or a PVC that has data but no PersistentVolume, and so no name.
 type volume struct {
 	name, namespace, claim string
 	// handle is empty unless the volume is local and keeps its backups.
@@ -40,6 +41,9 @@ type volume struct {
 	lost string
 	// awaited is the backup that a pending restore sends to the volume.
 	awaited backup.Volume
+	// hostPath and nodeName are set for a host path, and workloads if they were looked up.
+	hostPath, nodeName string
+	workloads          []string
 }
 
 // title names the volume in messages.
@@ -63,8 +67,13 @@ func each[T any, P interface {
 	}
 }
 
-// volumesIn returns all PersistentVolumes, and the PVCs whose data is elsewhere, ordered by PVC.
-func volumesIn(view state.View) (volumes []volume) {
+// volumesIn returns everything that a backup considers.
+func volumesIn(view state.View) []volume {
+	return append(persistentVolumesIn(view), decidedHostPaths(view, hostpaths.PoliciesIn(view))...)
+}
+
+// persistentVolumesIn returns all PersistentVolumes, and the PVCs whose data is elsewhere, ordered by PVC.
+func persistentVolumesIn(view state.View) (volumes []volume) {
 	if view.Count("persistentvolumes", "")+view.Count("persistentvolumeclaims", "") == 0 {
 		return nil
 	}
@@ -178,16 +187,24 @@ func groupsIn(view state.View, volumes []volume) [][]volume {
 	if len(volumes) == 0 {
 		return nil
 	}
-	volumeOf, users := map[string]string{}, map[string][]string{} // by the namespace and name of a PVC
+	volumeOf, users := map[string]string{}, map[string][]string{} // by the namespace and name of a PVC, or by handle
+	policies := hostpaths.PoliciesIn(view)
 	each(view, "persistentvolumeclaims", func(c *corev1.PersistentVolumeClaim) { volumeOf[c.Namespace+"/"+c.Name] = c.Spec.VolumeName })
 	each(view, "pods", func(pod *corev1.Pod) {
-		if !podstate.Terminal(pod) {
-			for _, claim := range volumebinding.ClaimNames(pod) {
-				users[pod.Namespace+"/"+claim] = append(users[pod.Namespace+"/"+claim], pod.Namespace+"/"+pod.Name)
-			}
+		if podstate.Terminal(pod) {
+			return
+		}
+		for _, claim := range volumebinding.ClaimNames(pod) {
+			users[pod.Namespace+"/"+claim] = append(users[pod.Namespace+"/"+claim], pod.Namespace+"/"+pod.Name)
+		}
+		for _, handle := range policies.HandlesOf(pod) {
+			users[handle] = append(users[handle], pod.Namespace+"/"+pod.Name)
 		}
 	})
 	return localvolume.Partition(volumes, func(v volume) (links []string) {
+		for _, pod := range users[v.handle] {
+			links = append(links, v.host+"/"+pod)
+		}
 		// Both sides must agree: a released volume still names its former PVC, and a PVC may name any volume.
 		if claim := v.namespace + "/" + v.claim; volumeOf[claim] == v.name {
 			for _, pod := range users[claim] {

@@ -37,7 +37,7 @@ func TestCoverageHasClaimsWithoutAVolume(t *testing.T) {
 		}}))
 		w.now(s)
 
-		got := s.describeVolumes(w.store.View())
+		got := s.describeVolumes(w.store.View(), volumesIn(w.store.View()))
 		if len(got) != 2 {
 			t.Fatalf("volumes: %v", got)
 		}
@@ -78,7 +78,7 @@ func TestVolumeThatHasLostItsDataIsNotProtected(t *testing.T) {
 		w.addVolume("a", "n")
 		w.now(s)
 		w.addVolume("a", "n", func(pv *corev1.PersistentVolume) { pv.Annotations[localvolume.AnnotationDataLost] = "gone" })
-		if got := s.describeVolumes(w.store.View())[0]; got.GetState() != backupv1.VolumeState_VOLUME_STATE_FAILED || got.GetSnapshot() == "" {
+		if got := s.describeVolumes(w.store.View(), volumesIn(w.store.View()))[0]; got.GetState() != backupv1.VolumeState_VOLUME_STATE_FAILED || got.GetSnapshot() == "" {
 			t.Error(got)
 		}
 	})

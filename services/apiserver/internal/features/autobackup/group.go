@@ -74,7 +74,7 @@ func (r *volumeRun) whileExists(ctx context.Context, group []volume) (_ context.
 			view := store.View()
 			for _, v := range group {
 				_, exists := view.Get(state.Key{Resource: "persistentvolumes", Name: v.name})
-				if !exists && v.handle != backup.RegistryHandle {
+				if !exists && v.handle != backup.RegistryHandle && v.hostPath == "" {
 					cancel(fmt.Errorf("the volume of %s was deleted during the backup", v.title()))
 				}
 			}
@@ -156,9 +156,11 @@ func (r *volumeRun) open(ctx context.Context, group []volume, records []backup.V
 		}
 		records[i].Password = password
 		parent, _ := restic.ParseID(records[i].Snapshot) // A first backup has none.
-		targets[i] = remote.Volume{Handle: v.handle, Repository: repository, Snapshot: parent, Hostname: cmp.Or(v.host, r.config.Name)}
+		targets[i] = remote.Volume{Handle: v.handle, HostPath: v.hostPath, Repository: repository, Snapshot: parent, Hostname: cmp.Or(v.host, r.config.Name)}
 		if v.claim != "" {
 			targets[i].Tags = []string{"pvc=" + v.title()}
+		} else if v.hostPath != "" {
+			targets[i].Tags = []string{"path=" + v.hostPath}
 		}
 	}
 	return targets, nil

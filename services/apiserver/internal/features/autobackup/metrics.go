@@ -20,7 +20,7 @@ var (
 	failing    = gauge("failing", "1 while backups fail, fail their test restore, are overdue or cannot be pruned.")
 	keyFetched = gauge("key_fetched", "1 once an administrator has fetched the recovery key.")
 	// Every server reports on all volumes.
-	volumeCount = prometheus.NewDesc("muster_backup_volumes", "Number of PersistentVolumes by backup state.", []string{"state"}, nil)
+	volumeCount = prometheus.NewDesc("muster_backup_volumes", "Number of PersistentVolumes, and of included and excluded host paths, by backup state.", []string{"state"}, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -64,7 +64,7 @@ func (s *Service) countVolumes(view state.View) map[string]int {
 		return last.counts
 	}
 	counts := map[string]int{}
-	for _, v := range s.describeVolumes(view) {
+	for _, v := range s.describeVolumes(view, volumesIn(view)) {
 		counts[strings.ToLower(strings.TrimPrefix(v.GetState().String(), "VOLUME_STATE_"))]++
 	}
 	s.counted.Store(&volumeCounts{time.Now(), counts})

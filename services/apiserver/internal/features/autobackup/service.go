@@ -56,7 +56,10 @@ func (s *Service) GetStatus(_ context.Context, r *backupv1.GetStatusRequest) (*b
 		out.KeyId, out.KeyFetched = keys.value.current().ID(), stamp(keys.value.Fetched)
 	}
 	if _, out.VolumesInactive = s.volumePlaces(view); r.GetVolumes() {
-		out.Volumes = s.describeVolumes(view)
+		out.Volumes = s.describeVolumes(view, persistentVolumesIn(view))
+	}
+	if r.GetHostPaths() {
+		out.Volumes = append(out.Volumes, s.describeVolumes(view, inlineHostPathsIn(view))...)
 	}
 	servers, sharing := s.servers(view), map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(servers)) {

@@ -182,6 +182,7 @@ func (r *volumeRun) recordOf(view state.View, v volume) backup.Volume {
 	out := read[backup.Volume](view, backup.Volume{Place: r.own.Place, Handle: v.handle}.Key()).value
 	out.Place, out.Location, out.Handle, out.Repository = r.own.Place, r.own.Location, v.handle, r.repositories.Path(v.handle)
 	out.Namespace, out.Claim = v.namespace, v.claim
+	out.Node, out.HostPath = v.nodeName, v.hostPath
 	return out
 }
 

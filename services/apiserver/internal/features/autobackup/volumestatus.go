@@ -7,6 +7,7 @@ import (
 
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -32,8 +33,8 @@ func (s *Service) volumePlaces(view state.View) (places map[string]bool, inactiv
 	return places, ""
 }
 
-// describeVolumes returns the status of each PersistentVolume.
-func (s *Service) describeVolumes(view state.View) (out []*backupv1.Volume) {
+// describeVolumes returns the status of each volume.
+func (s *Service) describeVolumes(view state.View, volumes []volume) (out []*backupv1.Volume) {
 	places, inactive := s.volumePlaces(view)
 	newest, failures := map[string]backup.Volume{}, map[string]string{}
 	for _, r := range backup.AllVolumes(view) {
@@ -46,9 +47,10 @@ func (s *Service) describeVolumes(view state.View) (out []*backupv1.Volume) {
 			}
 		}
 	}
-	for _, v := range volumesIn(view) {
+	for _, v := range volumes {
 		last := cmp.Or(v.awaited, newest[v.handle])
 		status := &backupv1.Volume{Name: v.name, Namespace: v.namespace, Claim: v.claim, Taken: stamp(last.Taken), Size: last.Size, Snapshot: last.Snapshot}
+		status.HostPath, status.Node, status.Workloads = v.hostPath, v.nodeName, v.workloads
 		if last.Snapshot != "" {
 			status.Repository = last.Location + "/" + last.Repository
 		}
@@ -111,6 +113,9 @@ func volumeFailures(view state.View, place string) error {
 func titleOf(r backup.Volume) string {
 	if r.Handle == backup.RegistryHandle {
 		return registryTitle
+	}
+	if r.HostPath != "" {
+		return hostpaths.Title(r.Node, r.HostPath)
 	}
 	return volume{name: r.Handle, namespace: r.Namespace, claim: r.Claim}.title()
 }

@@ -64,6 +64,9 @@ func (c Cluster) Preparer(ctx context.Context, server, dataDir string) func(stat
 			return fmt.Errorf("prepare the volumes: %w", err)
 		}
 		defer func() { c.warnOfMissing(lacking) }()
+		if err := c.expectHostPaths(ctx, w, data); err != nil {
+			return fmt.Errorf("record the host paths that had data: %w", err)
+		}
 		if c.NewMachines {
 			if err := c.deleteNodes(ctx, w); err != nil {
 				return fmt.Errorf("delete the old Nodes: %w", err)

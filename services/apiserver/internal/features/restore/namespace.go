@@ -73,6 +73,7 @@ func (n *namespace) plan(ctx context.Context) (plan.Plan, error) {
 		}
 		n.saved.Volumes = append(n.saved.Volumes, pv)
 	}
+	n.saved.MissingHostData = n.newHostCheck(ctx, view).missing
 	p, err := plan.NewRestore(n.saved, undo.Present(ctx, n.objects))
 	if errors.As(err, new(plan.Rejection)) {
 		return p, status.Errorf(codes.FailedPrecondition, "nothing was changed: %v", err)

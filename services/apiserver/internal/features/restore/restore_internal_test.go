@@ -120,7 +120,7 @@ func (w *world) create(obj registry.Object) {
 
 func (w *world) addNode(name string) {
 	w.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{
-		DeclaredFeatures: []string{nodefeatures.VolumeData}, Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
+		DeclaredFeatures: []string{nodefeatures.Level5, nodefeatures.VolumeData}, Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 	}})
 }
 

@@ -48,6 +48,8 @@ const (
 type Nodes interface {
 	// HasData reports whether a node has a volume's data.
 	HasData(ctx context.Context, node *corev1.Node, handle string) (bool, error)
+	// InspectHostPath reports whether a path exists on a node, and whether it has data.
+	InspectHostPath(ctx context.Context, node *corev1.Node, path string) (exists, hasData bool, err error)
 	// Restore creates a volume of size bytes, as remote.Restore does.
 	Restore(ctx context.Context, node *corev1.Node, volume remote.Volume, size int64, progress func(restic.Progress)) error
 }

@@ -1,0 +1,207 @@
+package nodebackup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sys/unix"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/agent/volume"
+	"github.com/musterhq/muster/agent/volume/directory"
+	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/internal/model/poddata"
+	"github.com/musterhq/muster/internal/restic"
+	"github.com/musterhq/muster/internal/restic/remote"
+	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
+)
+
+// partialSuffix ends the name of the directory that a restore fills, next to its target.
+const partialSuffix = ".muster-restore"
+
+// Host describes the node, for the backups and restores of host paths.
+type Host struct {
+	// DataDir is the agent's data directory, which no host path may overlap.
+	DataDir string
+	Pods    func() []*corev1.Pod
+	// MayBeRunning reports whether a pod may have a running container.
+	MayBeRunning func(podUID string) bool
+}
+
+// sources returns the host paths among the volumes, by handle.
+func (h Host) sources(volumes []*volumev1.TransferVolume) (map[string]snapshot.HostDir, error) {
+	dirs := map[string]snapshot.HostDir{}
+	for _, v := range volumes {
+		path := v.GetHostPath()
+		if path == "" {
+			continue
+		}
+		resolved, err := h.resolve(path)
+		if err == nil {
+			err = h.checkWhole(path, resolved)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("volume %s: %w", v.GetHandle(), err)
+		}
+		dirs[v.GetHandle()] = snapshot.HostDir{Path: path, Resolved: resolved}
+	}
+	return dirs, nil
+}
+
+// resolve returns an existing path without symlinks, if it is one that Muster may read or write.
+func (h Host) resolve(path string) (string, error) {
+	resolved, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return "", err
+	}
+	return resolved, h.checkAllowed(resolved)
+}
+
+func (h Host) checkAllowed(resolved string) error {
+	own, err := filepath.Abs(h.DataDir)
+	if err == nil {
+		own, err = filepath.EvalSymlinks(own)
+	}
+	switch {
+	case err != nil:
+		return err
+	case !filepath.IsAbs(resolved), poddata.IsSystem(resolved):
+		return fmt.Errorf("%s belongs to the system: choose a directory with an application's data", resolved)
+	case poddata.Within(resolved, own), poddata.Within(own, resolved):
+		return fmt.Errorf("%s overlaps the agent's data directory %s: choose another directory", resolved, own)
+	}
+	return nil
+}
+
+// checkWhole returns an error if a backup of a directory would omit data that seems to be in it.
+func (h Host) checkWhole(path, resolved string) error {
+	if info, err := os.Stat(resolved); err != nil {
+		return err
+	} else if !info.IsDir() {
+		return fmt.Errorf("%s is not a directory: include the directory that contains it instead", path)
+	}
+	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(resolved))
+	if err != nil {
+		return err
+	}
+	for _, m := range mounts {
+		if m.Mountpoint != resolved {
+			return fmt.Errorf("a backup of %s would omit the file system at %s: include the subdirectories separately", path, m.Mountpoint)
+		}
+	}
+	for _, pod := range h.Pods() {
+		for _, used := range poddata.HostDataOf(pod) {
+			if !poddata.Within(used, path) {
+				continue
+			}
+			if target, err := filepath.EvalSymlinks(used); err == nil && !poddata.Within(target, resolved) {
+				return fmt.Errorf("a backup of %s would omit %s, which links to %s: include the subdirectories separately", path, used, target)
+			}
+		}
+	}
+	return nil
+}
+
+// restore fills a new directory, and then gives it the name of the host path.
+func (h Host) restore(ctx context.Context, session *remote.Session, request *volumev1.TransferRestore) error {
+	v := request.GetVolume()
+	target, err := h.prepareTarget(v.GetHostPath())
+	if err != nil {
+		return err
+	}
+	partial := filepath.Join(filepath.Dir(target), "."+filepath.Base(target)+partialSuffix)
+	if err := safedir.Remove(partial); err != nil { // An agent was killed during an earlier attempt.
+		return err
+	}
+	if err := checkSpace(filepath.Dir(target), request.GetSize()); err != nil {
+		return err
+	}
+	repo, err := restic.OpenWithKey(ctx, session, v.GetKey())
+	if err != nil {
+		return err
+	}
+	if err := os.Mkdir(partial, 0o700); err != nil {
+		return err
+	}
+	tree := restic.ID(v.GetTree())
+	if err = repo.RestoreTree(ctx, tree, partial, session.Report); err == nil {
+		err = h.commit(partial, v.GetHostPath(), target)
+	}
+	if err != nil {
+		return errors.Join(err, safedir.Remove(partial))
+	}
+	return session.Finish(tree, nil)
+}
+
+// prepareTarget creates the parent of a host path, and returns the path without symlinks.
+func (h Host) prepareTarget(path string) (string, error) {
+	target, err := resolveMissing(path)
+	if err != nil {
+		return "", err
+	}
+	if err := errors.Join(h.checkAllowed(target), h.checkVacant(path, target)); err != nil {
+		return "", err
+	}
+	return target, os.MkdirAll(filepath.Dir(target), 0o755)
+}
+
+// resolveMissing resolves the symlinks in the part of a path that exists.
+func resolveMissing(path string) (string, error) {
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		return filepath.EvalSymlinks(path)
+	}
+	parent, err := resolveMissing(filepath.Dir(path))
+	return filepath.Join(parent, filepath.Base(path)), err
+}
+
+// checkVacant returns an error unless the target is missing, or is an empty directory that can be replaced.
+func (h Host) checkVacant(path, target string) error {
+	exists, hasData, err := volume.InspectHostPath(target)
+	switch {
+	case err != nil:
+		return err
+	case hasData:
+		return directory.ErrHasData
+	}
+	if mounted, _ := mountinfo.Mounted(target); exists && mounted {
+		return fmt.Errorf("%s is a mount point, which a restore cannot replace: restore into another directory with --to, and copy the files", path)
+	}
+	for _, pod := range h.Pods() {
+		for _, l := range poddata.Mounts(&pod.Spec) {
+			uses := l.Kind == poddata.HostPath && (poddata.Within(l.Path, path) || poddata.Within(l.Path, target))
+			if uses && h.MayBeRunning(string(pod.UID)) {
+				return fmt.Errorf("pod %s/%s uses %s, and would not see the restored files: stop its workload", pod.Namespace, pod.Name, path)
+			}
+		}
+	}
+	return nil
+}
+
+// commit replaces nothing but an empty directory, even if files have appeared since the check.
+func (h Host) commit(partial, path, target string) error {
+	if err := h.checkVacant(path, target); err != nil {
+		return err
+	}
+	if err := unix.Rmdir(target); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("replace %s: %w", path, err)
+	}
+	return durable.Rename(partial, target)
+}
+
+func checkSpace(dir string, size int64) error {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(dir, &disk); err != nil {
+		return fmt.Errorf("measure the free space in %s: %w", dir, err)
+	}
+	if free := int64(disk.Bavail) * disk.Bsize; free < size {
+		return fmt.Errorf("%s has %d MiB free, and the restore needs %d MiB: free disk space, or use --to", dir, free>>20, size>>20)
+	}
+	return nil
+}

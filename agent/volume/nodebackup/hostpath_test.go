@@ -1,0 +1,76 @@
+package nodebackup_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/restic/remote"
+	"github.com/musterhq/muster/internal/restic/restictest"
+)
+
+func podWith(path string) []*corev1.Pod {
+	return []*corev1.Pod{{Spec: corev1.PodSpec{
+		Volumes:    []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path}}}},
+		Containers: []corev1.Container{{VolumeMounts: []corev1.VolumeMount{{Name: "v"}}}},
+	}}}
+}
+
+// hostDir returns a host path with one file, and its repository.
+func (n *node) hostDir(t *testing.T) remote.Volume {
+	v, _ := n.volume(t, "host-1", 0, restictest.NewMemory())
+	v.HostPath = t.TempDir()
+	check(t, os.WriteFile(filepath.Join(v.HostPath, "rows"), []byte("precious"), 0o600))
+	return v
+}
+
+func TestHostPathIsRestoredOnlyWhereNothingIs(t *testing.T) {
+	n := newNode(t)
+	v := n.hostDir(t)
+	result := remote.Backup(t.Context(), n.conn, []remote.Volume{v}, nil)[0]
+	check(t, result.Err)
+	v.Snapshot = result.Snapshot.ID
+	restore := func(path string) error {
+		to := v
+		to.HostPath = path
+		return remote.Restore(t.Context(), n.conn, to, 8, nil)
+	}
+	if err := restore(v.HostPath); !errors.Is(err, remote.ErrHasData) {
+		t.Errorf("over files: %v", err)
+	}
+	mounted := t.TempDir()
+	n.pods = podWith(mounted)
+	for path, want := range map[string]string{mounted: "would not see", n.local.Path("x"): "data directory"} {
+		if err := restore(path); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("to %s: %v", path, err)
+		}
+	}
+	interrupted := t.TempDir()
+	check(t, os.MkdirAll(filepath.Join(interrupted, ".db.muster-restore", "rows"), 0o700))
+	for _, path := range []string{t.TempDir(), filepath.Join(t.TempDir(), "new", "db"), filepath.Join(interrupted, "db")} {
+		check(t, restore(path))
+		if content, err := os.ReadFile(filepath.Join(path, "rows")); string(content) != "precious" {
+			t.Errorf("%s has %q: %v", path, content, err)
+		}
+	}
+}
+
+func TestBackupOfAHostPathOmitsNothingSilently(t *testing.T) {
+	n := newNode(t)
+	v := n.hostDir(t)
+	dir := v.HostPath
+	check(t, os.Symlink(t.TempDir(), filepath.Join(dir, "db")))
+	n.pods = podWith(filepath.Join(dir, "db"))
+	for path, want := range map[string]string{
+		dir: "which links to", dir + "/rows": "not a directory", dir + "/missing": "no such file", filepath.Dir(n.local.Dir): "data directory",
+	} {
+		v.HostPath = path
+		if err := remote.Backup(t.Context(), n.conn, []remote.Volume{v}, nil)[0].Err; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/backupclient"
+	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
+)
+
+func newHostPathRestore() *cobra.Command {
+	var flags accessFlags
+	var keyFile string
+	request := &volumev1.RestoreHostPathRequest{}
+	c := &cobra.Command{
+		Use:   "restore PATH",
+		Short: "Restore a node's directory from a backup",
+		Long: `Restore a directory that you have included in backups.
+
+Nothing is overwritten: the target must be missing or empty, and no running pod may mount
+it. The directory appears only when it is complete. If you interrupt the command, run it
+again.`,
+		Example: `  # Restore a lost directory
+  muster backup host-path restore /srv/postgres
+
+  # Restore a copy on another node
+  muster backup host-path restore /srv/postgres --to /srv/postgres-copy --to-node worker2`,
+		Args: cmdline.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			if request.Path, err = hostPathArgument(args[0]); err != nil {
+				return err
+			}
+			if request.Keys, err = readKeyFile(keyFile); err != nil {
+				return err
+			}
+			return restoreHostPath(c, &flags, request)
+		},
+	}
+	flags.Add(c)
+	f := c.Flags()
+	f.StringVar(&request.Node, "node", "", "`NODE` that had the directory, if the backup has the path of several nodes")
+	f.StringVar(&request.TargetPath, "to", "", "`DIRECTORY` to create on the node (default: PATH)")
+	f.StringVar(&request.TargetNode, "to-node", "", "`NODE` to restore the directory on (default: the node that had it)")
+	f.StringVar(&request.Backup, "from", "", "`BACKUP` to restore, from muster backup list (default: the newest in which the directory has data)")
+	f.StringVar(&keyFile, "key-file", "", "recovery key `FILE`, for a backup of another cluster or of this cluster before its restore")
+	return c
+}
+
+func restoreHostPath(c *cobra.Command, flags *accessFlags, request *volumev1.RestoreHostPathRequest) error {
+	_, client, err := flags.Connect()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	stream, err := volumev1.NewRestoreServiceClient(client.Conn()).RestoreHostPath(c.Context(), request)
+	if err != nil {
+		return grpccall.Wrap("restore", err)
+	}
+	return printRestore(c.OutOrStdout(), cmdline.Progress(c), nil, false, func() (*volumev1.RestoreNamespaceResponse, error) {
+		r, err := stream.Recv()
+		if status.Code(err) == codes.Unimplemented {
+			err = backupclient.ErrNoHostPaths
+		}
+		return r.GetStep(), err
+	})
+}
+
+func newHostPathAccept() *cobra.Command {
+	var flags accessFlags
+	c := &cobra.Command{
+		Use:   "accept PATH",
+		Short: "Let the pods of a restored cluster start without the data of a host path",
+		Long: `After ` + "`muster backup restore-cluster`" + `, a pod waits while one of its host paths lacks
+the data that it had before. This command ends that wait on all nodes, so the pods start
+on an empty directory.`,
+		Args: cmdline.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			dir, err := hostPathArgument(args[0])
+			if err != nil {
+				return err
+			}
+			_, client, err := flags.Connect()
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			changed, err := backupclient.AcceptHostPath(c.Context(), client, dir)
+			if err != nil {
+				return err
+			}
+			if changed == 0 {
+				return errors.New("no pod waits for the data of " + dir + ": check the path in `muster status`")
+			}
+			_, err = fmt.Fprintf(c.OutOrStdout(), "pods no longer wait for the data of %s\n", dir)
+			return err
+		},
+	}
+	flags.Add(c)
+	return c
+}

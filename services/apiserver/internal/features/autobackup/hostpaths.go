@@ -1,0 +1,158 @@
+package autobackup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/security/access"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+// maxWorkloads limits the workloads that the status of a host path names.
+const maxWorkloads = 10
+
+func newHostPath(node, path string) volume {
+	return volume{name: hostpaths.Title(node, path), nodeName: node, hostPath: path}
+}
+
+// decidedHostPaths returns a volume for each policy.
+func decidedHostPaths(view state.View, policies hostpaths.Policies) []volume {
+	var volumes []volume
+	for _, p := range policies {
+		v := newHostPath(p.Node, p.Path)
+		if !p.Include {
+			v.skipped, v.reason = backupv1.VolumeState_VOLUME_STATE_EXCLUDED, "an administrator has excluded the host path"
+			volumes = append(volumes, v)
+			continue
+		}
+		v.handle, v.host = hostpaths.Handle(p.Node, p.Path), access.HostLabel(p.Node)
+		if node := new(corev1.Node); load(view, "nodes", p.Node, node) {
+			v.node = node
+		}
+		if v.node != nil && !slices.Contains(v.node.Status.DeclaredFeatures, nodefeatures.Level5) {
+			v.skipped = backupv1.VolumeState_VOLUME_STATE_UNPROTECTED
+			v.reason = "the agent of node " + p.Node + " is too old to back up host paths: upgrade it"
+		}
+		volumes = append(volumes, v)
+	}
+	return volumes
+}
+
+// load decodes a cluster-scoped object, and reports whether it exists.
+func load(view state.View, resource, name string, into interface{ Unmarshal([]byte) error }) bool {
+	e, ok := view.Get(state.Key{Resource: resource, Name: name})
+	return ok && into.Unmarshal(e.Value()) == nil
+}
+
+// hostPathsIn returns the host paths that have a policy or a selected use, with the workloads of those uses. A path
+// below a policy's directory counts as that directory.
+func hostPathsIn(view state.View, selected func(hostpaths.Use) bool) []volume {
+	policies := hostpaths.PoliciesIn(view)
+	volumes, index := decidedHostPaths(view, policies), map[string]int{}
+	for i, v := range volumes {
+		index[v.name] = i
+	}
+	for _, use := range hostpaths.Uses(hostpaths.In(view)) {
+		if use.Node == "" || !selected(use) {
+			continue
+		}
+		policy, _ := policies.For(use.Node, use.Path)
+		name := hostpaths.Title(use.Node, cmp.Or(policy.Path, use.Path))
+		if _, known := index[name]; !known {
+			index[name] = len(volumes)
+			volumes = append(volumes, undecided(view, use))
+		}
+		if v := &volumes[index[name]]; len(v.workloads) < maxWorkloads && !slices.Contains(v.workloads, use.Workload()) {
+			v.workloads = append(v.workloads, use.Workload())
+		}
+	}
+	slices.SortFunc(volumes, func(a, b volume) int {
+		return cmp.Or(strings.Compare(a.nodeName, b.nodeName), strings.Compare(a.hostPath, b.hostPath))
+	})
+	return volumes
+}
+
+// inlineHostPathsIn omits the directories of PersistentVolumes, which have their own status.
+func inlineHostPathsIn(view state.View) []volume {
+	return hostPathsIn(view, func(use hostpaths.Use) bool { return use.Volume == "" })
+}
+
+func undecided(view state.View, use hostpaths.Use) volume {
+	v := newHostPath(use.Node, use.Path)
+	v.skipped = backupv1.VolumeState_VOLUME_STATE_UNPROTECTED
+	v.reason = "a host path of " + use.Workload() + ": include or exclude it with `muster backup host-path`"
+	var pv corev1.PersistentVolume
+	if load(view, "persistentvolumes", use.Volume, &pv) && localvolume.PolicyOf(pv.Annotations).SkipBackup {
+		v.skipped, v.reason = backupv1.VolumeState_VOLUME_STATE_EXCLUDED, "PersistentVolume "+pv.Name+" is excluded"
+	}
+	return v
+}
+
+// ListHostPaths implements BackupService. It works without a leader.
+func (s *Service) ListHostPaths(ctx context.Context, r *backupv1.ListHostPathsRequest) (*backupv1.ListHostPathsResponse, error) {
+	if user, _ := access.UserFrom(ctx); user.NodeName() != "" && user.NodeName() != r.GetNode() {
+		return nil, status.Error(codes.PermissionDenied, "a node may list only its own host paths")
+	}
+	view := s.config.Replica.Store().View()
+	paths := hostPathsIn(view, func(use hostpaths.Use) bool { return r.GetNamespace() == "" || use.Namespace == r.GetNamespace() })
+	paths = slices.DeleteFunc(paths, func(v volume) bool {
+		return r.GetNode() != "" && v.nodeName != r.GetNode() || r.GetNamespace() != "" && len(v.workloads) == 0
+	})
+	return &backupv1.ListHostPathsResponse{HostPaths: s.describeVolumes(view, paths)}, nil
+}
+
+// SetHostPathPolicy implements BackupService.
+func (s *Service) SetHostPathPolicy(ctx context.Context, r *backupv1.SetHostPathPolicyRequest) (*backupv1.SetHostPathPolicyResponse, error) {
+	path, err := hostpaths.Clean(r.GetPath())
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	view, err := s.active(ctx)
+	if err != nil {
+		return nil, err
+	}
+	policy := hostpaths.Policy{Node: r.GetNode(), Path: path, Include: r.GetPolicy() == backupv1.HostPathPolicy_HOST_PATH_POLICY_INCLUDE}
+	operation := policy.Put()
+	switch r.GetPolicy() {
+	case backupv1.HostPathPolicy_HOST_PATH_POLICY_INCLUDE, backupv1.HostPathPolicy_HOST_PATH_POLICY_EXCLUDE:
+		err = checkPolicy(view, policy)
+	case backupv1.HostPathPolicy_HOST_PATH_POLICY_NONE:
+		operation = policy.Remove()
+		if present, _ := hostpaths.PoliciesIn(view).For(policy.Node, path); present.Path != path {
+			err = fmt.Errorf("%s is neither included nor excluded: see `muster backup host-path list`", hostpaths.Title(policy.Node, path))
+		}
+	default:
+		return nil, status.Error(codes.InvalidArgument, "the policy is unknown")
+	}
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	if _, err := s.apply(ctx, operation); err != nil {
+		return nil, status.Error(codes.Unavailable, err.Error())
+	}
+	s.logger.Info("host path policy set", "node", policy.Node, "path", path, "policy", r.GetPolicy().String(), "caller", caller(ctx))
+	return &backupv1.SetHostPathPolicyResponse{}, nil
+}
+
+func checkPolicy(view state.View, policy hostpaths.Policy) error {
+	if view.Level() < hostpaths.Level {
+		return fmt.Errorf("backups of host paths require feature level %d: `muster member raise-level --help` says how and when it is raised", hostpaths.Level)
+	}
+	policies := hostpaths.PoliciesIn(view)
+	present, _ := policies.For(policy.Node, policy.Path)
+	if _, exists := view.Get(state.Key{Resource: "nodes", Name: policy.Node}); !exists && present.Path != policy.Path {
+		return fmt.Errorf("node %.253q does not exist: see `muster node list`", policy.Node)
+	}
+	return policies.Check(policy)
+}
