@@ -30,6 +30,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/persistent"
 	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/agent/volume/transfer"
+	"github.com/musterhq/muster/agent/volume/trash"
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/nodelink"
@@ -65,6 +66,7 @@ type Agent struct {
 	volumes atomic.Pointer[persistent.Volumes]
 	// ownVolumes is set once it has this node's PersistentVolumes.
 	ownVolumes atomic.Pointer[informer.Informer[*corev1.PersistentVolume]]
+	trash      *trash.Trash
 	snapshots  *snapshot.Manager
 	replicas   replicas
 	transfers  *transfer.Service
@@ -127,6 +129,7 @@ func New(cfg Config) (*Agent, error) {
 	a.cfg.Runtime = imageWatcher{cfg.Runtime, a.imagesChanged}
 	a.uplink, a.dialer = a.newUplink(), a.newDialer()
 	a.network = a.newNetwork()
+	a.trash = a.newTrash()
 	a.snapshots = a.newSnapshots()
 	a.replicas = a.newReplicas()
 	a.transfers = a.newTransfers()
@@ -184,6 +187,7 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 	group.Go(func() error { return a.killStaleCommands(ctx) })
 	group.Go(func() error { return a.stats.Run(ctx) })
 	group.Go(func() error { return a.snapshots.Run(ctx) })
+	group.Go(func() error { return a.trash.Run(ctx) })
 	group.Go(func() error { return a.archive.Run(ctx) })
 	group.Go(func() error { return a.recordHistory(ctx, a.history) })
 	err = group.Wait()

@@ -28,6 +28,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/process/metrics"
@@ -150,6 +151,8 @@ type Config struct {
 	Observe func(ctx context.Context) (pressure.Observations, error)
 	// MetricsHistoryBytes limits the metrics history on disk; 0 disables and deletes it.
 	MetricsHistoryBytes int64
+	// TrashDays is how long the data of deleted volumes stays; 0 disables and empties the trash.
+	TrashDays int
 	// CheckHost returns what the kernel or the runtime lacks for ordinary pods. It may be nil.
 	CheckHost func(ctx context.Context) nodefault.Fault
 	// Registered is called once the Node exists. It may be nil.
@@ -170,6 +173,9 @@ func (c *Config) complete() error {
 	}
 	if !filepath.IsAbs(c.DataDir) {
 		return fmt.Errorf("data directory %q is not absolute", c.DataDir)
+	}
+	if c.TrashDays < 0 || c.TrashDays > localvolume.MaxTrashDays {
+		return fmt.Errorf("trash-days must be between 0 and %d, not %d", localvolume.MaxTrashDays, c.TrashDays)
 	}
 	if err := pod.CheckUnsafeSysctls(c.UnsafeSysctls); err != nil {
 		return err

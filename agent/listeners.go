@@ -20,6 +20,7 @@ import (
 	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
 	supportv1 "github.com/musterhq/muster/proto/muster/support/v1"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/sdk/review"
 )
@@ -35,6 +36,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	volumev1.RegisterNodeBackupServiceServer(both.GRPC, a.newBackups())
 	volumev1.RegisterReplicaServiceServer(both.GRPC, a.replicas.Node)
 	transferv1.RegisterNodeTransferServiceServer(both.GRPC, a.transfers)
+	trashv1.RegisterNodeTrashServiceServer(both.GRPC, a.trash)
 	logsv1.RegisterNodeLogServiceServer(both.GRPC, a.archive)
 	if a.history != nil {
 		seriesv1.RegisterSeriesServiceServer(both.GRPC, timeseries.NewService(a.history))

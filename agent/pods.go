@@ -97,7 +97,7 @@ func (a *Agent) newPodConfig(net pod.Network, registrar *node.Registrar) (pod.Co
 
 func (a *Agent) runEvictor(ctx context.Context, manager *pod.Manager, images *image.Collector, registrar *node.Registrar) error {
 	evictor := pressure.Evictor{Monitor: a.monitor, Pods: manager, Images: images, Notify: a.recordNodeEvent, Logger: a.cfg.Logger.With("component", "eviction")}
-	evictor.CheckWrites = registrar.CheckWrites
+	evictor.CheckWrites, evictor.EmptyTrash = registrar.CheckWrites, a.trash.GiveWay
 	evictor.Histories = append(evictor.Histories, a.snapshots, a.archive) // Copies of volumes can be recreated, and logs are larger than metrics.
 	if a.history != nil {
 		evictor.Histories = append(evictor.Histories, a.history)

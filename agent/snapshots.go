@@ -24,7 +24,8 @@ func (a *Agent) newSnapshots() *snapshot.Manager {
 		a.cfg.Logger.Warn("removing partially created volumes failed", "error", err)
 	}
 	keeper := space.New(space.Config{
-		Local: local, Grants: a.volumeSizes, Reserve: a.evictionReserve, Copies: func() []space.Grant { return disk.Grants(local) },
+		Local: local, Grants: a.volumeSizes, Reserve: a.evictionReserve, Trash: a.trash,
+		Copies: func() []space.Grant { return disk.Grants(local) },
 	})
 	return snapshot.New(snapshot.Config{
 		Local: local, Freezer: a.podFreezer, Space: keeper, Logger: a.cfg.Logger.With("component", "snapshot"),
@@ -54,6 +55,9 @@ func (a *Agent) volumeSizes() (sizes map[string]int64, known bool) {
 	}
 	sizes = map[string]int64{}
 	for _, pv := range own.List() {
+		if pv.DeletionTimestamp != nil && pv.Status.Phase == corev1.VolumeReleased {
+			continue // It will not grow, and its data may already be in the trash.
+		}
 		handle := pv.Spec.CSI.VolumeHandle
 		sizes[handle] = max(sizes[handle], volumebinding.Size(pv.Spec.Capacity))
 	}
@@ -72,10 +76,11 @@ func (a *Agent) podFreezer(ctx context.Context, podUID string) (cgroup.Freezer, 
 }
 
 // wakeVolumeUsers lets the pods of a volume retry their mounts when its data has arrived or it has moved. It
-// also makes the shadows leave space for a new or expanded volume.
+// also makes the shadows and the trash leave space for a new or expanded volume.
 func (a *Agent) wakeVolumeUsers(old, now *corev1.PersistentVolume) {
 	if old == nil || now == nil || volumebinding.Size(old.Spec.Capacity) != volumebinding.Size(now.Spec.Capacity) {
 		a.snapshots.Changed()
+		a.trash.Changed()
 	}
 	if now == nil || now.Spec.ClaimRef == nil {
 		return

@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/provisioner"
 	"github.com/musterhq/muster/agent/volume/replica/disk"
 	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/agent/volume/trash"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
@@ -39,7 +40,7 @@ func localVolumes(dataDir string) directory.Driver {
 func VolumesDir(dataDir string) string { return localVolumes(dataDir).Dir }
 
 // VolumesWithData lists the local persistent volumes of the node with this DataDir that are not empty, and the
-// snapshots and copies of volumes there.
+// snapshots, copies and deleted volumes there.
 func VolumesWithData(dataDir string) ([]string, error) {
 	local := localVolumes(dataDir)
 	all, err := local.WithData()
@@ -49,6 +50,10 @@ func VolumesWithData(dataDir string) ([]string, error) {
 			all = append(all, filepath.Join(kind, name))
 		}
 		err = errors.Join(err, keptErr)
+	}
+	deleted, _ := filepath.Glob(filepath.Join(local.Path(trash.Dir), "*", trash.DataDir)) // The pattern is valid.
+	for _, data := range deleted {
+		all = append(all, filepath.Join(trash.Dir, filepath.Base(filepath.Dir(data))))
 	}
 	return all, err
 }
@@ -132,7 +137,7 @@ func (a *Agent) runVolumes(ctx context.Context, volumes *persistent.Volumes) err
 	group.Go(func() error {
 		return provisioner.New(provisioner.Config{
 			Client: a.client, Local: localVolumes(a.cfg.DataDir), Volumes: own, InUse: volumes.InUse,
-			Reserve: a.snapshots.Space().Withheld, Fill: a.snapshots.Fill,
+			Reserve: a.snapshots.Space().Withheld, Fill: a.fillVolume, Delete: a.trash.Delete,
 			Node: a.node, Events: a.recorder, Logger: a.cfg.Logger.With("component", "volume"),
 		}).Run(ctx)
 	})

@@ -57,6 +57,8 @@ type Evictor struct {
 	Monitor *Monitor
 	Pods    Pods
 	Images  Images
+	// EmptyTrash, if set, deletes volumes from the trash while their disk is short. That comes before everything else.
+	EmptyTrash func(context.Context)
 	// Histories are released in this order, if removing dead containers and unused images was not enough.
 	Histories []History
 	// CheckWrites returns an error unless the cluster accepts a write from this node.
@@ -92,6 +94,10 @@ func (e *Evictor) Run(ctx context.Context) error {
 func (e *Evictor) reclaim(ctx context.Context) (err error) {
 	defer panics.Recover(e.Logger, "reclaiming node resources", &err)
 	_, due, observed, err := e.Monitor.sample(ctx)
+	if len(due) > 0 && due[0].Signal.onDisk() && e.EmptyTrash != nil {
+		e.EmptyTrash(ctx)
+		_, due, observed, err = e.Monitor.sample(ctx)
+	}
 	if err != nil || len(due) == 0 {
 		e.period = e.periodAfter(observed)
 		return err

@@ -55,11 +55,12 @@ func TestHistoriesAreReleasedBeforePodsAndOnlyIfThatHelps(t *testing.T) {
 		signal       pressure.Signal
 		enough, want string
 	}{
-		{pressure.NodeDisk, "containers", "containers"},
-		{pressure.NodeDisk, "logs", "containers logs"},
-		{pressure.NodeDisk, "metrics", "containers logs metrics"},
-		{pressure.NodeDisk, "pod", "containers logs metrics pod"},
-		{pressure.ImageDisk, "pod", "containers images pod"},
+		{pressure.NodeDisk, "trash", "trash"},
+		{pressure.NodeDisk, "containers", "trash containers"},
+		{pressure.NodeDisk, "logs", "trash containers logs"},
+		{pressure.NodeDisk, "metrics", "trash containers logs metrics"},
+		{pressure.NodeDisk, "pod", "trash containers logs metrics pod"},
+		{pressure.ImageDisk, "pod", "trash containers images pod"},
 		{pressure.Memory, "pod", "pod"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -71,7 +72,8 @@ func TestHistoriesAreReleasedBeforePodsAndOnlyIfThatHelps(t *testing.T) {
 			announced := false
 			e := pressure.Evictor{
 				Monitor: monitor, Pods: n, Images: n, Histories: []pressure.History{history{n, "logs"}, history{n, "metrics"}},
-				Notify: func(_, reason, _ string) { announced = announced || reason == "DeletingHistory" }, Logger: slog.New(slog.DiscardHandler),
+				EmptyTrash: func(context.Context) { _ = n.take("trash") },
+				Notify:     func(_, reason, _ string) { announced = announced || reason == "DeletingHistory" }, Logger: slog.New(slog.DiscardHandler),
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 			defer cancel()

@@ -30,11 +30,11 @@ var keyWriters = map[string]string{
 		~issuer ~seal ~acme-for ~former-token-sha256 ~routes-of ~routes-by ~front ~applied ~volume ~volume-attachment ~volume-lock
 		~alert-rules ~all-ports ~dns-aliases ~not-ready-fallback`,
 	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~vxlan-port ~wireguard-key
-		~wireguard-key-proof ~path ~size-limit ~disarmed ~data-lost ~promised upgrade.~order upgrade.~report`,
+		~wireguard-key-proof ~path ~size-limit ~disarmed ~data-lost ~promised ~orphans upgrade.~order upgrade.~report`,
 	"editor node": `~sleep-after ~record-metrics ~restart-state ~replaces ~agent-versions ~host-names ~keep-completed ~container-options`,
 	// The role "edit" includes neither snapshots nor EndpointSlices.
 	"": `~backup ~standby ~standby-interval ~failover ~move-on-drain ~placement ~move-to ~promote ~data-source ~restored-from
-		~ingress ~default-storage-class ~default-snapshot-class ~node ~snapshot-batch
+		~ingress ~default-storage-class ~default-snapshot-class ~node ~snapshot-batch ~trash-days
 		~snapshot-set ~local-snapshot ~rollout-side ~rollout-traffic ~may-sleep ~external-ips`,
 }
 
@@ -124,7 +124,7 @@ func (c tenants) sets(t *testing.T, who string, key metakey.Key, kind sdk.Kind, 
 var volumeValues = map[string]string{
 	"muster.io/backup": "false", "muster.io/standby": "false", "muster.io/standby-interval": "1h", "muster.io/failover": "manual",
 	"muster.io/move-on-drain": "true", "muster.io/placement": `{"standby":"node1"}`, "muster.io/promote": "0", "muster.io/disarmed": "0",
-	"muster.io/data-source": `{"backup":true}`,
+	"muster.io/data-source": `{"backup":true}`, "muster.io/trash-days": "1",
 }
 
 // defineKinds creates minimal CRDs for the kinds in the table that are not built in.

@@ -57,6 +57,7 @@ series.SeriesService: Select Labels
 support.RelayService: Relay
 support.SupportService: Report
 transfer.NodeTransferService: Unpack Pack
+trash.NodeTrashService: Entries Erase
 volume.NodeBackupService: Transfer HasData
 volume.ReplicaService: Status Seal Fence Activate Retire
 volume.RestoreService: RestoreNamespace PreviewRestore RestoreHostPath
@@ -147,6 +148,9 @@ func (c tenants) probes(t *testing.T) map[string][]probe {
 		"scheduler.SchedulerService/Explain":  each(`{"namespace": "victim", "name": "x"}`),
 		"transfer.TransferService/Import":     each(`{"start": {"namespace": "victim", "claim": "x"}}`),
 		"transfer.TransferService/Export":     each(`{"namespace": "victim", "claim": "x"}`),
+		"trash.TrashService/List":             each(`{"namespace": "victim"}`),
+		"trash.TrashService/Restore":          each(`{"namespace": "victim", "claim": "x", "node": "node1", "id": "x"}`),
+		"trash.TrashService/Purge":            each(`{"namespace": "victim", "node": "node1", "id": "x"}`),
 		"view.ControlPlaneService/ExplainPod": each(`{"namespace": "victim", "name": "x"}`),
 		"view.ViewService/WatchProblems":      {{request: named, filters: true}, {request: anywhere, filters: true}},
 		"view.ViewService/WatchTable":         {{request: `{"resource": "pods", "namespace": "victim"}`}, {request: `{"resource": "pods"}`, filters: true}},

@@ -18,6 +18,7 @@ import (
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
@@ -52,6 +53,7 @@ type features struct {
 	images    *imageregistry.Registry
 	journal   *journal.Journal
 	meter     *resourcemetrics.Meter
+	trash     *transfer.Trash
 	dashboard dashboardState
 
 	prometheus     *promapi.Handler
@@ -103,12 +105,13 @@ func (s *Server) registerFeatures() {
 	backupv1.RegisterBackupServiceServer(s.grpc, f.backups)
 	volumev1.RegisterRestoreServiceServer(s.grpc, f.restores)
 	historyv1.RegisterHistoryServiceServer(s.grpc, f.journal)
-	undov1.RegisterUndoServiceServer(s.grpc, undo.New(f.journal, s.objects))
 	logsv1.RegisterLogServiceServer(s.grpc, logsearch.NewService(s.objects, s.agents, s.rpc))
 	s.readers.Allow(transferv1.TransferService_Export_FullMethodName, exportStallTimeout)
-	transferv1.RegisterTransferServiceServer(s.grpc, &transfer.Service{
-		Name: s.config.Name, Objects: s.objects, Connect: s.agents.ConnectNode, Audit: s.beginAudit,
-	})
+	transfers := &transfer.Service{Name: s.config.Name, Objects: s.objects, Connect: s.agents.ConnectNode, Audit: s.beginAudit}
+	transferv1.RegisterTransferServiceServer(s.grpc, transfers)
+	f.trash = transfer.NewTrash(transfers)
+	trashv1.RegisterTrashServiceServer(s.grpc, f.trash)
+	undov1.RegisterUndoServiceServer(s.grpc, undo.New(f.journal, s.objects, f.trash))
 	if f.metricsHistory != nil { // The other servers query this server's series.
 		seriesv1.RegisterSeriesServiceServer(s.grpc, timeseries.NewService(f.metricsHistory.Own()))
 	}

@@ -54,7 +54,7 @@ func (s *Volumes) find(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) (
 		return source{}, err
 	}
 	src, err := persistent(pv, readOnly)
-	src.Claim, src.deleting = claim.Name, claim.DeletionTimestamp != nil
+	src.Claim, src.claim, src.deleting = claim.Name, claim, claim.DeletionTimestamp != nil
 	return src, err
 }
 

@@ -68,6 +68,8 @@ func (s *Volumes) admit(ctx context.Context, pod *corev1.Pod, pv *corev1.Persist
 			origin = "a snapshot"
 		case from.Volume != "":
 			origin = "the volume that it clones"
+		case from.Trash != "":
+			origin = "the trash"
 		}
 		return fmt.Errorf("PVC %s is waiting for its data from %s; the PVC's events show the progress", pv.Spec.ClaimRef.Name, origin)
 	}

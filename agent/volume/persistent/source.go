@@ -44,6 +44,8 @@ type source struct {
 
 	// deleting is true if the PVC is being deleted.
 	deleting bool
+	// claim is the PVC of a volume that is being mounted.
+	claim *corev1.PersistentVolumeClaim
 	// local is the PersistentVolume of a local volume.
 	local *corev1.PersistentVolume
 	// external is set instead of the other fields for a volume of an external CSI driver.

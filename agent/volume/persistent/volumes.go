@@ -118,8 +118,9 @@ func (s *Volumes) Mount(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) 
 		if err := s.admit(ctx, pod, src.local); err != nil {
 			return "", discarded(err, src)
 		}
-		src.local = nil // The record must not retain the object.
 	}
+	claim := src.claim
+	src.local, src.claim = nil, nil // The record must not retain the objects.
 	others := s.users(src.id(), at.pod)
 	if src.Exclusive && len(others) > 0 {
 		return "", driver.ErrExclusive
@@ -135,7 +136,7 @@ func (s *Volumes) Mount(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) 
 		return "", discarded(err, src)
 	}
 	if src.Driver == volumebinding.LocalDriver {
-		s.cfg.Local.SetClaim(src.Volume.Handle, pod.Namespace+"/"+src.Claim)
+		s.cfg.Local.SetMountedClaim(src.Volume.Handle, claim, v.Ephemeral != nil)
 	}
 	if err := s.applyFSGroup(pod, at, r, len(others) > 0); err != nil {
 		return "", err

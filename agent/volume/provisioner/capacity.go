@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk"
@@ -46,7 +47,10 @@ func (c *Controller) publishCapacity(ctx context.Context) error {
 		NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: access.HostLabel(node.Name)}},
 	}
 	if promised != "" {
-		want.Annotations = map[string]string{volumebinding.AnnotationPromised: promised}
+		metav1.SetMetaDataAnnotation(&want.ObjectMeta, volumebinding.AnnotationPromised, promised)
+	}
+	if orphans := c.orphanList(); orphans != "" {
+		metav1.SetMetaDataAnnotation(&want.ObjectMeta, localvolume.AnnotationOrphans, orphans)
 	}
 	if c.published != nil && time.Since(c.publishedAt) < republishInterval && same(c.published, want) {
 		return failure
@@ -74,6 +78,7 @@ func (c *Controller) write(ctx context.Context, want *storagev1.CSIStorageCapaci
 func same(old, now *storagev1.CSIStorageCapacity) bool {
 	return old.Capacity != nil && nearlyEqual(old.Capacity.Value(), now.Capacity.Value()) &&
 		old.Annotations[volumebinding.AnnotationPromised] == now.Annotations[volumebinding.AnnotationPromised] &&
+		old.Annotations[localvolume.AnnotationOrphans] == now.Annotations[localvolume.AnnotationOrphans] &&
 		equality.Semantic.DeepEqual(old.OwnerReferences, now.OwnerReferences)
 }
 

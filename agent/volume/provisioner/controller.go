@@ -50,7 +50,9 @@ type Config struct {
 	Volumes Volumes
 	// InUse reports whether a pod on this node uses a volume.
 	InUse func(driver, handle string) bool
-	// Fill creates a volume from a snapshot or another volume, with the errors of directory.Driver.Fill.
+	// Delete deletes a volume's data, or moves it to the trash. It may take a long time, and can be repeated.
+	Delete func(pv *corev1.PersistentVolume) error
+	// Fill creates a volume from a snapshot, another volume or the trash, with the errors of directory.Driver.Fill.
 	Fill func(ctx context.Context, handle string, size int64, from localvolume.Source) error
 	// Reserve returns how many bytes of a disk must stay free so that no pod is evicted.
 	Reserve func(ctx context.Context, disk runtime.Disk) int64
@@ -74,6 +76,8 @@ type Controller struct {
 	// requested is the total size of the volumes at warnedAt.
 	requested int64
 	warnedAt  time.Time
+	// orphans are the handles of the orphaned volumes at warnedAt.
+	orphans []string
 
 	mu sync.Mutex
 	// busy holds the volumes with a task in progress, and finalized ones that are still in the cache. sized

@@ -47,6 +47,7 @@ func inBubble(t *testing.T, test func(r *rig)) {
 		k := provisioner.New(provisioner.Config{
 			Client: r.client, Local: r.local, Volumes: r, Events: r, Fill: r.fill, Logger: slog.New(slog.DiscardHandler),
 			InUse: func(string, string) bool { return false }, Node: func() *corev1.Node { return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}} },
+			Delete:  func(pv *corev1.PersistentVolume) error { return r.local.Delete(pv.Spec.CSI.VolumeHandle) },
 			Reserve: func(_ context.Context, disk runtime.Disk) int64 { return disk.Available - usable },
 		})
 		go func() { done <- k.Run(ctx) }()

@@ -32,7 +32,7 @@ type backoff struct {
 // fillsItself reports whether a volume waits for data that is on this node.
 func fillsItself(pv *corev1.PersistentVolume) bool {
 	from, _ := localvolume.SourceOf(pv)
-	return from.Snapshot != "" || from.Volume != ""
+	return from.Snapshot != "" || from.Volume != "" || from.Trash != ""
 }
 
 // fill calls fillNow in the turn of the volume's namespace. Deleting the volume cancels it.
@@ -59,7 +59,7 @@ func (c *Controller) fill(ctx context.Context, cached *corev1.PersistentVolume) 
 	return nil
 }
 
-// fillNow gives a volume the data of its snapshot or source volume, and then lets its pods start. It rereads the
+// fillNow gives a volume the data of its source, and then lets its pods start. It rereads the
 // PersistentVolume, because the pods may have started and emptied the volume since the cache was updated.
 func (c *Controller) fillNow(ctx context.Context, cached *corev1.PersistentVolume) error {
 	pv, err := sdk.Get[*corev1.PersistentVolume](ctx, c.cfg.Client, "", cached.Name)

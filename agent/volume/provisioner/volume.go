@@ -49,7 +49,7 @@ func (c *Controller) isCloned(pv *corev1.PersistentVolume) bool {
 	})
 }
 
-// remove deletes the data, unless it must be retained, and removes the finalizer. Deletion is irreversible,
+// remove deletes the data, unless it must be retained, and removes the finalizer. Deletion may be irreversible,
 // so it rereads the PersistentVolume: the cache may be stale, and a volume of the same name may have been
 // created since.
 func (c *Controller) remove(ctx context.Context, cached *corev1.PersistentVolume) error {
@@ -63,7 +63,7 @@ func (c *Controller) remove(ctx context.Context, cached *corev1.PersistentVolume
 	handle := pv.Spec.CSI.VolumeHandle
 	if why := c.retainReason(pv); why != "" {
 		c.cfg.Events.Event(pv, corev1.EventTypeNormal, "VolumeKept", "The data is retained in %s on node %s because %s", c.cfg.Local.Path(handle), volumebinding.LocalHost(pv), why)
-	} else if err := c.detached(ctx, func() error { return c.cfg.Local.Delete(handle) }); err != nil {
+	} else if err := c.detached(ctx, func() error { return c.cfg.Delete(pv) }); err != nil {
 		if ctx.Err() == nil {
 			c.cfg.Events.Event(pv, corev1.EventTypeWarning, "VolumeFailedDelete", "%v", err)
 		}
@@ -110,7 +110,7 @@ func (c *Controller) resize(ctx context.Context, pv *corev1.PersistentVolume) er
 	if err != nil && !apierrors.IsNotFound(err) {
 		return err
 	}
-	if err == nil && claim.UID == ref.UID && claim.Status.Capacity.Storage().Cmp(size) < 0 {
+	if err == nil && claim.UID == ref.UID && volumebinding.Bound(claim) && claim.Status.Capacity.Storage().Cmp(size) < 0 {
 		claim = claim.DeepCopy()
 		volumebinding.MarkResized(&claim.Status, size)
 		if _, err := sdk.UpdateStatus(ctx, c.cfg.Client, claim); err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/sdk"
 )
 
 const (
@@ -45,38 +44,24 @@ func (c *Controller) warn(ctx context.Context) error {
 	return nil
 }
 
-// warnOfOrphans reports directories with data that no PersistentVolume refers to, such as volumes
-// created after the backup that the cluster was restored from. Their data is never deleted.
+// warnOfOrphans reports the orphaned volumes. Only a purge deletes their data.
 func (c *Controller) warnOfOrphans(ctx context.Context, node *corev1.Node, cached []*corev1.PersistentVolume) error {
-	orphans, err := c.cfg.Local.WithData()
+	orphans, err := Orphans(ctx, c.cfg.Client, c.cfg.Local, access.HostLabel(node.Name), cached)
 	if err != nil {
 		return err
 	}
-	exclude := func(pv *corev1.PersistentVolume) {
-		orphans = slices.DeleteFunc(orphans, func(handle string) bool { return handle == pv.Spec.CSI.VolumeHandle })
-	}
-	for _, pv := range cached {
-		exclude(pv)
+	if !slices.Equal(c.orphans, orphans) {
+		c.orphans = slices.Clone(orphans)
+		c.notify() // They are published with the capacity.
 	}
 	if len(orphans) == 0 {
 		return nil
-	}
-	// The cache may not have the newest volumes yet.
-	current, err := sdk.List[*corev1.PersistentVolume](ctx, c.cfg.Client, sdk.ListOptions{FieldSelector: volumebinding.HostField + "=" + access.HostLabel(node.Name)})
-	if err != nil {
-		return err
-	}
-	for _, pv := range current.Items {
-		exclude(pv)
-	}
-	if orphans, err = c.withoutRetiring(ctx, access.HostLabel(node.Name), orphans); err != nil || len(orphans) == 0 {
-		return err
 	}
 	for i, handle := range orphans {
 		orphans[i] = localvolume.Orphan{Handle: handle, Claim: c.cfg.Local.Claim(handle)}.String()
 	}
 	c.cfg.Logger.Warn("found volume data without a PersistentVolume", "directory", c.cfg.Local.Dir, "volumes", orphans)
-	// `muster volume adopt` reads these messages, so none may be truncated.
+	// `muster volume adopt` of release v0.4.0 reads these messages, so none may be truncated.
 	head := localvolume.OrphansHead(len(orphans), c.cfg.Local.Dir)
 	for len(orphans) > 0 {
 		n, size := 1, len(head)+len(orphans[0])
@@ -87,25 +72,6 @@ func (c *Controller) warnOfOrphans(ctx context.Context, node *corev1.Node, cache
 		orphans = orphans[n:]
 	}
 	return nil
-}
-
-// withoutRetiring omits the volumes that have moved away from this node, whose directories replication retires.
-func (c *Controller) withoutRetiring(ctx context.Context, host string, handles []string) (orphans []string, _ error) {
-	for _, handle := range handles {
-		pv, err := sdk.Get[*corev1.PersistentVolume](ctx, c.cfg.Client, "", handle)
-		if err == nil && slices.ContainsFunc(localvolume.PlacementOf(pv).Former, func(f localvolume.Former) bool { return f.Node == host }) {
-			continue
-		}
-		// The retirement may have finished meanwhile.
-		has, err := c.cfg.Local.HasData(handle)
-		if err != nil {
-			return nil, err
-		}
-		if has {
-			orphans = append(orphans, handle)
-		}
-	}
-	return orphans, nil
 }
 
 // warnOfOvercommit reports that the volumes cannot all be filled without causing evictions.

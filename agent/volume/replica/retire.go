@@ -159,7 +159,7 @@ func (n *Node) claimRecord(ctx context.Context, v placed) error {
 	if !n.gone(ctx, v.Handle, r) {
 		return refusal("PersistentVolumes %s and %s have the same volume handle; only one can be replicated", r.Name, v.pv.Name)
 	}
-	return n.remove(v.Handle, r, true)
+	return n.remove(v.Handle, r, n.keepsCopy(r)) // A volume that returns from the trash has its former handle.
 }
 
 // gone reports whether a record's PersistentVolume is known to be deleted, and no fenced pod uses its data.
@@ -220,10 +220,13 @@ func (n *Node) sweep(ctx context.Context, handle string) error {
 	}
 	defer release()
 	if r := n.records.get(handle); r.UID != "" && n.gone(ctx, handle, r) {
-		return n.remove(handle, r, r.Copy.Retain || n.mayBeForgotten(r))
+		return n.remove(handle, r, n.keepsCopy(r))
 	}
 	return nil
 }
+
+// keepsCopy reports whether the copy of a deleted PersistentVolume is set aside.
+func (n *Node) keepsCopy(r Record) bool { return r.Copy.Retain || n.mayBeForgotten(r) }
 
 // mayBeForgotten reports whether a restore of the cluster may be why a copy's PersistentVolume is missing. The
 // copy is then the only data of a volume whose primary was lost.

@@ -20,6 +20,8 @@ type Config struct {
 	Copies func() []Grant
 	// Reserve returns how many bytes of a disk must stay free so that no pod is evicted.
 	Reserve func(ctx context.Context, disk runtime.Disk) int64
+	// Trash gives way to everything else.
+	Trash Trash
 	// Disk measures the free space. Tests replace it.
 	Disk func(dir string) (runtime.Disk, error)
 }
@@ -32,10 +34,20 @@ type Cache interface {
 	Release() error
 }
 
+// Trash is deleted data that is still on the disk. Its methods are called concurrently, and must not call the Keeper.
+type Trash interface {
+	// Size returns how many bytes the trash takes.
+	Size() int64
+	// Free deletes at least that many bytes. If the trash has fewer, it deletes nothing.
+	Free(ctx context.Context, bytes int64)
+}
+
+// noCache is an empty Cache and an empty Trash.
 type noCache struct{}
 
-func (noCache) Size() int64    { return 0 }
-func (noCache) Release() error { return nil }
+func (noCache) Size() int64                 { return 0 }
+func (noCache) Release() error              { return nil }
+func (noCache) Free(context.Context, int64) {}
 
 // Keeper keeps the space that was granted to volumes free for them. It is safe for concurrent use.
 type Keeper struct {
@@ -56,6 +68,9 @@ func New(cfg Config) *Keeper {
 	}
 	if cfg.Reserve == nil {
 		cfg.Reserve = func(context.Context, runtime.Disk) int64 { return 0 }
+	}
+	if cfg.Trash == nil {
+		cfg.Trash = noCache{}
 	}
 	if cfg.Disk == nil {
 		cfg.Disk = diskOf
@@ -108,10 +123,27 @@ func (k *Keeper) MayCache(ctx context.Context) bool {
 	return mayCache(free, k.promised(ctx, grants, false), k.cache.Size())
 }
 
-// Withheld returns how much of a disk's free space cannot be granted to volumes. It is negative if the cache,
-// which makes way for new volumes, outweighs the rest.
+// yielding returns how many bytes of the disk make way for any request.
+func (k *Keeper) yielding() int64 { return k.cache.Size() + k.cfg.Trash.Size() }
+
+// Owed returns how many more bytes must be free, without the cache, for all volumes to grow to their sizes.
+func (k *Keeper) Owed(ctx context.Context) int64 {
+	disk, err := k.disk()
+	if err != nil {
+		return 0
+	}
+	grants, _ := k.grants()
+	free := disk.Available + k.cache.Size() - k.cfg.Reserve(ctx, disk)
+	if k.fit(ctx, grants, free) {
+		return 0
+	}
+	return max(0, k.promised(ctx, grants, false)-free)
+}
+
+// Withheld returns how much of a disk's free space cannot be granted to volumes. It is negative if the cache and
+// the trash, which make way for new volumes, outweigh the rest.
 func (k *Keeper) Withheld(ctx context.Context, disk runtime.Disk) int64 {
-	withheld := k.cfg.Reserve(ctx, disk) - k.cache.Size()
+	withheld := k.cfg.Reserve(ctx, disk) - k.yielding()
 	if !k.cfg.Local.SharesBlocks() {
 		return withheld
 	}

@@ -72,7 +72,7 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 	}
 	l := &Lease{keeper: k, request: r, reserve: k.cfg.Reserve(ctx, disk)}
 	grants, known := k.grants()
-	free := disk.Available + k.cache.Size() - l.reserve
+	free := disk.Available + k.yielding() - l.reserve
 	l.ownOnly = r.Kind != Capture && !k.fit(ctx, grants, free)
 	grants = l.counted(grants)
 	switch r.Kind {
@@ -114,12 +114,16 @@ func (l *Lease) others(grants []Grant) []Grant {
 	return slices.DeleteFunc(l.counted(grants), func(g Grant) bool { return g.Handle == l.request.Handle })
 }
 
-// Ensure returns an error unless need more bytes fit, if necessary without the cache. Otherwise at least spare
-// bytes can follow them.
+// Ensure returns an error unless need more bytes fit, if necessary without the cache and the trash. Otherwise at
+// least spare bytes can follow them.
 func (l *Lease) Ensure(need int64) (spare int64, err error) {
 	b, err := l.balance(need, false)
 	if err == nil && b.missing() > 0 {
 		_ = l.keeper.cache.Release() // The next balance shows the result.
+		b, err = l.balance(need, true)
+	}
+	if err == nil && b.missing() > 0 && b.missing() <= l.keeper.cfg.Trash.Size() {
+		l.keeper.cfg.Trash.Free(l.ctx, b.missing())
 		b, err = l.balance(need, true)
 	}
 	return -b.missing(), cmp.Or(err, l.ctx.Err(), b.err())
@@ -155,7 +159,7 @@ func (l *Lease) Keep(bytes int64) error {
 	grants, _ := k.grants()
 	others := slices.DeleteFunc(grants, func(g Grant) bool { return g.Handle == l.request.Handle })
 	own := slices.DeleteFunc(slices.Clone(others), func(g Grant) bool { return g.isCopy })
-	b := balance{dir: k.cfg.Local.Dir, available: disk.Available + k.cache.Size(), floor: l.reserve}
+	b := balance{dir: k.cfg.Local.Dir, available: disk.Available + k.yielding(), floor: l.reserve}
 	for _, protected := range [][]Grant{others, own} {
 		if k.fit(l.ctx, protected, b.available-b.floor) {
 			return nil
@@ -208,6 +212,10 @@ func (l *Lease) watch() {
 		left, err := l.left()
 		if err == nil && left < 0 {
 			_ = l.keeper.cache.Release() // What matters is the result, which left measures.
+			left, err = l.left()
+		}
+		if err == nil && left < 0 {
+			l.keeper.cfg.Trash.Free(l.ctx, -left)
 			left, err = l.left()
 		}
 		if err == nil && left < 0 {

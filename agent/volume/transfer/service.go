@@ -49,6 +49,8 @@ type Config struct {
 	Locked  func(ctx context.Context, handle string, do func(pods []string) error) error
 	Capture func(ctx context.Context, handles []string) ([]snapshot.Tree, func(), error)
 	Write   func(ctx context.Context, r space.Request, do func(context.Context) error) error
+	// Exchange is the method of trash.Trash.
+	Exchange func(dir string, pv *corev1.PersistentVolume) (id string, err error)
 	// PodsDir has a directory for each pod's UID, which is deleted with the pod.
 	PodsDir string
 	// Wake lets the pods that have waited for an import retry their mounts.

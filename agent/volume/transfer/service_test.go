@@ -59,8 +59,9 @@ func newNode(t *testing.T) *node {
 
 func (n *node) restart() {
 	n.Service = transfer.New(transfer.Config{
-		PodsDir: n.podsDir,
-		Host:    "node", Local: n.local, API: n, Replicas: replicas{n}, Wake: func(*corev1.PersistentVolume) {},
+		PodsDir:  n.podsDir,
+		Exchange: func(dir string, _ *corev1.PersistentVolume) (string, error) { return "", n.local.Exchange(dir, handle) },
+		Host:     "node", Local: n.local, API: n, Replicas: replicas{n}, Wake: func(*corev1.PersistentVolume) {},
 		Locked: func(_ context.Context, _ string, do func([]string) error) error { return do(n.pods) },
 		Write:  func(ctx context.Context, _ space.Request, do func(context.Context) error) error { return do(ctx) },
 		Capture: func(context.Context, []string) ([]snapshot.Tree, func(), error) {

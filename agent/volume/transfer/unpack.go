@@ -65,11 +65,13 @@ func (i importer) run(ctx context.Context) error {
 	dir := i.cfg.Local.Staging()
 	summary, err := i.stage(ctx, pv, dir)
 	if err == nil {
-		err = i.locked(ctx, i.volume, func(pv *corev1.PersistentVolume, pods []string) error { return i.commit(ctx, pv, pods, dir) })
+		err = i.locked(ctx, i.volume, func(pv *corev1.PersistentVolume, pods []string) error {
+			return i.commit(ctx, pv, pods, dir, summary)
+		})
 	}
 	i.finish(pv.Spec.CSI.VolumeHandle, err == nil)
 	i.cfg.Wake(pv)
-	// dir has either the partial import or the former data.
+	// dir has the partial import, or former data that the trash does not keep.
 	if removal := directory.Remove(dir); removal != nil && err == nil {
 		summary.Warnings = append(summary.Warnings, "the former data stays on the node until its agent restarts: "+removal.Error())
 	}
@@ -182,7 +184,7 @@ func (i importer) receive() ([]byte, error) {
 }
 
 // commit swaps dir with the volume, which is locked.
-func (i importer) commit(ctx context.Context, pv *corev1.PersistentVolume, pods []string, dir string) error {
+func (i importer) commit(ctx context.Context, pv *corev1.PersistentVolume, pods []string, dir string, summary *transferv1.Summary) error {
 	if err := i.check(pv, pods); err != nil {
 		return err
 	}
@@ -198,9 +200,11 @@ func (i importer) commit(ctx context.Context, pv *corev1.PersistentVolume, pods 
 	if err := i.cfg.API.Annotate(ctx, pv.Name, persistent.Describe(local, volume.Handle)); err != nil {
 		return fmt.Errorf("annotate PersistentVolume with its path: %w", err)
 	}
-	if err := local.Exchange(dir, volume.Handle); err != nil {
+	id, err := i.cfg.Exchange(dir, pv)
+	if err != nil {
 		return err
 	}
+	summary.TrashId = id
 	local.SetClaim(volume.Handle, pv.Spec.ClaimRef.Namespace+"/"+pv.Spec.ClaimRef.Name)
 	_ = local.Grow(ctx, volume) // The PVC may have been expanded meanwhile. A failure leaves the former limit.
 	return nil

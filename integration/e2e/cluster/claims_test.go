@@ -38,7 +38,7 @@ spec:
 `
 
 // TestClaimKeepsItsFiles has a pod find them after it was deleted and after its node was
-// restarted without warning, and nothing be left of them once the claim is deleted.
+// restarted without warning, and its directory be gone once the claim is deleted.
 func TestClaimKeepsItsFiles(t *testing.T) {
 	t.Cleanup(func() { awaitHealthy(t) })
 	kubectl(t, "create", "namespace", "claims")

@@ -73,6 +73,9 @@ func TestRecoverDeletedNamespace(t *testing.T) {
 	volume := strings.TrimSpace(kubectl.Output(t, "get", "pvc", "data", "-n", "shop", "-o", "jsonpath={.spec.volumeName}"))
 	kubectl.Output(t, "patch", "pv", volume, "-p", `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
 
+	uploads := strings.TrimSpace(kubectl.Output(t, "get", "pvc", "uploads", "-n", "shop", "-o", "jsonpath={.spec.volumeName}"))
+	kubectl.Output(t, "annotate", "pv", uploads, "muster.io/trash-days=0")
+
 	restart("node1/agent")
 	kubectl.Do(t, harness.Step{Args: "delete namespace shop --wait=false"})
 	leader := regexp.MustCompile(`(?m)^(\S+) +leader`).FindStringSubmatch(muster.Output(t, "members"))

@@ -1,6 +1,8 @@
 // Package diskpolicy decides which writer gives way first as a disk fills up. A floor is the free space, in bytes,
 // that a writer leaves to those after it.
 //
+// The trash of deleted volumes gives way before all others.
+//
 // Pods come before optional data: volume backups, the log archive, the change history, buffered request bodies, a
 // server's metrics history and copies of volumes all stop at or above the eviction threshold. The Raft log comes
 // before everything: the fixed floors protect it on a disk whose eviction threshold is small or disabled.
@@ -74,3 +76,12 @@ func RequestBufferFloor(capacity int64) int64 {
 // VolumeCopyFloor returns what a copy of a volume leaves free even without an eviction threshold, so that pods can
 // write while the copy is being deleted for them. Package agent/volume/space adds the space granted to volumes.
 func VolumeCopyFloor(capacity int64) int64 { return min(capacity/20, 1<<30) }
+
+// TrashFloor returns where a node deletes volumes from its trash. threshold is the disk's eviction threshold in bytes.
+// The margin exceeds all other margins, except on a disk so small that this would leave no trash.
+func TrashFloor(capacity, threshold int64) int64 {
+	return threshold + capacity/100*marginPercent + min(capacity/10, 1<<30)
+}
+
+// TrashInodeFloor is TrashFloor for inodes. It is twice kubelet's default eviction threshold.
+func TrashInodeFloor(inodes int64) int64 { return inodes / 10 }

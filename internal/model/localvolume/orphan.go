@@ -10,6 +10,20 @@ import (
 // ReasonOrphaned is the reason of a Node's event that lists the volume directories that no PersistentVolume of the node has.
 const ReasonOrphaned = "OrphanedVolumes"
 
+// AnnotationOrphans, on a node's CSIStorageCapacity, holds its OrphanList. Unlike an event, no tenant can write it.
+const AnnotationOrphans = "muster.io/orphans"
+
+// OrphanList names the orphaned volumes of a node, for the rules that cannot query nodes.
+type OrphanList struct {
+	// Dir is the node's volumes directory.
+	Dir string `json:"dir"`
+	// Handles is limited to MaxOrphans.
+	Handles []string `json:"handles"`
+}
+
+// MaxOrphans keeps an OrphanList below the size limit of annotations.
+const MaxOrphans = 500
+
 // SecondCopyGuide names the procedure for an orphan whose PersistentVolume is on another node.
 const SecondCopyGuide = `"Recover a second copy of a volume" in the manual`
 
@@ -37,7 +51,7 @@ func OrphansHead(count int, dir string) string {
 
 var orphansMessage = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`directories in (.+)\. Adopt .*: (.+)$`) })
 
-// ParseOrphans returns the directories that the event's message lists.
+// ParseOrphans returns the directories that the event's message lists. Only nodes of release v0.4.0 have no other report.
 func ParseOrphans(message string) (orphans []Orphan) {
 	parts := orphansMessage().FindStringSubmatch(message)
 	if parts == nil {

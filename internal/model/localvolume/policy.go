@@ -33,7 +33,7 @@ const minInterval = 10 * time.Second
 
 // PolicyAnnotations returns the annotations that make up a Policy.
 func PolicyAnnotations() []string {
-	return []string{AnnotationStandby, AnnotationInterval, AnnotationFailover, AnnotationMoveOnDrain, AnnotationBackup}
+	return []string{AnnotationStandby, AnnotationInterval, AnnotationFailover, AnnotationMoveOnDrain, AnnotationBackup, AnnotationTrashDays}
 }
 
 // PolicyProblem returns why the value of one of the PolicyAnnotations is invalid, or "".
@@ -43,6 +43,11 @@ func PolicyProblem(annotation, value string) string {
 	case AnnotationInterval:
 		if d, err := time.ParseDuration(value); err != nil || d < minInterval {
 			return fmt.Sprintf("must be a duration of at least %v, such as 5m", minInterval)
+		}
+		return ""
+	case AnnotationTrashDays:
+		if _, valid := parseTrashDays(value); !valid {
+			return fmt.Sprintf("must be a number of days from 0 to %d", MaxTrashDays)
 		}
 		return ""
 	case AnnotationFailover:

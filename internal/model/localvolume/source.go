@@ -18,6 +18,8 @@ type Source struct {
 	Volume string `json:"volume,omitempty"`
 	// Backup is true if a server sends the data from a backup.
 	Backup bool `json:"backup,omitempty"`
+	// Trash is the ID of an entry in the trash of the volume's node.
+	Trash string `json:"trash,omitempty"`
 }
 
 // SourceOf returns the source that a volume is waiting for.

@@ -103,6 +103,8 @@ func volumeKeys() []Key {
 	return []Key{
 		annotation("muster.io/backup", volume, "`true` or `false`", "Include the volume in backups",
 			"how-to/volume-backups.md#exclude-a-volume").from("backup"),
+		annotation("muster.io/trash-days", volume, "0 to 365", "The days for which deleted data stays in the trash",
+			"how-to/volume-trash.md#change-the-retention").from("trashDays"),
 		annotation(standby, volume, "`true` or `false`", "Keep a standby copy", page+"#request-a-standby").from("standby"),
 		annotation("muster.io/standby-interval", volume, "A duration", "The time between updates of the standby",
 			page+"#request-a-standby").from("standbyInterval").requires(standby),

@@ -29,10 +29,10 @@ func LocalAnnotations(parameters map[string]string) (map[string]string, error) {
 func annotationFor(parameter, value string) (string, error) {
 	annotation, known := map[string]string{
 		"standby": localvolume.AnnotationStandby, "standbyInterval": localvolume.AnnotationInterval, "failover": localvolume.AnnotationFailover,
-		"moveOnDrain": localvolume.AnnotationMoveOnDrain, "backup": localvolume.AnnotationBackup,
+		"moveOnDrain": localvolume.AnnotationMoveOnDrain, "backup": localvolume.AnnotationBackup, "trashDays": localvolume.AnnotationTrashDays,
 	}[parameter]
 	if !known {
-		return "", errors.New("not supported; the parameters are standby, standbyInterval, failover, moveOnDrain and backup")
+		return "", errors.New("not supported; the parameters are standby, standbyInterval, failover, moveOnDrain, backup and trashDays")
 	}
 	if problem := localvolume.PolicyProblem(annotation, value); problem != "" {
 		return "", fmt.Errorf("%s, not %q", problem, value)

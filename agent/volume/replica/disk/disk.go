@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -26,6 +27,9 @@ const (
 	// AsideDir has the data that was set aside.
 	AsideDir = ".diverged"
 )
+
+// asideTime is the format of the time in the names in AsideDir.
+const asideTime = "20060102T150405Z"
 
 // recordsVersion is the format of the records file.
 const recordsVersion = 1
@@ -99,10 +103,23 @@ func (d Disk) path(v replica.Volume, at replica.Place) string {
 	case replica.Copy:
 		return filepath.Join(d.home(v), "data")
 	case replica.Aside:
-		return filepath.Join(d.Local.Dir, AsideDir, fmt.Sprintf("%.200s-%s-%.4s", v.Handle, time.Now().UTC().Format("20060102T150405Z"), rand.Text()))
+		return filepath.Join(d.Local.Dir, AsideDir, fmt.Sprintf("%.200s-%s-%.4s", v.Handle, time.Now().UTC().Format(asideTime), rand.Text()))
 	default:
 		return d.Local.Path(v.Handle)
 	}
+}
+
+// ParseAside returns the volume's handle and the time from a name in AsideDir. The time is zero for any other name.
+func ParseAside(name string) (handle string, since time.Time) {
+	parts := strings.Split(name, "-")
+	if len(parts) < 3 {
+		return name, time.Time{}
+	}
+	since, err := time.Parse(asideTime, parts[len(parts)-2])
+	if err != nil {
+		return name, time.Time{}
+	}
+	return strings.Join(parts[:len(parts)-2], "-"), since
 }
 
 // Has implements replica.Disk.

@@ -24,7 +24,8 @@ var aliases = []struct{ old, current string }{
 
 // addAliases adds the aliases, and ls for every list command. Call it when the rest of the tree is complete.
 func addAliases(root *cobra.Command) {
-	for _, group := range append([]*cobra.Command{find(root, "backup host-path")}, root.Commands()...) {
+	nested := []*cobra.Command{find(root, "backup host-path"), find(root, "volume trash")}
+	for _, group := range append(nested, root.Commands()...) {
 		if list := find(group, "list"); list != group {
 			addAlias(group, "ls", list)
 		}

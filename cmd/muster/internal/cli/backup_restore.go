@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 )
@@ -112,6 +113,7 @@ func (o *restoreOptions) run(c *cobra.Command) error {
 		return err
 	}
 	defer client.Close()
+	volumeclient.NoteNewerTrash(c.Context(), client, c.ErrOrStderr(), o.request.GetNamespace(), o.request.GetClaim())
 	next, err := startRestore(c.Context(), volumev1.NewRestoreServiceClient(client.Conn()), o.request, o.dryRun)
 	if err != nil {
 		return grpccall.Wrap("restore", err)

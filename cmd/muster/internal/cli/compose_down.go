@@ -21,7 +21,8 @@ func newComposeDown() *cobra.Command {
 The namespace and the volumes stay, so up continues with the same data.
 
 --volumes also deletes the project's named and anonymous volumes, and asks first on a
-terminal. It never deletes external volumes, or the volumes that hold bind mounts.`,
+terminal. It never deletes external volumes, or the volumes that hold bind mounts. The
+data of local volumes goes to the trash, and the command prints how to restore it.`,
 		RunE: func(c *cobra.Command, services []string) error {
 			if c.Flags().Changed("timeout") {
 				options.Grace = new(int64(seconds))

@@ -42,9 +42,9 @@ Only the fields that the change touched are reverted. If one of them has changed
 the undo is rejected. Undoing the deletion of a namespace or a CRD restores its
 contents too.
 
-An undo cannot restore Secrets or the data of deleted volumes: ` + "`muster backup restore`" + `
-gets them from a backup. A workload whose data is gone is restored with 0 replicas or
-suspended, or is skipped. Finished Jobs are skipped.`,
+A deleted PVC gets its data from its retained volume, or from the trash. An undo cannot
+restore Secrets or other data: ` + "`muster backup restore`" + ` gets them from a backup. A workload
+whose data is gone is restored with 0 replicas or suspended, or is skipped. Finished Jobs are skipped.`,
 		Example: `  muster undo 4711
   muster undo deploy/web -n shop
 

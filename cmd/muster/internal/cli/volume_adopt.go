@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -17,10 +18,12 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -39,7 +42,9 @@ happens to volumes that are newer than a restored backup.
 
 Without arguments, list the orphaned volumes that the nodes have reported. With VOLUME,
 create a PersistentVolume for it, with the reclaim policy Retain, and a
-PersistentVolumeClaim (PVC). Adopt a volume before you deploy its workload.`,
+PersistentVolumeClaim (PVC). Adopt a volume before you deploy its workload.
+
+muster volume trash lists, restores and purges orphaned volumes too.`,
 		Example: `  muster volume adopt
   muster volume adopt pvc-0b6f1c52-8e0d-4c47-9a57-3d2f6a1e9b10 --namespace shop --pvc data-db-0 --size 10Gi`,
 		Args: cmdline.MaxArgs(1),
@@ -53,7 +58,7 @@ PersistentVolumeClaim (PVC). Adopt a volume before you deploy its workload.`,
 				return err
 			}
 			defer client.Close()
-			ctx, cancel := context.WithTimeout(c.Context(), grpccall.Timeout)
+			ctx, cancel := context.WithTimeout(c.Context(), 3*grpccall.Timeout) // The server waits for the nodes.
 			defer cancel()
 			found, err := listOrphans(ctx, client)
 			if err != nil {
@@ -91,8 +96,41 @@ type orphan struct {
 	Claim  string `json:"lastPVC,omitempty"` // NAMESPACE/NAME
 }
 
-// listOrphans returns the reported volumes that still have no PersistentVolume.
+// listOrphans returns the volumes that have no PersistentVolume.
 func listOrphans(ctx context.Context, client *sdk.Client) ([]orphan, error) {
+	listed, err := volumeclient.ListTrash(ctx, client, "")
+	if errors.Is(err, volumeclient.ErrNoTrash) {
+		return reportedOrphans(ctx, client, func(string) bool { return true })
+	}
+	if err != nil {
+		return nil, err
+	}
+	found := []orphan{}
+	if old := listed.GetOldNodes(); len(old) > 0 {
+		if found, err = reportedOrphans(ctx, client, func(node string) bool { return slices.Contains(old, node) }); err != nil {
+			return nil, err
+		}
+	}
+	for _, e := range listed.GetEntries() {
+		if e.GetReason() != trashv1.Reason_REASON_ORPHANED {
+			continue
+		}
+		o := orphan{Handle: e.GetVolume().GetHandle(), Node: e.GetNode(), Dir: path.Dir(e.GetPath())}
+		if claim := e.GetClaim(); claim.GetName() != "" {
+			o.Claim = claim.GetNamespace() + "/" + claim.GetName()
+		}
+		found = append(found, o)
+	}
+	slices.SortFunc(found, compareOrphans)
+	return found, nil
+}
+
+func compareOrphans(a, b orphan) int {
+	return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Handle, b.Handle))
+}
+
+// reportedOrphans is listOrphans for the nodes of release v0.4.0, which report their orphans only in events.
+func reportedOrphans(ctx context.Context, client *sdk.Client, isOld func(node string) bool) ([]orphan, error) {
 	events, err := sdk.List[*corev1.Event](ctx, client, sdk.ListOptions{Namespace: metav1.NamespaceDefault, FieldSelector: "reason=OrphanedVolumes,involvedObject.kind=Node"})
 	if err != nil {
 		return nil, err
@@ -102,7 +140,7 @@ func listOrphans(ctx context.Context, client *sdk.Client) ([]orphan, error) {
 		return nil, err
 	}
 	return slices.DeleteFunc(parseOrphans(events.Items), func(o orphan) bool {
-		return slices.ContainsFunc(volumes.Items, func(pv *corev1.PersistentVolume) bool {
+		return !isOld(o.Node) || slices.ContainsFunc(volumes.Items, func(pv *corev1.PersistentVolume) bool {
 			return volumebinding.LocalHost(pv) == access.HostLabel(o.Node) && pv.Spec.CSI.VolumeHandle == o.Handle
 		})
 	}), nil
@@ -116,13 +154,13 @@ func parseOrphans(events []*corev1.Event) []orphan {
 			found = append(found, orphan{o.Handle, e.InvolvedObject.Name, o.Dir, o.Claim})
 		}
 	}
-	slices.SortFunc(found, func(a, b orphan) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Handle, b.Handle)) })
+	slices.SortFunc(found, compareOrphans)
 	return slices.CompactFunc(found, func(a, b orphan) bool { return a.Node == b.Node && a.Handle == b.Handle })
 }
 
 func printOrphans(out io.Writer, found []orphan) error {
 	if len(found) == 0 {
-		_, err := fmt.Fprintln(out, "No node has reported an orphaned volume. Nodes report when their agent starts, and every 30 minutes.")
+		_, err := fmt.Fprintln(out, "No node has reported an orphaned volume.")
 		return err
 	}
 	table := cmdline.NewTable(out)

@@ -123,6 +123,10 @@ such as device files, is omitted with a warning.`,
 			if err != nil {
 				return err
 			}
+			if result.TrashID != "" {
+				c.PrintErrf("The former data is in the trash. To bring it back, run: muster volume trash restore %s -n %s --overwrite\n",
+					objectdiff.Printable(result.TrashID), result.Namespace)
+			}
 			where := fmt.Sprintf("into PVC %s/%s on node %s", result.Namespace, result.PVC, result.Node)
 			return f.print(c.OutOrStdout(), result, "imported", where)
 		},
@@ -131,7 +135,7 @@ such as device files, is omitted with a warning.`,
 	confirm.AddYes(c)
 	flags := c.Flags()
 	flags.BoolVar(&start.Overwrite, "overwrite", false,
-		"delete the data that the volume has, once the import is complete; asks on a terminal")
+		"move the data that the volume has to the trash, once the import is complete; asks on a terminal")
 	flags.StringVar(&start.Size, "size", "", "create the PVC with this `SIZE`, such as 10Gi, if it does not exist")
 	flags.StringVar(&start.StorageClass, "storage-class", "", "`NAME` of the StorageClass of a new PVC (default: the default class)")
 	flags.StringVar(&start.Node, "node", "",

@@ -45,10 +45,13 @@ func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
 		if o.Volumes {
 			claims = c.claimsToDelete(before, file, units, o)
 		}
+		if err := unchanged(c.checkHeld(ctx, before, units, claims...)); err != nil {
+			return err
+		}
 		if err := o.Confirm(c.describeDown(units, claims), len(claims) > 0); err != nil {
 			return err
 		}
-		if err := c.stop(ctx, v, units, o.Grace); err != nil {
+		if err := c.stop(ctx, v, units, o.Grace, claims...); err != nil {
 			return err
 		}
 		objects := append(c.unneeded(v.now(), nil, func(sdk.Object) bool { return false }), claims...)
@@ -64,7 +67,11 @@ func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
 		if len(units)+len(objects) == 0 {
 			c.warn("project %s has no services to remove in namespace %s", c.Project, c.Namespace)
 		}
-		return c.awaitClaims(ctx, v, claims)
+		if err := c.awaitClaims(ctx, v, claims); err != nil {
+			return err
+		}
+		c.reportTrash(ctx, claims)
+		return nil
 	})
 }
 
@@ -180,8 +187,8 @@ func (c *Client) awaitClaims(ctx context.Context, v *view, claims []sdk.Object) 
 	return nil
 }
 
-// stop removes each unit after those that depend on it.
-func (c *Client) stop(ctx context.Context, v *view, units []*unit, grace *int64) error {
+// stop removes each unit after those that depend on it. discarded are the PVCs that the user deletes too.
+func (c *Client) stop(ctx context.Context, v *view, units []*unit, grace *int64, discarded ...sdk.Object) error {
 	link(units)
 	group, ctx := errgroup.WithContext(ctx)
 	for _, u := range units {
@@ -194,7 +201,7 @@ func (c *Client) stop(ctx context.Context, v *view, units []*unit, grace *int64)
 				}
 			}
 			c.report(u.name(), "stopping")
-			if err := c.remove(ctx, v, u, grace); err != nil {
+			if err := c.remove(ctx, v, u, grace, discarded...); err != nil {
 				return fmt.Errorf("service %s: %w", u.name(), err)
 			}
 			c.report(u.name(), "removed")
@@ -207,7 +214,10 @@ func (c *Client) stop(ctx context.Context, v *view, units []*unit, grace *int64)
 
 // remove deletes a workload, and waits for its pods. The workload outlasts them, so that an interrupted command cannot
 // lead to a second pod on the same volume.
-func (c *Client) remove(ctx context.Context, v *view, u *unit, grace *int64) error {
+func (c *Client) remove(ctx context.Context, v *view, u *unit, grace *int64, discarded ...sdk.Object) error {
+	if err := c.checkHeld(ctx, v.now(), []*unit{u}, discarded...); err != nil {
+		return err
+	}
 	w, start := u.workload, time.Now()
 	_, err := c.API.Transact(ctx, deletion(w, sdk.DeleteOptions{Propagation: metav1.DeletePropagationForeground}))
 	if ignore(err, apierrors.IsNotFound) != nil {

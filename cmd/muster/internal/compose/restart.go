@@ -33,6 +33,9 @@ func (c *Client) Restart(ctx context.Context, names []string, dependents bool) e
 				dependents && slices.ContainsFunc(u.needs, func(n need) bool { return n.Restart && selected(n.unit) })
 		}
 		units = slices.DeleteFunc(units, func(u *unit) bool { return !selected(u) })
+		if err := unchanged(c.checkHeld(ctx, s, units)); err != nil {
+			return err
+		}
 		return c.start(ctx, v, units, started, func(ctx context.Context, u *unit) error {
 			c.report(u.name(), "restarting")
 			job, isJob := u.workload.(*batchv1.Job)

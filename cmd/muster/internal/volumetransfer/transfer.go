@@ -30,10 +30,13 @@ type Result struct {
 	Files    int64    `json:"files"`
 	Bytes    int64    `json:"bytes"`
 	Warnings []string `json:"warnings,omitempty"`
+	// TrashID names the entry of the trash with the data that an import has replaced.
+	TrashID string `json:"trashID,omitempty"`
 }
 
 func (r *Result) add(s *transferv1.Summary) {
 	r.Files, r.Bytes = s.GetFiles(), s.GetBytes()
+	r.TrashID = s.GetTrashId()
 	r.Warnings = append(r.Warnings, s.GetWarnings()...)
 }
 

@@ -372,7 +372,9 @@ type Summary struct {
 	// bytes is the total length of the regular files.
 	Bytes int64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// warnings describe what was omitted.
-	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// trash_id names the entry of the trash that has the data that an import has replaced, if any.
+	TrashId       string `protobuf:"bytes,10,opt,name=trash_id,json=trashId,proto3" json:"trash_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -426,6 +428,13 @@ func (x *Summary) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *Summary) GetTrashId() string {
+	if x != nil {
+		return x.TrashId
+	}
+	return ""
 }
 
 // Volume is a local volume to which a server has authorized access.
@@ -720,11 +729,13 @@ const file_muster_transfer_v1_transfer_proto_rawDesc = "" +
 	"\x05claim\x18\x02 \x01(\tR\x05claim\"[\n" +
 	"\x0eExportResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x125\n" +
-	"\asummary\x18\x02 \x01(\v2\x1b.muster.transfer.v1.SummaryR\asummary\"Q\n" +
+	"\asummary\x18\x02 \x01(\v2\x1b.muster.transfer.v1.SummaryR\asummary\"l\n" +
 	"\aSummary\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x03R\x05files\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"n\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x19\n" +
+	"\btrash_id\x18\n" +
+	" \x01(\tR\atrashId\"n\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12\x1b\n" +

@@ -19,6 +19,8 @@ const (
 	dashboardManager = "muster-dashboard"
 	applyManager     = "muster"
 	manifestsManager = "muster-manifests"
+	composeManager   = "muster-compose"
+	restartManager   = "muster-compose-restart"
 )
 
 // maxHeld limits the PVCs that the warnings of one request name.
@@ -34,14 +36,15 @@ func ActsForUser(user access.User) bool {
 // deletion) of r.Old. A change that would destroy such data is rejected if Muster's own client requests it. Any other
 // client gets a warning, because Kubernetes allows the change.
 func GuardData(r *Request, manager string) error {
-	if r.Operation == Delete {
-		warnInUse(r)
+	if r.Operation == Delete && !warnInUse(r) {
+		mentionTrash(r, manager)
 	}
 	ends := endedPods(r)
 	if ends == nil {
 		return nil
 	}
-	rejects := manager == dashboardManager || r.Operation == Update && (manager == applyManager || manager == manifestsManager)
+	applies := slices.Contains([]string{applyManager, manifestsManager, composeManager, restartManager}, manager)
+	rejects := manager == dashboardManager || r.Operation == Update && applies
 	held := slices.DeleteFunc(heldBy(r, ends), func(h volumebinding.Held) bool {
 		namespace, _ := r.View.Peek("namespaces", "", h.Claim.Namespace)
 		return isDeleted(namespace) // Its data is meant to be deleted.
@@ -56,14 +59,15 @@ func GuardData(r *Request, manager string) error {
 	return nil
 }
 
-// warnInUse tells a client of the data that its deletion affects.
-func warnInUse(r *Request) {
+// warnInUse tells a client of the data that its deletion affects. It reports whether a PVC or a PersistentVolume is in use.
+func warnInUse(r *Request) (inUse bool) {
 	switch obj := r.Old.(type) {
 	case *corev1.PersistentVolumeClaim:
 		claim := obj.DeepCopy()
 		claim.DeletionTimestamp = &claim.CreationTimestamp // Any time marks it as deleted.
 		if hasHolder(r, claim, func(pod *corev1.Pod) bool { return pod.DeletionTimestamp == nil }) {
 			r.Warn(volumebinding.Held{Claim: claim, Volume: peekVolume(r, claim.Spec.VolumeName)}.String())
+			return true
 		}
 	case *corev1.Pod:
 		warnOfDrain(r, obj)
@@ -75,8 +79,10 @@ func warnInUse(r *Request) {
 			r.Warn(fmt.Sprintf("PersistentVolume %s stays Terminating while PersistentVolumeClaim %s/%s exists, "+
 				"and its data is deleted with that PVC. To keep the data, run `%s`",
 				obj.Name, to.Namespace, to.Name, volumebinding.RetainCommand(obj.Name)))
+			return true
 		}
 	}
+	return false
 }
 
 // heldBy returns the deleted PVCs that the selected pods hold. It reads pods only where there is such a PVC.

@@ -47,6 +47,9 @@ func storedEntry(k *registry.Kind, e *state.Entry) Stored {
 	return o
 }
 
+// CreateRevision returns the revision at which an object that was read from the state was created.
+func (s Stored) CreateRevision() uint64 { return s.entry.CreateRevision }
+
 // listedEntry is storedEntry for objects of a list. Their values are unpacked one by one.
 func listedEntry(k *registry.Kind, e *state.Entry) Stored {
 	if k.Conversion != nil { // Only the value has its version.

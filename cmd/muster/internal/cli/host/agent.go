@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime/containerd/registry"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
+	"github.com/musterhq/muster/internal/model/localvolume"
 )
 
 func newAgent() *cobra.Command {
@@ -133,6 +134,8 @@ func addNodeFlags(c *cobra.Command, config *node.Config) {
 	addNodeMetricsFlag(c, &config.MetricsHistoryMiB)
 	addLogArchiveFlags(c, &config.LogArchiveMiB, &config.LogRetention)
 	addEvictionFlags(c, &config.Eviction)
+	f.IntVar(&config.TrashDays, "trash-days", localvolume.DefaultTrashDays,
+		"days for which this node keeps the data of deleted and overwritten local volumes, at most 365; 0 disables and empties the trash")
 	config.Shutdown = pod.DefaultShutdownPeriods()
 	f.Var((*shutdownPeriods)(&config.Shutdown), "shutdown-grace-period-by-pod-priority",
 		"grace `PERIODS` at node shutdown, as PRIORITY=DURATION pairs for pods with at least that priority; the lowest priority terminates first")

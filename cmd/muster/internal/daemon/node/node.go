@@ -83,6 +83,8 @@ type Config struct {
 	MaxPods  int
 	// MetricsHistoryMiB limits the metrics history on disk; 0 disables and deletes it.
 	MetricsHistoryMiB uint32
+	// TrashDays is how long the data of deleted volumes stays.
+	TrashDays int
 	// LogArchiveMiB and LogRetention limit the log archive; 0 disables and deletes it.
 	LogArchiveMiB uint32
 	LogRetention  time.Duration
@@ -202,6 +204,7 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 		Network: config.Network,
 		KeyPair: n.pair, GossipKeyring: ring, GossipListen: config.gossipAddress(ip), GossipJoin: func() []string { return n.member.Load().GossipAddresses }, Runtime: n.runtime,
 		CRISocket: config.CRISocket, CRIRuntime: n.runtime, CredentialProviders: providers, MetricsHistoryBytes: int64(config.MetricsHistoryMiB) << 20,
+		TrashDays:  config.TrashDays,
 		LogArchive: archive.Limits{MaxBytes: int64(config.LogArchiveMiB) << 20, Retention: config.LogRetention},
 		ProxyMode:  config.ProxyMode, Overlay: config.Overlay, CNIDir: config.CNIDir, CgroupParent: config.CgroupParent, UnsafeSysctls: config.UnsafeSysctls, Labels: config.Labels, Taints: config.Taints, Cloud: config.Cloud, Eviction: config.Eviction,
 		ClusterDomain: m.Networking.Domain, ClusterDNS: m.Networking.DNSAddress(), ServiceCIDR: m.Networking.ServiceCIDR, ClusterCIDR: m.Networking.PodCIDR,

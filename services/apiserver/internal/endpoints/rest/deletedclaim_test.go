@@ -96,7 +96,7 @@ func TestDataOfDeletedClaimsIsGuarded(t *testing.T) {
 		{"PATCH", scaler + "/web", `{"spec":{"maxReplicas":3}}`, false},
 	}
 	for _, c := range changes {
-		for _, manager := range []string{"kubectl", "muster-dashboard", "muster", "muster-manifests"} {
+		for _, manager := range []string{"kubectl", "muster-dashboard", "muster", "muster-manifests", "muster-compose", "muster-compose-restart"} {
 			rejected := c.ends && (manager == "muster-dashboard" || manager != "kubectl" && c.method == "PATCH")
 			code, text := call(c.method, c.path+"?dryRun=All&fieldManager="+manager, c.body)
 			if (code == http.StatusForbidden) != rejected || strings.Contains(text, rescue) != c.ends {

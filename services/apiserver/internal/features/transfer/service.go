@@ -1,4 +1,5 @@
 // Package transfer authorizes the imports and exports of volumes, and relays them between a client and an agent.
+// It also gives clients access to the nodes' trash.
 package transfer
 
 import (

@@ -20,6 +20,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo/plan"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -43,15 +44,17 @@ type cluster struct {
 	parts     sets.Set[uint64]  // the IDs of all its changes
 	resources map[string]string // by kind; includes the kinds of deleted CRDs
 	claims    map[string]sets.Set[string]
-	hosts     map[string]bool // whether the Node is ready
-	unread    int             // how many more bytes the plan may read
-	gap       bool            // whether records that the plan needed may be missing
-	confined  bool            // whether the caller may read the command in only one namespace
-	truncated bool            // whether only the requested object's part of the command was read
+	trashed   map[string]*trashv1.ListResponse // by namespace
+	hosts     map[string]bool                  // whether the Node is ready
+	unread    int                              // how many more bytes the plan may read
+	gap       bool                             // whether records that the plan needed may be missing
+	confined  bool                             // whether the caller may read the command in only one namespace
+	truncated bool                             // whether only the requested object's part of the command was read
 }
 
 func newCluster(ctx context.Context, s *Service) *cluster {
 	return &cluster{Service: s, ctx: ctx, unread: maxReadBytes, parts: sets.New[uint64](), claims: map[string]sets.Set[string]{},
+		trashed:   map[string]*trashv1.ListResponse{},
 		resources: map[string]string{"PersistentVolumeClaim": "persistentvolumeclaims", "PersistentVolume": "persistentvolumes"}}
 }
 

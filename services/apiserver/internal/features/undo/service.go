@@ -36,12 +36,13 @@ type Service struct {
 
 	history History
 	objects *objects.Service
+	trash   Trash
 	slots   *fair.Slots
 }
 
 // New returns a Service.
-func New(history History, o *objects.Service) *Service {
-	return &Service{history: history, objects: o, slots: fair.NewSlots(1, maxPlans-1)}
+func New(history History, o *objects.Service, trash Trash) *Service {
+	return &Service{history: history, objects: o, trash: trash, slots: fair.NewSlots(1, maxPlans-1)}
 }
 
 // Plan implements UndoService.
@@ -68,7 +69,7 @@ func (s *Service) Plan(ctx context.Context, r *undov1.PlanRequest) (*undov1.Plan
 		only = []*undov1.Selector{r.GetObject()}
 	}
 	p, err := plan.New(plan.Request{Change: change, Selected: c.matcher(only, r.GetNamespace()), Excluded: c.matcher(r.GetExclude(), ""),
-		Implicit: r.GetId() == 0, Partial: r.GetPartial(), Now: time.Now()}, c)
+		Implicit: r.GetId() == 0, Partial: r.GetPartial(), Now: time.Now(), FromTrash: c.fromTrash}, c)
 	if errors.As(err, new(plan.Rejection)) {
 		return nil, status.Errorf(codes.FailedPrecondition, "change %d cannot be undone: %v", change.ID, err)
 	}

@@ -51,6 +51,7 @@ func PersistentVolume(o registry.Options) *registry.Kind {
 			return append(volume.ValidatePersistentLevel2(&obj.Spec.PersistentVolumeSource, field.NewPath("spec")), validateLocalLevel2(obj)...)
 		},
 		ValidateLevel3: validateLocalLevel3,
+		ValidateLevel4: validateLocalLevel4,
 		ValidateUpdate: validatePersistentVolumeUpdate,
 		ValidateStatusUpdate: func(obj, old *corev1.PersistentVolume) field.ErrorList { // It can change annotations.
 			return append(validateLocal(obj), validateLocalUpdate(obj, old)...)

@@ -45,6 +45,17 @@ func validateLocalLevel3(obj *corev1.PersistentVolume) (errs field.ErrorList) {
 	return errs
 }
 
+// validateLocalLevel4 rejects the annotations of the trash, which release v0.4.0 lacks.
+func validateLocalLevel4(obj *corev1.PersistentVolume) (errs field.ErrorList) {
+	if source, _ := localvolume.SourceOf(obj); source.Trash != "" {
+		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationSource).Child("trash"), ""))
+	}
+	if _, ok := obj.Annotations[localvolume.AnnotationTrashDays]; ok {
+		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationTrashDays), ""))
+	}
+	return errs
+}
+
 // validateLocal checks the annotations of package localvolume.
 func validateLocal(obj *corev1.PersistentVolume) (errs field.ErrorList) {
 	check := func(key string, problem func(value string) string) {
@@ -96,8 +107,8 @@ func sourceProblem(text string) string {
 	if err := json.Unmarshal([]byte(text), &s); err != nil {
 		return err.Error()
 	}
-	set := slices.DeleteFunc([]bool{s.Snapshot != "", s.Volume != "", s.Backup}, func(b bool) bool { return !b })
-	return unless(len(set) == 1, "must have exactly one of snapshot, volume and backup")
+	set := slices.DeleteFunc([]bool{s.Snapshot != "", s.Volume != "", s.Backup, s.Trash != ""}, func(b bool) bool { return !b })
+	return unless(len(set) == 1, "must have exactly one of snapshot, volume, backup and trash")
 }
 
 func placementProblem(text, primary string) string {

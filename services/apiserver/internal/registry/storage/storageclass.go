@@ -37,6 +37,12 @@ func StorageClass() *registry.Kind {
 		Validate:  validateStorageClass,
 		Ratcheted: validateEmptyTopologies,
 		Warnings:  localClassWarnings,
+		ValidateLevel4: func(obj *storagev1.StorageClass) field.ErrorList {
+			if _, ok := obj.Parameters["trashDays"]; !ok || obj.Provisioner != volumebinding.LocalProvisioner {
+				return nil
+			}
+			return field.ErrorList{field.Forbidden(field.NewPath("parameters").Key("trashDays"), "")}
+		},
 		ValidateUpdate: func(obj, old *storagev1.StorageClass) field.ErrorList {
 			errs := validators.Immutable("parameters", obj.Parameters, old.Parameters)
 			errs = append(errs, validators.Immutable("provisioner", obj.Provisioner, old.Provisioner)...)

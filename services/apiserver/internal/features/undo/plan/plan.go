@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 )
@@ -35,6 +36,9 @@ type Request struct {
 	// Partial plans as much as fits in one transaction, instead of rejecting the rest.
 	Partial bool
 	Now     time.Time
+	// FromTrash returns the PersistentVolume that gives a new PVC the data of the deleted PVC with a UID. Otherwise it
+	// returns nil, and a reason if it knows more than that the data is missing. It may be nil.
+	FromTrash func(claim *corev1.PersistentVolumeClaim, was types.UID) (volume *corev1.PersistentVolume, reason string, err error)
 }
 
 // Plan is the steps of an undo or a restore.

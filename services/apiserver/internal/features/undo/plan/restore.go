@@ -107,7 +107,7 @@ func (p *planner) restore(key Key, was *Object) {
 		if p.backup != nil {
 			step.Data, ok = p.provide(o)
 		} else {
-			ok = p.rebind(o)
+			ok = p.rebind(o, was)
 		}
 	case serviceKind:
 		p.releaseTaken(o, nil)

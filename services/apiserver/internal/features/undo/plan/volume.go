@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -39,15 +40,20 @@ func (p *planner) retainedTooLate(volume *Object) (late bool) {
 	return late
 }
 
-// rebind plans the return of a deleted PVC to its volume. It skips the PVC if the data is gone, because waiting pods
-// would start on a new, empty volume.
-func (p *planner) rebind(claim *Object) bool {
+// rebind plans the return of a deleted PVC to its retained volume, or to its data in the trash. It skips the PVC if
+// the data is gone, because waiting pods would start on a new, empty volume.
+func (p *planner) rebind(claim, was *Object) bool {
 	if neverHadData(claim) {
 		return true
 	}
 	key := KeyOf(claim)
 	volume, reason := p.retainedVolume(claim)
 	if reason != "" {
+		taken, why := p.takeFromTrash(claim, was)
+		if taken {
+			return true
+		}
+		reason = cmp.Or(why, reason)
 		unset(claim, "spec", "volumeName")
 		unset(claim, "metadata", "annotations", localvolume.AnnotationRestore)
 		p.skip(claim, "Not restored, because %s. If a backup has the data, do not create the PVC: run `muster backup restore -n %s --pvc %s`.",

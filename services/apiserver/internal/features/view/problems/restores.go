@@ -1,21 +1,19 @@
 package problems
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/internal/security/access"
 )
 
-// orphansValid is how long a node's list of orphaned volumes counts. The node repeats the list every 30 minutes.
-const orphansValid = 35 * time.Minute
+var storageCapacities = kind{"CSIStorageCapacity", "csistoragecapacities.storage.k8s.io"}
 
 // restores reports the PVCs whose pods wait for a restore that fails or is blocked.
 func (s *volumeRules) restores() {
@@ -73,13 +71,14 @@ func (s *volumeRules) restoreProblem(claim *corev1.PersistentVolumeClaim) *probl
 // was restored from a backup before the node with its data rejoined.
 func (s *volumeRules) secondCopies() {
 	for node := range each[corev1.Node](s.scan, nodes, "") {
-		for _, e := range prefixed[corev1.Event](s.scan, "events", metav1.NamespaceDefault, node.Name+".") {
-			if e.Reason != localvolume.ReasonOrphaned || e.InvolvedObject.Name != node.Name || s.past(warning.Time(e), orphansValid) {
-				continue
-			}
-			for _, orphan := range localvolume.ParseOrphans(e.Message) {
-				s.secondCopy(node, orphan)
-			}
+		record := ref{storageCapacities, metav1.NamespaceSystem, volumebinding.CapacityName(node.Name)}
+		capacity := lookUp(s.scan, record)
+		var orphans localvolume.OrphanList
+		if capacity == nil || json.Unmarshal([]byte(capacity.GetAnnotations()[localvolume.AnnotationOrphans]), &orphans) != nil {
+			continue
+		}
+		for _, handle := range orphans.Handles {
+			s.secondCopy(node, localvolume.Orphan{Dir: orphans.Dir, Handle: handle})
 		}
 	}
 }
@@ -100,5 +99,5 @@ func (s *volumeRules) secondCopy(node *corev1.Node, orphan localvolume.Orphan) {
 		explanation: fmt.Sprintf("Pods use the volume on node %s, but node %s has another copy in %s/%s. "+
 			"If the cluster was restored from a backup, that copy may be newer. Muster does not delete it.",
 			host, node.Name, orphan.Dir, orphan.Handle),
-		next: "To compare the copies, follow " + localvolume.SecondCopyGuide + ".", command: forAdmin("muster volume adopt")})
+		next: "To compare the copies, follow " + localvolume.SecondCopyGuide + ".", command: forAdmin("muster volume trash list")})
 }

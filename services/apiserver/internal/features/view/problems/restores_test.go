@@ -41,16 +41,16 @@ func TestRestoresThatDoNotFinish(t *testing.T) {
 
 func TestSecondCopyOfAVolume(t *testing.T) {
 	message := localvolume.OrphansHead(2, "/volumes") + "other, " + localvolume.Orphan{Handle: "pv1", Claim: "shop/data"}.String()
-	orphans := func(age string) string {
-		return fmt.Sprintf("v1 Event default/n2.1 type: Warning, involvedObject: {kind: Node, name: n2}, reason: %s, message: %q, "+
-			"lastTimestamp: @%s", localvolume.ReasonOrphaned, message, age)
-	}
+	forged := fmt.Sprintf("v1 Event default/n2.1 type: Warning, involvedObject: {kind: Node, name: n2}, reason: %s, message: %q, "+
+		"lastTimestamp: @1m", localvolume.ReasonOrphaned, message)
+	const orphans = `storage.k8s.io/v1 CSIStorageCapacity kube-system/local-n2 meta: {annotations: {muster.io/orphans: ` +
+		`'{"dir":"/volumes","handles":["other","pv1"]}'}}`
 	late := node("n2", nodeUp)
 	rules{
-		"restored elsewhere": {list{restoredClaim, restoredVolume("n1", false), late, orphans("1m")},
+		"restored elsewhere": {list{restoredClaim, restoredVolume("n1", false), late, orphans},
 			list{"DEGRADED VolumeHasSecondCopy persistentvolumeclaims/data … node n2 has another copy in /volumes/pv1."}},
-		"found":            {list{restoredClaim, restoredVolume("n2", false), late, orphans("1m")}, nil},
-		"still searched":   {list{restoredClaim, restoredVolume("n1", true), late, orphans("1m")}, nil},
-		"no longer listed": {list{restoredClaim, restoredVolume("n1", false), late, orphans("40m")}, nil},
+		"found":            {list{restoredClaim, restoredVolume("n2", false), late, orphans}, nil},
+		"still searched":   {list{restoredClaim, restoredVolume("n1", true), late, orphans}, nil},
+		"only in an event": {list{restoredClaim, restoredVolume("n1", false), late, forged}, nil},
 	}.run(t)
 }

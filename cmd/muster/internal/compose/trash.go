@@ -1,0 +1,52 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
+	"github.com/musterhq/muster/internal/model/objectdiff"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
+	"github.com/musterhq/muster/sdk"
+)
+
+// checkHeld returns an error if removing the units' pods would complete the deletion of a PVC and delete its data,
+// unless the user discards that PVC. The server rejects updates for this reason, but cannot tell what a deletion is for.
+func (c *Client) checkHeld(ctx context.Context, s snapshot, units []*unit, discarded ...sdk.Object) error {
+	var errs []error
+	for _, u := range units {
+		held, err := volumeclient.HeldBy(ctx, c.API, podsOf(s, u.workload)...)
+		if err != nil {
+			return err
+		}
+		for _, h := range held {
+			if h.Destroys() && !slices.ContainsFunc(discarded, func(o sdk.Object) bool { return o.GetUID() == h.Claim.UID }) {
+				errs = append(errs, fmt.Errorf("service %s keeps running: %s. To discard the data, delete the pods with kubectl", u.name(), h))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// reportTrash prints the command that restores the deleted PVCs whose data has reached the trash.
+func (c *Client) reportTrash(ctx context.Context, claims []sdk.Object) {
+	if len(claims) == 0 {
+		return
+	}
+	listed, _ := volumeclient.ListTrash(ctx, c.API, c.Namespace) // Without a list, nothing is promised.
+	var names, ids []string
+	for _, claim := range claims {
+		for _, e := range listed.GetEntries() {
+			if e.GetClaim().GetUid() == string(claim.GetUID()) && e.GetReason() == trashv1.Reason_REASON_DELETED && !e.GetEvicted() {
+				names, ids = append(names, claim.GetName()), append(ids, objectdiff.Printable(e.GetId()))
+			}
+		}
+	}
+	if len(ids) > 0 {
+		_, _ = fmt.Fprintf(c.Err, "The data of %s is in the trash. To bring it back before the next up, run: muster volume trash restore %s -n %s\n",
+			strings.Join(names, ", "), strings.Join(ids, " "), c.Namespace)
+	}
+}

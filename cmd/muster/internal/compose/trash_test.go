@@ -1,0 +1,39 @@
+package compose_test
+
+import (
+	"errors"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose"
+	"github.com/musterhq/muster/sdk"
+)
+
+func TestCommandsKeepThePodOfADeletedClaim(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.must(c.up("services: {web: {image: runs, depends_on: [db]}, db: {image: runs, volumes: ['data:/data']}}\nvolumes: {data: }", options{}))
+		c.expect("+db +web")
+		for _, pod := range list[*corev1.Pod](c.Context(), c) {
+			pod.Spec.NodeName = "node"
+			_, err := c.api.Transact(c.Context(), sdk.UpdateOp(pod))
+			c.must(err)
+		}
+		claim := list[*corev1.PersistentVolumeClaim](c.Context(), c)[0]
+		claim.Finalizers = []string{"kubernetes.io/pvc-protection"}
+		claim, err := sdk.Update(c.Context(), c.api, claim)
+		c.must(err)
+		claim.Status.Phase = corev1.ClaimBound
+		_, err = sdk.UpdateStatus(c.Context(), c.api, claim)
+		c.must(errors.Join(err, sdk.Delete[*corev1.PersistentVolumeClaim](c.Context(), c.api, namespace, claim.Name, sdk.DeleteOptions{})))
+
+		const refusal = "exists only while its pods do"
+		asked := errors.New("asked")
+		down := compose.DownOptions{Confirm: func(string, bool) error { return asked }}
+		c.fails(c.client().Down(c.Context(), nil, down), refusal)
+		c.fails(c.client().Restart(c.Context(), nil, true), refusal)
+		c.expect("")
+		down.Volumes = true
+		c.fails(c.client().Down(c.Context(), nil, down), "asked")
+	})
+}
