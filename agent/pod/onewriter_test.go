@@ -102,8 +102,15 @@ func (r *rig) handsOver(oldUID, newUID string) {
 }
 
 func TestWhichPodsWaitForAPredecessor(t *testing.T) {
-	job := func(parallelism int32) map[string]metav1.Object {
-		return map[string]metav1.Object{"owner": &batchv1.Job{Spec: batchv1.JobSpec{Parallelism: &parallelism, Selector: databases}}}
+	job := func(parallelism int32, parents ...metav1.OwnerReference) map[string]metav1.Object {
+		meta := metav1.ObjectMeta{Name: "owner", OwnerReferences: parents}
+		return map[string]metav1.Object{"owner": &batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{Parallelism: &parallelism}}}
+	}
+	cronJob := metav1.OwnerReference{Kind: "CronJob", Controller: new(true)}
+	ofJob := func(name string) func(*corev1.Pod) {
+		return func(p *corev1.Pod) {
+			p.Labels, p.OwnerReferences = nil, []metav1.OwnerReference{{Kind: "Job", Name: name, UID: "deleted", Controller: new(true)}}
+		}
 	}
 	readOnly := func(p *corev1.Pod) { p.Spec.Containers[0].VolumeMounts[0].ReadOnly = true }
 	otherSet := func(p *corev1.Pod) { p.OwnerReferences = controlledBy("next") }
@@ -117,12 +124,15 @@ func TestWhichPodsWaitForAPredecessor(t *testing.T) {
 		"the new pod only reads":    {workloads: recreate(), new: readOnly, waits: true},
 		"one replica without surge": {workloads: rolling(1, "0%"), waits: true},
 		"DaemonSet":                 {workloads: map[string]metav1.Object{"owner": &appsv1.DaemonSet{Spec: appsv1.DaemonSetSpec{Selector: databases}}}, waits: true},
-		"Job":                       {workloads: job(1), waits: true},
+		"Job":                       {workloads: job(1), old: ofJob("owner"), waits: true},
+		"a CronJob's next run":      {workloads: job(1, cronJob), old: ofJob("earlier"), waits: true},
 		"an old server":             {waits: true},
 
 		"rolling update":               {workloads: rolling(1, "25%")},
 		"two replicas without surge":   {workloads: rolling(2, "0")},
-		"parallel Job":                 {workloads: job(2)},
+		"parallel Job":                 {workloads: job(2), old: ofJob("owner")},
+		"another Job":                  {workloads: job(1), old: ofJob("other")},
+		"a CronJob and a Deployment":   {workloads: job(1, cronJob)},
 		"the old pod only reads":       {workloads: recreate(), old: readOnly},
 		"another workload":             {workloads: recreate(), old: func(p *corev1.Pod) { p.Labels["app"] = "web" }},
 		"another namespace":            {workloads: recreate(), old: func(p *corev1.Pod) { p.Namespace = "other" }},

@@ -36,6 +36,9 @@ func stopFirstWorkload(ctx context.Context, api API, pod *corev1.Pod) (membershi
 	if err != nil {
 		return nil, fmt.Errorf("get the workload of %s %s: %w", owner.Kind, owner.Name, err)
 	}
+	if job, ok := workload.(*batchv1.Job); ok {
+		return membersOfJob(job), nil
+	}
 	given := stopFirstSelector(workload)
 	if given == nil {
 		return nil, nil
@@ -45,6 +48,20 @@ func stopFirstWorkload(ctx context.Context, api API, pod *corev1.Pod) (membershi
 		return nil, fmt.Errorf("read the selector of %s: %w", workload.GetName(), err)
 	}
 	return func(other *corev1.Pod) bool { return selector.Matches(labels.Set(other.Labels)) }, nil
+}
+
+// membersOfJob ignores the selector, which has the UID of one Job. A Job replaces a deleted Job of the same name, and a
+// CronJob's run replaces the previous run. That run's Job is gone and its pods do not name the CronJob, so any Job counts.
+func membersOfJob(job *batchv1.Job) membership {
+	if !stopfirst.Job(job) {
+		return nil
+	}
+	parent := metav1.GetControllerOfNoCopy(job)
+	scheduled := parent != nil && parent.Kind == "CronJob"
+	return func(other *corev1.Pod) bool {
+		ref := metav1.GetControllerOfNoCopy(other)
+		return ref != nil && ref.Kind == "Job" && (scheduled || ref.Name == job.Name)
+	}
 }
 
 // topController returns the pod's controller, or the controller of its ReplicaSet.
@@ -69,10 +86,6 @@ func stopFirstSelector(workload metav1.Object) *metav1.LabelSelector {
 		}
 	case *appsv1.DaemonSet:
 		if stopfirst.DaemonSet(w) {
-			return w.Spec.Selector
-		}
-	case *batchv1.Job:
-		if stopfirst.Job(w) {
 			return w.Spec.Selector
 		}
 	}
