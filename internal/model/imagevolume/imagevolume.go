@@ -45,6 +45,28 @@ func Temporary(status *corev1.ContainerStatus) (paths []string) {
 	return paths
 }
 
+// AnyTemporary reports whether a container of the pod has a VOLUME in a temporary directory. It reads only the status.
+func AnyTemporary(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return len(Temporary(&c)) > 0 })
+}
+
+// Hiding returns the path of a temporary directory that hides a place in one of the pod's volumes, or "". Only agents
+// before feature level 5 mount such directories.
+func Hiding(pod *corev1.Pod) (string, Place) {
+	for _, status := range pod.Status.ContainerStatuses {
+		i := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == status.Name })
+		if i < 0 {
+			continue
+		}
+		for _, target := range Temporary(&status) {
+			if place, ok := Locate(&pod.Spec, &pod.Spec.Containers[i], target); ok {
+				return target, place
+			}
+		}
+	}
+	return "", Place{}
+}
+
 // Place is where storage that outlives the pod has a container's path.
 type Place struct {
 	poddata.Location

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/component-helpers/resource"
 
+	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/podstate"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -28,6 +29,7 @@ type item struct {
 	entry           *state.Entry
 	health          viewv1.Health
 	finished        bool  // a pod that no longer uses its node's resources
+	hidesVolume     bool  // a running pod whose image's VOLUME hides a part of a volume
 	milliCPU, bytes int64 // a pod's requests
 	node            string
 	created         int64  // Unix seconds
@@ -62,6 +64,10 @@ func newItem(kind *registry.Kind, e *state.Entry) *item {
 		requests := requestsOf(pod)
 		it.node, it.milliCPU, it.bytes = pod.Spec.NodeName, requests.Cpu().MilliValue(), requests.Memory().Value()
 		it.finished = podstate.Terminal(pod)
+		if !it.finished && imagevolume.AnyTemporary(pod) { // The outline has no volumes.
+			path, _ := imagevolume.Hiding(it.decode().(*corev1.Pod))
+			it.hidesVolume = path != ""
+		}
 		for _, containers := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
 			for i := range containers {
 				if last := containers[i].LastTerminationState.Terminated; last != nil {

@@ -13,8 +13,8 @@ import (
 var (
 	// name, resources, restartPolicy
 	containerMask = wire.Mask{1: {}, 8: {}, 24: {}}
-	// name, state, lastState, ready, restartCount, started
-	containerStatusMask = wire.Mask{1: {}, 2: {1: {}, 2: {0: nil}, 3: {}}, 3: {}, 4: {}, 5: {}, 9: {}}
+	// name, state, lastState, ready, restartCount, started, volumeMounts
+	containerStatusMask = wire.Mask{1: {}, 2: {1: {}, 2: {0: nil}, 3: {}}, 3: {}, 4: {}, 5: {}, 9: {}, 12: {}}
 	// replicaMask has the fields of a pod's item and cells that are usually equal in all pods of a workload.
 	replicaMask = wire.Mask{
 		// deletionTimestamp, labels, ownerReferences (kind, name, controller)

@@ -52,6 +52,8 @@ type Summary struct {
 	Created int64
 	// Restarted is when a restarted container of a pod last exited, in Unix seconds.
 	Restarted int64
+	// HidesVolume is true if imagevolume.Hiding finds a path in a pod that has not ended.
+	HidesVolume bool
 	// Level is the nodefeatures.Level of a Node.
 	Level uint32
 }

@@ -28,6 +28,7 @@ func (s *volumeRules) causes() {
 func (s *volumeRules) risks() {
 	s.standbys()
 	s.claimStandbys()
+	s.hiddenVolumes()
 	s.secondCopies()
 }
 
