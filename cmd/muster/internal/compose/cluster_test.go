@@ -162,6 +162,8 @@ func behaviour(pod *corev1.Pod, age time.Duration) corev1.PodStatus {
 		return corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code}}
 	}
 	switch image, late := pod.Spec.Containers[0].Image, age >= 5*time.Second; {
+	case pod.Labels["evicted"] != "":
+		status.Phase, c.State = corev1.PodFailed, exited(137)
 	case image == "starting", (image == "healthy" || image == "unhealthy") && !late:
 		health("Unknown")
 	case image == "healthy":

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -29,7 +30,8 @@ type handover struct {
 // Their workloads are removed before they are applied, so that the data is in its place before a new pod starts.
 func (d *deployment) planHandovers() (handovers []handover) {
 	for _, u := range d.units {
-		pods := slices.DeleteFunc(d.livePods(u), func(pod *corev1.Pod) bool { return !hasTemporaryVolumes(pod) })
+		pods := slices.DeleteFunc(d.livePods(u), func(pod *corev1.Pod) bool { return !imagevolume.AnyTemporary(pod) })
+		d.stopBeforeScaling(u)
 		if len(pods) == 0 {
 			continue
 		}
@@ -50,8 +52,25 @@ func (d *deployment) planHandovers() (handovers []handover) {
 	return handovers
 }
 
-func hasTemporaryVolumes(pod *corev1.Pod) bool {
-	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return len(imagevolume.Temporary(&c)) > 0 })
+// stopBeforeScaling removes a Deployment first if its new replicas cannot keep a VOLUME's PVC. A rolling update would
+// scale the old template up, and start a second instance on that PVC.
+func (d *deployment) stopBeforeScaling(u *unit) {
+	live, _ := d.view.now()[keyOf(u.workload)].(*appsv1.Deployment)
+	if config := d.file.Services[u.name()]; live == nil || config.GetScale() <= 1 {
+		return
+	}
+	lasts := func(spec *corev1.PodSpec, of service, target string) bool {
+		_, ok := imagevolume.Locate(spec, containerIn(spec, of.Container), target)
+		return ok
+	}
+	for _, of := range u.services {
+		for _, target := range d.knownVolumes(of.Name) {
+			if lasts(&live.Spec.Template.Spec, of, target) && !lasts(&templateOf(u.workload).Spec, of, target) {
+				u.predecessors = append(u.predecessors, &unit{workload: live, services: u.services})
+				return
+			}
+		}
+	}
 }
 
 // planMove reports whether the files of a VOLUME get a lasting place when the pod stops.
@@ -66,15 +85,24 @@ func (d *deployment) planMove(h *handover, of service, target string) bool {
 	requested, _ := imagevolume.Handovers(h.pod) // An interrupted `up` may have provisioned the PVC.
 	isNew := blank(claimIn(d.before, to.Name)) && d.fills[to.Name] == nil || slices.Contains(requested, move)
 	switch {
-	case hides && from.Overlaps(to.Location): // The agent needs no request.
+	case hides && sameDirectory(from, to): // The agent needs no request.
 	case to.Kind == poddata.Claim && isNew:
 		h.moves = append(h.moves, move)
-	case !hides:
+	case hides:
+		d.warn("service %s: the files at %s stay in directory %q of the former mount, and the new mount does not have them at that path: "+
+			"restore the former mount, or move the files", of.Name, target, from.Below)
+		return true
+	default:
 		d.warn("service %s: the files at %s in pod %s are not copied, because the new mount has other data", of.Name, target, h.pod.Name)
 		return false
 	}
 	d.report(of.Name, "keeping the files of the image's VOLUME "+target)
 	return true
+}
+
+func sameDirectory(a, b imagevolume.Place) bool {
+	dir := func(p imagevolume.Place) string { return path.Join(p.Path, p.Mount.SubPath, p.Below) }
+	return a.Overlaps(b.Location) && dir(a) == dir(b)
 }
 
 // placeOnNodeOf keeps the first data of the other volumes of the pod on the node of the handover.

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -16,7 +18,7 @@ import (
 )
 
 // inspect plays the node for the pods that read images, and returns the other pods. The image "database" has the VOLUME
-// /srv/data, unless the node is outdated.
+// /srv/data, unless the node is outdated. With the working directory /old-agent, that VOLUME hides the volume above it.
 func (c *cluster) inspect(ctx context.Context, pods []*corev1.Pod) (others []*corev1.Pod) {
 	for _, pod := range pods {
 		if !imagevolume.Inspects(&pod.Spec.Containers[0]) {
@@ -42,7 +44,7 @@ func (c *cluster) inspect(ctx context.Context, pods []*corev1.Pod) (others []*co
 }
 
 func temporaryVolumes(spec *corev1.PodSpec, c *corev1.Container) []corev1.VolumeMountStatus {
-	if _, lasts := imagevolume.Locate(spec, c, "/srv/data"); lasts || c.Image != "database" {
+	if _, lasts := imagevolume.Locate(spec, c, "/srv/data"); lasts && c.WorkingDir != "/old-agent" || c.Image != "database" {
 		return nil
 	}
 	return []corev1.VolumeMountStatus{{Name: imagevolume.StatusName, MountPath: "/srv/data"}}
@@ -110,5 +112,55 @@ func TestTemporaryVolumeIsHandedOver(t *testing.T) {
 		c.must(err)
 		c.must(c.up(file, options{}))
 		c.expect("-db +db")
+	})
+}
+
+func TestEvictedPodDoesNotHandOverInPlaceOfTheRunningPod(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = "services: {db: {image: database}}"
+		c.outdated.Store(true)
+		c.must(c.up(file, options{}))
+		evicted := list[*corev1.Pod](c.Context(), c)[0]
+		meta := metav1.ObjectMeta{Namespace: namespace, Name: "running", Labels: evicted.Labels, OwnerReferences: evicted.OwnerReferences}
+		running := &corev1.Pod{ObjectMeta: meta, Spec: evicted.Spec}
+		running.Spec.NodeName = "n2"
+		_, err := sdk.Create(c.Context(), c.api, running)
+		c.must(err)
+		evicted.Labels["evicted"], evicted.Spec.NodeName = "true", "n1"
+		_, err = c.api.Transact(c.Context(), sdk.UpdateOp(evicted))
+		c.must(err)
+		time.Sleep(time.Second)
+
+		c.outdated.Store(false)
+		c.fails(c.up(file, options{}), "its files at /srv/data are only on node n2")
+	})
+}
+
+func TestUpWarnsIfHiddenFilesAreNotAtTheNewMount(t *testing.T) {
+	for mount, warns := range map[string]bool{"/srv": false, "/srv/data": true} {
+		simulate(t, func(c *cluster) {
+			const file = "services: {db: {image: database, working_dir: /old-agent, volumes: ['data:%s']}}\nvolumes: {data: }"
+			c.must(c.up(fmt.Sprintf(file, "/srv"), options{}))
+			claim := list[*corev1.PersistentVolumeClaim](c.Context(), c)[0]
+			claim.Spec.VolumeName = volumebinding.LocalName(claim.UID)
+			_, err := c.api.Transact(c.Context(), sdk.UpdateOp(claim))
+			c.must(err)
+			c.must(c.up(fmt.Sprintf(file, mount), options{}))
+			if out := c.output.String(); strings.Contains(out, `stay in directory "data"`) != warns || strings.Contains(out, "keeping") == warns {
+				c.Errorf("with the mount at %s: %s", mount, out)
+			}
+		})
+	}
+}
+
+func TestScalingStartsNoSecondInstanceOnAnImageVolume(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = "services: {db: {image: database, scale: %d}}"
+		c.must(c.up(fmt.Sprintf(file, 1), options{}))
+		single := list[*appsv1.Deployment](c.Context(), c)[0].UID
+		_ = c.up(fmt.Sprintf(file, 2), options{WaitTimeout: time.Minute}) // The fake cluster runs one replica.
+		if scaled := list[*appsv1.Deployment](c.Context(), c)[0]; scaled.UID == single || *scaled.Spec.Replicas != 2 {
+			c.Errorf("the Deployment that mounts the PVC was not replaced: %s", &c.output)
+		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 	"github.com/musterhq/muster/internal/model/imagevolume"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // readImages has the nodes pull and read the images of the units that change, and translates the project with the
@@ -77,7 +78,8 @@ func (d *deployment) needsInspection(u *unit) bool {
 	return false
 }
 
-// livePods returns the pods that run a unit's services now, oldest first.
+// livePods returns the pods that run a unit's services now, oldest first. Pods that have ended count only if no other
+// pod exists, because an evicted pod stays alongside the pod that has the current data.
 func (d *deployment) livePods(u *unit) (pods []*corev1.Pod) {
 	s := d.view.now()
 	if live := s[keyOf(u.workload)]; live != nil {
@@ -85,6 +87,9 @@ func (d *deployment) livePods(u *unit) (pods []*corev1.Pod) {
 	}
 	for _, old := range u.predecessors {
 		pods = append(pods, podsOf(s, old.workload)...)
+	}
+	if slices.ContainsFunc(pods, podstate.Active) {
+		return slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return !podstate.Active(pod) })
 	}
 	return slices.DeleteFunc(pods, terminating)
 }
