@@ -65,6 +65,7 @@ func TestContainers(t *testing.T) {
 		"two workloads lack one Secret": {web(waiting("CreateContainerConfigError", `secret "db" not found`), pod("api-1", "", onNode, waiting("CreateContainerConfigError", `secret "db" not found`))),
 			list{"FAILING MissingSecret deployments.apps/api [Deployment/web Pod/api-1 Pod/web-1] | Secret db is missing"}},
 		"mount fails":                    {web("phase: Pending", event("Pod", "web-1", "FailedMount", "mount.nfs: timed out")), list{"FAILING MountFailed … mount.nfs: timed out."}},
+		"mount fails after a restore":    {web("phase: Running, containerStatuses: [{name: app, state: {waiting: {reason: ContainerCreating}}}]", event("Pod", "web-1", "FailedMount", "x")), list{"FAILING MountFailed"}},
 		"mount fails in a ready sandbox": {web(`phase: Pending, conditions: [{type: PodReadyToStartContainers, status: "True"}]`, event("Pod", "web-1", "FailedMount", "x")), list{"FAILING MountFailed"}},
 		"pulls after a failed mount": {list{pod("web-1", "creationTimestamp: @6m,", onNode, "phase: Pending"), event("Pod", "web-1", "FailedMount", "x"),
 			"v1 Event shop/web-1.2 type: Normal, involvedObject: {kind: Pod, name: web-1}, reason: Pulling, lastTimestamp: @1s"}, nil},

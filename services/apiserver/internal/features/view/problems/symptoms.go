@@ -60,7 +60,21 @@ func (s *podRules) symptomOf(pod *corev1.Pod) symptom {
 	if pod.Status.Phase == corev1.PodPending {
 		return s.after(shortGrace, symptom{name: "Starting", since: since, explain: (*podRules).starting})
 	}
+	if s.awaitsMountAgain(pod) {
+		since = latest(since, condition(pod, corev1.PodReady).LastTransitionTime.Time)
+		return s.after(shortGrace, symptom{name: "Starting", since: since, explain: (*podRules).starting})
+	}
 	return s.readiness(pod)
+}
+
+// awaitsMountAgain reports whether a pod that has run before waits for a volume, as after a reboot or a restore.
+func (s *podRules) awaitsMountAgain(pod *corev1.Pod) bool {
+	all := pod.Status.ContainerStatuses
+	if len(all) == 0 || slices.ContainsFunc(all, func(c corev1.ContainerStatus) bool { return c.State.Waiting == nil }) {
+		return false
+	}
+	last := s.lastEvent(pods, pod, "FailedMount", "Started")
+	return last != nil && last.Reason == "FailedMount"
 }
 
 // after returns a symptom once it has lasted for a grace period.
