@@ -154,9 +154,9 @@ func (m Machine) VolumesStay(deleted bool) []string {
 	what := fmt.Sprintf("%d persistent volumes have data here", len(volumes))
 	switch copies := len(m.Volumes) - len(volumes); {
 	case len(volumes) == 0:
-		what = fmt.Sprintf("Snapshots, standbys or diverged copies of volumes (%d) have data here", copies)
+		what = fmt.Sprintf("Snapshots, standbys, deleted volumes or diverged copies (%d) have data here", copies)
 	case copies > 0:
-		what = fmt.Sprintf("Persistent volumes (%d) and snapshots, standbys or diverged copies (%d) have data here", len(volumes), copies)
+		what = fmt.Sprintf("Persistent volumes (%d) and snapshots, standbys, deleted volumes or diverged copies (%d) have data here", len(volumes), copies)
 	case len(volumes) == 1:
 		what = "1 persistent volume has data here"
 	}
