@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/pod/predecessor"
+	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/process/wait"
 )
@@ -16,7 +17,9 @@ import (
 // awaitsPredecessor reports whether a pod must delay its first container, because a pod that it replaces can still
 // write to its data. The worker is woken when that may have changed.
 func (w *worker) awaitsPredecessor(ctx context.Context, pod *corev1.Pod) (bool, error) {
-	if len(w.state.Containers) > 0 || len(poddata.Of(&pod.Spec)) == 0 {
+	// A container that only the pod's status knows has not passed this check on this node.
+	begun := slices.ContainsFunc(w.state.Containers, func(c runtime.Container) bool { return w.state.Missing(c) == nil })
+	if begun || len(poddata.Of(&pod.Spec)) == 0 {
 		return false, nil
 	}
 	if !wait.For(ctx, w.m.orphansKnown, wait.Forever) {

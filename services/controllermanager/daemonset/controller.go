@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -22,6 +23,7 @@ import (
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 	"github.com/musterhq/muster/services/controllermanager/internal/ownership"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 	"github.com/musterhq/muster/services/controllermanager/internal/setrollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
@@ -142,6 +144,11 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if err != nil {
 		return controller.Result{}, err
 	}
+	set, retry, err := podcontrol.RecordCompletion(ctx, c.client, set, finishedWork(o))
+	if err != nil {
+		return controller.Result{}, err
+	}
+	o.Set = set
 	plan, err := c.plan(ctx, o, past)
 	if err != nil {
 		return controller.Result{}, err
@@ -155,7 +162,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 			return controller.Result{}, errors.Join(acted, err)
 		}
 	}
-	return controller.Result{RequeueAfter: c.control.Next(set, plan.RequeueAfter)}, acted
+	return controller.Result{RequeueAfter: c.control.Next(set, requeue.Sooner(plan.RequeueAfter, retry))}, acted
 }
 
 func historyOf(set *appsv1.DaemonSet) history.Set {
@@ -215,12 +222,15 @@ func (c *Controller) act(ctx context.Context, set *appsv1.DaemonSet, plan Plan, 
 		c.failed.GC()
 	}
 	pods := make([]*corev1.Pod, 0, len(plan.Create))
+	finished := completion.Of(set)
 	for _, node := range plan.Create {
+		source, revision := set, hash
 		if checked.Reverts(slotOf(node)) {
-			pods = append(pods, newPod(stableSet(set, checked), checked.Stable.Labels[hashLabel], node))
-		} else {
-			pods = append(pods, newPod(set, hash, node))
+			source, revision = stableSet(set, checked), checked.Stable.Labels[hashLabel]
 		}
+		pod := newPod(source, revision, node)
+		handOverFinished(finished.For(&source.Spec.Template), pod)
+		pods = append(pods, pod)
 	}
 	return errors.Join(c.control.Delete(ctx, set, plan.Delete), c.control.Create(ctx, set, pods))
 }

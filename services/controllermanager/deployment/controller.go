@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/completion"
 	model "github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -21,6 +22,7 @@ import (
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 	"github.com/musterhq/muster/services/controllermanager/internal/ownership"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
+	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
@@ -77,7 +79,8 @@ func (c *Controller) Outputs() []string {
 
 func selectorOf(d *appsv1.Deployment) *metav1.LabelSelector { return d.Spec.Selector }
 
-// ofPod only matters to checked rollouts, and to the Recreate strategy, which waits for old pods to terminate.
+// ofPod only matters to checked rollouts, to finished work, and to the Recreate strategy, which waits for old pods to
+// terminate.
 func (c *Controller) ofPod(pod *corev1.Pod) []controller.Request {
 	ref := metav1.GetControllerOfNoCopy(pod)
 	if ref == nil || !controller.IsOfKind(ref, appsv1.SchemeGroupVersion.WithKind("ReplicaSet").GroupKind()) {
@@ -90,7 +93,7 @@ func (c *Controller) ofPod(pod *corev1.Pod) []controller.Request {
 	state := model.StateOf(rs)
 	return slices.DeleteFunc(controller.ControlledBy[*appsv1.ReplicaSet](kind.GroupKind())(rs), func(req controller.Request) bool {
 		d, ok := c.deployments.Get(req.Namespace, req.Name)
-		return !ok || rolling(d) && (state == nil || state.Phase.Final())
+		return !ok || rolling(d) && (state == nil || state.Phase.Final()) && !completion.Applies(&pod.ObjectMeta)
 	})
 }
 
@@ -109,6 +112,10 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 		// The watch event for this change triggers the next reconcile.
 		return controller.Result{}, ownership.Claim(ctx, c.client, d, kind, sets)
 	}
+	d, retry, err := podcontrol.RecordCompletion(ctx, c.client, d, c.finishedWork(d, sets.Owned))
+	if err != nil {
+		return controller.Result{}, err
+	}
 	o := Observed{Deployment: d, Sets: sets.Owned, Budgets: c.budgets.In(d.Namespace), Now: now(), Hold: c.holds.Reason}
 	o.Elected = c.measurer.Began()
 	o.Measure = func(trial string, checks model.Checks) verdict.Measurement {
@@ -124,7 +131,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if err := c.apply(ctx, d, plan); err != nil {
 		return controller.Result{}, err
 	}
-	return controller.Result{RequeueAfter: plan.RequeueAfter}, nil
+	return controller.Result{RequeueAfter: requeue.Sooner(plan.RequeueAfter, retry)}, nil
 }
 
 // now truncates to seconds, like the timestamps in conditions.

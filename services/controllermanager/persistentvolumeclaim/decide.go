@@ -193,7 +193,7 @@ func (d *decision) waitForPod() {
 	}
 	var names []string
 	for _, pod := range d.Pods {
-		if pod.Spec.NodeName == "" {
+		if pod.Spec.NodeName == "" && !podstate.Terminal(pod) {
 			names = append(names, pod.Name)
 		}
 	}

@@ -181,6 +181,7 @@ func (c *Controller[T]) act(ctx context.Context, rs set[T], plan Plan) (reason s
 	for i, original := range plan.Replace {
 		metav1.SetMetaDataAnnotation(&pods[plan.Create+i].ObjectMeta, failover.Annotation, original.Name)
 	}
+	handOverFinished(rs.ReplicaSet, pods)
 	return podcontrol.ReasonCreateFailed, c.control.Create(ctx, rs.object, pods)
 }
 

@@ -57,10 +57,13 @@ func newComposeRestart() *cobra.Command {
 		Use:   "restart [SERVICE...]",
 		Short: "Restart a Compose project's services",
 		Long: `Give services new pods, in the order of their dependencies, without reading changes from the
-Compose file. Volumes keep their data. Unlike in Docker, files outside volumes are lost.`,
+Compose file. Volumes keep their data. Unlike in Docker, files outside volumes are lost.
+
+A service that has finished runs again only if you name it, or if the Compose file and the
+active profiles enable it.`,
 		RunE: func(c *cobra.Command, services []string) error {
-			return f.deployed(c, func(ctx context.Context, client *compose.Client, _ *compose.File) error {
-				return client.Restart(ctx, services, !noDeps)
+			return f.deployed(c, func(ctx context.Context, client *compose.Client, file *compose.File) error {
+				return client.Restart(ctx, file, services, !noDeps)
 			})
 		},
 	}

@@ -38,7 +38,7 @@ func TestOrder(t *testing.T) {
 		c.expect("+cache +db +migrate +web")
 		c.must(c.up(shop, options{}))
 		c.expect("-migrate +migrate")
-		c.must(c.client().Restart(c.Context(), []string{"cache"}, true))
+		c.must(c.client().Restart(c.Context(), nil, []string{"cache"}, true))
 		c.expect("+cache -cache +web -web")
 		c.must(c.up(shop, options{Services: []string{"web", "cache"}, NoDeps: true}))
 		c.expect("")

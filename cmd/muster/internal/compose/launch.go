@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 )
@@ -57,8 +58,7 @@ func (d *deployment) obstacle(m manifest) sdk.Object {
 			return live
 		}
 	case *batchv1.Job: // As in Docker, a service that has exited runs again.
-		ended := !slices.ContainsFunc(podsOf(d.before, live), podstate.Active)
-		if d.owns(live) && (ended || jobChanged(live, m.typed)) {
+		if d.owns(live) && (finished(d.before, live) || jobChanged(live, m.typed)) {
 			return live
 		}
 	}
@@ -103,7 +103,9 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 	}
 	u.replaced = u.replaced || len(u.predecessors) > 0 || live != nil &&
 		!equality.Semantic.DeepEqual(templateOf(live), templateOf(u.workload))
-	if u.fresh = live == nil || u.replaced; u.fresh || isJob {
+	u.fresh = live == nil || u.replaced
+	// An update can return to a template that has completed before.
+	if isJob || u.fresh && !completion.Finished(u.workload, templateOf(u.workload)) {
 		return nil
 	}
 	return d.retryPods(ctx, u)
@@ -134,9 +136,11 @@ func (c *Client) write(ctx context.Context, v *view, u *unit, ops ...sdk.Operati
 }
 
 // restartOp replaces a workload's pods. Its field manager differs from that of `up`, which therefore keeps the change.
+// Finished work ignores kubectl's annotation, so a second annotation makes it run again.
 func restartOp(w sdk.Object) sdk.Operation {
-	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":%q}}}}}`,
+	annotations := fmt.Sprintf(`{"kubectl.kubernetes.io/restartedAt":%q,"muster-compose/started-at":%[1]q}`,
 		time.Now().UTC().Format(time.RFC3339Nano))
+	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":%s}}}}`, annotations)
 	return sdk.MetadataOf(nil, sdk.TypeName(w)).
 		PatchOp(w.GetNamespace(), w.GetName(), types.MergePatchType, patch, sdk.FieldManager(translate.Manager+"-restart"))
 }
@@ -144,9 +148,16 @@ func restartOp(w sdk.Object) sdk.Operation {
 // retryPods replaces the pods that have exited, were rejected or wait in a backoff, as Docker starts stopped containers.
 // Otherwise `up` would report a failure whose cause the user has just removed.
 func (d *deployment) retryPods(ctx context.Context, u *unit) error {
+	if keyOf(u.workload).kind == "Job" {
+		return nil
+	}
+	if finished(d.view.now(), u.workload) {
+		u.fresh = true
+		return d.write(ctx, d.view, u, restartOp(u.workload))
+	}
 	r := rolloutOf(d.view.now(), u.workload)
 	for _, pod := range slices.Concat(r.current, r.rejected) {
-		if !podstate.Terminal(pod) && !podstate.FailureOf(pod).Persistent() || keyOf(u.workload).kind == "Job" {
+		if !podstate.Terminal(pod) && !podstate.FailureOf(pod).Persistent() {
 			continue
 		}
 		u.fresh = true

@@ -11,12 +11,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/model/completion"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 )
 
 // Restart replaces the pods of the services, or of all if there are no names. With dependents, it includes the services
-// whose depends_on entry for a restarted service has restart: true.
-func (c *Client) Restart(ctx context.Context, names []string, dependents bool) error {
+// whose depends_on entry for a restarted service has restart: true. A service that has finished runs again only if it is
+// named, or enabled in the file, which may be nil.
+func (c *Client) Restart(ctx context.Context, file *File, names []string, dependents bool) error {
 	return c.watch(ctx, runningKinds, func(ctx context.Context, v *view) error {
 		s := v.now()
 		if _, err := c.named(s, names); err != nil {
@@ -33,6 +36,13 @@ func (c *Client) Restart(ctx context.Context, names []string, dependents bool) e
 				dependents && slices.ContainsFunc(u.needs, func(n need) bool { return n.Restart && selected(n.unit) })
 		}
 		units = slices.DeleteFunc(units, func(u *unit) bool { return !selected(u) })
+		units = slices.DeleteFunc(units, func(u *unit) bool {
+			if u.hasAny(names) || file != nil && u.hasAny(file.ServiceNames()) || !finished(s, u.workload) {
+				return false
+			}
+			c.report(u.name(), "not restarted, because it has finished; name it to run it again")
+			return true
+		})
 		if err := unchanged(c.checkHeld(ctx, s, units)); err != nil {
 			return err
 		}
@@ -48,6 +58,16 @@ func (c *Client) Restart(ctx context.Context, names []string, dependents bool) e
 			return c.write(ctx, v, u, sdk.CreateOp(again(job), sdk.FieldManager(translate.Manager)))
 		})
 	})
+}
+
+// finished reports whether a workload has ended, and would not run again by itself. Pods complete before the controller
+// records it.
+func finished(s snapshot, w sdk.Object) bool {
+	if _, isJob := w.(*batchv1.Job); isJob {
+		return !slices.ContainsFunc(podsOf(s, w), podstate.Active)
+	}
+	pods := rolloutOf(s, w).current
+	return completion.Finished(w, templateOf(w)) || len(pods) > 0 && podstate.Count(pods, podstate.KeptCompleted) == len(pods)
 }
 
 // again returns a copy of a Job without what the server has generated.

@@ -31,7 +31,7 @@ func TestCommandsKeepThePodOfADeletedClaim(t *testing.T) {
 		asked := errors.New("asked")
 		down := compose.DownOptions{Confirm: func(string, bool) error { return asked }}
 		c.fails(c.client().Down(c.Context(), nil, down), refusal)
-		c.fails(c.client().Restart(c.Context(), nil, true), refusal)
+		c.fails(c.client().Restart(c.Context(), nil, nil, true), refusal)
 		c.expect("")
 		down.Volumes = true
 		c.fails(c.client().Down(c.Context(), nil, down), "asked")

@@ -32,6 +32,7 @@ func checkAnnotations(r *Request) error {
 	}
 	if r.Subresource == "" && r.Warn != nil {
 		warnOfCombinations(r)
+		warnOfFinishedWork(r)
 	}
 	errs := annotationErrors(r.Kind, r.Object)
 	if len(errs) > 0 && r.Old != nil {

@@ -6,6 +6,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
@@ -53,5 +54,31 @@ func TestDockerAnnotations(t *testing.T) {
 			write(false, c.valid, want)
 		}
 		write(true, c.other, c.update)
+	}
+}
+
+func TestRecordOfFinishedWorkNeedsLevel5(t *testing.T) {
+	const spec = `selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}`
+	for _, kind := range []string{"deployment", "daemonset"} {
+		for level, want := range map[uint32]string{4: "", 5: "[]"} {
+			s, replica := objectstest.NewOver(t, objectstest.NewReplicaLevel1())
+			if err := replica.Raise(level); err != nil {
+				t.Fatal(err)
+			}
+			to := target(t, s, kind, "new")
+			obj := manifest(t, to, spec)
+			obj.SetAnnotations(map[string]string{completion.Annotation: "[]"})
+			created, err := s.Create(admin, to, obj, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			stored, err := created.Decode()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := stored.GetAnnotations()[completion.Annotation]; got != want {
+				t.Errorf("%s at level %d has the record %q, want %q", kind, level, got, want)
+			}
+		}
 	}
 }

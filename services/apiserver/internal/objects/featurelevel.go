@@ -27,6 +27,9 @@ func (p *plan) toLevel(k *registry.Kind, obj registry.Object) {
 	if k.Level2 != nil && p.View.Level() <= 2 {
 		k.Level2(obj)
 	}
+	if k.Level4 != nil && p.View.Level() <= 4 {
+		k.Level4(obj)
+	}
 }
 
 // checkLevel rejects fields that an older release does not support, while the cluster may have servers of

@@ -58,6 +58,7 @@ type Definition[T Object] struct {
 	Default             func(obj T)
 	Level1              func(obj T)
 	Level2              func(obj T)
+	Level4              func(obj T)
 	AfterApply          func(obj T, names func(path ...string) bool)
 	PrepareCreate       func(obj T)
 	PrepareUpdate       func(obj, old T)
@@ -150,6 +151,7 @@ func define[P Object](gv schema.GroupVersion, list runtime.Object, d Definition[
 		Default:             adapt(d.Default),
 		Level1:              adapt(d.Level1),
 		Level2:              adapt(d.Level2),
+		Level4:              adapt(d.Level4),
 		AfterApply:          adaptAfterApply(d.AfterApply),
 		PrepareCreate:       s.prepareCreate,
 		PrepareUpdate:       s.prepareUpdate,

@@ -117,6 +117,8 @@ type Kind struct {
 	Level1 func(obj Object)
 	// Level2 is Level1 for release 324d21b, and is called at feature levels 1 and 2.
 	Level2 func(obj Object)
+	// Level4 is Level1 for release v0.4.0, and is called at feature levels 1 to 4.
+	Level4 func(obj Object)
 	// AfterApply removes defaults that conflict with a configuration after server-side apply. names reports
 	// whether the configuration sets a field.
 	AfterApply func(obj Object, names func(path ...string) bool)

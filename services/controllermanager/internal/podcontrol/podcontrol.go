@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/rand"
 
+	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 )
@@ -137,6 +138,7 @@ func (c *Control) createBatch(ctx context.Context, owner sdk.Object, pods []*cor
 // is known even if the response is lost.
 func NewPod(owner metav1.Object, kind schema.GroupVersionKind, template *corev1.PodTemplateSpec) *corev1.Pod {
 	template = template.DeepCopy()
+	delete(template.Annotations, completion.PodAnnotation) // The template may be a copy of a pod.
 	prefix := owner.GetName() + "-"
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -130,8 +131,8 @@ func (s *Service) progress(view state.View, r request) (out *report, unused bool
 	case next.action == postpone:
 		out.State, out.Message, unused = waiting, next.reason, next.volume == nil
 		for pod := range list[corev1.Pod](view, "pods", r.Claim.Namespace) {
-			// Only the scheduler provisions a volume, so a pod that has a node, such as a finished one, does not count.
-			if pod.Spec.NodeName == "" && slices.Contains(volumebinding.ClaimNames(pod), r.Claim.Name) {
+			// Only the scheduler provisions a volume, so a pod that has a node or has finished does not count.
+			if pod.Spec.NodeName == "" && !podstate.Terminal(pod) && slices.Contains(volumebinding.ClaimNames(pod), r.Claim.Name) {
 				out.Message, unused = next.reason+whyUnscheduled(pod), false
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/internal/model/ports"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
@@ -28,6 +29,7 @@ func DaemonSet() *registry.Kind {
 		Template: func(obj *appsv1.DaemonSet) *corev1.PodTemplateSpec { return &obj.Spec.Template },
 
 		Default:       defaultDaemonSet,
+		Level4:        func(obj *appsv1.DaemonSet) { delete(obj.Annotations, completion.Annotation) },
 		PrepareCreate: func(obj *appsv1.DaemonSet) { setTemplateGeneration(obj, max(templateGeneration(obj), 1)) },
 		PrepareUpdate: updateDaemonSet,
 

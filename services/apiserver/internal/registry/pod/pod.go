@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/qos"
@@ -91,6 +92,7 @@ func keepResources(obj, old *corev1.Pod) {
 func prepare(obj *corev1.Pod) {
 	podspec.DefaultResources(obj)
 	obj.Status = corev1.PodStatus{Phase: corev1.PodPending, QOSClass: qos.Class(&obj.Spec)}
+	completion.Inherit(obj)
 	podspec.MergeLabelKeys(obj)
 	if len(obj.Spec.SchedulingGates) > 0 {
 		setCondition(obj, corev1.PodCondition{

@@ -8,12 +8,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 )
 
 // bookkeeping lists the annotations that describe the latest change, whichever fields it touched.
 var bookkeeping = []string{corev1.LastAppliedConfigAnnotation, "kubernetes.io/change-cause", revisionAnnotation,
-	"deprecated.daemonset.template.generation"}
+	"deprecated.daemonset.template.generation", completion.Annotation}
 
 // revert plans setting the fields that an update changed back to their former values.
 func (p *planner) revert(key Key, d Delta) {

@@ -138,10 +138,12 @@ func resumeCommand(key Key) string {
 	return fmt.Sprintf(`kubectl patch %s -p '{"spec":{"suspend":false}}'`, key.argument())
 }
 
-// avoidRerun keeps unfinished work from starting again on data that it has partly processed. It returns false if the
+// avoidRerun keeps work from starting again on data that it has already processed. It returns false if the
 // object must be skipped for that.
 func (p *planner) avoidRerun(o, was *Object) bool {
 	switch key := KeyOf(o); {
+	case key.Kind == "Deployment.apps" || key.Kind == "DaemonSet.apps":
+		return p.keepFinished(o, was)
 	case key.Kind == jobKind && field(o, "spec", "suspend") != true:
 		set(o, true, "spec", "suspend")
 		p.warn(key, "Restored suspended, because it would start from the beginning. To run it: %s", resumeCommand(key))
@@ -168,19 +170,6 @@ func HasCondition(o *Object, types ...any) bool {
 	return slices.ContainsFunc(items(o, "status", "conditions"), func(c map[string]any) bool {
 		return c["status"] == "True" && slices.Contains(types, c["type"])
 	})
-}
-
-// finished reports whether an object describes work that has ended. A restored object has no status.
-func finished(o *Object) bool {
-	switch KeyOf(o).Kind {
-	case podKind:
-		return slices.Contains([]string{"Succeeded", "Failed"}, text(o, "status", "phase"))
-	case jobKind:
-		return HasCondition(o, "Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
-	}
-	// These are the conventions of workflows, pipeline runs, backups and restores.
-	return custom(o) && (slices.Contains([]string{"Succeeded", "Completed", "Failed"}, text(o, "status", "phase")) ||
-		HasCondition(o, "Succeeded", "Complete", "Completed") || text(o, "status", "completionTime") != "")
 }
 
 // dependentClaims returns the PVCs of what an operator had created for a custom resource.
