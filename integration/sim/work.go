@@ -150,11 +150,11 @@ func (c *Cluster) EndpointsMatch(name string) {
 	})
 }
 
-// drain deletes deployments, pods and services and waits until neither the
+// drain deletes Deployments, DaemonSets and Services, and waits until neither the
 // cluster nor a node has anything left of them.
 func (c *Cluster) drain() {
 	c.Eventually(10*time.Minute, func(ctx context.Context) error {
-		if err := errorsOf(remove[*appsv1.Deployment](ctx, c), remove[*corev1.Service](ctx, c)); err != nil {
+		if err := errorsOf(remove[*appsv1.Deployment](ctx, c), remove[*appsv1.DaemonSet](ctx, c), remove[*corev1.Service](ctx, c)); err != nil {
 			return err
 		}
 		var left []string

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
@@ -66,7 +67,7 @@ func finished(s snapshot, w sdk.Object) bool {
 	if _, isJob := w.(*batchv1.Job); isJob {
 		return !slices.ContainsFunc(podsOf(s, w), podstate.Active)
 	}
-	pods := rolloutOf(s, w).current
+	pods := slices.DeleteFunc(podsOf(s, w), func(pod *corev1.Pod) bool { return !podstate.Replica(pod) })
 	return completion.Finished(w, templateOf(w)) || len(pods) > 0 && podstate.Count(pods, podstate.KeptCompleted) == len(pods)
 }
 
