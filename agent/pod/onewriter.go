@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -13,6 +14,9 @@ import (
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/process/wait"
 )
+
+// predecessorPoll is how soon a waiting pod notices that a workload has adopted its predecessor.
+const predecessorPoll = 10 * time.Second
 
 // awaitsPredecessor reports whether a pod must delay its first container, because a pod that it replaces can still
 // write to its data. The worker is woken when that may have changed.

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -33,8 +34,13 @@ func (c *cluster) Controller(ctx context.Context, _ string, ref *metav1.OwnerRef
 	if err := c.respond(ctx); err != nil {
 		return nil, err
 	}
-	if workload := c.workloads[ref.Name]; workload != nil {
+	if stored, ok := c.workloads[ref.Name].(apiruntime.Object); ok {
+		workload := stored.DeepCopyObject().(metav1.Object)
+		workload.SetUID(types.UID(ref.Name))
 		return workload, nil
+	}
+	if ref.Name == "deleted" {
+		return nil, apierrors.NewNotFound(appsv1.Resource("replicasets"), ref.Name)
 	}
 	return nil, apierrors.NewForbidden(appsv1.Resource("replicasets"), ref.Name, errors.New("an old server"))
 }
@@ -113,32 +119,40 @@ func TestWhichPodsWaitForAPredecessor(t *testing.T) {
 		}
 	}
 	readOnly := func(p *corev1.Pod) { p.Spec.Containers[0].VolumeMounts[0].ReadOnly = true }
+	ofDeleted := func(p *corev1.Pod) { p.Labels, p.OwnerReferences = nil, controlledBy("deleted") }
+	stateful := func(p *corev1.Pod) { p.OwnerReferences[0].Kind = "StatefulSet" }
 	otherSet := func(p *corev1.Pod) { p.OwnerReferences = controlledBy("next") }
 	for name, c := range map[string]struct {
 		workloads map[string]metav1.Object
 		old, new  func(*corev1.Pod)
 		waits     bool
 	}{
-		"Recreate":                  {workloads: recreate(), waits: true},
-		"another revision":          {workloads: recreate(), new: otherSet, waits: true},
-		"the new pod only reads":    {workloads: recreate(), new: readOnly, waits: true},
-		"one replica without surge": {workloads: rolling(1, "0%"), waits: true},
-		"DaemonSet":                 {workloads: map[string]metav1.Object{"owner": &appsv1.DaemonSet{Spec: appsv1.DaemonSetSpec{Selector: databases}}}, waits: true},
-		"Job":                       {workloads: job(1), old: ofJob("owner"), waits: true},
-		"a CronJob's next run":      {workloads: job(1, cronJob), old: ofJob("earlier"), waits: true},
-		"an old server":             {waits: true},
+		"Recreate":                          {workloads: recreate(), waits: true},
+		"another revision":                  {workloads: recreate(), new: otherSet, waits: true},
+		"the new pod only reads":            {workloads: recreate(), new: readOnly, waits: true},
+		"one replica without surge":         {workloads: rolling(1, "0%"), waits: true},
+		"DaemonSet":                         {workloads: map[string]metav1.Object{"owner": &appsv1.DaemonSet{Spec: appsv1.DaemonSetSpec{Selector: databases}}}, waits: true},
+		"Job":                               {workloads: job(1), old: ofJob("owner"), waits: true},
+		"a CronJob's next run":              {workloads: job(1, cronJob), old: ofJob("earlier"), waits: true},
+		"an old server":                     {waits: true},
+		"an old server, another revision":   {new: otherSet, waits: true},
+		"the new pod's workload is deleted": {workloads: recreate(), new: ofDeleted, waits: true},
+		"ReplicaSet":                        {workloads: map[string]metav1.Object{"owner": &appsv1.ReplicaSet{Spec: appsv1.ReplicaSetSpec{Selector: databases}}}, waits: true},
+		"a renamed workload":                {workloads: recreate(), old: ofDeleted, waits: true},
+		"a StatefulSet takes over":          {old: ofDeleted, new: stateful, waits: true},
+		"a bare pod's successor":            {workloads: recreate(), old: func(p *corev1.Pod) { p.Labels, p.OwnerReferences = nil, nil }, waits: true},
 
-		"rolling update":               {workloads: rolling(1, "25%")},
-		"two replicas without surge":   {workloads: rolling(2, "0")},
-		"parallel Job":                 {workloads: job(2), old: ofJob("owner")},
-		"another Job":                  {workloads: job(1), old: ofJob("other")},
-		"a CronJob and a Deployment":   {workloads: job(1, cronJob)},
-		"the old pod only reads":       {workloads: recreate(), old: readOnly},
-		"another workload":             {workloads: recreate(), old: func(p *corev1.Pod) { p.Labels["app"] = "web" }},
-		"another namespace":            {workloads: recreate(), old: func(p *corev1.Pod) { p.Namespace = "other" }},
-		"another path":                 {workloads: recreate(), old: func(p *corev1.Pod) { p.Spec.Volumes[0].HostPath.Path += "2" }},
-		"no controller":                {new: func(p *corev1.Pod) { p.OwnerReferences = nil }},
-		"an old server, another owner": {new: otherSet},
+		"rolling update":             {workloads: rolling(1, "25%")},
+		"two replicas without surge": {workloads: rolling(2, "0")},
+		"two pods of a StatefulSet":  {old: stateful, new: stateful},
+		"parallel Job":               {workloads: job(2), old: ofJob("owner")},
+		"another Job":                {workloads: job(1), old: ofJob("other")},
+		"a CronJob and a Deployment": {workloads: job(1, cronJob)},
+		"the old pod only reads":     {workloads: recreate(), old: readOnly},
+		"another workload":           {workloads: recreate(), old: func(p *corev1.Pod) { p.Labels["app"] = "web" }},
+		"another namespace":          {workloads: recreate(), old: func(p *corev1.Pod) { p.Namespace = "other" }},
+		"another path":               {workloads: recreate(), old: func(p *corev1.Pod) { p.Spec.Volumes[0].HostPath.Path += "2" }},
+		"no controller":              {new: func(p *corev1.Pod) { p.OwnerReferences = nil }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, busybox, func(t *testing.T, r *rig) {
@@ -199,6 +213,26 @@ func TestOneWriterOnEveryPath(t *testing.T) {
 				r.cluster.workloads = recreate()
 				r.apply(r.writer("old"))
 				replace(r, r.writer("new"))
+				r.handsOver("uid-old", "uid-new")
+			})
+		})
+	}
+}
+
+func TestPodWaitsForAPredecessorThatIsNotDeletedYet(t *testing.T) {
+	for name, abandon := range map[string]func(*corev1.Pod){
+		"its ReplicaSet is deleted":  func(p *corev1.Pod) { p.OwnerReferences = controlledBy("deleted") },
+		"its ReplicaSet is replaced": func(p *corev1.Pod) { p.OwnerReferences[0].UID = "former" },
+		"it has lost its labels":     func(p *corev1.Pod) { p.Labels, p.OwnerReferences = nil, nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, busybox, func(t *testing.T, r *rig) {
+				r.cluster.workloads = recreate()
+				generated := func(p *corev1.Pod) { p.GenerateName, p.OwnerReferences[0].Kind = "owner-", "ReplicaSet" }
+				r.apply(with(with(r.writer("old"), generated), abandon))
+				r.apply(with(r.writer("new"), generated))
+				r.after(time.Minute)
+				r.cluster.remove("old", 30)
 				r.handsOver("uid-old", "uid-new")
 			})
 		})

@@ -25,7 +25,7 @@ func (w *worker) runContainers(ctx context.Context, pod *corev1.Pod, a *plan.Act
 		w.publish(pod) // Report Pending. The state of an adopted pod is still incomplete here.
 	}
 	if waits, err := w.awaitsPredecessor(ctx, pod); waits {
-		return w.observe(pod).UntilDeadline(), err
+		return soonest(w.observe(pod).UntilDeadline(), predecessorPoll), err
 	}
 	starting := len(a.Start) > 0
 	if starting { // Devices are not part of admission, because a hung plugin would then block all new pods.

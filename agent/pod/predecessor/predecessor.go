@@ -46,13 +46,10 @@ func Find(ctx context.Context, api API, pod *corev1.Pod, neighbors []Neighbor) (
 		return "", err
 	}
 	for _, n := range writers {
-		if n.Pod != nil && !includes(n.Pod) {
-			continue
-		}
-		switch leaving, err := n.leaving(ctx, api); {
+		switch precedes, err := n.precedes(ctx, api, pod, includes); {
 		case err != nil:
 			return "", err
-		case leaving:
+		case precedes:
 			return n.Name, nil
 		}
 	}
@@ -68,18 +65,39 @@ func (n Neighbor) writes(data []poddata.Location) bool {
 	})
 }
 
-// leaving reports whether the neighbor no longer counts as a replica. After a node has returned, its cache can receive
-// a new pod before the deletion of the old pod, so only the servers can say that a neighbor stays.
-func (n Neighbor) leaving(ctx context.Context, api API) (bool, error) {
-	if n.Gone || n.Pod == nil || !podstate.Active(n.Pod) {
+// precedes reports whether the pod takes the neighbor's place. includes has the members of the pod's workload.
+func (n Neighbor) precedes(ctx context.Context, api API, pod *corev1.Pod, includes membership) (bool, error) {
+	if n.Pod == nil {
 		return true, nil
 	}
-	stored, err := api.Pod(ctx, n.Pod.Namespace, n.Name)
-	if apierrors.IsNotFound(err) {
-		return true, nil
+	// The workload is read first, because a node may read it only while the neighbor exists.
+	deleted, err := workloadDeleted(ctx, api, n.Pod)
+	if deleted || err != nil {
+		return deleted, err
 	}
+	other, leaving, err := n.current(ctx, api)
 	if err != nil {
 		return false, err
 	}
-	return stored.UID != n.Pod.UID || !podstate.Active(stored), nil
+	if metav1.GetControllerOfNoCopy(other) == nil {
+		// A ReplicaSet releases and replaces a pod whose labels no longer match, and that pod keeps running.
+		return leaving || hasSameCreator(pod, other) && !includes(other), nil
+	}
+	return leaving && includes(other), nil
+}
+
+// current returns the neighbor's latest version, and whether it no longer counts as a replica. After a node has returned,
+// its cache can receive a new pod before the deletion of the old pod, so only the servers can say that a neighbor stays.
+func (n Neighbor) current(ctx context.Context, api API) (pod *corev1.Pod, leaving bool, err error) {
+	if n.Gone || !podstate.Active(n.Pod) {
+		return n.Pod, true, nil
+	}
+	stored, err := api.Pod(ctx, n.Pod.Namespace, n.Name)
+	switch {
+	case apierrors.IsNotFound(err), err == nil && stored.UID != n.Pod.UID:
+		return n.Pod, true, nil
+	case err != nil:
+		return nil, false, err
+	}
+	return stored, !podstate.Active(stored), nil
 }

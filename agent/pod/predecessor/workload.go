@@ -25,13 +25,13 @@ func stopFirstWorkload(ctx context.Context, api API, pod *corev1.Pod) (membershi
 	if owner == nil {
 		return nil, nil
 	}
+	if owner.Kind == "StatefulSet" { // Each pod replaces only the pod with its name.
+		return func(other *corev1.Pod) bool { return other.Name == pod.Name }, nil
+	}
 	workload, err := topController(ctx, api, pod.Namespace, owner)
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
-		// Servers before feature level 5 deny the request. A needless wait is better than a second writer.
-		return func(other *corev1.Pod) bool {
-			ref := metav1.GetControllerOfNoCopy(other)
-			return ref != nil && ref.UID == owner.UID
-		}, nil
+		// The workload was deleted, or the server is below feature level 5. A needless wait is better than a second writer.
+		return func(*corev1.Pod) bool { return true }, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("get the workload of %s %s: %w", owner.Kind, owner.Name, err)
@@ -78,10 +78,40 @@ func topController(ctx context.Context, api API, namespace string, owner *metav1
 	return controller, nil
 }
 
+// workloadDeleted reports whether a controller above the pod was deleted. The same workload, or a workload with another
+// name, can create a new pod before the garbage collector has deleted this pod.
+func workloadDeleted(ctx context.Context, api API, pod *corev1.Pod) (bool, error) {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	for depth := 0; depth < 2 && owner != nil; depth++ { // A ReplicaSet, and its Deployment.
+		controller, err := api.Controller(ctx, pod.Namespace, owner)
+		switch {
+		case apierrors.IsNotFound(err):
+			return true, nil
+		case apierrors.IsForbidden(err):
+			return false, nil
+		case err != nil, controller == nil:
+			return false, err
+		case controller.GetUID() != owner.UID, controller.GetDeletionTimestamp() != nil:
+			return true, nil
+		}
+		owner = metav1.GetControllerOfNoCopy(controller)
+	}
+	return false, nil
+}
+
+// hasSameCreator reports whether the ReplicaSet of a pod has also created another pod.
+func hasSameCreator(pod, other *corev1.Pod) bool {
+	return metav1.GetControllerOfNoCopy(pod).Kind == "ReplicaSet" && other.GenerateName == pod.GenerateName
+}
+
 func stopFirstSelector(workload metav1.Object) *metav1.LabelSelector {
 	switch w := workload.(type) {
 	case *appsv1.Deployment:
 		if stopfirst.Deployment(w) {
+			return w.Spec.Selector
+		}
+	case *appsv1.ReplicaSet:
+		if stopfirst.ReplicaSet(w) {
 			return w.Spec.Selector
 		}
 	case *appsv1.DaemonSet:

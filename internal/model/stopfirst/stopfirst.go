@@ -19,6 +19,9 @@ func Deployment(d *appsv1.Deployment) bool {
 	return rolling != nil && isZero(rolling.MaxSurge) && ptr.Deref(d.Spec.Replicas, 1) <= 1
 }
 
+// ReplicaSet reports whether a ReplicaSet without a Deployment runs one pod at a time.
+func ReplicaSet(rs *appsv1.ReplicaSet) bool { return ptr.Deref(rs.Spec.Replicas, 1) <= 1 }
+
 // DaemonSet reports whether a DaemonSet stops first on each node.
 func DaemonSet(d *appsv1.DaemonSet) bool {
 	rolling := d.Spec.UpdateStrategy.RollingUpdate
