@@ -111,6 +111,8 @@ type Config struct {
 	// AwaitResume blocks while a pod is paused for a volume snapshot, and reports whether it was paused after a
 	// time. It may be nil.
 	AwaitResume func(ctx context.Context, podUID string, since time.Time) bool
+	// Trash receives the temporary directories of images' VOLUMEs. It may be nil.
+	Trash containerconfig.Trash
 	// AssignedPods lists the pods that are assigned to the node. It may be nil.
 	AssignedPods func() []*corev1.Pod
 	// RejectReason returns why the node rejects a new pod, or "" if it admits the pod. Nil admits all pods.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/imagevolume"
@@ -100,12 +101,12 @@ func TestOnlyDockersBehaviourKeepsATemporaryVolumeThroughCrashes(t *testing.T) {
 	}
 }
 
-// upgrade gives the running pod another spec and annotations while the agent is down. The container then has the mounts
+// upgrade gives the running pod another spec and metadata while the agent is down. The container then has the mounts
 // that an older agent gave such a pod.
 func (r *rig) upgrade(to *corev1.Pod) {
 	r.end()
 	stored := r.cluster.pods["db"]
-	stored.Spec, stored.Annotations = to.Spec, to.Annotations
+	stored.Spec, stored.Labels, stored.Annotations = to.Spec, to.Labels, to.Annotations
 	r.start()
 	r.after(time.Second)
 }
@@ -116,9 +117,10 @@ func TestFilesOfAnOlderAgentAreKept(t *testing.T) {
 		pod     *corev1.Pod
 		crashes bool
 	}{
-		"below a PVC, after a crash":    {claiming("db", "disk"), true},
-		"below a PVC, after a deletion": {claiming("db", "disk"), false},
-		"alone, after a crash":          {withOptions(simple("db"), "{}"), true},
+		"below a PVC, after a crash":     {claiming("db", "disk"), true},
+		"below a PVC, after a deletion":  {claiming("db", "disk"), false},
+		"alone, after a crash":           {withOptions(simple("db"), "{}"), true},
+		"without options, after a crash": {composed(), true},
 		"alone, with a handover": {with(simple("db"), func(p *corev1.Pod) {
 			p.Annotations = map[string]string{imagevolume.HandoverAnnotation: handover}
 		}), false},
@@ -162,4 +164,39 @@ func TestInspectionReportsVolumesAndStartsNothing(t *testing.T) {
 		}
 		r.deleteDatabase()
 	})
+}
+
+func composed() *corev1.Pod {
+	return with(simple("db"), func(p *corev1.Pod) { p.Labels = map[string]string{"app.kubernetes.io/managed-by": "muster-compose"} })
+}
+
+func (r *rig) discard(dir string, claim metav1.ObjectMeta) error {
+	return os.Rename(dir, filepath.Join(r.dir, "trash-"+claim.Name))
+}
+
+func TestTemporaryVolumeGoesToTheTrash(t *testing.T) {
+	orphan := func(r *rig) {
+		r.end()
+		r.cluster.drop("db")
+		r.start()
+		r.after(time.Minute)
+	}
+	for name, c := range map[string]struct {
+		pod    *corev1.Pod
+		remove func(*rig)
+		kept   bool
+	}{
+		"a Compose service": {composed(), (*rig).deleteDatabase, true},
+		"an orphan":         {simple("db"), orphan, true},
+		"a plain pod":       {simple("db"), (*rig).deleteDatabase, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, busybox, func(t *testing.T, r *rig) {
+				r.apply(r.database(c.pod))
+				r.writeRow()
+				c.remove(r)
+				r.expectRow(filepath.Join(r.dir, "trash-db-db/row"), c.kept)
+			})
+		})
+	}
 }

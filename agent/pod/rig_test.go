@@ -91,7 +91,7 @@ func (r *rig) config() pod.Config {
 		ClusterDNS:  []netip.Addr{netip.MustParseAddr("10.96.0.10")},
 		Allocatable: r.allocatable, Capacity: r.allocatable, Node: r.getNode,
 		NodeReady:    func() bool { return !r.lost.Load() },
-		AssignedPods: r.cluster.all,
+		AssignedPods: r.cluster.all, Trash: r.discard,
 		RejectReason: func(*corev1.Pod) string { return ptr.Deref(r.rejectReason.Load(), "") },
 		RuntimeName:  "fake", Runtime: r.runtime, Images: r.runtime, Network: r.cluster, API: r.cluster, Services: r.cluster, Events: r.cluster,
 		Volumes: r.volumes(), KubeletPods: kubeletdir.Pods{Dir: r.kubeletPods}, Metrics: r.metrics, Devices: r.devices, NewTrap: r.traps.open,

@@ -125,6 +125,7 @@ func (w *worker) releaseDevices(ctx context.Context, pod *corev1.Pod) error {
 
 // cleanUp can be repeated after a crash in any of its steps.
 func (w *worker) cleanUp(ctx context.Context) error {
+	w.configs.DiscardImageVolumes(w.latest(), w.cfg.Trash)
 	if err := w.cfg.Network.Detach(ctx, w.UID, w.state.Sandbox.NetNS); err != nil {
 		return fmt.Errorf("detach network: %w", err)
 	}

@@ -104,8 +104,9 @@ func (b *Builder) keep(ctx context.Context, container, path, scratch string, ima
 	return kept, os.Rename(source, kept)
 }
 
+// behavesLikeDocker also reads a label, because a Compose service whose options are all defaults has no annotation.
 func behavesLikeDocker(pod *corev1.Pod) bool {
-	return pod.Annotations[dockercompat.ContainerOptions] != ""
+	return pod.Annotations[dockercompat.ContainerOptions] != "" || pod.Labels["app.kubernetes.io/managed-by"] == "muster-compose"
 }
 
 func (b *Builder) instanceDir(container string, attempt, index int) string {
@@ -152,9 +153,6 @@ func (b *Builder) TemporaryVolumes(container string) (list []corev1.VolumeMountS
 // AdoptImageVolumes finds the temporary directories of the containers that an earlier agent has started. Call it
 // before any container is started or stopped. pod is nil for an orphan.
 func (b *Builder) AdoptImageVolumes(ctx context.Context, pod *corev1.Pod) error {
-	if pod == nil {
-		return nil
-	}
 	for name, instance := range b.State.Latest() {
 		if b.temporary[name] != nil {
 			continue
@@ -167,7 +165,10 @@ func (b *Builder) AdoptImageVolumes(ctx context.Context, pod *corev1.Pod) error 
 			return fmt.Errorf("find the VOLUMEs of container %s: %w", name, err)
 		}
 		b.setTemporary(name, dirs)
-		if c := podspec.LongRunningContainer(pod, name); c != nil && !podstate.Terminal(pod) {
+		if pod == nil || podstate.Terminal(pod) {
+			continue
+		}
+		if c := podspec.LongRunningContainer(pod, name); c != nil {
 			b.warnOfHidden(pod, c)
 		}
 	}
