@@ -27,12 +27,14 @@ const digestAnnotation = "muster-compose/source-digest"
 func (d *deployment) planDirectories(ctx context.Context) error {
 	d.digests = map[string]string{}
 	var errs []error
-	var fresh []*fill
+	var fresh, kept []*fill
 	for _, v := range d.volumes() {
 		claim := claimIn(d.before, v.Claim)
 		if v.Upload == "" {
 			if blank(claim) && d.isBind(v.Claim) {
 				d.digests[v.Claim] = noFiles
+			} else if d.isBind(v.Claim) {
+				d.warnOfRemovedFiles(claim)
 			}
 			continue
 		}
@@ -43,6 +45,9 @@ func (d *deployment) planDirectories(ctx context.Context) error {
 			errs = append(errs, d.unreadable(f, claim, err))
 		case !blank(claim):
 			errs = append(errs, d.compareCopy(f, claim))
+			if !d.IgnoreLocalChanges && (d.startsOn(claim) || f.differsFrom(claim)) {
+				kept = append(kept, f)
+			}
 		default:
 			d.digests[v.Claim], fresh = f.digest, append(fresh, f)
 			if f.files > 0 {
@@ -50,7 +55,7 @@ func (d *deployment) planDirectories(ctx context.Context) error {
 			}
 		}
 	}
-	return errors.Join(append(errs, d.checkContainers(ctx, fresh))...)
+	return errors.Join(append(errs, d.checkContainers(ctx, fresh, kept))...)
 }
 
 func (d *deployment) isBind(claim string) bool {
@@ -81,10 +86,10 @@ func (d *deployment) unreadable(f *fill, claim *corev1.PersistentVolumeClaim, er
 // compareCopy handles a path whose PVC has data, which may stem from a trial before the real migration. Changed files
 // stop `up` when it moves the project from Docker or starts it again, but do not stop the update of a running service.
 func (d *deployment) compareCopy(f *fill, claim *corev1.PersistentVolumeClaim) error {
-	_, user := usersOf(d.before, claim.Name, nil)
-	starting := user == "" || d.DockerVolumes == ImportVolumes
+	starting := d.startsOn(claim)
 	switch changed := f.differsFrom(claim); {
 	case f.files == 0:
+		d.warnOfRemovedFiles(claim)
 	case changed && !d.IgnoreLocalChanges && starting:
 		return d.outdatedCopy(f, claim.Name)
 	case changed && !d.IgnoreLocalChanges:
@@ -97,6 +102,24 @@ func (d *deployment) compareCopy(f *fill, claim *corev1.PersistentVolumeClaim) e
 		}
 	}
 	return nil
+}
+
+// startsOn reports whether `up` starts a PVC's services or moves them from Docker, and does not just update them.
+func (d *deployment) startsOn(claim *corev1.PersistentVolumeClaim) bool {
+	_, user := usersOf(d.before, claim.Name, nil)
+	return user == "" || d.DockerVolumes == ImportVolumes
+}
+
+// warnOfRemovedFiles handles an empty or missing directory whose PVC has data. In Docker, the service would start empty.
+func (d *deployment) warnOfRemovedFiles(claim *corev1.PersistentVolumeClaim) {
+	recorded := claim.Annotations[digestAnnotation]
+	switch {
+	case d.IgnoreLocalChanges:
+		d.digests[claim.Name] = noFiles
+	case d.startsOn(claim), recorded != "" && recorded != noFiles:
+		d.warn("volume %s keeps its data from an earlier `up`, although its local directory has no files: "+
+			"to discard that data, run `%s` and `kubectl delete pvc %[1]s -n %[3]s`", claim.Name, d.downCommand(), d.Namespace)
+	}
 }
 
 // differsFrom reports whether the local files have changed since they were copied into a PVC.
@@ -146,8 +169,9 @@ func NoteImport(ctx context.Context, api *sdk.Client, namespace, name, path stri
 }
 
 // checkContainers rejects the copy of a path that a running container can write to. The copy could be inconsistent, and
-// would lack the container's later writes.
-func (d *deployment) checkContainers(ctx context.Context, fills []*fill) error {
+// would lack the container's later writes. The paths in kept were copied earlier, and only cause a warning.
+func (d *deployment) checkContainers(ctx context.Context, fresh, kept []*fill) error {
+	fills := slices.Concat(fresh, kept)
 	if len(fills) == 0 {
 		return nil
 	}
@@ -166,7 +190,7 @@ func (d *deployment) checkContainers(ctx context.Context, fills []*fill) error {
 				m.Container, f, m.Tool)
 			// A container that mounts all projects, such as a file browser, need not be the one that uses the files.
 			broad := !within(m.Path, f.path) && !within(m.Path, d.file.WorkingDir) && within(d.file.WorkingDir, m.Path)
-			if broad || d.DryRun || d.DockerVolumes == IgnoreVolumes {
+			if broad || slices.Contains(kept, f) || d.DryRun || d.DockerVolumes == IgnoreVolumes {
 				d.warn("%v", problem)
 			} else if !slices.ContainsFunc(errs, func(other error) bool { return other.Error() == problem.Error() }) {
 				errs = append(errs, problem)

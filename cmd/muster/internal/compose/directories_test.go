@@ -146,3 +146,29 @@ func TestTrialWithoutADigest(t *testing.T) {
 		c.says("is not copied again", true)
 	})
 }
+
+func TestRunningContainerIsReportedAfterATrial(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.must(c.up(withDirectory, options{NoStart: true}))
+		c.bindClaim(func(*corev1.PersistentVolumeClaim) {})
+		c.writeRows("monday")
+		c.fakeDocker(`"Type": "bind", "RW": true, "Source": "DIR/state/db"`)
+		c.fails(c.up(withDirectory, options{}), "muster volume import")
+		c.says("docker stop shop-db-1", true)
+	})
+}
+
+func TestEmptyDirectoryDoesNotHideTheFilesOfATrial(t *testing.T) {
+	const kept = "keeps its data from an earlier `up`"
+	for _, existing := range []string{"state", "state/db"} {
+		simulate(t, func(c *cluster) {
+			c.must(os.MkdirAll(filepath.Join(c.dir, existing), 0o755))
+			c.must(c.up(withDirectory, options{NoStart: true}))
+			c.bindClaim(func(*corev1.PersistentVolumeClaim) {})
+			c.must(c.up(withDirectory, options{}))
+			c.says(kept, true)
+			c.must(c.up(withDirectory, options{}))
+			c.says(kept, false)
+		})
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/poddata"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk"
@@ -32,6 +33,7 @@ func (d *deployment) planHandovers() (handovers []handover) {
 	for _, u := range d.units {
 		pods := slices.DeleteFunc(d.livePods(u), func(pod *corev1.Pod) bool { return !imagevolume.AnyTemporary(pod) })
 		d.stopBeforeScaling(u)
+		d.warnOfMovedMounts(u)
 		if len(pods) == 0 {
 			continue
 		}
@@ -89,8 +91,7 @@ func (d *deployment) planMove(h *handover, of service, target string) bool {
 	case to.Kind == poddata.Claim && isNew:
 		h.moves = append(h.moves, move)
 	case hides:
-		d.warn("service %s: the files at %s stay in directory %q of the former mount, and the new mount does not have them at that path: "+
-			"restore the former mount, or move the files", of.Name, target, from.Below)
+		d.warnOfFormerMount(of, target, from)
 		return true
 	default:
 		d.warn("service %s: the files at %s in pod %s are not copied, because the new mount has other data", of.Name, target, h.pod.Name)
@@ -98,6 +99,25 @@ func (d *deployment) planMove(h *handover, of service, target string) bool {
 	}
 	d.report(of.Name, "keeping the files of the image's VOLUME "+target)
 	return true
+}
+
+// warnOfMovedMounts reports the VOLUMEs that get another directory, because a mount above them has changed.
+func (d *deployment) warnOfMovedMounts(u *unit) {
+	planned := &templateOf(u.workload).Spec
+	for _, of := range u.services {
+		for _, target := range d.knownVolumes(of.Name) {
+			from, lasted := d.livePlace(u, of, target)
+			to, lasts := imagevolume.Locate(planned, containerIn(planned, of.Container), target)
+			if lasted && lasts && from.Below != to.Below && !sameDirectory(from, to) {
+				d.warnOfFormerMount(of, target, from)
+			}
+		}
+	}
+}
+
+func (d *deployment) warnOfFormerMount(of service, target string, from imagevolume.Place) {
+	d.warn("service %s: the files at %s stay in directory %q of the former mount, and the new mount does not have them at that path: "+
+		"restore the former mount, or move the files", of.Name, target, path.Clean(from.Below))
 }
 
 func sameDirectory(a, b imagevolume.Place) bool {
@@ -170,4 +190,24 @@ func (d *deployment) provisionOn(ctx context.Context, name, host string) (bool, 
 	}
 	volume, err := sdk.Get[*corev1.PersistentVolume](ctx, d.API, "", local)
 	return err != nil || volumebinding.LocalHost(volume) == host, nil // The user of one namespace cannot read the volume.
+}
+
+// checkTemporaryVolumes rejects the replacement of a pod whose files only `up` can move into a volume.
+func checkTemporaryVolumes(s snapshot, units []*unit) error {
+	for _, u := range units {
+		pods := slices.DeleteFunc(podsOf(s, u.workload), func(pod *corev1.Pod) bool { return !podstate.Active(pod) })
+		if _, isDeployment := u.workload.(*appsv1.Deployment); !isDeployment || len(pods) != 1 { // Replicas get no volume.
+			continue
+		}
+		spec := &pods[0].Spec
+		for _, of := range u.services {
+			for _, target := range imagevolume.Temporary(statusOf(pods[0], of.Container)) {
+				if _, lasts := imagevolume.Locate(spec, containerIn(spec, of.Container), target); !lasts {
+					return fmt.Errorf("service %s has the files at %s only in its pod: run `muster compose up`, which moves them into a volume",
+						of.Name, target)
+				}
+			}
+		}
+	}
+	return nil
 }

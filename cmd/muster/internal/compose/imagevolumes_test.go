@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -162,5 +163,31 @@ func TestScalingStartsNoSecondInstanceOnAnImageVolume(t *testing.T) {
 		if scaled := list[*appsv1.Deployment](c.Context(), c)[0]; scaled.UID == single || *scaled.Spec.Replicas != 2 {
 			c.Errorf("the Deployment that mounts the PVC was not replaced: %s", &c.output)
 		}
+	})
+}
+
+func TestUpWarnsIfAMountMovesAwayFromItsFiles(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = "services: {db: {image: database, volumes: ['data:%s']}}\nvolumes: {data: }"
+		c.must(c.up(fmt.Sprintf(file, "/srv"), options{}))
+		c.must(c.up(fmt.Sprintf(file, "/srv"), options{}))
+		c.says("former mount", false)
+		c.must(c.up(fmt.Sprintf(file, "/srv/data"), options{}))
+		c.says(`stay in directory "data"`, true)
+		c.must(c.up(fmt.Sprintf(file, "/srv"), options{}))
+		c.says(`stay in directory "."`, true)
+	})
+}
+
+func TestFilesInAMountDoNotYieldToAnotherService(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = "services: {backup: &s {image: database, volumes: ['data:/srv']}, db: *s}\nvolumes: {data: }"
+		c.outdated.Store(true)
+		c.must(c.up(file, options{}))
+		c.outdated.Store(false)
+		c.must(c.up(file, options{}))
+		c.down(nil, compose.DownOptions{})
+		c.must(c.up(file, options{}))
+		c.equal(names[*corev1.PersistentVolumeClaim](c), "data")
 	})
 }

@@ -131,6 +131,7 @@ func (d *deployment) rememberVolumes(i *inspection) bool {
 			slices.Sort(paths)
 		}
 		entry := translate.ImageVolumes{Service: of.Name, Paths: slices.Compact(paths)}
+		entry.InMount = slices.DeleteFunc(slices.Clone(entry.Paths), func(path string) bool { return !d.isInMount(i.unit, of, path) })
 		if index := d.indexOfVolumes(of.Name); index >= 0 {
 			d.remembered.Volumes[index] = entry
 		} else {
@@ -142,6 +143,25 @@ func (d *deployment) rememberVolumes(i *inspection) bool {
 			i.unit.name(), i.obstacle)
 	}
 	return i.volumes != nil
+}
+
+// isInMount reports whether a service has the files of a VOLUME in the mount above it.
+func (d *deployment) isInMount(u *unit, of service, path string) bool {
+	if len(d.livePods(u)) > 0 {
+		place, _ := d.livePlace(u, of, path)
+		return place.Below != ""
+	}
+	i := d.indexOfVolumes(of.Name)
+	return i >= 0 && slices.Contains(d.remembered.Volumes[i].InMount, path)
+}
+
+// livePlace returns where a service's pod has the files of a VOLUME, unless they are in a temporary directory.
+func (d *deployment) livePlace(u *unit, of service, path string) (imagevolume.Place, bool) {
+	pods := d.livePods(u)
+	if len(pods) == 0 || slices.Contains(imagevolume.Temporary(statusOf(pods[0], of.Container)), path) {
+		return imagevolume.Place{}, false
+	}
+	return imagevolume.Locate(&pods[0].Spec, containerIn(&pods[0].Spec, of.Container), path)
 }
 
 func (d *deployment) indexOfVolumes(service string) int {

@@ -29,8 +29,6 @@ type container struct {
 
 	docker    dockercompat.Options
 	variables map[string]string
-	// needsOptions is true if the container needs Docker's behaviour, even if all options have their defaults.
-	needsOptions bool
 }
 
 func (t *translator) newContainer(s *service, name string, spec *types.ContainerSpec, at project.Path) *container {
@@ -53,7 +51,7 @@ func (t *translator) newContainer(s *service, name string, spec *types.Container
 // finish adds the container's variables and options, which the other settings may extend.
 func (c *container) finish() corev1.Container {
 	c.addVariables()
-	if !reflect.ValueOf(c.docker).IsZero() || c.needsOptions {
+	if !reflect.ValueOf(c.docker).IsZero() {
 		c.pod.options[c.Name] = c.docker
 	}
 	return c.Container

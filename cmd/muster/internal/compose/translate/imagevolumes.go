@@ -12,11 +12,11 @@ import (
 )
 
 // volumesOfImage returns the VOLUMEs of a service's image, as far as they are known.
-func (t *translator) volumesOfImage(s *service) []string {
+func (t *translator) volumesOfImage(s *service) ImageVolumes {
 	if i := slices.IndexFunc(t.options.ImageVolumes, func(v ImageVolumes) bool { return v.Service == s.Name }); i >= 0 {
-		return t.options.ImageVolumes[i].Paths
+		return t.options.ImageVolumes[i]
 	}
-	return nil
+	return ImageVolumes{}
 }
 
 // imageMounts returns the anonymous volumes for the VOLUMEs of a service's image.
@@ -24,7 +24,7 @@ func (t *translator) imageMounts(s *service) (mounts []mount) {
 	if hasReplicas(s) {
 		return nil
 	}
-	for _, target := range t.volumesOfImage(s) {
+	for _, target := range t.volumesOfImage(s).Paths {
 		if t.needsVolume(s, target) {
 			config := types.ServiceVolumeConfig{Type: types.VolumeTypeVolume, Target: target}
 			mounts = append(mounts, mount{config, s, s.at.At("image")})
@@ -50,6 +50,8 @@ func (t *translator) needsVolume(s *service, target string) bool {
 		return false
 	case !found, !t.persists(above), t.hasClaim(s, target):
 		return true
+	case slices.Contains(t.volumesOfImage(s).InMount, target):
+		return false
 	}
 	return above.owner == s && t.isTaken(s, storedAt(above, below))
 }
@@ -124,9 +126,8 @@ func (c *container) mountImageVolumes() {
 			c.mountVolume(m)
 		}
 	}
-	for _, target := range c.volumesOfImage(s) {
+	for _, target := range c.volumesOfImage(s).Paths {
 		if hasReplicas(s) && !c.isMounted(target) && c.needsVolume(s, target) {
-			c.needsOptions = true
 			c.warn(c.at.At("image"), "each replica keeps the image's VOLUME %s only until its pod is replaced; "+
 				"to keep the files, list the path in volumes, or use one service for each replica", target)
 		} else if s.GetScale() > 1 && !c.isMounted(target) && target != "/" {

@@ -22,7 +22,7 @@ func TestImageVolumes(t *testing.T) {
 		"db: {image: postgres}":                                                 "warnings !no volume",
 		"db: {image: app, scale: 2}":                                            none + "\nwarnings each replica keeps the image's VOLUME /srv/data",
 		"db: {image: app, scale: 2, volumes: ['data:/srv']}":                    none + "\nwarnings the replicas share the image's VOLUME /srv/data",
-		"db: {image: app, deploy: {mode: global}}":                              none + "\nDaemonSet container-options",
+		"db: {image: app, deploy: {mode: global}}":                              none + "\nDaemonSet managed-by:muster-compose",
 		"db: {image: app}, a: {image: tool, volumes_from: [db]}":                own + "\nDeployment/a claimName:db-data-",
 		"db: &s {image: app, volumes: ['data:/srv']}, a: *s":                    none + "\nDeployment/a mountPath:/srv/data,name:a-data-",
 		"db: {image: app, pre_start: [{image: tool, command: x}], tmpfs: [/x]}": own,

@@ -52,6 +52,8 @@ type Options struct {
 type ImageVolumes struct {
 	Service string   `json:"service"`
 	Paths   []string `json:"paths,omitempty"`
+	// InMount are the paths whose files a pod has had in the mount above them. They stay there.
+	InMount []string `json:"inMount,omitempty"`
 }
 
 // Plan is a translated project. Its objects have no status, and their order is stable.
