@@ -92,6 +92,7 @@ func TestTemporaryVolumeIsHandedOver(t *testing.T) {
 		if !strings.Contains(c.output.String(), "its image was not read") {
 			c.Error(c.output.String())
 		}
+		c.fails(c.client().Restart(c.Context(), nil, nil, true), "only in its pod")
 		c.expect("+db")
 		pod := list[*corev1.Pod](c.Context(), c)[0]
 		pod.Spec.NodeName = "n1"

@@ -89,6 +89,9 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 		obsolete = append(obsolete, &unit{workload: live, services: u.services})
 		u.replaced, live = recreate || jobChanged(live, m.typed), nil
 	}
+	if err := d.checkHeld(ctx, d.view.now(), obsolete); err != nil {
+		return err
+	}
 	for _, old := range obsolete {
 		if err := d.remove(ctx, d.view, old, nil); err != nil {
 			return err
@@ -151,16 +154,22 @@ func (d *deployment) retryPods(ctx context.Context, u *unit) error {
 	if keyOf(u.workload).kind == "Job" {
 		return nil
 	}
-	if finished(d.view.now(), u.workload) {
-		u.fresh = true
+	now := d.view.now()
+	r, hasFinished := rolloutOf(now, u.workload), finished(now, u.workload)
+	stuck := slices.DeleteFunc(slices.Concat(r.current, r.rejected), func(pod *corev1.Pod) bool {
+		return !podstate.Terminal(pod) && !podstate.FailureOf(pod).Persistent()
+	})
+	if !hasFinished && len(stuck) == 0 {
+		return nil
+	}
+	if err := d.checkHeld(ctx, now, []*unit{u}); err != nil {
+		return err
+	}
+	u.fresh = true
+	if hasFinished {
 		return d.write(ctx, d.view, u, restartOp(u.workload))
 	}
-	r := rolloutOf(d.view.now(), u.workload)
-	for _, pod := range slices.Concat(r.current, r.rejected) {
-		if !podstate.Terminal(pod) && !podstate.FailureOf(pod).Persistent() {
-			continue
-		}
-		u.fresh = true
+	for _, pod := range stuck {
 		err := sdk.Delete[*corev1.Pod](ctx, d.API, d.Namespace, pod.Name, sdk.DeleteOptions{})
 		if ignore(err, apierrors.IsNotFound) != nil {
 			return err

@@ -3,6 +3,7 @@ package compose_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -14,18 +15,7 @@ func TestCommandsKeepThePodOfADeletedClaim(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		c.must(c.up("services: {web: {image: runs, depends_on: [db]}, db: {image: runs, volumes: ['data:/data']}}\nvolumes: {data: }", options{}))
 		c.expect("+db +web")
-		for _, pod := range list[*corev1.Pod](c.Context(), c) {
-			pod.Spec.NodeName = "node"
-			_, err := c.api.Transact(c.Context(), sdk.UpdateOp(pod))
-			c.must(err)
-		}
-		claim := list[*corev1.PersistentVolumeClaim](c.Context(), c)[0]
-		claim.Finalizers = []string{"kubernetes.io/pvc-protection"}
-		claim, err := sdk.Update(c.Context(), c.api, claim)
-		c.must(err)
-		claim.Status.Phase = corev1.ClaimBound
-		_, err = sdk.UpdateStatus(c.Context(), c.api, claim)
-		c.must(errors.Join(err, sdk.Delete[*corev1.PersistentVolumeClaim](c.Context(), c.api, namespace, claim.Name, sdk.DeleteOptions{})))
+		c.deleteClaimInUse()
 
 		const refusal = "exists only while its pods do"
 		asked := errors.New("asked")
@@ -36,4 +26,34 @@ func TestCommandsKeepThePodOfADeletedClaim(t *testing.T) {
 		down.Volumes = true
 		c.fails(c.client().Down(c.Context(), nil, down), "asked")
 	})
+}
+
+func TestUpKeepsAStoppedPodOfADeletedClaim(t *testing.T) {
+	for _, service := range []string{"image: crashes", "image: succeeds", "image: succeeds, restart: 'no'"} {
+		simulate(t, func(c *cluster) {
+			file := "services: {db: {" + service + ", volumes: ['data:/data']}}\nvolumes: {data: }"
+			_ = c.up(file, options{}) // A crash is an error.
+			time.Sleep(time.Minute)
+			c.expect("+db")
+			c.deleteClaimInUse()
+			c.fails(c.up(file, options{}), "exists only while its pods do")
+			c.expect("")
+		})
+	}
+}
+
+// deleteClaimInUse schedules the pods, and deletes the project's only PVC.
+func (c *cluster) deleteClaimInUse() {
+	for _, pod := range list[*corev1.Pod](c.Context(), c) {
+		pod.Spec.NodeName = "node"
+		_, err := c.api.Transact(c.Context(), sdk.UpdateOp(pod))
+		c.must(err)
+	}
+	claim := list[*corev1.PersistentVolumeClaim](c.Context(), c)[0]
+	claim.Finalizers = []string{"kubernetes.io/pvc-protection"}
+	claim, err := sdk.Update(c.Context(), c.api, claim)
+	c.must(err)
+	claim.Status.Phase = corev1.ClaimBound
+	_, err = sdk.UpdateStatus(c.Context(), c.api, claim)
+	c.must(errors.Join(err, sdk.Delete[*corev1.PersistentVolumeClaim](c.Context(), c.api, namespace, claim.Name, sdk.DeleteOptions{})))
 }
