@@ -120,7 +120,10 @@ func TestWhichPodsWaitForAPredecessor(t *testing.T) {
 	}
 	readOnly := func(p *corev1.Pod) { p.Spec.Containers[0].VolumeMounts[0].ReadOnly = true }
 	ofDeleted := func(p *corev1.Pod) { p.Labels, p.OwnerReferences = nil, controlledBy("deleted") }
-	stateful := func(p *corev1.Pod) { p.OwnerReferences[0].Kind = "StatefulSet" }
+	stateful := func(p *corev1.Pod) {
+		p.Labels, p.OwnerReferences = nil, controlledBy("set")
+		p.OwnerReferences[0].Kind = "StatefulSet"
+	}
 	otherSet := func(p *corev1.Pod) { p.OwnerReferences = controlledBy("next") }
 	for name, c := range map[string]struct {
 		workloads map[string]metav1.Object
@@ -137,6 +140,7 @@ func TestWhichPodsWaitForAPredecessor(t *testing.T) {
 		"an old server":                     {waits: true},
 		"an old server, another revision":   {new: otherSet, waits: true},
 		"the new pod's workload is deleted": {workloads: recreate(), new: ofDeleted, waits: true},
+		"a StatefulSet's successor":         {workloads: recreate(), old: stateful, waits: true},
 		"ReplicaSet":                        {workloads: map[string]metav1.Object{"owner": &appsv1.ReplicaSet{Spec: appsv1.ReplicaSetSpec{Selector: databases}}}, waits: true},
 		"a renamed workload":                {workloads: recreate(), old: ofDeleted, waits: true},
 		"a StatefulSet takes over":          {old: ofDeleted, new: stateful, waits: true},

@@ -83,7 +83,7 @@ func (n Neighbor) precedes(ctx context.Context, api API, pod *corev1.Pod, includ
 		// A ReplicaSet releases and replaces a pod whose labels no longer match, and that pod keeps running.
 		return leaving || hasSameCreator(pod, other) && !includes(other), nil
 	}
-	return leaving && includes(other), nil
+	return leaving && (includes(other) || inOtherStatefulSet(pod, other)), nil
 }
 
 // current returns the neighbor's latest version, and whether it no longer counts as a replica. After a node has returned,

@@ -99,6 +99,13 @@ func workloadDeleted(ctx context.Context, api API, pod *corev1.Pod) (bool, error
 	return false, nil
 }
 
+// inOtherStatefulSet reports whether a StatefulSet controls only the other pod. A node may not read StatefulSets, so it
+// must assume that this one was deleted.
+func inOtherStatefulSet(pod, other *corev1.Pod) bool {
+	owner := metav1.GetControllerOfNoCopy(other)
+	return owner.Kind == "StatefulSet" && owner.UID != metav1.GetControllerOfNoCopy(pod).UID
+}
+
 // hasSameCreator reports whether the ReplicaSet of a pod has also created another pod.
 func hasSameCreator(pod, other *corev1.Pod) bool {
 	return metav1.GetControllerOfNoCopy(pod).Kind == "ReplicaSet" && other.GenerateName == pod.GenerateName
