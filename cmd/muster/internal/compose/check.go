@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -41,6 +42,8 @@ func (d *deployment) checkOwners() error {
 	for _, k := range keys {
 		switch live := d.before[k]; {
 		case live == nil:
+		case live.GetDeletionTimestamp() != nil && k.kind == claimKind:
+			errs = append(errs, fmt.Errorf("%s is being deleted: to keep its data, follow %s", k, volumebinding.RescueGuide))
 		case live.GetDeletionTimestamp() != nil && templateOf(live) == nil:
 			errs = append(errs, fmt.Errorf("%s is being deleted: wait until it is gone", k))
 		case d.owns(live), k.kind == claimKind && wasImported(live):

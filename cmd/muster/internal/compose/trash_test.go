@@ -2,6 +2,7 @@ package compose_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,7 +37,9 @@ func TestUpKeepsAStoppedPodOfADeletedClaim(t *testing.T) {
 			time.Sleep(time.Minute)
 			c.expect("+db")
 			c.deleteClaimInUse()
-			c.fails(c.up(file, options{}), "exists only while its pods do")
+			c.fails(c.up(file, options{}), "is being deleted: to keep its data")
+			external := strings.Replace(file, "{data: }", "{data: {external: true}}", 1)
+			c.fails(c.up(external, options{}), "exists only while its pods do")
 			c.expect("")
 		})
 	}
