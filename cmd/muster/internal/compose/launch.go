@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,7 +83,7 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 	live, recreate := d.view.now()[m.key()], d.recreates(u)
 	if live != nil && live.GetDeletionTimestamp() == nil && d.NoRecreate {
 		u.workload, u.kept = live, true
-		return d.retryPods(ctx, u)
+		return d.retryPods(ctx, u, live)
 	}
 	obsolete, isJob := u.predecessors, m.key().kind == "Job"
 	if live != nil && (live.GetDeletionTimestamp() != nil || isJob && (recreate || d.obstacle(m) != nil)) {
@@ -111,7 +112,7 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 	if isJob || u.fresh && !completion.Finished(u.workload, templateOf(u.workload)) {
 		return nil
 	}
-	return d.retryPods(ctx, u)
+	return d.retryPods(ctx, u, cmp.Or(live, u.workload))
 }
 
 // write commits operations on a unit's workload, and sets the workload once the view has the result.
@@ -149,13 +150,14 @@ func restartOp(w sdk.Object) sdk.Operation {
 }
 
 // retryPods replaces the pods that have exited, were rejected or wait in a backoff, as Docker starts stopped containers.
-// Otherwise `up` would report a failure whose cause the user has just removed.
-func (d *deployment) retryPods(ctx context.Context, u *unit) error {
+// Otherwise `up` would report a failure whose cause the user has just removed. observed is the workload before
+// the update, because a version that its controller has not seen has no current pods.
+func (d *deployment) retryPods(ctx context.Context, u *unit, observed sdk.Object) error {
 	if keyOf(u.workload).kind == "Job" {
 		return nil
 	}
 	now := d.view.now()
-	r, hasFinished := rolloutOf(now, u.workload), finished(now, u.workload)
+	r, hasFinished := rolloutOf(now, observed), finished(now, u.workload)
 	stuck := slices.DeleteFunc(slices.Concat(r.current, r.rejected), func(pod *corev1.Pod) bool {
 		return !podstate.Terminal(pod) && !podstate.FailureOf(pod).Persistent()
 	})
