@@ -100,7 +100,7 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 	}
 	ops := []sdk.Operation{m.apply()}
 	if live != nil && recreate {
-		ops = append(ops, restartOp(live))
+		ops = append(ops, restartOp(live, true))
 	}
 	if err := d.write(ctx, d.view, u, ops...); err != nil {
 		return err
@@ -140,11 +140,14 @@ func (c *Client) write(ctx context.Context, v *view, u *unit, ops ...sdk.Operati
 }
 
 // restartOp replaces a workload's pods. Its field manager differs from that of `up`, which therefore keeps the change.
-// Finished work ignores kubectl's annotation, so a second annotation makes it run again.
-func restartOp(w sdk.Object) sdk.Operation {
-	annotations := fmt.Sprintf(`{"kubectl.kubernetes.io/restartedAt":%q,"muster-compose/started-at":%[1]q}`,
-		time.Now().UTC().Format(time.RFC3339Nano))
-	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":%s}}}}`, annotations)
+// Finished work ignores kubectl's annotation, and runs again only with rerun.
+func restartOp(w sdk.Object, rerun bool) sdk.Operation {
+	now := time.Now().UTC().Format(time.RFC3339Nano)
+	annotations := fmt.Sprintf(`"kubectl.kubernetes.io/restartedAt":%q`, now)
+	if rerun {
+		annotations += fmt.Sprintf(`,"muster-compose/started-at":%q`, now)
+	}
+	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%s}}}}}`, annotations)
 	return sdk.MetadataOf(nil, sdk.TypeName(w)).
 		PatchOp(w.GetNamespace(), w.GetName(), types.MergePatchType, patch, sdk.FieldManager(translate.Manager+"-restart"))
 }
@@ -169,7 +172,7 @@ func (d *deployment) retryPods(ctx context.Context, u *unit, observed sdk.Object
 	}
 	u.fresh = true
 	if hasFinished {
-		return d.write(ctx, d.view, u, restartOp(u.workload))
+		return d.write(ctx, d.view, u, restartOp(u.workload, true))
 	}
 	for _, pod := range stuck {
 		err := sdk.Delete[*corev1.Pod](ctx, d.API, d.Namespace, pod.Name, sdk.DeleteOptions{})

@@ -21,6 +21,10 @@ import (
 // whose depends_on entry for a restarted service has restart: true. A service that has finished runs again only if it is
 // named, or enabled in the file, which may be nil.
 func (c *Client) Restart(ctx context.Context, file *File, names []string, dependents bool) error {
+	requested := names
+	if len(names) == 0 && file != nil {
+		requested = file.ServiceNames()
+	}
 	return c.watch(ctx, runningKinds, func(ctx context.Context, v *view) error {
 		s := v.now()
 		if _, err := c.named(s, names); err != nil {
@@ -51,7 +55,8 @@ func (c *Client) Restart(ctx context.Context, file *File, names []string, depend
 			c.report(u.name(), "restarting")
 			job, isJob := u.workload.(*batchv1.Job)
 			if !isJob {
-				return c.write(ctx, v, u, restartOp(u.workload))
+				rerun := finished(s, u.workload) || u.hasFinishedContainer(requested)
+				return c.write(ctx, v, u, restartOp(u.workload, rerun))
 			}
 			if err := c.remove(ctx, v, u, nil); err != nil {
 				return err
@@ -69,6 +74,18 @@ func finished(s snapshot, w sdk.Object) bool {
 	}
 	pods := slices.DeleteFunc(podsOf(s, w), func(pod *corev1.Pod) bool { return !podstate.Replica(pod) })
 	return completion.Finished(w, templateOf(w)) || len(pods) > 0 && podstate.Count(pods, podstate.KeptCompleted) == len(pods)
+}
+
+// hasFinishedContainer reports whether one of the services has finished in a pod whose other services keep running.
+func (u *unit) hasFinishedContainer(names []string) bool {
+	for _, run := range completion.Of(u.workload).For(templateOf(u.workload)) {
+		for _, s := range u.services {
+			if slices.Contains(names, s.Name) && slices.Contains(run.Containers, s.Container) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // again returns a copy of a Job without what the server has generated.
