@@ -80,7 +80,9 @@ func (a *Agent) podFreezer(ctx context.Context, podUID string) (cgroup.Freezer, 
 func (a *Agent) wakeVolumeUsers(old, now *corev1.PersistentVolume) {
 	if old == nil || now == nil || volumebinding.Size(old.Spec.Capacity) != volumebinding.Size(now.Spec.Capacity) {
 		a.snapshots.Changed()
-		a.trash.Changed()
+	}
+	if a.ownVolumes.Load() != nil { // The volumes of the first list are not new.
+		a.trash.VolumeChanged(old, now)
 	}
 	if now == nil || now.Spec.ClaimRef == nil {
 		return

@@ -69,6 +69,10 @@ func TestANamespaceOwnsOnlyItsOwnTrash(t *testing.T) {
 	for _, role := range []string{"view", "edit"} {
 		bindRole(t, server.client(t, pki.AdminIdentity()), "shop", role, rbacv1.Subject{Kind: "User", Name: role})
 	}
+	oversized := &trashv1.RestoreRequest{Node: "n1", Id: "own", Namespace: "shop", Claim: "data", Size: 1 << 50}
+	if _, err := trashv1.NewTrashServiceClient(admin.Conn()).Restore(t.Context(), oversized); err == nil || !strings.Contains(err.Error(), "keeps its size") {
+		t.Errorf("a restore that expands the volume: %v", err)
+	}
 	for user, want := range map[string][3]string{
 		"":     {"earlier neighbour orphan own", "earlier neighbour orphan own", "earlier neighbour orphan own"},
 		"edit": {"own", "own", "own"}, "view": {"own"}, "stranger": {},

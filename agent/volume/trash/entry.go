@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -38,7 +39,8 @@ func (t *Trash) newEntry(pv *corev1.PersistentVolume, reason trashv1.Reason) (*t
 	if days == 0 {
 		return nil, nil
 	}
-	if has, err := t.cfg.Local.HasData(handle); err != nil || !has {
+	has, err := t.cfg.Local.HasData(handle)
+	if err != nil || !has && !t.keepsEmpty(pv, reason) {
 		return nil, err
 	}
 	claim, mounted := &trashv1.Claim{}, t.cfg.Local.MountedClaim(handle)
@@ -54,9 +56,16 @@ func (t *Trash) newEntry(pv *corev1.PersistentVolume, reason trashv1.Reason) (*t
 	}
 	now := time.Now()
 	return &trashv1.Entry{
-		Id: t.idOf(rand.Text()), Reason: reason, Claim: claim, Volume: describe(pv),
+		Id: t.idOf(rand.Text()), Reason: reason, Claim: claim, Volume: describe(pv), Empty: !has,
 		Time: timestamppb.New(now), Expires: timestamppb.New(now.Add(time.Duration(days) * day)),
 	}, nil
+}
+
+// keepsEmpty reports whether a volume without files gets an entry, which tells an undo that no data is missing.
+func (t *Trash) keepsEmpty(pv *corev1.PersistentVolume, reason trashv1.Reason) bool {
+	_, waiting := localvolume.SourceOf(pv)
+	_, err := os.Lstat(t.cfg.Local.Path(pv.Spec.CSI.VolumeHandle))
+	return err == nil && reason == trashv1.Reason_REASON_DELETED && !waiting && localvolume.DataLost(pv) == ""
 }
 
 func describe(pv *corev1.PersistentVolume) *trashv1.Volume {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// sweepInterval is how often entries expire, and are compared with the space that volumes were granted.
+	// sweepInterval is how often entries expire.
 	sweepInterval = 5 * time.Minute
 	// The free space is checked before a writer at fastestWrite, in bytes per second, can reach the floor.
 	fastestWrite = 2 << 30
@@ -48,8 +48,9 @@ func (t *Trash) logFailure(ctx context.Context, err error) {
 	}
 }
 
-// sweep expires and measures the entries, and evicts those that keep a volume from growing to its size.
+// sweep expires and measures the entries, and evicts those that keep a new volume from growing to its size.
 func (t *Trash) sweep(ctx context.Context) (empty bool, _ error) {
+	granted := t.granted.Swap(false)
 	left, err := t.expire()
 	if t.discarded.Swap(false) {
 		err = errors.Join(err, t.finishDeletions(ctx))
@@ -63,11 +64,22 @@ func (t *Trash) sweep(ctx context.Context) (empty bool, _ error) {
 	if _, err := t.expiring(); err != nil { // This updates the total size.
 		return false, err
 	}
+	if granted {
+		t.yieldToGrants(ctx)
+	}
+	return false, nil
+}
+
+// yieldToGrants frees the space of volumes in advance, on a disk that they could fill faster than watch evicts.
+func (t *Trash) yieldToGrants(ctx context.Context) {
+	disk, err := t.cfg.Disk(t.cfg.Local.Dir)
+	if err != nil || disk.Available >= diskpolicy.TrashGrantFloor {
+		return
+	}
 	// A volume that is being restored would count twice: as its data in the trash, and as space to grow into.
 	if awaited, known := t.cfg.Awaited(); known && len(awaited) == 0 {
 		t.Free(ctx, t.cfg.Owed(ctx))
 	}
-	return false, nil
 }
 
 // expire drops the entries whose retention has ended, and returns the others.
@@ -119,7 +131,9 @@ func (t *Trash) watch(ctx context.Context) {
 			reserve, asked = t.cfg.Reserve(ctx, disk), time.Now()
 		}
 		if short(disk, reserve) {
-			t.GiveWay(ctx)
+			if t.evictForDisk(ctx) {
+				delay = minCheck // The writer may be continuing.
+			}
 			continue
 		}
 		left := disk.Available - diskpolicy.TrashFloor(disk.Capacity, reserve)
@@ -132,8 +146,10 @@ func short(disk runtime.Disk, reserve int64) bool {
 }
 
 // GiveWay evicts entries until the disk is no longer short, and returns when their space is free.
-func (t *Trash) GiveWay(ctx context.Context) {
-	t.evictWhile(ctx, "the disk was short of space", func() bool {
+func (t *Trash) GiveWay(ctx context.Context) { t.evictForDisk(ctx) }
+
+func (t *Trash) evictForDisk(ctx context.Context) (evicted bool) {
+	return t.evictWhile(ctx, "the disk was short of space", func() bool {
 		disk, err := t.cfg.Disk(t.cfg.Local.Dir)
 		return err == nil && short(disk, t.cfg.Reserve(ctx, disk))
 	})
@@ -150,21 +166,23 @@ func (t *Trash) Free(ctx context.Context, bytes int64) {
 }
 
 // evictWhile evicts one entry after another, oldest first.
-func (t *Trash) evictWhile(ctx context.Context, why string, needed func() bool) {
+func (t *Trash) evictWhile(ctx context.Context, why string, needed func() bool) (evicted bool) {
 	t.freeing.Lock()
 	defer t.freeing.Unlock()
 	for ctx.Err() == nil && t.hasData.Load() && needed() {
 		e, err := t.evictOldest()
 		if e == nil {
 			t.logFailure(ctx, err)
-			return
+			break
 		}
+		evicted = true
 		t.warn(e, why)
 		t.logFailure(ctx, t.finishDeletions(ctx))
 		if needed() {
 			_ = directory.Sync(t.cfg.Local.Dir) // Some file systems report the space only after a commit.
 		}
 	}
+	return evicted
 }
 
 // evictOldest returns nil if no entry can be evicted.

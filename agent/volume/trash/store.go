@@ -38,7 +38,7 @@ func (t *Trash) path(id string, name ...string) string {
 
 // add creates an entry. move must give the directory of the entry's volume the name data.
 func (t *Trash) add(e *trashv1.Entry, move func(data string) error) error {
-	defer t.Changed() // The next scan also cleans up after a failure.
+	defer wait.Notify(t.changed) // The next scan also cleans up after a failure.
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	inode, err := inodeOf(t.cfg.Local.Path(e.GetVolume().GetHandle()))

@@ -17,6 +17,8 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/process/wait"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
@@ -56,6 +58,8 @@ type Trash struct {
 	hasData atomic.Bool
 	// discarded is true if an entry was dropped since the last sweep.
 	discarded atomic.Bool
+	// granted is true if a volume was added or expanded since the last sweep.
+	granted atomic.Bool
 
 	// freeing is held while entries are evicted, so that a caller measures the disk only after the deletions of another.
 	freeing sync.Mutex
@@ -75,8 +79,17 @@ func New(cfg Config) *Trash {
 	return t
 }
 
-// Changed must be called when a volume is added or expanded, because the trash may have to give way.
-func (t *Trash) Changed() { wait.Notify(t.changed) }
+// VolumeChanged lets the trash give way to a volume that was added or expanded. old or now may be nil. A volume that
+// returns from the trash must not evict the others that the user is about to restore.
+func (t *Trash) VolumeChanged(old, now *corev1.PersistentVolume) {
+	if now == nil || old != nil && volumebinding.Size(now.Spec.Capacity) <= volumebinding.Size(old.Spec.Capacity) {
+		return
+	}
+	if from, _ := localvolume.SourceOf(now); from.Trash == "" {
+		t.granted.Store(true)
+		wait.Notify(t.changed)
+	}
+}
 
 // Delete moves a deleted volume's data to the trash, or deletes the data if the trash does not keep it. It can be
 // repeated. No pod may be using the volume.
@@ -136,8 +149,9 @@ func (t *Trash) Restore(ctx context.Context, id, handle string) error {
 	if !errors.Is(err, errNotFound) {
 		return err
 	}
-	// Either an earlier call has moved the data, or an orphaned volume has been given its old name.
-	if has, _ := t.cfg.Local.HasData(handle); has {
+	// Either an earlier call has moved the data, or an orphaned volume has been given its old name. A directory that
+	// was empty in the trash has only its record to show for that.
+	if has, _ := t.cfg.Local.HasData(handle); has || t.cfg.Local.Claim(handle) != "" {
 		return directory.ErrHasData
 	}
 	return err
@@ -161,7 +175,7 @@ var errNotFound = errors.New("the data is no longer in the trash")
 
 // with calls do for an entry, while the trash is locked.
 func (t *Trash) with(ctx context.Context, id string, do func(*trashv1.Entry) error) error {
-	defer t.Changed()
+	defer wait.Notify(t.changed)
 	among := func(list func() ([]*trashv1.Entry, error)) error {
 		t.mu.Lock()
 		defer t.mu.Unlock()

@@ -249,7 +249,7 @@ func TestTrashGivesWayToVolumesAndCopies(t *testing.T) {
 		n.delete("a", "b", "c", "d") // 14 MiB are free above the threshold.
 		grant := func(size int64) {
 			n.locked(func() { n.grants = map[string]int64{"new": size} })
-			n.Changed()
+			n.VolumeChanged(nil, &corev1.PersistentVolume{})
 		}
 		grant(100 * mib)
 		n.expect("a b c d", 0)
@@ -284,5 +284,48 @@ func TestOrphansAndCopiesStayUntilPurged(t *testing.T) {
 		if handles, _ := n.local.Volumes(); !slices.Equal(handles, []string{"copy"}) || n.content("copy") != "copy" {
 			n.Errorf("volumes: %q", handles)
 		}
+	})
+}
+
+func TestEmptyVolumeIsRestoredUnlessItsDataWasLost(t *testing.T) {
+	simulate(t, func(n *node) {
+		empty, waiting, missing := n.volume("empty"), n.volume("waiting"), n.volume("missing")
+		localvolume.SetSource(waiting, localvolume.Source{Backup: true})
+		n.must(os.Remove(n.local.Path("empty/file")), os.Remove(n.local.Path("waiting/file")), os.RemoveAll(n.local.Path("missing")))
+		n.must(n.Delete(empty), n.Delete(waiting), n.Delete(missing))
+		entries := n.entries()
+		if len(entries) != 1 || !entries[0].GetEmpty() || entries[0].GetVolume().GetHandle() != "empty" {
+			n.Fatalf("entries: %v", entries)
+		}
+		n.must(n.Restore(n.Context(), entries[0].GetId(), "again"), os.Remove(n.local.Path("again")))
+	})
+}
+
+func TestEvictionKeepsUpWithAWriter(t *testing.T) {
+	simulate(t, func(n *node) {
+		n.delete("a", "b", "c")
+		n.locked(func() { n.foreign = 12 * mib })
+		for _, want := range []string{"!a b c", "!a !b c", "!a !b !c"} {
+			n.locked(func() { n.foreign += mib })
+			time.Sleep(50 * time.Millisecond)
+			n.expect(want, 0)
+		}
+	})
+}
+
+func TestUnusedGrantsEvictNothing(t *testing.T) {
+	simulate(t, func(n *node) {
+		n.locked(func() { n.grants = map[string]int64{"other": 17*mib + mib/2} })
+		n.delete("a")
+		n.expect("a", 0)
+
+		restored := &corev1.PersistentVolume{}
+		localvolume.SetSource(restored, localvolume.Source{Trash: "id"})
+		n.VolumeChanged(nil, restored)
+		n.expect("a", 0)
+
+		n.locked(func() { n.spacious, n.grants = true, map[string]int64{"new": 1<<40 - reserve + mib/2} })
+		n.VolumeChanged(nil, &corev1.PersistentVolume{})
+		n.expect("a", 0)
 	})
 }

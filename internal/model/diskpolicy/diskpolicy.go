@@ -83,5 +83,9 @@ func TrashFloor(capacity, threshold int64) int64 {
 	return threshold + capacity/100*marginPercent + min(capacity/10, 1<<30)
 }
 
+// TrashGrantFloor is the free space below which the trash gives way to a new volume in advance. With more, there is
+// time to wait until the volume is written to, and most volumes never reach their size.
+const TrashGrantFloor = 4 << 30
+
 // TrashInodeFloor is TrashFloor for inodes. It is twice kubelet's default eviction threshold.
 func TrashInodeFloor(inodes int64) int64 { return inodes / 10 }

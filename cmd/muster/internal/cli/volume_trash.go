@@ -68,6 +68,9 @@ func (f *trashFlags) list(c *cobra.Command, client *sdk.Client, namespace, fallb
 	if silent := listed.GetSilentNodes(); len(silent) > 0 {
 		c.Root().PrintErrln("Warning: the trash of these nodes is missing, because they do not respond:", objectdiff.Printable(strings.Join(silent, ", ")))
 	}
+	if old := listed.GetOldNodes(); len(old) > 0 {
+		c.Root().PrintErrln("Warning: these nodes have no trash until you upgrade them:", objectdiff.Printable(strings.Join(old, ", ")))
+	}
 	return listed, err
 }
 
@@ -92,6 +95,14 @@ func (f *trashFlags) run(c *cobra.Command, names []string, choose chooseFunc, do
 	listed, err := f.list(c, client, "", selection.Namespace)
 	if err != nil {
 		return err
+	}
+	if skipped := selection.Unlabelled(listed.GetEntries()); len(skipped) > 0 {
+		c.Root().PrintErrf("Warning: --project skips the deleted PVCs whose project is unknown: %s. Name them, or use --all\n",
+			objectdiff.Printable(strings.Join(skipped, ", ")))
+	}
+	if skipped := selection.Lasting(listed.GetEntries()); len(skipped) > 0 {
+		c.Root().PrintErrln("Warning: the PVCs also have orphaned or set-aside data, which may be newer. Only its ID selects it:",
+			objectdiff.Printable(strings.Join(skipped, ", ")))
 	}
 	entries, err := choose(selection, listed.GetEntries())
 	if err != nil {
@@ -183,7 +194,7 @@ To restore a namespace or a PVC together with its workloads, use muster undo.`,
 	}
 	f.addSelection(c)
 	c.Flags().StringVar(&f.as, "as", "", "`NAME` of the new PVC (default: its former name)")
-	c.Flags().StringVar(&f.size, "size", "", "`SIZE` of the new PVC, such as 10Gi, if larger than its former size or if that is unknown")
+	c.Flags().StringVar(&f.size, "size", "", "`SIZE` of the new PVC, such as 10Gi, for an orphaned volume or a copy that was set aside")
 	c.Flags().BoolVar(&f.overwrite, "overwrite", false, "replace an existing PVC that no pod uses; its data is treated like that of any deleted PVC")
 	return c
 }

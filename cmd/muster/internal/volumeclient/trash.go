@@ -81,16 +81,25 @@ type TrashSelection struct {
 	Earlier bool
 }
 
-// Newest returns the entries to restore: for each PVC the newest, and with All only the data of deleted PVCs.
+// Newest returns the entries to restore: for each PVC the newest, and with All only the data of deleted PVCs. A name
+// prefers an entry with files, because a StatefulSet replaces a deleted PVC with an empty one.
 func (s TrashSelection) Newest(entries []*trashv1.Entry) ([]*trashv1.Entry, error) {
 	if s.All {
 		entries = slices.DeleteFunc(slices.Clone(entries), func(e *trashv1.Entry) bool { return e.GetReason() != trashv1.Reason_REASON_DELETED })
 	}
 	selected, err := s.Every(entries)
-	seen := map[string]bool{}
+	seen, hasFiles := map[string]bool{}, map[string]bool{}
+	for _, e := range selected {
+		if !e.GetEmpty() {
+			hasFiles[e.GetClaim().GetName()] = true
+		}
+	}
 	return slices.DeleteFunc(selected, func(e *trashv1.Entry) bool {
 		if slices.Contains(s.Names, e.GetId()) {
 			return false
+		}
+		if !s.All && e.GetEmpty() && hasFiles[e.GetClaim().GetName()] {
+			return true
 		}
 		older := seen[e.GetClaim().GetName()]
 		seen[e.GetClaim().GetName()] = true
@@ -107,7 +116,7 @@ func (s TrashSelection) Every(entries []*trashv1.Entry) (selected []*trashv1.Ent
 		switch {
 		case slices.Contains(s.Names, e.GetId()):
 			found[e.GetId()] = true
-		case !s.matches(e):
+		case e.GetExpires() == nil, !s.matches(e):
 			continue
 		case e.GetEarlierNamespace() && !s.Earlier:
 			hint = ". An earlier namespace of that name had such data: if it had the same owner, add --earlier-namespace"
@@ -128,9 +137,34 @@ func (s TrashSelection) Every(entries []*trashv1.Entry) (selected []*trashv1.Ent
 	return selected, nil
 }
 
+// Unlabelled returns the PVCs of the namespace that Labels cannot select, because their nodes have recorded no labels.
+func (s TrashSelection) Unlabelled(entries []*trashv1.Entry) (names []string) {
+	if len(s.Labels) == 0 {
+		return nil
+	}
+	s.Labels = nil
+	newest, _ := s.Newest(entries) // The error says that there are none.
+	for _, e := range newest {
+		if len(e.GetClaim().GetLabels()) == 0 {
+			names = append(names, e.GetClaim().GetName())
+		}
+	}
+	return names
+}
+
+// Lasting returns the IDs of the selected PVCs' entries that do not expire, and that are therefore not selected.
+func (s TrashSelection) Lasting(entries []*trashv1.Entry) (ids []string) {
+	for _, e := range entries {
+		if e.GetExpires() == nil && s.matches(e) && !slices.Contains(s.Names, e.GetId()) {
+			ids = append(ids, e.GetId())
+		}
+	}
+	return ids
+}
+
 func (s TrashSelection) matches(e *trashv1.Entry) bool {
 	claim := e.GetClaim()
-	if e.GetExpires() == nil || claim.GetNamespace() != s.Namespace {
+	if claim.GetNamespace() != s.Namespace {
 		return false
 	}
 	for key, value := range s.Labels {
@@ -158,7 +192,9 @@ func PrintTrash(out io.Writer, entries []*trashv1.Entry, now time.Time) error {
 		} else if e.GetExpires() != nil {
 			expires = duration.HumanDuration(max(e.GetExpires().AsTime().Sub(now), 0))
 		}
-		if e.GetBytes() > 0 {
+		if e.GetEmpty() {
+			used = "empty"
+		} else if e.GetBytes() > 0 {
 			used = bytesize.Format(e.GetBytes())
 		}
 		row := []string{e.GetId(), namespace, e.GetClaim().GetName(), reasonOf(e), age, expires, used, e.GetNode(), e.GetVolume().GetHandle()}
@@ -183,7 +219,7 @@ func NoteNewerTrash(ctx context.Context, client *sdk.Client, out io.Writer, name
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
 	listed, _ := ListTrash(ctx, client, namespace)
-	entries, _ := TrashSelection{Namespace: namespace, All: true, Earlier: true}.Newest(listed.GetEntries())
+	entries, _ := TrashSelection{Namespace: namespace, All: true, Earlier: true}.Newest(slices.DeleteFunc(listed.GetEntries(), (*trashv1.Entry).GetEmpty))
 	for _, e := range entries {
 		if name := e.GetClaim().GetName(); !e.GetEvicted() && (claim == "" || claim == name) {
 			_, _ = fmt.Fprintln(out, objectdiff.Printable(fmt.Sprintf("Note: the trash has the data that PVC %s had when it was deleted, which may be "+

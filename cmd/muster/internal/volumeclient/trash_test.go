@@ -24,6 +24,9 @@ func TestTrashSelection(t *testing.T) {
 		entry("imported", "shop", "db", trashv1.Reason_REASON_OVERWRITTEN), entry("new", "shop", "db", deleted),
 		entry("old", "shop", "db", deleted), entry("files", "shop", "web", deleted), entry("earlier", "shop", "payroll", deleted),
 	}
+	if skipped := (volumeclient.TrashSelection{Namespace: "shop", Names: []string{"db"}}).Lasting(entries); strings.Join(skipped, " ") != "orphan" {
+		t.Errorf("lasting entries: %q", skipped)
+	}
 	ids := func(selected []*trashv1.Entry, err error) string {
 		if err != nil {
 			return "error"
@@ -50,5 +53,21 @@ func TestTrashSelection(t *testing.T) {
 		if restored, purged := ids(c.Newest(entries)), ids(c.Every(entries)); restored != c.restored || purged != c.purged {
 			t.Errorf("%+v: restores %q and purges %q", c, restored, purged)
 		}
+	}
+}
+
+func TestTrashSelectionOfEmptyAndUnlabelledVolumes(t *testing.T) {
+	entry := func(id, name string, empty bool) *trashv1.Entry {
+		return &trashv1.Entry{Id: id, Empty: empty, Reason: trashv1.Reason_REASON_DELETED, Expires: timestamppb.Now(), Claim: &trashv1.Claim{Name: name}}
+	}
+	entries := []*trashv1.Entry{entry("replacement", "db", true), entry("original", "db", false), entry("unused", "uploads", true)}
+	got, err := volumeclient.TrashSelection{Names: []string{"db", "uploads"}}.Newest(entries)
+	if err != nil || len(got) != 2 || got[0].GetId() != "original" {
+		t.Errorf("selected %v: %v", got, err)
+	}
+	project := volumeclient.TrashSelection{All: true, Labels: map[string]string{"project": "shop"}}
+	entries[2].Claim.Labels = project.Labels
+	if skipped := strings.Join(project.Unlabelled(entries), " "); skipped != "db" {
+		t.Errorf("unlabelled: %q", skipped)
 	}
 }

@@ -111,8 +111,10 @@ type Entry struct {
 	Volume *Volume `protobuf:"bytes,10,opt,name=volume,proto3" json:"volume,omitempty"`
 	// earlier_namespace means that the PVC's namespace was deleted, and that another namespace has its name.
 	EarlierNamespace bool `protobuf:"varint,11,opt,name=earlier_namespace,json=earlierNamespace,proto3" json:"earlier_namespace,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// empty means that the volume had no files.
+	Empty         bool `protobuf:"varint,12,opt,name=empty,proto3" json:"empty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Entry) Reset() {
@@ -218,6 +220,13 @@ func (x *Entry) GetVolume() *Volume {
 func (x *Entry) GetEarlierNamespace() bool {
 	if x != nil {
 		return x.EarlierNamespace
+	}
+	return false
+}
+
+func (x *Entry) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
 	}
 	return false
 }
@@ -950,7 +959,7 @@ var File_muster_trash_v1_trash_proto protoreflect.FileDescriptor
 
 const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	"\n" +
-	"\x1bmuster/trash/v1/trash.proto\x12\x0fmuster.trash.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\x92\x03\n" +
+	"\x1bmuster/trash/v1/trash.proto\x12\x0fmuster.trash.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\xa8\x03\n" +
 	"\x05Entry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
@@ -963,7 +972,8 @@ const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	"\x05claim\x18\t \x01(\v2\x16.muster.trash.v1.ClaimR\x05claim\x12/\n" +
 	"\x06volume\x18\n" +
 	" \x01(\v2\x17.muster.trash.v1.VolumeR\x06volume\x12+\n" +
-	"\x11earlier_namespace\x18\v \x01(\bR\x10earlierNamespace\"\xe9\x02\n" +
+	"\x11earlier_namespace\x18\v \x01(\bR\x10earlierNamespace\x12\x14\n" +
+	"\x05empty\x18\f \x01(\bR\x05empty\"\xe9\x02\n" +
 	"\x05Claim\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +

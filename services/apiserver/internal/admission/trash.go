@@ -2,10 +2,12 @@ package admission
 
 import (
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
@@ -35,6 +37,10 @@ func mentionTrash(r *Request, manager string) {
 func goesToTrash(r *Request, claim *corev1.PersistentVolumeClaim) bool {
 	pv := peekVolume(r, claim.Spec.VolumeName)
 	if pv == nil || volumebinding.LocalHost(pv) == "" || pv.Annotations[localvolume.AnnotationPath] == "" {
+		return false
+	}
+	node := decodeFound[corev1.Node](r.View.Peek("nodes", "", volumebinding.LocalHost(pv)))
+	if node != nil && !slices.Contains(node.Status.DeclaredFeatures, nodefeatures.Level5) {
 		return false
 	}
 	return pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete &&

@@ -144,5 +144,7 @@ otherwise gets the backup's older data, and ` + "`muster status`" + ` then repor
 Volumes created after the backup keep their data on their nodes, but have no PersistentVolume.
 Once the nodes are back, list them before you deploy their workloads again:
   muster volume adopt
+A volume that was deleted after the backup may have newer data in the trash:
+  muster volume trash list
 `
 )

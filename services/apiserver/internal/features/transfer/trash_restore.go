@@ -80,6 +80,9 @@ func (r *restorer) run(ctx context.Context) error {
 		return rejection("node %s has deleted the data, because its disk was short of space: restore a backup", r.entry.GetNode())
 	case max(r.entry.GetVolume().GetSize(), r.request.GetSize()) <= 0:
 		return rejection("the volume's size is unknown: add --size")
+	case r.entry.GetExpires() != nil && r.request.GetSize() > r.entry.GetVolume().GetSize():
+		// An expansion checks the StorageClass and the node's capacity.
+		return rejection("a deleted or overwritten volume keeps its size: omit --size, and expand the PVC afterwards")
 	}
 	existing, err := read(ctx, r.Service, &claim{}, r.request.GetNamespace(), r.request.GetClaim())
 	if apierrors.IsNotFound(err) {
@@ -159,7 +162,7 @@ func (r *restorer) newClaim(existing *claim) *claim {
 		if existing.DeletionTimestamp == nil { // The owner of a deleted PVC may be gone.
 			c.OwnerReferences = existing.OwnerReferences
 		}
-		size = max(size, volumebinding.Size(existing.Spec.Resources.Requests))
+		size = max(size, volumebinding.Size(existing.Status.Capacity)) // No node may have granted its request.
 	case was.GetNamespace() == c.Namespace && was.GetName() == c.Name:
 		c.Labels, c.Annotations = was.GetLabels(), was.GetAnnotations()
 	}

@@ -45,7 +45,10 @@ func (c *cluster) fromTrash(claim *corev1.PersistentVolumeClaim, was types.UID) 
 		return nil, fmt.Sprintf("you may not create PersistentVolumes. Its data is in the trash: first run `muster volume trash restore %s -n %s`",
 			entries[0].GetId(), claim.Namespace), nil
 	}
-	return transfer.VolumeFromTrash(entries[0], claim.Spec.VolumeName, claim), "", nil
+	if entries[0].GetEarlierNamespace() {
+		reason = "its namespace has been created again, and the users of the new namespace can read that data"
+	}
+	return transfer.VolumeFromTrash(entries[0], claim.Spec.VolumeName, claim), reason, nil
 }
 
 // trashOf queries the nodes once for each namespace. A caller who may not list the trash finds it empty.

@@ -37,7 +37,8 @@ type Request struct {
 	Partial bool
 	Now     time.Time
 	// FromTrash returns the PersistentVolume that gives a new PVC the data of the deleted PVC with a UID. Otherwise it
-	// returns nil, and a reason if it knows more than that the data is missing. It may be nil.
+	// returns nil, and a reason if it knows more than that the data is missing. A reason that comes with a volume is a
+	// warning. FromTrash may be nil.
 	FromTrash func(claim *corev1.PersistentVolumeClaim, was types.UID) (volume *corev1.PersistentVolume, reason string, err error)
 }
 

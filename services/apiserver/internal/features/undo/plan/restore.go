@@ -47,6 +47,8 @@ func (p *planner) restoreAll() {
 			p.Kept = append(p.Kept, Step{Before: live, Was: o})
 			if p.backup != nil && key.Kind == claimKind {
 				p.Kept[len(p.Kept)-1].Data = p.keep(live)
+			} else if key.Kind == claimKind && text(live, "spec", "volumeName") != text(o, "spec", "volumeName") {
+				p.mentionTrash(o)
 			}
 		case p.backup == nil, key.Kind == claimKind, key.Kind == namespaceKind:
 			p.rejectTerminating(live)

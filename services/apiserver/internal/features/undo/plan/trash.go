@@ -28,5 +28,23 @@ func (p *planner) takeFromTrash(claim, was *Object) (taken bool, reason string) 
 	p.Steps = append(p.Steps, Step{Action: Create, After: volume, Was: volume, Manager: manager})
 	p.Notes = slices.DeleteFunc(p.Notes, func(n Note) bool { return n.Key == key }) // The change may have deleted the volume too.
 	p.warn(KeyOf(claim), "It gets its data from the trash.")
+	if reason != "" {
+		p.warn(KeyOf(claim), "Check who owns it, because %s.", reason)
+	}
 	return true, ""
+}
+
+// mentionTrash says how to get the data of a deleted PVC whose name is in use again, as a StatefulSet's soon is.
+func (p *planner) mentionTrash(was *Object) {
+	if p.FromTrash == nil {
+		return
+	}
+	// The note is only advice, so an error does not fail the undo.
+	pv, _, _ := p.FromTrash(typed[corev1.PersistentVolumeClaim](was), was.GetUID())
+	if pv == nil {
+		return
+	}
+	source, _ := localvolume.SourceOf(pv)
+	p.missing(KeyOf(was), "Its data is in the trash, but a new PVC has its name. "+
+		"Stop that PVC's pods, and run `muster volume trash restore %s -n %s --overwrite`.", source.Trash, was.GetNamespace())
 }
