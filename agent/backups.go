@@ -36,13 +36,17 @@ func (a *Agent) hostWriters(dir snapshot.HostDir) (pods []string, known bool) {
 			return poddata.Within(path, other) || poddata.Within(other, path)
 		})
 	}
-	known = a.pods.HasSynced()
+	volumes := a.volumes.Load()
+	if volumes == nil || !a.pods.HasSynced() {
+		return nil, false
+	}
+	pods = volumes.DirectoryUsers(overlaps)
 	for _, pod := range a.pods.List() {
 		if slices.ContainsFunc(poddata.HostDataOf(pod), overlaps) {
 			pods = append(pods, string(pod.UID))
 		}
 	}
-	return pods, known
+	return pods, true
 }
 
 // mayBeRunning is false only if the runtime confirms that all containers of a pod have exited.

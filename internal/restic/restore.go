@@ -32,18 +32,20 @@ func (r *Repository) Restore(ctx context.Context, snapshot ID, dir string) error
 
 // RestoreTree is like Restore for a snapshot's tree, and takes no lock. progress is called often, and must not block.
 func (r *Repository) RestoreTree(ctx context.Context, tree ID, dir string, progress func(Progress)) error {
+	return r.RestoreSubtree(ctx, tree, "", dir, progress)
+}
+
+// RestoreSubtree is like RestoreTree for the directory at a clean relative path.
+func (r *Repository) RestoreSubtree(ctx context.Context, tree ID, subdirectory, dir string, progress func(Progress)) error {
 	memory := budget.Open(ctx)
 	defer memory.Close()
 	rd, err := r.newReader(ctx, memory)
 	if err != nil {
 		return err
 	}
-	top, _, err := rd.nodes(ctx, tree)
+	top, err := rd.directory(ctx, tree, subdirectory)
 	if err != nil {
 		return err
-	}
-	if len(top) != 1 || top[0].Name != rootName || top[0].Type != dirNode {
-		return damaged("the snapshot does not consist of the directory /%s", rootName)
 	}
 	builder, err := filetree.NewBuilder(dir)
 	if err != nil {
@@ -54,7 +56,7 @@ func (r *Repository) RestoreTree(ctx context.Context, tree ID, dir string, progr
 	p := &planner{reader: rd, group: group, batches: make(chan *batch, batchesAhead), next: new(batch), links: map[inode]string{}, zeros: zeroIDs{}}
 	group.Go(func() error {
 		defer close(p.batches)
-		if err := p.visit(ctx, filetree.Root, top[0]); err != nil {
+		if err := p.visit(ctx, filetree.Root, top); err != nil {
 			return err
 		}
 		return p.flush(ctx)

@@ -131,7 +131,7 @@ func (h Host) restore(ctx context.Context, session *remote.Session, request *vol
 		return err
 	}
 	tree := restic.ID(v.GetTree())
-	if err = repo.RestoreTree(ctx, tree, partial, session.Report); err == nil {
+	if err = repo.RestoreSubtree(ctx, tree, request.GetSubdirectory(), partial, session.Report); err == nil {
 		err = h.commit(partial, v.GetHostPath(), target)
 	}
 	if err != nil {

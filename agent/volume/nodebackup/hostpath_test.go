@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	"github.com/musterhq/muster/internal/restic/restictest"
 )
@@ -72,5 +73,25 @@ func TestBackupOfAHostPathOmitsNothingSilently(t *testing.T) {
 		if err := remote.Backup(t.Context(), n.conn, []remote.Volume{v}, nil)[0].Err; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", path, err)
 		}
+	}
+}
+
+func TestSubdirectoryOfAHostPathIsRestored(t *testing.T) {
+	n := newNode(t)
+	v := n.hostDir(t)
+	check(t, os.MkdirAll(filepath.Join(v.HostPath, "shop/db/base"), 0o700))
+	check(t, os.Link(filepath.Join(v.HostPath, "rows"), filepath.Join(v.HostPath, "shop/db/base/1")))
+	result := remote.Backup(t.Context(), n.conn, []remote.Volume{v}, nil)[0]
+	check(t, result.Err)
+	v.Snapshot, v.HostPath, v.Subdirectory = result.Snapshot.ID, t.TempDir(), "shop/db"
+	for path, want := range map[string]int64{"shop/db": 8, "shop/web": 0, "rows": 0} {
+		size, err := v.Repository.SubtreeSize(t.Context(), v.Snapshot, path)
+		if size != want || errors.Is(err, restic.ErrNoDirectory) != (want == 0) {
+			t.Errorf("%s has %d bytes: %v", path, size, err)
+		}
+	}
+	check(t, remote.Restore(t.Context(), n.conn, v, 8, nil))
+	if content, err := os.ReadFile(filepath.Join(v.HostPath, "base/1")); string(content) != "precious" {
+		t.Errorf("restored %q: %v", content, err)
 	}
 }

@@ -3,6 +3,7 @@ package persistent
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -40,6 +41,19 @@ func (s *Volumes) Users(handle string) []string {
 	}
 	slices.Sort(pods)
 	return slices.Compact(pods)
+}
+
+// DirectoryUsers returns the UIDs of the pods that mount a hostPath or static local PersistentVolume with a selected path.
+func (s *Volumes) DirectoryUsers(selected func(path string) bool) (pods []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for at, r := range s.records {
+		isDirectory := r.Driver == localDriver || r.Driver == hostPathDriver
+		if isDirectory && !r.Volume.ReadOnly && selected(filepath.Clean(r.Volume.Handle)) {
+			pods = append(pods, at.pod)
+		}
+	}
+	return pods
 }
 
 // Writable reports whether a pod can write to a local volume without passing the checks of Mount again. Records

@@ -100,3 +100,23 @@ func TestPodsWaitForTheDataAndTheGate(t *testing.T) {
 		t.Errorf("got %v, and the users %q", err, s.Users("a"))
 	}
 }
+
+func TestUsersOfAHostDirectory(t *testing.T) {
+	s := &Volumes{records: map[mountKey]*record{}}
+	for pod, from := range map[string]corev1.PersistentVolumeSource{
+		"host":   {HostPath: &corev1.HostPathVolumeSource{Path: "/srv/db/"}},
+		"static": {Local: &corev1.LocalVolumeSource{Path: "/srv/db"}},
+		"other":  {Local: &corev1.LocalVolumeSource{Path: "/srv/web"}},
+	} {
+		src, err := persistent(&corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: from}}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.records[mountKey{pod, "v"}] = &record{source: src}
+	}
+	got := s.DirectoryUsers(func(path string) bool { return path == "/srv/db" })
+	slices.Sort(got)
+	if !slices.Equal(got, []string{"host", "static"}) {
+		t.Errorf("users: %v", got)
+	}
+}

@@ -104,6 +104,21 @@ func HostDataOf(pod *corev1.Pod) []string {
 	return HostData(&pod.Spec, daemon)
 }
 
+// DirectoryOf returns the host path in which a hostPath or static local PersistentVolume keeps data, or "". pv may be nil.
+func DirectoryOf(pv *corev1.PersistentVolume) (dir string) {
+	switch {
+	case pv == nil:
+	case pv.Spec.HostPath != nil:
+		dir = path.Clean(pv.Spec.HostPath.Path)
+	case pv.Spec.Local != nil:
+		dir = path.Clean(pv.Spec.Local.Path)
+	}
+	if IsSystem(dir) {
+		return ""
+	}
+	return dir
+}
+
 // IsSystem reports whether a clean host path belongs to the operating system or to the node.
 func IsSystem(file string) bool {
 	return listed(interfaces, file) || listed(nodeFiles, file) || listed(systemFiles, file)

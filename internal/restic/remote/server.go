@@ -34,6 +34,8 @@ type Volume struct {
 	Repository *restic.Repository
 	// Snapshot is the snapshot to restore. For a backup it is the parent, and may be zero or missing.
 	Snapshot restic.ID
+	// Subdirectory, if set, is the only part of the snapshot that is restored to HostPath.
+	Subdirectory string
 	// Hostname and Tags are recorded in a new snapshot.
 	Hostname string
 	Tags     []string
@@ -127,7 +129,7 @@ func Restore(ctx context.Context, conn grpc.ClientConnInterface, volume Volume, 
 		if err != nil {
 			return err
 		}
-		request := &volumev1.TransferRestore{Volume: volume.message(snapshot.Tree), Size: size}
+		request := &volumev1.TransferRestore{Volume: volume.message(snapshot.Tree), Size: size, Subdirectory: volume.Subdirectory}
 		serve(ctx, conn, &volumev1.TransferRequest{Message: &volumev1.TransferRequest_Restore{Restore: request}}, []*transfer{{
 			backend: volume.Repository.Backend(), progress: progress, finish: func(_ restic.ID, result error) { err = result },
 		}})

@@ -458,7 +458,9 @@ type TransferRestore struct {
 	// volume is the volume to create.
 	Volume *TransferVolume `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// size is the volume's capacity in bytes.
-	Size          int64 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Size int64 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	// subdirectory, if set, is the only part of a host path's tree to restore, as a relative path.
+	Subdirectory  string `protobuf:"bytes,3,opt,name=subdirectory,proto3" json:"subdirectory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -505,6 +507,13 @@ func (x *TransferRestore) GetSize() int64 {
 		return x.Size
 	}
 	return 0
+}
+
+func (x *TransferRestore) GetSubdirectory() string {
+	if x != nil {
+		return x.Subdirectory
+	}
+	return ""
 }
 
 // TransferVolume is a volume and its repository.
@@ -914,10 +923,11 @@ const file_muster_volume_v1_nodebackup_proto_rawDesc = "" +
 	"\x06result\x18\x04 \x01(\v2 .muster.volume.v1.TransferResultH\x00R\x06resultB\t\n" +
 	"\amessage\"L\n" +
 	"\x0eTransferBackup\x12:\n" +
-	"\avolumes\x18\x01 \x03(\v2 .muster.volume.v1.TransferVolumeR\avolumes\"_\n" +
+	"\avolumes\x18\x01 \x03(\v2 .muster.volume.v1.TransferVolumeR\avolumes\"\x83\x01\n" +
 	"\x0fTransferRestore\x128\n" +
 	"\x06volume\x18\x01 \x01(\v2 .muster.volume.v1.TransferVolumeR\x06volume\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"p\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12\"\n" +
+	"\fsubdirectory\x18\x03 \x01(\tR\fsubdirectory\"p\n" +
 	"\x0eTransferVolume\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\tR\x06handle\x12\x15\n" +
 	"\x03key\x18\x02 \x01(\fB\x03\x80\x01\x01R\x03key\x12\x12\n" +

@@ -51,6 +51,19 @@ func warnOfHostPaths(r *Request, node string) {
 // warnOfDrain names the data that a pod leaves behind on a cordoned node.
 func warnOfDrain(r *Request, pod *corev1.Pod) {
 	paths := poddata.HostDataOf(pod)
+	for _, l := range poddata.Of(&pod.Spec) {
+		if l.Kind != poddata.Claim || !l.Writable {
+			continue
+		}
+		claim := decodeFound[corev1.PersistentVolumeClaim](r.View.Peek("persistentvolumeclaims", pod.Namespace, l.Name))
+		if claim == nil {
+			continue
+		}
+		// With a node affinity, the pod waits for its node instead.
+		if pv := peekVolume(r, claim.Spec.VolumeName); poddata.DirectoryOf(pv) != "" && pv.Spec.NodeAffinity == nil {
+			paths = append(paths, poddata.DirectoryOf(pv))
+		}
+	}
 	if len(paths) == 0 {
 		return
 	}

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"unicode"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/musterhq/muster/internal/model/poddata"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -73,12 +71,12 @@ func (all Policies) For(node, path string) (closest Policy, ok bool) {
 	return closest, ok
 }
 
-// HandlesOf returns the handles of the included directories in which a pod keeps data.
-func (all Policies) HandlesOf(pod *corev1.Pod) []string {
+// HandlesOf returns the handles of the included directories that overlap some directories of a node.
+func (all Policies) HandlesOf(node string, dirs []string) []string {
 	var handles []string
-	for _, dir := range poddata.HostDataOf(pod) {
+	for _, dir := range dirs {
 		for _, p := range all {
-			if p.Include && p.Node == pod.Spec.NodeName && (poddata.Within(dir, p.Path) || poddata.Within(p.Path, dir)) {
+			if p.Include && p.Node == node && (poddata.Within(dir, p.Path) || poddata.Within(p.Path, dir)) {
 				handles = append(handles, Handle(p.Node, p.Path))
 			}
 		}

@@ -5,7 +5,6 @@ package hostpaths
 import (
 	"cmp"
 	"iter"
-	"path"
 	"slices"
 	"strings"
 
@@ -106,10 +105,10 @@ func directoryVolumes(source Source) map[[2]string]Use {
 			dir, _ = wire.Field(object, spec, volumeSource, local, 1)
 		}
 		var pv corev1.PersistentVolume
-		if dir == nil || pv.Unmarshal(object) != nil || pv.Spec.ClaimRef == nil || poddata.IsSystem(path.Clean(string(dir))) {
+		if dir == nil || pv.Unmarshal(object) != nil || pv.Spec.ClaimRef == nil || poddata.DirectoryOf(&pv) == "" {
 			continue
 		}
-		volumes[[2]string{pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name}] = Use{Path: path.Clean(string(dir)), Volume: pv.Name}
+		volumes[[2]string{pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name}] = Use{Path: poddata.DirectoryOf(&pv), Volume: pv.Name}
 	}
 	return volumes
 }

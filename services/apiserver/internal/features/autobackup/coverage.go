@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -11,6 +12,7 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/nodestate"
+	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -94,8 +96,13 @@ func persistentVolumesIn(view state.View) (volumes []volume) {
 			volumes = append(volumes, v)
 		}
 	})
+	decided := sync.OnceValue(func() map[string]bool { return decidedDirectories(view) })
 	each(view, "persistentvolumes", func(pv *corev1.PersistentVolume) {
-		volumes = append(volumes, classify(pv, nodes, ephemeral).awaiting(awaited[pv.UID]))
+		v := classify(pv, nodes, ephemeral).awaiting(awaited[pv.UID])
+		if dir := poddata.DirectoryOf(pv); dir != "" && v.skipped == backupv1.VolumeState_VOLUME_STATE_UNPROTECTED {
+			v = v.asDirectory(dir, decided()[pv.Name])
+		}
+		volumes = append(volumes, v)
 	})
 	slices.SortFunc(volumes, func(a, b volume) int {
 		return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.claim, b.claim), cmp.Compare(a.name, b.name))
@@ -194,10 +201,15 @@ func groupsIn(view state.View, volumes []volume) [][]volume {
 		if podstate.Terminal(pod) {
 			return
 		}
+		dirs := poddata.HostDataOf(pod)
 		for _, claim := range volumebinding.ClaimNames(pod) {
+			var pv corev1.PersistentVolume
+			if len(policies) > 0 && load(view, "persistentvolumes", volumeOf[pod.Namespace+"/"+claim], &pv) && poddata.DirectoryOf(&pv) != "" {
+				dirs = append(dirs, poddata.DirectoryOf(&pv))
+			}
 			users[pod.Namespace+"/"+claim] = append(users[pod.Namespace+"/"+claim], pod.Namespace+"/"+pod.Name)
 		}
-		for _, handle := range policies.HandlesOf(pod) {
+		for _, handle := range policies.HandlesOf(pod.Spec.NodeName, dirs) {
 			users[handle] = append(users[handle], pod.Namespace+"/"+pod.Name)
 		}
 	})

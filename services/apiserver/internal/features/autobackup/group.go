@@ -150,6 +150,9 @@ func culprit(group []volume, i int, err error) volume {
 func (r *volumeRun) open(ctx context.Context, group []volume, records []backup.Volume) ([]remote.Volume, error) {
 	targets := make([]remote.Volume, len(group))
 	for i, v := range group {
+		if err := r.checkDestination(v.nodeName, v.hostPath); err != nil {
+			return nil, err
+		}
 		repository, password, err := r.repositories.Open(ctx, v.handle, records[i].Password)
 		if err != nil {
 			return nil, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/security/access"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
@@ -88,6 +89,40 @@ func inlineHostPathsIn(view state.View) []volume {
 	return hostPathsIn(view, func(use hostpaths.Use) bool { return use.Volume == "" })
 }
 
+// decidedDirectories returns the PersistentVolumes whose directories have a policy on every node that uses them.
+func decidedDirectories(view state.View) map[string]bool {
+	policies, decided := hostpaths.PoliciesIn(view), map[string]bool{}
+	if len(policies) == 0 {
+		return nil
+	}
+	for _, use := range hostpaths.Uses(hostpaths.In(view)) {
+		if soFar, seen := decided[use.Volume]; use.Node != "" && (soFar || !seen) {
+			_, decided[use.Volume] = policies.For(use.Node, use.Path)
+		}
+	}
+	return decided
+}
+
+// asDirectory returns the status of a PersistentVolume that is a host path. Once decided, the path has its own status.
+func (v volume) asDirectory(dir string, decided bool) volume {
+	if decided {
+		v.skipped = backupv1.VolumeState_VOLUME_STATE_EXCLUDED
+		v.reason = fmt.Sprintf("it counts as the host path %.200q: see `muster backup host-path list`", dir)
+	} else {
+		v.reason += fmt.Sprintf(": include or exclude %.200q with `muster backup host-path`", dir)
+	}
+	return v
+}
+
+// checkDestination returns an error if each backup of a host path would contain all earlier backups. A server has the
+// name of its machine's node.
+func (s *Service) checkDestination(node, path string) error {
+	if path == "" || node != s.config.Name || !poddata.Within(s.own.Location, path) {
+		return nil
+	}
+	return fmt.Errorf("%s contains the backup destination %s: include the subdirectories separately", hostpaths.Title(node, path), s.own.Location)
+}
+
 func undecided(view state.View, use hostpaths.Use) volume {
 	v := newHostPath(use.Node, use.Path)
 	v.skipped = backupv1.VolumeState_VOLUME_STATE_UNPROTECTED
@@ -125,7 +160,9 @@ func (s *Service) SetHostPathPolicy(ctx context.Context, r *backupv1.SetHostPath
 	policy := hostpaths.Policy{Node: r.GetNode(), Path: path, Include: r.GetPolicy() == backupv1.HostPathPolicy_HOST_PATH_POLICY_INCLUDE}
 	operation := policy.Put()
 	switch r.GetPolicy() {
-	case backupv1.HostPathPolicy_HOST_PATH_POLICY_INCLUDE, backupv1.HostPathPolicy_HOST_PATH_POLICY_EXCLUDE:
+	case backupv1.HostPathPolicy_HOST_PATH_POLICY_INCLUDE:
+		err = cmp.Or(checkPolicy(view, policy), s.checkDestination(policy.Node, path))
+	case backupv1.HostPathPolicy_HOST_PATH_POLICY_EXCLUDE:
 		err = checkPolicy(view, policy)
 	case backupv1.HostPathPolicy_HOST_PATH_POLICY_NONE:
 		operation = policy.Remove()

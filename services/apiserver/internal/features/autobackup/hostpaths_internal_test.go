@@ -24,6 +24,7 @@ const (
 func (w *volumeWorld) addHostPod(paths ...string) {
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "p"}, Spec: corev1.PodSpec{NodeName: "n", Containers: make([]corev1.Container, 1)}}
 	pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "a"}}}}
+	pod.Spec.Containers[0].VolumeMounts = make([]corev1.VolumeMount, 1)
 	for _, path := range paths {
 		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: path, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path}}})
 		pod.Spec.Containers[0].VolumeMounts = append(pod.Spec.Containers[0].VolumeMounts, corev1.VolumeMount{Name: path})
@@ -103,5 +104,39 @@ func TestHostPathPoliciesNeedTheirLevel(t *testing.T) {
 		if err := w.setPolicy(s, "n", "/srv", include); err == nil || !strings.Contains(err.Error(), "level 5") {
 			t.Errorf("got %v", err)
 		}
+	})
+}
+
+func TestDirectoryOfAPersistentVolumeIsAHostPath(t *testing.T) {
+	inVolumeWorld(t, 5, func(t *testing.T, w *volumeWorld) {
+		w.addNode("n", nodefeatures.Level5, nodefeatures.VolumeData)
+		w.addVolume("a", "n", func(pv *corev1.PersistentVolume) {
+			pv.Spec.PersistentVolumeSource = corev1.PersistentVolumeSource{Local: &corev1.LocalVolumeSource{Path: "/srv/db"}}
+		})
+		w.addHostPod("/srv/wal")
+		s, _ := w.start("s1", t.TempDir(), 0, true)
+		must(0, w.setPolicy(s, "n", "/srv/wal", include))
+		w.expect(s, "a=UNPROTECTED")
+		must(0, w.setPolicy(s, "n", "/srv/db", include))
+		w.now(s)
+		w.expect(s, "a=EXCLUDED")
+		if len(w.groups) != 1 {
+			t.Errorf("the directories of one pod are in the groups %v", w.groups)
+		}
+	})
+}
+
+func TestBackupsDoNotContainTheirDestination(t *testing.T) {
+	inVolumeWorld(t, 5, func(t *testing.T, w *volumeWorld) {
+		w.addNode("s1", nodefeatures.Level5, nodefeatures.VolumeData)
+		dir := t.TempDir()
+		w.mount = dir
+		s, _ := w.start("s1", t.TempDir(), 0, false)
+		if w.setPolicy(s, "s1", dir, include) == nil {
+			t.Error("the destination was included")
+		}
+		must(s.apply(t.Context(), hostpaths.Policy{Node: "s1", Path: dir, Include: true}.Put()))
+		w.now(s)
+		w.expectHostPaths(s, "s1:"+dir+"=FAILED[]")
 	})
 }

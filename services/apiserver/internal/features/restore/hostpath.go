@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -25,7 +27,10 @@ import (
 // savedPath is a host path in one backup.
 type savedPath struct {
 	file string
+	// data is the record of the included directory, with the size of the requested part.
 	data backup.Volume
+	// subdirectory is the requested part, or "" for the whole directory.
+	subdirectory string
 }
 
 // RestoreHostPath implements RestoreService.
@@ -63,17 +68,17 @@ func (s *Service) restoreHostPath(ctx context.Context, r *volumev1.RestoreHostPa
 	if err := send(&report{Subject: saved.file, State: selected, Taken: timestamppb.New(saved.data.Taken)}); err != nil {
 		return err
 	}
-	return s.sendHostPath(ctx, saved.data, node, target, send)
+	return s.sendHostPath(ctx, saved, node, target, send)
 }
 
-func (s *Service) sendHostPath(ctx context.Context, data backup.Volume, node *corev1.Node, target string, send func(*report) error) error {
-	title := hostpaths.Title(node.Name, target)
+func (s *Service) sendHostPath(ctx context.Context, saved savedPath, node *corev1.Node, target string, send func(*report) error) error {
+	data, title := saved.data, hostpaths.Title(node.Name, target)
 	progress := func(state volumev1.RestoreNamespaceResponse_State, bytes int64) error {
 		return send(&report{Subject: title, State: state, Taken: timestamppb.New(data.Taken), Bytes: bytes, TotalBytes: data.Size})
 	}
 	destinations, unread := s.destinations()
 	err := withSnapshot(ctx, destinations, data, func(repository *restic.Repository, id restic.ID) error {
-		volume := remote.Volume{Handle: data.Handle, HostPath: target, Repository: repository, Snapshot: id}
+		volume := remote.Volume{Handle: data.Handle, HostPath: target, Repository: repository, Snapshot: id, Subdirectory: saved.subdirectory}
 		// If the caller is gone, ctx ends.
 		return s.config.Nodes.Restore(ctx, node, volume, data.Size, func(p restic.Progress) { _ = progress(restoring, p.Bytes) })
 	})
@@ -111,13 +116,17 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 			return found, status.Errorf(codes.FailedPrecondition, "%v; choose another backup with --from", err)
 		}
 		data, err := selectHostPath(backup.Volumes(view, summary.Server), cmp.Or(r.GetNode(), found.data.Node), path)
-		switch {
-		case err != nil:
+		if err != nil {
 			return found, err
-		case data.Size > 0:
-			return savedPath{file.Name, data}, nil
-		case data.Snapshot != "" && found.file == "":
-			found = savedPath{file.Name, data}
+		}
+		switch saved, err := s.partOf(ctx, file.Name, data, path); {
+		case errors.Is(err, restic.ErrNoDirectory):
+		case err != nil:
+			return found, status.Errorf(codes.FailedPrecondition, "%s: %s; choose another backup with --from", file.Name, oneLine(err))
+		case saved.data.Size > 0:
+			return saved, nil
+		case found.file == "":
+			found = saved
 		}
 	}
 	if found.file == "" {
@@ -126,17 +135,41 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 	return found, nil
 }
 
-// selectHostPath returns the record of a path, which is zero if there is none. An empty node selects any single node.
+// partOf returns what the record of an included directory has of a path in that directory.
+func (s *Service) partOf(ctx context.Context, file string, data backup.Volume, path string) (savedPath, error) {
+	saved := savedPath{file: file, data: data}
+	if data.Snapshot == "" {
+		return saved, restic.ErrNoDirectory
+	}
+	if path == data.HostPath {
+		return saved, nil
+	}
+	saved.subdirectory = strings.TrimPrefix(path, data.HostPath+"/")
+	destinations, unread := s.destinations()
+	err := withSnapshot(ctx, destinations, data, func(repository *restic.Repository, id restic.ID) (err error) {
+		saved.data.Size, err = repository.SubtreeSize(ctx, id, saved.subdirectory)
+		return err
+	})
+	if err != nil {
+		return saved, errors.Join(err, unread)
+	}
+	return saved, nil
+}
+
+// selectHostPath returns the newest record that contains a path, which is zero if there is none. An empty node selects
+// any single node.
 func selectHostPath(records map[string]backup.Volume, node, path string) (selected backup.Volume, err error) {
 	for _, v := range records {
-		if v.HostPath != path || node != "" && v.Node != node {
+		if v.HostPath == "" || !poddata.Within(path, v.HostPath) || node != "" && v.Node != node {
 			continue
 		}
-		if selected.Node != "" {
+		if selected.Node != "" && selected.Node != v.Node {
 			return selected, status.Errorf(codes.FailedPrecondition, "the backup has %s of several nodes, such as %s and %s: choose one with --node",
 				path, selected.Node, v.Node)
 		}
-		selected = v
+		if !v.Taken.Before(selected.Taken) {
+			selected = v
+		}
 	}
 	return selected, nil
 }

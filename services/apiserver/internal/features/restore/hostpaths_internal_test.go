@@ -103,7 +103,9 @@ func TestHostPathOfSeveralNodesNeedsAChoice(t *testing.T) {
 	if _, err := selectHostPath(records, "", "/srv"); err == nil {
 		t.Error("one of two nodes was chosen")
 	}
-	if v, err := selectHostPath(records, "b", "/srv"); err != nil || v.Node != "b" {
-		t.Errorf("selected %+v: %v", v, err)
+	for path, want := range map[string]string{"/srv": "b", "/srv/db": "b", "/srv2": ""} {
+		if v, err := selectHostPath(records, "b", path); err != nil || v.Node != want {
+			t.Errorf("%s: selected %+v: %v", path, v, err)
+		}
 	}
 }

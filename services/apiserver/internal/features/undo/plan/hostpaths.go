@@ -81,11 +81,15 @@ func (p *planner) missingHostData(o *Object, spec *corev1.PodSpec) string {
 			continue
 		}
 		volume := p.peek(Key{Kind: volumeKind, Name: text(p.byKey[key], "spec", "volumeName")})
-		if volume == nil || field(volume, "spec", "hostPath") == nil {
+		if volume == nil {
 			continue
 		}
 		pv := typed[corev1.PersistentVolume](volume)
-		if missing := p.backup.MissingHostData(spec, pv.Spec.NodeAffinity, pv.Spec.HostPath.Path); missing != "" {
+		dir := poddata.DirectoryOf(pv)
+		if dir == "" {
+			continue
+		}
+		if missing := p.backup.MissingHostData(spec, pv.Spec.NodeAffinity, dir); missing != "" {
 			return missing
 		}
 	}

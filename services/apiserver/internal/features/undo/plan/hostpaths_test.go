@@ -56,7 +56,11 @@ func TestNothingStartsOnAMissingHostPath(t *testing.T) {
 	}
 	db := mounting("Deployment/db", "replicas: 1", hostDir)
 	retained := object("PersistentVolume/v", "spec: {persistentVolumeReclaimPolicy: Retain, "+hostDir+"}")
+	static := object("PersistentVolume/v", "spec: {persistentVolumeReclaimPolicy: Retain, local: {path: /srv/db/}}")
 	runRestores(t, map[string]restoreScenario{
+		"static local volume": {Restore: lacking("/srv/db", database(1, ""), bound("v")), live: objects{static}, fails: true,
+			want: lines("update persistentvolume/v…", "create "+claim0, "create statefulset/db", note("It is bound"),
+				"note statefulset/db: Restored with 0 replicas, because it is gone.…")},
 		"present": {Restore: lacking("/other", db), want: lines("create deployment/db")},
 		"missing": {Restore: lacking("/srv/db", db), fails: true,
 			want: lines("create deployment/db", "note deployment/db: Restored with 0 replicas, because it is gone.…")},
