@@ -179,6 +179,11 @@ func (c *cluster) copies(namespace, handle string) writes {
 		c.read(namespace, "*", ".diverged", handle+"-*")
 }
 
+// trashed returns the writes in the trash of a node, or of all nodes for "*".
+func (c *cluster) trashed(namespace, node string) writes {
+	return c.read(namespace, node, ".trash", "*", "data")
+}
+
 // backUp takes a backup, which fails in part while a volume is lost, and records the volumes that it protects.
 func (c *cluster) backUp() {
 	_, failure := c.admin("backup", "now")
@@ -223,7 +228,13 @@ func (c *cluster) failNode(node string, emptyDisk bool) {
 	c.must(c.Dev(c.t.Context(), "kill", node))
 	c.each(func(s *sequence) {
 		s.logf("%s loses power; its disk is lost: %t", node, emptyDisk)
-		s.err = s.checkCopies(s.copies(s.namespace, "*"))
+		s.err = s.checkDisks()
+		for handle, v := range s.volumes {
+			if emptyDisk && v.deleted {
+				onlyInTrash := s.trashed(s.namespace, node) &^ s.copies(s.namespace, handle)
+				v.data &^= onlyInTrash
+			}
+		}
 	})
 	if emptyDisk {
 		dead := filepath.Join(c.t.TempDir(), "disk")

@@ -1,7 +1,7 @@
 // Package sequences runs random sequences of an administrator's steps against a cluster of real processes, and
 // checks two invariants after each step:
 //
-//  1. The last good copy of a write is never deleted without the user's consent.
+//  1. The last good copy of a write is never deleted, not even with its PVC or namespace.
 //  2. A command that reports success leaves the data that it named.
 //
 // Each sequence has a namespace with a StatefulSet and one PVC, with or without a standby and the reclaim policy
@@ -12,14 +12,16 @@
 // that was set aside, or a backup that Muster reported as protecting the volume. The test reads the nodes' disks, and
 // checks backups by restoring them. Captures and unfinished transfers are not good copies.
 //
-// The user consents to the deletion of a volume's data only if all of these are true:
+// The trash expires, so it is a good copy only of a volume that the user has deleted, which means that all
+// of these are true:
 //
 //   - The user has not chosen the reclaim policy Retain, in the StorageClass or on the PersistentVolume.
-//   - The user has deleted the PVC or its namespace. Deleting only the PersistentVolume is not consent.
+//   - The user has deleted the PVC or its namespace. Deleting only the PersistentVolume does not count.
 //   - No pod used the PVC then, or the user has since removed that pod with kubectl.
 //   - The primary still had the data. Otherwise the user may not know that the standby has the only copy.
 //
-// No muster command is consent, not even with --yes. The writes that only a lost disk had are no longer expected.
+// No muster command counts as a deletion, not even with --yes, and no step purges the trash. The writes that only a lost
+// disk had are no longer expected.
 //
 // A backup names the volumes that it lists as protected. A move or a promotion names a node and the volume's data, and a
 // restore names the data with the time that it prints. The next pod must find that data. Commands may fail, but even then

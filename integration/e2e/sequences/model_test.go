@@ -22,9 +22,11 @@ func (w writes) String() string {
 	return fmt.Sprint(numbers)
 }
 
-// volume is data that the user has not given up.
+// volume is data that must stay recoverable.
 type volume struct {
 	data writes
+	// deleted is true from the user's deletion until a pod uses the volume again. The trash may then have the only copy.
+	deleted bool
 	// retained is true if the user has set the reclaim policy Retain on the PersistentVolume.
 	retained bool
 	// lostOn is the primary's node, from the loss of its disk until a promotion.
@@ -61,7 +63,7 @@ type model struct {
 func (m *model) release(handle string) {
 	m.promises = nil
 	if v := m.volumes[handle]; v != nil && !m.retain && !v.retained && v.lostOn == "" {
-		delete(m.volumes, handle)
+		v.deleted = true
 	}
 }
 
@@ -86,14 +88,18 @@ func (m *model) snapshotAt(taken time.Time) (snapshot, bool) {
 }
 
 // checkCopies checks the first invariant.
-func (m *model) checkCopies(onDisks writes) error {
+func (m *model) checkCopies(onDisks, inTrash writes) error {
 	good := onDisks
 	for _, s := range m.snapshots {
 		good |= s.data
 	}
 	for handle, v := range m.volumes {
-		if missing := v.data &^ good; missing != 0 {
-			return fmt.Errorf("the last good copy of the writes %v in %s was deleted without consent", missing, handle)
+		missing := v.data &^ good
+		if v.deleted {
+			missing &^= inTrash
+		}
+		if missing != 0 {
+			return fmt.Errorf("the last good copy of the writes %v in %s was deleted", missing, handle)
 		}
 	}
 	return nil
@@ -113,6 +119,7 @@ func (m *model) checkPod(handle string, found writes) error {
 	if v.data&^found != 0 {
 		return fmt.Errorf("the pod finds the writes %v in %s, which had %v", found, handle, v.data)
 	}
+	v.deleted = false
 	v.data, m.volumes[handle], m.promises = found, v, nil
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
@@ -65,6 +66,14 @@ func (o objects) running() bool {
 }
 
 func (o objects) terminating() bool { return o.claim != nil && o.claim.DeletionTimestamp != nil }
+
+func (o objects) awaitsTrash() bool {
+	if o.pv == nil {
+		return false
+	}
+	source, _ := localvolume.SourceOf(o.pv)
+	return source.Trash != ""
+}
 
 // current returns the PVC's volume, or nil if the PVC has none that a pod has used.
 func (s *sequence) current() *volume { return s.volumes[s.now.handle()] }
@@ -147,6 +156,8 @@ func (s *sequence) settle() error {
 			return errors.New("the pod does not stop")
 		case o.terminating() && !o.running():
 			return errors.New("the PVC is still being deleted")
+		case o.awaitsTrash():
+			return errors.New("the volume does not get its data from the trash")
 		case o.replicas > 0 && (o.pod == nil || !blocked && !o.running()):
 			return errors.New("the pod does not start")
 		case o.running() && (blocked || o.pv == nil):
@@ -181,14 +192,22 @@ func parseWrites(text string) (found writes) {
 	return found
 }
 
+// checkDisks checks the first invariant. The second look finds a directory that was renamed during the first.
+func (s *sequence) checkDisks() error {
+	var onDisks, inTrash writes
+	for range 2 {
+		onDisks |= s.copies(s.namespace, "*")
+		inTrash |= s.trashed(s.namespace, "*")
+	}
+	return s.checkCopies(onDisks, inTrash)
+}
+
 // check checks both invariants.
 func (s *sequence) check() error {
 	if err := s.settle(); err != nil {
 		return err
 	}
-	onDisks := s.copies(s.namespace, "*")
-	onDisks |= s.copies(s.namespace, "*") // The second look finds a directory that was renamed during the first.
-	if err := s.checkCopies(onDisks); err != nil || !s.now.running() {
+	if err := s.checkDisks(); err != nil || !s.now.running() {
 		return err
 	}
 	out, err := s.shell("find /data -type f -exec cat {} +")
