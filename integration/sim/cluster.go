@@ -46,6 +46,8 @@ type Cluster struct {
 	Nodes   []*Node
 	// Client is an administrator's.
 	Client *sdk.Client
+	// KeepWorkloads skips the deletion of all workloads when the test ends, and the check for leftovers.
+	KeepWorkloads bool
 
 	t         *testing.T
 	writers   []*Writers
@@ -110,7 +112,7 @@ func start(t *testing.T, servers, nodes int, roles bool, level uint32, link memn
 	c.log = slog.New(messageCounter{logger(t).Handler(), &c.messages})
 	c.Net.SetLink(link)
 	for i := range servers {
-		s := &Server{Name: fmt.Sprintf("server%d", i+1), Host: fmt.Sprintf("10.1.0.%d", i+1), Level: level, cluster: c, dir: dataDir(t)}
+		s := &Server{Name: fmt.Sprintf("server%d", i+1), Host: fmt.Sprintf("10.1.0.%d", i+1), Level: level, cluster: c, dir: DataDir(t)}
 		c.Servers = append(c.Servers, s)
 	}
 	for i := range nodes {
@@ -138,7 +140,7 @@ func (c *Cluster) close() {
 	for _, w := range c.writers {
 		w.Stop()
 	}
-	if c.roles && !c.t.Failed() {
+	if c.roles && !c.KeepWorkloads && !c.t.Failed() {
 		c.drain()
 	}
 	for _, n := range c.Nodes {
@@ -162,10 +164,9 @@ func logger(t *testing.T) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// dataDir is a directory for a server's log: in memory where there is room, as
-// it is not a disk's fsync that is simulated.
-func dataDir(t *testing.T) string {
-	const memory, room = "/dev/shm", 1 << 30
+// DataDir returns a temporary directory. It is in memory if there is enough free space, which avoids the cost of fsync.
+func DataDir(t *testing.T) string {
+	const memory, room = "/dev/shm", 2 << 30
 	var fs unix.Statfs_t
 	if unix.Statfs(memory, &fs) != nil || int64(fs.Bavail)*fs.Bsize < room {
 		return t.TempDir()

@@ -19,7 +19,7 @@ const RaiseLevelAfter = time.Minute
 // AddReader starts a further server that never votes, and waits until it serves.
 func (c *Cluster) AddReader(number int) *Server {
 	c.t.Helper()
-	s := &Server{Name: fmt.Sprintf("server%d", number), Host: fmt.Sprintf("10.1.0.%d", number), nonVoter: true, cluster: c, dir: dataDir(c.t)}
+	s := &Server{Name: fmt.Sprintf("server%d", number), Host: fmt.Sprintf("10.1.0.%d", number), nonVoter: true, cluster: c, dir: DataDir(c.t)}
 	c.Servers = append(c.Servers, s)
 	s.Start()
 	s.WaitReady()

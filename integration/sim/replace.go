@@ -16,7 +16,7 @@ import (
 // serves. Its number is one that no server had.
 func (c *Cluster) AddServer(number int) *Server {
 	c.t.Helper()
-	s := &Server{Name: fmt.Sprintf("server%d", number), Host: fmt.Sprintf("10.1.0.%d", number), cluster: c, dir: dataDir(c.t)}
+	s := &Server{Name: fmt.Sprintf("server%d", number), Host: fmt.Sprintf("10.1.0.%d", number), cluster: c, dir: DataDir(c.t)}
 	c.Servers = append(c.Servers, s)
 	s.Start()
 	s.WaitReady()

@@ -27,6 +27,8 @@ type Server struct {
 	History apiserver.HistoryConfig
 	// API, if not nil, responds to the controller manager's HTTP requests, such as those for an ingress proxy's counts.
 	API http.RoundTripper
+	// Configure, if not nil, changes the configuration of the next API server.
+	Configure func(*apiserver.Config)
 
 	cluster  *Cluster
 	dir      string
@@ -50,7 +52,7 @@ func (s *Server) Start() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	s.api, err = apiserver.New(apiserver.Config{
+	config := apiserver.Config{
 		Name: s.Name, DataDir: s.dir, AdvertiseAddress: s.Host, ClusterID: "sim",
 		RESTListener: s.listen("6443"), GRPCListener: s.listen("6442"), RaftListener: s.listen("6444"), DashboardListener: s.listen("6441"),
 		Authority: c.authority, KeyPair: pair, ServiceAccountKeyPEM: c.accounts, Bootstrap: s.Name == "server1",
@@ -58,7 +60,11 @@ func (s *Server) Start() {
 		Level: s.Level, RaiseLevelAfter: RaiseLevelAfter, History: s.History,
 		GossipKey: gossipKey, GossipListen: s.Host + ":7946", GossipSeeds: c.gossipAddresses(), GossipTransport: transport,
 		Dial: c.Net.Dialer(s.Host), CustomMetrics: true, Logger: c.log.With("server", s.Name),
-	})
+	}
+	if s.Configure != nil {
+		s.Configure(&config)
+	}
+	s.api, err = apiserver.New(config)
 	if err != nil {
 		_ = transport.Shutdown() // else the bubble's end would hide the reason
 		c.t.Fatalf("start %s: %v", s.Name, err)

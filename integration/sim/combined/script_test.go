@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+
+	"github.com/musterhq/muster/integration/sim"
 )
 
 // script is a workload and what happens to it. Its text form is "deployment canary quota: apply crash, wait 20, scale 5".
@@ -17,13 +19,7 @@ type script struct {
 
 func parse(text string) script {
 	features, steps, _ := strings.Cut(text, ":")
-	s := script{features: strings.Fields(features)}
-	for step := range strings.SplitSeq(steps, ",") {
-		if step = strings.TrimSpace(step); step != "" {
-			s.steps = append(s.steps, step)
-		}
-	}
-	return s
+	return script{strings.Fields(features), sim.Steps(steps)}
 }
 
 func (s script) String() string {
@@ -143,19 +139,9 @@ func generateFeatures(r *rand.Rand) []string {
 
 // shrink removes steps and features for as long as the script still fails.
 func shrink(s script, fails func(script) bool) script {
-	for size := max(1, len(s.steps)/2); size > 0; size /= 2 {
-		for end := len(s.steps); end >= size; end -= size {
-			if shorter := (script{s.features, without(s.steps, end-size, end)}); fails(shorter) {
-				s = shorter
-			}
-		}
-	}
-	for i := len(s.features) - 1; i > 0; i-- {
-		if simpler := (script{without(s.features, i, i+1), s.steps}); fails(simpler) {
-			s = simpler
-		}
-	}
+	s.steps = sim.Shrink(s.steps, func(steps []string) bool { return fails(script{s.features, steps}) })
+	kind := s.features[:1]
+	others := sim.Shrink(s.features[1:], func(others []string) bool { return fails(script{slices.Concat(kind, others), s.steps}) })
+	s.features = slices.Concat(kind, others)
 	return s
 }
-
-func without(list []string, from, to int) []string { return slices.Concat(list[:from], list[to:]) }

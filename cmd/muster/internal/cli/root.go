@@ -110,6 +110,17 @@ Find out what is wrong in a cluster:
 	return root
 }
 
+// Subtree returns a tree with only the command apply, backup, compose, undo or volume, and without shell completion.
+// It is for tests that run thousands of commands in one process.
+func Subtree(name string) *cobra.Command {
+	constructors := map[string]func() *cobra.Command{
+		"apply": newApply, "backup": newBackup, "compose": newCompose, "undo": newUndo, "volume": newVolume,
+	}
+	root := &cobra.Command{Use: "muster", SilenceUsage: true, SilenceErrors: true}
+	root.AddCommand(constructors[name]())
+	return root
+}
+
 // withDefault returns a group that runs one of its subcommands if none is given.
 func withDefault(newDefault func() *cobra.Command, group *cobra.Command) *cobra.Command {
 	c := newDefault()

@@ -47,6 +47,12 @@ test('never runs two pods on one volume', () => {
   })
 })
 
+test('creates the objects that the random test of stateful applications deploys', async () => {
+  const objects = manifests(form({ image: 'db:1', port: '5432', volume: '/var/lib/db/data' }), false)
+  const documents = objects.map((o) => `---\n${JSON.stringify(o, null, 2)}\n`).join('')
+  await expect(documents).toMatchFileSnapshot('../../../../integration/sim/stateful/testdata/form.yaml')
+})
+
 test('passes environment values literally', () => {
   expect(object({ env: '# note\nA=b=$$c' }, 'Deployment')).toHaveProperty('spec.template.spec.containers.0.env', [
     { name: 'A', value: 'b=$$$$c' },

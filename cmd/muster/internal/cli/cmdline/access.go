@@ -1,6 +1,7 @@
 package cmdline
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -39,8 +40,21 @@ func AccessFlagsOf(c *cobra.Command) AccessFlags {
 	return AccessFlags{Kubeconfig: kubeconfig, Context: context, command: c}
 }
 
+type accessKey struct{}
+
+// WithAccess returns a context whose commands use access in place of a kubeconfig. No file can describe the network of
+// a simulated cluster.
+func WithAccess(ctx context.Context, access kubeconfig.Access) context.Context {
+	return context.WithValue(ctx, accessKey{}, access)
+}
+
 // Load reads the selected kubeconfig.
 func (f *AccessFlags) Load() (kubeconfig.Access, error) {
+	if f.command != nil && f.command.Context() != nil {
+		if access, ok := f.command.Context().Value(accessKey{}).(kubeconfig.Access); ok {
+			return access, nil
+		}
+	}
 	if f.AllowTokens {
 		return kubeconfig.LoadUser(f.Kubeconfig, f.Context)
 	}
