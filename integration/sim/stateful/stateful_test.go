@@ -108,7 +108,7 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Log(reached)
 	if len(all) >= 2000 {
-		reached.check(t)
+		reached.check(t, "crash task") // A random step rarely meets a running task. TestScripts covers this step.
 	}
 }
 
@@ -138,12 +138,12 @@ func (c coverage) add(result outcome) {
 	}
 }
 
-func (c coverage) check(t *testing.T) {
+func (c coverage) check(t *testing.T, except ...string) {
 	kinds := slices.Concat(clients, slices.Collect(maps.Keys(faults)), []string{taskFinished, longOutage, readFromTrash})
 	for _, a := range actions {
 		kinds = append(kinds, a.steps()...)
 	}
-	for _, kind := range kinds {
+	for _, kind := range without(kinds, except) {
 		if c[kind] == 0 {
 			t.Errorf("%q never took effect", kind)
 		}
