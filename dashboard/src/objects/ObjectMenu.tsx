@@ -15,10 +15,12 @@ import { toast } from '../ui/Toasts'
 
 /** What is lost with an object, for the resources whose deletion must be confirmed by typing the name. */
 const losses: Record<string, string> = {
-  namespaces: 'Every object in the namespace is deleted too. Undo cannot restore the data of its volumes.',
+  namespaces:
+    'Every object in the namespace is deleted too. Undo can restore the data of a deleted volume only while a node keeps it in the trash.',
   persistentvolumeclaims:
-    "Unless the volume's reclaim policy is Retain, its data and its standby are deleted permanently when no pod uses it. Check its snapshots and backups first.",
-  persistentvolumes: "Unless the volume's reclaim policy is Retain, its data is deleted permanently.",
+    "Unless the volume's reclaim policy is Retain, its data and its standby are deleted when no pod uses it. Only local volumes have a trash. Check its snapshots and backups first.",
+  persistentvolumes:
+    "Unless the volume's reclaim policy is Retain, its data is deleted. Only local volumes have a trash.",
   secrets: 'Undo cannot restore a Secret, because the history does not keep its values.',
   nodes: "The node's pods are deleted without regard for disruption budgets. Drain the node first.",
   'customresourcedefinitions.apiextensions.k8s.io': 'Every object of this kind is deleted too, in all namespaces.',
