@@ -52,6 +52,7 @@ var scripts = map[string][]string{
 		"form: evict db, update db, undo db, delete-pvc undo, delete-pvc trash, delete-pvc backup, import nothing, import purge",
 		"recreate host-path task: recreate db, delete-workload task, undo-restart task, force-delete task, recreate task, crash task",
 		"no-surge above task: restart db, delete-workload db, stop task, delete-pvc nothing, delete-pvc purge",
+		"compose global-task: down nothing, up, restart task",
 		"statefulset: force-delete db, delete-namespace trash, delete-namespace nothing, delete-namespace purge",
 	},
 	"kill-agent 1 3, restart-agent 1 3, partition 1 400, wait 20, power-off 1 30, wait 20, fill-disk 1 20, wait 60, " +

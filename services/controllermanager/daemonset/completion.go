@@ -4,16 +4,19 @@ import (
 	"maps"
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/completion"
+	"github.com/musterhq/muster/services/controllermanager/internal/history"
 )
 
 // crowdedRecord is the length from which a record drops removed nodes. Until then, a node can rejoin with its data.
 const crowdedRecord = 500
 
-// finishedWork returns the set's record, updated with the pods of its template.
-func finishedWork(o Observed) completion.Record {
+// finishedWork returns the set's record, updated with the pods of its template. After a restart, old revisions have
+// such pods too.
+func finishedWork(o Observed, old []*appsv1.ControllerRevision) completion.Record {
 	record := completion.Of(o.Set)
 	if !completion.Applies(&o.Set.Spec.Template.ObjectMeta) {
 		return record
@@ -22,10 +25,19 @@ func finishedWork(o Observed) completion.Record {
 	for _, node := range o.Nodes {
 		byNode[node.Name] = nil
 	}
+	hash := completion.Hash(&o.Set.Spec.Template)
+	sameWork := map[string]bool{}
+	for _, revision := range old {
+		template, err := history.Template(revision)
+		sameWork[revision.Labels[hashLabel]] = err == nil && completion.Hash(template) == hash
+	}
 	d := decision{Observed: o}
 	for _, pod := range o.Pods {
+		if !d.updated(pod) && !sameWork[pod.Labels[hashLabel]] {
+			continue
+		}
 		// A pending creation has no UID, and lacks the status that it inherits.
-		if pods, exists := byNode[nodeOf(pod)]; exists && pod.UID != "" && d.updated(pod) {
+		if pods, exists := byNode[nodeOf(pod)]; exists && pod.UID != "" {
 			byNode[nodeOf(pod)] = append(pods, pod)
 		}
 	}
@@ -35,7 +47,6 @@ func finishedWork(o Observed) completion.Record {
 			return !exists
 		})
 	}
-	hash := completion.Hash(&o.Set.Spec.Template)
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
 		record = record.Observe(hash, node, 1, byNode[node])
 	}

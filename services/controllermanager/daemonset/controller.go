@@ -144,7 +144,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if err != nil {
 		return controller.Result{}, err
 	}
-	set, retry, err := podcontrol.RecordCompletion(ctx, c.client, set, finishedWork(o))
+	set, retry, err := podcontrol.RecordCompletion(ctx, c.client, set, finishedWork(o, past.Old))
 	if err != nil {
 		return controller.Result{}, err
 	}
