@@ -172,3 +172,13 @@ func TestEmptyDirectoryDoesNotHideTheFilesOfATrial(t *testing.T) {
 		})
 	}
 }
+
+func TestUpReportsDockersAnonymousVolumes(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		for name, warns := range map[string]bool{strings.Repeat("ab", 32): true, "shop_data": false} {
+			c.fakeDocker(`"Type": "volume", "Destination": "/data", "Name": "` + name + `"`)
+			c.must(c.up("services: {db: {image: runs}}", options{DryRun: true}))
+			c.says("docker cp --archive shop-db-1:/data/.", warns)
+		}
+	})
+}

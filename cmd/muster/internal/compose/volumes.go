@@ -99,6 +99,7 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 				"`muster volume import %[1]s DIRECTORY -n %[2]s --size 10Gi`, or remove external: true", v.Claim, d.Namespace))
 		}
 	}
+	d.warnOfAnonymous(ctx)
 	if len(undecided) > 0 {
 		errs = append(append(errs, undecided...), fmt.Errorf("to copy the data, stop the containers that use it, and run:\n"+
 			"  %s --docker-volumes %s\n"+
@@ -107,6 +108,18 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 		d.warnOfUnimported(local)
 	}
 	return errors.Join(errs...)
+}
+
+// warnOfAnonymous reports Docker's data that no import copies, until the project is deployed. An anonymous volume can
+// hide the part of a named volume where a database has its files.
+func (d *deployment) warnOfAnonymous(ctx context.Context) {
+	if d.DockerVolumes == IgnoreVolumes || len(d.deployed(d.before)) > 0 {
+		return
+	}
+	for _, v := range builder.AnonymousVolumes(ctx, d.Project) {
+		d.warn("container %s keeps %s in an anonymous volume, which is not copied: to keep its data, mount a named volume at that path, "+
+			"and run `%s cp --archive %[1]s:%[2]s/. - | muster volume import VOLUME - -n %[4]s`", v.Container, v.Path, v.Tool, d.Namespace)
+	}
 }
 
 func (d *deployment) warnOfUnimported(local map[string]builder.Tool) {

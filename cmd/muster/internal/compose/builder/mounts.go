@@ -31,8 +31,8 @@ func WritableMounts(ctx context.Context) (mounts []Mount, err error) {
 type container struct {
 	Name   string
 	Mounts []struct {
-		Type, Name, Source string
-		RW                 bool
+		Type, Name, Source, Destination string
+		RW                              bool
 	}
 }
 
