@@ -121,6 +121,9 @@ func DirectoryOf(pv *corev1.PersistentVolume) (dir string) {
 
 // IsSystem reports whether a clean host path belongs to the operating system or to the node.
 func IsSystem(file string) bool {
+	if Within(file, "/run/media") { // udisks mounts disks there.
+		return false
+	}
 	return listed(interfaces, file) || listed(nodeFiles, file) || listed(systemFiles, file)
 }
 

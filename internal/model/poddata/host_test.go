@@ -30,6 +30,7 @@ func TestHostData(t *testing.T) {
 		written, data string
 	}{
 		{mounts: "/srv/db/ /srv/db /media:ro", written: "/srv/db /srv/db", data: "/srv/db"},
+		{mounts: "/run/media/me/disk", written: "/run/media/me/disk", data: "/run/media/me/disk"},
 		{mounts: "/var:lib/app", written: "/var/lib/app", data: "/var/lib/app"},
 		{mounts: "/dev/dri /proc /sys/fs/cgroup /etc/localtime /var/run/docker.sock"},
 		{mounts: "/ /dev/sdb /run/app /var/log", written: "/ /dev/sdb /run/app /var/log"},
