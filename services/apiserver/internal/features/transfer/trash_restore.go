@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
@@ -220,6 +221,9 @@ func (r *restorer) checkReplaceable(ctx context.Context, existing *claim) error 
 	}
 	pods, err := list(ctx, r.Service, &corev1.Pod{}, existing.Namespace, "")
 	for _, pod := range pods {
+		if pod.Spec.NodeName == "" && podstate.Terminal(pod) { // It stands in for finished work, and does not hold the PVC.
+			continue
+		}
 		if pod.DeletionTimestamp == nil && slices.Contains(volumebinding.ClaimNames(pod), name) {
 			return rejection("pod %s uses PVC %s: scale its workload to zero first, or delete the pod if it has finished", pod.Name, name)
 		}
