@@ -32,7 +32,7 @@ func expectSeeds(t *testing.T, c *sim.Cluster, after string, completed, ran int)
 		if len(pod.Status.ContainerStatuses) == 0 || pod.Status.ContainerStatuses[0].State.Terminated == nil {
 			t.Fatalf("after %s, pod %s has not completed: %v", after, pod.Name, pod.Status)
 		}
-		if !pod.Status.ContainerStatuses[0].State.Terminated.StartedAt.IsZero() {
+		if pod.Status.ContainerStatuses[0].State.Terminated.ContainerID != "" {
 			started++
 		}
 	}
@@ -112,7 +112,7 @@ func TestFinishedContainerOfARunningPodDoesNotRunAgain(t *testing.T) {
 		}
 		status := must(c.Pods(t.Context(), "seed"))[0].Status
 		for _, other := range slices.Concat(status.InitContainerStatuses, status.ContainerStatuses[1:]) {
-			if exit := other.State.Terminated; other.State.Running == nil && (exit == nil || exit.StartedAt.IsZero()) {
+			if exit := other.State.Terminated; other.State.Running == nil && (exit == nil || exit.ContainerID == "") {
 				t.Errorf("container %s did not start: %v", other.Name, other.State)
 			}
 		}

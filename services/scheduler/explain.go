@@ -95,6 +95,8 @@ func (s *Scheduler) summary(pod *corev1.Pod, res core.Result) string {
 	switch {
 	case pod.Spec.NodeName != "":
 		return "Successfully assigned " + pod.Namespace + "/" + pod.Name + " to " + pod.Spec.NodeName
+	case podstate.Terminal(pod):
+		return strings.TrimSpace("The pod has terminated, so it needs no node. " + pod.Status.Message)
 	case len(pod.Spec.SchedulingGates) > 0:
 		return gates(pod)
 	case pod.Spec.SchedulerName != "" && pod.Spec.SchedulerName != name:

@@ -85,6 +85,19 @@ func TestAdviceOfWaitingPods(t *testing.T) {
 }
 
 // The test cluster grants users nothing.
+func TestExplainOfACompletedPodWithoutANode(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		create(f, node("a", "4"))
+		create(f, pod("p", "1"))
+		updateStatus(f, "default", "p", func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded })
+		s, _ := f.start("s")
+		resp, err := s.Explain(f.Context(), &schedulerv1.ExplainRequest{Namespace: "default", Name: "p"})
+		if resp.GetMessage() != "The pod has terminated, so it needs no node." {
+			f.Errorf("%v, %v", resp, err)
+		}
+	})
+}
+
 func TestExplainNeedsPermission(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		create(f, pod("secret", "1"))

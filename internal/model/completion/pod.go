@@ -87,7 +87,9 @@ func Inherit(pod *corev1.Pod) {
 	for _, c := range pod.Spec.Containers {
 		status := corev1.ContainerStatus{Name: c.Name, Image: c.Image, Started: new(false)}
 		if whole || slices.Contains(run.Containers, c.Name) {
-			status.State.Terminated = &corev1.ContainerStateTerminated{Reason: "Completed", Message: inheritedMessage, FinishedAt: run.FinishedAt}
+			status.State.Terminated = &corev1.ContainerStateTerminated{
+				Reason: "Completed", Message: inheritedMessage, StartedAt: run.FinishedAt, FinishedAt: run.FinishedAt,
+			}
 		} else {
 			status.State.Waiting = &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}
 		}
