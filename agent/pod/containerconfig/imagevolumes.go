@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/imagefill"
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -101,7 +102,7 @@ func (b *Builder) keep(ctx context.Context, container, path, scratch string, ima
 	if err := os.MkdirAll(filepath.Dir(kept), 0o755); err != nil {
 		return "", err
 	}
-	return kept, os.Rename(source, kept)
+	return kept, durable.RenameNoSync(source, kept)
 }
 
 // behavesLikeDocker also reads a label, because a Compose service whose options are all defaults has no annotation.

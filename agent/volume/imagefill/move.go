@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
@@ -53,7 +54,7 @@ func (f *Filler) Move(ctx context.Context, m Move) (Conflict, error) {
 		return conflict, err
 	}
 	// A source that is partly removed must not be copied again.
-	if err := os.Rename(m.Source, m.Source+movedSuffix); err != nil {
+	if err := durable.Rename(m.Source, m.Source+movedSuffix); err != nil {
 		return conflict, err
 	}
 	return conflict, safedir.Remove(m.Source + movedSuffix)
