@@ -83,7 +83,8 @@ func (w *world) converged() bool {
 		return false
 	}
 	done := now.count(func(p podView) bool {
-		return p.healthy() && when(w.has("one-shot"), p.completed, p.serves) && (p.config == now.config || !w.restartsOwed) && p.asleep == (w.has("sleep") && w.load == 0)
+		configured := p.config == now.config || !w.restartsOwed || p.inherited()
+		return p.healthy() && when(w.has("one-shot"), p.completed, p.serves) && configured && p.asleep == (w.has("sleep") && w.load == 0)
 	})
 	return done == now.replicas && now.runs(w.goal()) && (!now.inProgress() || now.replicas == 0)
 }

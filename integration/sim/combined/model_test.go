@@ -146,4 +146,9 @@ func (w *world) learnStable() {
 
 func (p podView) misconfigured() bool { return p.config != "" && !p.config.good() }
 
-func (p podView) healthy() bool { return p.ready && p.version.good() && p.config.good() }
+// inherited reports whether the pod stands in for finished work. It never runs, so it has no configuration.
+func (p podView) inherited() bool { return p.completed && p.node == "" }
+
+func (p podView) healthy() bool {
+	return p.ready && p.version.good() && (p.config.good() || p.inherited())
+}
