@@ -94,8 +94,9 @@ func (b *Builder) save(ctx context.Context, pod *corev1.Pod, c *corev1.Container
 // volumes and pods.
 func (b *Builder) handOver(ctx context.Context, pod *corev1.Pod) error {
 	handovers, err := imagevolume.Handovers(pod)
-	if err != nil {
-		return err
+	if err != nil { // A retry cannot succeed, and would keep the pod terminating forever.
+		b.Event(pod, corev1.EventTypeWarning, "FailedMoveImageVolume", "Ignoring an invalid request to move an image's VOLUME: %v", err)
+		return nil
 	}
 	for _, h := range handovers {
 		if b.temporary[h.Container][h.Path] == "" {
