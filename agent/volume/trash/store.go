@@ -18,10 +18,10 @@ import (
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 )
 
-// Dir, in the volumes directory, has a directory for each entry that expires.
+// Dir is in the volumes directory, and has a directory for each entry that expires.
 const Dir = ".trash"
 
-// DataDir, in an entry's directory, has the data.
+// DataDir is the subdirectory of an entry that has the data.
 const DataDir = "data"
 
 // The names of an entry's record. The name is the entry's state, because a rename needs no free space.

@@ -10,7 +10,7 @@ import (
 // ReasonOrphaned is the reason of a Node's event that lists the volume directories that no PersistentVolume of the node has.
 const ReasonOrphaned = "OrphanedVolumes"
 
-// AnnotationOrphans, on a node's CSIStorageCapacity, holds its OrphanList. Unlike an event, no tenant can write it.
+// AnnotationOrphans holds a node's OrphanList, on its CSIStorageCapacity. Unlike an event, no tenant can write it.
 const AnnotationOrphans = "muster.io/orphans"
 
 // OrphanList names the orphaned volumes of a node, for the rules that cannot query nodes.
