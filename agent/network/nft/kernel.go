@@ -130,9 +130,12 @@ func (t *Table) read(s *nftables.Set) ([]nftables.SetElement, error) {
 	}), nil
 }
 
-// intact compares the table with what was last written: all elements of static sets, and the number of rules
-// in each chain.
+// intact compares the table with what was last written: its flags, such as dormant, all elements of static sets, and
+// the number of rules in each chain.
 func (t *Table) intact() bool {
+	if got, err := t.conn.ListTableOfFamily(t.Name, t.Family); err != nil || got.Flags != t.Flags {
+		return false
+	}
 	held := map[string]Elements{}
 	for _, s := range t.sets {
 		held[s.Name] = maps.Clone(t.have.Elements[s.Name])

@@ -63,3 +63,23 @@ func TestTablesShareALedger(t *testing.T) {
 		return nil
 	})
 }
+
+// Without a Watcher, every foreign change looks like lost notifications, after which only a comparison finds the damage.
+func TestDormantTableIsRepairedAfterLostNotifications(t *testing.T) {
+	node := nettest.New(t, "node")
+	want := Content{Chains: map[string]Chain{"chain": {Chain: &nftables.Chain{Name: "chain"}}}}
+	var table *Table
+	node.Do(t, func() (err error) {
+		if table, err = NewTable("own", slog.New(slog.DiscardHandler)); err != nil {
+			return err
+		}
+		return table.Apply(want)
+	})
+	for repairs, change := range []string{"nft add table ip foreign", "nft add table ip own '{ flags dormant; }'"} {
+		node.Shell(t, change)
+		node.Do(t, func() error { return table.Apply(want) })
+		if table.Repairs() != repairs {
+			t.Errorf("%d repairs after %q, want %d", table.Repairs(), change, repairs)
+		}
+	}
+}
