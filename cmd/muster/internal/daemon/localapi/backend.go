@@ -102,15 +102,18 @@ func (b *Balancer) inUse(ctx context.Context, s *backend) bool {
 	return false
 }
 
-// setState records a probe result, and closes the connections to a server that stays slow. A server that
-// refuses connections is either finishing its open requests or has exited, so its connections are left alone.
+// setState records a probe result. It closes the connections to a server that stays slow, if another server responds:
+// otherwise the clients could only lose their requests. A server that refuses connections is either finishing its
+// open requests or has exited, so its connections are left alone.
 func (b *Balancer) setState(s *backend, now state, cause error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if s.timeouts++; now != slow {
+	if now == slow {
+		s.timeouts++
+	} else {
 		s.timeouts = 0
 	}
-	if s.timeouts >= maxTimeouts {
+	if s.timeouts >= maxTimeouts && b.hasAlternative(s) {
 		now = dead
 		for conn := range s.conns {
 			_ = conn.Close()
@@ -126,6 +129,16 @@ func (b *Balancer) setState(s *backend, now state, cause error) {
 	if was != unknown || now < alive {
 		b.logger.Info("API server state changed", "address", s.address, "state", now, "previous", was, "cause", cause)
 	}
+}
+
+// hasAlternative reports whether another server responds. The caller holds b.mu.
+func (b *Balancer) hasAlternative(s *backend) bool {
+	for _, other := range b.backends {
+		if other != s && other.listed && other.state >= alive {
+			return true
+		}
+	}
+	return false
 }
 
 // track records a connection. It returns false if the server has been marked dead in the meantime.

@@ -26,7 +26,7 @@ const (
 )
 
 // Balancer forwards each connection to one of several servers. It closes the connections to an unresponsive
-// server, so that clients reconnect to another. Servers are probed only while the balancer has clients.
+// server if clients can reconnect to another. Servers are probed only while the balancer has clients.
 type Balancer struct {
 	servers func() []string
 	logger  *slog.Logger

@@ -44,6 +44,28 @@ func unstarted(t *testing.T, name string) *httptest.Server {
 	return s
 }
 
+// unready returns a server that responds, but gets connections only if no other server is ready.
+func unready(t *testing.T) *httptest.Server {
+	t.Helper()
+	s := unstarted(t, "unready")
+	s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
+	s.StartTLS()
+	return s
+}
+
+// watch returns a ready server's response, which has begun and does not end.
+func watch(t *testing.T, c *http.Client, address string) (response *http.Response) {
+	t.Helper()
+	poll.NoError(t, func() (err error) {
+		response, err = c.Get("https://" + address + "/watch")
+		if err == nil && response.StatusCode != http.StatusOK {
+			return errors.Join(errors.New("the unready server has responded"), response.Body.Close())
+		}
+		return err
+	})
+	return response
+}
+
 // client makes a connection for each request, as a kubectl command does.
 func client(t *testing.T) *http.Client {
 	t.Helper()
@@ -178,17 +200,9 @@ func TestBalancerDisconnectsUnresponsiveServer(t *testing.T) {
 			s.Listener = door
 			s.Config.SetKeepAlivesEnabled(false) // what looks comes by the door
 			s.StartTLS()
-			address, _ := balanced(t, s)
+			address, _ := balanced(t, s, unready(t))
 			c := client(t)
-			poll.NoError(t, func() error {
-				_, err := ask(c, address)
-				return err
-			})
-			// An answer that begins and has not ended yet.
-			response, err := c.Get("https://" + address + "/watch")
-			if err != nil {
-				t.Fatal(err)
-			}
+			response := watch(t, c, address)
 			defer response.Body.Close()
 			ended := make(chan error, 1)
 			go func() {
@@ -216,8 +230,8 @@ func TestBalancerDisconnectsUnresponsiveServer(t *testing.T) {
 				s.CloseClientConnections()
 				<-ended
 			}
-			if got, err := ask(c, address); err == nil {
-				t.Errorf("it passes connections on yet: %q", got)
+			if got, err := ask(c, address); err == nil && got == "a" {
+				t.Error("the server still gets new connections")
 			}
 		})
 	}
@@ -237,16 +251,8 @@ func TestBalancerDisconnectsPausedServer(t *testing.T) {
 		answer.ServeHTTP(w, r)
 	})
 	s.StartTLS()
-	address, _ := balanced(t, s)
-	c := client(t)
-	poll.NoError(t, func() error {
-		_, err := ask(c, address)
-		return err
-	})
-	response, err := c.Get("https://" + address + "/watch")
-	if err != nil {
-		t.Fatal(err)
-	}
+	address, _ := balanced(t, s, unready(t))
+	response := watch(t, client(t), address)
 	defer response.Body.Close()
 	paused.Store(true)
 	if _, err := io.ReadAll(response.Body); err == nil || os.IsTimeout(err) {
@@ -277,10 +283,7 @@ func TestBalancerToleratesMissedChecks(t *testing.T) {
 		}
 	})
 	busy.StartTLS()
-	unready := unstarted(t, "unready")
-	unready.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
-	unready.StartTLS()
-	address, _ := balanced(t, busy, unready)
+	address, _ := balanced(t, busy, unready(t))
 	poll.NoError(t, func() error {
 		got, err := ask(client(t), address)
 		if err != nil {
