@@ -4,6 +4,7 @@ package events
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"log/slog"
@@ -81,8 +82,14 @@ func New(cfg Config) *Recorder {
 // Dropped returns the number of events dropped because the queue was full.
 func (r *Recorder) Dropped() int64 { return r.dropped.Load() }
 
+// Annotated is an argument of an event that adds annotations, so that programs need not parse the event's message.
+type Annotated interface {
+	EventAnnotations() map[string]string
+}
+
 // Event records an event about an object. eventType is corev1.EventTypeNormal or corev1.EventTypeWarning,
-// and reason is one CamelCase word.
+// and reason is one CamelCase word. The event gets the annotations of the first argument that is [Annotated], or that
+// is an error which wraps such a value. A repeated event keeps its first annotations.
 func (r *Recorder) Event(obj sdk.Object, eventType, reason, format string, args ...any) {
 	r.EventAbout(obj, eventType, reason, format, args...)
 }
@@ -94,11 +101,25 @@ func (r *Recorder) EventAbout(obj sdk.AnyObject, eventType, reason, format strin
 		r.log.Error("event dropped: unknown object kind", "type", fmt.Sprintf("%T", obj), "reason", reason, "error", err)
 		return
 	}
+	e.event.Annotations = annotations(args)
 	select {
 	case r.queue <- e:
 	default:
 		r.dropped.Add(1)
 	}
+}
+
+func annotations(args []any) map[string]string {
+	for _, arg := range args {
+		annotated, found := arg.(Annotated)
+		if err, isError := arg.(error); isError {
+			found = errors.As(err, &annotated)
+		}
+		if found {
+			return annotated.EventAnnotations()
+		}
+	}
+	return nil
 }
 
 func (r *Recorder) entry(obj sdk.AnyObject, eventType, reason, message string) (*entry, error) {

@@ -239,3 +239,23 @@ func TestKindsAreKnown(t *testing.T) {
 		}
 	})
 }
+
+type annotatedError struct{}
+
+func (annotatedError) Error() string { return "no space left" }
+func (annotatedError) EventAnnotations() map[string]string {
+	return map[string]string{"example.com/cause": "DiskFull"}
+}
+
+func TestWrappedArgumentAnnotatesTheEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sdktest.New(t).Client(t)
+		r, stop := recorder(t, c)
+		r.Event(pod, corev1.EventTypeWarning, "FailedMount", "volume %s: %v", "data", fmt.Errorf("write: %w", annotatedError{}))
+		stop()
+		all := list(t, c)
+		if len(all) != 1 || all[0].Message != "volume data: write: no space left" || all[0].Annotations["example.com/cause"] != "DiskFull" {
+			t.Errorf("events = %v, want one with the error's text and annotation", all)
+		}
+	})
+}

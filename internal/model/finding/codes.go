@@ -1,0 +1,115 @@
+package finding
+
+// Code names a cause. Users see it as the cause of a problem or an alert, so a released Code never changes.
+// docs/reference/problems.md lists all codes.
+type Code string
+
+// The causes of failing pods.
+const (
+	CrashLoop  Code = "CrashLoop"
+	Evicted    Code = "Evicted"
+	HookFailed Code = "HookFailed"
+	// ImagePull has a Container, and one of the faults of images or none. Without a fault, it has a Detail.
+	ImagePull Code = "ImagePull"
+	InitStuck Code = "InitStuck"
+	// InvalidConfig has a Container and a Detail, and may have the fault RunsAsRoot.
+	InvalidConfig Code = "InvalidConfig"
+	// MissingConfigMap, MissingSecret and MissingPVC have the missing object as their Subject.
+	MissingConfigMap Code = "MissingConfigMap"
+	MissingSecret    Code = "MissingSecret"
+	MissingPVC       Code = "MissingPVC"
+	// MissingKey has a Key, and a ConfigMap or Secret as its Subject.
+	MissingKey  Code = "MissingKey"
+	MountFailed Code = "MountFailed"
+	NotReady    Code = "NotReady"
+	OutOfMemory Code = "OutOfMemory"
+	PodFailed   Code = "PodFailed"
+	// ProbeFailed has a Container, a Probe, and one of the faults of probes or a Detail.
+	ProbeFailed Code = "ProbeFailed"
+	// SandboxFailed may have the fault PodNetwork.
+	SandboxFailed Code = "SandboxFailed"
+	SlowStart     Code = "SlowStart"
+	// Unschedulable is one reason for which the scheduler has rejected a number of Nodes: one of the faults of
+	// scheduling, or a Detail. The Detail is a predicate in Kubernetes' words, such as "node(s) had no matching device".
+	Unschedulable Code = "Unschedulable"
+)
+
+// The causes of failing workloads.
+const (
+	// CannotScale has a Detail, and may have the fault MissingRequest.
+	CannotScale       Code = "CannotScale"
+	CronJobNotRunning Code = "CronJobNotRunning"
+	JobFailed         Code = "JobFailed"
+	JobFailing        Code = "JobFailing"
+	// MissingServiceAccount has the missing object as its Subject.
+	MissingServiceAccount Code = "MissingServiceAccount"
+	// PodsRejected has a Detail, and one of the faults of admission or none.
+	PodsRejected Code = "PodsRejected"
+	// QuotaExceeded has a Usage, and a ResourceQuota as its Subject.
+	QuotaExceeded     Code = "QuotaExceeded"
+	RolloutHalted     Code = "RolloutHalted"
+	RolloutRolledBack Code = "RolloutRolledBack"
+	RolloutStalled    Code = "RolloutStalled"
+	StuckTerminating  Code = "StuckTerminating"
+)
+
+// The causes of failing Services and routes.
+const (
+	APIServiceUnavailable Code = "APIServiceUnavailable"
+	CertificateExpiring   Code = "CertificateExpiring"
+	// CertificateFailed may have a Secret as its Subject.
+	CertificateFailed   Code = "CertificateFailed"
+	CertificateInvalid  Code = "CertificateInvalid"
+	LoadBalancerPending Code = "LoadBalancerPending"
+	MissingService      Code = "MissingService"
+	// NetworkPolicyDenies has a Connection and a Detail.
+	NetworkPolicyDenies Code = "NetworkPolicyDenies"
+	NoMatchingPods      Code = "NoMatchingPods"
+	NotListening        Code = "NotListening"
+	RouteErrors         Code = "RouteErrors"
+	RoutePending        Code = "RoutePending"
+	// RouteRejected has the Severity Failing if requests do not reach a backend. Its Subject, if any, is a missing class
+	// or parent.
+	RouteRejected Code = "RouteRejected"
+	WrongPort     Code = "WrongPort"
+)
+
+// The causes of failing or endangered volumes.
+const (
+	DeletedClaimInUse      Code = "DeletedClaimInUse"
+	DeletedVolumeInUse     Code = "DeletedVolumeInUse"
+	ImageVolumeHidesVolume Code = "ImageVolumeHidesVolume"
+	// MissingStorageClass has the missing object as its Subject.
+	MissingStorageClass   Code = "MissingStorageClass"
+	RestoreFailed         Code = "RestoreFailed"
+	RestoreWaiting        Code = "RestoreWaiting"
+	StandbyMissing        Code = "StandbyMissing"
+	StandbyStale          Code = "StandbyStale"
+	VolumeAwaitsPromotion Code = "VolumeAwaitsPromotion"
+	VolumeDataLost        Code = "VolumeDataLost"
+	VolumeFull            Code = "VolumeFull"
+	VolumeHasSecondCopy   Code = "VolumeHasSecondCopy"
+	VolumeLost            Code = "VolumeLost"
+	VolumePending         Code = "VolumePending"
+)
+
+// The causes of failing nodes and servers.
+const (
+	AgentFailed          Code = "AgentFailed"
+	BackupFailing        Code = "BackupFailing"
+	HostProblem          Code = "HostProblem"
+	IngressProxyOutdated Code = "IngressProxyOutdated"
+	ManifestFailed       Code = "ManifestFailed"
+	ManifestsDiffer      Code = "ManifestsDiffer"
+	NodeNameCollision    Code = "NodeNameCollision"
+	NodeNotReady         Code = "NodeNotReady"
+	NodeOutdated         Code = "NodeOutdated"
+	NodePressure         Code = "NodePressure"
+	PodNetworkBroken     Code = "PodNetworkBroken"
+	PodNetworkProblem    Code = "PodNetworkProblem"
+	QuorumLost           Code = "QuorumLost"
+	ServerDiskFull       Code = "ServerDiskFull"
+	ServerOutdated       Code = "ServerOutdated"
+	ServerUnreachable    Code = "ServerUnreachable"
+	UpgradePaused        Code = "UpgradePaused"
+)
