@@ -18,7 +18,8 @@ const (
 	MissingConfigMap Code = "MissingConfigMap"
 	MissingSecret    Code = "MissingSecret"
 	MissingPVC       Code = "MissingPVC"
-	// MissingKey has a Key, and a ConfigMap or Secret as its Subject.
+	// MissingKey has a Key, and a ConfigMap or Secret as its Subject. Like MissingConfigMap and MissingSecret, it has a
+	// Container unless it concerns a volume.
 	MissingKey  Code = "MissingKey"
 	MountFailed Code = "MountFailed"
 	NotReady    Code = "NotReady"
@@ -68,8 +69,7 @@ const (
 	NotListening        Code = "NotListening"
 	RouteErrors         Code = "RouteErrors"
 	RoutePending        Code = "RoutePending"
-	// RouteRejected has the Severity Failing if requests do not reach a backend. Its Subject, if any, is a missing class
-	// or parent.
+	// RouteRejected has the Severity Failing if requests do not reach a backend.
 	RouteRejected Code = "RouteRejected"
 	WrongPort     Code = "WrongPort"
 )
