@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 )
@@ -78,19 +77,19 @@ func (c *classes) allowed(parts []*part, own []corev1.ContainerPort) *Allowed {
 	return out
 }
 
-// Refused evaluates a new connection as the kernel would. It returns the pod whose policies deny it, and the
-// reason, or the zero Addr if it is allowed.
-func (r *Rules) Refused(from, to netip.Addr, protocol corev1.Protocol, port uint16) (pod netip.Addr, why string) {
+// Refused evaluates a new connection as the kernel would. It returns the pod whose policies deny it, and those
+// policies, or the zero Addr and nil if it is allowed.
+func (r *Rules) Refused(from, to netip.Addr, protocol corev1.Protocol, port uint16) (pod netip.Addr, why *Reason) {
 	if from == to {
-		return netip.Addr{}, ""
+		return netip.Addr{}, nil
 	}
 	if pod := r.Pods[from]; pod.Egress != nil && !pod.Egress.has(r.classOf(to), protocol, port) {
-		return from, "not allowed by any of the pod's egress policies: " + strings.Join(pod.Egress.Policies, ", ")
+		return from, &Reason{Direction: "egress", Policies: pod.Egress.Policies}
 	}
 	if pod := r.Pods[to]; pod.Ingress != nil && !pod.Ingress.has(r.classOf(from), protocol, port) {
-		return to, "not allowed by any of the pod's ingress policies: " + strings.Join(pod.Ingress.Policies, ", ")
+		return to, &Reason{Direction: "ingress", Policies: pod.Ingress.Policies}
 	}
-	return netip.Addr{}, ""
+	return netip.Addr{}, nil
 }
 
 func (r *Rules) classOf(a netip.Addr) int {

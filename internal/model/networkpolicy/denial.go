@@ -1,13 +1,13 @@
 package networkpolicy
 
 import (
-	"fmt"
-	"regexp"
-	"strconv"
+	"net/netip"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 const (
@@ -17,45 +17,37 @@ const (
 	DenialInterval = 10 * time.Minute
 )
 
-// Denial is a connection that NetworkPolicies have denied.
-type Denial struct {
-	Protocol corev1.Protocol
-	From, To End
-	Port     uint16
-	// Why is the reason that Rules.Refused returns.
-	Why string
+// Reason names the policies that select a pod, none of which allows a connection.
+type Reason struct {
+	// Direction is "ingress" or "egress".
+	Direction string
+	Policies  []string
 }
 
-// End is an IP address, with the result of Cluster.Name.
-type End struct{ Address, Name string }
+func (r *Reason) String() string {
+	return "not allowed by any of the pod's " + r.Direction + " policies: " + strings.Join(r.Policies, ", ")
+}
 
-// String returns the address, and its owner if that is known.
-func (e End) String() string {
-	if e.Name == "" {
-		return e.Address
+// Denial returns the message of the event for a denied connection, with its finding. Servers of v0.4.0 parse the message.
+func (c *Cluster) Denial(from netip.Addr, to netip.AddrPort, protocol corev1.Protocol, why *Reason) error {
+	connection := &finding.Connection{
+		Protocol: string(protocol),
+		From:     from.String(),
+		To:       to.Addr().String(),
+		ToName:   c.Name(to.Addr()),
+		Port:     to.Port(),
+		DNS:      to.Addr() == c.DNS,
+		Policies: why.Policies,
 	}
-	return e.Address + " (" + e.Name + ")"
+	denial := finding.Finding{Code: finding.NetworkPolicyDenies, Args: finding.Args{Connection: connection, Detail: why.String()}}
+	return denial.Errorf("Denied %s from %s to %s, port %d: %s",
+		protocol, Describe(connection.From, c.Name(from)), Describe(connection.To, connection.ToName), to.Port(), why)
 }
 
-// String returns the message of the event. Do not reword it: servers of other versions parse it.
-func (d Denial) String() string {
-	return fmt.Sprintf("Denied %s from %s to %s, port %d: %s", d.Protocol, d.From, d.To, d.Port, d.Why)
-}
-
-var denialPattern = regexp.MustCompile(`^Denied (\w+) from (\S+)(?: \(([^)]*)\))? to (\S+)(?: \(([^)]*)\))?, port (\d+): (.*)$`)
-
-// ParseDenial is the reverse of Denial.String.
-func ParseDenial(message string) (Denial, bool) {
-	m := denialPattern.FindStringSubmatch(message)
-	if m == nil {
-		return Denial{}, false
+// Describe returns an IP address with the result of Cluster.Name, which may be empty.
+func Describe(address, name string) string {
+	if name == "" {
+		return address
 	}
-	port, err := strconv.ParseUint(m[6], 10, 16)
-	return Denial{Protocol: corev1.Protocol(m[1]), From: End{m[2], m[3]}, To: End{m[4], m[5]}, Port: uint16(port), Why: m[7]}, err == nil
-}
-
-// PoliciesIn returns the names of the policies in a reason of Rules.Refused.
-func PoliciesIn(why string) []string {
-	_, names, _ := strings.Cut(why, " policies: ")
-	return strings.Split(names, ", ")
+	return address + " (" + name + ")"
 }

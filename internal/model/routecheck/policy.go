@@ -17,8 +17,8 @@ type Proxies struct {
 }
 
 // Denied evaluates the NetworkPolicies of a pod's namespace as its node does, and returns why they deny the proxies'
-// connections to the pod, or "". exact is false if the proxies are unknown, so that their usual labels were assumed.
-func (p Proxies) Denied(policies []*networkingv1.NetworkPolicy, pod *corev1.Pod, to netip.AddrPort) (why string, exact bool) {
+// connections to the pod, or nil. exact is false if the proxies are unknown, so that their usual labels were assumed.
+func (p Proxies) Denied(policies []*networkingv1.NetworkPolicy, pod *corev1.Pod, to netip.AddrPort) (why *networkpolicy.Reason, exact bool) {
 	proxy, namespace, exact := p.sample(to.Addr())
 	from := proxy.Addresses[0]
 	rules := networkpolicy.Compute(networkpolicy.Cluster{

@@ -49,10 +49,7 @@ func (e *Enforcer) record(r nftables.Refusal) {
 		if !slices.Contains(pod.Addresses, at) {
 			continue
 		}
-		from, to := r.From, r.To.Addr()
-		denial := networkpolicy.Denial{Protocol: r.Protocol, Port: r.To.Port(), Why: why,
-			From: networkpolicy.End{Address: from.String(), Name: e.known.Name(from)},
-			To:   networkpolicy.End{Address: to.String(), Name: e.known.Name(to)}}
+		denial := e.known.Denial(r.From, r.To, r.Protocol, why)
 		e.cfg.Events.Event(pod.Pod, corev1.EventTypeWarning, networkpolicy.DenialReason, "%s", denial)
 		return
 	}

@@ -51,7 +51,7 @@ func (f family) elements(rules *networkpolicy.Rules, numbers []uint32) map[strin
 		}
 		out[setItself][nft.AddrKey(a)+nft.AddrKey(a)] = ""
 		for _, protocol := range []corev1.Protocol{corev1.ProtocolUDP, corev1.ProtocolTCP} {
-			if _, why := rules.Refused(a, rules.DNS, protocol, 53); pod.Egress != nil && why == "" {
+			if _, why := rules.Refused(a, rules.DNS, protocol, 53); pod.Egress != nil && why == nil {
 				out[setQueries][nft.AddrKey(a)+nft.ProtocolKey(protocols[protocol])] = ""
 			}
 		}

@@ -115,9 +115,9 @@ func (q *explainer) checkNetworkPolicies(ctx context.Context, s *corev1.Service,
 	}
 	const advice = "allow ingress from the namespace " + ingressconfig.Namespace + " (see docs/how-to/ingress.md)"
 	switch why, exact := proxies.Denied(policies.Items, ready[0].pod, netip.AddrPortFrom(to, uint16(ready[0].port))); {
-	case why != "" && exact:
+	case why != nil && exact:
 		q.problemf("a NetworkPolicy blocks the proxies from the pods of the Service %s/%s (%s): %s", s.Namespace, s.Name, why, advice)
-	case why != "":
+	case why != nil:
 		q.hintf("a NetworkPolicy appears to block the proxies from the pods of the Service %s/%s (%s): %s", s.Namespace, s.Name, why, advice)
 	}
 }

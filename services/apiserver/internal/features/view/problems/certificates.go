@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/routecheck"
 )
 
@@ -35,7 +36,7 @@ func (s *routeRules) tlsSecrets(route ref, names []string) {
 		}
 		p := expiry(s.now, "The certificate in Secret "+name, leaf.NotBefore, leaf.NotAfter, 14*24*time.Hour)
 		if fault := routecheck.CertificateFault(leaf, nil, s.now); p == nil && fault != "" {
-			p = &problem{cause: "CertificateInvalid", health: failing, since: modified(secret),
+			p = &problem{cause: finding.CertificateInvalid, health: failing, since: modified(secret),
 				title: "The certificate in Secret " + name + " is not valid", explanation: "The certificate " + fault + "."}
 		}
 		if p != nil {
@@ -60,7 +61,7 @@ func (s *routeRules) certificates() {
 	for cert := range each[certificate](s.scan, certificates, s.namespace, healthy) {
 		if c := s.unmet(cert.Status.Conditions, longGrace, "Ready"); c != nil {
 			r := certificates.of(cert)
-			s.blamed[ref{secrets, r.namespace, cert.Spec.SecretName}] = s.report(&problem{cause: "CertificateFailed", subject: r, since: c.LastTransitionTime.Time,
+			s.blamed[ref{secrets, r.namespace, cert.Spec.SecretName}] = s.report(&problem{cause: finding.CertificateFailed, subject: r, since: c.LastTransitionTime.Time,
 				title: "Certificate " + r.name + " is not ready", explanation: sentence(c.Message), next: "Check the Certificate's events and its issuer.", command: r.describe()})
 		}
 	}
@@ -72,9 +73,9 @@ func expiry(now time.Time, name string, notBefore, notAfter time.Time, notice ti
 	since, at := notAfter.Add(-min(notice, notAfter.Sub(notBefore)/6)), notAfter.UTC().Format("2006-01-02 15:04 MST")
 	switch {
 	case now.After(notAfter):
-		return &problem{cause: "CertificateExpiring", health: failing, since: notAfter, title: name + " has expired", explanation: "Clients have rejected the certificate since " + at + "."}
+		return &problem{cause: finding.CertificateExpiring, health: failing, since: notAfter, title: name + " has expired", explanation: "Clients have rejected the certificate since " + at + "."}
 	case now.After(since):
-		return &problem{cause: "CertificateExpiring", since: since, title: name + " expires soon", explanation: "Clients will reject the certificate after " + at + "."}
+		return &problem{cause: finding.CertificateExpiring, since: since, title: name + " expires soon", explanation: "Clients will reject the certificate after " + at + "."}
 	}
 	return nil
 }

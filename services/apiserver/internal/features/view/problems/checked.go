@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -12,7 +13,7 @@ func (s *workloadRules) failedRollout(k kind, workload registry.Object, ready in
 	if failed.Failure == nil {
 		return
 	}
-	p := &problem{cause: "RolloutRolledBack", subject: r, health: severity(ready), since: failed.Failure.LastTransitionTime.Time,
+	p := &problem{cause: finding.RolloutRolledBack, subject: r, health: severity(ready), since: failed.Failure.LastTransitionTime.Time,
 		title: "The rollout of " + r.name + " was rolled back", explanation: sentence(failed.Failure.Message), command: r.needs("get", r.command("muster rollout status")),
 		next: "The spec still has the failed pod template. Correct or revert the template, or try it again with `muster rollout retry`."}
 	if failed.Label == string(rollout.Halted) {
@@ -22,7 +23,9 @@ func (s *workloadRules) failedRollout(k kind, workload registry.Object, ready in
 			cause.next += " " + next
 			return
 		}
-		p.cause, p.title, p.next = "RolloutHalted", "The rollout of "+r.name+" has halted", next
+		p.cause = finding.RolloutHalted
+		p.title = "The rollout of " + r.name + " has halted"
+		p.next = next
 	}
 	s.report(p)
 }

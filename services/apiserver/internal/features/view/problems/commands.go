@@ -6,6 +6,8 @@ import (
 	"unicode"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/text/shell"
 )
 
 // command is a command line, with the permission that it needs.
@@ -34,7 +36,9 @@ func (s *scan) advice(p *problem) (next, command string) {
 	next = p.next
 	runnable := p.command.text == "" || s.may(p.command)
 	repairs := s.source.Admin() || p.subject.name != "" && s.may(p.subject.needs("patch", ""))
-	if (!runnable || !repairs && strings.Contains(next, "`")) && !strings.Contains(next, "an administrator") {
+	hasCommand := strings.Contains(next, "`")
+	lacksPermission := !runnable || (hasCommand && !repairs)
+	if lacksPermission && !p.namesAdmin {
 		next += ask
 	}
 	if runnable {
@@ -46,18 +50,16 @@ func (s *scan) advice(p *problem) (next, command string) {
 	return next, ""
 }
 
-// shell formats a command with quoted arguments. It returns no command if an argument is too long, has control
+// commandLine formats a command with quoted arguments. It returns no command if an argument is too long, has control
 // characters, or would be read as a flag.
-func shell(format string, arguments ...string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:"
+func commandLine(format string, arguments ...string) string {
+	unprintable := func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }
 	quoted := make([]any, len(arguments))
 	for i, a := range arguments {
-		if a == "" || a[0] == '-' || len(a) > maxQuote || strings.ContainsFunc(a, func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }) {
+		if a == "" || a[0] == '-' || len(a) > maxQuote || strings.ContainsFunc(a, unprintable) {
 			return ""
 		}
-		if quoted[i] = a; strings.Trim(a, plain) != "" {
-			quoted[i] = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
-		}
+		quoted[i] = shell.Quote(a)
 	}
 	return fmt.Sprintf(format, quoted...)
 }
@@ -69,9 +71,9 @@ func (r ref) command(prefix string) string {
 		word = strings.ToLower(r.kind.name)
 	}
 	if r.namespace == "" {
-		return shell(prefix+" %s", word+"/"+r.name)
+		return commandLine(prefix+" %s", word+"/"+r.name)
 	}
-	return shell(prefix+" %s -n %s", word+"/"+r.name, r.namespace)
+	return commandLine(prefix+" %s -n %s", word+"/"+r.name, r.namespace)
 }
 
 func (r ref) describe() command { return r.needs("get", r.command("kubectl describe")) }
@@ -80,9 +82,9 @@ func (r ref) describe() command { return r.needs("get", r.command("kubectl descr
 func (r ref) list() command {
 	plural, _, _ := strings.Cut(r.kind.resource, ".")
 	if r.namespace == "" {
-		return r.needs("list", shell("kubectl get %s", plural))
+		return r.needs("list", commandLine("kubectl get %s", plural))
 	}
-	return r.needs("list", shell("kubectl get %s -n %s", plural, r.namespace))
+	return r.needs("list", commandLine("kubectl get %s -n %s", plural, r.namespace))
 }
 
 // edit returns the command that changes an object. Most fields of pods and Jobs are immutable.
@@ -95,7 +97,7 @@ func (r ref) edit() command {
 
 // explain returns the command that diagnoses a pod, a Service or a route.
 func (r ref) explain() command {
-	return r.needs("get", shell("muster explain %s %s -n %s", strings.ToLower(r.kind.name), r.name, r.namespace))
+	return r.needs("get", commandLine("muster explain %s %s -n %s", strings.ToLower(r.kind.name), r.name, r.namespace))
 }
 
 // podLogs stands for the permission to read logs.
@@ -106,5 +108,5 @@ func logs(r ref) command {
 }
 
 func containerLogs(pod *corev1.Pod, container string) command {
-	return podLogs.of(pod).needs("get", shell("muster logs %s -n %s -c %s --tail 50", pod.Name, pod.Namespace, container))
+	return podLogs.of(pod).needs("get", commandLine("muster logs %s -n %s -c %s --tail 50", pod.Name, pod.Namespace, container))
 }

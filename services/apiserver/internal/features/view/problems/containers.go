@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
 )
@@ -18,8 +19,7 @@ const (
 	// maxBackoff is the longest delay between two restarts of a container.
 	maxBackoff = 5 * time.Minute
 	// crashing is the symptom of a container that exits or is killed.
-	crashing    = "Crash"
-	outOfMemory = "OutOfMemory"
+	crashing = "Crash"
 )
 
 // containerSymptom returns the symptom of the first failing container. scheduled is when the pod got its node.
@@ -152,14 +152,15 @@ func failureLog(pod *corev1.Pod) *Log {
 	return nil
 }
 
-func (s *podRules) crash(p *patient) *problem {
+func (s *podRules) crash(p *podGroup) *problem {
 	c, exit := p.container, podstate.LastExit(p.container)
-	out := &problem{cause: "CrashLoop", title: p.workload.name + " keeps crashing",
+	out := &problem{cause: finding.CrashLoop, title: p.workload.name + " keeps crashing",
 		explanation: fmt.Sprintf("%s, and has been restarted %s.%s", exited(p.pod, c.Name, exit), count(int(c.RestartCount), "time"), lastWords(exit)),
 		next:        "Read the logs of the last run.", command: containerLogs(p.pod, c.Name), log: logOfExit(p.pod, c)}
 	switch probe := s.killingProbe(p.pod, c.Name, exit); {
 	case podstate.CauseOfExit(exit) == podstate.OutOfMemory:
-		out.cause, out.title = outOfMemory, p.workload.name+" runs out of memory"
+		out.cause = finding.OutOfMemory
+		out.title = p.workload.name + " runs out of memory"
 		out.next, out.command = memoryAdvice(p.pod, c.Name), p.workload.edit()
 	case exit.Reason == "StartError" || exit.Reason == "ContainerCannotRun":
 		_, why, _ := strings.Cut(exit.Message, "unable to start container process: ") // The prefix only names the runtime's layers.
@@ -168,18 +169,20 @@ func (s *podRules) crash(p *patient) *problem {
 		out.next, out.command, out.log = "Correct the container's command, image or mounts.", p.workload.edit(), nil
 	case probe != "":
 		why := cmp.Or(s.probeFailure(p.pod, probe, exit.StartedAt.Time), quote(""))
-		out.cause, out.title = "ProbeFailed", fmt.Sprintf("%s fails its %s probe", p.workload.name, strings.ToLower(probe))
+		out.cause = finding.ProbeFailed
+		out.title = fmt.Sprintf("%s fails its %s probe", p.workload.name, strings.ToLower(probe))
 		out.explanation = fmt.Sprintf("%s has been restarted %s. Its node last stopped it because the probe fails: %s",
 			label(p.pod, c.Name), count(int(c.RestartCount), "time"), why)
 		out.next = "Check the probe's port and path, and give a slow application more time with a startup probe."
 	case s.stoppedByHook(p.pod, c.Name, exit):
-		out.cause, out.title = "HookFailed", p.workload.name+" fails its postStart hook"
+		out.cause = finding.HookFailed
+		out.title = p.workload.name + " fails its postStart hook"
 		out.explanation = fmt.Sprintf("The postStart hook of container %s failed. %s", c.Name, out.explanation)
 		out.next, out.command = "Correct the hook in the container's lifecycle.", p.workload.edit()
 	case exit.ExitCode == 0:
 		out.title, out.next = p.workload.name+" keeps exiting", "Keep the process in the foreground, or use a Job for work that completes."
 	}
-	out.tentative = p.recovering && out.cause == "CrashLoop"
+	out.tentative = p.recovering && out.cause == finding.CrashLoop
 	return out
 }
 
@@ -193,16 +196,16 @@ func (s *podRules) kills() {
 		if kill.Undated && runsSince(pod, kill.Container, kill.At.Add(-time.Minute)) {
 			continue // Only the start of a new container dates such a kill.
 		}
-		w := workloadOf(pod)
+		w := s.workloadOf(pod)
 		text := fmt.Sprintf("Container %s of pod %s keeps running, but the kernel killed a process in it %s.",
 			kill.Container, pod.Name, forMemory(pod, kill.Container))
 		if known := s.blamed[pods.of(pod)]; known != nil {
-			if known.cause != outOfMemory {
-				known.note(outOfMemory, text)
+			if known.cause != finding.OutOfMemory {
+				known.note("memory", text)
 			}
 			continue
 		}
-		p := s.report(&problem{id: w.id(crashing), cause: outOfMemory, subject: w, since: kill.At, title: w.name + " runs out of memory",
+		p := s.report(&problem{id: w.id(crashing), cause: finding.OutOfMemory, subject: w, since: kill.At, title: w.name + " runs out of memory",
 			explanation: text, next: memoryAdvice(pod, kill.Container), command: w.edit(), log: logOfRun(pod, kill.Container)})
 		s.blame(p, pods.of(pod))
 	}

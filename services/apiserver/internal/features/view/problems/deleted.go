@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
@@ -26,7 +27,7 @@ func (s *volumeRules) deletedClaim(claim *corev1.PersistentVolumeClaim) {
 		return
 	}
 	volume, _ := get[corev1.PersistentVolume](s.scan, ref{kind: volumes, name: claim.Spec.VolumeName})
-	p := &problem{cause: "DeletedClaimInUse", subject: claims.of(claim), since: claim.DeletionTimestamp.Time,
+	p := &problem{cause: finding.DeletedClaimInUse, subject: claims.of(claim), since: claim.DeletionTimestamp.Time,
 		title:       claim.Name + " was deleted, but is still in use",
 		explanation: fmt.Sprintf("PersistentVolumeClaim %s was deleted, and exists only because of %s. ", claim.Name, holders)}
 	if !(volumebinding.Held{Claim: claim, Volume: volume}).Destroys() {
@@ -36,7 +37,9 @@ func (s *volumeRules) deletedClaim(claim *corev1.PersistentVolumeClaim) {
 		return
 	}
 	p.explanation += "A restart, a rollout or an eviction deletes the data"
-	p.next, p.command = setRetain, retain(claim.Spec.VolumeName)
+	p.next = setRetain
+	p.namesAdmin = true
+	p.command = retain(claim.Spec.VolumeName)
 	if volume == nil {
 		p.explanation += ", unless the reclaim policy is Retain"
 		p.next += "Until then, you can copy the data out of the pod with `kubectl cp`. "
@@ -104,13 +107,15 @@ func (s *volumeRules) deletedVolumes() {
 			}
 			continue
 		}
-		p := &problem{cause: "DeletedVolumeInUse", subject: volumes.of(volume), since: volume.DeletionTimestamp.Time,
+		p := &problem{cause: finding.DeletedVolumeInUse, subject: volumes.of(volume), since: volume.DeletionTimestamp.Time,
 			title: "The volume of " + to.Name + " was deleted, but is still in use", command: volumes.of(volume).describe(),
 			explanation: fmt.Sprintf("PersistentVolume %s was deleted, and exists only because PersistentVolumeClaim %s/%s is bound to it. ",
 				volume.Name, to.Namespace, to.Name)}
 		if volume.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
 			p.explanation += "Pods can be replaced safely, but the data is deleted with the PersistentVolumeClaim."
-			p.next, p.command = setRetain+"Then "+followRescue, retain(volume.Name)
+			p.next = setRetain + "Then " + followRescue
+			p.namesAdmin = true
+			p.command = retain(volume.Name)
 		} else {
 			p.explanation += "The data is retained."
 			p.next = "To create the PersistentVolume again, " + followRescue
@@ -120,5 +125,5 @@ func (s *volumeRules) deletedVolumes() {
 }
 
 func retain(volume string) command {
-	return ref{kind: volumes, name: volume}.needs("patch", shell(volumebinding.RetainCommand("%s"), volume))
+	return ref{kind: volumes, name: volume}.needs("patch", commandLine(volumebinding.RetainCommand("%s"), volume))
 }

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/warning"
 )
 
@@ -36,6 +37,17 @@ func (s *scan) lastEvent(k kind, obj metav1.Object, reasons ...string) (last *co
 		}
 	}
 	return last
+}
+
+// attached returns the findings of a pod's newest event that has any and is accepted, or nil.
+func (s *scan) attached(pod *corev1.Pod, reason string, accept func(*corev1.Event, finding.Finding) bool) []finding.Finding {
+	for _, e := range s.warnings(pods, pod, reason) {
+		findings, _ := finding.Attached(e)
+		if len(findings) > 0 && accept(e, findings[0]) {
+			return findings
+		}
+	}
+	return nil
 }
 
 // began returns when an event's condition began. A new leader repeats a warning in a new event, so the events

@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
@@ -139,7 +140,7 @@ func (s *scan) measured() *Measurements {
 	}
 	gap := "Request errors, killed processes and full volumes were not checked on " + which + ", for lack of a response."
 	if all.Lost {
-		s.gaps.Miss(gap, routeErrors, outOfMemory, volumeFull)
+		s.gaps.Miss(gap, finding.RouteErrors, finding.OutOfMemory, finding.VolumeFull)
 	} else {
 		s.gaps.Incomplete = append(s.gaps.Incomplete, gap)
 	}

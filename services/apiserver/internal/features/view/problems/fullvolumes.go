@@ -6,10 +6,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
-
-const volumeFull = "VolumeFull"
 
 // A volume is almost full below the first share of free space or inodes, and full below the second.
 const (
@@ -36,10 +35,11 @@ func (s *volumeRules) fullVolumes() {
 			continue
 		}
 		// Other data fills the filesystem, so a larger request would not help, and its other volumes are full too.
-		if node := s.nodes.troubled[v.Node]; node != nil && node.cause == nodePressure && s.source.MayList(nodes.resource, "") {
+		if node := s.nodes.troubled[v.Node]; node != nil && node.cause == finding.NodePressure && s.source.MayList(nodes.resource, "") {
 			s.blame(node, p.subject)
 		} else if v.Available < ampleSpace {
-			p.id, p.plural = identify(volumeFull, v.Node, fmt.Sprint(v.Capacity)), "A disk with volumes on node "+v.Node+" is running out of space"
+			p.id = identify(finding.VolumeFull, v.Node, fmt.Sprint(v.Capacity))
+			p.plural = "A disk with volumes on node " + v.Node + " is running out of space"
 			p.explanation += fmt.Sprintf(" The volume itself uses %s, and shares its disk on node %s with other data.", size(v.Used), v.Node)
 			p.next, p.command = "Free space on the disk, or move the volume to another node.", claims.of(claim).describe()
 			s.report(p)
@@ -54,7 +54,7 @@ func readOnly(claim *corev1.PersistentVolumeClaim) bool {
 
 // fullVolume returns the problem of a volume without its subject, or nil.
 func fullVolume(v VolumeUsage) *problem {
-	p := &problem{cause: volumeFull, title: v.Claim + " is almost full"}
+	p := &problem{cause: finding.VolumeFull, title: v.Claim + " is almost full"}
 	var free float64
 	switch {
 	case v.Capacity > 0 && v.Available < almostFull*v.Capacity:
@@ -85,12 +85,12 @@ func size(bytes float64) string {
 }
 
 // fullVolumeOf returns the problem of a full volume that a crashing or unready pod mounts.
-func (s *podRules) fullVolumeOf(p *patient) *problem {
+func (s *podRules) fullVolumeOf(p *podGroup) *problem {
 	if p.name != crashing && p.name != "NotReady" {
 		return nil
 	}
 	for _, name := range volumebinding.ClaimNames(p.pod) {
-		if cause := s.blamed[ref{claims, p.pod.Namespace, name}]; cause != nil && cause.cause == volumeFull && cause.health == failing {
+		if cause := s.blamed[ref{claims, p.pod.Namespace, name}]; cause != nil && cause.cause == finding.VolumeFull && cause.health == failing {
 			return cause
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // unmet returns the first of the named conditions that has been false for a grace period.
@@ -24,7 +26,7 @@ func (s *routeRules) unmet(conditions []metav1.Condition, period time.Duration, 
 }
 
 func (s *routeRules) rejected(r ref, c *metav1.Condition, prefix string) {
-	s.report(&problem{cause: "RouteRejected", subject: r, health: failing, since: c.LastTransitionTime.Time, title: r.kind.name + " " + r.name + " is misconfigured",
+	s.report(&problem{cause: finding.RouteRejected, subject: r, health: failing, since: c.LastTransitionTime.Time, title: r.kind.name + " " + r.name + " is misconfigured",
 		explanation: prefix + sentence(cmp.Or(c.Message, c.Reason)), next: "Correct the " + r.kind.name + ", or what it refers to.", command: r.explain()})
 }
 
@@ -72,7 +74,7 @@ func (s *routeRules) httpRoutes() {
 		s.routeWarnings(httpRoutes, route)
 		for _, parent := range route.Status.Parents {
 			cause := s.blamed[ref{gateways, string(ptr.Deref(parent.ParentRef.Namespace, gatewayv1.Namespace(r.namespace))), string(parent.ParentRef.Name)}]
-			if c := s.unmet(parent.Conditions, shortGrace, conditions...); c != nil && c.Type == "Accepted" && cause != nil && cause.cause == "RouteRejected" {
+			if c := s.unmet(parent.Conditions, shortGrace, conditions...); c != nil && c.Type == "Accepted" && cause != nil && cause.cause == finding.RouteRejected {
 				s.blame(cause, r)
 			} else if c != nil {
 				s.rejected(r, c, "")

@@ -5,6 +5,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 )
 
@@ -16,8 +17,8 @@ func (s *volumeRules) hiddenVolumes() {
 		}
 		pod := as[corev1.Pod](item.Object())
 		path, place := imagevolume.Hiding(pod)
-		owner := workloadOf(pod)
-		s.report(&problem{cause: "ImageVolumeHidesVolume", subject: owner, command: pods.of(pod).describe(),
+		owner := s.workloadOf(pod)
+		s.report(&problem{cause: finding.ImageVolumeHidesVolume, subject: owner, command: pods.of(pod).describe(),
 			title: "The data of " + owner.name + " is not in its volume",
 			explanation: fmt.Sprintf("An older agent started pod %s with a temporary directory at its image's VOLUME %s. "+
 				"The files there are not in volume %s, so backups omit them.", pod.Name, path, place.Volume),

@@ -2,7 +2,6 @@ package problems
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -10,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
@@ -122,7 +123,7 @@ func (s *workloadRules) keepsFailing(job *batchv1.Job) bool {
 }
 
 func (s *workloadRules) failingJob(r ref, job *batchv1.Job) {
-	s.reportJob(job, &problem{id: r.id("JobFailed"), cause: "JobFailing", subject: r, since: job.CreationTimestamp.Time,
+	s.reportJob(job, &problem{id: r.id(finding.JobFailed), cause: finding.JobFailing, subject: r, since: job.CreationTimestamp.Time,
 		title: r.name + " keeps failing", explanation: "Job " + job.Name + " has failed repeatedly, and is still retrying.",
 		next: "Read the logs. A Job keeps its pod template, so delete the Job after you have corrected the template.", command: logs(r)})
 }
@@ -137,7 +138,7 @@ func jobFailure(job *batchv1.Job) *batchv1.JobCondition {
 }
 
 func (s *workloadRules) failedJob(r ref, job *batchv1.Job, c *batchv1.JobCondition) {
-	p := &problem{cause: "JobFailed", subject: r, since: c.LastTransitionTime.Time, title: r.name + " failed", explanation: sentence(c.Message),
+	p := &problem{cause: finding.JobFailed, subject: r, since: c.LastTransitionTime.Time, title: r.name + " failed", explanation: sentence(c.Message),
 		next: "Read the logs. Then delete the Job, and create it again if you need it.", command: logs(r)}
 	if r.kind == cronJobs {
 		// The history limit may have removed a later Job that succeeded.
@@ -184,7 +185,7 @@ func (s *workloadRules) cronJobs() {
 		changed := latest(modified(cron), ptr.Deref(cron.Status.LastScheduleTime, metav1.Time{}).Time)
 		for _, e := range s.warnings(cronJobs, cron, "FailedCreate", "InvalidSchedule", "UnparseableSchedule", "UnknownTimeZone", "MissSchedule") {
 			if r := cronJobs.of(cron); !warning.Time(e).Before(changed) {
-				s.report(&problem{cause: "CronJobNotRunning", subject: r, since: s.began(cronJobs, cron, e), title: cron.Name + " does not run on schedule",
+				s.report(&problem{cause: finding.CronJobNotRunning, subject: r, since: s.began(cronJobs, cron, e), title: cron.Name + " does not run on schedule",
 					explanation: sentence(e.Message), next: "Check the CronJob's schedule, starting deadline and events.", command: r.describe()})
 			}
 		}
@@ -202,12 +203,15 @@ func (s *workloadRules) deletedRun(cron *batchv1.CronJob) {
 	// While a Job runs, only an event has the result of the run before it.
 	if len(cron.Status.Active) > 0 || ptr.Deref(ttl, minNoticedTTL) < minNoticedTTL {
 		e := s.lastEvent(cronJobs, cron, "SawCompletedJob")
-		if e == nil || !strings.HasSuffix(e.Message, string(batchv1.JobFailed)) || succeeded != nil && succeeded.After(warning.Time(e)) {
+		if e == nil || cause.OfEvent(e).Code != finding.JobFailed {
+			return
+		}
+		if succeeded != nil && succeeded.After(warning.Time(e)) {
 			return
 		}
 	}
 	r := cronJobs.of(cron)
-	s.report(&problem{cause: "JobFailed", subject: r, since: scheduled.Time, title: "The last run of " + r.name + " failed",
+	s.report(&problem{cause: finding.JobFailed, subject: r, since: scheduled.Time, title: "The last run of " + r.name + " failed",
 		explanation: "The run has not succeeded, and its Job has been deleted with its logs.", command: r.edit(),
 		next: "To keep the logs of the next run, raise failedJobsHistoryLimit and ttlSecondsAfterFinished. " +
 			"The problem ends with the next successful run."})

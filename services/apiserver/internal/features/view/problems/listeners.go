@@ -10,13 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/routecheck"
-)
-
-const (
-	wrongPort    = "WrongPort"
-	notListening = "NotListening"
 )
 
 const (
@@ -90,7 +86,7 @@ func (s *serviceRules) inspect(service *corev1.Service, port corev1.ServicePort,
 		s.inspected++
 		state := s.source.Port(PodPort{Node: summary.Node, Namespace: summary.Namespace, Pod: summary.Name, Port: number})
 		if state.Silent {
-			s.gaps.Miss("The ports of some pods were not checked, because their node did not respond.", wrongPort, notListening)
+			s.gaps.Miss("The ports of some pods were not checked, because their node did not respond.", finding.WrongPort, finding.NotListening)
 		}
 		found.known = found.known || state.Silent || !state.At.IsZero()
 		if r := lastingRefusal(m, number, state, external); r == nil || !usesPodIP(service, r.pod) {
@@ -175,14 +171,17 @@ func lastStart(pod *corev1.Pod) time.Time {
 
 func (s *serviceRules) reportRefusal(service *corev1.Service, port corev1.ServicePort, found inspection, external bool) *problem {
 	r, refused := services.of(service), found.refusal
-	w, container := workloadOf(refused.pod), servingContainer(refused.pod, refused.port)
-	p := &problem{cause: wrongPort, subject: r, since: latest(modified(service), lastStart(refused.pod)),
+	w, container := s.workloadOf(refused.pod), servingContainer(refused.pod, refused.port)
+	p := &problem{cause: finding.WrongPort, subject: r, since: latest(modified(service), lastStart(refused.pod)),
 		title: "Service " + r.name + " targets a port on which nothing listens", next: sentence(refused.Remedy), command: r.edit(),
 		explanation: fmt.Sprintf("Service %s forwards port %d to port %d, where pod %s refuses connections: %s.",
 			r.name, port.Port, refused.port, refused.pod.Name, refused.Finding)}
 	switch {
 	case refused.Cause != routecheck.OtherPort:
-		p.cause, p.subject, p.since, p.title = notListening, w, lastStart(refused.pod), w.name+" does not accept connections"
+		p.cause = finding.NotListening
+		p.subject = w
+		p.since = lastStart(refused.pod)
+		p.title = w.name + " does not accept connections"
 		p.command, p.log = w.edit(), logOfRun(refused.pod, container)
 	case found.accepts:
 		p.next = "If the Service should not select this pod, correct the selector. Otherwise, " + refused.Remedy + "."

@@ -8,7 +8,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/manifeststatus"
+	"github.com/musterhq/muster/internal/text/clip"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -28,9 +30,9 @@ func (s *serverRules) manifests(members []*clusterv1.Member) {
 		for _, name := range slices.Sorted(maps.Keys(status.Files)) {
 			file := status.Files[name]
 			if file.Error != "" && s.past(file.Since, shortGrace) {
-				s.report(&problem{id: identify("ManifestFailed", server, name), cause: "ManifestFailed", subject: r, since: file.Since,
+				s.report(&problem{id: identify(finding.ManifestFailed, server, name), cause: finding.ManifestFailed, subject: r, since: file.Since,
 					title:       fmt.Sprintf("Server %s cannot apply %s", server, path.Join(status.Directory, name)),
-					explanation: shorten(file.Error, maxText), command: r.describe(),
+					explanation: clip.Ellipsis(file.Error, maxText), command: r.describe(),
 					next: "Correct the file on the server, or create what it depends on. The server retries automatically."})
 			}
 			switch other, seen := first[name]; {
@@ -38,7 +40,7 @@ func (s *serverRules) manifests(members []*clusterv1.Member) {
 			case !seen:
 				first[name] = version{file, server}
 			case other.Digest != file.Digest && s.past(latest(other.Since, file.Since), grace):
-				s.report(&problem{id: identify("ManifestsDiffer", name), cause: "ManifestsDiffer", subject: r, since: latest(other.Since, file.Since),
+				s.report(&problem{id: identify(finding.ManifestsDiffer, name), cause: finding.ManifestsDiffer, subject: r, since: latest(other.Since, file.Since),
 					title:       fmt.Sprintf("Manifest %s differs between servers %s and %s", name, other.server, server),
 					explanation: "Each server applies its copy when it starts, so a restart can revert the objects.",
 					next:        "Copy the current file to the other servers, or keep it on only one server."})

@@ -6,13 +6,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/nodefault"
 )
 
-const (
-	podNetworkBroken = "PodNetworkBroken"
-	agentFailedNext  = "Fix the cause on the node, where `muster doctor` may say more. The agent retries automatically."
-)
+const agentFailedNext = "Fix the cause on the node, where `muster doctor` may say more. The agent retries automatically."
 
 func agentFailed(f nodefault.Fault) string {
 	return "The node's agent has failed: " + sentence(f.Message)
@@ -27,16 +25,24 @@ func (s *nodeRules) nodeFault(node *corev1.Node) *problem {
 			continue
 		}
 		c := node.Status.Conditions[slices.IndexFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == kind })]
-		p := &problem{cause: string(kind), subject: nodes.of(node), since: c.LastTransitionTime.Time, explanation: sentence(f.Message),
+		p := &problem{subject: nodes.of(node), since: c.LastTransitionTime.Time, explanation: sentence(f.Message),
 			next: "Run `muster doctor` on the node.", command: nodes.of(node).describe()}
 		switch {
 		case kind == nodefault.AgentFailed:
-			p.health, p.title, p.explanation, p.next = failing, "The agent of node "+node.Name+" has failed", agentFailed(f), agentFailedNext
+			p.cause = finding.AgentFailed
+			p.health = failing
+			p.title = "The agent of node " + node.Name + " has failed"
+			p.explanation = agentFailed(f)
+			p.next = agentFailedNext
 		case kind == nodefault.HostProblem:
+			p.cause = finding.HostProblem
 			p.title = "Node " + node.Name + " cannot run all pods"
 		case f.IsLocal():
-			p.cause, p.health, p.title = podNetworkBroken, failing, "The pod network of node "+node.Name+" is broken"
+			p.cause = finding.PodNetworkBroken
+			p.health = failing
+			p.title = "The pod network of node " + node.Name + " is broken"
 		default:
+			p.cause = finding.PodNetworkProblem
 			p.title = "Node " + node.Name + " loses some pod traffic"
 		}
 		return p
@@ -46,7 +52,7 @@ func (s *nodeRules) nodeFault(node *corev1.Node) *problem {
 
 // hostProblem returns the problem of the node with a hostname label if that node is not ready.
 func (s *nodeRules) hostProblem(host string) *problem {
-	if node := s.hostOwner(host); node != nil && s.troubled[node.Name] != nil && s.troubled[node.Name].cause == nodeNotReady {
+	if node := s.hostOwner(host); node != nil && s.troubled[node.Name] != nil && s.troubled[node.Name].cause == finding.NodeNotReady {
 		return s.troubled[node.Name]
 	}
 	return nil

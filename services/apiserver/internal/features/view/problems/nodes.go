@@ -2,21 +2,20 @@ package problems
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-
 	resourcehelper "k8s.io/component-helpers/resource"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/security/access"
 )
 
 const (
-	nodeNotReady = "NodeNotReady"
-	nodePressure = "NodePressure"
 	// restartGrace covers the restart of an agent or a server.
 	restartGrace = 10 * time.Second
 )
@@ -36,7 +35,7 @@ func (s *nodeRules) run() {
 		p := s.nodeProblem(node)
 		if fault := s.nodeFault(node); fault != nil && p == nil {
 			p = fault
-		} else if fault != nil && p.cause != nodeNotReady {
+		} else if fault != nil && p.cause != finding.NodeNotReady {
 			s.report(fault)
 		}
 		if p != nil {
@@ -61,7 +60,7 @@ func (s *nodeRules) nameCollisions() {
 			if node.Name == owner.Name {
 				continue
 			}
-			s.report(&problem{cause: "NodeNameCollision", subject: nodes.of(node), since: node.CreationTimestamp.Time,
+			s.report(&problem{cause: finding.NodeNameCollision, subject: nodes.of(node), since: node.CreationTimestamp.Time,
 				title: "Node " + node.Name + " has the hostname label of another node",
 				explanation: "Labels are cut to 63 characters. The local volumes of that label belong to the older node " + owner.Name +
 					", so this node can have none.",
@@ -92,7 +91,9 @@ func (s *nodeRules) nodeProblem(node *corev1.Node) (found *problem) {
 			if !s.past(p.since, restartGrace) || !s.past(node.CreationTimestamp.Time, grace) || c.Reason == "Starting" && !s.past(p.since, grace) {
 				return nil
 			}
-			p.cause, p.health, p.title = nodeNotReady, failing, "Node "+node.Name+" is not ready"
+			p.cause = finding.NodeNotReady
+			p.health = failing
+			p.title = "Node " + node.Name + " is not ready"
 			p.explanation, p.next = "The node cannot run pods: "+quote(c.Message), "Run `muster doctor` on the node."
 			if c.Reason == "NetworkNotReady" && node.Spec.PodCIDR == "" {
 				p.next = "The node has no pod CIDR. If it has the event CIDRNotAvailable, delete the Nodes of permanently removed machines."
@@ -106,7 +107,8 @@ func (s *nodeRules) nodeProblem(node *corev1.Node) (found *problem) {
 			}
 			return p
 		case c.Status == corev1.ConditionTrue && scarce[c.Type] != "" && found == nil:
-			p.cause, p.title = nodePressure, fmt.Sprintf("Node %s is low on %s", node.Name, scarce[c.Type])
+			p.cause = finding.NodePressure
+			p.title = fmt.Sprintf("Node %s is low on %s", node.Name, scarce[c.Type])
 			p.explanation = fmt.Sprintf("The node reports %s. It may evict pods and reject new pods.", c.Type)
 			p.next, found = fmt.Sprintf("Free %s on the node, or move pods to other nodes.", scarce[c.Type]), p
 			p.next += " By default, the condition clears 5 minutes after the node has recovered."
@@ -120,8 +122,7 @@ const maxLostNodes = 20
 
 // awaitedNode returns the problem of a node that could otherwise run an unschedulable pod.
 func (s *nodeRules) awaitedNode(pod *corev1.Pod) *problem {
-	message := condition(pod, corev1.PodScheduled).Message
-	if len(s.lost) == 0 || pod.Spec.NodeName != "" || !strings.Contains(message, "were not ready") && !strings.Contains(message, "{node.kubernetes.io/") {
+	if len(s.lost) == 0 || pod.Spec.NodeName != "" || !slices.ContainsFunc(s.schedulingFindings(pod), rejectsFailedNode) {
 		return nil
 	}
 	affinity, requests := nodeaffinity.GetRequiredNodeAffinity(pod), resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
@@ -135,4 +136,12 @@ func (s *nodeRules) awaitedNode(pod *corev1.Pod) *problem {
 		}
 	}
 	return nil
+}
+
+// rejectsFailedNode reports whether the scheduler has rejected nodes because of their state.
+func rejectsFailedNode(f finding.Finding) bool {
+	if f.Args.Fault == finding.UntoleratedTaint {
+		return strings.HasPrefix(f.Args.Key, "node.kubernetes.io/")
+	}
+	return f.Args.Fault == finding.NodeUnready
 }

@@ -1,6 +1,8 @@
 package problems
 
-import "time"
+import (
+	"time"
+)
 
 // maxSilence is how long an outage lasts without any request.
 const maxSilence = time.Hour

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/podsleep"
@@ -49,7 +50,7 @@ func (s *versionRules) outdatedServers(names []string) {
 	if len(used) == 0 {
 		return
 	}
-	s.report(&problem{id: "ServerOutdated", cause: "ServerOutdated", title: runOlder("Server", names),
+	s.report(&problem{id: "ServerOutdated", cause: finding.ServerOutdated, title: runOlder("Server", names),
 		explanation: "That version does not support " + strings.Join(used, ", ") +
 			". These features fail for the requests that such a server handles, and while it is the leader.",
 		next: "Upgrade the servers, or stop using these features until then.", command: forAdmin("muster upgrade status")})
@@ -110,7 +111,7 @@ func (s *versionRules) outdatedNodes(level uint32) {
 	if s.namespace != "" && len(dependents) == 0 {
 		return
 	}
-	p := s.report(&problem{id: "NodeOutdated", cause: "NodeOutdated", subject: ref{kind: nodes, name: names[0]},
+	p := s.report(&problem{id: "NodeOutdated", cause: finding.NodeOutdated, subject: ref{kind: nodes, name: names[0]},
 		title: runOlder("Node", names), explanation: strings.Join(effects, " "), command: forAdmin("muster upgrade status"),
 		next: "Upgrade or remove every older node. Until then, the ingress proxies of upgraded nodes may be outdated too."})
 	for _, name := range names {
@@ -164,7 +165,7 @@ func (s *versionRules) outdatedProxies() {
 			}
 		}
 		if len(names) > 0 {
-			s.report(&problem{cause: "IngressProxyOutdated", subject: daemonSets.of(set), since: since,
+			s.report(&problem{cause: finding.IngressProxyOutdated, subject: daemonSets.of(set), since: since,
 				title:       "The ingress proxy on " + enumerate(names) + " may run another version than its node",
 				explanation: "The proxy was not replaced after the upgrade. It may ignore newer settings, such as the weights of canary rollouts.",
 				next:        "Find out why the new proxy pods do not become ready.", command: daemonSets.of(set).describe()})

@@ -2,15 +2,11 @@ package problems
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apimeta "k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/musterhq/muster/internal/model/workload"
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // podRules finds out why pods do not work.
@@ -24,8 +20,8 @@ type space struct {
 	pods index
 	// templates has the workloads by the labels of their pod templates. It is built on demand.
 	templates *index
-	// ready counts the working pods by workload name. It is built on demand.
-	ready map[string]int
+	// ready counts the working pods by workload. It is built on demand.
+	ready map[ref]int
 }
 
 // member is a pod, or the pod template of a workload.
@@ -44,15 +40,15 @@ type symptom struct {
 	since     time.Time
 	container *corev1.ContainerStatus
 	// explain returns nil if the symptom is harmless.
-	explain func(*podRules, *patient) *problem
+	explain func(*podRules, *podGroup) *problem
 	// over is set if the symptom does not keep the workload from working: its pod was deleted or has recovered.
 	over bool
-	// recovering is set if a container that has crashed runs again. For a patient, that is true of all its pods.
+	// recovering is set if a container that has crashed runs again. For a podGroup, that is true of all its pods.
 	recovering bool
 }
 
-// patient is the oldest of a workload's pods with one symptom.
-type patient struct {
+// podGroup has the pods of a workload that share a symptom. pod is the one that has had the symptom longest.
+type podGroup struct {
 	symptom
 	pod      *corev1.Pod
 	workload ref
@@ -87,8 +83,8 @@ func (s *podRules) podsOf(space *space) {
 		symptom  string
 		over     bool
 	}
-	byKey, restarted := map[key]*patient{}, s.now.Add(-2*recently).Unix()
-	var patients []*patient
+	byKey, restarted := map[key]*podGroup{}, s.now.Add(-2*recently).Unix()
+	var groups []*podGroup
 	for i := range space.pods.members {
 		m := &space.pods.members[i]
 		if summary := m.Summary(); summary.Health == healthy && summary.Restarted < restarted {
@@ -100,13 +96,13 @@ func (s *podRules) podsOf(space *space) {
 		}
 		if m.problem = s.externalCause(pod); m.problem != nil {
 			s.blame(m.problem, pods.of(pod))
-			s.blame(m.problem, workloadOf(pod))
+			s.blame(m.problem, s.workloadOf(pod))
 		} else if found := s.symptomOf(pod); found.explain != nil {
-			k := key{workloadOf(pod), found.name, found.over}
+			k := key{s.workloadOf(pod), found.name, found.over}
 			p := byKey[k]
 			if p == nil {
-				p = &patient{symptom: found, pod: pod, workload: k.workload}
-				byKey[k], patients = p, append(patients, p)
+				p = &podGroup{symptom: found, pod: pod, workload: k.workload}
+				byKey[k], groups = p, append(groups, p)
 			}
 			recovering := p.recovering && found.recovering
 			if found.since.Before(p.since) {
@@ -115,30 +111,30 @@ func (s *podRules) podsOf(space *space) {
 			p.members, p.recovering = append(p.members, m), recovering
 		}
 	}
-	for _, p := range patients {
-		s.reportPatient(p)
+	for _, p := range groups {
+		s.reportGroup(p)
 	}
-	for _, p := range patients {
+	for _, p := range groups {
 		found := p.members[0].problem
 		if found == nil {
 			continue
 		}
-		if space.readyPods(p.workload) == 0 {
+		if s.readyPods(space, p.workload) == 0 {
 			found.health = failing
 		}
-		if found == p.found && found.cause != nodeNotReady {
+		if found == p.found && found.cause != finding.NodeNotReady {
 			s.blameRollout(found, p)
 		}
 	}
 }
 
-func (s *podRules) reportPatient(p *patient) {
+func (s *podRules) reportGroup(p *podGroup) {
 	found := p.explain(s, p)
 	if found == nil {
 		return
 	}
 	p.found, found.subject, found.since = found, p.workload, p.since
-	found.id = cmp.Or(found.id, p.workload.id(p.name))
+	found.id = cmp.Or(found.id, p.workload.id(finding.Code(p.name)))
 	if full := s.fullVolumeOf(p); full != nil {
 		found = s.absorb(full, found)
 	} else {
@@ -152,34 +148,23 @@ func (s *podRules) reportPatient(p *patient) {
 	}
 }
 
-// readyPods returns the number of a workload's pods that work.
-func (sp *space) readyPods(w ref) int {
-	if sp.ready == nil {
-		sp.ready = map[string]int{}
-		for i := range sp.pods.members {
-			if m := &sp.pods.members[i]; m.works() {
-				pod := m.Summary()
-				sp.ready[pod.OwnerName]++
-				if cut := strings.LastIndexByte(pod.OwnerName, '-'); cut > 0 && (pod.OwnerKind == "ReplicaSet" || pod.OwnerKind == jobs.name) {
-					sp.ready[pod.OwnerName[:cut]]++
-				}
-			}
+// readyPods returns the number of a workload's pods that work. It decodes one pod of each controller.
+func (s *podRules) readyPods(sp *space, w ref) int {
+	if sp.ready != nil {
+		return sp.ready[w]
+	}
+	sp.ready = map[ref]int{}
+	workloads := map[[2]string]ref{}
+	for i := range sp.pods.members {
+		m := &sp.pods.members[i]
+		controller := [2]string{m.Summary().OwnerKind, m.Summary().OwnerName}
+		if !m.works() || m.Summary().OwnerName == "" {
+			continue
 		}
+		if _, known := workloads[controller]; !known {
+			workloads[controller] = s.workloadOf(m.Object())
+		}
+		sp.ready[workloads[controller]]++
 	}
-	return sp.ready[w.name]
-}
-
-func workloadOf(pod *corev1.Pod) ref {
-	name, owner := workload.Of(pod)
-	if name == pods.name {
-		return pods.of(pod)
-	}
-	group, _, _ := strings.Cut(metav1.GetControllerOfNoCopy(pod).APIVersion, "/")
-	if name == "Rollout" {
-		group = "argoproj.io"
-	} else if group == "v1" {
-		group = ""
-	}
-	resource, _ := apimeta.UnsafeGuessKindToResource(schema.GroupVersionKind{Group: group, Kind: name})
-	return ref{kind{name, resource.GroupResource().String()}, pod.Namespace, owner}
+	return sp.ready[w]
 }

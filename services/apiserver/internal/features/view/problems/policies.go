@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/networkpolicy"
 	"github.com/musterhq/muster/internal/model/routecheck"
@@ -17,7 +19,6 @@ import (
 )
 
 const (
-	policyDenies = "NetworkPolicyDenies"
 	// maxGuardedPods limits the pods whose events are searched for denied connections.
 	maxGuardedPods = 1000
 )
@@ -59,16 +60,16 @@ func (s *policyRules) deniedIn(namespace string, members []member) {
 			if e.Reason != networkpolicy.DenialReason || s.past(warning.Time(e), networkpolicy.DenialInterval+grace) {
 				continue
 			}
-			denial, ok := networkpolicy.ParseDenial(e.Message)
-			if !ok || !stillApplies(denial, warning.Time(e), policies) {
+			denial := cause.OfEvent(e).Args
+			if denial.Connection == nil || !stillApplies(denial.Connection.Policies, warning.Time(e), policies) {
 				continue
 			}
 			if byAddress == nil {
 				byAddress = podsByAddress(members)
 			}
 			// A newer pod has only inherited the address.
-			if from := byAddress[denial.From.Address]; from != nil && !from.CreationTimestamp.After(warning.Time(e)) {
-				s.denied(denial, from, byAddress[denial.To.Address], e)
+			if from := byAddress[denial.Connection.From]; from != nil && !from.CreationTimestamp.After(warning.Time(e)) {
+				s.denied(denial, from, byAddress[denial.Connection.To], e)
 			}
 		}
 	}
@@ -87,45 +88,45 @@ func podsByAddress(members []member) map[string]*corev1.Pod {
 }
 
 // stillApplies reports whether a namespace's policies are those that denied a connection at a time.
-func stillApplies(denial networkpolicy.Denial, at time.Time, policies []*networkingv1.NetworkPolicy) bool {
-	names := networkpolicy.PoliciesIn(denial.Why)
+func stillApplies(names []string, at time.Time, policies []*networkingv1.NetworkPolicy) bool {
 	return !slices.ContainsFunc(policies, func(p *networkingv1.NetworkPolicy) bool { return modified(p).After(at) }) &&
 		slices.ContainsFunc(policies, func(p *networkingv1.NetworkPolicy) bool { return slices.Contains(names, p.Name) })
 }
 
 // denied reports a pod's denied connection to DNS or within its namespace. Other denials are usually intended, and are only
 // evidence for another problem. to is nil for a destination outside the namespace.
-func (s *policyRules) denied(denial networkpolicy.Denial, from, to *corev1.Pod, e *corev1.Event) {
-	client, destination := workloadOf(from), denial.To.String()
+func (s *policyRules) denied(denial finding.Args, from, to *corev1.Pod, e *corev1.Event) {
+	connection := denial.Connection
+	client := s.workloadOf(from)
+	destination := networkpolicy.Describe(connection.To, connection.ToName)
 	switch {
-	case denial.To.Name == "DNS":
+	case connection.DNS:
 		destination = "the cluster DNS"
 	case to != nil:
 		destination = "pod " + to.Name
 	}
-	text := fmt.Sprintf("%s traffic from pod %s to port %d of %s was denied: %s", denial.Protocol, from.Name, denial.Port, destination, quote(denial.Why))
+	text := fmt.Sprintf("%s traffic from pod %s to port %d of %s was denied: %s", connection.Protocol, from.Name, connection.Port, destination, quote(denial.Detail))
 	s.denials[client] = text
-	if to == nil && denial.To.Name != "DNS" {
+	if to == nil && !connection.DNS {
 		if symptom := s.blamed[pods.of(from)]; symptom != nil {
-			symptom.note(policyDenies, text)
+			symptom.note("denial", text)
 		}
 		return
 	}
 	if symptom := s.blamed[pods.of(from)]; symptom != nil && symptom.subject == client {
-		symptom.note(policyDenies, text)
+		symptom.note("denial", text)
 		return
 	}
-	p := policyProblem(from.Namespace, denial.Why)
+	p := policyProblem(from.Namespace, connection.Policies)
 	p.since, p.explanation, p.next = e.FirstTimestamp.Time, text, "Allow the traffic in a NetworkPolicy, or stop the pod from attempting it."
 	p.tentative = to != nil && e.Count <= 1 // The node repeats the event only if the attempts continue.
 	s.blame(s.report(p), client)
 }
 
 // policyProblem returns the problem that all traffic denied by the same policies shares.
-func policyProblem(namespace, why string) *problem {
-	names := networkpolicy.PoliciesIn(why)
+func policyProblem(namespace string, names []string) *problem {
 	subject := ref{networkPolicies, namespace, names[0]}
-	return &problem{id: identify(policyDenies, namespace, strings.Join(names, ",")), cause: policyDenies, subject: subject,
+	return &problem{id: identify(finding.NetworkPolicyDenies, namespace, strings.Join(names, ",")), cause: finding.NetworkPolicyDenies, subject: subject,
 		title: "NetworkPolicy " + subject.name + " denies traffic", command: subject.edit()}
 }
 
@@ -147,10 +148,11 @@ func (s *policyRules) blocksProxies(route ref, service *corev1.Service, port cor
 			continue
 		}
 		why, exact := s.knownProxies().Denied(policies, pod, to)
-		if why == "" || !exact && !requestsFail {
+		confirmed := exact || requestsFail
+		if why == nil || !confirmed {
 			continue
 		}
-		p := policyProblem(service.Namespace, why)
+		p := policyProblem(service.Namespace, why.Policies)
 		for _, policy := range policies {
 			if policy.Name == p.subject.name && !s.past(policy.CreationTimestamp.Time, shortGrace) {
 				return nil // A policy that allows the proxies may follow.
@@ -159,9 +161,9 @@ func (s *policyRules) blocksProxies(route ref, service *corev1.Service, port cor
 		}
 		p.health, p.next = failing, "Allow ingress traffic from the namespace "+ingressconfig.Namespace+" in a NetworkPolicy."
 		p.explanation = fmt.Sprintf("%s %s cannot reach port %d of pod %s, because connections from the ingress proxies are %s",
-			route.kind.name, route.name, to.Port(), pod.Name, quote(why))
+			route.kind.name, route.name, to.Port(), pod.Name, quote(why.String()))
 		p = s.report(p)
-		s.blame(p, workloadOf(pod))
+		s.blame(p, s.workloadOf(pod))
 		return p
 	}
 	return nil

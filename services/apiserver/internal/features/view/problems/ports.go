@@ -8,6 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // maxSamples limits the pods, containers and ports that a rule compares with each other.
@@ -69,7 +71,7 @@ func (s *serviceRules) namedPorts(service *corev1.Service) {
 		return
 	}
 	r := services.of(service)
-	s.backends[r] = s.report(&problem{cause: wrongPort, subject: r, since: modified(service), title: "Service " + r.name + " targets a port that its pods lack",
+	s.backends[r] = s.report(&problem{cause: finding.WrongPort, subject: r, since: modified(service), title: "Service " + r.name + " targets a port that its pods lack",
 		explanation: fmt.Sprintf("No pod has a port named %s. The pods declare %s.", ports[0].TargetPort.StrVal, offered),
 		next:        "Correct the Service's targetPort, or name the container's port.", command: r.edit()})
 }
@@ -86,7 +88,7 @@ func (s *serviceRules) suspectPort(service *corev1.Service, port corev1.ServiceP
 		return nil
 	}
 	_, offered := declared(sample...)
-	return s.report(&problem{cause: wrongPort, suspected: true, subject: r, since: latest(modified(service), sample[0].CreationTimestamp.Time),
+	return s.report(&problem{cause: finding.WrongPort, suspected: true, subject: r, since: latest(modified(service), sample[0].CreationTimestamp.Time),
 		title:       "Service " + r.name + " probably targets the wrong port",
 		explanation: fmt.Sprintf("The Service forwards port %d to port %d, but its pods declare only %s.", port.Port, port.TargetPort.IntVal, offered),
 		next:        fmt.Sprintf("Correct the Service's targetPort. If the application does listen on %d, add that port to the container's ports.", port.TargetPort.IntVal),

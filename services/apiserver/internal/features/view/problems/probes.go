@@ -1,14 +1,15 @@
 package problems
 
 import (
-	"net"
+	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
@@ -21,11 +22,12 @@ const stopDelay = 2 * time.Second
 // failed probe alone proves nothing: probes also fail while a container starts or crashes.
 func (s *podRules) killingProbe(pod *corev1.Pod, container string, exit *corev1.ContainerStateTerminated) string {
 	for _, e := range s.events(pods, pod) {
-		for _, probe := range []string{"Liveness", "Startup"} {
-			blames := strings.Contains(e.Message, "ontainer "+container+" failed "+strings.ToLower(probe)+" probe")
-			if e.Reason == "Killing" && blames && covers(e, exit) {
-				return probe
-			}
+		if e.Reason != "Killing" || !covers(e, exit) {
+			continue
+		}
+		why := cause.OfEvent(e).Args
+		if why.Fault == finding.ContainerStopped && why.Container == container {
+			return why.Probe
 		}
 	}
 	return ""
@@ -59,19 +61,19 @@ func (s *podRules) failsProbeAgain(pod *corev1.Pod, c *corev1.ContainerStatus, e
 // probeFailure returns the newest failure of a kind of probe since a time, or "".
 func (s *podRules) probeFailure(pod *corev1.Pod, probe string, since time.Time) string {
 	for _, e := range s.warnings(pods, pod, "Unhealthy") {
-		if !strings.HasPrefix(e.Message, probe) || warning.Time(e).Before(since) {
+		why := cause.OfEvent(e).Args
+		if why.Probe != probe || warning.Time(e).Before(since) {
 			continue
 		}
-		_, why, _ := strings.Cut(e.Message, ":")
-		address := between(why, "dial tcp ", ": connect: connection refused")
-		host, port, err := net.SplitHostPort(address)
 		switch {
-		case err == nil && host == pod.Status.PodIP: // The output of an exec probe may name another host.
-			return s.closedPort(pod, intstr.Parse(port))
-		case strings.HasPrefix(why, ` Get "`) && strings.Contains(why, "context deadline exceeded"):
+		case why.Fault == finding.ConnectionRefused && why.Host == pod.Status.PodIP: // A probe may name another host.
+			return s.closedPort(pod, intstr.FromInt32(int32(why.Port)))
+		case why.Fault == finding.NoResponse:
 			return "the application does not respond within the probe's timeout."
+		case why.Fault == finding.BadStatus:
+			return fmt.Sprintf("the application responds with status %d.", why.Status)
 		}
-		return quote(strings.Replace(why, "HTTP probe failed with statuscode:", "the application responds with status", 1))
+		return quote(why.Detail)
 	}
 	return ""
 }
@@ -115,8 +117,8 @@ func (s *podRules) readiness(pod *corev1.Pod) symptom {
 	return s.after(grace, found)
 }
 
-func (s *podRules) notReady(p *patient) *problem {
-	out := &problem{cause: "NotReady", title: p.workload.name + " is not ready", next: "Check the pod's conditions and events.", command: pods.of(p.pod).describe()}
+func (s *podRules) notReady(p *podGroup) *problem {
+	out := &problem{cause: finding.NotReady, title: p.workload.name + " is not ready", next: "Check the pod's conditions and events.", command: pods.of(p.pod).describe()}
 	if p.container != nil {
 		out.explanation = label(p.pod, p.container.Name) + " runs, but fails its readiness probe"
 		if why := s.probeFailure(p.pod, "Readiness", time.Time{}); why != "" {

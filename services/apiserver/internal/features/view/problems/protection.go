@@ -8,14 +8,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
 // firstCopyGrace is how long the first copy to a standby may take.
 const firstCopyGrace = 30 * time.Minute
-
-const awaitsPromotion = "VolumeAwaitsPromotion"
 
 // copyTime is the format of the time of a copy.
 const copyTime = time.DateTime + " MST"
@@ -52,7 +51,7 @@ func (s *volumeRules) standbys() {
 // reportStandby attributes a stale or missing standby to the failure of its node, if that node has failed.
 func (s *volumeRules) reportStandby(p *problem, standby string) {
 	node := s.nodes.hostProblem(standby)
-	if node == nil || p.cause == awaitsPromotion {
+	if node == nil || p.cause == finding.VolumeAwaitsPromotion {
 		s.report(p)
 		return
 	}
@@ -67,15 +66,19 @@ func (s *volumeRules) claimStandbys() {
 	}
 	for claim := range each[corev1.PersistentVolumeClaim](s.scan, claims, s.namespace) {
 		policy, copied := localvolume.PolicyOf(claim.Annotations), localvolume.StandbyTime(claim)
-		p := &problem{subject: claims.of(claim), next: "Ask an administrator to check the volume's nodes.", command: claims.of(claim).describe()}
+		p := &problem{subject: claims.of(claim), next: "Ask an administrator to check the volume's nodes.", namesAdmin: true,
+			command: claims.of(claim).describe()}
 		switch lack := localvolume.StandbyLack(claim); {
 		case claim.DeletionTimestamp != nil:
 			continue
 		case lack != "" && lack != localvolume.ReasonNoCopy:
-			p.cause, p.title = "StandbyMissing", claim.Name+" has no complete standby copy"
+			p.cause = finding.StandbyMissing
+			p.title = claim.Name + " has no complete standby copy"
 			p.explanation = sentence(localvolume.StandbyCondition(claim).Message)
 		case policy.Standby && !copied.IsZero() && s.past(copied, policy.StaleAfter()):
-			p.cause, p.title, p.since = "StandbyStale", "The standby of "+claim.Name+" is stale", copied.Add(policy.StaleAfter())
+			p.cause = finding.StandbyStale
+			p.title = "The standby of " + claim.Name + " is stale"
+			p.since = copied.Add(policy.StaleAfter())
 			p.explanation = fmt.Sprintf("The copy is from %s. If the volume's node fails, later writes are lost.", copied.UTC().Format(copyTime))
 		default:
 			continue
@@ -91,11 +94,11 @@ func (s *volumeRules) releasedStandby(pv *corev1.PersistentVolume) {
 		return
 	}
 	if down, since := s.nodes.hostDown(host); down || localvolume.DataLost(pv) != "" {
-		s.report(&problem{cause: awaitsPromotion, subject: volumes.of(pv), since: since,
+		s.report(&problem{cause: finding.VolumeAwaitsPromotion, subject: volumes.of(pv), since: since,
 			title:       pv.Name + " has only its standby copy",
 			explanation: fmt.Sprintf("The volume's PVC was deleted, and its data on node %s is unavailable. Node %s keeps a copy.", host, standby),
 			next:        "To use the data, promote the standby and bind the volume to a new PVC. Otherwise delete the PersistentVolume.",
-			command:     volumes.of(pv).needs("patch", shell("muster volume promote pv/%s", pv.Name))})
+			command:     volumes.of(pv).needs("patch", commandLine("muster volume promote pv/%s", pv.Name))})
 	}
 }
 
@@ -104,10 +107,10 @@ func (s *volumeRules) dataLost(pv *corev1.PersistentVolume) {
 	if claim == nil {
 		return
 	}
-	p := &problem{cause: "VolumeDataLost", subject: claims.of(claim), health: failing, title: claim.Name + " has lost its data",
+	p := &problem{cause: finding.VolumeDataLost, subject: claims.of(claim), health: failing, title: claim.Name + " has lost its data",
 		explanation: fmt.Sprintf("Node %s has lost the volume's data: %s.", volumebinding.LocalHost(pv), localvolume.DataLost(pv)),
 		next:        "Mount the disk or restore the directory if you can. No standby has a copy, so otherwise restore a backup or a snapshot.",
-		command:     claims.in(claim.Namespace).needs("list", shell("muster volume list -n %s", claim.Namespace))}
+		command:     claims.in(claim.Namespace).needs("list", commandLine("muster volume list -n %s", claim.Namespace))}
 	if standby, copied := localvolume.PlacementOf(pv).Standby, localvolume.StandbyTime(claim); standby != "" && !copied.IsZero() {
 		p.explanation += fmt.Sprintf(" The standby on node %s has a copy as of %s.", standby, copied.UTC().Format(copyTime))
 		p.next = "Mount the disk or restore the directory, which loses no writes. Or promote the standby, which loses the writes after that time."
@@ -124,7 +127,7 @@ func (s *volumeRules) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.
 	var p *problem
 	switch down, since := s.nodes.hostDown(host); {
 	case down && placement.Standby != "" && !copied.IsZero():
-		p = &problem{id: identify(awaitsPromotion, host), cause: awaitsPromotion, health: failing, since: since,
+		p = &problem{id: identify(finding.VolumeAwaitsPromotion, host), cause: finding.VolumeAwaitsPromotion, health: failing, since: since,
 			title:       claim.Name + " waits for the promotion of its standby",
 			explanation: fmt.Sprintf("Node %s has the volume, but is not ready. The standby on node %s has a copy as of %s.", host, placement.Standby, at),
 			next:        "Repair the node, which loses no writes. Or power it off and promote the standby, which loses the writes after that time.",
@@ -133,20 +136,20 @@ func (s *volumeRules) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.
 			return p
 		}
 	case placement.Standby == "" && s.past(modified(pv), grace):
-		p = &problem{cause: "StandbyMissing", title: claim.Name + " has no standby",
+		p = &problem{cause: finding.StandbyMissing, title: claim.Name + " has no standby",
 			explanation: fmt.Sprintf("The volume requests a standby, but only node %s has its data.", host),
 			next:        "Add or repair a node that has capacity for the volume and can run its pods."}
 	case placement.Standby != "" && lack != "" && lack != localvolume.ReasonNoCopy:
-		p = &problem{cause: "StandbyMissing", title: claim.Name + " has no complete standby copy", next: check,
+		p = &problem{cause: finding.StandbyMissing, title: claim.Name + " has no complete standby copy", next: check,
 			explanation: sentence(localvolume.StandbyCondition(claim).Message)}
 		if strings.HasPrefix(placement.Problem, "The standby's node ") { // It repeats the explanation.
 			return p
 		}
 	case placement.Standby != "" && copied.IsZero() && s.past(modified(pv), firstCopyGrace):
-		p = &problem{cause: "StandbyMissing", title: claim.Name + " has no complete standby copy", next: check,
+		p = &problem{cause: finding.StandbyMissing, title: claim.Name + " has no complete standby copy", next: check,
 			explanation: fmt.Sprintf("The full copy from node %s to node %s has not finished.", host, placement.Standby)}
 	case placement.Standby != "" && !copied.IsZero() && s.past(copied, staleAfter):
-		p = &problem{cause: "StandbyStale", since: copied.Add(staleAfter), title: "The standby of " + claim.Name + " is stale", next: check,
+		p = &problem{cause: finding.StandbyStale, since: copied.Add(staleAfter), title: "The standby of " + claim.Name + " is stale", next: check,
 			explanation: fmt.Sprintf("The copy on node %s is from %s. If node %s fails, later writes are lost.", placement.Standby, at, host)}
 	default:
 		return nil
@@ -158,5 +161,5 @@ func (s *volumeRules) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.
 }
 
 func promote(claim *corev1.PersistentVolumeClaim) command {
-	return ref{kind: volumes, name: claim.Spec.VolumeName}.needs("patch", shell("muster volume promote %s -n %s", claim.Name, claim.Namespace))
+	return ref{kind: volumes, name: claim.Spec.VolumeName}.needs("patch", commandLine("muster volume promote %s -n %s", claim.Name, claim.Namespace))
 }

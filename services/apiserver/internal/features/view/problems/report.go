@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/text/clip"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -35,23 +37,23 @@ type Gaps struct {
 	Incomplete []string
 
 	// causes may have been missed. The empty cause stands for all.
-	causes []string
+	causes []finding.Code
 }
 
 // Miss records a part of a search that has failed, and the causes that it would find. No cause means any.
-func (g *Gaps) Miss(sentence string, causes ...string) {
+func (g *Gaps) Miss(sentence string, causes ...finding.Code) {
 	if slices.Contains(g.Incomplete, sentence) {
 		return
 	}
 	if len(causes) == 0 {
-		causes = []string{""}
+		causes = []finding.Code{""}
 	}
 	g.Incomplete, g.causes = append(g.Incomplete, sentence), append(g.causes, causes...)
 }
 
 // Unsure reports whether the search may have missed a problem with a cause.
 func (g Gaps) Unsure(cause string) bool {
-	return slices.Contains(g.causes, cause) || slices.Contains(g.causes, "")
+	return slices.Contains(g.causes, finding.Code(cause)) || slices.Contains(g.causes, "")
 }
 
 // reportOthers reports the problems of other features that the caller may see.
@@ -66,7 +68,7 @@ func reportOthers(s *scan) {
 		if !visible || s.namespace != "" && subject.namespace != s.namespace {
 			continue
 		}
-		p := &problem{id: other.GetId(), health: other.GetHealth(), cause: other.GetCause(), subject: subject, title: other.GetTitle(),
+		p := &problem{id: other.GetId(), health: other.GetHealth(), cause: finding.Code(other.GetCause()), subject: subject, title: other.GetTitle(),
 			explanation: other.GetExplanation(), next: other.GetNextStep(), command: forAdmin(other.GetCommand())}
 		if strings.HasPrefix(other.GetCommand(), "kubectl ") && about != nil {
 			p.command = subject.needs("update", other.GetCommand())
@@ -82,8 +84,8 @@ func reportOthers(s *scan) {
 func (s *scan) message(p *problem) *viewv1.Problem {
 	next, command := s.advice(p)
 	out := &viewv1.Problem{
-		Id: shorten(p.id, maxText), Health: p.health, Cause: p.cause, Title: shorten(p.heading(), maxQuote),
-		Explanation: shorten(p.explanation, maxText), NextStep: shorten(next, maxText), Command: command,
+		Id: clip.Ellipsis(p.id, maxText), Health: p.health, Cause: string(p.cause), Title: clip.Ellipsis(p.heading(), maxQuote),
+		Explanation: clip.Ellipsis(p.explanation, maxText), NextStep: clip.Ellipsis(next, maxText), Command: command,
 		AffectedTotal: uint32(len(p.affected)),
 	}
 	if !p.since.IsZero() && timestamppb.New(p.since).IsValid() {
@@ -108,11 +110,11 @@ func (s *scan) message(p *problem) *viewv1.Problem {
 
 // heading returns the title, which counts the workloads that cannot do the same for the same reason.
 func (p *problem) heading() string {
-	if len(p.peers) == 0 {
+	switch {
+	case len(p.peers) == 0:
 		return p.title
-	}
-	if what, ok := strings.CutPrefix(p.title, p.subject.name+" cannot "); ok {
-		return fmt.Sprintf("%s and %s cannot %s", p.subject.name, count(len(p.peers), "other workload"), strings.Replace(what, "its image", "images", 1))
+	case p.unable != "":
+		return fmt.Sprintf("%s and %s cannot %s", p.subject.name, count(len(p.peers), "other workload"), p.unable)
 	}
 	return cmp.Or(p.plural, p.title)
 }
@@ -120,6 +122,6 @@ func (p *problem) heading() string {
 func (r ref) message() *viewv1.Reference {
 	// The API does not limit the fields of an owner reference.
 	return &viewv1.Reference{
-		Resource: shorten(r.kind.resource, maxQuote), Kind: shorten(r.kind.name, maxQuote), Namespace: r.namespace, Name: shorten(r.name, maxQuote),
+		Resource: clip.Ellipsis(r.kind.resource, maxQuote), Kind: clip.Ellipsis(r.kind.name, maxQuote), Namespace: r.namespace, Name: clip.Ellipsis(r.name, maxQuote),
 	}
 }

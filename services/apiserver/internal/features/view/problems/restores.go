@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
@@ -94,7 +95,7 @@ func (s *volumeRules) secondCopy(node *corev1.Node, orphan localvolume.Orphan) {
 	if host == "" || host == other || searching || retiring || s.namespace != "" && to.Namespace != s.namespace {
 		return
 	}
-	s.report(&problem{cause: "VolumeHasSecondCopy", subject: ref{claims, to.Namespace, to.Name},
+	s.report(&problem{cause: finding.VolumeHasSecondCopy, subject: ref{claims, to.Namespace, to.Name},
 		title: to.Name + " may have newer data on node " + node.Name,
 		explanation: fmt.Sprintf("Pods use the volume on node %s, but node %s has another copy in %s/%s. "+
 			"If the cluster was restored from a backup, that copy may be newer. Muster does not delete it.",

@@ -10,11 +10,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
 // blameRollout says what changed, and offers a rollback, if a Deployment's latest revision has failed from its
 // start and nothing shows that the previous revision fails too.
-func (s *podRules) blameRollout(found *problem, p *patient) {
+func (s *podRules) blameRollout(found *problem, p *podGroup) {
 	if p.workload.kind != deployments {
 		return
 	}
@@ -47,7 +48,7 @@ func (s *podRules) lastRevisions(r ref) (current, previous *appsv1.ReplicaSet) {
 	if d == nil {
 		return nil, nil
 	}
-	for _, set := range prefixed[appsv1.ReplicaSet](s.scan, "replicasets.apps", r.namespace, r.name+"-") {
+	for _, set := range prefixed[appsv1.ReplicaSet](s.scan, replicaSets.resource, r.namespace, r.name+"-") {
 		switch {
 		case !metav1.IsControlledBy(set, d):
 		case rollout.NumberOf(set) == rollout.NumberOf(d):
@@ -87,5 +88,5 @@ func changes(before, after *corev1.PodSpec) string {
 	if len(names) == 0 {
 		note("the pod template", before, after)
 	}
-	return shorten(enumerate(names), maxQuote)
+	return clip.Ellipsis(enumerate(names), maxQuote)
 }

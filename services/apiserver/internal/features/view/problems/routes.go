@@ -4,17 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/routecheck"
-	"github.com/musterhq/muster/internal/model/warning"
 )
 
 // routeRules finds the problems of Ingresses, Gateways and their routes.
@@ -58,7 +58,7 @@ func (s *routeRules) backend(k kind, route metav1.Object, name string, named net
 	responds, key := fmt.Sprintf("%s %s responds with %d", k.name, r.name, code), routeBackend{r, name}
 	service, missing := get[corev1.Service](s.scan, target)
 	if missing {
-		s.causes[key] = s.report(&problem{id: identify("MissingService", r.namespace, name), cause: "MissingService", subject: r,
+		s.causes[key] = s.report(&problem{id: identify(finding.MissingService, r.namespace, name), cause: finding.MissingService, subject: r,
 			health: failing, since: modified(route), title: "Service " + name + " is missing",
 			explanation: fmt.Sprintf("%s, because its backend, Service %s, does not exist.", responds, name),
 			next:        "Create the Service, or correct the backend's name.", command: services.in(r.namespace).list()})
@@ -70,7 +70,7 @@ func (s *routeRules) backend(k kind, route metav1.Object, name string, named net
 	port, found := routecheck.ServicePort(service, named, ing != nil && ingressclass.Of(ing) == ingressclass.Nginx)
 	if !found {
 		text := routecheck.PortText(named)
-		s.causes[key] = s.report(&problem{id: identify(wrongPort, r.namespace, name, text), cause: wrongPort, subject: r, health: failing,
+		s.causes[key] = s.report(&problem{id: identify(finding.WrongPort, r.namespace, name, text), cause: finding.WrongPort, subject: r, health: failing,
 			since: latest(modified(route), modified(service)), title: r.name + " routes to a port that does not exist",
 			explanation: fmt.Sprintf("%s, because Service %s has no port %s. It has %s.", responds, name, text, portsOf(service)),
 			next:        "Use a TCP port of the Service in the backend, not the container's port.", command: r.edit()})
@@ -153,42 +153,63 @@ func (s *routeRules) ingresses() {
 func (s *routeRules) routeWarnings(k kind, obj metav1.Object) {
 	r := k.of(obj)
 	for _, e := range s.warnings(k, obj) {
-		p := &problem{cause: "RouteRejected", subject: r, health: failing, title: k.name + " " + r.name + " is misconfigured",
-			explanation: sentence(e.Message), next: "Correct the " + k.name + ".", command: r.explain()}
-		switch p.since = s.began(k, obj, e); {
-		case e.Reason == "CertificateFailed" || e.Reason == "CertificateRefused" || e.Reason == "InvalidCertificate":
-			secret := ref{secrets, r.namespace, between(e.Message, `Secret "`, `"`)}
-			if cause := s.blamed[secret]; cause != nil {
-				s.blame(cause, r)
-				continue
-			}
-			if secret.name != "" { // Routes may share the Secret.
-				p.id = secret.id("CertificateFailed")
-			}
-			p.cause, p.health, p.title, p.next = "CertificateFailed", degraded, r.name+" has a certificate problem", "Check the TLS Secret. For ACME with HTTP-01, check that the host's DNS record points to the cluster, and that port 80 is open."
-			if !s.past(p.since, grace) {
-				continue
-			}
-		case e.Reason == "Pending":
-			if s.past(p.since, grace) {
-				s.unserved(p)
-			}
-			continue
+		found := cause.OfEvent(e)
+		p := &problem{
+			cause:       finding.RouteRejected,
+			subject:     r,
+			health:      failing,
+			since:       s.began(k, obj, e),
+			title:       k.name + " " + r.name + " is misconfigured",
+			explanation: sentence(e.Message),
+			next:        "Correct the " + k.name + ".",
+			command:     r.explain(),
+		}
+		switch {
+		case found.Code == finding.CertificateFailed:
+			s.failedCertificate(p, ref{secrets, r.namespace, found.Subject.Name})
+		case found.Code == finding.RoutePending:
+			s.unserved(p)
+		case found.Severity != finding.Failing:
 		case e.Reason == "UnknownClass" || e.Reason == "UnknownParent": // Routes may share the missing object.
 			p.id = identify(p.cause, r.namespace, e.Message)
-		case !strings.HasSuffix(e.Message, "returns 503") && !warning.BlocksIngress(e.Reason, e.Message):
-			continue
+			s.report(p)
+		default:
+			s.report(p)
 		}
-		s.report(p)
 	}
+}
+
+// failedCertificate reports a route without a valid certificate. The Secret has no name if it is unknown.
+func (s *routeRules) failedCertificate(p *problem, secret ref) {
+	if known := s.blamed[secret]; known != nil {
+		s.blame(known, p.subject)
+		return
+	}
+	if !s.past(p.since, grace) {
+		return
+	}
+	p.cause = finding.CertificateFailed
+	p.health = degraded
+	p.title = p.subject.name + " has a certificate problem"
+	p.next = "Check the TLS Secret. For ACME with HTTP-01, check that the host's DNS record points to the cluster, and that port 80 is open."
+	if secret.name != "" { // Routes may share the Secret.
+		p.id = secret.id(p.cause)
+	}
+	s.report(p)
 }
 
 // unserved reports a route without an address. The proxies, which all routes share, are the likely cause.
 func (s *routeRules) unserved(p *problem) {
-	if cause := s.blamed[ref{daemonSets, ingressconfig.Namespace, "proxy"}]; cause != nil {
-		s.blame(cause, p.subject)
+	if !s.past(p.since, grace) {
 		return
 	}
-	p.id, p.cause, p.title, p.next = identify("RoutePending", p.explanation), "RoutePending", p.subject.name+" has no address", "Check the ingress proxies and their load balancer."
+	if known := s.blamed[ref{daemonSets, ingressconfig.Namespace, "proxy"}]; known != nil {
+		s.blame(known, p.subject)
+		return
+	}
+	p.cause = finding.RoutePending
+	p.id = identify(p.cause, p.explanation)
+	p.title = p.subject.name + " has no address"
+	p.next = "Check the ingress proxies and their load balancer."
 	s.report(p)
 }

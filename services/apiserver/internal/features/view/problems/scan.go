@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -35,11 +36,15 @@ type problem struct {
 	// id identifies the root cause. The default is the cause with the subject.
 	id                       string
 	health                   viewv1.Health
-	cause                    string
+	cause                    finding.Code
 	title, explanation, next string
 	// plural, if set, replaces the title once the problem has several subjects.
-	plural  string
-	command command
+	plural string
+	// unable, if set, is what the subjects cannot do. It gives a title that counts them.
+	unable string
+	// namesAdmin is set if next already says when to ask an administrator.
+	namesAdmin bool
+	command    command
 	// log is the evidence, if there is any.
 	log *Log
 	// suspected is set if the problem is an inference.
@@ -116,7 +121,10 @@ func (p *problem) namespaces() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-func identify(parts ...string) string { return strings.Join(parts, "/") }
+// identify returns the ID of a problem. Its first part is a cause, or a symptom whose cause may change.
+func identify[T ~string](first T, parts ...string) string {
+	return strings.Join(append([]string{string(first)}, parts...), "/")
+}
 
 // id returns the ID of a problem that concerns only this object.
-func (r ref) id(cause string) string { return identify(cause, r.kind.name, r.namespace, r.name) }
+func (r ref) id(cause finding.Code) string { return identify(cause, r.kind.name, r.namespace, r.name) }

@@ -6,63 +6,94 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	resourcehelper "k8s.io/component-helpers/resource"
+
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
-// unschedulable puts the scheduler's message into plain words.
-func (s *podRules) unschedulable(p *patient) *problem {
-	out := &problem{cause: "Unschedulable", title: p.workload.name + " cannot be scheduled", command: pods.of(p.pod).explain(),
-		next: "See why each node was rejected."}
-	message := condition(p.pod, corev1.PodScheduled).Message
-	if message == "" {
+// unschedulable explains why the scheduler has found no node for a pod.
+func (s *podRules) unschedulable(p *podGroup) *problem {
+	out := &problem{
+		cause:   finding.Unschedulable,
+		title:   p.workload.name + " cannot be scheduled",
+		unable:  "be scheduled",
+		next:    "See why each node was rejected.",
+		command: pods.of(p.pod).explain(),
+	}
+	findings := s.schedulingFindings(p.pod)
+	first := finding.First(findings)
+	switch {
+	case len(findings) == 0:
 		out.id = identify(out.cause, "scheduler", p.pod.Spec.SchedulerName)
 		out.explanation = fmt.Sprintf("The scheduler %s has not handled pod %s.", p.pod.Spec.SchedulerName, p.pod.Name)
-		out.next, out.command = "Check that this scheduler runs, or correct spec.schedulerName.", pods.of(p.pod).describe()
-		return out
-	}
-	if name := between(message, `persistentvolumeclaim "`, `" not found`); name != "" {
-		out.id, out.cause, out.title = identify("MissingPVC", p.pod.Namespace, name), "MissingPVC", "PersistentVolumeClaim "+name+" is missing"
-		out.explanation = fmt.Sprintf("The pods of %s cannot be scheduled, because they mount PersistentVolumeClaim %s, which does not exist.", p.workload.name, name)
-		out.next, out.command = "Create the PersistentVolumeClaim, or correct its name.", claims.in(p.pod.Namespace).list()
-		return out
-	}
-	_, list, ok := strings.Cut(shorten(message, maxText), " nodes are available: ")
-	if strings.HasPrefix(message, "0/0 ") || strings.HasPrefix(message, "no nodes available") {
+		out.next = "Check that this scheduler runs, or correct spec.schedulerName."
+		out.command = pods.of(p.pod).describe()
+	case first.Code == finding.MissingPVC:
+		return missingClaim(p, first.Subject.Name)
+	case first.Args.Fault == finding.NoNodes:
 		out.id = identify(out.cause, "no nodes")
-		out.explanation, out.next, out.command = "The cluster has no nodes.", "Join a node to the cluster.", forAdmin("muster token create")
-		return out
+		out.explanation = "The cluster has no nodes."
+		out.next = "Join a node to the cluster."
+		out.command = forAdmin("muster token create")
+	case first.Args.Nodes == 0:
+		out.explanation = sentence(first.Args.Detail)
+	default:
+		s.explainRejections(out, p.pod, findings)
 	}
-	if !ok {
-		out.explanation = sentence(message)
-		return out
+	return out
+}
+
+// schedulingFindings returns why the scheduler has last rejected a pod, or nil if it has not.
+func (s *scan) schedulingFindings(pod *corev1.Pod) []finding.Finding {
+	message := condition(pod, corev1.PodScheduled).Message
+	if message == "" {
+		return nil
 	}
-	list, _, _ = strings.Cut(list, ". ") // What follows is about preemption.
+	attached := s.attached(pod, "FailedScheduling", func(e *corev1.Event, _ finding.Finding) bool {
+		return e.Message == warning.Truncate(message)
+	})
+	if attached != nil {
+		return attached
+	}
+	return cause.OfScheduling(message)
+}
+
+func missingClaim(p *podGroup, name string) *problem {
+	return &problem{
+		id:    identify(finding.MissingPVC, p.pod.Namespace, name),
+		cause: finding.MissingPVC,
+		title: "PersistentVolumeClaim " + name + " is missing",
+		explanation: fmt.Sprintf("The pods of %s cannot be scheduled, because they mount PersistentVolumeClaim %s, which does not exist.",
+			p.workload.name, name),
+		next:    "Create the PersistentVolumeClaim, or correct its name.",
+		command: claims.in(p.pod.Namespace).list(),
+	}
+}
+
+// explainRejections completes a problem with the reasons for which the scheduler has rejected the nodes.
+func (s *podRules) explainRejections(out *problem, pod *corev1.Pod, findings []finding.Finding) {
 	var reasons, steps []string
 	var last obstacle
-	for part := range strings.SplitSeq(strings.TrimSuffix(list, "."), ", ") {
-		number, reason, _ := strings.Cut(part, " ")
-		n, err := strconv.Atoi(number)
-		if err != nil {
-			out.explanation = sentence(list)
-			return out
-		}
-		text, advice := rejection(p.pod, n, reason)
-		reasons = append(reasons, count(n, "node")+" "+text)
+	for _, f := range findings {
+		text, advice := rejection(pod, f.Args)
+		reasons = append(reasons, count(f.Args.Nodes, "node")+" "+text)
 		if advice != "" && !slices.Contains(steps, advice) {
 			steps = append(steps, advice)
 		}
-		if o := s.obstacleOf(p.pod, reason); o.stage > last.stage {
+		if o := s.obstacleOf(pod, f.Args); o.stage > last.stage {
 			last = o
 		}
 	}
-	out.id, out.explanation = last.id, "No node can run the pod: "+enumerate(reasons)+"."
+	out.id = last.id
+	out.explanation = "No node can run the pod: " + enumerate(reasons) + "."
 	out.next = cmp.Or(strings.Join(steps[:min(len(steps), 2)], " "), out.next)
-	return out
 }
 
 // obstacle is a reason for which the scheduler rejects nodes.
@@ -73,23 +104,22 @@ type obstacle struct {
 	id string
 }
 
-func (s *podRules) obstacleOf(pod *corev1.Pod, reason string) obstacle {
+func (s *podRules) obstacleOf(pod *corev1.Pod, why finding.Args) obstacle {
 	shared := func(stage int, what ...string) obstacle {
-		return obstacle{stage, identify("Unschedulable", identify(what...))}
+		return obstacle{stage, identify(finding.Unschedulable, what...)}
 	}
-	if name, ok := strings.CutPrefix(reason, "Insufficient "); ok {
-		return shared(5, name, s.excess(pod, corev1.ResourceName(name)))
-	}
-	switch {
-	case strings.HasSuffix(reason, "were not ready"), strings.HasSuffix(reason, "[NodeAffinity]"):
+	switch why.Fault {
+	case finding.NodeUnready, finding.OtherNode:
 		return shared(1, "not ready")
-	case strings.HasSuffix(reason, "were unschedulable"):
+	case finding.Cordoned:
 		return shared(2, "cordoned")
-	case strings.Contains(reason, "untolerated taint {"):
-		return shared(3, "taint", between(reason, "{", "}"))
-	case strings.HasSuffix(reason, "node affinity/selector"):
+	case finding.UntoleratedTaint:
+		return shared(3, "taint", why.Key+": "+why.Value)
+	case finding.NodeAffinity:
 		return shared(4, "selector", selectorText(pod.Spec.NodeSelector), affinityHash(pod))
-	case reason == "Too many pods":
+	case finding.InsufficientResource:
+		return shared(5, why.Key, s.excess(pod, corev1.ResourceName(why.Key)))
+	case finding.TooManyPods:
 		return shared(5, "pods")
 	}
 	return obstacle{stage: 6}
@@ -117,41 +147,46 @@ func affinityHash(pod *corev1.Pod) string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(required.String())))
 }
 
-// rejection returns the scheduler's reason as a predicate for n nodes, and what to do about it.
-func rejection(pod *corev1.Pod, n int, reason string) (text, advice string) {
-	has, is, does := "have", "are", "do"
-	if n == 1 {
-		has, is, does = "has", "is", "does"
+// rejection returns the scheduler's reason as a predicate for its nodes, and what to do about it.
+func rejection(pod *corev1.Pod, why finding.Args) (text, advice string) {
+	verb := func(singular, plural string) string {
+		if why.Nodes == 1 {
+			return singular
+		}
+		return plural
 	}
-	if name, ok := strings.CutPrefix(reason, "Insufficient "); ok {
+	has := verb("has", "have")
+	is := verb("is", "are")
+	switch why.Fault {
+	case finding.InsufficientResource:
+		name := why.Key
 		request := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})[corev1.ResourceName(name)]
 		if name == "cpu" {
 			name = "CPU"
 		}
 		return fmt.Sprintf("%s too little free %s for its request of %s", has, name, &request), "Lower the pod's requests, or add a node with enough capacity."
-	}
-	switch {
-	case strings.Contains(reason, "untolerated taint {"):
-		return fmt.Sprintf("%s the taint %s", has, strings.Replace(strings.TrimSuffix(between(reason, "{", "}"), ": "), ": ", "=", 1)), "Add a toleration to the pod, or remove the taint."
-	case strings.HasSuffix(reason, "node affinity/selector"):
+	case finding.UntoleratedTaint:
+		return has + " the taint " + strings.TrimSuffix(why.Key+"="+why.Value, "="), "Add a toleration to the pod, or remove the taint."
+	case finding.NodeAffinity:
+		mismatch := verb("does", "do") + " not match its "
 		if len(pod.Spec.NodeSelector) > 0 && (pod.Spec.Affinity == nil || pod.Spec.Affinity.NodeAffinity == nil) {
-			return does + " not match its nodeSelector " + selectorText(pod.Spec.NodeSelector), "Correct the nodeSelector, or label a node."
+			return mismatch + "nodeSelector " + selectorText(pod.Spec.NodeSelector), "Correct the nodeSelector, or label a node."
 		}
-		return does + " not match its node affinity", "Correct the node affinity, or label a node."
-	case strings.HasSuffix(reason, "were unschedulable"):
+		return mismatch + "node affinity", "Correct the node affinity, or label a node."
+	case finding.Cordoned:
 		return is + " cordoned", "Uncordon a node, or add a node."
-	case strings.HasSuffix(reason, "were not ready"):
+	case finding.NodeUnready:
 		return is + " not ready", ""
-	case reason == "Too many pods":
+	case finding.TooManyPods:
 		return has + " reached the limit of pods", "Add a node."
-	case strings.Contains(reason, "free ports"):
+	case finding.HostPortInUse:
 		return has + " its hostPort in use", "Remove the hostPort, or run fewer replicas."
-	case strings.Contains(reason, "anti-affinity"):
+	case finding.AntiAffinity:
 		return is + " excluded by pod anti-affinity", "Relax the anti-affinity, run fewer replicas, or add a node."
-	case strings.HasSuffix(reason, "[NodeAffinity]"):
+	case finding.OtherNode:
 		return is + " not the pod's designated node", ""
 	}
-	return strings.NewReplacer("node(s) didn't", does+" not", "node(s) did", does, "node(s) had", has, "node(s) unavailable", is+" unavailable", "node(s) ", "", "Pod's", "its").Replace(reason), ""
+	return cause.Predicate(why.Detail, why.Nodes), ""
 }
 
 func selectorText(selector labels.Set) string {
@@ -159,5 +194,5 @@ func selectorText(selector labels.Set) string {
 	for _, key := range slices.Sorted(maps.Keys(selector)) {
 		pairs = append(pairs, key+"="+selector[key])
 	}
-	return shorten(strings.Join(pairs, ","), maxQuote)
+	return clip.Ellipsis(strings.Join(pairs, ","), maxQuote)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -25,7 +26,7 @@ func (s *serverRules) run(c *viewv1.GetControlPlaneResponse) {
 	s.manifests(c.GetRaft().GetMembers())
 	for _, place := range c.GetBackups().GetPlaces() {
 		if place.GetProblem() != "" {
-			p := s.report(&problem{id: identify("BackupFailing", place.GetName()), cause: "BackupFailing", title: "Backups to " + place.GetName() + " are failing",
+			p := s.report(&problem{id: identify(finding.BackupFailing, place.GetName()), cause: finding.BackupFailing, title: "Backups to " + place.GetName() + " are failing",
 				explanation: sentence(place.GetProblem()), next: "Check the destination, and then run `muster backup now`.", command: forAdmin("muster backup status")})
 			s.blameVolumes(p, place, c.GetBackups())
 		}
@@ -43,7 +44,7 @@ func (s *serverRules) run(c *viewv1.GetControlPlaneResponse) {
 		}
 	}
 	if u := c.GetUpgrade(); strings.EqualFold(u.GetPhase(), "Paused") || strings.EqualFold(u.GetPhase(), "Stopped") {
-		s.report(&problem{id: "UpgradePaused", cause: "UpgradePaused", title: "The upgrade to " + u.GetVersion() + " is paused", explanation: sentence(u.GetMessage()),
+		s.report(&problem{id: "UpgradePaused", cause: finding.UpgradePaused, title: "The upgrade to " + u.GetVersion() + " is paused", explanation: sentence(u.GetMessage()),
 			next: "Fix the cause and run `muster upgrade resume`, or run `muster upgrade rollback`.", command: forAdmin("muster upgrade status")})
 	}
 }
@@ -69,7 +70,7 @@ func (s *serverRules) servers(self string, members []*clusterv1.Member) {
 	}
 	quorum := voters/2 + 1
 	if len(silent) > 0 && voters-len(silent) < quorum {
-		s.report(&problem{id: "QuorumLost", cause: "QuorumLost", health: failing, since: since, title: "The servers have lost quorum",
+		s.report(&problem{id: "QuorumLost", cause: finding.QuorumLost, health: failing, since: since, title: "The servers have lost quorum",
 			explanation: fmt.Sprintf("Server %s cannot reach %s, and a quorum is %d of %s. Reads and writes fail, and this list may be out of date. Pods keep running.",
 				self, enumerate(silent), quorum, count(voters, "voting server")),
 			next: "Start the servers, or repair their network. Only if they are gone permanently, use `muster server recover`.", command: forAdmin("muster member list")})
@@ -98,7 +99,10 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 	p := &problem{id: identify("Server", m.GetId()), since: s.lastContact(m), command: forAdmin("muster member list")}
 	switch m.GetState() {
 	case clusterv1.MemberState_MEMBER_STATE_DISK_FULL:
-		p.cause, p.health, p.since, p.title = "ServerDiskFull", failing, time.Time{}, "Server "+m.GetId()+" is out of disk space"
+		p.cause = finding.ServerDiskFull
+		p.health = failing
+		p.since = time.Time{}
+		p.title = "Server " + m.GetId() + " is out of disk space"
 		p.explanation = "The server has too little free disk space to store writes."
 		p.next = "Free space on the filesystem of the server's data directory, by default /var/lib/muster. " +
 			"Do not restart the server first: writes resume automatically."
@@ -106,7 +110,8 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 		if !s.past(p.since, restartGrace) {
 			return
 		}
-		p.cause, p.title = "ServerUnreachable", "Server "+m.GetId()+" has no contact with the leader"
+		p.cause = finding.ServerUnreachable
+		p.title = "Server " + m.GetId() + " has no contact with the leader"
 		if m.GetState() == clusterv1.MemberState_MEMBER_STATE_UNREACHABLE {
 			p.title = "Server " + m.GetId() + " is unreachable"
 		}
@@ -115,7 +120,7 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 		if up <= voters/2 {
 			p.health = failing
 		}
-		if node := s.nodes.troubled[m.GetId()]; node != nil && node.cause == nodeNotReady { // One machine has failed.
+		if node := s.nodes.troubled[m.GetId()]; node != nil && node.cause == finding.NodeNotReady { // One machine has failed.
 			node.explanation += " The machine is also a server: " + p.explanation
 			node.next += " A permanently lost server also needs `muster member replace`."
 			return

@@ -6,8 +6,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
+
+	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // serviceRules finds the Services that do not work. The rules for routes look up their backends here.
@@ -72,9 +74,9 @@ func (s *serviceRules) endpoints(service *corev1.Service) {
 
 func (s *serviceRules) emptySelector(service *corev1.Service) {
 	r := services.of(service)
-	p := &problem{cause: "NoMatchingPods", subject: r, since: modified(service), title: "Service " + r.name + " selects no pods",
+	p := &problem{cause: finding.NoMatchingPods, subject: r, since: modified(service), title: "Service " + r.name + " selects no pods",
 		explanation: "No pod has the labels " + selectorText(service.Spec.Selector) + ".",
-		next:        "Deploy the application, or correct the Service's selector.", command: pods.in(r.namespace).needs("list", shell("kubectl get pods -n %s --show-labels", r.namespace))}
+		next:        "Deploy the application, or correct the Service's selector.", command: pods.in(r.namespace).needs("list", commandLine("kubectl get pods -n %s --show-labels", r.namespace))}
 	near, key := s.space(r.namespace).pods.nearest(r.name, service.Spec.Selector)
 	if near != nil {
 		if value, ok := near.Labels.Lookup(key); ok {
@@ -84,16 +86,18 @@ func (s *serviceRules) emptySelector(service *corev1.Service) {
 		}
 		p.next, p.command = "Correct the Service's selector, or the pods' labels.", r.edit()
 	}
-	// Operators and charts create Services that are empty on purpose. Those matter only if a route uses them.
+	// Operators, charts and Compose create Services that are empty on purpose. Those matter only if a route uses them.
 	s.backends[r] = p
-	if service.Spec.Type == corev1.ServiceTypeLoadBalancer || near != nil && len(service.OwnerReferences) == 0 && service.Spec.ClusterIP != corev1.ClusterIPNone {
+	generated := len(service.OwnerReferences) > 0 || dockercompat.Enabled(service.Annotations, dockercompat.AllPorts)
+	mistyped := near != nil && !generated && service.Spec.ClusterIP != corev1.ClusterIPNone
+	if service.Spec.Type == corev1.ServiceTypeLoadBalancer || mistyped {
 		s.report(p)
 	}
 }
 
 func (s *serviceRules) loadBalancer(service *corev1.Service) {
 	r := services.of(service)
-	p := &problem{cause: "LoadBalancerPending", subject: r, since: modified(service), title: "Service " + r.name + " has no external address",
+	p := &problem{cause: finding.LoadBalancerPending, subject: r, since: modified(service), title: "Service " + r.name + " has no external address",
 		explanation: "No load balancer controller has assigned an address.", next: "Check the Service's requested address, ports and loadBalancerClass, and the address pool.", command: r.explain()}
 	period := longGrace
 	for _, c := range service.Status.Conditions {
@@ -124,7 +128,7 @@ func (s *serviceRules) apiServices() {
 				s.blame(s.report(cause), r)
 				continue
 			}
-			s.report(&problem{cause: "APIServiceUnavailable", subject: r, health: failing, since: c.LastTransitionTime.Time, title: "API " + api.Name + " is unavailable",
+			s.report(&problem{cause: finding.APIServiceUnavailable, subject: r, health: failing, since: c.LastTransitionTime.Time, title: "API " + api.Name + " is unavailable",
 				explanation: "Requests for this API fail: " + quote(c.Message), command: r.describe(),
 				next: fmt.Sprintf("Repair the server behind Service %s/%s, or delete the APIService if you have uninstalled it.", api.Spec.Service.Namespace, api.Spec.Service.Name)})
 		}

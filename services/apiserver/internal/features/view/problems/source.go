@@ -64,6 +64,7 @@ type kind struct{ name, resource string }
 // The kinds that the rules read or refer to.
 var (
 	apiServices     = kind{"APIService", "apiservices.apiregistration.k8s.io"}
+	argoRollouts    = kind{"Rollout", "rollouts.argoproj.io"}
 	autoscalers     = kind{"HorizontalPodAutoscaler", "horizontalpodautoscalers.autoscaling"}
 	certificates    = kind{"Certificate", "certificates.cert-manager.io"}
 	claims          = kind{"PersistentVolumeClaim", "persistentvolumeclaims"}
@@ -77,6 +78,7 @@ var (
 	jobs            = kind{"Job", "jobs.batch"}
 	namespaces      = kind{"Namespace", "namespaces"}
 	networkPolicies = kind{"NetworkPolicy", "networkpolicies.networking.k8s.io"}
+	replicaSets     = kind{"ReplicaSet", "replicasets.apps"}
 	quotas          = kind{"ResourceQuota", "resourcequotas"}
 	serviceAccounts = kind{"ServiceAccount", "serviceaccounts"}
 	nodes           = kind{"Node", "nodes"}

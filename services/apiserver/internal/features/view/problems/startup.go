@@ -4,27 +4,20 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
-const initStuck = "InitStuck"
-
 // starting explains why a scheduled pod's containers have not started.
-func (s *podRules) starting(p *patient) *problem {
-	out := &problem{cause: "SlowStart", title: p.workload.name + " cannot start", next: "Check the pod's events.", command: pods.of(p.pod).describe()}
+func (s *podRules) starting(p *podGroup) *problem {
+	out := &problem{cause: finding.SlowStart, title: p.workload.name + " cannot start", unable: "start",
+		next: "Check the pod's events.", command: pods.of(p.pod).describe()}
 	e := s.lastEvent(pods, p.pod, "FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "FailedPrepareDynamicResources", "Pulling", "Pulled", "Started")
 	if e != nil && e.Type == corev1.EventTypeWarning {
-		if missing := missingConfig(p, e.Message); missing != nil || !s.past(p.since, grace) {
-			return missing
-		}
-		if out.cause, out.explanation = "SandboxFailed", sentence(e.Message); e.Reason == "FailedMount" || e.Reason == "FailedAttachVolume" {
-			out.cause, out.title, out.next = "MountFailed", p.workload.name+" cannot mount a volume", "Correct the volume in the pod's spec, or repair its storage."
-		} else if strings.Contains(e.Message, "network") { // All pods of the node share the cause.
-			out.id = identify(out.cause, p.pod.Spec.NodeName)
-		}
-		return out
+		return s.failedSetup(p, e, out)
 	}
 	for _, c := range p.pod.Status.InitContainerStatuses {
 		if c.State.Running != nil && !c.Ready {
@@ -38,9 +31,33 @@ func (s *podRules) starting(p *patient) *problem {
 	return out
 }
 
+// failedSetup completes the problem of a pod whose volumes or sandbox have failed. It returns nil during the grace period.
+func (s *podRules) failedSetup(p *podGroup, e *corev1.Event, out *problem) *problem {
+	found := cause.OfEvent(e)
+	if missing := missingConfig(p, found); missing != nil {
+		return missing
+	}
+	if !s.past(p.since, grace) {
+		return nil
+	}
+	out.explanation = sentence(e.Message)
+	if e.Reason == "FailedMount" || e.Reason == "FailedAttachVolume" {
+		out.cause = finding.MountFailed
+		out.title = p.workload.name + " cannot mount a volume"
+		out.unable = "mount a volume"
+		out.next = "Correct the volume in the pod's spec, or repair its storage."
+		return out
+	}
+	out.cause = finding.SandboxFailed
+	if found.Args.Fault == finding.PodNetwork { // All pods of the node share the cause.
+		out.id = identify(out.cause, p.pod.Spec.NodeName)
+	}
+	return out
+}
+
 // waitsForInit reports an init container that runs for long. One that keeps logging the same line is reported sooner.
-func (s *podRules) waitsForInit(p *patient, c corev1.ContainerStatus) *problem {
-	out := &problem{cause: initStuck, title: p.workload.name + " waits for an init container", log: logOfRun(p.pod, c.Name),
+func (s *podRules) waitsForInit(p *podGroup, c corev1.ContainerStatus) *problem {
+	out := &problem{cause: finding.InitStuck, title: p.workload.name + " waits for an init container", log: logOfRun(p.pod, c.Name),
 		next: "Read its logs to see what it waits for.", command: containerLogs(p.pod, c.Name)}
 	switch started := c.State.Running.StartedAt.Time; {
 	case s.past(started, recently):
@@ -63,38 +80,66 @@ func repeats(lines []string) bool {
 	return len(lines) > 0 && counts[lines[len(lines)-1]] >= 3 && len(counts) <= 3
 }
 
-func (s *podRules) config(p *patient) *problem {
-	message, _, _ := strings.Cut(p.container.State.Waiting.Message, ` (pod: "`) // The suffix repeats the names.
-	out := &problem{cause: "InvalidConfig", title: p.workload.name + " cannot start",
-		explanation: label(p.pod, p.container.Name) + " cannot be created: " + quote(message),
-		next:        "Correct the container's spec.", command: p.workload.edit()}
-	if strings.Contains(message, "runAsNonRoot") {
+// config explains why a container cannot be created.
+func (s *podRules) config(p *podGroup) *problem {
+	found := s.configFinding(p)
+	if missing := missingConfig(p, found); missing != nil {
+		return missing
+	}
+	out := &problem{
+		cause:       finding.InvalidConfig,
+		title:       p.workload.name + " cannot start",
+		unable:      "start",
+		explanation: label(p.pod, p.container.Name) + " cannot be created: " + quote(cmp.Or(found.Args.Detail, p.container.State.Waiting.Message)),
+		next:        "Correct the container's spec.",
+		command:     p.workload.edit(),
+	}
+	if found.Args.Fault == finding.RunsAsRoot {
 		out.next = "Set securityContext.runAsUser to a user ID other than 0, or use an image with a numeric non-root USER."
 	}
-	return cmp.Or(missingConfig(p, message), out)
+	return out
 }
 
-// missingConfig recognizes the agent's and the kubelet's messages about a missing ConfigMap, Secret or key. All
-// workloads that need the same object share the problem.
-func missingConfig(p *patient, message string) *problem {
-	for _, k := range []kind{configMaps, secrets} {
-		word, r := strings.ToLower(k.name), ref{kind: k, namespace: p.pod.Namespace}
-		if r.name = between(message, word+` "`, `" not found`); r.name != "" && !strings.Contains(r.name, `"`) {
-			return &problem{id: identify("Missing"+k.name, r.namespace, r.name), cause: "Missing" + k.name, title: fmt.Sprintf("%s %s is missing", k.name, r.name),
-				explanation: fmt.Sprintf("The pods of %s cannot start, because they need %s %s, which does not exist.", p.workload.name, k.name, r.name),
-				next:        fmt.Sprintf("Create the %s, or correct its name. The pods then start automatically.", k.name), command: k.in(r.namespace).list()}
+func (s *podRules) configFinding(p *podGroup) finding.Finding {
+	attached := s.attached(p.pod, "Failed", func(_ *corev1.Event, f finding.Finding) bool {
+		return f.Code != finding.ImagePull && f.Args.Container == p.container.Name
+	})
+	if attached != nil {
+		return attached[0]
+	}
+	return cause.OfContainerConfig(p.container.State.Waiting.Message)
+}
+
+// missingConfig returns the problem of a missing ConfigMap, Secret or key, or nil for any other finding. All workloads
+// that need the same object share the problem.
+func missingConfig(p *podGroup, found finding.Finding) *problem {
+	r := ref{configMaps, p.pod.Namespace, found.Subject.Name}
+	if found.Subject.Kind == secrets.name {
+		r.kind = secrets
+	}
+	switch found.Code {
+	case finding.MissingConfigMap, finding.MissingSecret:
+		return &problem{
+			id:          identify(found.Code, r.namespace, r.name),
+			cause:       found.Code,
+			title:       fmt.Sprintf("%s %s is missing", r.kind.name, r.name),
+			explanation: fmt.Sprintf("The pods of %s cannot start, because they need %s %s, which does not exist.", p.workload.name, r.kind.name, r.name),
+			next:        fmt.Sprintf("Create the %s, or correct its name. The pods then start automatically.", r.kind.name),
+			command:     r.kind.in(r.namespace).list(),
 		}
-		key := between(message, "couldn't find key ", " in "+k.name+" ")
-		if key != "" {
-			r.name = message[strings.LastIndexByte(message, '/')+1:]
-		} else if _, rest, ok := strings.Cut(message, word+" references non-existent "); ok {
-			_, key, _ = strings.Cut(rest, "key: ")
-			r.name = sourceOfKey(p.pod, k, key)
+	case finding.MissingKey:
+		key := found.Args.Key
+		r.name = cmp.Or(r.name, sourceOfKey(p.pod, r.kind, key))
+		if r.name == "" {
+			return nil
 		}
-		if key != "" && r.name != "" {
-			return &problem{id: identify("MissingKey", k.name, r.namespace, r.name, key), cause: "MissingKey", title: fmt.Sprintf("%s %s has no key %s", k.name, r.name, key),
-				explanation: fmt.Sprintf("The pods of %s cannot start, because they need the key %s of %s %s.", p.workload.name, key, k.name, r.name),
-				next:        "Add the key, or correct the reference to it. The pods then start automatically.", command: r.edit()}
+		return &problem{
+			id:          identify(found.Code, r.kind.name, r.namespace, r.name, key),
+			cause:       found.Code,
+			title:       fmt.Sprintf("%s %s has no key %s", r.kind.name, r.name, key),
+			explanation: fmt.Sprintf("The pods of %s cannot start, because they need the key %s of %s %s.", p.workload.name, key, r.kind.name, r.name),
+			next:        "Add the key, or correct the reference to it. The pods then start automatically.",
+			command:     r.edit(),
 		}
 	}
 	return nil

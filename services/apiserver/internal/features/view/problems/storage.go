@@ -2,11 +2,13 @@ package problems
 
 import (
 	"fmt"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // volumeRules finds the problems of PVCs and their volumes.
@@ -39,7 +41,7 @@ func (s *volumeRules) claims() {
 		case claim.DeletionTimestamp != nil:
 			s.deletedClaim(claim)
 		case claim.Status.Phase == corev1.ClaimLost:
-			s.report(&problem{cause: "VolumeLost", subject: r, health: failing, title: claim.Name + " has lost its volume",
+			s.report(&problem{cause: finding.VolumeLost, subject: r, health: failing, title: claim.Name + " has lost its volume",
 				explanation: fmt.Sprintf("PersistentVolume %s no longer exists, or is bound to another PersistentVolumeClaim.", claim.Spec.VolumeName),
 				next: "Create the PersistentVolume again, or adopt its data with `muster volume adopt`. " +
 					"Replace the PersistentVolumeClaim only after you have checked for a standby, snapshots and backups.", command: r.describe()})
@@ -50,17 +52,19 @@ func (s *volumeRules) claims() {
 }
 
 func (s *volumeRules) pendingClaim(claim *corev1.PersistentVolumeClaim) {
-	p := &problem{cause: "VolumePending", subject: claims.of(claim), since: claim.CreationTimestamp.Time, title: claim.Name + " has no volume",
+	p := &problem{cause: finding.VolumePending, subject: claims.of(claim), since: claim.CreationTimestamp.Time, title: claim.Name + " has no volume",
 		next: "Check the StorageClass and its provisioner, or create a matching PersistentVolume.", command: claims.of(claim).describe()}
 	last := s.lastEvent(claims, claim, "ProvisioningFailed", "FailedBinding", "VolumeMismatch", "WaitForFirstConsumer", "WaitForPodScheduled")
 	name := ptr.Deref(claim.Spec.StorageClassName, "")
 	class, missing := get[storagev1.StorageClass](s.scan, ref{kind: storageClasses, name: name})
-	if class == nil && last != nil && strings.HasSuffix(last.Message, fmt.Sprintf("storageclass.storage.k8s.io %q not found", name)) {
+	if class == nil && last != nil && cause.OfEvent(last).Subject == (finding.Subject{Kind: storageClasses.name, Name: name}) {
 		missing = true
 	}
 	switch {
 	case missing && name != "" && claim.Spec.VolumeName == "":
-		p.id, p.cause, p.title = identify("MissingStorageClass", name), "MissingStorageClass", "StorageClass "+name+" is missing"
+		p.id = identify(finding.MissingStorageClass, name)
+		p.cause = finding.MissingStorageClass
+		p.title = "StorageClass " + name + " is missing"
 		p.explanation = fmt.Sprintf("PersistentVolumeClaim %s gets no volume, because its StorageClass %s does not exist.", claim.Name, name)
 		p.next, p.command = "Create the StorageClass, or create the PersistentVolumeClaim again with another storageClassName.", storageClasses.in("").list()
 	case last != nil && (last.Type == corev1.EventTypeWarning || last.Reason == "FailedBinding"):

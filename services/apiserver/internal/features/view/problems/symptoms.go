@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
@@ -15,9 +16,9 @@ import (
 func (s *podRules) externalCause(pod *corev1.Pod) *problem {
 	node := s.nodes.troubled[pod.Spec.NodeName]
 	switch {
-	case node != nil && node.cause == nodeNotReady && pod.Status.Phase != corev1.PodFailed,
-		node != nil && (node.cause == nodeNotReady || node.cause == nodePressure) && pod.Status.Reason == "Evicted",
-		node != nil && node.cause == podNetworkBroken && pod.Status.Phase == corev1.PodRunning && !pod.Spec.HostNetwork && !podstate.Ready(pod):
+	case node != nil && node.cause == finding.NodeNotReady && pod.Status.Phase != corev1.PodFailed,
+		node != nil && (node.cause == finding.NodeNotReady || node.cause == finding.NodePressure) && pod.Status.Reason == "Evicted",
+		node != nil && node.cause == finding.PodNetworkBroken && pod.Status.Phase == corev1.PodRunning && !pod.Spec.HostNetwork && !podstate.Ready(pod):
 		return node
 	case pod.Status.Phase != corev1.PodPending || pod.DeletionTimestamp != nil:
 		return nil
@@ -29,7 +30,7 @@ func (s *podRules) externalCause(pod *corev1.Pod) *problem {
 		} else if v.Ephemeral == nil {
 			continue
 		}
-		if p := s.blamed[ref{claims, pod.Namespace, name}]; p != nil && p.cause != volumeFull {
+		if p := s.blamed[ref{claims, pod.Namespace, name}]; p != nil && p.cause != finding.VolumeFull {
 			p.health = failing
 			return p
 		}
@@ -41,8 +42,8 @@ func (s *podRules) symptomOf(pod *corev1.Pod) symptom {
 	scheduled := condition(pod, corev1.PodScheduled)
 	since := latest(pod.CreationTimestamp.Time, scheduled.LastTransitionTime.Time)
 	switch ready := condition(pod, corev1.PodReady); {
-	case ready.Reason == nodeNotReady && pod.Status.Phase != corev1.PodFailed:
-		return s.after(restartGrace, symptom{name: nodeNotReady + pod.Spec.NodeName, since: ready.LastTransitionTime.Time, explain: (*podRules).lostNode})
+	case ready.Reason == string(finding.NodeNotReady) && pod.Status.Phase != corev1.PodFailed:
+		return s.after(restartGrace, symptom{name: ready.Reason + pod.Spec.NodeName, since: ready.LastTransitionTime.Time, explain: (*podRules).lostNode})
 	case pod.DeletionTimestamp != nil: // The timestamp is the end of the grace period.
 		return s.after(grace, symptom{name: "Terminating", since: pod.DeletionTimestamp.Time, explain: (*podRules).terminatingPod, over: true})
 	case pod.Status.Phase == corev1.PodFailed:
@@ -98,36 +99,36 @@ func (s *podRules) failedPod(pod *corev1.Pod) symptom {
 	if metav1.GetControllerOfNoCopy(pod) != nil && (pod.Status.Reason != "Evicted" || s.past(since, recently)) {
 		return symptom{}
 	}
-	if w := lookUp(s.scan, workloadOf(pod)); pod.Status.Reason == "Evicted" && workloadOf(pod).kind != pods && w != nil && modified(w).After(since) {
+	if w := lookUp(s.scan, s.workloadOf(pod)); pod.Status.Reason == "Evicted" && s.workloadOf(pod).kind != pods && w != nil && modified(w).After(since) {
 		return symptom{} // If the change has not helped, another eviction follows.
 	}
-	return symptom{name: "Ended", since: since, over: true, explain: func(_ *podRules, p *patient) *problem {
+	return symptom{name: "Ended", since: since, over: true, explain: func(_ *podRules, p *podGroup) *problem {
 		if pod.Status.Reason == "Evicted" {
-			return &problem{cause: "Evicted", title: p.workload.name + " was evicted",
+			return &problem{cause: finding.Evicted, title: p.workload.name + " was evicted",
 				explanation: fmt.Sprintf("Node %s evicted pod %s: %s", pod.Spec.NodeName, pod.Name, quote(pod.Status.Message)),
 				next:        "Set requests and limits that match what the pod uses.", command: pods.of(pod).describe()}
 		}
-		return &problem{cause: "PodFailed", title: pod.Name + " failed", explanation: failure(pod), log: failureLog(pod),
+		return &problem{cause: finding.PodFailed, title: pod.Name + " failed", explanation: failure(pod), log: failureLog(pod),
 			next: "Read the logs. Delete the pod when you no longer need it.", command: logs(pods.of(pod))}
 	}}
 }
 
-func (s *podRules) terminatingPod(p *patient) *problem {
+func (s *podRules) terminatingPod(p *podGroup) *problem {
 	running := slices.ContainsFunc(p.pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil })
 	if len(p.pod.Finalizers) > 0 && !running {
 		return finalizing(pods, p.pod)
 	}
-	return &problem{cause: "StuckTerminating", title: p.pod.Name + " is stuck terminating",
+	return &problem{cause: finding.StuckTerminating, title: p.pod.Name + " is stuck terminating",
 		explanation: fmt.Sprintf("The grace period has ended, but node %s has not confirmed that the pod stopped.", p.pod.Spec.NodeName),
 		next:        "Check the pod's events and the node. Force the deletion only if you know that the pod no longer runs.", command: pods.of(p.pod).describe()}
 }
 
 // lostNode reports what pods show of a node that the caller may not list.
-func (s *podRules) lostNode(p *patient) *problem {
+func (s *podRules) lostNode(p *podGroup) *problem {
 	if s.source.MayList(nodes.resource, "") {
 		return nil // The node is within its grace period, or has returned.
 	}
-	return &problem{id: identify(nodeNotReady, p.pod.Spec.NodeName), cause: nodeNotReady, title: "Node " + p.pod.Spec.NodeName + " is not ready",
+	return &problem{id: identify(finding.NodeNotReady, p.pod.Spec.NodeName), cause: finding.NodeNotReady, title: "Node " + p.pod.Spec.NodeName + " is not ready",
 		explanation: fmt.Sprintf("The pods of %s on this node receive no traffic.", p.workload.name),
-		next:        "Ask an administrator to check the node.", command: pods.of(p.pod).describe()}
+		next:        "Ask an administrator to check the node.", namesAdmin: true, command: pods.of(p.pod).describe()}
 }

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
@@ -32,7 +33,7 @@ func (s *terminationRules) run() {
 	}
 	inside := map[string]*problem{}
 	for _, p := range s.found {
-		if first := inside[p.subject.namespace]; p.cause == "StuckTerminating" && (first == nil || p.id < first.id) {
+		if first := inside[p.subject.namespace]; p.cause == finding.StuckTerminating && (first == nil || p.id < first.id) {
 			inside[p.subject.namespace] = p
 		}
 	}
@@ -81,7 +82,7 @@ func (s *terminationRules) stuckObject(k kind, obj metav1.Object) {
 
 // finalizing is the problem of a deleted object that waits for its finalizers.
 func finalizing(k kind, obj metav1.Object) *problem {
-	p := &problem{cause: "StuckTerminating", subject: k.of(obj), since: obj.GetDeletionTimestamp().Time, title: obj.GetName() + " is stuck terminating",
+	p := &problem{cause: finding.StuckTerminating, subject: k.of(obj), since: obj.GetDeletionTimestamp().Time, title: obj.GetName() + " is stuck terminating",
 		explanation: fmt.Sprintf("The %s was deleted, but its deletion has not finished.", k.name), next: "Check its conditions and events.", command: k.of(obj).describe()}
 	if finalizers := obj.GetFinalizers(); len(finalizers) > 0 {
 		p.explanation = fmt.Sprintf("The %s was deleted, but no controller has removed its finalizer %s.", k.name, enumerate(finalizers))

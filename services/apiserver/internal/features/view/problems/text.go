@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
 // The limits of texts, in bytes.
@@ -13,17 +15,9 @@ const (
 	maxQuote = 400
 )
 
-// shorten limits a text to limit bytes of valid UTF-8.
-func shorten(text string, limit int) string {
-	if len(text) <= limit {
-		return strings.ToValidUTF8(text, "")
-	}
-	return strings.ToValidUTF8(text[:limit-len("…")], "") + "…"
-}
-
 // quote prepares the message of another component for the end of a sentence.
 func quote(message string) string {
-	message = strings.Join(strings.Fields(shorten(message, maxQuote)), " ")
+	message = strings.Join(strings.Fields(clip.Ellipsis(message, maxQuote)), " ")
 	message = cmp.Or(message, "no reason was reported")
 	return strings.TrimRight(message, ".:") + "."
 }
@@ -54,13 +48,4 @@ func enumerate(names []string) string {
 		return strings.Join(names, "")
 	}
 	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
-}
-
-// between returns the text between two markers, or "".
-func between(text, before, after string) string {
-	_, rest, _ := strings.Cut(text, before)
-	if found, _, ok := strings.Cut(rest, after); ok {
-		return found
-	}
-	return ""
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-)
 
-const routeErrors = "RouteErrors"
+	"github.com/musterhq/muster/internal/model/finding"
+)
 
 // The requests of a route fail if all of these thresholds are reached.
 const (
@@ -131,19 +131,19 @@ func (s *routeRules) requestErrors() {
 		p := s.causeOf(key, b, f.fault)
 		switch {
 		case p != nil:
-			p.note(routeErrors, text+".")
+			p.note("requests", text+".")
 		case b.starting:
 			continue
 		default:
 			p = s.report(s.unexplained(key, b, f, text))
 		}
 		s.blame(p, key.route)
-		if p.cause == policyDenies {
+		if p.cause == finding.NetworkPolicyDenies {
 			p.tentative = false
 		}
 		if 2*f.failed > f.requests {
 			p.health = failing
-			if p.cause == routeErrors {
+			if p.cause == finding.RouteErrors {
 				s.outages[key] = outage{id: p.id, last: f.last}
 			}
 		}
@@ -189,17 +189,18 @@ func (s *routeRules) causeOf(key routeBackend, b backendPods, fault string) *pro
 	if p := cmp.Or(s.causes[key], b.cause); p != nil {
 		return p
 	}
-	if p := s.blamed[key.route]; p != nil && p.cause == "RouteRejected" {
+	if p := s.blamed[key.route]; p != nil && p.cause == finding.RouteRejected {
 		return p
 	}
 	if b.working == nil {
 		return nil
 	}
 	node := s.nodes.troubled[b.working.Spec.NodeName]
-	if node != nil && strings.HasPrefix(node.cause, "PodNetwork") && (fault == faultTimeout || fault == faultUnreachable) {
+	losesTraffic := node != nil && (node.cause == finding.PodNetworkBroken || node.cause == finding.PodNetworkProblem)
+	if losesTraffic && (fault == faultTimeout || fault == faultUnreachable) {
 		return node
 	}
-	if p := s.blamed[workloadOf(b.working)]; p != nil && (p.cause == outOfMemory || p.cause == policyDenies) {
+	if p := s.blamed[s.workloadOf(b.working)]; p != nil && (p.cause == finding.OutOfMemory || p.cause == finding.NetworkPolicyDenies) {
 		return p
 	}
 	return nil
@@ -208,22 +209,22 @@ func (s *routeRules) causeOf(key routeBackend, b backendPods, fault string) *pro
 // unexplained describes failures by what the proxies have observed. All routes of a Service share the problem.
 func (s *routeRules) unexplained(key routeBackend, b backendPods, f *failures, text string) *problem {
 	service := ref{services, key.route.namespace, key.service}
-	p := &problem{id: service.id(routeErrors), cause: routeErrors, subject: key.route, since: f.first,
+	p := &problem{id: service.id(finding.RouteErrors), cause: finding.RouteErrors, subject: key.route, since: f.first,
 		title: "Requests to " + key.route.name + " fail", plural: "Requests to Service " + key.service + " fail", command: key.route.describe()}
 	if key.service == "" {
-		p.id = key.route.id(routeErrors)
+		p.id = key.route.id(finding.RouteErrors)
 	}
 	if key.route.kind == ingresses || key.route.kind == httpRoutes {
 		p.command = key.route.explain()
 	}
-	finding, next := describeFault(f.fault, key.service, b)
-	p.explanation, p.next = text+": "+finding, next
+	observed, next := describeFault(f.fault, key.service, b)
+	p.explanation, p.next = text+": "+observed, next
 	if b.working == nil {
 		return p
 	}
-	w, container := workloadOf(b.working), servingContainer(b.working, 0)
+	w, container := s.workloadOf(b.working), servingContainer(b.working, 0)
 	if denial := s.policies.denials[w]; denial != "" {
-		p.note(policyDenies, denial)
+		p.note("denial", denial)
 	}
 	if s.blame(p, w); f.fault == FaultBackend || f.fault == faultBroken || f.fault == faultTimeout {
 		p.command, p.log = logs(w), logOfRun(b.working, container)
@@ -231,7 +232,7 @@ func (s *routeRules) unexplained(key routeBackend, b backendPods, f *failures, t
 	return p
 }
 
-func describeFault(fault, service string, b backendPods) (finding, next string) {
+func describeFault(fault, service string, b backendPods) (observed, next string) {
 	external := b.service != nil && b.service.Spec.Type == corev1.ServiceTypeExternalName
 	switch {
 	case service == "" && fault == faultBroken:

@@ -1,7 +1,6 @@
 package problems
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -12,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -46,7 +47,7 @@ func (s *workloadRules) deployments() {
 		}
 		s.failedRollout(deployments, d, d.Status.ReadyReplicas)
 		if c := conditions[appsv1.DeploymentProgressing]; c.Status == corev1.ConditionFalse && s.blamed[r] == nil && !d.Spec.Paused && d.Status.ObservedGeneration >= d.Generation {
-			s.report(&problem{cause: "RolloutStalled", subject: r, health: severity(d.Status.ReadyReplicas), since: c.LastTransitionTime.Time,
+			s.report(&problem{cause: finding.RolloutStalled, subject: r, health: severity(d.Status.ReadyReplicas), since: c.LastTransitionTime.Time,
 				title: "The rollout of " + d.Name + " has stalled",
 				explanation: fmt.Sprintf("%d of %s are updated, and %d are available. %s", d.Status.UpdatedReplicas, count(int(ptr.Deref(d.Spec.Replicas, 1)), "replica"),
 					d.Status.AvailableReplicas, sentence(c.Message)),
@@ -82,71 +83,92 @@ func (s *workloadRules) failedCreate(k kind, obj metav1.Object, subject ref, hea
 
 // cannotCreate reports that the API server rejects a workload's pods.
 func (s *workloadRules) cannotCreate(r ref, message string, since time.Time, health viewv1.Health) {
-	if !s.past(since, shortGrace) || strings.Contains(message, "because it is being terminated") {
+	found := cause.OfFailedCreate(message)
+	if !s.past(since, shortGrace) || found.Args.Fault == finding.NamespaceTerminating {
 		return
 	}
-	if _, why, ok := strings.Cut(message, " is forbidden: "); ok { // The prefix has a random pod name.
-		message = why
-	}
-	p := &problem{id: rejectionID(r, message), cause: "PodsRejected", subject: r, health: health, since: since, title: r.name + " cannot create pods",
-		explanation: "The API server rejects the pods: " + quote(message), next: "Change the pod template so that the pods are admitted.", command: r.edit()}
-	if name := between(message, `serviceaccount "`, `" not found`); name != "" {
-		p.id, p.cause, p.title = identify("MissingServiceAccount", r.namespace, name), "MissingServiceAccount", "ServiceAccount "+name+" is missing"
+	p := &problem{cause: found.Code, subject: r, health: health, since: since}
+	name := found.Subject.Name
+	switch found.Code {
+	case finding.MissingServiceAccount:
+		p.id = identify(p.cause, r.namespace, name)
+		p.title = "ServiceAccount " + name + " is missing"
 		p.explanation = fmt.Sprintf("%s cannot create pods, because their ServiceAccount %s does not exist.", r.name, name)
 		p.next = "Create the ServiceAccount, or correct serviceAccountName."
-		p.command = serviceAccounts.in(r.namespace).needs("create", shell("kubectl create serviceaccount %s -n %s", name, r.namespace))
-	} else if name := between(message, `failed calling webhook "`, `"`); name != "" {
-		p.id, p.command = identify(p.cause, "webhook", name), forAdmin("kubectl get mutatingwebhookconfigurations,validatingwebhookconfigurations")
-		p.next = "Repair the webhook's server, or delete the webhook's configuration if you have uninstalled it."
-	} else if name := between(message, "exceeded quota: ", ","); name != "" {
-		p.id, p.cause, p.title = identify("QuotaExceeded", r.namespace, name), "QuotaExceeded", "ResourceQuota "+name+" is exhausted"
-		_, limit, _ := strings.Cut(message, "limited: ")
-		p.explanation = fmt.Sprintf("%s cannot create pods. The next pod needs %s, but %s of %s is in use.", r.name,
-			between(message, "requested: ", ", used"), between(message, "used: ", ", limited"), limit)
-		p.next, p.command = "Raise the quota, or lower the requests or replicas in the namespace.", ref{quotas, r.namespace, name}.describe()
+		p.command = serviceAccounts.in(r.namespace).needs("create", commandLine("kubectl create serviceaccount %s -n %s", name, r.namespace))
+	case finding.QuotaExceeded:
+		usage := found.Args.Usage
+		p.id = identify(p.cause, r.namespace, name)
+		p.title = "ResourceQuota " + name + " is exhausted"
+		p.explanation = fmt.Sprintf("%s cannot create pods. The next pod needs %s, but %s of %s is in use.", r.name, usage.Requested, usage.Used, usage.Limit)
+		p.next = "Raise the quota, or lower the requests or replicas in the namespace."
+		p.command = ref{quotas, r.namespace, name}.describe()
+	default:
+		explainAdmission(p, found)
 	}
 	s.report(p)
 }
 
-// rejectionID identifies what rejects pods. The rest of a message depends on the workload.
-func rejectionID(r ref, message string) string {
-	if quota := between(message, "failed quota: ", ":"); quota != "" {
-		return identify("PodsRejected", r.namespace, "quota", quota)
+// explainAdmission completes the problem PodsRejected. The workloads that the same object rejects share the problem.
+func explainAdmission(p *problem, found finding.Finding) {
+	p.title = p.subject.name + " cannot create pods"
+	p.unable = "create pods"
+	p.explanation = "The API server rejects the pods: " + quote(found.Args.Detail)
+	p.next = "Change the pod template so that the pods are admitted."
+	p.command = p.subject.edit()
+	switch found.Args.Fault {
+	case finding.WebhookFailed:
+		p.id = identify(p.cause, "webhook", found.Subject.Name)
+		p.next = "Repair the webhook's server, or delete the webhook's configuration if you have uninstalled it."
+		p.command = forAdmin("kubectl get mutatingwebhookconfigurations,validatingwebhookconfigurations")
+	case finding.QuotaNeedsRequests:
+		p.id = identify(p.cause, p.subject.namespace, "quota", found.Subject.Name)
+	case finding.PodSecurity:
+		p.id = identify(p.cause, p.subject.namespace, "PodSecurity")
+	case finding.MissingPriorityClass:
+		p.id = identify(p.cause, "PriorityClass", found.Subject.Name)
 	}
-	if strings.HasPrefix(message, "violates PodSecurity") {
-		return identify("PodsRejected", r.namespace, "PodSecurity")
-	}
-	if class := between(message, "no PriorityClass with name ", " was found"); class != "" {
-		return identify("PodsRejected", "PriorityClass", class)
-	}
-	return r.id("PodsRejected")
 }
 
 func (s *workloadRules) autoscalers() {
 	for hpa := range each[autoscalingv2.HorizontalPodAutoscaler](s.scan, autoscalers, s.namespace) {
-		r, target := autoscalers.of(hpa), hpa.Spec.ScaleTargetRef
 		for _, c := range hpa.Status.Conditions {
-			noRequest, period := strings.Contains(c.Message, "missing request for"), 2*grace
-			if noRequest || c.Reason == "FailedGetScale" { // Only metrics take a while to appear.
-				period = shortGrace
+			preventsScaling := c.Type == autoscalingv2.AbleToScale || c.Type == autoscalingv2.ScalingActive
+			if preventsScaling && c.Status == corev1.ConditionFalse && c.Reason != "ScalingDisabled" {
+				s.cannotScale(hpa, c)
 			}
-			if c.Type != autoscalingv2.AbleToScale && c.Type != autoscalingv2.ScalingActive || c.Status != corev1.ConditionFalse ||
-				c.Reason == "ScalingDisabled" || !s.past(c.LastTransitionTime.Time, period) {
-				continue
-			}
-			// Pods that do not run have no metrics.
-			if p := s.blamed[ref{kind{target.Kind, strings.ToLower(target.Kind) + "s.apps"}, hpa.Namespace, target.Name}]; p != nil && p.health == failing && !noRequest {
-				s.blame(p, r)
-				break
-			}
-			_, why, _ := strings.Cut(c.Message, ": ")
-			p := &problem{cause: "CannotScale", subject: r, since: c.LastTransitionTime.Time, title: "Autoscaler " + hpa.Name + " cannot scale",
-				explanation: fmt.Sprintf("The replicas of %s %s stay as they are: %s", target.Kind, target.Name, quote(cmp.Or(why, c.Message))),
-				next:        "Check the autoscaler's target and metrics.", command: r.describe()}
-			if noRequest {
-				p.next = "Set a request for that resource on every container, because utilization is relative to the request."
-			}
-			s.report(p)
 		}
 	}
+}
+
+func (s *workloadRules) cannotScale(hpa *autoscalingv2.HorizontalPodAutoscaler, c autoscalingv2.HorizontalPodAutoscalerCondition) {
+	why := cause.OfAutoscaler(c.Message).Args
+	noRequest := why.Fault == finding.MissingRequest
+	period := 2 * grace
+	if noRequest || c.Reason == "FailedGetScale" { // Only metrics take a while to appear.
+		period = shortGrace
+	}
+	if !s.past(c.LastTransitionTime.Time, period) {
+		return
+	}
+	r := autoscalers.of(hpa)
+	target := hpa.Spec.ScaleTargetRef
+	targetProblem := s.blamed[ref{kind{target.Kind, strings.ToLower(target.Kind) + "s.apps"}, hpa.Namespace, target.Name}]
+	if targetProblem != nil && targetProblem.health == failing && !noRequest { // Pods that do not run have no metrics.
+		s.blame(targetProblem, r)
+		return
+	}
+	p := &problem{
+		cause:       finding.CannotScale,
+		subject:     r,
+		since:       c.LastTransitionTime.Time,
+		title:       "Autoscaler " + hpa.Name + " cannot scale",
+		explanation: fmt.Sprintf("The replicas of %s %s stay as they are: %s", target.Kind, target.Name, quote(why.Detail)),
+		next:        "Check the autoscaler's target and metrics.",
+		command:     r.describe(),
+	}
+	if noRequest {
+		p.next = "Set a request for that resource on every container, because utilization is relative to the request."
+	}
+	s.report(p)
 }
