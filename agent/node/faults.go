@@ -4,13 +4,13 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/nodefault"
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -26,7 +26,7 @@ func (r *Registrar) SetFaults(ctx context.Context, stored *corev1.Node, want Fau
 	now := metav1.Now()
 	for _, kind := range slices.Sorted(maps.Keys(want)) {
 		f := want[kind]
-		f.Message = strings.ToValidUTF8(f.Message[:min(len(f.Message), maxMessage)], "")
+		f.Message = clip.Bytes(f.Message, maxMessage)
 		switch present := nodefault.Of(stored, kind); {
 		case f == present:
 		case f.Reason == "":

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/internal/transport/rtt"
 )
 
@@ -61,8 +62,7 @@ type Status struct {
 }
 
 func (s Status) bounded() Status {
-	cut := func(text string, limit int) string { return strings.ToValidUTF8(text[:min(len(text), limit)], "") }
-	return Status{Ready: s.Ready, Reason: cut(s.Reason, maxReason), Message: cut(s.Message, maxMessage)}
+	return Status{Ready: s.Ready, Reason: clip.Bytes(s.Reason, maxReason), Message: clip.Bytes(s.Message, maxMessage)}
 }
 
 // Phase is the condition of a node's control connection.

@@ -20,6 +20,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/testcluster"
 	"github.com/musterhq/muster/internal/process/logging"
 	"github.com/musterhq/muster/internal/process/logging/liblog"
+	"github.com/musterhq/muster/internal/text/shell"
 )
 
 func newTestCluster() *cobra.Command {
@@ -105,7 +106,7 @@ until you interrupt the cluster or its parent process exits.`,
 				return runWithVariables(ctx, c, args, append(variables, "KUBECONFIG="+kubeconfig))
 			}
 			if cmdline.IsTerminal(c.OutOrStdout()) {
-				kubeconfig = "The test cluster is ready. Press Ctrl-C to delete it. In another terminal, run:\n\n  export KUBECONFIG=" + testcluster.ShellQuote(kubeconfig)
+				kubeconfig = "The test cluster is ready. Press Ctrl-C to delete it. In another terminal, run:\n\n  export KUBECONFIG=" + shell.Quote(kubeconfig)
 			}
 			_, _ = fmt.Fprintln(c.OutOrStdout(), kubeconfig)
 			<-ctx.Done()

@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/text/shell"
 )
 
 // Plan is what a machine's firewalls lack.
@@ -58,20 +59,12 @@ type Step struct {
 
 func command(words ...string) Step { return Step{Command: words} }
 
-var plainWord = regexp.MustCompile(`^[\w./:,=+-]+$`)
-
 // String returns a line for the shell. An edit is a comment.
 func (s Step) String() string {
 	if s.Command == nil {
 		return "# " + s.Path + ": " + s.Summary
 	}
-	words := slices.Clone(s.Command)
-	for i, word := range words {
-		if !plainWord.MatchString(word) {
-			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(words, " ")
+	return shell.Join(s.Command...)
 }
 
 // Steps returns all steps of the plan, in order.

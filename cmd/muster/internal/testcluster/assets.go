@@ -13,12 +13,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/text/shell"
 )
 
 const scriptHeader = "#!/bin/sh\n# Written by muster test-cluster.\n"
-
-// ShellQuote returns s as one word of a shell command.
-func ShellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
 // WriteAssets writes the programs that envtest runs to a directory. It returns the variables that select them, even if a
 // Makefile sets KUBEBUILDER_ASSETS again.
@@ -31,8 +29,8 @@ func WriteAssets(dir string, o Options) (environment []string, err error) {
 		return nil, err
 	}
 	// envtest first searches the help for flags of old versions, which is not worth starting the binary.
-	run := `[ "$1" != --help ] || { echo 'See muster test-cluster assets --help.'; exit; }` + "\nexec " + ShellQuote(self) + " test-cluster "
-	options := fmt.Sprintf("--controllers=%s --scheduler=%t --nodes=%d", ShellQuote(strings.Join(o.Controllers, ",")), o.Scheduler, o.Nodes)
+	run := `[ "$1" != --help ] || { echo 'See muster test-cluster assets --help.'; exit; }` + "\nexec " + shell.Quote(self) + " test-cluster "
+	options := fmt.Sprintf("--controllers=%s --scheduler=%t --nodes=%d", shell.Quote(strings.Join(o.Controllers, ",")), o.Scheduler, o.Nodes)
 	scripts := map[string]string{"etcd": run + "etcd", "kube-apiserver": run + "kube-apiserver " + options}
 	for name := range scripts {
 		if old, err := os.ReadFile(filepath.Join(dir, name)); err == nil && !strings.HasPrefix(string(old), scriptHeader) {

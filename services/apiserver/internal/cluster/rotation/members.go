@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/internal/version"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -53,7 +54,7 @@ func reportOf(view state.View, member string) (r report, ok bool) {
 
 // saveReport stores a report if it has changed.
 func (s *Service) saveReport(ctx context.Context, view state.View, member string, r report) error {
-	r.Problem = strings.ToValidUTF8(r.Problem[:min(len(r.Problem), maxProblemSize)], "")
+	r.Problem = clip.Bytes(r.Problem, maxProblemSize)
 	if had, ok := reportOf(view, member); view.Level() < level || ok && had == r {
 		return nil
 	}

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"strings"
 	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,8 +12,8 @@ import (
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/text/clip"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
-
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -53,7 +52,9 @@ func newItem(kind *registry.Kind, e *state.Entry) *item {
 	it := &item{entry: e, kind: kind, namespace: e.Key.Namespace, name: e.Key.Name}
 	obj := it.outline()
 	it.health, it.status = health.Of(obj)
-	it.status, it.created, it.labels = clip(it.status), obj.GetCreationTimestamp().Unix(), obj.GetLabels()
+	it.status = bounded(it.status)
+	it.created = obj.GetCreationTimestamp().Unix()
+	it.labels = obj.GetLabels()
 	if owner := metav1.GetControllerOfNoCopy(obj); owner != nil {
 		it.ownerKind, it.ownerName = owner.Kind, owner.Name
 	}
@@ -145,10 +146,5 @@ func lazily[T any](p *atomic.Pointer[T], compute func() T) T {
 	return value
 }
 
-// clip shortens a text to maxText bytes of valid UTF-8, which protobuf requires.
-func clip(text string) string {
-	if len(text) > maxText {
-		text = text[:maxText-len("…")] + "…"
-	}
-	return strings.ToValidUTF8(text, "")
-}
+// bounded limits a text that a response includes.
+func bounded(text string) string { return clip.Ellipsis(text, maxText) }

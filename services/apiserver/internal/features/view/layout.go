@@ -39,9 +39,9 @@ func (l layout) cells(it *item, now time.Time) []string {
 		switch value := c.Value(obj, now).(type) {
 		case nil:
 		case string:
-			cells[i] = clip(value)
+			cells[i] = bounded(value)
 		default:
-			cells[i] = clip(fmt.Sprint(value))
+			cells[i] = bounded(fmt.Sprint(value))
 		}
 	}
 	return cells

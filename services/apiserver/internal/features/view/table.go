@@ -98,7 +98,7 @@ func (s *Service) WatchTable(request *viewv1.WatchTableRequest, stream viewv1.Vi
 
 func notServed(resource string) error {
 	err := apierrors.NewNotFound(schema.GroupResource{}, "")
-	err.ErrStatus.Message = fmt.Sprintf("the server does not store the resource %q", clip(resource))
+	err.ErrStatus.Message = fmt.Sprintf("the server does not store the resource %q", bounded(resource))
 	return err
 }
 
@@ -129,7 +129,7 @@ func (t *table) prepare(kind *registry.Kind) (err error) {
 	t.columns, t.column = columns, -1
 	if sort := t.request.Sort; !slices.Contains([]string{"", "namespace", "name", "age", "health"}, sort) {
 		if t.column = slices.IndexFunc(columns, func(c *viewv1.Column) bool { return c.Name == sort }); t.column < 0 {
-			return apierrors.NewBadRequest(fmt.Sprintf("cannot sort by %q: use name, namespace, age, health or the name of a column", clip(sort)))
+			return apierrors.NewBadRequest(fmt.Sprintf("cannot sort by %q: use name, namespace, age, health or the name of a column", bounded(sort)))
 		}
 	}
 	t.labels, t.fields, err = objects.ParseSelectors(kind, t.request.LabelSelector, t.request.FieldSelector)

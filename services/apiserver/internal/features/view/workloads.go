@@ -105,7 +105,7 @@ func (f *hostFinder) of(workload *item) string {
 			}
 		}
 	}
-	return clip(strings.Join(firstHosts(hosts), ","))
+	return bounded(strings.Join(firstHosts(hosts), ","))
 }
 
 // firstHosts sorts hostnames, and drops duplicates and those beyond maxHosts.

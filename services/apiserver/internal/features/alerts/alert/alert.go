@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
 // The severities.
@@ -116,14 +118,8 @@ func Passed(t time.Time, d time.Duration, now time.Time) bool {
 	return elapsed >= d-time.Second || elapsed < -10*time.Minute
 }
 
-// Clip returns valid UTF-8 of at most limit bytes.
-func Clip(text string, limit int) string {
-	const ellipsis = "…"
-	if text = strings.ToValidUTF8(text, "?"); len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:limit-len(ellipsis)], "") + ellipsis
-}
+// Clip returns valid UTF-8 of at most limit bytes, in which a question mark stands for invalid bytes.
+func Clip(text string, limit int) string { return clip.Ellipsis(strings.ToValidUTF8(text, "?"), limit) }
 
 // Line is Clip for text that must not start a line or reverse the direction of writing.
 func Line(text string, limit int) string {

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -138,8 +138,7 @@ func (w *writer) add(name string, value float64, pairs ...string) {
 	b := w.labels.Set("__name__", w.prefix+name)
 	for _, list := range [][]string{w.base, pairs} {
 		for i := 0; i < len(list); i += 2 {
-			value := list[i+1]
-			b.Set(list[i], strings.ToValidUTF8(value[:min(len(value), maxValueLength)], ""))
+			b.Set(list[i], clip.Bytes(list[i+1], maxValueLength))
 		}
 	}
 	w.samples = append(w.samples, sample{b.Labels(), value})

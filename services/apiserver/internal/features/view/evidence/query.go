@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/internal/timeseries"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
@@ -144,8 +145,5 @@ func plain(line string) string {
 		}
 		return r
 	}, strings.ToValidUTF8(line, "?"))
-	if line = strings.TrimRight(line, " "); len(line) > lineBytes {
-		return strings.ToValidUTF8(line[:lineBytes-len("…")], "") + "…"
-	}
-	return strings.Clone(line)
+	return strings.Clone(clip.Ellipsis(strings.TrimRight(line, " "), lineBytes))
 }
