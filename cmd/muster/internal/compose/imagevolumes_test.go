@@ -26,6 +26,9 @@ func (c *cluster) inspect(ctx context.Context, pods []*corev1.Pod) (others []*co
 			others = append(others, pod)
 			continue
 		}
+		if !c.schedule(ctx, pod) {
+			continue
+		}
 		pod.Status.ContainerStatuses = nil
 		for _, container := range pod.Spec.Containers {
 			status := corev1.ContainerStatus{Name: container.Name, VolumeMounts: temporaryVolumes(&pod.Spec, &container)}

@@ -27,6 +27,8 @@ type inspection struct {
 	unit *unit
 	// images has one container for each image.
 	images []corev1.Container
+	// node is the node of the inspection's pod, once the pod has a status.
+	node string
 	// volumes has the VOLUMEs by image, once all images have been read.
 	volumes map[string][]string
 	// obstacle is why the images were not read, although they may be usable.
@@ -181,6 +183,7 @@ func isPulling(pod *corev1.Pod) bool { return pod.Status.PodIP != "" }
 // evaluate sets the result, and reports whether the pod has one.
 func (i *inspection) evaluate(pod *corev1.Pod) (done bool, err error) {
 	i.obstacle = nil
+	i.node = pod.Spec.NodeName
 	if f := podstate.FailureOf(pod); f.Cause != "" && f.Container == nil {
 		i.obstacle = fmt.Errorf("%w: %s", errUnschedulable, cmp.Or(f.Message, f.Reason))
 		return true, nil

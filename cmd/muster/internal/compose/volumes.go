@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
@@ -194,16 +193,20 @@ func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) (e
 	if !slices.ContainsFunc(group, func(v translate.Volume) bool { return blank(claimIn(d.before, v.Claim)) }) {
 		return nil
 	}
-	node := d.nodeOfData(ctx, group[0])
-	allowed, disputed := d.allowedNode(group)
-	if disputed && !d.NoStart { // The first pod could choose a node that another pod does not accept.
-		node = cmp.Or(node, allowed)
+	node, err := d.chooseNode(ctx, group)
+	if err != nil {
+		return err
 	}
 	var pins, marks []step
 	for _, v := range group {
 		if f := d.fills[v.Claim]; f != nil {
-			if node, err = d.copy(ctx, f, v.Claim, cmp.Or(node, allowed)); err != nil {
-				return fmt.Errorf("copy %s into volume %s: %w", f, v.Claim, err)
+			target := v.Claim
+			if node != "" {
+				target += " on node " + node
+			}
+			node, err = d.copy(ctx, f, v.Claim, node)
+			if err != nil {
+				return fmt.Errorf("copy %s into volume %s: %w", f, target, err)
 			}
 			if m, planned := d.manifests[key{claimKind, v.Claim}]; planned {
 				d.completeClaim(m)
@@ -232,46 +235,4 @@ func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) (e
 func (d *deployment) isLocal(claim string) bool {
 	planned, ok := d.manifests[key{claimKind, claim}].typed.(*corev1.PersistentVolumeClaim)
 	return ok && (planned.Spec.StorageClassName == nil || *planned.Spec.StorageClassName == volumebinding.LocalClass)
-}
-
-// nodeOfData returns the node of the existing volumes in a volume's group, or "".
-func (d *deployment) nodeOfData(ctx context.Context, of translate.Volume) string {
-	for _, v := range d.plan.Volumes {
-		claim := claimIn(d.before, v.Claim)
-		if claim == nil || claim.Spec.VolumeName == "" || v.Group != of.Group {
-			continue
-		}
-		node := claim.Annotations[volumebinding.AnnotationSelectedNode] // This is all that the user of one namespace can read.
-		if volume, err := sdk.Get[*corev1.PersistentVolume](ctx, d.API, "", claim.Spec.VolumeName); err == nil {
-			node = volumebinding.LocalHost(volume)
-		}
-		if node != "" {
-			return node
-		}
-	}
-	return ""
-}
-
-// allowedNode returns a node for the pods of a group of volumes, or "" if they accept any node. disputed is true if only
-// some of the pods accept a node. The services that are not selected count too.
-func (d *deployment) allowedNode(group []translate.Volume) (name string, disputed bool) {
-	if group[0].Node != "" {
-		return group[0].Node, false
-	}
-	allowed := slices.DeleteFunc(slices.Clone(d.nodes), func(node *corev1.Node) bool {
-		var accepted, rejected bool
-		for _, s := range d.plan.Services {
-			if slices.ContainsFunc(group, func(v translate.Volume) bool { return slices.Contains(v.Services, s.Name) }) {
-				template := templateOf(d.manifests[key{s.Workload.GetKind(), s.Workload.GetName()}].typed)
-				matches, _ := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: template.Spec}).Match(node)
-				accepted, rejected = accepted || matches, rejected || !matches
-			}
-		}
-		disputed = disputed || accepted && rejected
-		return rejected
-	})
-	if i := slices.IndexFunc(allowed, func(n *corev1.Node) bool { return len(n.Spec.Taints) == 0 }); i >= 0 && len(allowed) < len(d.nodes) {
-		return allowed[i].Name, disputed
-	}
-	return "", false
 }
