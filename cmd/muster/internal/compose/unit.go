@@ -11,9 +11,9 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
-	"github.com/musterhq/muster/internal/model/workload"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -144,15 +144,27 @@ func templateOf(o sdk.Object) *corev1.PodTemplateSpec {
 
 // podsOf returns a workload's pods, oldest first.
 func podsOf(s snapshot, w sdk.Object) []*corev1.Pod {
-	pods := slices.DeleteFunc(all[*corev1.Pod](s), func(pod *corev1.Pod) bool {
-		if _, viaReplicaSet := w.(*appsv1.Deployment); !viaReplicaSet {
-			return !metav1.IsControlledBy(pod, w)
-		}
-		kind, name := workload.Of(pod)
-		return keyOf(w) != key{kind, name}
-	})
+	pods := slices.DeleteFunc(all[*corev1.Pod](s), func(pod *corev1.Pod) bool { return !controls(s, w, pod) })
 	slices.SortStableFunc(pods, func(a, b *corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
 	return pods
+}
+
+// controls reports whether a workload controls a pod, directly or through a ReplicaSet.
+func controls(s snapshot, w sdk.Object, pod *corev1.Pod) bool {
+	deployment, isDeployment := w.(*appsv1.Deployment)
+	if !isDeployment {
+		return metav1.IsControlledBy(pod, w)
+	}
+	owner := metav1.GetControllerOfNoCopy(pod)
+	if owner == nil || owner.Kind != "ReplicaSet" {
+		return false
+	}
+	if set := s[key{owner.Kind, owner.Name}]; set != nil && set.GetUID() == owner.UID {
+		return metav1.IsControlledBy(set, w)
+	}
+	// Each kind has a separate watch, so a snapshot can have a pod without its ReplicaSet.
+	selector, err := metav1.LabelSelectorAsSelector(deployment.Spec.Selector)
+	return err == nil && selector.Matches(labels.Set(pod.Labels))
 }
 
 func terminating(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil }
