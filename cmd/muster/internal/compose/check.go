@@ -177,8 +177,6 @@ func (d *deployment) rehearse(ctx context.Context, foundation, steps []step) (re
 		op, named := sdk.RefusedOperation(err)
 		i, reason := stepOf[op], sdk.Reason(err)
 		switch {
-		case strings.Contains(reason, "raise-level"):
-			return nil, errors.New("the cluster needs feature level 4: upgrade it, and run `muster member raise-level`")
 		case !named && tx.Len() > 1, ctx.Err() != nil:
 			return nil, err
 		case i < len(foundation):
