@@ -11,6 +11,10 @@ func Quote(text string) string {
 	if text != "" && text[0] != '=' && strings.Trim(text, plain) == "" { // zsh expands a leading "=".
 		return text
 	}
+	return singleQuote(text)
+}
+
+func singleQuote(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
@@ -22,6 +26,15 @@ func Join(words ...string) string {
 	}
 	if len(words) > 0 && quoted[0] == words[0] && strings.Contains(words[0], "=") { // It would be an assignment.
 		quoted[0] = "'" + words[0] + "'"
+	}
+	return strings.Join(quoted, " ")
+}
+
+// JoinQuoted is like Join, but quotes every word. Its output must never change, because it is in stored pod templates.
+func JoinQuoted(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = singleQuote(word)
 	}
 	return strings.Join(quoted, " ")
 }

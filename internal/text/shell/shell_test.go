@@ -22,3 +22,10 @@ func TestJoinQuotesOnlyWhatNeedsQuotes(t *testing.T) {
 		t.Errorf("Join = %s, want %s", got, want)
 	}
 }
+
+func TestJoinQuotedQuotesEveryWord(t *testing.T) {
+	const want = `'plain' '' 'it'\''s'`
+	if got := shell.JoinQuoted("plain", "", "it's"); got != want {
+		t.Errorf("JoinQuoted = %s, want %s", got, want)
+	}
+}

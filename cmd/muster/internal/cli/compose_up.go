@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/compose"
+	"github.com/musterhq/muster/internal/text/shell"
 )
 
 const useGracePeriod = "set stop_grace_period in the Compose file"
@@ -160,8 +160,6 @@ func (f *composeUpFlags) run(c *cobra.Command, services []string) error {
 	return f.connect(c, file.Name, func(ctx context.Context, client *compose.Client) error { return client.Up(ctx, *file, f.UpOptions) })
 }
 
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
 // commandLine returns a command as the user could type it again.
 func commandLine(c *cobra.Command, args []string) string {
 	var words []string
@@ -176,10 +174,7 @@ func commandLine(c *cobra.Command, args []string) string {
 	})
 	line := c.CommandPath()
 	for _, word := range append(words, args...) {
-		if !plainWord.MatchString(word) {
-			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-		line += " " + word
+		line += " " + shell.Quote(word)
 	}
 	return line
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/text/shell"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -148,11 +149,7 @@ func (d *deployment) replacement(f *fill, claim string) string {
 	if !f.isDirectory {
 		return fmt.Sprintf("kubectl delete pvc %s -n %s", claim, d.Namespace)
 	}
-	path := f.path
-	if strings.ContainsAny(path, " \t'\"$&;|<>()*?`") {
-		path = "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-	}
-	return fmt.Sprintf("muster volume import %s %s -n %s --overwrite", claim, path, d.Namespace)
+	return fmt.Sprintf("muster volume import %s %s -n %s --overwrite", claim, shell.Quote(f.path), d.Namespace)
 }
 
 // NoteImport records that `muster volume import` has copied a local path, if the PVC is that of a relative directory.

@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/text/shell"
 )
 
 // container builds the container of a service or of a pre_start hook.
@@ -143,7 +144,7 @@ func (c *container) setLifecycle() {
 }
 
 // hook returns the handler that runs a list of hooks. A handler has only a command, so anything more needs a shell.
-// The script is in a variable, because it may have secrets.
+// The script is in a variable, because it may have secrets. Any change of its text replaces the deployed pods.
 func (c *container) hook(key string, hooks []types.ServiceHook) *corev1.LifecycleHandler {
 	if len(hooks) == 0 {
 		return nil
@@ -151,18 +152,19 @@ func (c *container) hook(key string, hooks []types.ServiceHook) *corev1.Lifecycl
 	var steps []string
 	for i, hook := range hooks {
 		c.checkHookUser(c.at.At(key, index(i), "user"), hook.User)
-		step := "exec " + shellWords(hook.Command...)
+		step := "exec " + shell.JoinQuoted(hook.Command...)
 		variables := hook.Environment.ToMapping()
 		for _, name := range sortedKeys(variables) {
-			step = "export " + shellWords(name+"="+variables[name]) + " && " + step
+			step = "export " + shell.JoinQuoted(name+"="+variables[name]) + " && " + step
 		}
 		if hook.WorkingDir != "" {
-			step = "cd " + shellWords(hook.WorkingDir) + " && " + step
+			step = "cd " + shell.JoinQuoted(hook.WorkingDir) + " && " + step
 		}
 		steps = append(steps, "("+step+")")
 	}
 	command := []string(hooks[0].Command)
-	if len(hooks) > 1 || !strings.HasPrefix(steps[0], "(exec ") || c.hasSecret(c.at.At(key), strings.Join(command, " ")) {
+	needsShell := len(hooks) > 1 || hooks[0].WorkingDir != "" || len(hooks[0].Environment.ToMapping()) > 0
+	if needsShell || c.hasSecret(c.at.At(key), strings.Join(command, " ")) {
 		name := "COMPOSE_" + strings.ToUpper(key)
 		c.variables[name] = strings.Join(steps, " && ")
 		command = []string{"/bin/sh", "-c", `eval "$` + name + `"`}
@@ -178,14 +180,6 @@ func (c *container) checkHookUser(at project.Path, user string) {
 	default:
 		c.reject(at, "a hook cannot run as another user than its service; use pre_start with user: %s", user)
 	}
-}
-
-func shellWords(words ...string) string {
-	var quoted []string
-	for _, word := range words {
-		quoted = append(quoted, "'"+strings.ReplaceAll(word, "'", `'\''`)+"'")
-	}
-	return strings.Join(quoted, " ")
 }
 
 func (c *container) setMetadata() {
