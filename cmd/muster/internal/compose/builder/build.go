@@ -37,11 +37,14 @@ var buildKitSyntax = regexp.MustCompile(`(?m)--(mount|chmod|link)\b|<<-?["']?\w|
 // Build builds a service's image for a platform, such as linux/arm64. The tool's output goes to log.
 func (t Tool) Build(ctx context.Context, p *types.Project, s types.ServiceConfig, platform string, log io.Writer) error {
 	c := t.command(ctx, t.buildArguments(p, s, platform)...)
-	c.Stdin, c.Stdout, c.Stderr = strings.NewReader(s.Build.DockerfileInline), log, log
+	c.Stdin = strings.NewReader(s.Build.DockerfileInline)
+	c.Stdout = log
+	c.Stderr = log
 	// Attestations have timestamps, which would give every build a new ID. Later entries override earlier ones.
 	c.Env = []string{"BUILDX_NO_DEFAULT_ATTESTATIONS=1"}
 	c.Env = append(c.Env, "BUILDAH_FORMAT=docker") // The OCI format has no HEALTHCHECK, and `docker` may be Podman.
-	if needsBuildKit(s.Build) {                    // Before version 23, Docker defaults to the classic builder, unlike Docker Compose.
+	// Before version 23, Docker defaults to the classic builder, unlike Docker Compose.
+	if needsBuildKit(s.Build) {
 		c.Env = append(c.Env, "DOCKER_BUILDKIT=1")
 	}
 	c.Env = append(c.Env, os.Environ()...)
@@ -58,7 +61,8 @@ func (t Tool) Build(ctx context.Context, p *types.Project, s types.ServiceConfig
 
 func needsBuildKit(b *types.BuildConfig) bool {
 	text, _ := os.ReadFile(dockerfile(b)) // The tool reports a missing file.
-	return len(b.Secrets)+len(b.SSH)+len(b.AdditionalContexts) > 0 || buildKitSyntax.Match(append(text, b.DockerfileInline...))
+	text = append(text, b.DockerfileInline...)
+	return len(b.Secrets)+len(b.SSH)+len(b.AdditionalContexts) > 0 || buildKitSyntax.Match(text)
 }
 
 // dockerfile returns the value of --file. Compose resolves the path in the context, and the tools do so only for a URL.
@@ -76,14 +80,20 @@ func dockerfile(b *types.BuildConfig) string {
 // cannot use BuildKit's caches.
 func withoutBuildKit(b types.BuildConfig) *types.BuildConfig {
 	b.NoCache = b.NoCache || len(b.NoCacheFilter) > 0
-	b.NoCacheFilter, b.CacheFrom, b.CacheTo, b.Entitlements, b.Privileged = nil, nil, nil, nil, false
+	b.NoCacheFilter = nil
+	b.CacheFrom = nil
+	b.CacheTo = nil
+	b.Entitlements = nil
+	b.Privileged = false
 	return &b
 }
 
 func (t Tool) buildArguments(p *types.Project, s types.ServiceConfig, platform string) []string {
-	b, args := s.Build, []string{"build"}
+	b := s.Build
+	args := []string{"build"}
 	if t != Docker {
-		b, args = withoutBuildKit(*b), append(args, "--layers")
+		b = withoutBuildKit(*b)
+		args = append(args, "--layers")
 	}
 	add := func(flag string, values ...string) {
 		for _, value := range values {
@@ -131,7 +141,8 @@ func (t Tool) buildArguments(p *types.Project, s types.ServiceConfig, platform s
 		add("ssh", strings.TrimSuffix(key.ID+"="+key.Path, "="))
 	}
 	for _, secret := range b.Secrets {
-		id, from := "id="+cmp.Or(secret.Target, secret.Source), p.Secrets[secret.Source]
+		id := "id=" + cmp.Or(secret.Target, secret.Source)
+		from := p.Secrets[secret.Source]
 		if from.Environment != "" {
 			add("secret", id+",env="+from.Environment)
 		} else {

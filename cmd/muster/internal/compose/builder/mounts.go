@@ -23,7 +23,8 @@ func WritableMounts(ctx context.Context) (mounts []Mount, err error) {
 			continue
 		}
 		found, failure := t.writableMounts(ctx)
-		mounts, err = append(mounts, found...), errors.Join(err, failure)
+		mounts = append(mounts, found...)
+		err = errors.Join(err, failure)
 	}
 	return mounts, err
 }
@@ -89,7 +90,8 @@ func inspect[T any](ctx context.Context, t Tool, names []string, command ...stri
 		return nil, nil
 	}
 	text, err := t.query(ctx, append(command, names...)...)
-	if malformed := json.Unmarshal([]byte(text), &objects); malformed != nil && err == nil {
+	malformed := json.Unmarshal([]byte(text), &objects)
+	if malformed != nil && err == nil {
 		err = fmt.Errorf("read the output of %s inspect: %w", t, malformed)
 	}
 	return objects, err

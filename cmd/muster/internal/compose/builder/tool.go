@@ -49,7 +49,8 @@ func Find(chosen Tool) (Tool, error) {
 
 func (t Tool) command(ctx context.Context, args ...string) *exec.Cmd {
 	c := exec.CommandContext(ctx, string(t), args...)
-	c.Cancel, c.WaitDelay = func() error { return c.Process.Signal(os.Interrupt) }, stopDelay
+	c.Cancel = func() error { return c.Process.Signal(os.Interrupt) }
+	c.WaitDelay = stopDelay
 	return c
 }
 
@@ -57,7 +58,9 @@ func (t Tool) command(ctx context.Context, args ...string) *exec.Cmd {
 func (t Tool) run(ctx context.Context, in io.Reader, out io.Writer, args ...string) error {
 	var messages bytes.Buffer
 	c := t.command(ctx, args...)
-	c.Stdin, c.Stdout, c.Stderr = in, out, &messages
+	c.Stdin = in
+	c.Stdout = out
+	c.Stderr = &messages
 	if err := c.Run(); err != nil {
 		return fmt.Errorf("`%s %s` failed: %s", t, args[0], cmp.Or(strings.TrimSpace(messages.String()), err.Error()))
 	}
@@ -106,7 +109,8 @@ func (t Tool) Inspect(ctx context.Context, name string) (*Image, error) {
 		return nil, fmt.Errorf("read the output of %s inspect: %w", t, err)
 	}
 	if t == Buildah {
-		found.Image, found.ID = found.OCIv1, found.FromImageID
+		found.Image = found.OCIv1
+		found.ID = found.FromImageID
 	}
 	found.ID = strings.TrimPrefix(found.ID, "sha256:")
 	return &found.Image, nil

@@ -42,7 +42,8 @@ func (t Tool) ReadVolume(ctx context.Context, name string, to io.Writer) error {
 			t, strings.Join(strings.Fields(users), " "))
 	}
 	// `podman cp` would lose the owners, and `docker` may be Podman.
-	if version, _ := t.query(ctx, "--version"); t == Podman || strings.HasPrefix(version, string(Podman)) {
+	version, _ := t.query(ctx, "--version")
+	if t == Podman || strings.HasPrefix(version, string(Podman)) {
 		return t.run(ctx, nil, to, "volume", "export", name)
 	}
 	const emptyArchive = 1024

@@ -22,7 +22,7 @@ import (
 // checkedFormat is the default format of env files, with the messages of parseEnvFile.
 const checkedFormat = "checked"
 
-// located is an error that already begins with its file.
+// locatedError is an error that already begins with its file.
 type located struct{ error }
 
 // readEnvFiles adds the variables of the env files that are not set yet.
@@ -77,7 +77,8 @@ func parseEnvFile(r io.Reader, path string, into map[string]string, lookup func(
 	}
 	err = dotenv.ParseWithFormat(bytes.NewReader(text), name, into, lookup, dotenv.DotEnv)
 	if err != nil {
-		line, message := userfile.SplitError(errors.New(quotedLine.ReplaceAllString(errors.Unwrap(err).Error(), "$1")), 1)
+		redacted := quotedLine.ReplaceAllString(errors.Unwrap(err).Error(), "$1")
+		line, message := userfile.SplitError(errors.New(redacted), 1)
 		advice := userfile.Cause(text, 1, line)
 		if bytes.Contains(text, []byte("\ufeff")) {
 			advice = "; the file has a byte order mark after its start: remove it"

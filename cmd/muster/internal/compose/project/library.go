@@ -56,7 +56,7 @@ func (h warningHook) Fire(entry *logrus.Entry) error {
 	return nil
 }
 
-// loading runs compose-go's loader.
+// projectLoader runs compose-go's loader.
 type loading struct {
 	project   *Project
 	details   types.ConfigDetails
@@ -66,7 +66,7 @@ type loading struct {
 	fromPWD []string
 }
 
-// recovered reports a panic of compose-go, which asserts the types of some values before it validates them.
+// recoverAsError reports a panic of compose-go, which asserts the types of some values before it validates them.
 func recovered(err *error) {
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("a value has the wrong type: %v", cause)
@@ -132,7 +132,8 @@ func (l *loading) prepare(model any) {
 		if source, ok := node["source"].(string); ok && node["type"] == types.VolumeTypeBind {
 			node["source"] = l.resolveBind(source)
 		}
-		if device, ok := node["device"].(string); ok && device != "" && strings.Contains(fmt.Sprint(node["o"]), "bind") {
+		device, _ := node["device"].(string)
+		if device != "" && strings.Contains(fmt.Sprint(node["o"]), "bind") {
 			node["device"] = l.resolveBind(device)
 		}
 		files, _ := node["env_file"].([]any)

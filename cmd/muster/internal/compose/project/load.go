@@ -49,7 +49,8 @@ type Project struct {
 // Load reads a project. If the files are not valid Compose, each line of the error has one mistake.
 func Load(ctx context.Context, options Options) (*Project, error) {
 	p := &Project{Local: map[string]string{}, interpolated: map[string]string{}}
-	defer p.captureLibrary()()
+	release := p.captureLibrary()
+	defer release()
 	found, err := p.discover(options)
 	if err != nil {
 		return nil, err
@@ -60,11 +61,13 @@ func Load(ctx context.Context, options Options) (*Project, error) {
 	}
 	configure := func(o *loader.Options) {
 		explicit := cmp.Or(options.Name, details.Environment[consts.ComposeProjectName])
-		o.SetProjectName(cmp.Or(explicit, loader.NormalizeProjectName(filepath.Base(details.WorkingDir))), explicit != "")
+		fromDirectory := loader.NormalizeProjectName(filepath.Base(details.WorkingDir))
+		o.SetProjectName(cmp.Or(explicit, fromDirectory), explicit != "")
 		o.Profiles = orList(options.Profiles, details.Environment[consts.ComposeProfiles])
 	}
 	l := loading{project: p, details: details, configure: configure, services: options.Services}
-	if p.Project, err = l.load(ctx, nil); err != nil {
+	p.Project, err = l.load(ctx, nil)
+	if err != nil {
 		return nil, l.explain(ctx, err)
 	}
 	p.ComposeFiles = found.ConfigPaths
@@ -86,8 +89,17 @@ func orList(list []string, variable string) []string {
 func (p *Project) discover(options Options) (*cli.ProjectOptions, error) {
 	envFiles := cli.WithEnvFiles(orList(options.EnvFiles, os.Getenv("COMPOSE_ENV_FILES"))...)
 	found, err := cli.NewProjectOptions(slices.Clone(options.Files),
-		cli.WithWorkingDirectory(options.Directory), cli.WithOsEnv, withPWD, envFiles, readEnvFiles,
-		cli.WithConfigFileEnv, cli.WithDefaultConfigPath, envFiles, readEnvFiles, cli.WithName(options.Name))
+		cli.WithWorkingDirectory(options.Directory),
+		cli.WithOsEnv,
+		withPWD,
+		envFiles,
+		readEnvFiles,
+		cli.WithConfigFileEnv,
+		cli.WithDefaultConfigPath,
+		envFiles,
+		readEnvFiles,
+		cli.WithName(options.Name),
+	)
 	if err == nil && len(found.ConfigPaths) == 0 {
 		return nil, ErrNotFound
 	}
@@ -103,27 +115,38 @@ func withPWD(o *cli.ProjectOptions) (err error) {
 
 // read reads the Compose files, and reports their syntax errors.
 func (p *Project) read(found *cli.ProjectOptions, stdin io.Reader) (details types.ConfigDetails, err error) {
-	if details.WorkingDir, err = found.GetWorkingDir(); err != nil {
+	details.WorkingDir, err = found.GetWorkingDir()
+	if err != nil {
 		return details, err
 	}
 	details.Environment = found.Environment
 	p.sources = &sources{variables: found.Environment, files: map[string]*source{}}
 	var errs []error
 	for i, name := range found.ConfigPaths {
-		var text []byte
-		if name == "-" {
-			text, err = readStdin(stdin)
-		} else if found.ConfigPaths[i], err = filepath.Abs(name); err == nil {
-			text, err = userfile.Read(display(found.ConfigPaths[i]))
-		}
+		path, text, err := readFile(name, stdin)
+		found.ConfigPaths[i] = path
 		if err == nil {
-			err = p.sources.add(found.ConfigPaths[i], text, details.WorkingDir)
+			err = p.sources.add(path, text, details.WorkingDir)
 		}
 		errs = append(errs, err)
-		file := types.ConfigFile{Filename: found.ConfigPaths[i], Content: append([]byte{}, text...)} // It must not be nil.
+		file := types.ConfigFile{Filename: path, Content: append([]byte{}, text...)} // It must not be nil.
 		details.ConfigFiles = append(details.ConfigFiles, file)
 	}
 	return details, errors.Join(errs...)
+}
+
+// readFile returns a Compose file's absolute path, or "-" for standard input, and its text.
+func readFile(name string, stdin io.Reader) (path string, text []byte, err error) {
+	if name == "-" {
+		text, err = readStdin(stdin)
+		return name, text, err
+	}
+	path, err = filepath.Abs(name)
+	if err != nil {
+		return path, nil, err
+	}
+	text, err = userfile.Read(display(path))
+	return path, text, err
 }
 
 func readStdin(stdin io.Reader) ([]byte, error) {

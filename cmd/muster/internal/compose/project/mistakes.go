@@ -46,7 +46,9 @@ func (l *loading) invalidSettings(ctx context.Context) (messages []string) {
 		var check func(path Path, value any)
 		check = func(path Path, value any) {
 			err := l.try(ctx, path, value)
-			if settings, ok := value.(map[string]any); ok && err != nil && len(path) < 3 && (len(path) == 0 || isSection(path[0])) {
+			settings, isMap := value.(map[string]any)
+			isDivisible := isMap && len(path) < 3 && (len(path) == 0 || isSection(path[0]))
+			if err != nil && isDivisible {
 				for _, key := range slices.Sorted(maps.Keys(settings)) {
 					check(path.At(key), settings[key])
 				}
@@ -56,7 +58,8 @@ func (l *loading) invalidSettings(ctx context.Context) (messages []string) {
 		}
 		for _, document := range file.documents {
 			var content map[string]any
-			if document.Decode(&content) == nil && len(content) > 0 {
+			err := document.Decode(&content)
+			if err == nil && len(content) > 0 {
 				check(nil, content)
 			}
 		}
@@ -78,14 +81,17 @@ func (l *loading) try(ctx context.Context, path Path, value any) (err error) {
 	details.ConfigFiles = []types.ConfigFile{{Filename: "-", Content: text}}
 	_, err = loader.LoadWithContext(ctx, details, func(o *loader.Options) {
 		o.SetProjectName("part", false)
-		o.SkipInclude, o.SkipExtends = true, true
+		o.SkipInclude = true
+		o.SkipExtends = true
 		skipReferences(o)
 	})
 	return err
 }
 
 func skipReferences(o *loader.Options) {
-	o.SkipConsistencyCheck, o.SkipResolveEnvironment, o.SkipResolveLabels = true, true, true
+	o.SkipConsistencyCheck = true
+	o.SkipResolveEnvironment = true
+	o.SkipResolveLabels = true
 }
 
 // missingReferences lists what the services refer to and the project lacks.
@@ -118,9 +124,11 @@ func (l *loading) missingReferences(loaded *types.Project) (messages []string) {
 			need("configs", config.Source, loaded.ConfigNames())
 		}
 		for _, other := range slices.Sorted(maps.Keys(service.DependsOn)) {
-			if _, exists := loaded.AllServices()[other]; !exists {
+			_, exists := loaded.AllServices()[other]
+			_, disabled := loaded.DisabledServices[other]
+			if !exists {
 				report("depends_on", other, "it depends on "+other+", which is not a service; correct the name")
-			} else if _, disabled := loaded.DisabledServices[other]; disabled && service.DependsOn[other].Required {
+			} else if disabled && service.DependsOn[other].Required {
 				report("depends_on", other, "it depends on "+other+", whose profile is not enabled; add --profile")
 			}
 		}

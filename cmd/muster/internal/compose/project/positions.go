@@ -38,9 +38,10 @@ func (p *Project) Variables(path Path) map[string]string {
 		return p.interpolated
 	}
 	variables := map[string]string{}
-	for queue := []*yaml.Node{found.value}; len(queue) > 0; queue = queue[1:] {
+	queue := []*yaml.Node{found.value}
+	for len(queue) > 0 {
 		node := dealias(queue[0])
-		queue = append(queue, node.Content...)
+		queue = append(queue[1:], node.Content...)
 		for _, reference := range variableReference.FindAllStringSubmatch(node.Value, -1) {
 			if value, isUsed := p.interpolated[reference[1]]; isUsed {
 				variables[reference[1]] = value
@@ -74,7 +75,8 @@ type sources struct {
 func (s *sources) add(path string, text []byte, dir string) (err error) {
 	file := &source{name: display(path), dir: dir, text: text}
 	s.files[path] = file
-	if file.documents, err = userfile.Documents(text, file.name); err != nil {
+	file.documents, err = userfile.Documents(text, file.name)
+	if err != nil {
 		return err
 	}
 	for _, document := range file.documents {
@@ -104,7 +106,8 @@ func (s *sources) include(path string) error {
 
 // base returns the file that extends names, or nil.
 func (s *sources) base(path string) *source {
-	if text, err := userfile.Read(path); err == nil && s.files[path] == nil {
+	text, err := userfile.Read(path)
+	if err == nil && s.files[path] == nil {
 		documents, _ := userfile.Documents(text, path) // compose-go reports syntax errors.
 		s.files[path] = &source{name: display(path), dir: filepath.Dir(path), text: text, documents: documents}
 	}
@@ -159,11 +162,12 @@ func (s *sources) search(file *source, path Path, hops int, best *position) {
 		var extends *yaml.Node
 		for depth, element := range path {
 			var start *yaml.Node
-			if start, node = s.step(node, element); node == nil {
+			start, node = s.step(node, element)
+			if node == nil {
 				break
 			}
 			if depth+1 > best.depth {
-				*best = position{file, start.Line, depth + 1, node}
+				*best = position{file: file, line: start.Line, depth: depth + 1, value: node}
 			}
 			if depth == 1 && path[0] == "services" {
 				_, extends = child(node, "extends")
@@ -205,13 +209,17 @@ func child(mapping *yaml.Node, name string) (key, value *yaml.Node) {
 	queue := []*yaml.Node{mapping}
 	for next := 0; next < len(queue); next++ {
 		node := queue[next]
-		for i := 0; node.Kind == yaml.MappingNode && i < len(node.Content); i += 2 {
+		if node.Kind != yaml.MappingNode {
+			continue
+		}
+		for i := 0; i < len(node.Content); i += 2 {
 			if node.Content[i].Value == name {
 				return node.Content[i], dealias(node.Content[i+1])
 			}
 			if node.Content[i].Value == "<<" {
 				merged := items(dealias(node.Content[i+1]))
-				queue = append(queue, slices.DeleteFunc(merged, func(n *yaml.Node) bool { return slices.Contains(queue, n) })...)
+				merged = slices.DeleteFunc(merged, func(n *yaml.Node) bool { return slices.Contains(queue, n) })
+				queue = append(queue, merged...)
 			}
 		}
 	}

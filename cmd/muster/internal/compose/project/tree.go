@@ -14,7 +14,10 @@ import (
 var ErrTooLarge = errors.New("it has more than 1 MiB or 500 files")
 
 // The limits of a Secret, and of the list of its files in a pod.
-const maxTreeBytes, maxTreeEntries = 1 << 20, 500
+const (
+	maxTreeBytes   = 1 << 20
+	maxTreeEntries = 500
+)
 
 // File is a regular file of the project.
 type File struct {
@@ -35,7 +38,8 @@ func Stat(name string) (fs.FileInfo, error) {
 	}
 	for at := name; at != filepath.Dir(at); at = filepath.Dir(at) {
 		target, notLink := os.Readlink(at)
-		if _, broken := os.Stat(at); notLink == nil && broken != nil {
+		_, broken := os.Stat(at)
+		if notLink == nil && broken != nil {
 			return nil, fmt.Errorf("%s is a symlink to %s, which does not exist", display(at), target)
 		}
 	}
@@ -52,27 +56,35 @@ func ReadTree(root string) (files []File, err error) {
 		info, err := os.Stat(name)
 		if errors.Is(err, fs.ErrNotExist) && relative != "" {
 			return nil // A dangling symlink has no content.
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
-		if entries++; entries > maxTreeEntries || !info.IsDir() && size+info.Size() > maxTreeBytes {
+		entries++
+		exceedsSize := !info.IsDir() && size+info.Size() > maxTreeBytes
+		if entries > maxTreeEntries || exceedsSize {
 			return ErrTooLarge
 		}
 		if info.Mode().IsRegular() {
 			size += info.Size()
 			content, err := os.ReadFile(name)
 			mode, owner := permissions(info)
-			files = append(files, File{relative, content, mode, owner})
+			files = append(files, File{Path: relative, Content: content, Mode: mode, Owner: owner})
 			return err
 		}
 		if !info.IsDir() {
 			return fmt.Errorf("%s is neither a regular file nor a directory", display(name))
 		}
 		children, err := os.ReadDir(name)
-		for i := 0; err == nil && i < len(children); i++ {
-			err = visit(path.Join(relative, children[i].Name()))
+		if err != nil {
+			return err
 		}
-		return err
+		for _, entry := range children {
+			if err := visit(path.Join(relative, entry.Name())); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	err = visit("")
 	return files, err

@@ -33,8 +33,16 @@ type container struct {
 }
 
 func (t *translator) newContainer(s *service, name string, spec *types.ContainerSpec, at project.Path) *container {
-	c := &container{translator: t, service: s, pod: s.pod, spec: spec, at: at, variables: spec.Environment.ToMapping()}
-	c.Name, c.WorkingDir = name, spec.WorkingDir
+	c := &container{
+		translator: t,
+		service:    s,
+		pod:        s.pod,
+		spec:       spec,
+		at:         at,
+		variables:  spec.Environment.ToMapping(),
+	}
+	c.Name = name
+	c.WorkingDir = spec.WorkingDir
 	c.setImage()
 	c.setCommand()
 	c.setSecurity()
@@ -59,9 +67,10 @@ func (c *container) finish() corev1.Container {
 }
 
 func (c *container) setImage() {
-	// Docker pulls an image only if it is missing, even with the tag latest.
-	c.Image, c.ImagePullPolicy = cmp.Or(c.spec.Image, strings.ToLower(c.project.Name+"-"+c.service.object)), corev1.PullIfNotPresent
-	if built := c.options.Images[cmp.Or(c.spec.Image, builder.ImageName(c.project.Project, c.service.ServiceConfig))]; built != "" {
+	c.Image = cmp.Or(c.spec.Image, strings.ToLower(c.project.Name+"-"+c.service.object))
+	c.ImagePullPolicy = corev1.PullIfNotPresent // Docker pulls an image only if it is missing, even with the tag latest.
+	name := cmp.Or(c.spec.Image, builder.ImageName(c.project.Project, c.service.ServiceConfig))
+	if built := c.options.Images[name]; built != "" {
 		c.Image = built
 		return
 	}
@@ -80,10 +89,13 @@ func (c *container) setImage() {
 // setCommand follows Docker Engine: an entrypoint also discards the image's CMD, an empty entrypoint discards only the
 // image's ENTRYPOINT, and an empty command is the same as none.
 func (c *container) setCommand() {
-	entrypoint, command := c.spec.Entrypoint, c.spec.Command
-	switch isCleared := entrypoint != nil && (len(entrypoint) == 0 || slices.Equal(entrypoint, []string{""})); {
+	entrypoint := c.spec.Entrypoint
+	command := c.spec.Command
+	isCleared := entrypoint != nil && (len(entrypoint) == 0 || slices.Equal(entrypoint, []string{""}))
+	switch {
 	case !isCleared:
-		c.Command, c.Args = c.escape(entrypoint, "entrypoint"), c.escape(command, "command")
+		c.Command = c.escape(entrypoint, "entrypoint")
+		c.Args = c.escape(command, "command")
 	case len(command) > 0:
 		c.Command = c.escape(command, "command")
 	case len(entrypoint) == 0:
@@ -96,15 +108,19 @@ func (c *container) setCommand() {
 func (c *container) setHealthcheck() {
 	check := cmp.Or(c.service.HealthCheck, &types.HealthCheckConfig{})
 	test := []string(check.Test)
-	if check.Disable || len(test) > 0 && test[0] == "NONE" {
+	isNone := len(test) > 0 && test[0] == "NONE"
+	if check.Disable || isNone {
 		return
 	}
 	duration := func(d *types.Duration) metav1.Duration {
 		return metav1.Duration{Duration: time.Duration(ptr.Deref(d, 0))}
 	}
 	c.docker.Healthcheck = &dockercompat.Healthcheck{
-		Interval: duration(check.Interval), Timeout: duration(check.Timeout), Retries: count(ptr.Deref(check.Retries, 0)),
-		StartPeriod: duration(check.StartPeriod), StartInterval: duration(check.StartInterval),
+		Interval:      duration(check.Interval),
+		Timeout:       duration(check.Timeout),
+		Retries:       count(ptr.Deref(check.Retries, 0)),
+		StartPeriod:   duration(check.StartPeriod),
+		StartInterval: duration(check.StartInterval),
 	}
 	if len(test) == 0 {
 		return
@@ -126,9 +142,13 @@ var signals = strings.Fields(`HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV 
 
 func (c *container) setLifecycle() {
 	grace := int64(seconds(ptr.Deref(c.spec.StopGracePeriod, types.Duration(10*time.Second))))
-	c.pod.Spec.TerminationGracePeriodSeconds = new(max(grace, ptr.Deref(c.pod.Spec.TerminationGracePeriodSeconds, 0)))
-	lifecycle := corev1.Lifecycle{PostStart: c.hook("post_start", c.service.PostStart), PreStop: c.hook("pre_stop", c.service.PreStop)}
-	if name := strings.TrimPrefix(strings.ToUpper(c.spec.StopSignal), "SIG"); name != "" {
+	longestSoFar := ptr.Deref(c.pod.Spec.TerminationGracePeriodSeconds, 0)
+	c.pod.Spec.TerminationGracePeriodSeconds = new(max(grace, longestSoFar))
+	var lifecycle corev1.Lifecycle
+	lifecycle.PostStart = c.hook("post_start", c.service.PostStart)
+	lifecycle.PreStop = c.hook("pre_stop", c.service.PreStop)
+	name := strings.TrimPrefix(strings.ToUpper(c.spec.StopSignal), "SIG")
+	if name != "" {
 		if number := port(name); number > 0 && int(number) <= len(signals) {
 			name = signals[number-1]
 		}
@@ -190,7 +210,8 @@ func (c *container) setMetadata() {
 	if c.spec.Logging == nil {
 		return
 	}
-	switch at := c.at.At("logging", "driver"); c.spec.Logging.Driver {
+	at := c.at.At("logging", "driver")
+	switch c.spec.Logging.Driver {
 	case "", "json-file", "local":
 	case "none", "journald":
 		c.warn(at, "the log driver %s has no effect; the logs are on the node, for muster compose logs", c.spec.Logging.Driver)

@@ -32,11 +32,13 @@ func (c *container) mountLocal(m mount) {
 	missing := errors.Is(err, fs.ErrNotExist)
 	isFile := err == nil && !info.IsDir()
 	root := c.writtenRoot(m.Source)
+	forbidsCreation := m.Bind != nil && !bool(m.Bind.CreateHostPath)
+	looksLikeFile := fileName().MatchString(m.Source) && path.Ext(m.Target) != ""
+	mustExist := forbidsCreation || looksLikeFile || path.Base(short) == "Caddyfile"
 	switch {
 	case !filepath.IsAbs(m.Source):
 		c.reject(m.at, "%s is a Windows path; use a relative path", short)
-	case missing && (m.Bind != nil && !bool(m.Bind.CreateHostPath) || fileName().MatchString(m.Source) && path.Ext(m.Target) != "" ||
-		path.Base(short) == "Caddyfile"):
+	case missing && mustExist:
 		c.reject(m.at, "%s does not exist; create the file, or a directory", short)
 	case err != nil && !missing && (root == "" || fileName().MatchString(m.Source)): // Only a directory's mount is known without reading.
 		c.reject(m.at, "cannot read %s: %v; make it readable, or mount an absolute path of a node", short, err)
@@ -49,7 +51,8 @@ func (c *container) mountLocal(m mount) {
 		if errors.Is(err, project.ErrTooLarge) {
 			c.mountUpload(m, cmp.Or(root, m.Source))
 			return
-		} else if err != nil {
+		}
+		if err != nil {
 			c.reject(m.at, "cannot read %s: %v; make it readable, or mount an absolute path of a node", short, err)
 		}
 		if !m.ReadOnly {
@@ -102,11 +105,16 @@ func (c *container) mountFiles(m mount, files []project.File) {
 		c.attach(m, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, "")
 		return
 	}
-	data, source := map[string][]byte{}, &corev1.SecretVolumeSource{}
+	data := map[string][]byte{}
+	source := &corev1.SecretVolumeSource{}
 	for i, file := range files {
 		key := strconv.Itoa(i)
 		data[key] = file.Content
-		source.Items = append(source.Items, corev1.KeyToPath{Key: key, Path: path.Join(content, file.Path), Mode: new(int32(file.Mode))})
+		source.Items = append(source.Items, corev1.KeyToPath{
+			Key:  key,
+			Path: path.Join(content, file.Path),
+			Mode: new(int32(file.Mode)),
+		})
 		c.setOwner(m.Target, file.Owner)
 		if dockerResolver().Match(file.Content) {
 			c.warn(m.at, "%s names Docker's resolver 127.0.0.11, which pods do not have; use kube-dns.kube-system and names such as "+
@@ -122,7 +130,8 @@ func (c *container) mountFiles(m mount, files []project.File) {
 func (c *container) allowNestedMounts() {
 	for i, outer := range c.VolumeMounts {
 		isInside := func(m corev1.VolumeMount) bool { return strings.HasPrefix(m.MountPath, outer.MountPath+"/") }
-		volume := c.pod.Spec.Volumes[slices.IndexFunc(c.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == outer.Name })]
+		position := slices.IndexFunc(c.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == outer.Name })
+		volume := c.pod.Spec.Volumes[position]
 		if volume.Secret == nil || !slices.ContainsFunc(c.VolumeMounts, isInside) {
 			continue
 		}
@@ -152,7 +161,8 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 	if !path.IsAbs(target) {
 		target = path.Join(dir, target)
 	}
-	m, declared := c.mountAt(target, true, key, ref.Source), project.Path{key, ref.Source}
+	m := c.mountAt(target, true, key, ref.Source)
+	declared := project.Path{key, ref.Source}
 	if object.File != "" {
 		files, err := project.ReadTree(object.File)
 		if err != nil {
@@ -164,13 +174,17 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 		c.mountFiles(m, files)
 		return
 	}
-	file := project.File{Content: []byte(object.Content), Mode: fs.FileMode(ptr.Deref(ref.Mode, 0o444)).Perm()}
-	file.Owner = cmp.Or(ref.UID, "0") + ":" + cmp.Or(ref.GID, "0")
+	file := project.File{
+		Content: []byte(object.Content),
+		Mode:    fs.FileMode(ptr.Deref(ref.Mode, 0o444)).Perm(),
+		Owner:   cmp.Or(ref.UID, "0") + ":" + cmp.Or(ref.GID, "0"),
+	}
 	if slices.ContainsFunc([]string{ref.UID, ref.GID}, func(id string) bool { return strings.Trim(id, "0123456789") != "" }) {
 		c.reject(m.at, "uid and gid must be numbers; look them up in the image's /etc/passwd")
 		file.Owner = ""
 	}
-	if _, isSet := c.project.Environment[object.Environment]; object.Environment != "" && !isSet && object.Content == "" {
+	_, isSet := c.project.Environment[object.Environment]
+	if object.Environment != "" && !isSet && object.Content == "" {
 		c.reject(declared.At("environment"), "the variable %s is not set; set it in .env or in the shell", object.Environment)
 	}
 	if !object.External {

@@ -68,8 +68,11 @@ func (t *translator) mountAbove(s *service, target string) (above mount, below s
 		mounts = append(mounts, mount{types.ServiceVolumeConfig{Type: types.VolumeTypeTmpfs, Target: dir}, s, s.at})
 	}
 	for _, m := range mounts {
-		if rest, ok := imagevolume.Within(path.Clean(m.Target), target); ok && (!found || len(rest) < len(below)) {
-			above, below, found = m, rest, true
+		rest, contains := imagevolume.Within(path.Clean(m.Target), target)
+		if contains && (!found || len(rest) < len(below)) {
+			above = m
+			below = rest
+			found = true
 		}
 	}
 	return above, below, found
@@ -78,8 +81,12 @@ func (t *translator) mountAbove(s *service, target string) (above mount, below s
 // persists reports whether the agent keeps a VOLUME in the mount above it.
 func (t *translator) persists(m mount) bool {
 	options := t.project.Volumes[m.Source].DriverOpts
-	isVolume := m.Type == types.VolumeTypeVolume && options["type"] != "tmpfs" && !slices.Contains(strings.Split(options["o"], ","), "ro")
-	return !m.ReadOnly && (isVolume || m.Type == types.VolumeTypeBind)
+	if m.ReadOnly {
+		return false
+	}
+	isReadOnly := slices.Contains(strings.Split(options["o"], ","), "ro")
+	isVolume := m.Type == types.VolumeTypeVolume && options["type"] != "tmpfs" && !isReadOnly
+	return isVolume || m.Type == types.VolumeTypeBind
 }
 
 // storedAt identifies a directory in a mount. It is "" for an anonymous volume, which has only one owner.
@@ -139,7 +146,8 @@ func (c *container) mountImageVolumes() {
 
 // warnOfUnreadImage reports a database that relies on its image's VOLUME, if the caller reads no images.
 func (c *container) warnOfUnreadImage() {
-	isServer := slices.Contains([]string{"postgres", "postgis", "mysql", "mariadb", "mongo"}, program(c.spec.Image)) && !c.pod.isJob
+	databases := []string{"postgres", "postgis", "mysql", "mariadb", "mongo"}
+	isServer := slices.Contains(databases, program(c.spec.Image)) && !c.pod.isJob
 	if isServer && !c.options.ReadsImages && len(c.pod.writes)+len(c.spec.Tmpfs) == 0 {
 		c.warn(c.at.At("image"), "the database has no volume, and only up creates one for the image's VOLUME; add one to volumes")
 	}

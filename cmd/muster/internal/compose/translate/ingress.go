@@ -45,23 +45,22 @@ type route struct {
 func (t *translator) addIngresses() {
 	var routes []*route
 	for _, value := range t.options.Domains {
-		if r, err := t.domainRoute(value); err != nil {
+		r, err := t.domainRoute(value)
+		if err != nil {
 			t.errors = append(t.errors, fmt.Sprintf("--domain %s: %v", value, err))
-		} else {
-			routes = append(routes, r)
+			continue
 		}
+		routes = append(routes, r)
 	}
 	for _, s := range t.active {
-		if labelled := t.traefikRoutes(s); len(labelled) > 0 {
+		labelled := t.traefikRoutes(s)
+		if len(labelled) > 0 {
 			t.checkProxies()
 			routes = append(routes, labelled...)
 		}
 	}
-	// One Ingress serves both HTTPS and HTTP, so a route for HTTPS replaces its twin for HTTP.
-	slices.SortStableFunc(routes, func(a, b *route) int {
-		rank := map[bool]int{true: -1}
-		return rank[a.tls] - rank[b.tls]
-	})
+	// One Ingress serves both HTTPS and HTTP, so a route for HTTPS replaces the same route for HTTP.
+	slices.SortStableFunc(routes, httpsFirst)
 	served := map[match]*route{}
 	for _, r := range routes {
 		r.matches = slices.DeleteFunc(r.matches, func(m match) bool {
@@ -80,12 +79,22 @@ func (t *translator) addIngresses() {
 	}
 }
 
+func httpsFirst(a, b *route) int {
+	switch {
+	case a.tls == b.tls:
+		return 0
+	case a.tls:
+		return -1
+	}
+	return 1
+}
+
 // merge handles a route that has a match in common with an earlier route.
 func (t *translator) merge(r, earlier *route, m match) {
-	same := r.service == earlier.service && r.port == earlier.port && maps.Equal(r.annotations, earlier.annotations) &&
-		r.strip == earlier.strip && r.users == earlier.users
+	sameBackend := r.service == earlier.service && r.port == earlier.port
+	sameMiddlewares := maps.Equal(r.annotations, earlier.annotations) && r.strip == earlier.strip && r.users == earlier.users
 	switch {
-	case same:
+	case sameBackend && sameMiddlewares:
 		earlier.plain = earlier.plain || r.plain
 	case r.annotations["force-ssl-redirect"] != "" && earlier.tls:
 	case earlier.tls && !r.tls && r.service == earlier.service:
@@ -100,9 +109,11 @@ func (t *translator) domainRoute(value string) (*route, error) {
 	name, number, hasPort := strings.Cut(target, ":")
 	host = strings.ToLower(host)
 	s := t.byName[name]
+	hasInvalidPort := hasPort && port(number) == 0
 	switch {
-	case !isHost(host) || hasPort && port(number) == 0:
-		return nil, fmt.Errorf("write SERVICE:PORT=HOST, such as %s:8080=app.example.com", cmp.Or(strings.Split(name, ".")[0], "web"))
+	case !isHost(host) || hasInvalidPort:
+		example := cmp.Or(strings.Split(name, ".")[0], "web")
+		return nil, fmt.Errorf("write SERVICE:PORT=HOST, such as %s:8080=app.example.com", example)
 	case s == nil || s.pod == nil:
 		return nil, fmt.Errorf("the project has no enabled service %s; correct the name", name)
 	}
@@ -115,11 +126,17 @@ func (t *translator) domainRoute(value string) (*route, error) {
 	if len(candidates) != 1 {
 		return nil, fmt.Errorf("the service does not have exactly one port; name the container's port, as in %s:8080=%s", name, host)
 	}
-	r := &route{name: host, at: s.at, service: s, port: candidates[0], matches: []match{{host: host, path: "/"}}}
-	// No CA issues certificates for local names.
-	r.tls = strings.Contains(host, ".") && !strings.HasSuffix(host, ".localhost")
-	r.plain, r.issuer = !r.tls, "letsencrypt"
-	return r, nil
+	isPublic := strings.Contains(host, ".") && !strings.HasSuffix(host, ".localhost") // No CA issues certificates for local names.
+	return &route{
+		name:    host,
+		at:      s.at,
+		service: s,
+		port:    candidates[0],
+		matches: []match{{host: host, path: "/"}},
+		tls:     isPublic,
+		plain:   !isPublic,
+		issuer:  "letsencrypt",
+	}, nil
 }
 
 func isHost(host string) bool {
@@ -139,29 +156,38 @@ func tcpPorts(s *service) (numbers []int32) {
 func (t *translator) addIngress(r *route) {
 	s := r.service
 	s.routed = appendNew(s.routed, r.port)
-	ingress := &networkingv1.Ingress{ObjectMeta: t.meta(hashedName(s.object+"-"+r.name, s.Name, r.name), s.pod)}
+	name := hashedName(s.object+"-"+r.name, s.Name, r.name)
+	ingress := &networkingv1.Ingress{ObjectMeta: t.meta(name, s.pod)}
 	ingress.Spec.IngressClassName = new(ingressclass.Muster)
 	for key, value := range r.annotations {
 		ingress.Annotations[nginx+key] = value
 	}
 	if r.users != "" {
 		ingress.Annotations[nginx+"auth-type"] = "basic"
-		ingress.Annotations[nginx+"auth-secret"] = t.addSecret(r.at, s.pod, s.object+"-users", map[string][]byte{"auth": []byte(r.users)})
+		data := map[string][]byte{"auth": []byte(r.users)}
+		ingress.Annotations[nginx+"auth-secret"] = t.addSecret(r.at, s.pod, s.object+"-users", data)
 	}
 	if r.strip != "" {
-		ingress.Annotations[nginx+"rewrite-target"], ingress.Annotations[nginx+"x-forwarded-prefix"] = "/$1", r.strip
+		ingress.Annotations[nginx+"rewrite-target"] = "/$1"
+		ingress.Annotations[nginx+"x-forwarded-prefix"] = r.strip
 	}
 	if r.plain {
 		ingress.Annotations[nginx+"ssl-redirect"] = "false"
 	}
+	scheme := "http://"
+	if r.tls {
+		scheme = "https://"
+	}
 	var hosts []string
 	for _, m := range r.matches {
 		rule := &networkingv1.HTTPIngressRuleValue{Paths: []networkingv1.HTTPIngressPath{t.ingressPath(r, m)}}
-		ingress.Spec.Rules = append(ingress.Spec.Rules,
-			networkingv1.IngressRule{Host: m.host, IngressRuleValue: networkingv1.IngressRuleValue{HTTP: rule}})
+		ingress.Spec.Rules = append(ingress.Spec.Rules, networkingv1.IngressRule{
+			Host:             m.host,
+			IngressRuleValue: networkingv1.IngressRuleValue{HTTP: rule},
+		})
 		if m.host != "" {
 			hosts = appendNew(hosts, m.host)
-			s.urls = appendNew(s.urls, map[bool]string{true: "https://", false: "http://"}[r.tls]+m.host+strings.TrimSuffix(m.path, "/"))
+			s.urls = appendNew(s.urls, scheme+m.host+strings.TrimSuffix(m.path, "/"))
 		}
 	}
 	if r.tls {
@@ -188,19 +214,28 @@ func (t *translator) addCertificates(r *route, hosts []string, ingress *networki
 
 // ingressPath matches a prefix character by character, as Traefik does.
 func (t *translator) ingressPath(r *route, m match) networkingv1.HTTPIngressPath {
-	backend := &networkingv1.IngressServiceBackend{Name: r.service.object, Port: networkingv1.ServiceBackendPort{Number: r.port}}
 	path := networkingv1.HTTPIngressPath{Path: m.path, PathType: new(networkingv1.PathTypeImplementationSpecific)}
-	path.Backend.Service = backend
+	path.Backend.Service = &networkingv1.IngressServiceBackend{
+		Name: r.service.object,
+		Port: networkingv1.ServiceBackendPort{Number: r.port},
+	}
 	rest, hasPrefix := strings.CutPrefix(m.path, r.strip)
-	switch prefix := regexp.QuoteMeta(r.strip); {
+	prefix := regexp.QuoteMeta(r.strip)
+	switch {
 	case r.strip == "" && m.exact:
 		path.PathType = new(networkingv1.PathTypeExact)
 	case r.strip == "" && m.path == "/":
 		path.PathType = new(networkingv1.PathTypePrefix)
 	case r.strip == "":
 	case hasPrefix:
-		slash := map[bool]string{true: "/", false: "/?"}[strings.HasPrefix(rest, "/")]
-		end := map[bool]string{true: ")$", false: ".*)"}[m.exact]
+		slash := "/?"
+		if strings.HasPrefix(rest, "/") {
+			slash = "/"
+		}
+		end := ".*)"
+		if m.exact {
+			end = ")$"
+		}
 		path.Path = prefix + slash + "(" + regexp.QuoteMeta(strings.TrimPrefix(rest, "/")) + end
 	case m.path == "/" && !m.exact:
 		path.Path = "/(?:" + prefix[1:] + "/?)?(.*)"

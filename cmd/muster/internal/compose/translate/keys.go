@@ -104,7 +104,9 @@ var keyRules = []keyRule{
 
 // extensionKeys are the keys of x-muster, by the key that it is in.
 var extensionKeys = map[string][]string{
-	"": {"issuer"}, "volumes": {"size", "storage_class"}, "services.volumes": {"size", "storage_class"},
+	"":                 {"issuer"},
+	"volumes":          {"size", "storage_class"},
+	"services.volumes": {"size", "storage_class"},
 }
 
 // extension returns a value of x-muster, or "".
@@ -148,7 +150,7 @@ func (t *translator) checkKeys() {
 	for _, s := range t.active {
 		used.Services[s.Name] = withoutImplied(s.ServiceConfig)
 	}
-	checker := keyChecker{t, rulesByKey(), map[string]bool{}}
+	checker := keyChecker{translator: t, rules: rulesByKey(), warned: map[string]bool{}}
 	checker.check("", nil, reflect.ValueOf(used.WithoutUnnecessaryResources()))
 }
 
@@ -161,7 +163,8 @@ func withoutImplied(s types.ServiceConfig) types.ServiceConfig {
 }
 
 func (c keyChecker) check(key string, at project.Path, value reflect.Value) {
-	if value.IsZero() || (value.Kind() == reflect.Map || value.Kind() == reflect.Slice) && value.Len() == 0 {
+	isCollection := value.Kind() == reflect.Map || value.Kind() == reflect.Slice
+	if value.IsZero() || (isCollection && value.Len() == 0) {
 		return
 	}
 	if rule, found := c.rules[key]; found {

@@ -43,7 +43,8 @@ func (t *translator) mountsOf(s *service, spec *types.ContainerSpec, at project.
 func (t *translator) volumesFrom(s *service) (mounts []mount) {
 	for _, entry := range slices.Backward(s.VolumesFrom) {
 		name, mode, _ := strings.Cut(entry, ":")
-		other, at := t.byName[name], s.at.At("volumes_from", entry)
+		other := t.byName[name]
+		at := s.at.At("volumes_from", entry)
 		if other == nil || strings.HasPrefix(entry, types.ContainerPrefix) {
 			t.reject(at, "volumes_from can name only a service of the project; use an external volume")
 			continue
@@ -54,7 +55,8 @@ func (t *translator) volumesFrom(s *service) (mounts []mount) {
 		}
 		shared = append(shared, t.imageMounts(other)...)
 		for _, m := range shared {
-			if m.ReadOnly = m.ReadOnly || mode == "ro"; m.Type != types.VolumeTypeTmpfs {
+			m.ReadOnly = m.ReadOnly || mode == "ro"
+			if m.Type != types.VolumeTypeTmpfs {
 				mounts = append(mounts, m)
 			}
 		}
@@ -84,12 +86,7 @@ func (c *container) mountAll() {
 		c.attach(c.mountAt("/dev/shm", false, "shm_size"), memory(c.spec.ShmSize), "")
 	}
 	for _, device := range c.spec.Devices {
-		m := c.mountAt(cmp.Or(device.Target, device.Source), false, "devices", device.Source)
-		if m.Source = device.Source; !(c.spec.Privileged && path.IsAbs(m.Source)) && !openDevice().MatchString(m.Source) {
-			c.reject(m.at, "%s: host devices need privileged: true or a device plugin", m.Source)
-		} else if !c.isMounted(m.Target) { // Files often list a device in volumes too.
-			c.mountHostPath(m)
-		}
+		c.mountDevice(device)
 	}
 	for _, ref := range c.spec.Secrets {
 		c.mountObject("secrets", "/run/secrets", types.FileReferenceConfig(ref), types.FileObjectConfig(c.project.Secrets[ref.Source]))
@@ -101,12 +98,26 @@ func (c *container) mountAll() {
 	c.allowNestedMounts()
 }
 
+func (c *container) mountDevice(device types.DeviceMapping) {
+	m := c.mountAt(cmp.Or(device.Target, device.Source), false, "devices", device.Source)
+	m.Source = device.Source
+	hasPrivilege := c.spec.Privileged && path.IsAbs(m.Source)
+	if !hasPrivilege && !openDevice().MatchString(m.Source) {
+		c.reject(m.at, "%s: host devices need privileged: true or a device plugin", m.Source)
+	} else if !c.isMounted(m.Target) { // Files often list a device in volumes too.
+		c.mountHostPath(m)
+	}
+}
+
 // mountImage mounts an image, which the source can also name by the service that builds it.
 func (c *container) mountImage(m mount) {
 	if s := c.byName[m.Source]; s != nil && s.Build != nil {
 		m.Source = builder.ImageName(c.project.Project, s.ServiceConfig)
 	}
-	image := &corev1.ImageVolumeSource{Reference: cmp.Or(c.options.Images[m.Source], m.Source), PullPolicy: corev1.PullIfNotPresent}
+	image := &corev1.ImageVolumeSource{
+		Reference:  cmp.Or(c.options.Images[m.Source], m.Source),
+		PullPolicy: corev1.PullIfNotPresent,
+	}
 	c.attach(m, corev1.VolumeSource{Image: image}, cmp.Or(m.Image, &types.ServiceVolumeImage{}).SubPath)
 }
 
@@ -132,7 +143,12 @@ func (c *container) attach(m mount, source corev1.VolumeSource, subPath string) 
 		c.pod.Spec.Volumes = append(c.pod.Spec.Volumes, corev1.Volume{Name: name, VolumeSource: source})
 	}
 	subPath = strings.TrimPrefix(path.Clean("/"+subPath), "/")
-	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: name, MountPath: m.Target, ReadOnly: m.ReadOnly, SubPath: subPath})
+	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{
+		Name:      name,
+		MountPath: m.Target,
+		ReadOnly:  m.ReadOnly,
+		SubPath:   subPath,
+	})
 	return &c.VolumeMounts[len(c.VolumeMounts)-1]
 }
 
@@ -163,11 +179,19 @@ func (c *container) mountTmpfs(entry string) {
 	m := c.mountAt(target, false, "tmpfs", target)
 	var limit types.UnitBytes
 	for option := range strings.SplitSeq(options, ",") {
-		switch name, value, _ := strings.Cut(option, "="); {
+		name, value, _ := strings.Cut(option, "=")
+		isSupported := true
+		switch {
 		case slices.Contains([]string{"", "rw", "exec", "mode=1777", "mode=777", "mode=0777"}, option):
 		case option == "ro":
 			m.ReadOnly = true
-		case name != "size" || limit.DecodeMapstructure(value) != nil:
+		case name == "size":
+			err := limit.DecodeMapstructure(value)
+			isSupported = err == nil
+		default:
+			isSupported = false
+		}
+		if !isSupported {
 			c.warn(m.at, "of the options of tmpfs, only ro and a size in bytes have an effect; every user can write to the directory")
 		}
 	}
@@ -207,7 +231,8 @@ func (c *container) mountHostPath(m mount) {
 	}
 	mounted := c.attach(m, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: m.Source}}, "")
 	added := capabilities(c.spec.CapAdd)
-	switch propagation := cmp.Or(m.Bind, &types.ServiceVolumeBind{}).Propagation; {
+	propagation := cmp.Or(m.Bind, &types.ServiceVolumeBind{}).Propagation
+	switch {
 	case strings.HasSuffix(propagation, "shared") && c.spec.Privileged:
 		mounted.MountPropagation = new(corev1.MountPropagationBidirectional)
 	case strings.HasSuffix(propagation, "shared") && (slices.Contains(added, "SYS_ADMIN") || slices.Contains(added, "ALL")):

@@ -22,7 +22,8 @@ const networkLabel = "com.docker.compose.network/"
 // networksOf returns the networks of a pod's members.
 func (t *translator) networksOf(p *pod) (networks []types.NetworkConfig) {
 	for _, s := range p.members {
-		switch mode := s.NetworkMode; {
+		mode := s.NetworkMode
+		switch {
 		case mode == "" || mode == "host" || mode == "none" || strings.HasPrefix(mode, types.ServicePrefix):
 		case strings.HasPrefix(mode, types.ContainerPrefix):
 			t.reject(s.at.At("network_mode"), "network_mode cannot name a container; use service:NAME")
@@ -32,7 +33,8 @@ func (t *translator) networksOf(p *pod) (networks []types.NetworkConfig) {
 			networks = append(networks, types.NetworkConfig{Name: mode, External: true})
 		}
 		for _, key := range sortedKeys(s.Networks) {
-			network, at := t.project.Networks[key], project.Path{"networks", key}
+			network := t.project.Networks[key]
+			at := project.Path{"networks", key}
 			switch {
 			case network.Driver == "macvlan" || network.Driver == "ipvlan":
 				t.reject(at.At("driver"), "%s: %s", network.Driver, fixedAddress)
@@ -54,23 +56,31 @@ func (t *translator) isInternal(p *pod) bool {
 	return !slices.ContainsFunc(t.networksOf(p), func(n types.NetworkConfig) bool { return !n.Internal })
 }
 
-// addPolicy admits the pods on the same networks, the clients of published ports, and the ingress.
-func (t *translator) addPolicy(p *pod) {
-	if p.Spec.HostNetwork {
-		return
-	}
-	var peers []networkingv1.NetworkPolicyPeer
+// joinNetworks labels a pod with its networks, and returns the pods on those networks.
+func (t *translator) joinNetworks(p *pod) (peers []networkingv1.NetworkPolicyPeer) {
 	for _, network := range t.networksOf(p) {
 		label := networkLabel + hashedName(network.Name, network.Name)
 		p.Labels[label] = "true"
-		peer := networkingv1.NetworkPolicyPeer{PodSelector: &metav1.LabelSelector{MatchLabels: map[string]string{label: "true"}}}
+		selector := &metav1.LabelSelector{MatchLabels: map[string]string{label: "true"}}
+		peer := networkingv1.NetworkPolicyPeer{PodSelector: selector}
 		if network.External {
 			peer.NamespaceSelector = &metav1.LabelSelector{}
 		}
 		peers = append(peers, peer)
 	}
-	spec := networkingv1.NetworkPolicySpec{PodSelector: *t.selector(p),
-		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress}}
+	return peers
+}
+
+// addPolicy admits the pods on the same networks, the clients of published ports, and the ingress.
+func (t *translator) addPolicy(p *pod) {
+	if p.Spec.HostNetwork {
+		return
+	}
+	peers := t.joinNetworks(p)
+	spec := networkingv1.NetworkPolicySpec{
+		PodSelector: *t.selector(p),
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
+	}
 	var routed []corev1.ServicePort
 	for _, s := range p.members {
 		for _, number := range s.routed {
@@ -93,10 +103,13 @@ func (t *translator) addPolicy(p *pod) {
 	}
 	if t.isInternal(p) && len(peers) > 0 {
 		dns := policyPorts(servicePort(corev1.ProtocolUDP, 53, 53), servicePort(corev1.ProtocolTCP, 53, 53))
-		spec.Egress = []networkingv1.NetworkPolicyEgressRule{{To: peers},
-			{To: podsIn(metav1.NamespaceSystem, "k8s-app", "kube-dns"), Ports: dns}}
+		spec.Egress = []networkingv1.NetworkPolicyEgressRule{
+			{To: peers},
+			{To: podsIn(metav1.NamespaceSystem, "k8s-app", "kube-dns"), Ports: dns},
+		}
 	}
-	t.add(networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy"), &networkingv1.NetworkPolicy{ObjectMeta: t.meta(p.name, p), Spec: spec})
+	policy := &networkingv1.NetworkPolicy{ObjectMeta: t.meta(p.name, p), Spec: spec}
+	t.add(networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy"), policy)
 }
 
 func podsIn(namespace, label, value string) []networkingv1.NetworkPolicyPeer {
@@ -108,8 +121,10 @@ func podsIn(namespace, label, value string) []networkingv1.NetworkPolicyPeer {
 
 func policyPorts(ports ...corev1.ServicePort) (list []networkingv1.NetworkPolicyPort) {
 	for _, port := range ports {
-		list = append(list,
-			networkingv1.NetworkPolicyPort{Protocol: new(port.Protocol), Port: new(intstr.FromInt32(port.TargetPort.IntVal))})
+		list = append(list, networkingv1.NetworkPolicyPort{
+			Protocol: new(port.Protocol),
+			Port:     new(intstr.FromInt32(port.TargetPort.IntVal)),
+		})
 	}
 	return list
 }
@@ -139,7 +154,8 @@ func (t *translator) allNames(s *service) []string {
 	names := t.ownNames(s)
 	for _, other := range t.all {
 		for _, link := range other.Links {
-			if target, alias, _ := strings.Cut(link, ":"); target == s.Name && dockercompat.CheckName(alias) == nil {
+			target, alias, _ := strings.Cut(link, ":")
+			if target == s.Name && dockercompat.CheckName(alias) == nil {
 				names = appendNew(names, strings.ToLower(alias))
 			}
 		}
@@ -170,7 +186,8 @@ func (t *translator) addService(s *service) {
 	}
 	switch mode := deployOf(s).EndpointMode; mode {
 	case "dnsrr":
-		object.Spec.ClusterIP, object.Spec.PublishNotReadyAddresses = corev1.ClusterIPNone, true
+		object.Spec.ClusterIP = corev1.ClusterIPNone
+		object.Spec.PublishNotReadyAddresses = true
 	case "", "vip":
 		object.Annotations[dockercompat.NotReadyFallback] = "true"
 		if hasNames {

@@ -7,6 +7,8 @@ import (
 	"github.com/containerd/platforms"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
 )
 
 func affinityOf(p *pod) *corev1.Affinity {
@@ -17,9 +19,10 @@ func affinityOf(p *pod) *corev1.Affinity {
 // requireNode returns the term that the pod's node must match.
 func requireNode(p *pod) *corev1.NodeSelectorTerm {
 	affinity := affinityOf(p)
-	affinity.NodeAffinity = cmp.Or(affinity.NodeAffinity, &corev1.NodeAffinity{
-		RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{NodeSelectorTerms: make([]corev1.NodeSelectorTerm, 1)},
-	})
+	if affinity.NodeAffinity == nil {
+		selector := &corev1.NodeSelector{NodeSelectorTerms: make([]corev1.NodeSelectorTerm, 1)}
+		affinity.NodeAffinity = &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: selector}
+	}
 	return &affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0]
 }
 
@@ -28,7 +31,8 @@ func (c *container) setPlatform() {
 		return
 	}
 	platform, err := platforms.Parse(c.spec.Platform)
-	if err != nil || platform.OS != "linux" && strings.Contains(c.spec.Platform, "/") {
+	namesOtherOS := platform.OS != "linux" && strings.Contains(c.spec.Platform, "/")
+	if err != nil || namesOtherOS {
 		c.reject(c.at.At("platform"), "the platform %s is not supported; nodes run linux/amd64 or linux/arm64", c.spec.Platform)
 	} else if c.spec.Platform != "linux" { // That would parse as the client's architecture.
 		c.pod.Spec.NodeSelector = map[string]string{corev1.LabelArchStable: platform.Architecture}
@@ -40,38 +44,59 @@ func nodeLabel(attribute string) string {
 	if label, ok := strings.CutPrefix(attribute, "node.labels."); ok && len(validation.IsQualifiedName(label)) == 0 {
 		return label
 	}
-	return map[string]string{
-		"node.hostname": corev1.LabelHostname, "node.platform.os": corev1.LabelOSStable, "node.platform.arch": corev1.LabelArchStable,
-	}[attribute]
+	switch attribute {
+	case "node.hostname":
+		return corev1.LabelHostname
+	case "node.platform.os":
+		return corev1.LabelOSStable
+	case "node.platform.arch":
+		return corev1.LabelArchStable
+	}
+	return ""
 }
 
 var constraintSyntax = pattern(`^\s*(\S+?)\s*(==|!=)\s*(\S+)\s*$`)
 
+// addConstraint adds an entry of deploy.placement.constraints to a pod's node affinity.
+func (t *translator) addConstraint(p *pod, at project.Path, constraint string) {
+	attribute, operator, value := parseConstraint(constraint)
+	if attribute == "node.role" {
+		t.warn(at, "the constraint on node.role has no effect; label the nodes, and use node.labels.NAME")
+		return
+	}
+	label := nodeLabel(attribute)
+	if label == "" || len(validation.IsValidLabelValue(value)) > 0 {
+		t.reject(at, "the constraint %q is not supported; use node.hostname or node.labels.NAME", constraint)
+		return
+	}
+	switch label {
+	case corev1.LabelHostname, corev1.LabelOSStable: // Swarm ignores case.
+		value = strings.ToLower(value)
+	case corev1.LabelArchStable:
+		value = platforms.Normalize(platforms.Platform{OS: "linux", Architecture: value}).Architecture
+	}
+	requirement := corev1.NodeSelectorRequirement{Key: label, Operator: corev1.NodeSelectorOpIn, Values: []string{value}}
+	if operator == "!=" {
+		requirement.Operator = corev1.NodeSelectorOpNotIn
+	}
+	term := requireNode(p)
+	term.MatchExpressions = append(term.MatchExpressions, requirement)
+}
+
+// parseConstraint returns empty strings if the syntax is invalid.
+func parseConstraint(constraint string) (attribute, operator, value string) {
+	found := constraintSyntax().FindStringSubmatch(constraint)
+	if found == nil {
+		return "", "", ""
+	}
+	return found[1], found[2], found[3]
+}
+
 func (t *translator) place(s *service) {
-	placement, at := deployOf(s).Placement, s.at.At("deploy", "placement")
+	placement := deployOf(s).Placement
+	at := s.at.At("deploy", "placement")
 	for i, constraint := range placement.Constraints {
-		found := constraintSyntax().FindStringSubmatch(constraint)
-		if found != nil && found[1] == "node.role" {
-			t.warn(at.At("constraints", index(i)), "the constraint on node.role has no effect; label the nodes, and use node.labels.NAME")
-			continue
-		}
-		if found == nil || nodeLabel(found[1]) == "" || len(validation.IsValidLabelValue(found[3])) > 0 {
-			t.reject(at.At("constraints", index(i)),
-				"the constraint %q is not supported; use node.hostname or node.labels.NAME", constraint)
-			continue
-		}
-		requirement := corev1.NodeSelectorRequirement{Key: nodeLabel(found[1]), Operator: corev1.NodeSelectorOpIn, Values: found[3:]}
-		if found[2] == "!=" {
-			requirement.Operator = corev1.NodeSelectorOpNotIn
-		}
-		switch requirement.Key {
-		case corev1.LabelHostname, corev1.LabelOSStable: // Swarm ignores case.
-			requirement.Values[0] = strings.ToLower(found[3])
-		case corev1.LabelArchStable:
-			requirement.Values[0] = platforms.Normalize(platforms.Platform{OS: "linux", Architecture: found[3]}).Architecture
-		}
-		term := requireNode(s.pod)
-		term.MatchExpressions = append(term.MatchExpressions, requirement)
+		t.addConstraint(s.pod, at.At("constraints", index(i)), constraint)
 	}
 	for _, preference := range placement.Preferences {
 		if preference.Spread == "node.id" {
@@ -81,16 +106,19 @@ func (t *translator) place(s *service) {
 			t.reject(at.At("preferences"), "spread: %s is not supported; use node.labels.NAME", preference.Spread)
 		}
 		s.pod.Spec.TopologySpreadConstraints = append(s.pod.Spec.TopologySpreadConstraints, corev1.TopologySpreadConstraint{
-			MaxSkew: 1, TopologyKey: nodeLabel(preference.Spread), WhenUnsatisfiable: corev1.ScheduleAnyway, LabelSelector: t.selector(s.pod),
+			MaxSkew:           1,
+			TopologyKey:       nodeLabel(preference.Spread),
+			WhenUnsatisfiable: corev1.ScheduleAnyway,
+			LabelSelector:     t.selector(s.pod),
 		})
 	}
-	switch limit := placement.MaxReplicas; {
-	case limit == 1:
-		apart := corev1.PodAffinityTerm{LabelSelector: t.selector(s.pod), TopologyKey: corev1.LabelHostname}
+	switch {
+	case placement.MaxReplicas == 1:
+		term := corev1.PodAffinityTerm{LabelSelector: t.selector(s.pod), TopologyKey: corev1.LabelHostname}
 		affinityOf(s.pod).PodAntiAffinity = &corev1.PodAntiAffinity{
-			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{apart},
+			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{term},
 		}
-	case limit > 1:
+	case placement.MaxReplicas > 1:
 		t.warn(at.At("max_replicas_per_node"), "max_replicas_per_node has no effect above 1; the scheduler spreads the replicas")
 	}
 }
@@ -101,7 +129,8 @@ func (c *container) pin(at []string, subject string) {
 		return
 	}
 	for _, constraint := range deployOf(c.pod.first()).Placement.Constraints {
-		if found := constraintSyntax().FindStringSubmatch(constraint); found != nil && found[1] == "node.hostname" && found[2] == "==" {
+		attribute, operator, _ := parseConstraint(constraint)
+		if attribute == "node.hostname" && operator == "==" {
 			return
 		}
 	}

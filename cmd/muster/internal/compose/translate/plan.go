@@ -22,8 +22,9 @@ const AnnotationHash = "com.docker.compose.config-hash"
 
 // AnnotationMount is on the PVCs that are not named volumes, with one of the two values.
 const (
-	AnnotationMount           = "muster-compose/mount"
-	MountBind, MountAnonymous = "bind", "anonymous"
+	AnnotationMount = "muster-compose/mount"
+	MountBind       = "bind"
+	MountAnonymous  = "anonymous"
 )
 
 // Options are the facts that a translation needs besides the project.

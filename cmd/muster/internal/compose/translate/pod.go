@@ -31,21 +31,25 @@ type pod struct {
 	// writes has the persistent volumes that the pod can write to. An entry is nil unless it is a PVC.
 	writes     []*claim
 	isDatabase bool
-	// open are the pod's ports that are published beyond the node.
+	// exposed are the pod's ports that are published beyond the node.
 	open []corev1.ServicePort
 }
 
 func (p *pod) first() *service { return p.members[0] }
 
 func (t *translator) selector(p *pod) *metav1.LabelSelector {
-	return &metav1.LabelSelector{MatchLabels: map[string]string{LabelProject: Name(t.project.Name), LabelService: p.name}}
+	return &metav1.LabelSelector{MatchLabels: map[string]string{
+		LabelProject: Name(t.project.Name),
+		LabelService: p.name,
+	}}
 }
 
 // joined returns the service whose network, PID or IPC namespace s joins, and the key that says so.
 func (t *translator) joined(s *service) (other *service, key string) {
+	keys := []string{"network_mode", "pid", "ipc"}
 	for i, mode := range []string{s.NetworkMode, s.Pid, s.Ipc} {
 		if name, joins := strings.CutPrefix(mode, types.ServicePrefix); joins {
-			return t.byName[name], []string{"network_mode", "pid", "ipc"}[i]
+			return t.byName[name], keys[i]
 		}
 	}
 	return nil, ""
@@ -59,7 +63,8 @@ func (t *translator) groupPods() (ordered []*pod) {
 			return
 		}
 		s.pod = &pod{name: s.object, options: map[string]dockercompat.Options{}}
-		if other, key := t.joined(s); slices.Contains(t.active, other) {
+		other, key := t.joined(s)
+		if slices.Contains(t.active, other) {
 			join(other)
 			s.pod = other.pod
 			t.checkMember(s, key)
@@ -106,13 +111,19 @@ func (t *translator) checkMember(s *service, key string) {
 func (t *translator) findDependencies(p *pod) {
 	for _, s := range p.members {
 		for _, name := range sortedKeys(s.DependsOn) {
-			on, other := s.DependsOn[name], t.byName[name]
+			dependency := s.DependsOn[name]
+			other := t.byName[name]
 			switch {
 			case other == nil || other.pod == nil: // It is optional, or skipped.
 			case other.pod != p:
-				p.dependsOn = appendNew(p.dependsOn, Dependency{name, on.Condition, on.Required, on.Restart})
-			case on.Condition != types.ServiceConditionStarted:
-				t.warn(s.at.At("depends_on", name), "%s has no effect, because the service shares the pod of %s", on.Condition, name)
+				p.dependsOn = appendNew(p.dependsOn, Dependency{
+					Service:   name,
+					Condition: dependency.Condition,
+					Required:  dependency.Required,
+					Restart:   dependency.Restart,
+				})
+			case dependency.Condition != types.ServiceConditionStarted:
+				t.warn(s.at.At("depends_on", name), "%s has no effect, because the service shares the pod of %s", dependency.Condition, name)
 			}
 		}
 	}
@@ -120,18 +131,20 @@ func (t *translator) findDependencies(p *pod) {
 
 // buildPod fills the pod's template, and adds the Secrets, Services and NetworkPolicy of its members.
 func (t *translator) buildPod(p *pod) {
-	p.Labels, p.Annotations = map[string]string{}, map[string]string{}
+	p.Labels = map[string]string{}
+	p.Annotations = map[string]string{}
 	p.Spec = corev1.PodSpec{EnableServiceLinks: new(false), AutomountServiceAccountToken: new(false)}
 	p.Spec.HostNetwork = p.first().NetworkMode == "host"
 	p.isJob = !slices.ContainsFunc(p.members, func(s *service) bool { return !t.runsOnce(s) })
 	for _, s := range p.members {
 		for i := range s.PreStart {
-			c := t.newContainer(s, fmt.Sprintf("%s-pre-start-%d", s.object, i), &s.PreStart[i].ContainerSpec,
-				s.at.At("pre_start", index(i)))
+			name := fmt.Sprintf("%s-pre-start-%d", s.object, i)
+			c := t.newContainer(s, name, &s.PreStart[i].ContainerSpec, s.at.At("pre_start", index(i)))
 			p.Spec.InitContainers = append(p.Spec.InitContainers, c.finish())
 		}
 		c := t.newContainer(s, s.object, &s.ContainerSpec, s.at)
-		c.TTY, c.Stdin = s.Tty, s.StdinOpen
+		c.TTY = s.Tty
+		c.Stdin = s.StdinOpen
 		c.setHealthcheck()
 		c.setLifecycle()
 		c.publishPorts()
@@ -157,7 +170,8 @@ func (t *translator) rejectOption(p *pod, field, message string) {
 			s = member
 		}
 	}
-	for option, key := range map[string]string{"user": "user", "groups": "group_add", "ulimits": "ulimits", "healthcheck": "healthcheck"} {
+	keys := map[string]string{"user": "user", "groups": "group_add", "ulimits": "ulimits", "healthcheck": "healthcheck"}
+	for option, key := range keys {
 		if strings.Contains(field, "]."+option) {
 			t.reject(s.at.At(key), "%s: %s", key, message)
 			return
@@ -170,9 +184,10 @@ func (t *translator) rejectOption(p *pod, field, message string) {
 func (t *translator) copyLabels(at project.Path, labels types.Labels, to *metav1.ObjectMeta) {
 	for _, key := range sortedKeys(labels) {
 		value := labels[key]
+		isReserved := slices.Contains([]string{LabelManagedBy, LabelProject, LabelService}, key)
 		switch {
 		case isTraefikLabel(key):
-		case len(validation.IsQualifiedName(key)) > 0 || slices.Contains([]string{LabelManagedBy, LabelProject, LabelService}, key):
+		case len(validation.IsQualifiedName(key)) > 0 || isReserved:
 			t.warn(at.At(key), "the label %s has no effect, because its name is invalid or reserved in Kubernetes", key)
 		case t.hasSecret(at.At(key), value):
 			t.warn(at.At(key), "the label %s is omitted, because its value has a secret", key)

@@ -20,7 +20,10 @@ import (
 )
 
 // Limits on the ports of a service: those that its Service lists, although it forwards all, and those that it publishes.
-const maxListedPorts, maxPublishedPorts = 100, 1100
+const (
+	maxListedPorts    = 100
+	maxPublishedPorts = 1100
+)
 
 const loopback = "127.0.0.1"
 
@@ -44,8 +47,9 @@ func servicePort(protocol corev1.Protocol, number, target int32) corev1.ServiceP
 // declaredPorts returns the container's ports in expose and ports. A range in expose counts as its first port.
 func declaredPorts(s *service) (list []corev1.ServicePort) {
 	add := func(protocol corev1.Protocol, number int32) {
-		if number > 0 && number < 1<<16 && len(list) < maxListedPorts &&
-			(protocol == corev1.ProtocolTCP || protocol == corev1.ProtocolUDP) {
+		isValid := number > 0 && number < 1<<16
+		isSupported := protocol == corev1.ProtocolTCP || protocol == corev1.ProtocolUDP
+		if isValid && isSupported && len(list) < maxListedPorts {
 			list = appendNew(list, servicePort(protocol, number, number))
 		}
 	}
@@ -107,10 +111,12 @@ func (c *container) publishPorts() {
 		if p.HostIP != loopback {
 			c.pod.open = append(c.pod.open, forwarded)
 		}
+		inHostMode := entry.Mode == "host" && p.HostPort != 0
+		inNodePortRange := p.HostPort >= ports.NodePortFirst && p.HostPort <= ports.NodePortLast
 		switch {
-		case p.HostIP != "" || entry.Mode == "host" && p.HostPort != 0:
+		case p.HostIP != "" || inHostMode:
 			c.Ports = append(c.Ports, p)
-		case p.HostPort == 0 || p.HostPort >= ports.NodePortFirst && p.HostPort <= ports.NodePortLast:
+		case p.HostPort == 0 || inNodePortRange:
 			forwarded.NodePort = p.HostPort
 			nodePorts = append(nodePorts, named(forwarded, entry.Name, nodePorts))
 		default:
@@ -120,14 +126,18 @@ func (c *container) publishPorts() {
 	if len(c.Ports) > 0 && s.GetScale() > 1 {
 		c.warn(c.at.At("ports"), "a port with a host IP or mode: host allows only one replica on each node")
 	}
-	c.addPublished("published", corev1.ServiceSpec{Type: "LoadBalancer", Ports: balanced, AllocateLoadBalancerNodePorts: new(false)})
+	c.addPublished("published", corev1.ServiceSpec{
+		Type:                          corev1.ServiceTypeLoadBalancer,
+		Ports:                         balanced,
+		AllocateLoadBalancerNodePorts: new(false),
+	})
 	c.addPublished("nodeport", corev1.ServiceSpec{Type: corev1.ServiceTypeNodePort, Ports: nodePorts})
 }
 
 // named gives a port its name from the Compose file, if that is valid and unique.
 func named(p corev1.ServicePort, name string, others []corev1.ServicePort) corev1.ServicePort {
-	if len(validation.IsDNS1123Label(name)) == 0 &&
-		!slices.ContainsFunc(others, func(o corev1.ServicePort) bool { return o.Name == name }) {
+	isTaken := slices.ContainsFunc(others, func(o corev1.ServicePort) bool { return o.Name == name })
+	if len(validation.IsDNS1123Label(name)) == 0 && !isTaken {
 		p.Name = name
 	}
 	return p
@@ -137,7 +147,8 @@ func (c *container) addPublished(suffix string, spec corev1.ServiceSpec) {
 	if len(spec.Ports) == 0 {
 		return
 	}
-	spec.Selector, spec.IPFamilyPolicy = c.selector(c.pod).MatchLabels, new(corev1.IPFamilyPolicyPreferDualStack)
+	spec.Selector = c.selector(c.pod).MatchLabels
+	spec.IPFamilyPolicy = new(corev1.IPFamilyPolicyPreferDualStack)
 	object := &corev1.Service{ObjectMeta: c.meta(c.derivedName(c.service, suffix), c.pod), Spec: spec}
 	object.Annotations[dockercompat.NotReadyFallback] = "true"
 	c.add(corev1.SchemeGroupVersion.WithKind("Service"), object)
@@ -147,21 +158,29 @@ func (c *container) addPublished(suffix string, spec corev1.ServiceSpec) {
 func (c *container) reserve(entry types.ServicePortConfig) (p corev1.ContainerPort, ok bool) {
 	first, last, _ := strings.Cut(entry.Published, "-")
 	at := c.at.At("ports", cmp.Or(first, fmt.Sprint(entry.Target)))
-	p = corev1.ContainerPort{Protocol: protocolOf(entry.Protocol), ContainerPort: port(fmt.Sprint(entry.Target)), HostPort: port(first)}
+	p = corev1.ContainerPort{
+		Protocol:      protocolOf(entry.Protocol),
+		ContainerPort: port(fmt.Sprint(entry.Target)),
+		HostPort:      port(first),
+	}
 	p.HostIP = c.hostIP(at, entry.HostIP)
 	if p.HostIP != "" && p.HostPort == 0 { // A NodePort would be public. The port must be the same in every translation.
-		p.HostPort = 61000 + int32(crc32.ChecksumIEEE(fmt.Append(nil, c.options.Namespace, c.Name, p.ContainerPort))%4500)
+		identity := fmt.Append(nil, c.options.Namespace, c.Name, p.ContainerPort)
+		p.HostPort = 61000 + int32(crc32.ChecksumIEEE(identity)%4500)
 	}
 	user := c.userOf(p)
-	for ; user != nil && p.HostPort < port(last); user = c.userOf(p) {
+	for user != nil && p.HostPort < port(last) {
 		p.HostPort++
+		user = c.userOf(p)
 	}
+	hasInvalidHostPort := p.HostPort == 0 && strings.Trim(first, "0") != ""
 	isWeb := p.Protocol == corev1.ProtocolTCP && (p.HostPort == 80 || p.HostPort == 443) && p.HostIP != loopback
 	hasIngress := slices.ContainsFunc(c.active, func(s *service) bool { return len(s.routed) > 0 })
-	switch owner := ports.Owner(p.Protocol, p.HostPort); {
+	owner := ports.Owner(p.Protocol, p.HostPort)
+	switch {
 	case p.Protocol != corev1.ProtocolTCP && p.Protocol != corev1.ProtocolUDP:
 		c.reject(at, "the protocol %s is not supported by this version of Muster; use tcp or udp", entry.Protocol)
-	case p.ContainerPort == 0 || p.HostPort == 0 && strings.Trim(first, "0") != "":
+	case p.ContainerPort == 0 || hasInvalidHostPort:
 		c.reject(at, "%s:%d is not a valid port; use numbers from 1 to 65535", entry.Published, entry.Target)
 	case owner != "":
 		c.reject(at, "port %d is reserved on nodes for %s; publish another port", p.HostPort, owner)
@@ -187,7 +206,9 @@ func (c *container) reserve(entry types.ServicePortConfig) (p corev1.ContainerPo
 // userOf returns the published port that conflicts with p, or nil.
 func (c *container) userOf(p corev1.ContainerPort) *publishedPort {
 	for i, other := range c.published {
-		if p.HostPort != 0 && ports.Conflict(p, other.ContainerPort) || other.service == c.service && other.ContainerPort == p {
+		conflicts := p.HostPort != 0 && ports.Conflict(p, other.ContainerPort)
+		isDuplicate := other.service == c.service && other.ContainerPort == p
+		if conflicts || isDuplicate {
 			return &c.published[i]
 		}
 	}

@@ -33,7 +33,8 @@ func (t *translator) isExposed(labels traefikLabels) bool {
 	if enable, err := strconv.ParseBool(labels.take("enable")); err == nil {
 		return enable
 	}
-	if !slices.ContainsFunc(t.proxies(), func(proxy *service) bool { return exposesOnRequest().MatchString(settingsOf(proxy)) }) {
+	needsEnable := func(proxy *service) bool { return exposesOnRequest().MatchString(settingsOf(proxy)) }
+	if !slices.ContainsFunc(t.proxies(), needsEnable) {
 		return true
 	}
 	if len(labels) > 0 {

@@ -12,7 +12,8 @@ import (
 
 func (c *container) setHosts() {
 	pod := &c.pod.Spec
-	switch hostname := c.spec.Hostname; {
+	hostname := c.spec.Hostname
+	switch {
 	case hostname == "":
 	case strings.Contains(hostname, "{{"):
 		c.reject(c.at.At("hostname"), "Swarm templates are not supported by this version of Muster; remove hostname")
@@ -37,7 +38,8 @@ func (c *container) setHosts() {
 func (c *container) addHost(name, address string) {
 	at := c.at.At("extra_hosts", name)
 	if address == "host-gateway" {
-		if c.useNode(at, "host-gateway") == "" {
+		node := c.useNode(at, "host-gateway")
+		if node == "" {
 			return
 		}
 		address = c.options.NodeIP
@@ -90,9 +92,10 @@ func (c *container) setDNS() {
 	for _, option := range c.spec.DNSOpts {
 		name, value, hasValue := strings.Cut(option, ":")
 		config.Options = slices.DeleteFunc(config.Options, func(o corev1.PodDNSConfigOption) bool { return o.Name == name })
-		config.Options = append(config.Options, corev1.PodDNSConfigOption{Name: name})
+		entry := corev1.PodDNSConfigOption{Name: name}
 		if hasValue {
-			config.Options[len(config.Options)-1].Value = &value
+			entry.Value = &value
 		}
+		config.Options = append(config.Options, entry)
 	}
 }

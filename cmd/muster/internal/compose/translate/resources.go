@@ -14,12 +14,16 @@ import (
 
 func (c *container) setResources() {
 	declared := deployOf(c.service).Resources
-	limits, reserved := cmp.Or(declared.Limits, &types.Resource{}), cmp.Or(declared.Reservations, &types.Resource{})
+	limits := cmp.Or(declared.Limits, &types.Resource{})
+	reserved := cmp.Or(declared.Reservations, &types.Resource{})
 	c.Resources = corev1.ResourceRequirements{Limits: corev1.ResourceList{}, Requests: corev1.ResourceList{}}
 	quota := float32(c.spec.CPUQuota) / float32(cmp.Or(c.spec.CPUPeriod, 100_000))
-	c.setResource(corev1.ResourceCPU, cores(cmp.Or(c.spec.CPUS, limits.NanoCPUs.Value(), quota)), cores(reserved.NanoCPUs.Value()))
-	c.setResource(corev1.ResourceMemory, size(cmp.Or(c.spec.MemLimit, limits.MemoryBytes)),
-		size(cmp.Or(c.spec.MemReservation, reserved.MemoryBytes)))
+	cpuLimit := cores(cmp.Or(c.spec.CPUS, limits.NanoCPUs.Value(), quota))
+	cpuRequest := cores(reserved.NanoCPUs.Value())
+	c.setResource(corev1.ResourceCPU, cpuLimit, cpuRequest)
+	memoryLimit := size(cmp.Or(c.spec.MemLimit, limits.MemoryBytes))
+	memoryRequest := size(cmp.Or(c.spec.MemReservation, reserved.MemoryBytes))
+	c.setResource(corev1.ResourceMemory, memoryLimit, memoryRequest)
 	for _, request := range c.spec.Gpus {
 		c.requestGPUs(c.at.At("gpus"), request)
 	}

@@ -52,10 +52,12 @@ func alternatives(expression ast.Expr) ([]match, error) {
 func both(left, right []match) (matches []match, err error) {
 	for _, a := range left {
 		for _, b := range right {
-			if a.host != "" && b.host != "" || a.path != "" && b.path != "" || len(matches) == maxMatches {
+			twoHosts := a.host != "" && b.host != ""
+			twoPaths := a.path != "" && b.path != ""
+			if twoHosts || twoPaths || len(matches) == maxMatches {
 				return nil, errors.New("&& must combine hosts with paths")
 			}
-			matches = append(matches, match{a.host + b.host, a.path + b.path, a.exact || b.exact})
+			matches = append(matches, match{host: a.host + b.host, path: a.path + b.path, exact: a.exact || b.exact})
 		}
 	}
 	return matches, nil
@@ -68,10 +70,12 @@ func matcher(call *ast.CallExpr) (matches []match, err error) {
 		if literal, ok := argument.(*ast.BasicLit); ok {
 			value, _ = strconv.Unquote(literal.Value) // An empty value is rejected below.
 		}
-		switch kind := strings.ToLower(name); {
+		kind := strings.ToLower(name)
+		isLiteralPath := strings.HasPrefix(value, "/") && !strings.Contains(value, "{")
+		switch {
 		case kind == "host" && isHost(strings.ToLower(value)):
 			matches = append(matches, match{host: strings.ToLower(value)})
-		case (kind == "path" || kind == "pathprefix") && strings.HasPrefix(value, "/") && !strings.Contains(value, "{"):
+		case (kind == "path" || kind == "pathprefix") && isLiteralPath:
 			matches = append(matches, match{path: value, exact: kind == "path"})
 		default:
 			return nil, fmt.Errorf("it has %s(`%s`)", name, value)

@@ -17,13 +17,16 @@ import (
 
 // setSecurity sets only what differs from the defaults, which are Docker's.
 func (c *container) setSecurity() {
-	c.docker.User, c.docker.Groups = c.spec.User, c.spec.GroupAdd
+	c.docker.User = c.spec.User
+	c.docker.Groups = c.spec.GroupAdd
 	for name, limit := range c.spec.Ulimits {
 		if c.docker.Ulimits == nil {
 			c.docker.Ulimits = map[string]dockercompat.Ulimit{}
 		}
-		soft, hard := cmp.Or(limit.Single, limit.Soft), cmp.Or(limit.Single, limit.Hard)
-		c.docker.Ulimits[name] = dockercompat.Ulimit{Soft: int64(soft), Hard: int64(hard)}
+		c.docker.Ulimits[name] = dockercompat.Ulimit{
+			Soft: int64(cmp.Or(limit.Single, limit.Soft)),
+			Hard: int64(cmp.Or(limit.Single, limit.Hard)),
+		}
 	}
 	var security corev1.SecurityContext
 	if c.spec.Privileged {
@@ -32,7 +35,9 @@ func (c *container) setSecurity() {
 	if c.spec.ReadOnly {
 		security.ReadOnlyRootFilesystem = new(true)
 	}
-	if added, dropped := capabilities(c.spec.CapAdd), capabilities(c.spec.CapDrop); len(added)+len(dropped) > 0 {
+	added := capabilities(c.spec.CapAdd)
+	dropped := capabilities(c.spec.CapDrop)
+	if len(added)+len(dropped) > 0 {
 		// In Docker, adding a capability takes precedence over dropping it.
 		dropped = slices.DeleteFunc(dropped, func(name corev1.Capability) bool { return slices.Contains(added, name) })
 		security.Capabilities = &corev1.Capabilities{Add: added, Drop: dropped}
@@ -44,7 +49,8 @@ func (c *container) setSecurity() {
 	if security != (corev1.SecurityContext{}) {
 		c.SecurityContext = &security
 	}
-	switch runtime := c.spec.Runtime; {
+	runtime := c.spec.Runtime
+	switch {
 	case runtime == "" || runtime == "runc" || runtime == "io.containerd.runc.v2":
 	case len(validation.IsDNS1123Label(runtime)) == 0:
 		c.pod.Spec.RuntimeClassName = &runtime
@@ -63,7 +69,9 @@ func (c *container) declareRestricted(security *corev1.SecurityContext) {
 		return
 	}
 	security.RunAsNonRoot = new(true)
-	security.SeccompProfile = cmp.Or(security.SeccompProfile, &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault})
+	if security.SeccompProfile == nil {
+		security.SeccompProfile = &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}
+	}
 }
 
 func capabilities(names []string) (list []corev1.Capability) {
@@ -101,16 +109,17 @@ func (c *container) setSecurityOption(option string, security *corev1.SecurityCo
 
 func (c *container) setNamespaces() {
 	pod := &c.pod.Spec
-	for _, namespace := range []struct {
+	namespaces := []struct {
 		key, mode string
 		honoured  bool
 	}{
 		{"pid", c.spec.Pid, c.spec.Pid == "host"},
 		{"ipc", c.spec.Ipc, slices.Contains([]string{"host", "private", "shareable"}, c.spec.Ipc)},
 		{"uts", c.spec.Uts, c.spec.Uts == "host" && pod.HostNetwork},
-		{"cgroup", c.spec.Cgroup, c.spec.Cgroup == "private" || c.spec.Cgroup == "host" && c.spec.Privileged},
+		{"cgroup", c.spec.Cgroup, c.spec.Cgroup == "private" || (c.spec.Cgroup == "host" && c.spec.Privileged)},
 		{"userns_mode", c.spec.UserNSMode, c.spec.UserNSMode == "host"},
-	} {
+	}
+	for _, namespace := range namespaces {
 		other := c.byName[strings.TrimPrefix(namespace.mode, types.ServicePrefix)]
 		inThisPod := strings.HasPrefix(namespace.mode, types.ServicePrefix) && other != nil && other.pod == c.pod
 		if namespace.mode != "" && !namespace.honoured && !inThisPod {
@@ -132,9 +141,12 @@ func (c *container) setSysctls() {
 	for _, name := range sortedKeys(c.spec.Sysctls) {
 		at := c.at.At("sysctls", name)
 		setting := corev1.Sysctl{Name: name, Value: c.spec.Sysctls[name]}
-		switch namespace, _, _ := sysctl.GetNamespace(name); {
-		case namespace == sysctl.UnknownNamespace || namespace == sysctl.UserNamespace,
-			namespace == sysctl.NetNamespace && pod.HostNetwork, namespace == sysctl.IPCNamespace && pod.HostIPC:
+		namespace, _, _ := sysctl.GetNamespace(name)
+		switch {
+		case namespace == sysctl.UnknownNamespace,
+			namespace == sysctl.UserNamespace,
+			namespace == sysctl.NetNamespace && pod.HostNetwork,
+			namespace == sysctl.IPCNamespace && pod.HostIPC:
 			c.reject(at, "the sysctl %s applies to the whole machine; remove it, and set it on the nodes", name)
 		case !isSafe(setting):
 			c.warn(at, "the sysctl %s needs nodes with the setting allowed-unsafe-sysctls: %[1]s", name)

@@ -26,7 +26,8 @@ func labelsOf(s *service) traefikLabels {
 	read := func(from map[string]string, at project.Path) {
 		for _, key := range sortedKeys(from) {
 			if isTraefikLabel(key) {
-				labels[strings.ToLower(key)[len("traefik."):]] = &traefikLabel{value: from[key], at: at.At(key)}
+				name := strings.ToLower(key)[len("traefik."):]
+				labels[name] = &traefikLabel{value: from[key], at: at.At(key)}
 			}
 		}
 	}
@@ -60,9 +61,9 @@ func splitList(value string) []string {
 }
 
 var (
-	// withoutMeaning matches the labels that tell Traefik how to find containers, and middlewares, which apply only by name.
+	// irrelevantLabel matches the labels that tell Traefik how to find containers, and middlewares, which apply only by name.
 	withoutMeaning = pattern(`^(enable|tags|constraint.*|(docker|swarm)\.\w+|http\.middlewares\..*)$`)
-	// harmless matches the labels without which a route is neither broken nor more open.
+	// ignorableLabel matches the labels without which a route is neither broken nor more open.
 	harmless = pattern(`^http\.(routers\.[^.]+\.(priority|tls\.domains.*|observability.*)|services\..*)$`)
 	// publicEntryPoint matches the usual names for ports 80 and 443. Its group is set for 443.
 	publicEntryPoint = pattern(`^(?:web|http|insecure|web-?insecure|(web-?secured?|https|secure))$`)
@@ -79,7 +80,8 @@ func (t *translator) traefikRoutes(s *service) (routes []*route) {
 		}
 	}
 	for _, key := range sortedKeys(labels) {
-		switch label := labels[key]; {
+		label := labels[key]
+		switch {
 		case label.used || withoutMeaning().MatchString(key):
 		case harmless().MatchString(key):
 			t.warn(label.at, "the label traefik.%s has no effect", key)
@@ -105,38 +107,53 @@ func (t *translator) router(s *service, labels traefikLabels, name string) *rout
 	if rule := labels[prefix+"rule"]; rule != nil {
 		r.at = rule.at
 	}
+	t.setTLS(r, labels, prefix)
+	for _, middleware := range splitList(labels.take(prefix + "middlewares")) {
+		t.applyMiddleware(r, labels[prefix+"middlewares"].at, middleware, 0)
+	}
+	t.setBackend(r, labels, labels.take(prefix+"service"))
+	matches, err := parseRule(labels.take(prefix + "rule"))
+	if err != nil {
+		t.reject(r.at, "the rule of the router %s is not supported: %v; use Host, Path and PathPrefix with && and ||", name, err)
+		return nil
+	}
+	r.matches = matches
+	return r
+}
+
+// setTLS decides whether a router serves HTTPS, HTTP or both. prefix begins the names of the router's labels.
+func (t *translator) setTLS(r *route, labels traefikLabels, prefix string) {
 	entryPoints := splitList(strings.ToLower(labels.take(prefix + "entrypoints")))
 	for _, entryPoint := range entryPoints {
-		if found := publicEntryPoint().FindStringSubmatch(entryPoint); found != nil {
-			r.tls, r.plain = r.tls || found[1] != "", r.plain || found[1] == ""
+		found := publicEntryPoint().FindStringSubmatch(entryPoint)
+		switch {
+		case found == nil:
+		case found[1] != "":
+			r.tls = true
+		default:
+			r.plain = true
 		}
 	}
 	if len(entryPoints) > 0 && !r.tls && !r.plain {
 		t.reject(labels[prefix+"entrypoints"].at, "the ingress would serve the entry point %s on the public ports 80 and 443; "+
 			"if you want that, rename it to web or websecure", entryPoints[0])
 	}
-	if resolver := labels.take(prefix + "tls.certresolver"); strings.Contains(strings.ToLower(resolver), "staging") {
+	resolver := labels.take(prefix + "tls.certresolver")
+	if strings.Contains(strings.ToLower(resolver), "staging") {
 		r.issuer = "letsencrypt-staging"
 	} else if resolver != "" {
 		r.issuer = "letsencrypt"
 	}
-	if labels.take(prefix+"tls.options") != "" && !strings.HasPrefix(labels.take(prefix+"tls.options"), "default") {
+	options := labels.take(prefix + "tls.options")
+	if options != "" && !strings.HasPrefix(options, "default") {
 		t.reject(labels[prefix+"tls.options"].at, "tls.options is not supported, and may require client certificates; remove it")
 	}
-	if strings.EqualFold(labels.take(prefix+"tls"), "true") || r.issuer != "" || len(labels.names(prefix+"tls.")) > 0 {
-		r.tls, r.plain = true, false
+	enablesTLS := strings.EqualFold(labels.take(prefix+"tls"), "true")
+	if enablesTLS || r.issuer != "" || len(labels.names(prefix+"tls.")) > 0 {
+		r.tls = true
+		r.plain = false
 	}
 	r.plain = r.plain || !r.tls
-	for _, middleware := range splitList(labels.take(prefix + "middlewares")) {
-		t.applyMiddleware(r, labels[prefix+"middlewares"].at, middleware, 0)
-	}
-	t.setBackend(r, labels, labels.take(prefix+"service"))
-	var err error
-	if r.matches, err = parseRule(labels.take(prefix + "rule")); err != nil {
-		t.reject(r.at, "the rule of the router %s is not supported: %v; use Host, Path and PathPrefix with && and ||", name, err)
-		return nil
-	}
-	return r
 }
 
 // setBackend finds the port of a router. name is the router's Traefik service, or "".
@@ -146,7 +163,8 @@ func (t *translator) setBackend(r *route, labels traefikLabels, name string) {
 		name = defined[0]
 	}
 	prefix := "http.services." + name + ".loadbalancer."
-	if r.port = port(labels.take(prefix + "server.port")); r.port == 0 && len(tcpPorts(r.service)) > 0 {
+	r.port = port(labels.take(prefix + "server.port"))
+	if r.port == 0 && len(tcpPorts(r.service)) > 0 {
 		r.port = slices.Min(tcpPorts(r.service))
 	}
 	switch {
@@ -157,11 +175,17 @@ func (t *translator) setBackend(r *route, labels traefikLabels, name string) {
 	case r.port == 0:
 		t.reject(r.at, "the router %s has no port; add the container's port to expose", r.name)
 	}
-	if protocol := map[string]string{"https": "HTTPS", "h2c": "GRPC"}[labels.take(prefix+"server.scheme")]; protocol != "" {
-		r.annotations["backend-protocol"] = protocol
+	switch labels.take(prefix + "server.scheme") {
+	case "https":
+		r.annotations["backend-protocol"] = "HTTPS"
+	case "h2c":
+		r.annotations["backend-protocol"] = "GRPC"
 	}
-	if cookie := labels.take(prefix + "sticky.cookie.name"); labels.take(prefix+"sticky.cookie") == "true" || cookie != "" {
-		r.annotations["affinity"], r.annotations["session-cookie-name"] = "cookie", cmp.Or(cookie, "INGRESSCOOKIE")
+	cookie := labels.take(prefix + "sticky.cookie.name")
+	isSticky := labels.take(prefix+"sticky.cookie") == "true"
+	if isSticky || cookie != "" {
+		r.annotations["affinity"] = "cookie"
+		r.annotations["session-cookie-name"] = cmp.Or(cookie, "INGRESSCOOKIE")
 	}
 	if labels[prefix+"passhostheader"] != nil && labels[prefix+"passhostheader"].value == "true" {
 		labels.take(prefix + "passhostheader")
@@ -181,7 +205,8 @@ func (t *translator) applyMiddleware(r *route, at project.Path, name string, dep
 	prefix := "http.middlewares." + localName(name) + "."
 	var labels traefikLabels
 	for _, s := range slices.Concat([]*service{r.service}, t.all) {
-		if labels = labelsOf(s); len(labels.names(prefix)) > 0 {
+		labels = labelsOf(s)
+		if len(labels.names(prefix)) > 0 {
 			break
 		}
 	}
@@ -199,7 +224,9 @@ func (t *translator) applyMiddleware(r *route, at project.Path, name string, dep
 	}
 	applied := t.setMiddleware(r, kind, take)
 	for key, label := range labels {
-		applied = applied && (label.used || !strings.HasPrefix(key, prefix))
+		if strings.HasPrefix(key, prefix) && !label.used {
+			applied = false
+		}
 	}
 	if !applied {
 		t.reject(at, "middleware %s is not supported, and the route would be served without it; remove it, or write an Ingress", name)
@@ -219,17 +246,26 @@ func (t *translator) setMiddleware(r *route, kind string, take func(key string) 
 	case "redirectscheme":
 		take("permanent")
 		r.plain = false
-		return take("scheme") == "https" && cmp.Or(take("port"), "443") == "443" && (r.tls || set("force-ssl-redirect", "true"))
+		if take("scheme") != "https" || cmp.Or(take("port"), "443") != "443" {
+			return false
+		}
+		return r.tls || set("force-ssl-redirect", "true")
 	case "headers": // The ingress sets this header anyway.
 		return r.tls && !r.plain && take("customrequestheaders.x-forwarded-proto") == "https"
 	case "buffering":
 		take("memrequestbodybytes")
-		return set("proxy-request-buffering", "on") && set("proxy-body-size", cmp.Or(take("maxrequestbodybytes"), "0"))
+		if !set("proxy-request-buffering", "on") {
+			return false
+		}
+		return set("proxy-body-size", cmp.Or(take("maxrequestbodybytes"), "0"))
 	case "ipallowlist", "ipwhitelist":
 		return set("allowlist-source-range", strings.Join(splitList(take("sourcerange")), ","))
 	case "basicauth":
 		r.users = strings.Join(splitList(take("users")), "\n")
-		return r.users != "" && set("auth-realm", cmp.Or(take("realm"), "traefik"))
+		if r.users == "" {
+			return false
+		}
+		return set("auth-realm", cmp.Or(take("realm"), "traefik"))
 	case "forwardauth":
 		take("trustforwardheader")
 		set("auth-response-headers", take("authresponseheaders"))
@@ -252,9 +288,13 @@ func (t *translator) authURL(address string) string {
 	if err != nil {
 		return ""
 	}
+	defaultPort := "80"
+	if parsed.Scheme == "https" {
+		defaultPort = "443"
+	}
 	for _, s := range t.active {
 		if slices.Contains(t.ownNames(s), parsed.Hostname()) {
-			number := cmp.Or(parsed.Port(), map[string]string{"https": "443"}[parsed.Scheme], "80")
+			number := cmp.Or(parsed.Port(), defaultPort)
 			s.routed = appendNew(s.routed, port(number))
 			parsed.Host = net.JoinHostPort(s.object+"."+t.options.Namespace+".svc", number)
 		}

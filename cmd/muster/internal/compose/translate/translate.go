@@ -53,8 +53,13 @@ type service struct {
 // that Muster cannot honour.
 func Translate(p *project.Project, options Options) (*Plan, error) {
 	options.Namespace = cmp.Or(options.Namespace, Name(p.Name))
-	t := &translator{project: p, options: options, byName: map[string]*service{}, claims: map[string]*claim{}}
-	t.plan = &Plan{Project: p.Name, Namespace: options.Namespace, Warnings: slices.Clone(p.Warnings)}
+	t := &translator{
+		project: p,
+		options: options,
+		plan:    &Plan{Project: p.Name, Namespace: options.Namespace, Warnings: slices.Clone(p.Warnings)},
+		byName:  map[string]*service{},
+		claims:  map[string]*claim{},
+	}
 	t.listServices()
 	t.checkKeys()
 	t.listVolumes()
@@ -79,8 +84,10 @@ func (t *translator) listServices() {
 	objects := uniqueNames(names)
 	for _, name := range names {
 		s := &service{ServiceConfig: configs[name], object: objects[name], at: project.Path{"services", name}}
-		t.all, t.byName[name] = append(t.all, s), s
-		if _, enabled := t.project.Services[name]; enabled && !slices.Contains(t.options.Skip, name) {
+		t.all = append(t.all, s)
+		t.byName[name] = s
+		_, enabled := t.project.Services[name]
+		if enabled && !slices.Contains(t.options.Skip, name) {
 			t.active = append(t.active, s)
 		}
 	}
@@ -117,7 +124,12 @@ func (t *translator) meta(name string, owner *pod) metav1.ObjectMeta {
 	if owner != nil {
 		labels[LabelService] = owner.name
 	}
-	return metav1.ObjectMeta{Name: name, Namespace: t.options.Namespace, Labels: labels, Annotations: map[string]string{}}
+	return metav1.ObjectMeta{
+		Name:        name,
+		Namespace:   t.options.Namespace,
+		Labels:      labels,
+		Annotations: map[string]string{},
+	}
 }
 
 func (t *translator) add(kind schema.GroupVersionKind, object any) {

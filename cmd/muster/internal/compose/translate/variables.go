@@ -27,7 +27,8 @@ func (t *translator) addSecret(at project.Path, owner *pod, name string, data ma
 			return name
 		}
 	}
-	t.add(corev1.SchemeGroupVersion.WithKind("Secret"), &corev1.Secret{ObjectMeta: t.meta(name, owner), Immutable: new(true), Data: data})
+	secret := &corev1.Secret{ObjectMeta: t.meta(name, owner), Immutable: new(true), Data: data}
+	t.add(corev1.SchemeGroupVersion.WithKind("Secret"), secret)
 	return name
 }
 
@@ -36,7 +37,8 @@ var swarmTemplate = pattern(`\{\{[^}]*\.(Service|Node|Task)\.`)
 // addVariables puts the environment in Secrets, where $ has no meaning. A name that is not a valid key of a Secret,
 // such as list[0], is in the pod's spec and refers to a second Secret.
 func (c *container) addVariables() {
-	plain, others := map[string][]byte{}, map[string][]byte{}
+	plain := map[string][]byte{}
+	others := map[string][]byte{}
 	var renamed []string
 	for _, name := range sortedKeys(c.variables) {
 		if swarmTemplate().MatchString(c.variables[name]) {

@@ -32,7 +32,8 @@ func ClaimNames(p *types.Project) map[string]string {
 	short := map[string]string{}
 	for _, key := range p.VolumeNames() {
 		name := p.Volumes[key].Name
-		if short[name] = name; name == p.Name+"_"+key {
+		short[name] = name
+		if name == p.Name+"_"+key {
 			short[name] = key
 		}
 	}
@@ -70,9 +71,12 @@ func (t *translator) listVolumes() {
 
 func (c *container) mountVolume(m mount) {
 	options := cmp.Or(m.Volume, &types.ServiceVolumeVolume{})
-	declared, at := c.project.Volumes[m.Source], project.Path{"volumes", m.Source}
-	device, flags := declared.DriverOpts["device"], strings.Split(declared.DriverOpts["o"], ",")
-	switch kind := declared.DriverOpts["type"]; {
+	declared := c.project.Volumes[m.Source]
+	at := project.Path{"volumes", m.Source}
+	device := declared.DriverOpts["device"]
+	flags := strings.Split(declared.DriverOpts["o"], ",")
+	kind := declared.DriverOpts["type"]
+	switch {
 	case m.Source == "":
 		if c.service.GetScale() > 1 {
 			c.warn(m.at, "the replicas share the anonymous volume at %s; use tmpfs for a directory of each replica", m.Target)
@@ -89,7 +93,8 @@ func (c *container) mountVolume(m mount) {
 		}
 		c.mountNamed(m, declared, options.Subpath)
 	case device != "" && (slices.Contains(flags, "bind") || slices.Contains(flags, "rbind")):
-		if m.Source = device; options.Subpath != "" {
+		m.Source = device
+		if options.Subpath != "" {
 			c.reject(m.at, "subpath is not supported for a volume with o: bind; mount the subdirectory")
 		}
 		c.mountBind(m)
@@ -115,7 +120,11 @@ func anonymousClaim(owner *service, target string) string {
 
 func (c *container) mountNamed(m mount, declared types.VolumeConfig, subPath string) {
 	at := project.Path{"volumes", m.Source}
-	volume := Volume{Claim: c.volumeNames[declared.Name], DockerName: declared.Name, External: bool(declared.External)}
+	volume := Volume{
+		Claim:      c.volumeNames[declared.Name],
+		DockerName: declared.Name,
+		External:   bool(declared.External),
+	}
 	if volume.Claim != Name(m.Source) && volume.Claim != Name(declared.Name) {
 		c.warn(at,
 			"the PVC is %s, because another volume has a similar name; if it had data before, rename the other volume", volume.Claim)
@@ -134,10 +143,12 @@ func (c *container) mountNFS(m mount, device string, flags []string, subPath str
 	at := project.Path{"volumes", m.Source, "driver_opts"}
 	server, export, hasServer := strings.Cut(device, ":/")
 	if !hasServer {
-		server, export = "", strings.TrimPrefix(device, "/")
+		server = ""
+		export = strings.TrimPrefix(device, "/")
 	}
 	for _, flag := range flags {
-		switch name, value, _ := strings.Cut(flag, "="); {
+		name, value, _ := strings.Cut(flag, "=")
+		switch {
 		case name == "addr":
 			server = value
 		case name == "ro":
@@ -161,7 +172,10 @@ func (c *container) mountClaim(m mount, volume Volume, settings types.Extensions
 		c.reject(m.at, "a global service cannot mount a PVC, which is on one node; mount an absolute path, or use deploy.mode replicated")
 	}
 	if c.claims[volume.Claim] == nil {
-		c.claims[volume.Claim] = &claim{Volume: volume, object: corev1.PersistentVolumeClaim{ObjectMeta: c.meta(volume.Claim, nil)}}
+		c.claims[volume.Claim] = &claim{
+			Volume: volume,
+			object: corev1.PersistentVolumeClaim{ObjectMeta: c.meta(volume.Claim, nil)},
+		}
 	}
 	claim := c.claims[volume.Claim]
 	spec := &claim.object.Spec
@@ -176,9 +190,11 @@ func (c *container) mountClaim(m mount, volume Volume, settings types.Extensions
 	if class := extension(settings, "storage_class"); class != "" {
 		spec.StorageClassName = &class
 	}
-	claim.Services, claim.pods = appendNew(claim.Services, c.service.Name), appendNew(claim.pods, c.pod)
+	claim.Services = appendNew(claim.Services, c.service.Name)
+	claim.pods = appendNew(claim.pods, c.pod)
 	c.pod.claims = appendNew(c.pod.claims, claim)
-	c.attach(m, corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: volume.Claim}}, subPath)
+	source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: volume.Claim}
+	c.attach(m, corev1.VolumeSource{PersistentVolumeClaim: source}, subPath)
 	c.noteWrites(m, claim)
 	return claim
 }
@@ -215,25 +231,31 @@ func colocate(first *claim) {
 	var needsAffinity bool
 	for i := 0; i < len(claims); i++ {
 		if len(claims[i].pods) > 1 {
-			needsAffinity = needsAffinity || sharing != nil && !slices.Equal(sharing, claims[i].pods)
+			if sharing != nil && !slices.Equal(sharing, claims[i].pods) {
+				needsAffinity = true
+			}
 			sharing = claims[i].pods
 		}
 		for _, p := range claims[i].pods {
-			pods, claims, node = appendNew(pods, p), appendNew(claims, p.claims...), cmp.Or(node, p.node)
+			pods = appendNew(pods, p)
+			claims = appendNew(claims, p.claims...)
+			node = cmp.Or(node, p.node)
 		}
 	}
 	for _, claim := range claims {
-		claim.Group, claim.Node = first.Claim, node
+		claim.Group = first.Claim
+		claim.Node = node
 	}
 	for _, p := range pods {
-		if p.node = node; needsAffinity && node == "" {
+		p.node = node
+		if needsAffinity && node == "" {
 			affinity, term := together(p, groupLabel, first.Claim)
 			affinity.RequiredDuringSchedulingIgnoredDuringExecution = []corev1.PodAffinityTerm{term}
 		}
 	}
 }
 
-// together labels a pod, and returns the term for the nodes that run a pod with the label.
+// labelForAffinity labels a pod, and returns the term for the nodes that run a pod with the label.
 func together(p *pod, key, value string) (*corev1.PodAffinity, corev1.PodAffinityTerm) {
 	p.Labels[key] = value
 	affinity := affinityOf(p)

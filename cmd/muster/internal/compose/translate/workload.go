@@ -57,15 +57,21 @@ func (t *translator) addWorkload(p *pod) {
 	maps.Copy(p.Labels, meta.Labels)
 	for _, s := range p.members {
 		t.copyLabels(s.at.At("deploy", "labels"), deployOf(s).Labels, &meta)
-		if policy, _ := restartOf(s); !slices.Contains([]string{"", "no", "always", "unless-stopped", "on-failure"}, policy) {
+		policy, _ := restartOf(s)
+		if !slices.Contains([]string{"", "no", "always", "unless-stopped", "on-failure"}, policy) {
 			t.reject(s.at.At("restart"), `unknown restart policy %q; use "no", always, unless-stopped or on-failure`, policy)
 		}
 	}
 	if p.node != "" {
-		requireNode(p).MatchFields = []corev1.NodeSelectorRequirement{{Key: "metadata.name", Operator: "In", Values: []string{p.node}}}
+		requireNode(p).MatchFields = []corev1.NodeSelectorRequirement{{
+			Key:      "metadata.name",
+			Operator: corev1.NodeSelectorOpIn,
+			Values:   []string{p.node},
+		}}
 	}
 	var workload *unstructured.Unstructured
-	switch mode := deployOf(first).Mode; {
+	mode := deployOf(first).Mode
+	switch {
 	case !slices.Contains([]string{"", "replicated", "replicated-job", "global"}, mode), p.isJob && mode == "global":
 		t.reject(first.at.At("deploy", "mode"), "deploy.mode %s is not supported for this service; use replicated", mode)
 	case p.isJob:
@@ -76,7 +82,13 @@ func (t *translator) addWorkload(p *pod) {
 		workload = t.deployment(p, meta)
 	}
 	for _, s := range p.members {
-		t.plan.Services = append(t.plan.Services, Service{s.Name, workload, s.object, slices.Clone(p.dependsOn), s.urls})
+		t.plan.Services = append(t.plan.Services, Service{
+			Name:      s.Name,
+			Workload:  workload,
+			Container: s.object,
+			DependsOn: slices.Clone(p.dependsOn),
+			URLs:      s.urls,
+		})
 	}
 }
 
@@ -84,12 +96,14 @@ func (t *translator) job(p *pod, meta metav1.ObjectMeta) *unstructured.Unstructu
 	replicas := int32(p.first().GetScale())
 	spec := batchv1.JobSpec{Completions: &replicas, Parallelism: &replicas, BackoffLimit: new(int32(0))}
 	p.Spec.RestartPolicy = corev1.RestartPolicyNever
-	switch policy, attempts := restartOf(p.first()); {
+	policy, attempts := restartOf(p.first())
+	switch {
 	case policy == "" || policy == "no":
 	case attempts > 0: // With OnFailure, the Job would fail as soon as its last attempt starts.
 		spec.BackoffLimit = &attempts
 	default:
-		p.Spec.RestartPolicy, spec.BackoffLimit = corev1.RestartPolicyOnFailure, new(int32(6))
+		p.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
+		spec.BackoffLimit = new(int32(6))
 	}
 	if deployOf(p.first()).UpdateConfig != nil {
 		t.warn(p.first().at.At("deploy", "update_config"), "deploy.update_config has no effect on a service that runs once")
@@ -122,9 +136,11 @@ func (t *translator) setRestarts(p *pod) {
 func (t *translator) updateOf(s *service, meta *metav1.ObjectMeta) (update *types.UpdateConfig, batch intstr.IntOrString) {
 	update = cmp.Or(deployOf(s).UpdateConfig, &types.UpdateConfig{})
 	at := s.at.At("deploy", "update_config")
-	action, isChecked := map[string]string{"rollback": "rollback", "pause": "halt"}[update.FailureAction]
+	actions := map[string]string{"rollback": "rollback", "pause": "halt"}
+	action, isChecked := actions[update.FailureAction]
+	onlyMonitors := update.FailureAction == "" && update.Monitor != 0
 	switch {
-	case isChecked || update.FailureAction == "" && update.Monitor != 0:
+	case isChecked || onlyMonitors:
 		meta.Annotations[rollout.StrategyAnnotation] = "rolling"
 		meta.Annotations[rollout.OnFailureAnnotation] = cmp.Or(action, "halt")
 		meta.Annotations[rollout.ObserveAnnotation] = cmp.Or(time.Duration(update.Monitor), 5*time.Second).String()
@@ -144,10 +160,13 @@ func (t *translator) daemonSet(p *pod, meta metav1.ObjectMeta) *unstructured.Uns
 	if update.Order == "start-first" && t.canOverlap(p, update) {
 		rolling.MaxSurge, rolling.MaxUnavailable = rolling.MaxUnavailable, rolling.MaxSurge
 	}
-	return toUnstructured(appsv1.SchemeGroupVersion.WithKind("DaemonSet"), &appsv1.DaemonSet{ObjectMeta: meta, Spec: appsv1.DaemonSetSpec{
-		Selector: t.selector(p), Template: p.PodTemplateSpec, MinReadySeconds: seconds(update.Delay),
-		UpdateStrategy: appsv1.DaemonSetUpdateStrategy{Type: appsv1.RollingUpdateDaemonSetStrategyType, RollingUpdate: rolling},
-	}})
+	spec := appsv1.DaemonSetSpec{
+		Selector:        t.selector(p),
+		Template:        p.PodTemplateSpec,
+		MinReadySeconds: seconds(update.Delay),
+		UpdateStrategy:  appsv1.DaemonSetUpdateStrategy{Type: appsv1.RollingUpdateDaemonSetStrategyType, RollingUpdate: rolling},
+	}
+	return toUnstructured(appsv1.SchemeGroupVersion.WithKind("DaemonSet"), &appsv1.DaemonSet{ObjectMeta: meta, Spec: spec})
 }
 
 func (t *translator) deployment(p *pod, meta metav1.ObjectMeta) *unstructured.Unstructured {
@@ -167,8 +186,14 @@ func (t *translator) deployment(p *pod, meta metav1.ObjectMeta) *unstructured.Un
 	if !p.isDatabase && !usesHostPorts(p) {
 		drain(p)
 	}
-	spec := appsv1.DeploymentSpec{Replicas: &replicas, Selector: t.selector(p), Template: p.PodTemplateSpec, Strategy: strategy}
-	if spec.MinReadySeconds = seconds(update.Delay); update.Delay > 0 { // The delay must not use up the default deadline.
+	spec := appsv1.DeploymentSpec{
+		Replicas:        &replicas,
+		Selector:        t.selector(p),
+		Template:        p.PodTemplateSpec,
+		Strategy:        strategy,
+		MinReadySeconds: seconds(update.Delay),
+	}
+	if update.Delay > 0 { // The delay must not use up the default deadline.
 		spec.ProgressDeadlineSeconds = new(seconds(update.Delay + types.Duration(10*time.Minute)))
 	}
 	return toUnstructured(appsv1.SchemeGroupVersion.WithKind("Deployment"), &appsv1.Deployment{ObjectMeta: meta, Spec: spec})
@@ -193,7 +218,7 @@ func (t *translator) canOverlap(p *pod, update *types.UpdateConfig) bool {
 	}
 	// An application that already shares its files, such as uploads, with other processes tolerates one more.
 	sharesAll := !slices.ContainsFunc(p.writes, func(c *claim) bool { return c == nil || len(c.pods) < 2 })
-	return len(p.writes) == 0 || first.GetScale() > 1 || first.Build != nil && sharesAll
+	return len(p.writes) == 0 || first.GetScale() > 1 || (first.Build != nil && sharesAll)
 }
 
 func usesHostPorts(p *pod) bool {
@@ -205,6 +230,8 @@ func drain(p *pod) {
 	for i := range p.Spec.Containers {
 		c := &p.Spec.Containers[i]
 		c.Lifecycle = cmp.Or(c.Lifecycle, &corev1.Lifecycle{})
-		c.Lifecycle.PreStop = cmp.Or(c.Lifecycle.PreStop, &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: drainSeconds}})
+		if c.Lifecycle.PreStop == nil {
+			c.Lifecycle.PreStop = &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: drainSeconds}}
+		}
 	}
 }
