@@ -12,6 +12,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
@@ -63,7 +64,8 @@ type composeFlags struct {
 
 // addProject adds the flags that need no cluster. Call it after the command's own flags, which may take -f.
 func (f *composeFlags) addProject(c *cobra.Command) {
-	flags, short := c.Flags(), "f"
+	flags := c.Flags()
+	short := "f"
 	if flags.ShorthandLookup(short) != nil {
 		short = ""
 	}
@@ -105,7 +107,8 @@ func acceptFlags(c *cobra.Command, names ...string) {
 
 // load reads the project, and enables the services whatever their profiles.
 func (f *composeFlags) load(c *cobra.Command, services []string) (*compose.File, error) {
-	f.project.Stdin, f.project.Services = cmdline.Stdin(c), services
+	f.project.Stdin = cmdline.Stdin(c)
+	f.project.Services = services
 	p, err := project.Load(c.Context(), f.project)
 	if err != nil {
 		return nil, err
@@ -122,8 +125,13 @@ func (f *composeFlags) connect(c *cobra.Command, name string, do func(context.Co
 	}
 	defer api.Close()
 	client := &compose.Client{
-		API: api, Access: access, Project: name, Namespace: f.namespace,
-		LastLines: apply.TailLogs(access), Out: c.OutOrStdout(), Err: c.ErrOrStderr(),
+		API:       api,
+		Access:    access,
+		Project:   name,
+		Namespace: f.namespace,
+		LastLines: apply.TailLogs(access),
+		Out:       c.OutOrStdout(),
+		Err:       c.ErrOrStderr(),
 	}
 	if err := client.Locate(c.Context()); err != nil {
 		return err
@@ -138,7 +146,8 @@ func (f *composeFlags) deployed(c *cobra.Command, do func(context.Context, *comp
 	var file *compose.File
 	if f.project.Name == "" || len(f.project.Files) > 0 {
 		var err error
-		switch file, err = f.load(c, nil); {
+		file, err = f.load(c, nil)
+		switch {
 		case err == nil:
 			name = file.Name
 		case name == "":
@@ -162,7 +171,8 @@ func ComposeArguments(root *cobra.Command, args []string) []string {
 	if verb >= len(args) {
 		return args
 	}
-	global, rest := slices.Concat(args[:group], args[group+1:verb]), args[verb+1:]
+	global := slices.Concat(args[:group], args[group+1:verb])
+	rest := args[verb+1:]
 	for i, arg := range global {
 		if path, ok := strings.CutPrefix(arg, "-f"); ok {
 			global[i] = strings.TrimSuffix("--file="+strings.TrimPrefix(path, "="), "=")
@@ -171,7 +181,8 @@ func ComposeArguments(root *cobra.Command, args []string) []string {
 		}
 	}
 	if args[verb] == "exec" {
-		if service := skipFlags(find(root, "compose exec"), rest, 0); service < len(rest) && rest[service] != "--" {
+		service := skipFlags(find(root, "compose exec"), rest, 0)
+		if service < len(rest) && rest[service] != "--" {
 			rest = slices.Insert(slices.Clone(rest), service, "--")
 		}
 	}
@@ -181,20 +192,25 @@ func ComposeArguments(root *cobra.Command, args []string) []string {
 // skipFlags returns the index of the first argument from start on that is neither one of c's flags nor its value.
 func skipFlags(c *cobra.Command, args []string, start int) int {
 	i := start
-	for ; i < len(args) && len(args[i]) > 1 && args[i][0] == '-' && args[i] != "--"; i++ {
-		if name, isLong := strings.CutPrefix(args[i], "--"); isLong {
-			if f := c.Flags().Lookup(name); f != nil && f.NoOptDefVal == "" || name == "parallel" {
-				i++
-			}
-			continue
-		}
-		valued := strings.IndexFunc(args[i], func(r rune) bool {
-			return r < utf8.RuneSelf && c.Flags().ShorthandLookup(string(r)) != nil &&
-				c.Flags().ShorthandLookup(string(r)).NoOptDefVal == ""
-		})
-		if valued == len(args[i])-1 && !strings.Contains(args[i], "=") {
+	for i < len(args) && isFlagArgument(args[i]) {
+		if takesNextArgument(c, args[i]) {
 			i++
 		}
+		i++
 	}
 	return i
+}
+
+func isFlagArgument(arg string) bool { return len(arg) > 1 && arg[0] == '-' && arg != "--" }
+
+// takesNextArgument reports whether the next argument is the value of a long flag, or of the last of some short flags.
+func takesNextArgument(c *cobra.Command, arg string) bool {
+	needsValue := func(f *pflag.Flag) bool { return f != nil && f.NoOptDefVal == "" }
+	if name, isLong := strings.CutPrefix(arg, "--"); isLong {
+		return needsValue(c.Flags().Lookup(name)) || name == "parallel"
+	}
+	first := strings.IndexFunc(arg, func(r rune) bool {
+		return r < utf8.RuneSelf && needsValue(c.Flags().ShorthandLookup(string(r)))
+	})
+	return first == len(arg)-1 && !strings.Contains(arg, "=")
 }

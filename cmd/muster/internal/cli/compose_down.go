@@ -34,7 +34,8 @@ data of local volumes goes to the trash, and the command prints how to restore i
 				return confirm.AskAbout(c, plan)
 			}
 			return f.deployed(c, func(ctx context.Context, client *compose.Client, file *compose.File) error {
-				options.Services, options.RemoveOrphans = services, removesOrphans(c, file)
+				options.Services = services
+				options.RemoveOrphans = removesOrphans(c, file)
 				return client.Down(ctx, file, options)
 			})
 		},
@@ -45,8 +46,9 @@ data of local volumes goes to the trash, and the command prints how to restore i
 	addRemoveOrphans(c, &options.RemoveOrphans)
 	confirm.Add(c)
 	f.add(c)
-	cmdline.Advise(c,
-		map[string]string{"--rmi": "nodes remove unused images automatically, and `muster image remove` removes built images"})
+	cmdline.Advise(c, map[string]string{
+		"--rmi": "nodes remove unused images automatically, and `muster image remove` removes built images",
+	})
 	return c
 }
 

@@ -64,7 +64,8 @@ as root can change the user.`,
 	flags.BoolVar(&noTTY, "no-TTY", false, "the former name of --no-tty in Docker Compose")
 	flags.BoolVarP(&tty, "tty", "t", true, "accepted for compatibility with Docker Compose")
 	flags.BoolVarP(&interactive, "interactive", "i", true, "pass standard input to the command")
-	_, _ = flags.MarkHidden("no-TTY"), flags.MarkHidden("tty") // cannot fail: the flags exist
+	_ = flags.MarkHidden("no-TTY") // cannot fail: the flag exists
+	_ = flags.MarkHidden("tty")    // cannot fail: the flag exists
 	flags.StringArrayVarP(&variables, "env", "e", nil,
 		"variable for the command, as `NAME=VALUE`, or NAME for its local value (repeatable)")
 	flags.StringVarP(&options.Directory, "workdir", "w", "", "working `DIRECTORY` of the command in the container")

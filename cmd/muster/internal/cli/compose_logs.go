@@ -27,7 +27,8 @@ been replaced, use muster logs.
 
 Before the verb, -f means --file. Here, -n means --namespace, and not --tail.`,
 		RunE: func(c *cobra.Command, services []string) error {
-			if lines, err := strconv.ParseInt(tail, 10, 32); err == nil && lines >= 0 && lines <= logquery.MaxTail {
+			lines, err := strconv.ParseInt(tail, 10, 32)
+			if err == nil && lines >= 0 && lines <= logquery.MaxTail {
 				options.Tail = new(int32(lines))
 			} else if tail != "all" && lines != -1 {
 				return cmdline.UsageError(fmt.Errorf("--tail %s: use all, or a number up to %d", tail, logquery.MaxTail))
@@ -35,7 +36,9 @@ Before the verb, -f means --file. Here, -n means --namespace, and not --tail.`,
 			if _, err := strconv.Atoi(f.namespace); err == nil && !c.Flags().Changed("tail") {
 				return cmdline.UsageError(fmt.Errorf("-n is the namespace: use --tail %s", f.namespace))
 			}
-			options.Services, options.Since, options.Until = services, since.At(time.Now()), until.At(time.Now())
+			options.Services = services
+			options.Since = since.At(time.Now())
+			options.Until = until.At(time.Now())
 			if options.Follow && !options.Until.IsZero() {
 				return cmdline.UsageError(errors.New("--follow cannot be combined with --until"))
 			}

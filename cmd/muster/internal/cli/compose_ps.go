@@ -37,8 +37,10 @@ func newComposePs() *cobra.Command {
 	f.output.Add(c)
 	f.add(c)
 	acceptFlags(c, "no-trunc")
-	cmdline.Advise(c,
-		map[string]string{"--filter": "use --status", "--orphans": "ps always lists all deployed services: name those that you want"})
+	cmdline.Advise(c, map[string]string{
+		"--filter":  "use --status",
+		"--orphans": "ps always lists all deployed services: name those that you want",
+	})
 	return c
 }
 
@@ -69,7 +71,9 @@ func (f *composePsFlags) run(c *cobra.Command, services []string) error {
 			}
 		}
 		containers = slices.DeleteFunc(containers, func(c compose.Container) bool {
-			return len(f.states) > 0 && !slices.Contains(f.states, c.State) || len(services) > 0 && !slices.Contains(services, c.Service)
+			inOtherState := len(f.states) > 0 && !slices.Contains(f.states, c.State)
+			ofOtherService := len(services) > 0 && !slices.Contains(services, c.Service)
+			return inOtherState || ofOtherService
 		})
 		if f.services {
 			containers = slices.CompactFunc(containers, func(a, b compose.Container) bool { return a.Service == b.Service })

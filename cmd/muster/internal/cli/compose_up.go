@@ -136,6 +136,24 @@ func (f *composeUpFlags) run(c *cobra.Command, services []string) error {
 	if err != nil {
 		return err
 	}
+	if err := f.overrideServices(file); err != nil {
+		return err
+	}
+	f.Services = services
+	f.Command = commandLine(c, services)
+	f.RemoveOrphans = removesOrphans(c, file)
+	f.Wait = f.Wait || !f.detach
+	f.WaitTimeout = time.Duration(f.waitSeconds) * time.Second
+	f.Pull = f.pull == "always"
+	f.QuietBuild = f.QuietBuild || cmdline.IsSet(c, cmdline.QuietFlag)
+	f.access.KeepServer = f.DockerVolumes == compose.ImportVolumes
+	return f.connect(c, file.Name, func(ctx context.Context, client *compose.Client) error {
+		return client.Up(ctx, *file, f.UpOptions)
+	})
+}
+
+// overrideServices applies --scale and --pull to the services of a file.
+func (f *composeUpFlags) overrideServices(file *compose.File) error {
 	for _, entry := range f.scale {
 		name, number, _ := strings.Cut(entry, "=")
 		replicas, err := strconv.ParseUint(number, 10, 31)
@@ -153,11 +171,7 @@ func (f *composeUpFlags) run(c *cobra.Command, services []string) error {
 			file.Services[name] = service
 		}
 	}
-	f.Services, f.Command, f.RemoveOrphans = services, commandLine(c, services), removesOrphans(c, file)
-	f.Wait, f.WaitTimeout = f.Wait || !f.detach, time.Duration(f.waitSeconds)*time.Second
-	f.Pull, f.QuietBuild = f.pull == "always", f.QuietBuild || cmdline.IsSet(c, cmdline.QuietFlag)
-	f.access.KeepServer = f.DockerVolumes == compose.ImportVolumes
-	return f.connect(c, file.Name, func(ctx context.Context, client *compose.Client) error { return client.Up(ctx, *file, f.UpOptions) })
+	return nil
 }
 
 // commandLine returns a command as the user could type it again.

@@ -29,11 +29,13 @@ import (
 
 const (
 	// A new address may take this long to respond. Without --wait, the service need not listen yet.
-	responseLimit, quickResponseLimit = 3 * time.Second, 500 * time.Millisecond
-	retryInterval                     = 50 * time.Millisecond
-	// conflictPatience lets a pruned Service release its port.
+	responseLimit      = 3 * time.Second
+	quickResponseLimit = 500 * time.Millisecond
+	// retryInterval is the delay between two checks of an address.
+	retryInterval = 50 * time.Millisecond
+	// conflictTimeout lets a pruned Service release its port.
 	conflictPatience = 2 * time.Second
-	// ingressPatience lets a cluster's first Ingress start the proxies.
+	// ingressTimeout lets a cluster's first Ingress start the proxies.
 	ingressPatience = 5 * time.Minute
 )
 
@@ -55,31 +57,49 @@ func publishers(s snapshot, pod *corev1.Pod) (published []Publisher) {
 			continue
 		}
 		for _, p := range svc.Spec.Ports {
-			if given := svc.Status.LoadBalancer.Ingress; len(given) > 0 {
-				published = append(published, Publisher{cmp.Or(given[0].IP, given[0].Hostname), p.TargetPort.IntVal, p.Port, p.Protocol})
-			} else if svc.Spec.Type == corev1.ServiceTypeNodePort {
-				published = append(published, Publisher{pod.Status.HostIP, p.TargetPort.IntVal, p.NodePort, p.Protocol})
+			publisher := Publisher{TargetPort: p.TargetPort.IntVal, Protocol: p.Protocol}
+			addresses := svc.Status.LoadBalancer.Ingress
+			switch {
+			case len(addresses) > 0:
+				publisher.URL = cmp.Or(addresses[0].IP, addresses[0].Hostname)
+				publisher.PublishedPort = p.Port
+			case svc.Spec.Type == corev1.ServiceTypeNodePort:
+				publisher.URL = pod.Status.HostIP
+				publisher.PublishedPort = p.NodePort
+			default:
+				continue
 			}
+			published = append(published, publisher)
 		}
 	}
 	for _, p := range ports.OfPod(pod) {
 		if ip := net.ParseIP(p.HostIP); ip == nil || ip.IsUnspecified() {
 			p.HostIP = pod.Status.HostIP
 		}
-		published = append(published, Publisher{p.HostIP, p.ContainerPort, p.HostPort, p.Protocol})
+		published = append(published, Publisher{
+			URL:           p.HostIP,
+			TargetPort:    p.ContainerPort,
+			PublishedPort: p.HostPort,
+			Protocol:      p.Protocol,
+		})
 	}
 	return published
 }
+
+// The well-known ports of HTTPS, and of the protocols that are not HTTP.
+var (
+	httpsPorts = []int32{443, 8443, 9443}
+	tcpPorts   = []int32{21, 22, 25, 53, 389, 587, 993, 1433, 1883, 3306, 4222, 5432, 5672, 6379, 9092, 11211, 27017}
+)
 
 // schemeOf guesses the protocol of a port, so that a terminal can open the URL.
 func schemeOf(p Publisher) string {
 	switch {
 	case p.Protocol == corev1.ProtocolUDP:
 		return "udp"
-	case slices.Contains([]int32{443, 8443, 9443}, p.TargetPort):
+	case slices.Contains(httpsPorts, p.TargetPort):
 		return "https"
-	case slices.Contains([]int32{21, 22, 25, 53, 389, 587, 993, 1433, 1883, 3306, 4222, 5432, 5672, 6379, 9092, 11211, 27017},
-		p.TargetPort):
+	case slices.Contains(tcpPorts, p.TargetPort):
 		return "tcp"
 	}
 	return "http"
@@ -105,7 +125,10 @@ func (d *deployment) printAddresses(ctx context.Context) error {
 	defer cancel()
 	endpoints := d.endpoints(d.view.now())
 	var checks sync.WaitGroup
-	for _, e := range slices.DeleteFunc(slices.Clone(endpoints), func(e *endpoint) bool { return e.check == nil }) {
+	for _, e := range endpoints {
+		if e.check == nil {
+			continue
+		}
 		checks.Go(func() {
 			err := e.check(ctx)
 			for err != nil && wait.Sleep(ctx, retryInterval) {
@@ -146,7 +169,8 @@ func (d *deployment) awaitAddresses(ctx context.Context) error {
 			if v.fault == nil {
 				continue
 			}
-			if d.report(serviceLabel(m.typed), v.text); clock.expired(v.fault, time.Now()) {
+			d.report(serviceLabel(m.typed), v.text)
+			if clock.expired(v.fault, time.Now()) {
 				return false, fmt.Errorf("the services have started, but %s %s", m.key(), v.fault.text)
 			}
 			return false, nil
@@ -192,7 +216,8 @@ func connects(ctx context.Context, address string) error {
 
 // ingressEndpoint checks a URL at the address of the ingress, because its DNS record may not exist yet.
 func (d *deployment) ingressEndpoint(s snapshot, service, address string) *endpoint {
-	e, ip := &endpoint{service: service, url: address}, ""
+	e := &endpoint{service: service, url: address}
+	var ip string
 	for _, ing := range all[*networkingv1.Ingress](s) {
 		if given := ing.Status.LoadBalancer.Ingress; d.owns(ing) && len(given) > 0 {
 			ip = cmp.Or(given[0].IP, given[0].Hostname)
@@ -203,13 +228,15 @@ func (d *deployment) ingressEndpoint(s snapshot, service, address string) *endpo
 		return e
 	}
 	e.note = "(at " + ip + ")"
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, network, target string) (net.Conn, error) {
+	dial := func(ctx context.Context, network, target string) (net.Conn, error) {
 		_, port, _ := net.SplitHostPort(target)
 		return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(ip, port))
-	}}
+	}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: dial}
 	first := time.Now()
 	e.check = func(ctx context.Context) error {
-		response, err := transport.RoundTrip((&http.Request{Method: http.MethodHead, URL: at, Header: http.Header{}}).WithContext(ctx))
+		request := &http.Request{Method: http.MethodHead, URL: at, Header: http.Header{}}
+		response, err := transport.RoundTrip(request.WithContext(ctx))
 		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 			e.note = fmt.Sprintf("(at %s; no trusted certificate yet: see `muster status -n %s`)", ip, d.Namespace)
 			return nil
@@ -218,8 +245,8 @@ func (d *deployment) ingressEndpoint(s snapshot, service, address string) *endpo
 			return err
 		}
 		// The proxy also returns 404 until it has a new route.
-		if code := response.StatusCode; code >= http.StatusBadGateway || code == http.StatusNotFound &&
-			time.Since(first) < quickResponseLimit/2 {
+		awaitsRoute := response.StatusCode == http.StatusNotFound && time.Since(first) < quickResponseLimit/2
+		if response.StatusCode >= http.StatusBadGateway || awaitsRoute {
 			err = errors.New(response.Status)
 		}
 		return errors.Join(err, response.Body.Close())

@@ -25,7 +25,7 @@ import (
 const (
 	// maxSamplePods limits the replicas of one service that a dry run charges to the quotas.
 	maxSamplePods = 50
-	// standInSuffix ends the name under which a dry run creates the replacement of an object.
+	// placeholderSuffix ends the name under which a dry run creates the replacement of an object.
 	standInSuffix = "-dry-run"
 )
 
@@ -40,7 +40,8 @@ func (d *deployment) checkOwners() error {
 	}
 	var errs []error
 	for _, k := range keys {
-		switch live := d.before[k]; {
+		live := d.before[k]
+		switch {
 		case live == nil:
 		case live.GetDeletionTimestamp() != nil && k.kind == claimKind:
 			errs = append(errs, fmt.Errorf("%s is being deleted: to keep its data, follow %s", k, volumebinding.RescueGuide))
@@ -51,16 +52,16 @@ func (d *deployment) checkOwners() error {
 			errs = append(errs,
 				fmt.Errorf("%s belongs to project %s: choose another --namespace", k, live.GetLabels()[translate.LabelProject]))
 		default:
+			labels := strings.ReplaceAll(d.labels().String(), ",", " ")
 			errs = append(errs, fmt.Errorf("%s exists, but is not part of this project: choose another --namespace, or adopt it with "+
-				"`kubectl label --overwrite -n %s %[1]s %[3]s`", k, d.Namespace, strings.ReplaceAll(d.labels().String(), ",", " ")))
+				"`kubectl label --overwrite -n %s %[1]s %[3]s`", k, d.Namespace, labels))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// checkPorts reports the published ports that other Services hold. A user who may not list the Services of all
-// namespaces learns of the other conflicts from the load balancer, after the services have started.
-func (d *deployment) checkPorts(ctx context.Context) error {
+// publishedPorts returns the planned Services and Ingresses, by the ports of the nodes that they need.
+func (d *deployment) publishedPorts() map[string]manifest {
 	wanted := map[string]manifest{}
 	for _, m := range d.objects {
 		if s, ok := m.typed.(*corev1.Service); ok && s.Spec.Type == corev1.ServiceTypeLoadBalancer {
@@ -68,9 +69,17 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 				wanted[portName(p.Port, p.Protocol)] = m
 			}
 		} else if m.key().kind == "Ingress" {
-			wanted[portName(80, "")], wanted[portName(443, "")] = m, m
+			wanted[portName(80, "")] = m
+			wanted[portName(443, "")] = m
 		}
 	}
+	return wanted
+}
+
+// checkPorts reports the published ports that other Services hold. A user who may not list the Services of all
+// namespaces learns of the other conflicts from the load balancer, after the services have started.
+func (d *deployment) checkPorts(ctx context.Context) error {
+	wanted := d.publishedPorts()
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -85,13 +94,15 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 	}
 	var errs []error
 	for _, s := range services {
-		if len(s.Status.LoadBalancer.Ingress) == 0 || s.Namespace == d.Namespace && d.owns(s) && d.updates(serviceLabel(s)) {
+		isUpdated := s.Namespace == d.Namespace && d.owns(s) && d.updates(serviceLabel(s))
+		if len(s.Status.LoadBalancer.Ingress) == 0 || isUpdated {
 			continue
 		}
 		isIngress := s.Namespace == ingressconfig.Namespace
 		for _, p := range s.Status.LoadBalancer.Ingress[0].Ports {
 			port := portName(p.Port, p.Protocol)
-			switch m, conflicts := wanted[port]; {
+			m, conflicts := wanted[port]
+			switch {
 			case !conflicts, p.Error != nil, isIngress && m.key().kind == "Ingress":
 			case m.key().kind == "Ingress":
 				errs = append(errs,
@@ -134,7 +145,8 @@ func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 	var pods, spare []step
 	for _, u := range d.units {
 		steps = append(steps, d.manifests[keyOf(u.workload)].step())
-		if s := d.samplePods(u); s.spare {
+		s := d.samplePods(u)
+		if s.spare {
 			spare = append(spare, s)
 		} else {
 			pods = append(pods, s)
@@ -144,54 +156,62 @@ func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 		if s.applied.typed != nil && d.obstacle(s.applied) != nil { // A transaction cannot delete and create one object.
 			standIn := manifest{s.applied.fields.DeepCopy(), s.applied.typed}
 			standIn.fields.SetName(s.applied.key().name + standInSuffix)
-			steps[i].ops, steps[i].spare = []sdk.Operation{standIn.apply()}, true
+			steps[i].ops = []sdk.Operation{standIn.apply()}
+			steps[i].spare = true
 		}
 	}
 	var foundation []step
 	if d.newNamespace {
 		account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: "default"}}
-		foundation = []step{{subject: "namespace " + d.Namespace, ops: []sdk.Operation{sdk.CreateOp(d.namespace()), sdk.CreateOp(account)}}}
+		foundation = []step{{
+			subject: "namespace " + d.Namespace,
+			ops:     []sdk.Operation{sdk.CreateOp(d.namespace()), sdk.CreateOp(account)},
+		}}
 	}
 	return d.rehearse(ctx, foundation, slices.Concat(steps, pods, spare))
 }
 
-// rehearse returns the rejections of all steps. Each transaction begins with the foundation.
+// dryRunSteps returns the rejections of all steps. Each transaction begins with the prerequisites.
 func (d *deployment) rehearse(ctx context.Context, foundation, steps []step) (results []result, _ error) {
 	var errs []error
 	for len(steps) > 0 {
-		some := slices.Concat(foundation, steps)
-		tx, stepOf := batch(some, len(foundation)+1)
+		remaining := slices.Concat(foundation, steps)
+		tx, stepOf := batch(remaining, len(foundation)+1)
 		done, err := tx.DryRun(ctx, d.API)
 		if err == nil {
 			for _, warning := range done.Warnings {
 				d.warn("%s", warning)
 			}
 			for op, i := range stepOf {
-				if some[i].applied.fields != nil {
-					results = append(results, result{some[i].applied, done, op})
+				if remaining[i].applied.fields != nil {
+					results = append(results, result{manifest: remaining[i].applied, done: done, index: op})
 				}
 			}
-			steps = some[stepOf[len(stepOf)-1]+1:]
+			lastStep := stepOf[len(stepOf)-1]
+			steps = remaining[lastStep+1:]
 			continue
 		}
 		op, named := sdk.RefusedOperation(err)
-		i, reason := stepOf[op], sdk.Reason(err)
+		i := stepOf[op]
+		rejected := remaining[i]
+		reason := sdk.Reason(err)
 		switch {
 		case !named && tx.Len() > 1, ctx.Err() != nil:
 			return nil, err
 		case i < len(foundation):
-			return nil, fmt.Errorf("%s: %s: choose an existing namespace with --namespace", some[i].subject, reason)
-		case !some[i].spare || !strings.Contains(reason, "exceeded quota"):
-			errs = append(errs, fmt.Errorf("%s: %s", some[i].subject, reason))
+			return nil, fmt.Errorf("%s: %s: choose an existing namespace with --namespace", rejected.subject, reason)
+		case !rejected.spare || !strings.Contains(reason, "exceeded quota"): // Kubernetes has no typed cause for a quota.
+			errs = append(errs, fmt.Errorf("%s: %s", rejected.subject, reason))
 		}
-		steps = slices.Delete(some, i, i+1)[len(foundation):]
+		steps = slices.Delete(remaining, i, i+1)[len(foundation):]
 	}
 	return results, errors.Join(errs...)
 }
 
 // samplePods creates the pods that a unit adds. A pod that replaces others, or that will terminate, may exceed a quota.
 func (d *deployment) samplePods(u *unit) step {
-	count, template := 1, templateOf(u.workload)
+	count := 1
+	template := templateOf(u.workload)
 	if w, ok := u.workload.(*appsv1.Deployment); ok {
 		count = int(ptr.Deref(w.Spec.Replicas, 1))
 	}
@@ -202,8 +222,10 @@ func (d *deployment) samplePods(u *unit) step {
 	s.spare = count <= 0 || keyOf(u.workload).kind == "Job" || len(d.orphans)+len(u.predecessors) > 0
 	for range min(max(count, 1), maxSamplePods) {
 		pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: template.Spec}
-		pod.Namespace, pod.GenerateName = d.Namespace, u.workload.GetName()+"-"
-		s.ops, s.bytes = append(s.ops, sdk.CreateOp(pod)), s.bytes+pod.Size()
+		pod.Namespace = d.Namespace
+		pod.GenerateName = u.workload.GetName() + "-"
+		s.ops = append(s.ops, sdk.CreateOp(pod))
+		s.bytes += pod.Size()
 	}
 	return s
 }

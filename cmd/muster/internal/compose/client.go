@@ -48,10 +48,11 @@ func (c *Client) Locate(ctx context.Context) error {
 	chosen := c.Namespace != ""
 	c.Namespace = cmp.Or(c.Namespace, translate.Name(c.Project))
 	_, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.recordKey().name)
+	contextHasNamespace := c.Access.Namespace != "" && c.Access.Namespace != metav1.NamespaceDefault
 	switch {
 	case err == nil, chosen && apierrors.IsNotFound(err):
 		return nil
-	case apierrors.IsForbidden(err) && !chosen && c.Access.Namespace != "" && c.Access.Namespace != metav1.NamespaceDefault:
+	case apierrors.IsForbidden(err) && !chosen && contextHasNamespace:
 		c.Namespace = c.Access.Namespace
 		return nil
 	case apierrors.IsForbidden(err):
@@ -60,7 +61,8 @@ func (c *Client) Locate(ctx context.Context) error {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	records, err := sdk.List[*corev1.ConfigMap](ctx, c.API, sdk.ListOptions{
-		LabelSelector: c.labels().String(), FieldSelector: "metadata.name=" + c.recordKey().name,
+		LabelSelector: c.labels().String(),
+		FieldSelector: "metadata.name=" + c.recordKey().name,
 	})
 	if err != nil || len(records.Items) == 0 {
 		return ignore(err, apierrors.IsForbidden)

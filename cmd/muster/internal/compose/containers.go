@@ -22,7 +22,11 @@ import (
 
 // The states of a Container.
 const (
-	Created, Running, Restarting, Exited, Removing = "created", "running", "restarting", "exited", "removing"
+	Created    = "created"
+	Running    = "running"
+	Restarting = "restarting"
+	Exited     = "exited"
+	Removing   = "removing"
 )
 
 // Container is one replica of a service. Its fields have the names that Docker Compose prints.
@@ -73,9 +77,15 @@ func (c *Client) containers(s snapshot, names []string) []Container {
 
 func (c *Client) describe(s snapshot, pod *corev1.Pod, of service, index int) Container {
 	out := Container{
-		ID: string(pod.UID), Name: pod.Name, Project: c.Project, Service: of.Name, Node: pod.Spec.NodeName,
-		Publishers: append([]Publisher{},
-			publishers(s, pod)...), container: of.Container, index: index, created: pod.CreationTimestamp.Time,
+		ID:         string(pod.UID),
+		Name:       pod.Name,
+		Project:    c.Project,
+		Service:    of.Name,
+		Node:       pod.Spec.NodeName,
+		Publishers: append([]Publisher{}, publishers(s, pod)...),
+		container:  of.Container,
+		index:      index,
+		created:    pod.CreationTimestamp.Time,
 	}
 	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
 		if container.Name == of.Container {
@@ -88,36 +98,52 @@ func (c *Client) describe(s snapshot, pod *corev1.Pod, of service, index int) Co
 		ports = append(ports, fmt.Sprintf("%s->%d/%s", p.address(), p.TargetPort, out.Publishers[i].Protocol))
 	}
 	out.Ports = strings.Join(ports, ", ")
-	status, failure := statusOf(pod, of.Container), podstate.FailureOf(pod)
-	switch exit := podstate.LastExit(status); {
-	case terminating(pod):
-		out.State, out.Status = Removing, "Stopping"
-	case status.State.Terminated != nil:
-		out.State, out.ExitCode = Exited, exit.ExitCode
-		out.Status = fmt.Sprintf("Exited (%d) %s ago", exit.ExitCode, duration.HumanDuration(time.Since(exit.FinishedAt.Time)))
-	case podstate.Terminal(pod):
-		out.State, out.Status = Exited, "Exited: "+failure.Reason
-	case podstate.BackingOff(status) && exit != nil:
-		out.State, out.ExitCode, out.Status = Restarting, exit.ExitCode, fmt.Sprintf("Restarting (%d)", exit.ExitCode)
-	case podstate.MarkedLost(pod):
-		out.State, out.Status = Created, "Unknown: "+failure.Message
-	case podsleep.Sleeping(pod):
-		out.State, out.Status = Running, "Sleeping"
-	case status.State.Running == nil:
-		out.State, out.Status = Created, "Created: "+cmp.Or(failure.Reason, "starting")
-	default:
-		out.State, out.Status = Running, "Up "+duration.HumanDuration(time.Since(status.State.Running.StartedAt.Time))
-		if health := podstate.Condition(pod, dockercompat.Healthy); health != nil {
-			words := map[corev1.ConditionStatus]string{corev1.ConditionTrue: "healthy", corev1.ConditionFalse: "unhealthy"}
-			out.Health = cmp.Or(words[health.Status], "starting")
-			out.Status += " (" + cmp.Or(words[health.Status], "health: starting") + ")"
-		}
-	}
+	out.setState(pod)
 	return out
 }
 
+// setState sets the fields that describe the container's state.
+func (c *Container) setState(pod *corev1.Pod) {
+	status := statusOf(pod, c.container)
+	failure := podstate.FailureOf(pod)
+	exit := podstate.LastExit(status)
+	switch {
+	case terminating(pod):
+		c.State = Removing
+		c.Status = "Stopping"
+	case status.State.Terminated != nil:
+		c.State = Exited
+		c.ExitCode = exit.ExitCode
+		c.Status = fmt.Sprintf("Exited (%d) %s ago", exit.ExitCode, duration.HumanDuration(time.Since(exit.FinishedAt.Time)))
+	case podstate.Terminal(pod):
+		c.State = Exited
+		c.Status = "Exited: " + failure.Reason
+	case podstate.BackingOff(status) && exit != nil:
+		c.State = Restarting
+		c.ExitCode = exit.ExitCode
+		c.Status = fmt.Sprintf("Restarting (%d)", exit.ExitCode)
+	case podstate.MarkedLost(pod):
+		c.State = Created
+		c.Status = "Unknown: " + failure.Message
+	case podsleep.Sleeping(pod):
+		c.State = Running
+		c.Status = "Sleeping"
+	case status.State.Running == nil:
+		c.State = Created
+		c.Status = "Created: " + cmp.Or(failure.Reason, "starting")
+	default:
+		c.State = Running
+		c.Status = "Up " + duration.HumanDuration(time.Since(status.State.Running.StartedAt.Time))
+		if health := podstate.Condition(pod, dockercompat.Healthy); health != nil {
+			words := map[corev1.ConditionStatus]string{corev1.ConditionTrue: "healthy", corev1.ConditionFalse: "unhealthy"}
+			c.Health = cmp.Or(words[health.Status], "starting")
+			c.Status += " (" + cmp.Or(words[health.Status], "health: starting") + ")"
+		}
+	}
+}
+
 // label is the container's name in Docker Compose's logs.
-func (c Container) label() string { return c.Service + "-" + strconv.Itoa(c.index) }
+func (c *Container) label() string { return c.Service + "-" + strconv.Itoa(c.index) }
 
 // PrintContainers prints a table.
 func PrintContainers(table *tabwriter.Writer, containers []Container) error {

@@ -35,19 +35,24 @@ func (d *deployment) printDiff(results []result) error {
 	}
 	mask := d.masker()
 	for _, r := range results {
-		verb, before, after := "create", objectdiff.Object(nil), r.fields.Object
+		verb := "create"
+		var before objectdiff.Object
+		after := r.fields.Object
 		if live := d.before[r.key()]; live != nil {
 			stored, err := sdk.Stored[*unstructured.Unstructured](r.done, r.index)
 			if err != nil {
 				return err
 			}
-			if before, err = runtime.DefaultUnstructuredConverter.ToUnstructured(live); err != nil {
+			before, err = runtime.DefaultUnstructuredConverter.ToUnstructured(live)
+			if err != nil {
 				return err
 			}
-			verb, after = "update", stored.Object
+			verb = "update"
+			after = stored.Object
 			if d.obstacle(r.manifest) != nil {
 				asLive := strings.NewReplacer(stored.GetName(), live.GetName(), string(stored.GetUID()), string(live.GetUID()))
-				verb, after = "replace", masked(after, asLive.Replace).(objectdiff.Object)
+				verb = "replace"
+				after = masked(after, asLive.Replace).(objectdiff.Object)
 			}
 		}
 		diff := objectdiff.Unified(visible(before, r.key(), mask), visible(after, r.key(), mask))
@@ -65,10 +70,12 @@ func (d *deployment) printDiff(results []result) error {
 
 // describeActions lists what the differences between objects do not show.
 func (d *deployment) describeActions(out *strings.Builder) {
-	removed, remaining := slices.Clone(d.orphans), maps.Clone(d.before)
+	removed := slices.Clone(d.orphans)
+	remaining := maps.Clone(d.before)
 	var updated []string
 	for _, u := range d.units {
-		removed, updated = append(removed, u.predecessors...), append(updated, serviceLabel(u.workload))
+		removed = append(removed, u.predecessors...)
+		updated = append(updated, serviceLabel(u.workload))
 		if d.recreates(u) && d.before[keyOf(u.workload)] != nil {
 			fmt.Fprintf(out, "Would restart %s\n", keyOf(u.workload))
 		}
@@ -147,7 +154,10 @@ func (d *deployment) masker() *strings.Replacer {
 			secrets = append(secrets, s)
 		}
 	}
-	for _, s := range slices.DeleteFunc(secrets, func(s *corev1.Secret) bool { return !d.owns(s) }) {
+	for _, s := range secrets {
+		if !d.owns(s) {
+			continue
+		}
 		for name, value := range s.Data {
 			add(name, string(value))
 		}

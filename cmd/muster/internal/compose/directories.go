@@ -28,7 +28,7 @@ const digestAnnotation = "muster-compose/source-digest"
 func (d *deployment) planDirectories(ctx context.Context) error {
 	d.digests = map[string]string{}
 	var errs []error
-	var fresh, kept []*fill
+	var toCopy, copiedEarlier []*fill
 	for _, v := range d.volumes() {
 		claim := claimIn(d.before, v.Claim)
 		if v.Upload == "" {
@@ -47,16 +47,18 @@ func (d *deployment) planDirectories(ctx context.Context) error {
 		case !blank(claim):
 			errs = append(errs, d.compareCopy(f, claim))
 			if !d.IgnoreLocalChanges && (d.startsOn(claim) || f.differsFrom(claim)) {
-				kept = append(kept, f)
+				copiedEarlier = append(copiedEarlier, f)
 			}
 		default:
-			d.digests[v.Claim], fresh = f.digest, append(fresh, f)
+			d.digests[v.Claim] = f.digest
+			toCopy = append(toCopy, f)
 			if f.files > 0 {
 				d.fills[v.Claim] = f
 			}
 		}
 	}
-	return errors.Join(append(errs, d.checkContainers(ctx, fresh, kept))...)
+	errs = append(errs, d.checkContainers(ctx, toCopy, copiedEarlier))
+	return errors.Join(errs...)
 }
 
 func (d *deployment) isBind(claim string) bool {
@@ -66,7 +68,8 @@ func (d *deployment) isBind(claim string) bool {
 
 // shortPath returns a path within the project's directory as the Compose file has it.
 func (d *deployment) shortPath(path string) string {
-	if relative, err := filepath.Rel(d.file.WorkingDir, path); err == nil && relative != "." && filepath.IsLocal(relative) {
+	relative, err := filepath.Rel(d.file.WorkingDir, path)
+	if err == nil && relative != "." && filepath.IsLocal(relative) {
 		return "./" + filepath.ToSlash(relative)
 	}
 	return path
@@ -88,7 +91,8 @@ func (d *deployment) unreadable(f *fill, claim *corev1.PersistentVolumeClaim, er
 // stop `up` when it moves the project from Docker or starts it again, but do not stop the update of a running service.
 func (d *deployment) compareCopy(f *fill, claim *corev1.PersistentVolumeClaim) error {
 	starting := d.startsOn(claim)
-	switch changed := f.differsFrom(claim); {
+	changed := f.differsFrom(claim)
+	switch {
 	case f.files == 0:
 		d.warnOfRemovedFiles(claim)
 	case changed && !d.IgnoreLocalChanges && starting:
@@ -137,7 +141,8 @@ func (f *fill) differsFrom(claim *corev1.PersistentVolumeClaim) bool {
 func (d *deployment) outdatedCopy(f *fill, claim string) error {
 	return fmt.Errorf("%s has changed, but is not copied, because volume %s already has data from an earlier `up`\n"+
 		"to replace the volume's data with the local files, run:\n  %s\n  %s\n"+
-		"to keep the volume's data, run:\n  %s --ignore-local-changes", f, claim, d.downCommand(), d.replacement(f, claim), d.Command)
+		"to keep the volume's data, run:\n  %s --ignore-local-changes",
+		f, claim, d.downCommand(), d.replacement(f, claim), d.Command)
 }
 
 func (d *deployment) downCommand() string {
@@ -159,16 +164,18 @@ func NoteImport(ctx context.Context, api *sdk.Client, namespace, name, path stri
 	if err != nil || claim.Annotations[translate.AnnotationMount] != translate.MountBind {
 		return
 	}
-	if s, err := surveyPath(ctx, path); err == nil && s.isDirectory {
-		patch := toJSON(map[string]any{"metadata": map[string]any{"annotations": map[string]string{digestAnnotation: s.digest}}})
-		_, _ = sdk.Patch[*corev1.PersistentVolumeClaim](ctx, api, namespace, name, "", types.MergePatchType, []byte(patch))
+	summary, err := surveyPath(ctx, path)
+	if err != nil || !summary.isDirectory {
+		return
 	}
+	patch := metadataPatch("annotations", map[string]any{digestAnnotation: summary.digest})
+	_, _ = sdk.Patch[*corev1.PersistentVolumeClaim](ctx, api, namespace, name, "", types.MergePatchType, patch)
 }
 
 // checkContainers rejects the copy of a path that a running container can write to. The copy could be inconsistent, and
-// would lack the container's later writes. The paths in kept were copied earlier, and only cause a warning.
-func (d *deployment) checkContainers(ctx context.Context, fresh, kept []*fill) error {
-	fills := slices.Concat(fresh, kept)
+// would lack the container's later writes. The paths in copiedEarlier only cause a warning.
+func (d *deployment) checkContainers(ctx context.Context, toCopy, copiedEarlier []*fill) error {
+	fills := slices.Concat(toCopy, copiedEarlier)
 	if len(fills) == 0 {
 		return nil
 	}
@@ -186,10 +193,11 @@ func (d *deployment) checkContainers(ctx context.Context, fresh, kept []*fill) e
 			problem := fmt.Errorf("the running container %s can write to %s, so the copy could be incomplete: first run `%s stop %[1]s`",
 				m.Container, f, m.Tool)
 			// A container that mounts all projects, such as a file browser, need not be the one that uses the files.
-			broad := !within(m.Path, f.path) && !within(m.Path, d.file.WorkingDir) && within(d.file.WorkingDir, m.Path)
-			if broad || slices.Contains(kept, f) || d.DryRun || d.DockerVolumes == IgnoreVolumes {
+			mountsAllProjects := !within(m.Path, f.path) && !within(m.Path, d.file.WorkingDir) && within(d.file.WorkingDir, m.Path)
+			isDuplicate := slices.ContainsFunc(errs, func(other error) bool { return other.Error() == problem.Error() })
+			if mountsAllProjects || slices.Contains(copiedEarlier, f) || d.DryRun || d.DockerVolumes == IgnoreVolumes {
 				d.warn("%v", problem)
-			} else if !slices.ContainsFunc(errs, func(other error) bool { return other.Error() == problem.Error() }) {
+			} else if !isDuplicate {
 				errs = append(errs, problem)
 			}
 		}

@@ -54,12 +54,11 @@ func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
 		if err := c.stop(ctx, v, units, o.Grace, claims...); err != nil {
 			return err
 		}
-		objects := append(c.unneeded(v.now(), nil, func(sdk.Object) bool { return false }), claims...)
-		r, err := c.record(before)
-		if stored := before[c.recordKey()]; err == nil && stored != nil && c.owns(stored) && r.Node == "" && len(r.Domains) == 0 {
-			if len(c.deployed(v.now())) == 0 && len(c.claims(before)) == len(claims) {
-				objects = append(objects, stored)
-			}
+		objects := c.unneeded(v.now(), nil, func(sdk.Object) bool { return false })
+		objects = append(objects, claims...)
+		isEmpty := len(c.deployed(v.now())) == 0 && len(c.claims(before)) == len(claims)
+		if stored := c.disposableRecord(before); stored != nil && isEmpty {
+			objects = append(objects, stored)
 		}
 		if err := c.prune(ctx, objects); err != nil {
 			return err
@@ -75,9 +74,23 @@ func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
 	})
 }
 
+// disposableRecord returns the ConfigMap of the project's record, or nil if the record has flags to remember.
+func (c *Client) disposableRecord(s snapshot) sdk.Object {
+	stored := s[c.recordKey()]
+	if stored == nil || !c.owns(stored) {
+		return nil
+	}
+	r, err := c.record(s)
+	if err != nil || r.Node != "" || len(r.Domains) > 0 {
+		return nil
+	}
+	return stored
+}
+
 func (c *Client) toRemove(s snapshot, file *File, o DownOptions) ([]*unit, error) {
 	for _, name := range o.Services {
-		if _, err := c.named(s, []string{name}); err != nil && (file == nil || !file.Declares(name)) {
+		isDeclared := file != nil && file.Declares(name)
+		if _, err := c.named(s, []string{name}); err != nil && !isDeclared {
 			return nil, err
 		}
 	}
@@ -107,9 +120,11 @@ func (c *Client) claims(s snapshot) []*corev1.PersistentVolumeClaim {
 
 // claimsToDelete needs no translation, which fails for a project that runs only with --skip.
 func (c *Client) claimsToDelete(s snapshot, file *File, removed []*unit, o DownOptions) (claims []sdk.Object) {
-	declared, enabled := map[string]types.VolumeConfig{}, map[string]bool{}
+	declared := map[string]types.VolumeConfig{}
+	enabled := map[string]bool{}
 	if file != nil {
-		names, mounted := translate.ClaimNames(file.Project), file.WithoutUnnecessaryResources().Volumes
+		names := translate.ClaimNames(file.Project)
+		mounted := file.WithoutUnnecessaryResources().Volumes
 		for key, volume := range file.Volumes {
 			name := names[volume.Name]
 			if !declared[name].External {
@@ -121,7 +136,8 @@ func (c *Client) claimsToDelete(s snapshot, file *File, removed []*unit, o DownO
 	for _, claim := range c.claims(s) {
 		goes, stays := usersOf(s, claim.Name, removed)
 		volume, isDeclared := declared[claim.Name]
-		switch mount := claim.Annotations[translate.AnnotationMount]; {
+		mount := claim.Annotations[translate.AnnotationMount]
+		switch {
 		case bool(volume.External), len(o.Services) > 0 && !goes:
 		case stays != "":
 			c.warn("volume %s is kept, because %s uses it", claim.Name, stays)
@@ -218,7 +234,8 @@ func (c *Client) remove(ctx context.Context, v *view, u *unit, grace *int64, dis
 	if err := c.checkHeld(ctx, v.now(), []*unit{u}, discarded...); err != nil {
 		return err
 	}
-	w, start := u.workload, time.Now()
+	w := u.workload
+	start := time.Now()
 	_, err := c.API.Transact(ctx, deletion(w, sdk.DeleteOptions{Propagation: metav1.DeletePropagationForeground}))
 	if ignore(err, apierrors.IsNotFound) != nil {
 		return errors.New(sdk.Reason(err))
@@ -233,7 +250,8 @@ func (c *Client) remove(ctx context.Context, v *view, u *unit, grace *int64, dis
 			if grace != nil && terminating(pod) && !hurried[pod.Name] {
 				hurried[pod.Name] = true
 				how := sdk.DeleteOptions{GracePeriodSeconds: new(max(*grace, 1))} // 0 would not wait for the containers.
-				if err := sdk.Delete[*corev1.Pod](ctx, c.API, c.Namespace, pod.Name, how); ignore(err, apierrors.IsNotFound) != nil {
+				err := sdk.Delete[*corev1.Pod](ctx, c.API, c.Namespace, pod.Name, how)
+				if ignore(err, apierrors.IsNotFound) != nil {
 					return false, err
 				}
 			}

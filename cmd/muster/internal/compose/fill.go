@@ -17,7 +17,10 @@ import (
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 )
 
-const blockSize, gibibyte = 4096, 1 << 30
+const (
+	blockSize = 4096
+	gibibyte  = 1 << 30
+)
 
 // fill is the first data of a PVC: a local file or directory, or a tool's volume.
 type fill struct {
@@ -26,7 +29,7 @@ type fill struct {
 	tool       builder.Tool
 	volume     string
 	copied     bool
-	// measure sets the survey.
+	// measure sets the summary.
 	survey
 }
 
@@ -44,7 +47,8 @@ func (f *fill) measure(ctx context.Context) (err error) {
 		return err
 	}
 	return f.pipe(ctx, func(archive io.Reader) error {
-		for entries := tar.NewReader(archive); ; {
+		entries := tar.NewReader(archive)
+		for {
 			header, err := entries.Next()
 			if err != nil {
 				return ignore(err, func(err error) bool { return errors.Is(err, io.EOF) })
@@ -133,7 +137,8 @@ func (d *deployment) copy(ctx context.Context, f *fill, claim, node string) (str
 	} else {
 		err = f.pipe(ctx, func(archive io.Reader) error { return send(volumetransfer.Standard, archive) })
 	}
-	if f.copied = true; errors.Is(err, volumetransfer.ErrHasData) { // An import is atomic, so an earlier one has succeeded.
+	f.copied = true
+	if errors.Is(err, volumetransfer.ErrHasData) { // An import is atomic, so an earlier one has succeeded.
 		if f.tool == "" && f.differsFrom(claimIn(d.before, claim)) && !d.IgnoreLocalChanges {
 			return "", d.outdatedCopy(f, claim)
 		}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 	"github.com/musterhq/muster/internal/model/imagevolume"
-	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -27,7 +26,7 @@ type handover struct {
 	moves []imagevolume.Handover
 }
 
-// planHandovers finds the pods that have a VOLUME in a temporary directory, for which the plan has a lasting place.
+// planHandovers finds the pods that have a VOLUME in a temporary directory, for which the plan has a persistent mount.
 // Their workloads are removed before they are applied, so that the data is in its place before a new pod starts.
 func (d *deployment) planHandovers() (handovers []handover) {
 	for _, u := range d.units {
@@ -37,10 +36,12 @@ func (d *deployment) planHandovers() (handovers []handover) {
 		if len(pods) == 0 {
 			continue
 		}
-		h, replaces := handover{unit: u, pod: pods[0]}, false
+		h := handover{unit: u, pod: pods[0]}
+		replaces := false
 		for _, of := range u.services {
 			for _, target := range imagevolume.Temporary(statusOf(h.pod, of.Container)) {
-				replaces = d.planMove(&h, of, target) || replaces
+				persisted := d.planMove(&h, of, target)
+				replaces = replaces || persisted
 			}
 		}
 		if len(h.moves) > 0 {
@@ -58,7 +59,8 @@ func (d *deployment) planHandovers() (handovers []handover) {
 // scale the old template up, and start a second instance on that PVC.
 func (d *deployment) stopBeforeScaling(u *unit) {
 	live, _ := d.view.now()[keyOf(u.workload)].(*appsv1.Deployment)
-	if config := d.file.Services[u.name()]; live == nil || config.GetScale() <= 1 {
+	config := d.file.Services[u.name()]
+	if live == nil || config.GetScale() <= 1 {
 		return
 	}
 	lasts := func(spec *corev1.PodSpec, of service, target string) bool {
@@ -75,17 +77,23 @@ func (d *deployment) stopBeforeScaling(u *unit) {
 	}
 }
 
-// planMove reports whether the files of a VOLUME get a lasting place when the pod stops.
+// planMove reports whether the files of a VOLUME move to a persistent mount when the pod stops.
 func (d *deployment) planMove(h *handover, of service, target string) bool {
 	planned := &templateOf(h.unit.workload).Spec
 	to, lasts := imagevolume.Locate(planned, containerIn(planned, of.Container), target)
 	if !lasts {
 		return false
 	}
-	move := imagevolume.Handover{Container: of.Container, Path: target, Claim: to.Name, SubPath: path.Join(to.Mount.SubPath, to.Below)}
+	move := imagevolume.Handover{
+		Container: of.Container,
+		Path:      target,
+		Claim:     to.Name,
+		SubPath:   path.Join(to.Mount.SubPath, to.Below),
+	}
 	from, hides := imagevolume.Locate(&h.pod.Spec, containerIn(&h.pod.Spec, of.Container), target)
 	requested, _ := imagevolume.Handovers(h.pod) // An interrupted `up` may have provisioned the PVC.
-	isNew := blank(claimIn(d.before, to.Name)) && d.fills[to.Name] == nil || slices.Contains(requested, move)
+	staysEmpty := blank(claimIn(d.before, to.Name)) && d.fills[to.Name] == nil
+	isNew := staysEmpty || slices.Contains(requested, move)
 	switch {
 	case hides && sameDirectory(from, to): // The agent needs no request.
 	case to.Kind == poddata.Claim && isNew:
@@ -141,9 +149,8 @@ func (d *deployment) placeOnNodeOf(h handover) {
 func (d *deployment) requestHandovers(ctx context.Context, handovers []handover) error {
 	var steps []step
 	for _, h := range handovers {
-		annotations := map[string]any{imagevolume.HandoverAnnotation: toJSON(h.moves)}
-		patch := toJSON(map[string]any{"metadata": map[string]any{"annotations": annotations}})
-		op := sdk.PatchOp[*corev1.Pod](d.Namespace, h.pod.Name, "", types.MergePatchType, []byte(patch))
+		patch := metadataPatch("annotations", map[string]any{imagevolume.HandoverAnnotation: toJSON(h.moves)})
+		op := sdk.PatchOp[*corev1.Pod](d.Namespace, h.pod.Name, "", types.MergePatchType, patch)
 		steps = append(steps, step{subject: keyOf(h.pod).String(), ops: []sdk.Operation{op}})
 	}
 	return d.commit(ctx, steps)
@@ -176,14 +183,17 @@ func (d *deployment) provisionOn(ctx context.Context, name, host string) (bool, 
 		return false, err
 	}
 	if claim.Spec.VolumeName == "" {
-		if err := d.commit(ctx, []step{d.patchClaim(name, "annotations", map[string]any{localvolume.AnnotationProvisionOn: host})}); err != nil {
+		if err := d.commit(ctx, []step{d.requestVolume(name, host)}); err != nil {
 			return false, err
 		}
 	}
 	local := volumebinding.LocalName(claim.UID)
 	bound, err := d.view.within(ctx, briefly, func(s snapshot) bool {
-		now := claimIn(s, name)
-		return now != nil && now.Spec.VolumeName == local && now.Annotations[volumebinding.AnnotationProvisioner] == volumebinding.LocalProvisioner
+		current := claimIn(s, name)
+		if current == nil || current.Spec.VolumeName != local {
+			return false
+		}
+		return current.Annotations[volumebinding.AnnotationProvisioner] == volumebinding.LocalProvisioner
 	})
 	if !bound {
 		return false, err
@@ -196,7 +206,8 @@ func (d *deployment) provisionOn(ctx context.Context, name, host string) (bool, 
 func checkTemporaryVolumes(s snapshot, units []*unit) error {
 	for _, u := range units {
 		pods := slices.DeleteFunc(podsOf(s, u.workload), func(pod *corev1.Pod) bool { return !podstate.Active(pod) })
-		if _, isDeployment := u.workload.(*appsv1.Deployment); !isDeployment || len(pods) != 1 { // Replicas get no volume.
+		_, isDeployment := u.workload.(*appsv1.Deployment)
+		if !isDeployment || len(pods) != 1 { // Replicas get no volume.
 			continue
 		}
 		spec := &pods[0].Spec

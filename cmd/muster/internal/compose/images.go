@@ -26,7 +26,7 @@ import (
 // buildRegistry is the registry in the names of built images. The domain is private, so only the built-in registry has them.
 const buildRegistry = "muster.internal"
 
-// supplier provides the images of one run.
+// imageProvider provides the images of one run.
 type supplier struct {
 	*deployment
 	targets []image.Target
@@ -52,17 +52,21 @@ func (s *supplier) supply(ctx context.Context, u *unit, of service) (err error) 
 	isBuilt := slices.ContainsFunc(s.file.ServicesWithBuild(), func(name string) bool {
 		return builder.ImageName(s.file.Project, s.file.Services[name]) == builder.ImageName(s.file.Project, config)
 	})
-	pulls := (s.Pull || config.PullPolicy == types.PullPolicyAlways) && config.Image != "" && !(s.Build && isBuilt)
+	wantsPull := s.Pull || config.PullPolicy == types.PullPolicyAlways
+	mustBuild := s.Build && isBuilt
+	pulls := wantsPull && config.Image != "" && !mustBuild
 	if !pulls && config.Build == nil {
 		return nil
 	}
 	if s.targets == nil {
-		if s.targets, err = image.UserTargets(ctx, clusterv1.NewClusterServiceClient(s.API.Conn()), s.Access); err != nil {
+		s.targets, err = image.UserTargets(ctx, clusterv1.NewClusterServiceClient(s.API.Conn()), s.Access)
+		if err != nil {
 			return err
 		}
 	}
 	if pulls {
-		switch err := s.pull(ctx, u, of); {
+		err := s.pull(ctx, u, of)
+		switch {
 		case err == nil:
 			return nil
 		case s.Pull && errors.Is(err, image.ErrDenied):
@@ -77,7 +81,7 @@ func (s *supplier) supply(ctx context.Context, u *unit, of service) (err error) 
 	if config.Build == nil {
 		return nil
 	}
-	if err := s.provide(ctx, config); err != nil {
+	if err := s.provideLocal(ctx, config); err != nil {
 		return fmt.Errorf("service %s has a build section, but %w", of.Name, err)
 	}
 	return nil
@@ -97,8 +101,11 @@ func (s *supplier) pull(ctx context.Context, u *unit, of service) error {
 	if live := s.before[keyOf(u.workload)]; live != nil {
 		pods = podsOf(s.before, live)
 	}
-	current := podstate.Count(pods, func(pod *corev1.Pod) bool { return strings.HasSuffix(statusOf(pod, of.Container).ImageID, digest) })
-	if _, wasPinned := s.remembered.Images[tag]; wasPinned || len(pods) == 0 || current < len(pods) {
+	current := podstate.Count(pods, func(pod *corev1.Pod) bool {
+		return strings.HasSuffix(statusOf(pod, of.Container).ImageID, digest)
+	})
+	_, wasPinned := s.remembered.Images[tag]
+	if wasPinned || len(pods) == 0 || current < len(pods) {
 		s.remembered.Images[tag] = pinned{Reference: tag + "@" + digest}
 	}
 	return nil
@@ -127,8 +134,8 @@ func (s *supplier) rebuilds(config types.ServiceConfig) bool {
 	return !s.NoBuild && (s.Build || config.PullPolicy == types.PullPolicyBuild)
 }
 
-// provide uploads a service's local image, and builds it first if Docker Compose would.
-func (s *supplier) provide(ctx context.Context, config types.ServiceConfig) error {
+// provideLocal uploads a service's local image, and builds it first if Docker Compose would.
+func (s *supplier) provideLocal(ctx context.Context, config types.ServiceConfig) error {
 	tag := builder.ImageName(s.file.Project, config)
 	if s.local[tag] != nil && s.remembered.Images[tag].Created.Equal(s.local[tag].Created) {
 		return nil // Another service has the same image.
@@ -170,7 +177,8 @@ func (s *supplier) build(ctx context.Context, tool builder.Tool, config types.Se
 	if local != nil && platform != "" && !slices.Contains(strings.Split(platform, "/"), local.Architecture) {
 		local = nil
 	}
-	if err != nil || s.NoBuild || local != nil && !s.rebuilds(config) {
+	isUsable := local != nil && !s.rebuilds(config)
+	if err != nil || s.NoBuild || isUsable {
 		s.local[tag] = local
 		return local, err
 	}
@@ -189,9 +197,11 @@ func (s *supplier) build(ctx context.Context, tool builder.Tool, config types.Se
 		log = &captured
 	}
 	if err := tool.Build(ctx, s.file.Project, config, platform, log); err != nil {
-		return nil, buildError{errors.New(strings.TrimSpace(fmt.Sprintf("the build failed: %v\n%s", err, &captured)))}
+		message := fmt.Sprintf("the build failed: %v\n%s", err, &captured)
+		return nil, buildError{errors.New(strings.TrimSpace(message))}
 	}
-	if s.local[tag], err = tool.Inspect(ctx, tag); err == nil && s.local[tag] == nil {
+	s.local[tag], err = tool.Inspect(ctx, tag)
+	if err == nil && s.local[tag] == nil {
 		err = buildError{fmt.Errorf("%s has not stored the image %s: select a builder that loads its results", tool, tag)}
 	}
 	return s.local[tag], err
@@ -205,7 +215,8 @@ func (s *supplier) upload(ctx context.Context, tool builder.Tool, config types.S
 	if err == nil && digest == "" {
 		s.report(config.Name, "uploading the image")
 		save := func(to io.Writer) error { return tool.Save(ctx, builder.ImageName(s.file.Project, config), to) }
-		if err = image.LoadAs(ctx, tag, save, s.targets, &image.Progress{Out: s.Err}); err == nil {
+		err = image.LoadAs(ctx, tag, save, s.targets, &image.Progress{Out: s.Err})
+		if err == nil {
 			digest, err = image.Digest(ctx, s.targets, tag)
 		}
 	}
@@ -222,11 +233,14 @@ func (s *supplier) upload(ctx context.Context, tool builder.Tool, config types.S
 // adviseLocalImage says how to load an image that the nodes cannot pull, if it exists on this machine.
 func (d *deployment) adviseLocalImage(ctx context.Context, service string) error {
 	tag := d.file.Services[service].Image
-	if tool, err := builder.Find(d.Builder); err == nil && tag != "" {
-		if local, _ := tool.Inspect(ctx, tag); local != nil {
-			return fmt.Errorf("the image exists on this machine: run `%s %s | muster image load -`, and repeat the command",
-				tool, strings.Join(tool.SaveCommand(tag), " "))
-		}
+	tool, err := builder.Find(d.Builder)
+	if err != nil || tag == "" {
+		return nil
 	}
-	return nil
+	local, _ := tool.Inspect(ctx, tag)
+	if local == nil {
+		return nil
+	}
+	return fmt.Errorf("the image exists on this machine: run `%s %s | muster image load -`, and repeat the command",
+		tool, strings.Join(tool.SaveCommand(tag), " "))
 }

@@ -31,7 +31,7 @@ type inspection struct {
 	node string
 	// volumes has the VOLUMEs by image, once all images have been read.
 	volumes map[string][]string
-	// obstacle is why the images were not read, although they may be usable.
+	// readErr is why the images were not read, although they may be usable.
 	obstacle error
 }
 
@@ -44,7 +44,8 @@ var (
 const slowPull = 2 * time.Second
 
 func newInspection(u *unit) *inspection {
-	i, spec := &inspection{unit: u}, &templateOf(u.workload).Spec
+	i := &inspection{unit: u}
+	spec := &templateOf(u.workload).Spec
 	add := func(image string, policy corev1.PullPolicy) {
 		if !slices.ContainsFunc(i.images, func(c corev1.Container) bool { return c.Image == image }) {
 			name := "image-" + strconv.Itoa(len(i.images))
@@ -96,7 +97,10 @@ func (d *deployment) hostOf(ctx context.Context, u *unit) string {
 
 func (d *deployment) inspectOn(ctx context.Context, i *inspection, host string) error {
 	// A quota may demand requests and limits, and have little left. A LimitRange may demand more.
-	small := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("10m"), corev1.ResourceMemory: resource.MustParse("16Mi")}
+	small := corev1.ResourceList{
+		corev1.ResourceCPU:    resource.MustParse("10m"),
+		corev1.ResourceMemory: resource.MustParse("16Mi"),
+	}
 	own := templateOf(i.unit.workload).Spec.Containers[0].Resources
 	pod, err := sdk.Create(ctx, d.API, d.inspectionPod(i, host, corev1.ResourceRequirements{Limits: small}))
 	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
@@ -118,12 +122,20 @@ func (d *deployment) inspectOn(ctx context.Context, i *inspection, host string) 
 func (d *deployment) inspectionPod(i *inspection, host string, resources corev1.ResourceRequirements) *corev1.Pod {
 	planned := &templateOf(i.unit.workload).Spec
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, GenerateName: i.unit.workload.GetName() + "-pull-", Labels: d.labels()},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:    d.Namespace,
+			GenerateName: i.unit.workload.GetName() + "-pull-",
+			Labels:       d.labels(),
+		},
 		Spec: corev1.PodSpec{
-			RestartPolicy: corev1.RestartPolicyNever, EnableServiceLinks: new(false), AutomountServiceAccountToken: new(false),
-			NodeSelector: planned.NodeSelector, Tolerations: slices.Clone(planned.Tolerations),
+			RestartPolicy:                corev1.RestartPolicyNever,
+			EnableServiceLinks:           new(false),
+			AutomountServiceAccountToken: new(false),
+			NodeSelector:                 planned.NodeSelector,
+			Tolerations:                  slices.Clone(planned.Tolerations),
 			SecurityContext: &corev1.PodSecurityContext{
-				RunAsNonRoot: new(true), RunAsUser: new(int64(65534)),
+				RunAsNonRoot:   new(true),
+				RunAsUser:      new(int64(65534)),
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
 		},
@@ -137,9 +149,11 @@ func (d *deployment) inspectionPod(i *inspection, host string, resources corev1.
 		pod.Spec.Tolerations = append(pod.Spec.Tolerations, cordon)
 	}
 	for _, c := range i.images {
-		c.Command, c.Resources = []string{imagevolume.InspectCommand}, resources
+		c.Command = []string{imagevolume.InspectCommand}
+		c.Resources = resources
 		c.SecurityContext = &corev1.SecurityContext{
-			AllowPrivilegeEscalation: new(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+			AllowPrivilegeEscalation: new(false),
+			Capabilities:             &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 		}
 		pod.Spec.Containers = append(pod.Spec.Containers, c)
 	}
@@ -155,10 +169,11 @@ func (d *deployment) discard(ctx context.Context, pod *corev1.Pod) {
 
 // awaitInspection waits for as long as a node pulls.
 func (d *deployment) awaitInspection(ctx context.Context, i *inspection, created *corev1.Pod) error {
-	start, lastRead := time.Now(), time.Now()
+	start := time.Now()
+	lastRead := start
 	return d.view.until(ctx, func(s snapshot) (done bool, err error) {
 		pod, _ := s[keyOf(created)].(*corev1.Pod)
-		if pod == nil || len(pod.Status.ContainerStatuses) == 0 && podstate.FailureOf(pod).Cause == "" {
+		if pod == nil || !hasStatus(pod) {
 			i.obstacle = errors.New("no node has started the pod that reads the image")
 			return time.Since(start) >= atLength, nil
 		}
@@ -172,9 +187,15 @@ func (d *deployment) awaitInspection(ctx context.Context, i *inspection, created
 			return false, nil
 		}
 		event := d.warning(ctx, pod)
-		i.obstacle, lastRead = errors.New(event), time.Now()
+		i.obstacle = errors.New(event)
+		lastRead = time.Now()
 		return event != "" && !isPulling(pod), nil
 	})
+}
+
+// hasStatus reports whether a node has reported a pod's containers, or the pod has failed without a node.
+func hasStatus(pod *corev1.Pod) bool {
+	return len(pod.Status.ContainerStatuses) > 0 || podstate.FailureOf(pod).Cause != ""
 }
 
 // isPulling reports whether the node has set up the pod's sandbox, which precedes the pulls.
@@ -188,10 +209,12 @@ func (i *inspection) evaluate(pod *corev1.Pod) (done bool, err error) {
 		i.obstacle = fmt.Errorf("%w: %s", errUnschedulable, cmp.Or(f.Message, f.Reason))
 		return true, nil
 	}
-	volumes, waiting := map[string][]string{}, false
+	volumes := map[string][]string{}
+	waiting := false
 	for _, c := range i.images {
 		status := statusOf(pod, c.Name)
-		switch f := podstate.ContainerFailure(status); {
+		f := podstate.ContainerFailure(status)
+		switch {
 		case f.Cause == podstate.ImagePull:
 			return true, &serviceError{service: i.userOf(c.Image), fault: podFault(pod, f, false).fault}
 		case f.Reason == imagevolume.ReasonInspected:

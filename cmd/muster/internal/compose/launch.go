@@ -22,7 +22,8 @@ import (
 
 // startUnits starts the selected services, and returns the labels of those that it has brought up to date.
 func (d *deployment) startUnits(parent context.Context) (updated []string, err error) {
-	ctx, g := parent, started
+	ctx := parent
+	g := started
 	if d.Wait {
 		g = working
 	}
@@ -33,7 +34,10 @@ func (d *deployment) startUnits(parent context.Context) (updated []string, err e
 	}
 	err = d.start(ctx, d.view, d.units, g, d.launch)
 	var late []error
-	for _, u := range slices.DeleteFunc(slices.Clone(d.units), func(u *unit) bool { return !u.launched() }) {
+	for _, u := range d.units {
+		if !u.launched() {
+			continue
+		}
 		if !u.kept && evaluate(d.view.now(), u.workload, u.services[0], started).done {
 			updated = append(updated, serviceLabel(u.workload))
 		}
@@ -42,7 +46,8 @@ func (d *deployment) startUnits(parent context.Context) (updated []string, err e
 		}
 	}
 	if len(late) > 0 {
-		return updated, fmt.Errorf("timed out after %v:\n%w", d.WaitTimeout, errors.Join(append(late, notLaunched(d.units))...))
+		late = append(late, notLaunched(d.units))
+		return updated, fmt.Errorf("timed out after %v:\n%w", d.WaitTimeout, errors.Join(late...))
 	}
 	if name := pullFailure(err); name != "" {
 		err = errors.Join(err, d.adviseLocalImage(parent, name))
@@ -50,7 +55,7 @@ func (d *deployment) startUnits(parent context.Context) (updated []string, err e
 	return updated, err
 }
 
-// obstacle returns the existing object that must be deleted before a manifest can be applied, or nil.
+// objectToReplace returns the existing object that must be deleted before a manifest can be applied, or nil.
 func (d *deployment) obstacle(m manifest) sdk.Object {
 	switch live := d.before[m.key()].(type) {
 	case *corev1.Service:
@@ -73,22 +78,30 @@ func jobChanged(live, planned sdk.Object) bool {
 // recreates reports whether a unit needs new pods even if its template is unchanged.
 func (d *deployment) recreates(u *unit) bool {
 	named := len(d.Services) == 0 || u.hasAny(d.Services)
-	return d.ForceRecreate && named || d.AlwaysRecreateDeps && !named ||
-		slices.ContainsFunc(u.needs, func(n need) bool { return n.Restart && n.unit.replaced })
+	forced := d.AlwaysRecreateDeps
+	if named {
+		forced = d.ForceRecreate
+	}
+	return forced || slices.ContainsFunc(u.needs, func(n need) bool { return n.Restart && n.unit.replaced })
 }
 
 // launch creates or updates a unit's workload.
 func (d *deployment) launch(ctx context.Context, u *unit) error {
 	m := d.manifests[keyOf(u.workload)]
-	live, recreate := d.view.now()[m.key()], d.recreates(u)
+	live := d.view.now()[m.key()]
+	recreate := d.recreates(u)
 	if live != nil && live.GetDeletionTimestamp() == nil && d.NoRecreate {
-		u.workload, u.kept = live, true
+		u.workload = live
+		u.kept = true
 		return d.retryPods(ctx, u, live)
 	}
-	obsolete, isJob := u.predecessors, m.key().kind == "Job"
-	if live != nil && (live.GetDeletionTimestamp() != nil || isJob && (recreate || d.obstacle(m) != nil)) {
+	obsolete := u.predecessors
+	isJob := m.key().kind == "Job"
+	replacesJob := isJob && (recreate || d.obstacle(m) != nil)
+	if live != nil && (live.GetDeletionTimestamp() != nil || replacesJob) {
 		obsolete = append(obsolete, &unit{workload: live, services: u.services})
-		u.replaced, live = recreate || jobChanged(live, m.typed), nil
+		u.replaced = recreate || jobChanged(live, m.typed)
+		live = nil
 	}
 	if err := d.checkHeld(ctx, d.view.now(), obsolete); err != nil {
 		return err
@@ -105,11 +118,14 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 	if err := d.write(ctx, d.view, u, ops...); err != nil {
 		return err
 	}
-	u.replaced = u.replaced || len(u.predecessors) > 0 || live != nil &&
-		!equality.Semantic.DeepEqual(templateOf(live), templateOf(u.workload))
+	templateChanged := live != nil && !equality.Semantic.DeepEqual(templateOf(live), templateOf(u.workload))
+	u.replaced = u.replaced || len(u.predecessors) > 0 || templateChanged
 	u.fresh = live == nil || u.replaced
+	if isJob {
+		return nil
+	}
 	// An update can return to a template that has completed before.
-	if isJob || u.fresh && !completion.Finished(u.workload, templateOf(u.workload)) {
+	if u.fresh && !completion.Finished(u.workload, templateOf(u.workload)) {
 		return nil
 	}
 	return d.retryPods(ctx, u, cmp.Or(live, u.workload))
@@ -148,8 +164,8 @@ func restartOp(w sdk.Object, rerun bool) sdk.Operation {
 		annotations += fmt.Sprintf(`,"muster-compose/started-at":%q`, now)
 	}
 	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%s}}}}}`, annotations)
-	return sdk.MetadataOf(nil, sdk.TypeName(w)).
-		PatchOp(w.GetNamespace(), w.GetName(), types.MergePatchType, patch, sdk.FieldManager(translate.Manager+"-restart"))
+	manager := sdk.FieldManager(translate.Manager + "-restart")
+	return sdk.MetadataOf(nil, sdk.TypeName(w)).PatchOp(w.GetNamespace(), w.GetName(), types.MergePatchType, patch, manager)
 }
 
 // retryPods replaces the pods that have exited, were rejected or wait in a backoff, as Docker starts stopped containers.
@@ -160,11 +176,12 @@ func (d *deployment) retryPods(ctx context.Context, u *unit, observed sdk.Object
 		return nil
 	}
 	now := d.view.now()
-	r, hasFinished := rolloutOf(now, observed), finished(now, u.workload)
-	stuck := slices.DeleteFunc(slices.Concat(r.current, r.rejected), func(pod *corev1.Pod) bool {
+	r := rolloutOf(now, observed)
+	hasFinished := finished(now, u.workload)
+	failed := slices.DeleteFunc(slices.Concat(r.current, r.rejected), func(pod *corev1.Pod) bool {
 		return !podstate.Terminal(pod) && !podstate.FailureOf(pod).Persistent()
 	})
-	if !hasFinished && len(stuck) == 0 {
+	if !hasFinished && len(failed) == 0 {
 		return nil
 	}
 	if err := d.checkHeld(ctx, now, []*unit{u}); err != nil {
@@ -174,7 +191,7 @@ func (d *deployment) retryPods(ctx context.Context, u *unit, observed sdk.Object
 	if hasFinished {
 		return d.write(ctx, d.view, u, restartOp(u.workload, true))
 	}
-	for _, pod := range stuck {
+	for _, pod := range failed {
 		err := sdk.Delete[*corev1.Pod](ctx, d.API, d.Namespace, pod.Name, sdk.DeleteOptions{})
 		if ignore(err, apierrors.IsNotFound) != nil {
 			return err

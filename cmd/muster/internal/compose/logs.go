@@ -32,19 +32,22 @@ type LogOptions struct {
 	Follow, Timestamps, NoPrefix bool
 }
 
+// containerID identifies a container in one pod.
+type containerID struct{ podUID, name string }
+
 // logPrinter selects and labels the lines of the current pods. The servers also have the lines of deleted pods.
 type logPrinter struct {
 	*Client
 	LogOptions
 	view *view
-	// known has the containers by pod UID and name, and seen the time of the last line that a tail has covered.
-	known map[[2]string]Container
-	seen  map[[2]string]time.Time
+	// known has the selected containers, and seen the time of the last line that a tail has covered.
+	known map[containerID]Container
+	seen  map[containerID]time.Time
 	width int
 	// tailing is true during the search for one container's tail.
 	tailing bool
 	// unwanted has the containers that are not selected.
-	unwanted map[[2]string]bool
+	unwanted map[containerID]bool
 }
 
 // Logs prints the logs of the services' current pods.
@@ -53,12 +56,19 @@ func (c *Client) Logs(ctx context.Context, o LogOptions) error {
 		if _, err := c.named(v.now(), o.Services); err != nil {
 			return err
 		}
-		p := &logPrinter{Client: c, LogOptions: o, view: v}
-		p.known, p.seen, p.unwanted = map[[2]string]Container{}, map[[2]string]time.Time{}, map[[2]string]bool{}
-		if err := p.print(watching); ctx.Err() == nil || !o.Follow {
-			return cmp.Or(err, context.Cause(watching))
+		p := &logPrinter{
+			Client:     c,
+			LogOptions: o,
+			view:       v,
+			known:      map[containerID]Container{},
+			seen:       map[containerID]time.Time{},
+			unwanted:   map[containerID]bool{},
 		}
-		return nil
+		err := p.print(watching)
+		if o.Follow && ctx.Err() != nil {
+			return nil
+		}
+		return cmp.Or(err, context.Cause(watching))
 	})
 }
 
@@ -67,23 +77,30 @@ func (p *logPrinter) refresh() []Container {
 		return p.Index > 0 && c.index != p.Index
 	})
 	for _, c := range containers {
-		if id := [2]string{c.ID, c.container}; p.known[id].ID == "" {
-			p.known[id], p.width = c, max(p.width, len(c.label()))
+		id := containerID{c.ID, c.container}
+		if p.known[id].ID == "" {
+			p.known[id] = c
+			p.width = max(p.width, len(c.label()))
 		}
 	}
 	return containers
 }
 
 func (p *logPrinter) print(ctx context.Context) error {
-	containers, since := p.refresh(), time.Now()
+	containers := p.refresh()
+	since := time.Now()
 	query := &logsv1.Query{Namespace: p.Namespace, Since: timestamp(p.Since), Until: timestamp(p.Until)}
 	for _, c := range containers {
 		if p.Tail == nil {
-			since = slices.MinFunc([]time.Time{since, c.created}, time.Time.Compare)
+			if c.created.Before(since) {
+				since = c.created
+			}
 			continue
 		}
 		one := proto.CloneOf(query) // The servers count a tail for all pods together.
-		one.Pod, one.Container, one.Tail = c.Name, c.container, new(max(*p.Tail, 1))
+		one.Pod = c.Name
+		one.Container = c.container
+		one.Tail = new(max(*p.Tail, 1))
 		if err := p.search(ctx, one); err != nil {
 			return err
 		}
@@ -91,11 +108,14 @@ func (p *logPrinter) print(ctx context.Context) error {
 	if !p.Follow && (p.Tail != nil || len(containers) == 0) {
 		return nil
 	}
-	if since = since.Add(-clockSkew); since.After(p.Since) {
+	since = since.Add(-clockSkew)
+	if since.After(p.Since) {
 		query.Since = timestamp(since)
 	}
-	query.Follow, query.LabelSelector = p.Follow, translate.LabelProject+"="+translate.Name(p.Project)
-	if units, _ := p.named(p.view.now(), p.Services); len(p.Services) > 0 && len(units) == 1 {
+	query.Follow = p.Follow
+	query.LabelSelector = translate.LabelProject + "=" + translate.Name(p.Project)
+	units, _ := p.named(p.view.now(), p.Services)
+	if len(p.Services) > 0 && len(units) == 1 {
 		query.LabelSelector += "," + translate.LabelService + "=" + serviceLabel(units[0].workload)
 	}
 	return p.search(ctx, query)
@@ -109,19 +129,22 @@ func (p *logPrinter) search(ctx context.Context, q *logsv1.Query) error {
 
 // Label implements podlogs.Labeler.
 func (p *logPrinter) Label(l *logsv1.Line) (string, bool) {
-	id, at := [2]string{l.GetPodUid(), l.GetContainer()}, l.GetTime().AsTime()
+	id := containerID{l.GetPodUid(), l.GetContainer()}
+	at := l.GetTime().AsTime()
 	if p.known[id].ID == "" && !p.unwanted[id] {
 		p.refresh()
 		p.unwanted[id] = p.known[id].ID == ""
 	}
 	wanted := !p.unwanted[id] && at.After(p.seen[id])
 	if p.tailing {
-		p.seen[id], wanted = at, !p.unwanted[id] && *p.Tail > 0
+		p.seen[id] = at
+		wanted = !p.unwanted[id] && *p.Tail > 0
 	}
 	if p.NoPrefix {
 		return "", wanted
 	}
-	return fmt.Sprintf("%-*s  | ", p.width, p.known[id].label()), wanted
+	container := p.known[id]
+	return fmt.Sprintf("%-*s  | ", p.width, container.label()), wanted
 }
 
 func timestamp(t time.Time) *timestamppb.Timestamp {

@@ -56,12 +56,17 @@ type step struct {
 	bytes   int
 	// applied is set if the step applies a manifest.
 	applied manifest
-	// spare is true if the step need not fit into the quotas, because it frees as much as it takes.
+	// mayExceedQuota is true if the step need not fit into the quotas, because it frees as much as it takes.
 	spare bool
 }
 
 func (m manifest) step() step {
-	return step{subject: m.key().String(), ops: []sdk.Operation{m.apply()}, bytes: len(toJSON(m.fields)), applied: m}
+	return step{
+		subject: m.key().String(),
+		ops:     []sdk.Operation{m.apply()},
+		bytes:   len(toJSON(m.fields)),
+		applied: m,
+	}
 }
 
 func deletion(o sdk.Object, how sdk.DeleteOptions) sdk.Operation {
@@ -74,7 +79,9 @@ func batch(steps []step, minimum int) (tx *sdk.Transaction, stepOf []int) {
 	tx = &sdk.Transaction{}
 	bytes := 0
 	for i, s := range steps {
-		if bytes += s.bytes; i >= minimum && (bytes > maxBatchBytes || tx.Len()+len(s.ops) > sdk.MaxOperations) {
+		bytes += s.bytes
+		isFull := bytes > maxBatchBytes || tx.Len()+len(s.ops) > sdk.MaxOperations
+		if i >= minimum && isFull {
 			break
 		}
 		for _, op := range s.ops {
@@ -93,7 +100,8 @@ func (c *Client) commit(ctx context.Context, steps []step) error {
 			at, _ := sdk.RefusedOperation(err)
 			return fmt.Errorf("apply %s: %s", steps[stepOf[at]].subject, sdk.Reason(err))
 		}
-		steps = steps[stepOf[len(stepOf)-1]+1:]
+		lastStep := stepOf[len(stepOf)-1]
+		steps = steps[lastStep+1:]
 	}
 	return nil
 }

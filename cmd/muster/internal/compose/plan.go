@@ -19,11 +19,13 @@ func (d *deployment) prepare(ctx context.Context) (err error) {
 	if err := d.checkName(d.before); err != nil {
 		return err
 	}
-	if d.remembered, err = d.record(d.before); err != nil {
+	d.remembered, err = d.record(d.before)
+	if err != nil {
 		return err
 	}
 	_, err = sdk.Get[*corev1.Namespace](ctx, d.API, "", d.Namespace)
-	if d.newNamespace = apierrors.IsNotFound(err); err != nil && !d.newNamespace && !apierrors.IsForbidden(err) {
+	d.newNamespace = apierrors.IsNotFound(err)
+	if err != nil && !d.newNamespace && !apierrors.IsForbidden(err) {
 		return err
 	}
 	if nodes, err := sdk.List[*corev1.Node](ctx, d.API, sdk.ListOptions{}); err == nil {
@@ -31,17 +33,33 @@ func (d *deployment) prepare(ctx context.Context) (err error) {
 	} else if !apierrors.IsForbidden(err) {
 		return err
 	}
+	if err := d.selectNode(); err != nil {
+		return err
+	}
+	d.updateDomains()
+	d.pinArchitecture()
+	return d.translate()
+}
+
+// selectNode sets the node that has the project's absolute paths, if it is known.
+func (d *deployment) selectNode() error {
 	if d.Node != "" && d.nodes != nil && d.node(d.Node) == nil {
 		return fmt.Errorf("--node %s: the cluster has no such node (`kubectl get nodes` lists them)", d.Node)
 	}
-	if old := d.remembered.Node; d.Node == "" {
-		d.Node = old
-	} else if old != "" && old != d.Node {
-		d.warn("the files at the absolute paths stay on node %s: copy them to node %s", old, d.Node)
+	previous := d.remembered.Node
+	if d.Node == "" {
+		d.Node = previous
+	} else if previous != "" && previous != d.Node {
+		d.warn("the files at the absolute paths stay on node %s: copy them to node %s", previous, d.Node)
 	}
 	if d.Node == "" && len(d.nodes) == 1 {
 		d.Node = d.nodes[0].Name
 	}
+	return nil
+}
+
+// updateDomains adds the values of --domain to the record, and removes the domains of services that have left the file.
+func (d *deployment) updateDomains() {
 	d.remembered.Domains = slices.DeleteFunc(mergeDomains(d.remembered.Domains, d.Domains), func(domain string) bool {
 		gone := !d.file.Declares(domainService(domain)) && !slices.Contains(d.Domains, domain)
 		if gone {
@@ -49,8 +67,6 @@ func (d *deployment) prepare(ctx context.Context) (err error) {
 		}
 		return gone
 	})
-	d.pinArchitecture()
-	return d.translate()
 }
 
 // Declares reports whether the file has a service, in any profile.
@@ -68,7 +84,14 @@ func (d *deployment) node(name string) *corev1.Node {
 }
 
 func (d *deployment) translateOptions() translate.Options {
-	options := translate.Options{Namespace: d.Namespace, Skip: d.Skip, Node: d.Node, Images: map[string]string{}}
+	options := translate.Options{
+		Namespace:    d.Namespace,
+		Skip:         d.Skip,
+		Node:         d.Node,
+		Images:       map[string]string{},
+		ReadsImages:  true,
+		ImageVolumes: d.remembered.Volumes,
+	}
 	options.Domains = slices.DeleteFunc(slices.Clone(d.remembered.Domains), func(domain string) bool {
 		_, disabled := d.file.DisabledServices[domainService(domain)]
 		return disabled || slices.Contains(d.Skip, domainService(domain))
@@ -76,7 +99,6 @@ func (d *deployment) translateOptions() translate.Options {
 	for name, image := range d.remembered.Images {
 		options.Images[name] = image.Reference
 	}
-	options.ReadsImages, options.ImageVolumes = true, d.remembered.Volumes
 	for _, claim := range d.claims(d.before) {
 		options.Claims = append(options.Claims, claim.Name)
 	}
@@ -86,20 +108,25 @@ func (d *deployment) translateOptions() translate.Options {
 // translate sets the plan, and selects from it.
 func (d *deployment) translate() (err error) {
 	options := d.translateOptions()
-	if d.node(d.Node) != nil {
-		for _, address := range slices.Backward(d.node(d.Node).Status.Addresses) {
+	if node := d.node(d.Node); node != nil {
+		for _, address := range slices.Backward(node.Status.Addresses) {
 			if address.Type == corev1.NodeInternalIP {
 				options.NodeIP = address.Address
 			}
 		}
 	}
-	if d.plan, err = d.file.Translate(options); err != nil {
+	d.plan, err = d.file.Translate(options)
+	if err != nil {
 		return err
 	}
 	if d.plan.Pinned {
 		d.remembered.Node = d.Node
 	}
-	d.manifests, d.objects, d.units, d.orphans, d.strays = map[key]manifest{}, nil, nil, nil, nil
+	d.manifests = map[key]manifest{}
+	d.objects = nil
+	d.units = nil
+	d.orphans = nil
+	d.strays = nil
 	if err := d.selectUnits(); err != nil {
 		return err
 	}
@@ -108,7 +135,8 @@ func (d *deployment) translate() (err error) {
 		if err != nil {
 			return err
 		}
-		if d.manifests[m.key()] = m; d.selects(m) {
+		d.manifests[m.key()] = m
+		if d.selects(m) {
 			d.objects = append(d.objects, m)
 		}
 	}
@@ -124,12 +152,16 @@ func (d *deployment) selectUnits() error {
 		}
 		i := slices.IndexFunc(d.units, func(u *unit) bool { return keyOf(u.workload) == m.key() })
 		if i < 0 {
-			i, d.units = len(d.units), append(d.units, &unit{workload: m.typed})
+			i = len(d.units)
+			d.units = append(d.units, &unit{workload: m.typed})
 		}
-		config, u := d.file.Services[s.Name], d.units[i]
-		retries := config.Restart != "" && config.Restart != types.RestartPolicyNo ||
-			config.Deploy != nil && config.Deploy.RestartPolicy != nil
-		u.services = append(u.services, service{Name: s.Name, Container: s.Container, DependsOn: s.DependsOn, Retries: retries})
+		u := d.units[i]
+		u.services = append(u.services, service{
+			Name:      s.Name,
+			Container: s.Container,
+			DependsOn: s.DependsOn,
+			Retries:   restartsOnFailure(d.file.Services[s.Name]),
+		})
 		m.annotate(servicesAnnotation, toJSON(u.services))
 		d.manifests[m.key()] = m
 	}
@@ -144,9 +176,16 @@ func (d *deployment) selectUnits() error {
 	link(d.units)
 	named := slices.DeleteFunc(slices.Clone(d.units), func(u *unit) bool { return len(d.Services) > 0 && !u.hasAny(d.Services) })
 	d.units = slices.DeleteFunc(d.units, func(u *unit) bool {
-		return !slices.ContainsFunc(named, func(n *unit) bool { return n == u || !d.NoDeps && n.reaches(u) })
+		return !slices.ContainsFunc(named, func(n *unit) bool { return n == u || (!d.NoDeps && n.reaches(u)) })
 	})
 	return nil
+}
+
+func restartsOnFailure(config types.ServiceConfig) bool {
+	if config.Deploy != nil && config.Deploy.RestartPolicy != nil {
+		return true
+	}
+	return config.Restart != "" && config.Restart != types.RestartPolicyNo
 }
 
 // selects reports whether the selected services need an object.
@@ -163,7 +202,8 @@ func (d *deployment) findOrphans() {
 	for _, u := range d.deployed(d.before) {
 		successor := slices.IndexFunc(d.units, func(next *unit) bool { return next.hasAny([]string{u.name()}) })
 		_, planned := d.manifests[keyOf(u.workload)]
-		switch declared := d.file.Declares(u.name()); {
+		declared := d.file.Declares(u.name())
+		switch {
 		case planned, declared && successor < 0:
 		case declared:
 			d.units[successor].predecessors = append(d.units[successor].predecessors, u)

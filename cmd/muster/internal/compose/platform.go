@@ -21,7 +21,9 @@ func (d *deployment) architectures() []string {
 		counts[node.Labels[corev1.LabelArchStable]]++
 	}
 	delete(counts, "")
-	return slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b)) })
+	return slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b))
+	})
 }
 
 // pinArchitecture keeps built images off the nodes that cannot run them.

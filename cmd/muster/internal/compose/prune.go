@@ -28,14 +28,13 @@ func (c *Client) unneeded(s snapshot, updated []string, wanted func(sdk.Object) 
 	untouched := map[string]bool{}
 	for _, u := range c.deployed(s) {
 		if label := serviceLabel(u.workload); !slices.Contains(updated, label) {
-			untouched[label], untouched[""] = true, true
+			untouched[label] = true
+			untouched[""] = true
 		}
 	}
 	var references strings.Builder
 	for _, o := range all[sdk.Object](s) {
-		k := keyOf(o)
-		prunable := templateOf(o) == nil && k.kind != claimKind && (k.kind != "Pod" || isInspection(o)) && k != c.recordKey()
-		if prunable && c.owns(o) && !wanted(o) && !untouched[serviceLabel(o)] && len(o.GetOwnerReferences()) == 0 {
+		if c.isPrunable(o) && !wanted(o) && !untouched[serviceLabel(o)] {
 			objects = append(objects, o)
 		} else {
 			references.WriteString(referencesOf(o))
@@ -45,6 +44,18 @@ func (c *Client) unneeded(s snapshot, updated []string, wanted func(sdk.Object) 
 		k := keyOf(o)
 		return (k.kind == "Secret" || k.kind == "ConfigMap") && strings.Contains(references.String(), k.name+`"`)
 	})
+}
+
+// isPrunable reports whether an object is the project's, and neither runs a service nor has data.
+func (c *Client) isPrunable(o sdk.Object) bool {
+	k := keyOf(o)
+	switch {
+	case templateOf(o) != nil, k.kind == claimKind, k == c.recordKey():
+		return false
+	case k.kind == "Pod" && !isInspection(o):
+		return false
+	}
+	return c.owns(o) && len(o.GetOwnerReferences()) == 0
 }
 
 // referencesOf returns the JSON of the fields in which an object can name a Secret. The names have hashes, so a search

@@ -18,8 +18,11 @@ import (
 // readImages has the nodes pull and read the images of the units that change, and translates the project with the
 // images' digests and VOLUMEs. It leaves nothing behind, except a new namespace.
 func (d *deployment) readImages(ctx context.Context) error {
-	printed, checked := d.plan.Warnings, len(d.objects)
-	if err := errors.Join(d.translate(), d.createNamespace(ctx)); err != nil {
+	printed := d.plan.Warnings
+	checked := len(d.objects)
+	translateErr := d.translate()
+	namespaceErr := d.createNamespace(ctx)
+	if err := errors.Join(translateErr, namespaceErr); err != nil {
 		return err
 	}
 	var inspections []*inspection
@@ -33,7 +36,8 @@ func (d *deployment) readImages(ctx context.Context) error {
 	}
 	var read []string
 	for _, i := range inspections {
-		if d.rememberVolumes(i) {
+		d.rememberVolumes(i)
+		if i.volumes != nil {
 			read = append(read, i.unit.name())
 		}
 	}
@@ -50,8 +54,8 @@ func (d *deployment) readImages(ctx context.Context) error {
 	if len(d.objects) == checked {
 		return nil
 	}
-	_, rejected := d.dryRun(ctx) // The VOLUMEs have added PVCs.
-	return errors.Join(d.checkOwners(), rejected)
+	_, dryRunErr := d.dryRun(ctx) // The VOLUMEs have added PVCs.
+	return errors.Join(d.checkOwners(), dryRunErr)
 }
 
 func templateHash(u *unit) string {
@@ -61,7 +65,9 @@ func templateHash(u *unit) string {
 // needsInspection reports whether a unit gets other pods than were checked before, or runs an image with unknown VOLUMEs.
 func (d *deployment) needsInspection(u *unit) bool {
 	live := d.before[keyOf(u.workload)]
-	if config := d.file.Services[u.name()]; config.GetScale() == 0 || live != nil && d.NoRecreate {
+	config := d.file.Services[u.name()]
+	isKept := live != nil && d.NoRecreate
+	if config.GetScale() == 0 || isKept {
 		return false
 	}
 	if live == nil || d.recreates(u) || d.remembered.Checked[u.name()] != templateHash(u) {
@@ -118,9 +124,9 @@ func (d *deployment) inspectAll(parent context.Context, inspections []*inspectio
 	return err
 }
 
-// rememberVolumes records the result of an inspection, and reports whether it has one. Otherwise the services keep the
+// rememberVolumes records the result of an inspection. Without a result, the services keep the
 // VOLUMEs of their previous images, and those that their pods report.
-func (d *deployment) rememberVolumes(i *inspection) bool {
+func (d *deployment) rememberVolumes(i *inspection) {
 	for _, of := range i.unit.services {
 		paths := i.volumes[i.imageOf(of)]
 		if i.volumes == nil {
@@ -142,7 +148,6 @@ func (d *deployment) rememberVolumes(i *inspection) bool {
 		d.warn("service %s: its image was not read, so a VOLUME that the Compose file does not list may lose its files: %v",
 			i.unit.name(), i.obstacle)
 	}
-	return i.volumes != nil
 }
 
 // isInMount reports whether a service has the files of a VOLUME in the mount above it.
@@ -182,7 +187,8 @@ func (d *deployment) warnOfUnimportedImageVolumes() {
 		for _, of := range u.services {
 			for _, path := range d.knownVolumes(of.Name) {
 				place, _ := imagevolume.Locate(spec, containerIn(spec, of.Container), path)
-				if f := d.fills[place.Name]; f != nil && f.tool != "" && place.Below != "" {
+				f := d.fills[place.Name]
+				if f != nil && f.tool != "" && place.Below != "" {
 					d.warn("service %s: the files at %s are not copied, because Docker has them in an anonymous volume and not in %s: "+
 						"see \"Copy an anonymous volume\" in docs/how-to/migrate-from-compose.md", of.Name, path, f)
 				}

@@ -32,7 +32,7 @@ type record struct {
 	Checked map[string]string `json:"checked,omitempty"`
 }
 
-// pinned is an image with a digest. Created is set if the image was built.
+// pinnedImage is an image with a digest. Created is set if the image was built.
 type pinned struct {
 	Reference string    `json:"reference"`
 	Created   time.Time `json:"created,omitzero"`
@@ -54,7 +54,8 @@ func (c *Client) record(s snapshot) (record, error) {
 
 // checkName rejects a project such as my_app, if my-app already has its labels and would share its volumes.
 func (c *Client) checkName(s snapshot) error {
-	if r, _ := c.record(s); r.Project != "" && r.Project != c.Project { // Only `up` needs a readable record.
+	r, _ := c.record(s) // Only `up` needs a readable record.
+	if r.Project != "" && r.Project != c.Project {
 		return fmt.Errorf("namespace %s has the project %s, whose objects have the same names as those of %s: "+
 			"add --project-name %[2]s for that project, or choose another name or --namespace", c.Namespace, r.Project, c.Project)
 	}
@@ -64,7 +65,9 @@ func (c *Client) checkName(s snapshot) error {
 func (c *Client) recordManifest(r record) *unstructured.Unstructured {
 	r.Project = c.Project
 	u := &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "v1", "kind": "ConfigMap", "data": map[string]any{recordField: toJSON(r)},
+		"apiVersion": "v1",
+		"kind":       "ConfigMap",
+		"data":       map[string]any{recordField: toJSON(r)},
 	}}
 	u.SetNamespace(c.Namespace)
 	u.SetName(c.recordKey().name)

@@ -13,15 +13,16 @@ import (
 	"github.com/musterhq/muster/internal/model/poddata"
 )
 
-// checkRenames rejects a new service that would run alongside its former self, on the same files. A database's lock
+// checkRenames rejects a renamed service that would run alongside its old workload, on the same files. A database's lock
 // file does not prevent that, because the two have separate PID namespaces.
 func (d *deployment) checkRenames() error {
 	var errs []error
 	for _, u := range d.units {
-		written := writes(&templateOf(u.workload).Spec)
-		conflicts := func(w write) bool { return slices.Contains(written, w) }
+		written := writableMounts(&templateOf(u.workload).Spec)
+		conflicts := func(m writableMount) bool { return slices.Contains(written, m) }
 		for _, old := range d.strays {
-			if d.before[keyOf(u.workload)] == nil && slices.ContainsFunc(writes(&templateOf(old.workload).Spec), conflicts) {
+			isNew := d.before[keyOf(u.workload)] == nil
+			if isNew && slices.ContainsFunc(writableMounts(&templateOf(old.workload).Spec), conflicts) {
 				errs = append(errs, fmt.Errorf("service %s would run the same image on the same volume as service %s: "+
 					"add --remove-orphans, or run `muster compose down %[2]s`", u.name(), old.name()))
 			}
@@ -30,10 +31,10 @@ func (d *deployment) checkRenames() error {
 	return errors.Join(errs...)
 }
 
-// write is an image's writable mount of a PVC or of a path on the node.
-type write struct{ repository, source, subPath, target string }
+// writableMount is an image's writable mount of a PVC or of a path on the node.
+type writableMount struct{ repository, source, subPath, target string }
 
-func writes(pod *corev1.PodSpec) (list []write) {
+func writableMounts(pod *corev1.PodSpec) (list []writableMount) {
 	sources := map[string]string{}
 	for _, l := range poddata.Of(pod) {
 		if l.Kind != poddata.NFS {
@@ -47,7 +48,7 @@ func writes(pod *corev1.PodSpec) (list []write) {
 		}
 		for _, m := range c.VolumeMounts {
 			if !m.ReadOnly && sources[m.Name] != "" {
-				list = append(list, write{repository, sources[m.Name], m.SubPath, m.MountPath})
+				list = append(list, writableMount{repository, sources[m.Name], m.SubPath, m.MountPath})
 			}
 		}
 	}
@@ -61,7 +62,8 @@ func (d *deployment) warnOfAbandonedVolumes() {
 	changing := slices.DeleteFunc(d.deployed(d.before), func(u *unit) bool { return !d.updates(serviceLabel(u.workload)) })
 	for _, claim := range d.claims(d.before) {
 		planned := slices.ContainsFunc(d.plan.Volumes, func(v translate.Volume) bool { return v.Claim == claim.Name })
-		if goes, stays := usersOf(d.before, claim.Name, changing); !planned && stays == "" && (goes || addsVolume) {
+		goes, stays := usersOf(d.before, claim.Name, changing)
+		if !planned && stays == "" && (goes || addsVolume) {
 			d.warn("no enabled service mounts volume %s, and its data is not copied to another volume: "+
 				"after a rename, move the data with `muster volume export` and `muster volume import`", claim.Name)
 		}

@@ -35,14 +35,10 @@ func (c *Client) Restart(ctx context.Context, file *File, names []string, depend
 			return fmt.Errorf("project %s has no services in namespace %s: start them with `muster compose up`", c.Project, c.Namespace)
 		}
 		link(units)
-		var selected func(*unit) bool
-		selected = func(u *unit) bool {
-			return len(names) == 0 || u.hasAny(names) ||
-				dependents && slices.ContainsFunc(u.needs, func(n need) bool { return n.Restart && selected(n.unit) })
-		}
-		units = slices.DeleteFunc(units, func(u *unit) bool { return !selected(u) })
+		units = slices.DeleteFunc(units, func(u *unit) bool { return !u.restartsWith(names, dependents) })
 		units = slices.DeleteFunc(units, func(u *unit) bool {
-			if u.hasAny(names) || file != nil && u.hasAny(file.ServiceNames()) || !finished(s, u.workload) {
+			isEnabled := file != nil && u.hasAny(file.ServiceNames())
+			if u.hasAny(names) || isEnabled || !finished(s, u.workload) {
 				return false
 			}
 			c.report(u.name(), "not restarted, because it has finished; name it to run it again")
@@ -66,14 +62,25 @@ func (c *Client) Restart(ctx context.Context, file *File, names []string, depend
 	})
 }
 
-// finished reports whether a workload has ended, and would not run again by itself. Pods complete before the controller
+// restartsWith reports whether a restart of the named services, or of all if there are no names, includes the unit.
+func (u *unit) restartsWith(names []string, dependents bool) bool {
+	if len(names) == 0 || u.hasAny(names) {
+		return true
+	}
+	return dependents && slices.ContainsFunc(u.needs, func(n need) bool {
+		return n.Restart && n.unit.restartsWith(names, dependents)
+	})
+}
+
+// finished reports whether a workload has ended, and would not run again automatically. Pods complete before the controller
 // records it.
 func finished(s snapshot, w sdk.Object) bool {
 	if _, isJob := w.(*batchv1.Job); isJob {
 		return !slices.ContainsFunc(podsOf(s, w), podstate.Active)
 	}
 	pods := slices.DeleteFunc(podsOf(s, w), func(pod *corev1.Pod) bool { return !podstate.Replica(pod) })
-	return completion.Finished(w, templateOf(w)) || len(pods) > 0 && podstate.Count(pods, podstate.KeptCompleted) == len(pods)
+	allCompleted := len(pods) > 0 && podstate.Count(pods, podstate.KeptCompleted) == len(pods)
+	return completion.Finished(w, templateOf(w)) || allCompleted
 }
 
 // hasFinishedContainer reports whether one of the services has finished in a pod whose other services keep running.
@@ -88,11 +95,16 @@ func (u *unit) hasFinishedContainer(names []string) bool {
 	return false
 }
 
-// again returns a copy of a Job without what the server has generated.
+// copyForRerun returns a copy of a Job without what the server has generated.
 func again(job *batchv1.Job) *batchv1.Job {
 	next := &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name, Labels: job.Labels, Annotations: job.Annotations},
-		Spec:       *job.Spec.DeepCopy(),
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:   job.Namespace,
+			Name:        job.Name,
+			Labels:      job.Labels,
+			Annotations: job.Annotations,
+		},
+		Spec: *job.Spec.DeepCopy(),
 	}
 	next.Spec.Selector = nil
 	maps.DeleteFunc(next.Spec.Template.Labels, func(name, _ string) bool { return strings.HasSuffix(name, "controller-uid") })

@@ -20,7 +20,7 @@ import (
 const (
 	// eventInterval is how often the events of a delayed object are read.
 	eventInterval = 2 * time.Second
-	// eventPatience is how long a warning event may delay a pod.
+	// eventTimeout is how long a warning event may delay a pod.
 	eventPatience = 30 * time.Second
 )
 
@@ -131,24 +131,29 @@ func (c *Client) awaitAll(ctx context.Context, v *view, u *unit, g goal, hold bo
 func (c *Client) await(ctx context.Context, v *view, u *unit, of service, g goal, hold bool) error {
 	var clock faultClock
 	var event string
-	lastUndone, lastRead := time.Now(), time.Now()
+	lastIncomplete := time.Now()
+	lastRead := time.Now()
 	return v.until(ctx, func(s snapshot) (bool, error) {
-		at := evaluate(s, u.workload, of, g)
-		if at.pending == nil {
-			event, lastRead = "", time.Now()
+		state := evaluate(s, u.workload, of, g)
+		if state.pending == nil {
+			event = ""
+			lastRead = time.Now()
 		} else if time.Since(lastRead) >= eventInterval {
-			event, lastRead = c.warning(ctx, at.pending), time.Now()
+			event = c.warning(ctx, state.pending)
+			lastRead = time.Now()
 		}
 		if event != "" {
-			at = failing(eventPatience, "cannot start: %s", event)
+			state = failing(eventPatience, "cannot start: %s", event)
 		}
-		if !at.done {
-			if lastUndone = time.Now(); clock.expired(at.fault, lastUndone) {
-				return false, c.failure(ctx, of, at.fault)
+		if !state.done {
+			lastIncomplete = time.Now()
+			if clock.expired(state.fault, lastIncomplete) {
+				return false, c.failure(ctx, of, state.fault)
 			}
 		}
-		c.report(of.Name, at.text)
-		return at.done && (!hold || time.Since(lastUndone) >= at.hold), nil
+		c.report(of.Name, state.text)
+		hasHeld := !hold || time.Since(lastIncomplete) >= state.hold
+		return state.done && hasHeld, nil
 	})
 }
 
@@ -169,7 +174,8 @@ func (c *faultClock) expired(f *fault, now time.Time) bool {
 		}
 		return now.Sub(c.firstCrash) >= f.patience
 	case c.since.IsZero() || f.patience != c.patience:
-		c.since, c.patience = now, f.patience
+		c.since = now
+		c.patience = f.patience
 	}
 	return now.Sub(c.since) >= f.patience
 }
@@ -211,13 +217,13 @@ func (c *Client) warnOfFailure(ctx context.Context, s snapshot, u *unit) {
 func (c *Client) explainDelay(ctx context.Context, s snapshot, u *unit) error {
 	var errs []error
 	for _, of := range u.services {
-		at := evaluate(s, u.workload, of, working)
-		f := cmp.Or(at.fault, &fault{text: at.text})
+		state := evaluate(s, u.workload, of, working)
+		f := cmp.Or(state.fault, &fault{text: state.text})
 		pods := rolloutOf(s, cmp.Or(s[keyOf(u.workload)], u.workload)).current
-		if at.fault == nil && len(pods) > 0 && statusOf(pods[0], of.Container).State.Running != nil {
+		if state.fault == nil && len(pods) > 0 && statusOf(pods[0], of.Container).State.Running != nil {
 			f = &fault{text: "is running, but not healthy yet", pod: pods[0].Name, container: of.Container}
 		}
-		if !at.done {
+		if !state.done {
 			errs = append(errs, c.failure(ctx, of, f))
 		}
 	}

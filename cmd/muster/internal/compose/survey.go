@@ -18,12 +18,13 @@ import (
 const (
 	// A digest covers the content of small files, so that a new checkout of the same files has the same digest. For the
 	// other files, it covers the modification time.
-	maxHashedFile, maxHashedBytes = 1 << 20, 32 << 20
+	maxHashedFile  = 1 << 20
+	maxHashedBytes = 32 << 20
 	// noFiles is the digest of an empty or missing directory.
 	noFiles = "empty"
 )
 
-// survey describes the source of a copy.
+// sourceSummary describes the source of a copy.
 type survey struct {
 	// files excludes the top directory, and bytes is the disk space.
 	files, bytes int64
@@ -46,7 +47,7 @@ type surveyor struct {
 	hashed int64
 }
 
-// surveyPath describes a local file or directory. It fails if the user cannot read all of it.
+// summarizePath describes a local file or directory. It fails if the user cannot read all of it.
 func surveyPath(ctx context.Context, path string) (survey, error) {
 	if _, err := project.Stat(path); err != nil {
 		return survey{digest: noFiles}, ignore(err, os.IsNotExist) // Docker creates a missing directory.

@@ -23,7 +23,8 @@ func (c *Client) checkHeld(ctx context.Context, s snapshot, units []*unit, disca
 			return err
 		}
 		for _, h := range held {
-			if h.Destroys() && !slices.ContainsFunc(discarded, func(o sdk.Object) bool { return o.GetUID() == h.Claim.UID }) {
+			isDiscarded := slices.ContainsFunc(discarded, func(o sdk.Object) bool { return o.GetUID() == h.Claim.UID })
+			if h.Destroys() && !isDiscarded {
 				errs = append(errs, fmt.Errorf("service %s keeps running: %s. To discard the data, delete the pods with kubectl", u.name(), h))
 			}
 		}
@@ -40,8 +41,10 @@ func (c *Client) reportTrash(ctx context.Context, claims []sdk.Object) {
 	var names, ids []string
 	for _, claim := range claims {
 		for _, e := range listed.GetEntries() {
-			if e.GetClaim().GetUid() == string(claim.GetUID()) && e.GetReason() == trashv1.Reason_REASON_DELETED && !e.GetEvicted() {
-				names, ids = append(names, claim.GetName()), append(ids, objectdiff.Printable(e.GetId()))
+			isRestorable := e.GetReason() == trashv1.Reason_REASON_DELETED && !e.GetEvicted()
+			if e.GetClaim().GetUid() == string(claim.GetUID()) && isRestorable {
+				names = append(names, claim.GetName())
+				ids = append(ids, objectdiff.Printable(e.GetId()))
 			}
 		}
 	}

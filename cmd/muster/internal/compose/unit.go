@@ -39,13 +39,13 @@ type unit struct {
 	predecessors []*unit
 	// done is closed when the unit has been launched or stopped. Other goroutines read its fields only afterwards.
 	done chan struct{}
-	// fresh is true if the command has started pods, and replaced if they replace those of an existing workload.
+	// startedPods is true if the command has started pods, and replaced if they replace those of an existing workload.
 	fresh, replaced bool
 	// kept is true if --no-recreate has left the workload as it was.
 	kept bool
 }
 
-// need is a dependency on a service of another unit.
+// dependency is a service of another unit that a unit waits for.
 type need struct {
 	translate.Dependency
 	unit *unit
@@ -67,9 +67,14 @@ func (u *unit) reaches(other *unit) bool {
 	seen := map[*unit]bool{}
 	var visit func(need) bool
 	visit = func(n need) bool {
-		first := !seen[n.unit]
+		if n.unit == other {
+			return true
+		}
+		if seen[n.unit] {
+			return false
+		}
 		seen[n.unit] = true
-		return n.unit == other || first && slices.ContainsFunc(n.unit.needs, visit)
+		return slices.ContainsFunc(n.unit.needs, visit)
 	}
 	return visit(need{unit: u})
 }
@@ -78,7 +83,8 @@ func (u *unit) reaches(other *unit) bool {
 // would close a cycle, which is possible if services share a pod.
 func link(units []*unit) {
 	for _, u := range units {
-		u.done, u.needs = make(chan struct{}), nil
+		u.done = make(chan struct{})
+		u.needs = nil
 	}
 	for _, u := range units {
 		for _, s := range u.services {
@@ -100,7 +106,8 @@ func (c *Client) deployed(s snapshot) (units []*unit) {
 			continue
 		}
 		u := &unit{workload: o}
-		if json.Unmarshal([]byte(o.GetAnnotations()[servicesAnnotation]), &u.services) != nil || len(u.services) == 0 {
+		err := json.Unmarshal([]byte(o.GetAnnotations()[servicesAnnotation]), &u.services)
+		if err != nil || len(u.services) == 0 {
 			u.services = nil // The workload is from `muster compose convert`.
 			for _, container := range template.Spec.Containers {
 				u.services = append(u.services, service{Name: container.Name, Container: container.Name})

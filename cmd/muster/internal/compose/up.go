@@ -62,7 +62,7 @@ type deployment struct {
 	manifests map[key]manifest
 	objects   []manifest
 	units     []*unit
-	// orphans and strays are the workloads that have left the file. Only orphans are removed.
+	// orphans and keptOrphans are the workloads that have left the file. Only orphans are removed.
 	orphans, strays []*unit
 	// fills has the data for the volumes that have none yet, by PVC.
 	fills map[string]*fill
@@ -90,9 +90,9 @@ func (d *deployment) run(ctx context.Context) error {
 	for _, u := range d.strays {
 		d.warn("service %s is no longer in the Compose file, but keeps running: remove it with --remove-orphans", u.name())
 	}
-	undecided := d.planVolumes(ctx)
-	results, rejected := d.dryRun(ctx)
-	if err := unchanged(d.checkOwners(), d.checkRenames(), d.checkPorts(ctx), rejected, undecided); err != nil {
+	volumeErr := d.planVolumes(ctx)
+	results, dryRunErr := d.dryRun(ctx)
+	if err := unchanged(d.checkOwners(), d.checkRenames(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
 		return err
 	}
 	if d.DryRun {
@@ -116,11 +116,15 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.fillVolumes(ctx); err != nil {
 		return err
 	}
-	if err := d.provisionHandovers(ctx, handovers); err != nil || d.NoStart {
+	if err := d.provisionHandovers(ctx, handovers); err != nil {
 		return err
 	}
-	updated, err := d.startUnits(ctx)
-	if err := errors.Join(err, d.prune(ctx, d.outdated(d.view.now(), updated))); err != nil {
+	if d.NoStart {
+		return nil
+	}
+	updated, startErr := d.startUnits(ctx)
+	pruneErr := d.prune(ctx, d.outdated(d.view.now(), updated))
+	if err := errors.Join(startErr, pruneErr); err != nil {
 		return err
 	}
 	return d.printAddresses(ctx)
@@ -143,7 +147,9 @@ func (d *deployment) objectSteps() ([]step, error) {
 	}
 	maps.DeleteFunc(d.remembered.Images, func(name string, _ pinned) bool { return !names[name] })
 	maps.DeleteFunc(d.remembered.Checked, func(service, _ string) bool { return !d.file.Declares(service) })
-	d.remembered.Volumes = slices.DeleteFunc(d.remembered.Volumes, func(v translate.ImageVolumes) bool { return !d.file.Declares(v.Service) })
+	d.remembered.Volumes = slices.DeleteFunc(d.remembered.Volumes, func(v translate.ImageVolumes) bool {
+		return !d.file.Declares(v.Service)
+	})
 	record, err := newManifest(d.recordManifest(d.remembered))
 	if err != nil {
 		return nil, err

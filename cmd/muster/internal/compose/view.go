@@ -41,7 +41,8 @@ func all[T sdk.Object](s snapshot) (objects []T) {
 			objects = append(objects, typed)
 		}
 	}
-	slices.SortFunc(objects, func(a, b T) int { return strings.Compare(a.GetName()+" "+keyOf(a).kind, b.GetName()+" "+keyOf(b).kind) })
+	sortKey := func(o T) string { return o.GetName() + " " + keyOf(o).kind }
+	slices.SortFunc(objects, func(a, b T) int { return strings.Compare(sortKey(a), sortKey(b)) })
 	return objects
 }
 
@@ -68,7 +69,8 @@ func follow[T sdk.Object](c *Client, v *view) runner {
 		v.mu.Lock()
 		defer v.mu.Unlock()
 		if v.shared {
-			v.objects, v.shared = maps.Clone(v.objects), false
+			v.objects = maps.Clone(v.objects)
+			v.shared = false
 		}
 		if reflect.ValueOf(now).IsNil() {
 			delete(v.objects, keyOf(old))
@@ -84,12 +86,20 @@ func follow[T sdk.Object](c *Client, v *view) runner {
 var (
 	// runningKinds are enough for the commands that neither create nor delete objects. The role view may read them.
 	runningKinds = []source{
-		follow[*appsv1.Deployment], follow[*appsv1.DaemonSet], follow[*batchv1.Job],
-		follow[*appsv1.ReplicaSet], follow[*appsv1.ControllerRevision], follow[*corev1.Pod], follow[*corev1.Service],
+		follow[*appsv1.Deployment],
+		follow[*appsv1.DaemonSet],
+		follow[*batchv1.Job],
+		follow[*appsv1.ReplicaSet],
+		follow[*appsv1.ControllerRevision],
+		follow[*corev1.Pod],
+		follow[*corev1.Service],
 	}
 	allKinds = slices.Concat(runningKinds, []source{
-		follow[*corev1.Secret], follow[*corev1.ConfigMap], follow[*corev1.PersistentVolumeClaim],
-		follow[*networkingv1.Ingress], follow[*networkingv1.NetworkPolicy],
+		follow[*corev1.Secret],
+		follow[*corev1.ConfigMap],
+		follow[*corev1.PersistentVolumeClaim],
+		follow[*networkingv1.Ingress],
+		follow[*networkingv1.NetworkPolicy],
 	})
 )
 
@@ -108,7 +118,7 @@ func (c *Client) watch(parent context.Context, kinds []source, do func(context.C
 	}
 	running.Go(func() { cancel(c.probe(ctx)) })
 	for _, i := range informers {
-		if i.WaitSynced(ctx) != nil {
+		if err := i.WaitSynced(ctx); err != nil {
 			return context.Cause(ctx)
 		}
 	}
@@ -152,7 +162,8 @@ func (v *view) until(ctx context.Context, check func(snapshot) (bool, error)) er
 		if done, err := check(s); done || err != nil {
 			return err
 		}
-		if wait.For(ctx, changed, tick); ctx.Err() != nil {
+		wait.For(ctx, changed, tick)
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 	}

@@ -49,17 +49,19 @@ func claimIn(s snapshot, name string) *corev1.PersistentVolumeClaim {
 
 // blank reports whether a PVC is missing, or neither has data nor waits for a restore.
 func blank(claim *corev1.PersistentVolumeClaim) bool {
-	return claim == nil || claim.Annotations[unfilledAnnotation] != "" ||
-		claim.Spec.VolumeName == "" && claim.Spec.DataSourceRef == nil && !volumebinding.Restores(claim)
+	if claim == nil || claim.Annotations[unfilledAnnotation] != "" {
+		return true
+	}
+	return claim.Spec.VolumeName == "" && claim.Spec.DataSourceRef == nil && !volumebinding.Restores(claim)
 }
 
 // wasImported reports whether `muster volume import` has created an unlabelled PVC, which the project then adopts.
 func wasImported(claim sdk.Object) bool {
-	return claim.GetLabels()[translate.LabelManagedBy] == "" &&
-		slices.ContainsFunc(claim.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == "muster-volume-import" })
+	byImport := func(e metav1.ManagedFieldsEntry) bool { return e.Manager == "muster-volume-import" }
+	return claim.GetLabels()[translate.LabelManagedBy] == "" && slices.ContainsFunc(claim.GetManagedFields(), byImport)
 }
 
-// planVolumes finds the data for blank volumes. It fails if a service would start without data that the user has.
+// planVolumes finds the data for the PVCs that have none. It fails if a service would start without data that the user has.
 func (d *deployment) planVolumes(ctx context.Context) error {
 	d.fills = map[string]*fill{}
 	var local map[string]builder.Tool
@@ -72,13 +74,16 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 		}
 		if local == nil && v.DockerName != "" && d.DockerVolumes != IgnoreVolumes {
 			var err error
-			if local, err = builder.Volumes(ctx); err != nil && d.DockerVolumes == ImportVolumes {
+			local, err = builder.Volumes(ctx)
+			if err != nil && d.DockerVolumes == ImportVolumes {
 				return err
-			} else if err != nil {
+			}
+			if err != nil {
 				d.warn("new volumes start empty, and it is unknown whether Docker has their data: %v", err)
 			}
 		}
 		f := &fill{tool: local[v.DockerName], volume: v.DockerName}
+		isMissingExternal := v.External && claim == nil
 		switch {
 		case f.tool != "" && d.DockerVolumes == "":
 			undecided = append(undecided, fmt.Errorf("volume %s would start empty, but %s exists", v.Claim, f))
@@ -87,20 +92,21 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 		case f.tool != "":
 			if err := f.measure(ctx); err != nil {
 				errs = append(errs, fmt.Errorf("read %s: %w", f, err))
-			} else if f.files > 0 || v.External && claim == nil {
+			} else if f.files > 0 || isMissingExternal {
 				d.fills[v.Claim] = f
 			}
 		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.DockerVolumes != IgnoreVolumes:
 			undecided = append(undecided,
 				fmt.Errorf("the first copy into volume %s was interrupted, and its source is not on this machine", v.Claim))
-		case v.External && claim == nil:
+		case isMissingExternal:
 			errs = append(errs, fmt.Errorf("external volume %s does not exist in namespace %s: create the PVC, for example with "+
 				"`muster volume import %[1]s DIRECTORY -n %[2]s --size 10Gi`, or remove external: true", v.Claim, d.Namespace))
 		}
 	}
 	d.warnOfAnonymous(ctx)
 	if len(undecided) > 0 {
-		errs = append(append(errs, undecided...), fmt.Errorf("to copy the data, stop the containers that use it, and run:\n"+
+		errs = append(errs, undecided...)
+		errs = append(errs, fmt.Errorf("to copy the data, stop the containers that use it, and run:\n"+
 			"  %s --docker-volumes %s\n"+
 			"to start empty on purpose, run:\n  %[1]s --docker-volumes %[3]s", d.Command, ImportVolumes, IgnoreVolumes))
 	} else if d.DockerVolumes == ImportVolumes {
@@ -145,7 +151,8 @@ func (d *deployment) completeClaim(m manifest) {
 	m.annotate(digestAnnotation, digest)
 	m.annotate(unfilledAnnotation, "")
 	if f := d.fills[name]; f != nil {
-		if size = f.claimSize(size); !f.copied {
+		size = f.claimSize(size)
+		if !f.copied {
 			m.annotate(unfilledAnnotation, "true")
 			m.annotate(digestAnnotation, "")
 		}
@@ -157,18 +164,28 @@ func (d *deployment) completeClaim(m manifest) {
 // releaseExternal removes the project's labels from the PVCs that have become external, so that `down` keeps them.
 func (d *deployment) releaseExternal() (steps []step) {
 	for _, v := range d.plan.Volumes {
-		if claim := claimIn(d.before, v.Claim); v.External && claim != nil && d.owns(claim) {
-			steps = append(steps,
-				d.patchClaim(v.Claim, "labels", map[string]any{translate.LabelManagedBy: nil, translate.LabelProject: nil}))
+		claim := claimIn(d.before, v.Claim)
+		if v.External && claim != nil && d.owns(claim) {
+			removed := map[string]any{translate.LabelManagedBy: nil, translate.LabelProject: nil}
+			steps = append(steps, d.patchClaim(v.Claim, "labels", removed))
 		}
 	}
 	return steps
 }
 
 func (d *deployment) patchClaim(name, field string, values map[string]any) step {
-	patch := toJSON(map[string]any{"metadata": map[string]any{field: values}})
-	op := sdk.PatchOp[*corev1.PersistentVolumeClaim](d.Namespace, name, "", types.MergePatchType, []byte(patch))
+	op := sdk.PatchOp[*corev1.PersistentVolumeClaim](d.Namespace, name, "", types.MergePatchType, metadataPatch(field, values))
 	return step{subject: key{claimKind, name}.String(), ops: []sdk.Operation{op}}
+}
+
+// requestVolume asks for an unbound PVC's local volume on the node with a hostname label.
+func (d *deployment) requestVolume(claim, host string) step {
+	return d.patchClaim(claim, "annotations", map[string]any{localvolume.AnnotationProvisionOn: host})
+}
+
+// metadataPatch returns a merge patch for an object's labels or annotations. A nil value removes its key.
+func metadataPatch(field string, values map[string]any) []byte {
+	return []byte(toJSON(map[string]any{"metadata": map[string]any{field: values}}))
 }
 
 // fillVolumes copies the data, one group of volumes that must share a node at a time.
@@ -185,7 +202,7 @@ func (d *deployment) fillVolumes(ctx context.Context) error {
 	return nil
 }
 
-func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) (err error) {
+func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) error {
 	unbound := func(s snapshot, v translate.Volume) bool {
 		claim := claimIn(s, v.Claim)
 		return claim == nil || claim.Spec.VolumeName == ""
@@ -197,7 +214,7 @@ func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) (e
 	if err != nil {
 		return err
 	}
-	var pins, marks []step
+	var requests, updates []step
 	for _, v := range group {
 		if f := d.fills[v.Claim]; f != nil {
 			target := v.Claim
@@ -210,18 +227,20 @@ func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) (e
 			}
 			if m, planned := d.manifests[key{claimKind, v.Claim}]; planned {
 				d.completeClaim(m)
-				marks = append(marks, m.step())
+				updates = append(updates, m.step())
 			}
 		}
 	}
 	// The first pod could take an empty volume to another node than the data.
-	empty := slices.DeleteFunc(slices.Clone(group), func(v translate.Volume) bool {
-		return node == "" || d.fills[v.Claim] != nil || !unbound(d.before, v) || !blank(claimIn(d.before, v.Claim)) || !d.isLocal(v.Claim)
-	})
-	for _, v := range empty {
-		pins = append(pins, d.patchClaim(v.Claim, "annotations", map[string]any{localvolume.AnnotationProvisionOn: access.HostLabel(node)}))
+	var empty []translate.Volume
+	for _, v := range group {
+		staysEmpty := d.fills[v.Claim] == nil && unbound(d.before, v) && blank(claimIn(d.before, v.Claim))
+		if node != "" && staysEmpty && d.isLocal(v.Claim) {
+			empty = append(empty, v)
+			requests = append(requests, d.requestVolume(v.Claim, access.HostLabel(node)))
+		}
 	}
-	if err := d.commit(ctx, append(pins, marks...)); err != nil {
+	if err := d.commit(ctx, append(requests, updates...)); err != nil {
 		return err
 	}
 	// If a PVC stays unbound, its pod reports why.
