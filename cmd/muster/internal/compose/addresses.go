@@ -34,9 +34,9 @@ const (
 	// retryInterval is the delay between two checks of an address.
 	retryInterval = 50 * time.Millisecond
 	// conflictTimeout lets a pruned Service release its port.
-	conflictPatience = 2 * time.Second
+	conflictTimeout = 2 * time.Second
 	// ingressTimeout lets a cluster's first Ingress start the proxies.
-	ingressPatience = 5 * time.Minute
+	ingressTimeout = 5 * time.Minute
 )
 
 // Publisher is a published port. Its fields are those of Docker Compose: URL is only an address.
@@ -148,7 +148,7 @@ func (d *deployment) printAddresses(ctx context.Context) error {
 }
 
 func (d *deployment) awaitAddresses(ctx context.Context) error {
-	var clock faultClock
+	var timer faultTimer
 	return d.view.until(ctx, func(s snapshot) (bool, error) {
 		for _, m := range d.objects {
 			var v verdict
@@ -157,20 +157,20 @@ func (d *deployment) awaitAddresses(ctx context.Context) error {
 			switch o := s[m.key()].(type) {
 			case *corev1.Service:
 				if problem := apimeta.FindStatusCondition(o.Status.Conditions, lbpool.Served); problem != nil {
-					v = stalled("", conflictPatience, "is not served: "+problem.Message)
+					v = stalled("", conflictTimeout, "is not served: "+problem.Message)
 				} else if o.Spec.Type == corev1.ServiceTypeLoadBalancer && len(o.Status.LoadBalancer.Ingress) == 0 {
 					v = stalled("", atLength, explain)
 				}
 			case *networkingv1.Ingress:
 				if len(o.Status.LoadBalancer.Ingress) == 0 {
-					v = stalled("waiting for the ingress", ingressPatience, explain)
+					v = stalled("waiting for the ingress", ingressTimeout, explain)
 				}
 			}
 			if v.fault == nil {
 				continue
 			}
 			d.report(serviceLabel(m.typed), v.text)
-			if clock.expired(v.fault, time.Now()) {
+			if timer.expired(v.fault, time.Now()) {
 				return false, fmt.Errorf("the services have started, but %s %s", m.key(), v.fault.text)
 			}
 			return false, nil

@@ -26,7 +26,7 @@ const (
 	// maxSamplePods limits the replicas of one service that a dry run charges to the quotas.
 	maxSamplePods = 50
 	// placeholderSuffix ends the name under which a dry run creates the replacement of an object.
-	standInSuffix = "-dry-run"
+	placeholderSuffix = "-dry-run"
 )
 
 // checkOwners reports the objects that have the name of a planned object, but belong to something else.
@@ -142,41 +142,41 @@ func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 	if err != nil {
 		return nil, err
 	}
-	var pods, spare []step
+	var pods, exempt []step
 	for _, u := range d.units {
 		steps = append(steps, d.manifests[keyOf(u.workload)].step())
 		s := d.samplePods(u)
-		if s.spare {
-			spare = append(spare, s)
+		if s.mayExceedQuota {
+			exempt = append(exempt, s)
 		} else {
 			pods = append(pods, s)
 		}
 	}
 	for i, s := range steps {
-		if s.applied.typed != nil && d.obstacle(s.applied) != nil { // A transaction cannot delete and create one object.
-			standIn := manifest{s.applied.fields.DeepCopy(), s.applied.typed}
-			standIn.fields.SetName(s.applied.key().name + standInSuffix)
-			steps[i].ops = []sdk.Operation{standIn.apply()}
-			steps[i].spare = true
+		if s.applied.typed != nil && d.objectToReplace(s.applied) != nil { // A transaction cannot delete and create one object.
+			placeholder := manifest{s.applied.fields.DeepCopy(), s.applied.typed}
+			placeholder.fields.SetName(s.applied.key().name + placeholderSuffix)
+			steps[i].ops = []sdk.Operation{placeholder.apply()}
+			steps[i].mayExceedQuota = true
 		}
 	}
-	var foundation []step
+	var prerequisites []step
 	if d.newNamespace {
 		account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: "default"}}
-		foundation = []step{{
+		prerequisites = []step{{
 			subject: "namespace " + d.Namespace,
 			ops:     []sdk.Operation{sdk.CreateOp(d.namespace()), sdk.CreateOp(account)},
 		}}
 	}
-	return d.rehearse(ctx, foundation, slices.Concat(steps, pods, spare))
+	return d.dryRunSteps(ctx, prerequisites, slices.Concat(steps, pods, exempt))
 }
 
 // dryRunSteps returns the rejections of all steps. Each transaction begins with the prerequisites.
-func (d *deployment) rehearse(ctx context.Context, foundation, steps []step) (results []result, _ error) {
+func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []step) (results []result, _ error) {
 	var errs []error
 	for len(steps) > 0 {
-		remaining := slices.Concat(foundation, steps)
-		tx, stepOf := batch(remaining, len(foundation)+1)
+		remaining := slices.Concat(prerequisites, steps)
+		tx, stepOf := batch(remaining, len(prerequisites)+1)
 		done, err := tx.DryRun(ctx, d.API)
 		if err == nil {
 			for _, warning := range done.Warnings {
@@ -198,12 +198,12 @@ func (d *deployment) rehearse(ctx context.Context, foundation, steps []step) (re
 		switch {
 		case !named && tx.Len() > 1, ctx.Err() != nil:
 			return nil, err
-		case i < len(foundation):
+		case i < len(prerequisites):
 			return nil, fmt.Errorf("%s: %s: choose an existing namespace with --namespace", rejected.subject, reason)
-		case !rejected.spare || !strings.Contains(reason, "exceeded quota"): // Kubernetes has no typed cause for a quota.
+		case !rejected.mayExceedQuota || !strings.Contains(reason, "exceeded quota"): // Kubernetes has no typed cause for a quota.
 			errs = append(errs, fmt.Errorf("%s: %s", rejected.subject, reason))
 		}
-		steps = slices.Delete(remaining, i, i+1)[len(foundation):]
+		steps = slices.Delete(remaining, i, i+1)[len(prerequisites):]
 	}
 	return results, errors.Join(errs...)
 }
@@ -219,7 +219,7 @@ func (d *deployment) samplePods(u *unit) step {
 		count -= podstate.Count(podsOf(d.before, live), podstate.Active)
 	}
 	s := step{subject: "service " + u.name()}
-	s.spare = count <= 0 || keyOf(u.workload).kind == "Job" || len(d.orphans)+len(u.predecessors) > 0
+	s.mayExceedQuota = count <= 0 || keyOf(u.workload).kind == "Job" || len(d.orphans)+len(u.predecessors) > 0
 	for range min(max(count, 1), maxSamplePods) {
 		pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: template.Spec}
 		pod.Namespace = d.Namespace

@@ -64,10 +64,10 @@ func (c *Client) containers(s snapshot, names []string) []Container {
 		pods := podsOf(s, u.workload)
 		leaving := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !terminating(pod) })
 		pods = append(slices.DeleteFunc(pods, terminating), leaving...)
-		for _, of := range u.services {
+		for _, svc := range u.services {
 			for i, pod := range pods {
-				if len(names) == 0 || slices.Contains(names, of.Name) {
-					containers = append(containers, c.describe(s, pod, of, i+1))
+				if len(names) == 0 || slices.Contains(names, svc.Name) {
+					containers = append(containers, c.describe(s, pod, svc, i+1))
 				}
 			}
 		}
@@ -75,20 +75,20 @@ func (c *Client) containers(s snapshot, names []string) []Container {
 	return containers
 }
 
-func (c *Client) describe(s snapshot, pod *corev1.Pod, of service, index int) Container {
+func (c *Client) describe(s snapshot, pod *corev1.Pod, svc service, index int) Container {
 	out := Container{
 		ID:         string(pod.UID),
 		Name:       pod.Name,
 		Project:    c.Project,
-		Service:    of.Name,
+		Service:    svc.Name,
 		Node:       pod.Spec.NodeName,
 		Publishers: append([]Publisher{}, publishers(s, pod)...),
-		container:  of.Container,
+		container:  svc.Container,
 		index:      index,
 		created:    pod.CreationTimestamp.Time,
 	}
 	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-		if container.Name == of.Container {
+		if container.Name == svc.Container {
 			out.Image = container.Image
 		}
 	}

@@ -49,7 +49,7 @@ func (d *deployment) printDiff(results []result) error {
 			}
 			verb = "update"
 			after = stored.Object
-			if d.obstacle(r.manifest) != nil {
+			if d.objectToReplace(r.manifest) != nil {
 				asLive := strings.NewReplacer(stored.GetName(), live.GetName(), string(stored.GetUID()), string(live.GetUID()))
 				verb = "replace"
 				after = masked(after, asLive.Replace).(objectdiff.Object)
@@ -57,7 +57,7 @@ func (d *deployment) printDiff(results []result) error {
 		}
 		diff := objectdiff.Unified(visible(before, r.key(), mask), visible(after, r.key(), mask))
 		switch {
-		case r.key().kind == "Job" && d.obstacle(r.manifest) != nil && !jobChanged(d.before[r.key()], r.typed):
+		case r.key().kind == "Job" && d.objectToReplace(r.manifest) != nil && !jobChanged(d.before[r.key()], r.typed):
 			fmt.Fprintf(&out, "Would run %s again\n", r.key())
 		case diff != "":
 			fmt.Fprintf(&out, "Would %s %s\n%s", verb, r.key(), diff)

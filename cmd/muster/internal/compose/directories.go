@@ -32,7 +32,7 @@ func (d *deployment) planDirectories(ctx context.Context) error {
 	for _, v := range d.volumes() {
 		claim := claimIn(d.before, v.Claim)
 		if v.Upload == "" {
-			if blank(claim) && d.isBind(v.Claim) {
+			if hasNoData(claim) && d.isBind(v.Claim) {
 				d.digests[v.Claim] = noFiles
 			} else if d.isBind(v.Claim) {
 				d.warnOfRemovedFiles(claim)
@@ -44,7 +44,7 @@ func (d *deployment) planDirectories(ctx context.Context) error {
 		switch {
 		case err != nil:
 			errs = append(errs, d.unreadable(f, claim, err))
-		case !blank(claim):
+		case !hasNoData(claim):
 			errs = append(errs, d.compareCopy(f, claim))
 			if !d.IgnoreLocalChanges && (d.startsOn(claim) || f.differsFrom(claim)) {
 				copiedEarlier = append(copiedEarlier, f)
@@ -77,7 +77,7 @@ func (d *deployment) shortPath(path string) string {
 
 // unreadable only warns if the PVC has data, because root may have copied the files that its user cannot read.
 func (d *deployment) unreadable(f *fill, claim *corev1.PersistentVolumeClaim, err error) error {
-	if !blank(claim) && (d.DockerVolumes != ImportVolumes || d.IgnoreLocalChanges) {
+	if !hasNoData(claim) && (d.DockerVolumes != ImportVolumes || d.IgnoreLocalChanges) {
 		d.warn("%s is not copied, and volume %s keeps its data, which may differ: %v", f, claim.Name, err)
 		return nil
 	}
@@ -164,7 +164,7 @@ func NoteImport(ctx context.Context, api *sdk.Client, namespace, name, path stri
 	if err != nil || claim.Annotations[translate.AnnotationMount] != translate.MountBind {
 		return
 	}
-	summary, err := surveyPath(ctx, path)
+	summary, err := summarizePath(ctx, path)
 	if err != nil || !summary.isDirectory {
 		return
 	}

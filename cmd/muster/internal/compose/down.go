@@ -134,16 +134,16 @@ func (c *Client) claimsToDelete(s snapshot, file *File, removed []*unit, o DownO
 		}
 	}
 	for _, claim := range c.claims(s) {
-		goes, stays := usersOf(s, claim.Name, removed)
+		usedByRemoved, otherUser := usersOf(s, claim.Name, removed)
 		volume, isDeclared := declared[claim.Name]
 		mount := claim.Annotations[translate.AnnotationMount]
 		switch {
-		case bool(volume.External), len(o.Services) > 0 && !goes:
-		case stays != "":
-			c.warn("volume %s is kept, because %s uses it", claim.Name, stays)
+		case bool(volume.External), len(o.Services) > 0 && !usedByRemoved:
+		case otherUser != "":
+			c.warn("volume %s is kept, because %s uses it", claim.Name, otherUser)
 		case mount == translate.MountBind:
 			c.warn("volume %s is kept, because it has the files of a bind mount, which Docker also keeps", claim.Name)
-		case file == nil, mount == translate.MountAnonymous, enabled[claim.Name], isDeclared && goes:
+		case file == nil, mount == translate.MountAnonymous, enabled[claim.Name], isDeclared && usedByRemoved:
 			claims = append(claims, claim)
 		default:
 			c.warn("volume %s is kept, because no enabled service of the Compose file mounts it", claim.Name)
@@ -153,7 +153,7 @@ func (c *Client) claimsToDelete(s snapshot, file *File, removed []*unit, o DownO
 }
 
 // usersOf reports whether one of the removed units uses a PVC, and names another workload or pod that does.
-func usersOf(s snapshot, claim string, removed []*unit) (goes bool, stays string) {
+func usersOf(s snapshot, claim string, removed []*unit) (usedByRemoved bool, otherUser string) {
 	leaving := map[key]bool{}
 	for _, u := range removed {
 		leaving[keyOf(u.workload)] = true
@@ -170,12 +170,12 @@ func usersOf(s snapshot, claim string, removed []*unit) (goes bool, stays string
 			continue
 		}
 		if leaving[keyOf(o)] {
-			goes = true
+			usedByRemoved = true
 		} else {
-			stays = keyOf(o).String()
+			otherUser = keyOf(o).String()
 		}
 	}
-	return goes, stays
+	return usedByRemoved, otherUser
 }
 
 func (c *Client) describeDown(units []*unit, claims []sdk.Object) string {
@@ -240,15 +240,15 @@ func (c *Client) remove(ctx context.Context, v *view, u *unit, grace *int64, dis
 	if ignore(err, apierrors.IsNotFound) != nil {
 		return errors.New(sdk.Reason(err))
 	}
-	hurried := map[string]bool{}
+	shortened := map[string]bool{}
 	return v.until(ctx, func(s snapshot) (bool, error) {
 		pods := podsOf(s, w)
 		for _, pod := range pods {
 			if time.Since(start) > stopLimit(pod) {
 				return false, errors.New(stuck(pod))
 			}
-			if grace != nil && terminating(pod) && !hurried[pod.Name] {
-				hurried[pod.Name] = true
+			if grace != nil && terminating(pod) && !shortened[pod.Name] {
+				shortened[pod.Name] = true
 				how := sdk.DeleteOptions{GracePeriodSeconds: new(max(*grace, 1))} // 0 would not wait for the containers.
 				err := sdk.Delete[*corev1.Pod](ctx, c.API, c.Namespace, pod.Name, how)
 				if ignore(err, apierrors.IsNotFound) != nil {

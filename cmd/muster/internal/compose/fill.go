@@ -30,7 +30,7 @@ type fill struct {
 	volume     string
 	copied     bool
 	// measure sets the summary.
-	survey
+	sourceSummary
 }
 
 func (f *fill) String() string {
@@ -43,7 +43,7 @@ func (f *fill) String() string {
 // measure reads the sizes, because an import must fit into its PVC.
 func (f *fill) measure(ctx context.Context) (err error) {
 	if f.tool == "" {
-		f.survey, err = surveyPath(ctx, f.path)
+		f.sourceSummary, err = summarizePath(ctx, f.path)
 		return err
 	}
 	return f.pipe(ctx, func(archive io.Reader) error {

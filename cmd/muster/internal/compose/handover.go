@@ -38,9 +38,9 @@ func (d *deployment) planHandovers() (handovers []handover) {
 		}
 		h := handover{unit: u, pod: pods[0]}
 		replaces := false
-		for _, of := range u.services {
-			for _, target := range imagevolume.Temporary(statusOf(h.pod, of.Container)) {
-				persisted := d.planMove(&h, of, target)
+		for _, svc := range u.services {
+			for _, target := range imagevolume.Temporary(statusOf(h.pod, svc.Container)) {
+				persisted := d.planMove(&h, svc, target)
 				replaces = replaces || persisted
 			}
 		}
@@ -63,13 +63,13 @@ func (d *deployment) stopBeforeScaling(u *unit) {
 	if live == nil || config.GetScale() <= 1 {
 		return
 	}
-	lasts := func(spec *corev1.PodSpec, of service, target string) bool {
-		_, ok := imagevolume.Locate(spec, containerIn(spec, of.Container), target)
+	persists := func(spec *corev1.PodSpec, svc service, target string) bool {
+		_, ok := imagevolume.Locate(spec, containerIn(spec, svc.Container), target)
 		return ok
 	}
-	for _, of := range u.services {
-		for _, target := range d.knownVolumes(of.Name) {
-			if lasts(&live.Spec.Template.Spec, of, target) && !lasts(&templateOf(u.workload).Spec, of, target) {
+	for _, svc := range u.services {
+		for _, target := range d.knownVolumes(svc.Name) {
+			if persists(&live.Spec.Template.Spec, svc, target) && !persists(&templateOf(u.workload).Spec, svc, target) {
 				u.predecessors = append(u.predecessors, &unit{workload: live, services: u.services})
 				return
 			}
@@ -78,54 +78,54 @@ func (d *deployment) stopBeforeScaling(u *unit) {
 }
 
 // planMove reports whether the files of a VOLUME move to a persistent mount when the pod stops.
-func (d *deployment) planMove(h *handover, of service, target string) bool {
+func (d *deployment) planMove(h *handover, svc service, target string) bool {
 	planned := &templateOf(h.unit.workload).Spec
-	to, lasts := imagevolume.Locate(planned, containerIn(planned, of.Container), target)
-	if !lasts {
+	to, persists := imagevolume.Locate(planned, containerIn(planned, svc.Container), target)
+	if !persists {
 		return false
 	}
 	move := imagevolume.Handover{
-		Container: of.Container,
+		Container: svc.Container,
 		Path:      target,
 		Claim:     to.Name,
 		SubPath:   path.Join(to.Mount.SubPath, to.Below),
 	}
-	from, hides := imagevolume.Locate(&h.pod.Spec, containerIn(&h.pod.Spec, of.Container), target)
+	from, hides := imagevolume.Locate(&h.pod.Spec, containerIn(&h.pod.Spec, svc.Container), target)
 	requested, _ := imagevolume.Handovers(h.pod) // An interrupted `up` may have provisioned the PVC.
-	staysEmpty := blank(claimIn(d.before, to.Name)) && d.fills[to.Name] == nil
+	staysEmpty := hasNoData(claimIn(d.before, to.Name)) && d.fills[to.Name] == nil
 	isNew := staysEmpty || slices.Contains(requested, move)
 	switch {
 	case hides && sameDirectory(from, to): // The agent needs no request.
 	case to.Kind == poddata.Claim && isNew:
 		h.moves = append(h.moves, move)
 	case hides:
-		d.warnOfFormerMount(of, target, from)
+		d.warnOfFormerMount(svc, target, from)
 		return true
 	default:
-		d.warn("service %s: the files at %s in pod %s are not copied, because the new mount has other data", of.Name, target, h.pod.Name)
+		d.warn("service %s: the files at %s in pod %s are not copied, because the new mount has other data", svc.Name, target, h.pod.Name)
 		return false
 	}
-	d.report(of.Name, "keeping the files of the image's VOLUME "+target)
+	d.report(svc.Name, "keeping the files of the image's VOLUME "+target)
 	return true
 }
 
 // warnOfMovedMounts reports the VOLUMEs that get another directory, because a mount above them has changed.
 func (d *deployment) warnOfMovedMounts(u *unit) {
 	planned := &templateOf(u.workload).Spec
-	for _, of := range u.services {
-		for _, target := range d.knownVolumes(of.Name) {
-			from, lasted := d.livePlace(u, of, target)
-			to, lasts := imagevolume.Locate(planned, containerIn(planned, of.Container), target)
-			if lasted && lasts && from.Below != to.Below && !sameDirectory(from, to) {
-				d.warnOfFormerMount(of, target, from)
+	for _, svc := range u.services {
+		for _, target := range d.knownVolumes(svc.Name) {
+			from, persisted := d.livePlace(u, svc, target)
+			to, persists := imagevolume.Locate(planned, containerIn(planned, svc.Container), target)
+			if persisted && persists && from.Below != to.Below && !sameDirectory(from, to) {
+				d.warnOfFormerMount(svc, target, from)
 			}
 		}
 	}
 }
 
-func (d *deployment) warnOfFormerMount(of service, target string, from imagevolume.Place) {
+func (d *deployment) warnOfFormerMount(svc service, target string, from imagevolume.Place) {
 	d.warn("service %s: the files at %s stay in directory %q of the former mount, and the new mount does not have them at that path: "+
-		"restore the former mount, or move the files", of.Name, target, path.Clean(from.Below))
+		"restore the former mount, or move the files", svc.Name, target, path.Clean(from.Below))
 }
 
 func sameDirectory(a, b imagevolume.Place) bool {
@@ -211,11 +211,11 @@ func checkTemporaryVolumes(s snapshot, units []*unit) error {
 			continue
 		}
 		spec := &pods[0].Spec
-		for _, of := range u.services {
-			for _, target := range imagevolume.Temporary(statusOf(pods[0], of.Container)) {
-				if _, lasts := imagevolume.Locate(spec, containerIn(spec, of.Container), target); !lasts {
+		for _, svc := range u.services {
+			for _, target := range imagevolume.Temporary(statusOf(pods[0], svc.Container)) {
+				if _, persists := imagevolume.Locate(spec, containerIn(spec, svc.Container), target); !persists {
 					return fmt.Errorf("service %s has the files at %s only in its pod: run `muster compose up`, which moves them into a volume",
-						of.Name, target)
+						svc.Name, target)
 				}
 			}
 		}

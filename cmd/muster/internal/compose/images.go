@@ -27,7 +27,7 @@ import (
 const buildRegistry = "muster.internal"
 
 // imageProvider provides the images of one run.
-type supplier struct {
+type imageProvider struct {
 	*deployment
 	targets []image.Target
 	// local has the images that are known to be in the builder, by name.
@@ -36,10 +36,10 @@ type supplier struct {
 
 // provideImages builds or resolves the images of the selected services, and remembers their digests.
 func (d *deployment) provideImages(ctx context.Context) error {
-	s := &supplier{deployment: d, local: map[string]*builder.Image{}}
+	s := &imageProvider{deployment: d, local: map[string]*builder.Image{}}
 	for _, u := range d.units {
-		for _, of := range u.services {
-			if err := s.supply(ctx, u, of); err != nil {
+		for _, svc := range u.services {
+			if err := s.provide(ctx, u, svc); err != nil {
 				return unchanged(err)
 			}
 		}
@@ -47,8 +47,8 @@ func (d *deployment) provideImages(ctx context.Context) error {
 	return nil
 }
 
-func (s *supplier) supply(ctx context.Context, u *unit, of service) (err error) {
-	config := s.file.Services[of.Name]
+func (s *imageProvider) provide(ctx context.Context, u *unit, svc service) (err error) {
+	config := s.file.Services[svc.Name]
 	isBuilt := slices.ContainsFunc(s.file.ServicesWithBuild(), func(name string) bool {
 		return builder.ImageName(s.file.Project, s.file.Services[name]) == builder.ImageName(s.file.Project, config)
 	})
@@ -65,31 +65,31 @@ func (s *supplier) supply(ctx context.Context, u *unit, of service) (err error) 
 		}
 	}
 	if pulls {
-		err := s.pull(ctx, u, of)
+		err := s.pull(ctx, u, svc)
 		switch {
 		case err == nil:
 			return nil
 		case s.Pull && errors.Is(err, image.ErrDenied):
 			return fmt.Errorf("service %s: %w: change the image's tag instead of using --pull, or have an administrator "+
-				"bind you to a ClusterRole with nonResourceURLs [/v2/*] and verbs [get]", of.Name, err)
+				"bind you to a ClusterRole with nonResourceURLs [/v2/*] and verbs [get]", svc.Name, err)
 		case s.Pull && !isBuilt:
-			return fmt.Errorf("service %s: %w: log in with `docker login`, or change the image's tag instead of using --pull", of.Name, err)
+			return fmt.Errorf("service %s: %w: log in with `docker login`, or change the image's tag instead of using --pull", svc.Name, err)
 		case !isBuilt:
-			s.warn("service %s: %v", of.Name, err)
+			s.warn("service %s: %v", svc.Name, err)
 		}
 	}
 	if config.Build == nil {
 		return nil
 	}
 	if err := s.provideLocal(ctx, config); err != nil {
-		return fmt.Errorf("service %s has a build section, but %w", of.Name, err)
+		return fmt.Errorf("service %s has a build section, but %w", svc.Name, err)
 	}
 	return nil
 }
 
 // pull pins the digest that a service's tag has now, so that only a new image restarts the service.
-func (s *supplier) pull(ctx context.Context, u *unit, of service) error {
-	tag := s.file.Services[of.Name].Image
+func (s *imageProvider) pull(ctx context.Context, u *unit, svc service) error {
+	tag := s.file.Services[svc.Name].Image
 	if strings.Contains(tag, "@") {
 		return nil
 	}
@@ -102,18 +102,18 @@ func (s *supplier) pull(ctx context.Context, u *unit, of service) error {
 		pods = podsOf(s.before, live)
 	}
 	current := podstate.Count(pods, func(pod *corev1.Pod) bool {
-		return strings.HasSuffix(statusOf(pod, of.Container).ImageID, digest)
+		return strings.HasSuffix(statusOf(pod, svc.Container).ImageID, digest)
 	})
 	_, wasPinned := s.remembered.Images[tag]
 	if wasPinned || len(pods) == 0 || current < len(pods) {
-		s.remembered.Images[tag] = pinned{Reference: tag + "@" + digest}
+		s.remembered.Images[tag] = pinnedImage{Reference: tag + "@" + digest}
 	}
 	return nil
 }
 
 // resolve looks a tag up as a node does: in the built-in registry, and then in the image's own. Only the built-in
 // registry can say that it lacks the tag, because anyone may own the same name in a public registry.
-func (s *supplier) resolve(ctx context.Context, tag string) (string, error) {
+func (s *imageProvider) resolve(ctx context.Context, tag string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
 	if digest, err := image.Digest(ctx, s.targets, tag); digest != "" || err != nil {
@@ -130,12 +130,12 @@ func (s *supplier) resolve(ctx context.Context, tag string) (string, error) {
 	return found.Digest.String(), nil
 }
 
-func (s *supplier) rebuilds(config types.ServiceConfig) bool {
+func (s *imageProvider) rebuilds(config types.ServiceConfig) bool {
 	return !s.NoBuild && (s.Build || config.PullPolicy == types.PullPolicyBuild)
 }
 
 // provideLocal uploads a service's local image, and builds it first if Docker Compose would.
-func (s *supplier) provideLocal(ctx context.Context, config types.ServiceConfig) error {
+func (s *imageProvider) provideLocal(ctx context.Context, config types.ServiceConfig) error {
 	tag := builder.ImageName(s.file.Project, config)
 	if s.local[tag] != nil && s.remembered.Images[tag].Created.Equal(s.local[tag].Created) {
 		return nil // Another service has the same image.
@@ -160,14 +160,14 @@ func (s *supplier) provideLocal(ctx context.Context, config types.ServiceConfig)
 		return nil
 	}
 	reference, err := s.upload(ctx, tool, config, local)
-	s.remembered.Images[tag] = pinned{Reference: reference, Created: local.Created}
+	s.remembered.Images[tag] = pinnedImage{Reference: reference, Created: local.Created}
 	return err
 }
 
 type buildError struct{ error }
 
 // build returns a service's local image, or nil if it is missing and may not be built.
-func (s *supplier) build(ctx context.Context, tool builder.Tool, config types.ServiceConfig) (*builder.Image, error) {
+func (s *imageProvider) build(ctx context.Context, tool builder.Tool, config types.ServiceConfig) (*builder.Image, error) {
 	tag := builder.ImageName(s.file.Project, config)
 	if s.local[tag] != nil {
 		return s.local[tag], nil
@@ -208,7 +208,7 @@ func (s *supplier) build(ctx context.Context, tool builder.Tool, config types.Se
 }
 
 // upload returns the image's name with its digest. The tag is the local ID, so a known image is not even saved.
-func (s *supplier) upload(ctx context.Context, tool builder.Tool, config types.ServiceConfig, local *builder.Image) (string, error) {
+func (s *imageProvider) upload(ctx context.Context, tool builder.Tool, config types.ServiceConfig, local *builder.Image) (string, error) {
 	repository := buildRegistry + "/" + s.Namespace + "/" + translate.Name(config.Name)
 	tag := repository + ":" + local.ID
 	digest, err := image.Digest(ctx, s.targets, tag)

@@ -17,7 +17,7 @@ func TestDeniedTagIsNotResolvedInAnotherRegistry(t *testing.T) {
 		t.Errorf("the image's registry got a request for %s", r.URL)
 	}))
 	defer public.Close()
-	s := &supplier{targets: []image.Target{{URL: builtIn.URL, Client: builtIn.Client()}}}
+	s := &imageProvider{targets: []image.Target{{URL: builtIn.URL, Client: builtIn.Client()}}}
 	if digest, err := s.resolve(t.Context(), strings.TrimPrefix(public.URL, "http://")+"/shop/web:1"); !errors.Is(err, image.ErrDenied) {
 		t.Errorf("got %q, %v", digest, err)
 	}

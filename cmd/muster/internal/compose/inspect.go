@@ -32,7 +32,7 @@ type inspection struct {
 	// volumes has the VOLUMEs by image, once all images have been read.
 	volumes map[string][]string
 	// readErr is why the images were not read, although they may be usable.
-	obstacle error
+	readErr error
 }
 
 var (
@@ -72,7 +72,7 @@ func isInspection(o sdk.Object) bool {
 func (d *deployment) inspect(ctx context.Context, i *inspection) error {
 	host := d.hostOf(ctx, i.unit)
 	err := d.inspectOn(ctx, i, host)
-	if err == nil && host != "" && errors.Is(i.obstacle, errUnschedulable) {
+	if err == nil && host != "" && errors.Is(i.readErr, errUnschedulable) {
 		err = d.inspectOn(ctx, i, "")
 	}
 	return err
@@ -107,13 +107,13 @@ func (d *deployment) inspectOn(ctx context.Context, i *inspection, host string) 
 		pod, err = sdk.Create(ctx, d.API, d.inspectionPod(i, host, own))
 	}
 	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
-		i.obstacle = fmt.Errorf("%w: %s", errRejected, sdk.Reason(err))
+		i.readErr = fmt.Errorf("%w: %s", errRejected, sdk.Reason(err))
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	defer d.discard(ctx, pod)
+	defer d.deleteInspectionPod(ctx, pod)
 	return d.awaitInspection(ctx, i, pod)
 }
 
@@ -160,8 +160,8 @@ func (d *deployment) inspectionPod(i *inspection, host string, resources corev1.
 	return pod
 }
 
-// discard deletes an inspection's pod, also after an interruption. If that fails, the next `up` or `down` prunes the pod.
-func (d *deployment) discard(ctx context.Context, pod *corev1.Pod) {
+// deleteInspectionPod deletes an inspection's pod, also after an interruption. If that fails, the next `up` or `down` prunes the pod.
+func (d *deployment) deleteInspectionPod(ctx context.Context, pod *corev1.Pod) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), briefly)
 	defer cancel()
 	_, _ = d.API.Transact(ctx, deletion(pod, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}))
@@ -174,7 +174,7 @@ func (d *deployment) awaitInspection(ctx context.Context, i *inspection, created
 	return d.view.until(ctx, func(s snapshot) (done bool, err error) {
 		pod, _ := s[keyOf(created)].(*corev1.Pod)
 		if pod == nil || !hasStatus(pod) {
-			i.obstacle = errors.New("no node has started the pod that reads the image")
+			i.readErr = errors.New("no node has started the pod that reads the image")
 			return time.Since(start) >= atLength, nil
 		}
 		if done, err := i.evaluate(pod); done {
@@ -183,11 +183,11 @@ func (d *deployment) awaitInspection(ctx context.Context, i *inspection, created
 		if time.Since(start) >= slowPull {
 			d.report(i.unit.name(), "pulling")
 		}
-		if time.Since(lastRead) < eventPatience {
+		if time.Since(lastRead) < eventTimeout {
 			return false, nil
 		}
 		event := d.warning(ctx, pod)
-		i.obstacle = errors.New(event)
+		i.readErr = errors.New(event)
 		lastRead = time.Now()
 		return event != "" && !isPulling(pod), nil
 	})
@@ -203,10 +203,10 @@ func isPulling(pod *corev1.Pod) bool { return pod.Status.PodIP != "" }
 
 // evaluate sets the result, and reports whether the pod has one.
 func (i *inspection) evaluate(pod *corev1.Pod) (done bool, err error) {
-	i.obstacle = nil
+	i.readErr = nil
 	i.node = pod.Spec.NodeName
 	if f := podstate.FailureOf(pod); f.Cause != "" && f.Container == nil {
-		i.obstacle = fmt.Errorf("%w: %s", errUnschedulable, cmp.Or(f.Message, f.Reason))
+		i.readErr = fmt.Errorf("%w: %s", errUnschedulable, cmp.Or(f.Message, f.Reason))
 		return true, nil
 	}
 	volumes := map[string][]string{}
@@ -220,20 +220,20 @@ func (i *inspection) evaluate(pod *corev1.Pod) (done bool, err error) {
 		case f.Reason == imagevolume.ReasonInspected:
 			volumes[c.Image] = imagevolume.Temporary(status)
 		case f.Cause != "" || status.State.Running != nil || status.State.Terminated != nil:
-			i.obstacle = fmt.Errorf("node %s has pulled the image, but cannot report its VOLUME paths: upgrade the node", pod.Spec.NodeName)
+			i.readErr = fmt.Errorf("node %s has pulled the image, but cannot report its VOLUME paths: upgrade the node", pod.Spec.NodeName)
 		default:
 			waiting = true
 		}
 	}
-	if !waiting && i.obstacle == nil {
+	if !waiting && i.readErr == nil {
 		i.volumes = volumes
 	}
 	return !waiting, nil
 }
 
 // imageOf returns the image of one of the unit's services.
-func (i *inspection) imageOf(of service) string {
-	return containerIn(&templateOf(i.unit.workload).Spec, of.Container).Image
+func (i *inspection) imageOf(svc service) string {
+	return containerIn(&templateOf(i.unit.workload).Spec, svc.Container).Image
 }
 
 // userOf returns the service that runs an image, or else the unit's name.

@@ -56,7 +56,7 @@ func (d *deployment) startUnits(parent context.Context) (updated []string, err e
 }
 
 // objectToReplace returns the existing object that must be deleted before a manifest can be applied, or nil.
-func (d *deployment) obstacle(m manifest) sdk.Object {
+func (d *deployment) objectToReplace(m manifest) sdk.Object {
 	switch live := d.before[m.key()].(type) {
 	case *corev1.Service:
 		headless := func(s *corev1.Service) bool { return s.Spec.ClusterIP == corev1.ClusterIPNone }
@@ -82,7 +82,7 @@ func (d *deployment) recreates(u *unit) bool {
 	if named {
 		forced = d.ForceRecreate
 	}
-	return forced || slices.ContainsFunc(u.needs, func(n need) bool { return n.Restart && n.unit.replaced })
+	return forced || slices.ContainsFunc(u.dependencies, func(n dependency) bool { return n.Restart && n.unit.replaced })
 }
 
 // launch creates or updates a unit's workload.
@@ -97,7 +97,7 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 	}
 	obsolete := u.predecessors
 	isJob := m.key().kind == "Job"
-	replacesJob := isJob && (recreate || d.obstacle(m) != nil)
+	replacesJob := isJob && (recreate || d.objectToReplace(m) != nil)
 	if live != nil && (live.GetDeletionTimestamp() != nil || replacesJob) {
 		obsolete = append(obsolete, &unit{workload: live, services: u.services})
 		u.replaced = recreate || jobChanged(live, m.typed)
@@ -120,12 +120,12 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 	}
 	templateChanged := live != nil && !equality.Semantic.DeepEqual(templateOf(live), templateOf(u.workload))
 	u.replaced = u.replaced || len(u.predecessors) > 0 || templateChanged
-	u.fresh = live == nil || u.replaced
+	u.startedPods = live == nil || u.replaced
 	if isJob {
 		return nil
 	}
 	// An update can return to a template that has completed before.
-	if u.fresh && !completion.Finished(u.workload, templateOf(u.workload)) {
+	if u.startedPods && !completion.Finished(u.workload, templateOf(u.workload)) {
 		return nil
 	}
 	return d.retryPods(ctx, u, cmp.Or(live, u.workload))
@@ -187,7 +187,7 @@ func (d *deployment) retryPods(ctx context.Context, u *unit, observed sdk.Object
 	if err := d.checkHeld(ctx, now, []*unit{u}); err != nil {
 		return err
 	}
-	u.fresh = true
+	u.startedPods = true
 	if hasFinished {
 		return d.write(ctx, d.view, u, restartOp(u.workload, true))
 	}

@@ -57,7 +57,7 @@ type step struct {
 	// applied is set if the step applies a manifest.
 	applied manifest
 	// mayExceedQuota is true if the step need not fit into the quotas, because it frees as much as it takes.
-	spare bool
+	mayExceedQuota bool
 }
 
 func (m manifest) step() step {

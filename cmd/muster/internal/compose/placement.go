@@ -162,7 +162,7 @@ func (d *deployment) scheduledNode(ctx context.Context, group []translate.Volume
 	if i.node != "" {
 		return i.node, nil
 	}
-	cause := cmp.Or(err, i.obstacle, errors.New("the pod that reads the image has no node"))
+	cause := cmp.Or(err, i.readErr, errors.New("the pod that reads the image has no node"))
 	return "", fmt.Errorf("volume %s is not copied, because no node is known to meet the placement constraints of its services: %w: "+
 		"correct the constraints, or name one node with node.hostname", group[0].Claim, cause)
 }

@@ -126,7 +126,7 @@ func (d *deployment) translate() (err error) {
 	d.objects = nil
 	d.units = nil
 	d.orphans = nil
-	d.strays = nil
+	d.keptOrphans = nil
 	if err := d.selectUnits(); err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func (d *deployment) findOrphans() {
 		case d.RemoveOrphans:
 			d.orphans = append(d.orphans, u)
 		default:
-			d.strays = append(d.strays, u)
+			d.keptOrphans = append(d.keptOrphans, u)
 		}
 	}
 }

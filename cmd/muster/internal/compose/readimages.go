@@ -74,9 +74,9 @@ func (d *deployment) needsInspection(u *unit) bool {
 		return true
 	}
 	for _, pod := range d.livePods(u) {
-		for _, of := range u.services {
-			unknown := func(path string) bool { return !slices.Contains(d.knownVolumes(of.Name), path) }
-			if slices.ContainsFunc(imagevolume.Temporary(statusOf(pod, of.Container)), unknown) {
+		for _, svc := range u.services {
+			unknown := func(path string) bool { return !slices.Contains(d.knownVolumes(svc.Name), path) }
+			if slices.ContainsFunc(imagevolume.Temporary(statusOf(pod, svc.Container)), unknown) {
 				return true
 			}
 		}
@@ -114,7 +114,7 @@ func (d *deployment) inspectAll(parent context.Context, inspections []*inspectio
 	}
 	err := group.Wait()
 	for _, i := range inspections { // A quota may admit only one more pod.
-		if err == nil && len(inspections) > 1 && errors.Is(i.obstacle, errRejected) {
+		if err == nil && len(inspections) > 1 && errors.Is(i.readErr, errRejected) {
 			err = d.inspect(ctx, i)
 		}
 	}
@@ -127,18 +127,18 @@ func (d *deployment) inspectAll(parent context.Context, inspections []*inspectio
 // rememberVolumes records the result of an inspection. Without a result, the services keep the
 // VOLUMEs of their previous images, and those that their pods report.
 func (d *deployment) rememberVolumes(i *inspection) {
-	for _, of := range i.unit.services {
-		paths := i.volumes[i.imageOf(of)]
+	for _, svc := range i.unit.services {
+		paths := i.volumes[i.imageOf(svc)]
 		if i.volumes == nil {
-			paths = slices.Clone(d.knownVolumes(of.Name))
+			paths = slices.Clone(d.knownVolumes(svc.Name))
 			for _, pod := range d.livePods(i.unit) {
-				paths = append(paths, imagevolume.Temporary(statusOf(pod, of.Container))...)
+				paths = append(paths, imagevolume.Temporary(statusOf(pod, svc.Container))...)
 			}
 			slices.Sort(paths)
 		}
-		entry := translate.ImageVolumes{Service: of.Name, Paths: slices.Compact(paths)}
-		entry.InMount = slices.DeleteFunc(slices.Clone(entry.Paths), func(path string) bool { return !d.isInMount(i.unit, of, path) })
-		if index := d.indexOfVolumes(of.Name); index >= 0 {
+		entry := translate.ImageVolumes{Service: svc.Name, Paths: slices.Compact(paths)}
+		entry.InMount = slices.DeleteFunc(slices.Clone(entry.Paths), func(path string) bool { return !d.isInMount(i.unit, svc, path) })
+		if index := d.indexOfVolumes(svc.Name); index >= 0 {
 			d.remembered.Volumes[index] = entry
 		} else {
 			d.remembered.Volumes = append(d.remembered.Volumes, entry)
@@ -146,27 +146,27 @@ func (d *deployment) rememberVolumes(i *inspection) {
 	}
 	if i.volumes == nil {
 		d.warn("service %s: its image was not read, so a VOLUME that the Compose file does not list may lose its files: %v",
-			i.unit.name(), i.obstacle)
+			i.unit.name(), i.readErr)
 	}
 }
 
 // isInMount reports whether a service has the files of a VOLUME in the mount above it.
-func (d *deployment) isInMount(u *unit, of service, path string) bool {
+func (d *deployment) isInMount(u *unit, svc service, path string) bool {
 	if len(d.livePods(u)) > 0 {
-		place, _ := d.livePlace(u, of, path)
+		place, _ := d.livePlace(u, svc, path)
 		return place.Below != ""
 	}
-	i := d.indexOfVolumes(of.Name)
+	i := d.indexOfVolumes(svc.Name)
 	return i >= 0 && slices.Contains(d.remembered.Volumes[i].InMount, path)
 }
 
 // livePlace returns where a service's pod has the files of a VOLUME, unless they are in a temporary directory.
-func (d *deployment) livePlace(u *unit, of service, path string) (imagevolume.Place, bool) {
+func (d *deployment) livePlace(u *unit, svc service, path string) (imagevolume.Place, bool) {
 	pods := d.livePods(u)
-	if len(pods) == 0 || slices.Contains(imagevolume.Temporary(statusOf(pods[0], of.Container)), path) {
+	if len(pods) == 0 || slices.Contains(imagevolume.Temporary(statusOf(pods[0], svc.Container)), path) {
 		return imagevolume.Place{}, false
 	}
-	return imagevolume.Locate(&pods[0].Spec, containerIn(&pods[0].Spec, of.Container), path)
+	return imagevolume.Locate(&pods[0].Spec, containerIn(&pods[0].Spec, svc.Container), path)
 }
 
 func (d *deployment) indexOfVolumes(service string) int {
@@ -184,13 +184,13 @@ func (d *deployment) knownVolumes(service string) []string {
 func (d *deployment) warnOfUnimportedImageVolumes() {
 	for _, u := range d.units {
 		spec := &templateOf(u.workload).Spec
-		for _, of := range u.services {
-			for _, path := range d.knownVolumes(of.Name) {
-				place, _ := imagevolume.Locate(spec, containerIn(spec, of.Container), path)
+		for _, svc := range u.services {
+			for _, path := range d.knownVolumes(svc.Name) {
+				place, _ := imagevolume.Locate(spec, containerIn(spec, svc.Container), path)
 				f := d.fills[place.Name]
 				if f != nil && f.tool != "" && place.Below != "" {
 					d.warn("service %s: the files at %s are not copied, because Docker has them in an anonymous volume and not in %s: "+
-						"see \"Copy an anonymous volume\" in docs/how-to/migrate-from-compose.md", of.Name, path, f)
+						"see \"Copy an anonymous volume\" in docs/how-to/migrate-from-compose.md", svc.Name, path, f)
 				}
 			}
 		}

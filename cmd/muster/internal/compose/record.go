@@ -25,7 +25,7 @@ type record struct {
 	Domains []string `json:"domains,omitempty"`
 	Node    string   `json:"node,omitempty"`
 	// Images has the images that were built or pulled, by their names in the Compose file.
-	Images map[string]pinned `json:"images,omitempty"`
+	Images map[string]pinnedImage `json:"images,omitempty"`
 	// Volumes has the VOLUMEs of the images that were read, in the order of the services' first deployment.
 	Volumes []translate.ImageVolumes `json:"imageVolumes,omitempty"`
 	// Checked has a hash of the pod template whose images were last pulled and read, by service.
@@ -33,7 +33,7 @@ type record struct {
 }
 
 // pinnedImage is an image with a digest. Created is set if the image was built.
-type pinned struct {
+type pinnedImage struct {
 	Reference string    `json:"reference"`
 	Created   time.Time `json:"created,omitzero"`
 }
@@ -41,7 +41,7 @@ type pinned struct {
 func (c *Client) recordKey() key { return key{"ConfigMap", "compose-" + translate.Name(c.Project)} }
 
 func (c *Client) record(s snapshot) (record, error) {
-	r := record{Images: map[string]pinned{}, Checked: map[string]string{}}
+	r := record{Images: map[string]pinnedImage{}, Checked: map[string]string{}}
 	stored, ok := s[c.recordKey()].(*corev1.ConfigMap)
 	if !ok || !c.owns(stored) {
 		return r, nil

@@ -20,7 +20,7 @@ func (d *deployment) checkRenames() error {
 	for _, u := range d.units {
 		written := writableMounts(&templateOf(u.workload).Spec)
 		conflicts := func(m writableMount) bool { return slices.Contains(written, m) }
-		for _, old := range d.strays {
+		for _, old := range d.keptOrphans {
 			isNew := d.before[keyOf(u.workload)] == nil
 			if isNew && slices.ContainsFunc(writableMounts(&templateOf(old.workload).Spec), conflicts) {
 				errs = append(errs, fmt.Errorf("service %s would run the same image on the same volume as service %s: "+
@@ -62,8 +62,8 @@ func (d *deployment) warnOfAbandonedVolumes() {
 	changing := slices.DeleteFunc(d.deployed(d.before), func(u *unit) bool { return !d.updates(serviceLabel(u.workload)) })
 	for _, claim := range d.claims(d.before) {
 		planned := slices.ContainsFunc(d.plan.Volumes, func(v translate.Volume) bool { return v.Claim == claim.Name })
-		goes, stays := usersOf(d.before, claim.Name, changing)
-		if !planned && stays == "" && (goes || addsVolume) {
+		usedByRemoved, otherUser := usersOf(d.before, claim.Name, changing)
+		if !planned && otherUser == "" && (usedByRemoved || addsVolume) {
 			d.warn("no enabled service mounts volume %s, and its data is not copied to another volume: "+
 				"after a rename, move the data with `muster volume export` and `muster volume import`", claim.Name)
 		}

@@ -57,7 +57,7 @@ func (c *Client) Restart(ctx context.Context, file *File, names []string, depend
 			if err := c.remove(ctx, v, u, nil); err != nil {
 				return err
 			}
-			return c.write(ctx, v, u, sdk.CreateOp(again(job), sdk.FieldManager(translate.Manager)))
+			return c.write(ctx, v, u, sdk.CreateOp(copyForRerun(job), sdk.FieldManager(translate.Manager)))
 		})
 	})
 }
@@ -67,7 +67,7 @@ func (u *unit) restartsWith(names []string, dependents bool) bool {
 	if len(names) == 0 || u.hasAny(names) {
 		return true
 	}
-	return dependents && slices.ContainsFunc(u.needs, func(n need) bool {
+	return dependents && slices.ContainsFunc(u.dependencies, func(n dependency) bool {
 		return n.Restart && n.unit.restartsWith(names, dependents)
 	})
 }
@@ -96,7 +96,7 @@ func (u *unit) hasFinishedContainer(names []string) bool {
 }
 
 // copyForRerun returns a copy of a Job without what the server has generated.
-func again(job *batchv1.Job) *batchv1.Job {
+func copyForRerun(job *batchv1.Job) *batchv1.Job {
 	next := &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace:   job.Namespace,

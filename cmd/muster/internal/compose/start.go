@@ -21,7 +21,7 @@ const (
 	// eventInterval is how often the events of a delayed object are read.
 	eventInterval = 2 * time.Second
 	// eventTimeout is how long a warning event may delay a pod.
-	eventPatience = 30 * time.Second
+	eventTimeout = 30 * time.Second
 )
 
 // serviceError is the failure of a service.
@@ -46,14 +46,14 @@ func (c *Client) start(ctx context.Context, v *view, units []*unit, g goal, laun
 	group, running := errgroup.WithContext(ctx)
 	for _, u := range units {
 		group.Go(func() error {
-			if err := c.awaitNeeds(running, v, u); err != nil {
+			if err := c.awaitDependencies(running, v, u); err != nil {
 				return err
 			}
 			if err := launch(running, u); err != nil {
 				return fmt.Errorf("service %s: %w", u.name(), err)
 			}
 			close(u.done)
-			return c.awaitAll(running, v, u, g, u.fresh)
+			return c.awaitAll(running, v, u, g, u.startedPods)
 		})
 	}
 	if err := group.Wait(); err != nil {
@@ -98,16 +98,16 @@ func notLaunched(units []*unit) error {
 	return errors.New("not started or updated: " + strings.Join(names, ", "))
 }
 
-// awaitNeeds waits for all dependencies at once, so that a slow dependency does not hide the failure of another.
-func (c *Client) awaitNeeds(ctx context.Context, v *view, u *unit) error {
+// awaitDependencies waits for all dependencies concurrently, so that a slow dependency does not hide the failure of another.
+func (c *Client) awaitDependencies(ctx context.Context, v *view, u *unit) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for _, n := range u.needs {
+	for _, n := range u.dependencies {
 		group.Go(func() error {
 			if err := n.unit.wait(ctx); err != nil {
 				return err
 			}
-			dependency, _ := n.unit.service(n.Service)
-			err := c.await(ctx, v, n.unit, dependency, goal(n.Condition), false)
+			awaited, _ := n.unit.service(n.Service)
+			err := c.await(ctx, v, n.unit, awaited, goal(n.Condition), false)
 			if err != nil && !n.Required && ctx.Err() == nil {
 				c.warn("%s starts without an optional dependency: %v", u.name(), err)
 				return nil
@@ -128,13 +128,13 @@ func (c *Client) awaitAll(ctx context.Context, v *view, u *unit, g goal, hold bo
 }
 
 // await waits until a service has reached a goal, or has a fault that outlasts its patience.
-func (c *Client) await(ctx context.Context, v *view, u *unit, of service, g goal, hold bool) error {
-	var clock faultClock
+func (c *Client) await(ctx context.Context, v *view, u *unit, svc service, g goal, hold bool) error {
+	var timer faultTimer
 	var event string
 	lastIncomplete := time.Now()
 	lastRead := time.Now()
 	return v.until(ctx, func(s snapshot) (bool, error) {
-		state := evaluate(s, u.workload, of, g)
+		state := evaluate(s, u.workload, svc, g)
 		if state.pending == nil {
 			event = ""
 			lastRead = time.Now()
@@ -143,27 +143,27 @@ func (c *Client) await(ctx context.Context, v *view, u *unit, of service, g goal
 			lastRead = time.Now()
 		}
 		if event != "" {
-			state = failing(eventPatience, "cannot start: %s", event)
+			state = failing(eventTimeout, "cannot start: %s", event)
 		}
 		if !state.done {
 			lastIncomplete = time.Now()
-			if clock.expired(state.fault, lastIncomplete) {
-				return false, c.failure(ctx, of, state.fault)
+			if timer.expired(state.fault, lastIncomplete) {
+				return false, c.failure(ctx, svc, state.fault)
 			}
 		}
-		c.report(of.Name, state.text)
+		c.report(svc.Name, state.text)
 		hasHeld := !hold || time.Since(lastIncomplete) >= state.hold
 		return state.done && hasHeld, nil
 	})
 }
 
-// faultClock measures how long a service has had faults of one kind.
-type faultClock struct {
+// faultTimer measures how long a service has had faults of one kind.
+type faultTimer struct {
 	patience          time.Duration
 	since, firstCrash time.Time
 }
 
-func (c *faultClock) expired(f *fault, now time.Time) bool {
+func (c *faultTimer) expired(f *fault, now time.Time) bool {
 	switch {
 	case f == nil:
 		c.since = time.Time{}
@@ -191,8 +191,8 @@ func (c *Client) warning(ctx context.Context, o sdk.Object) string {
 	return ""
 }
 
-func (c *Client) failure(ctx context.Context, of service, f *fault) error {
-	err := &serviceError{service: of.Name, fault: f}
+func (c *Client) failure(ctx context.Context, svc service, f *fault) error {
+	err := &serviceError{service: svc.Name, fault: f}
 	if f.pod != "" {
 		// The container may have been restarted since its status was written.
 		for _, previous := range []bool{f.Persistent(), !f.Persistent()} {
@@ -206,9 +206,9 @@ func (c *Client) failure(ctx context.Context, of service, f *fault) error {
 
 // warnOfFailure reports a service that has started and then failed, which is not an error without --wait.
 func (c *Client) warnOfFailure(ctx context.Context, s snapshot, u *unit) {
-	for _, of := range u.services {
-		if f := evaluate(s, u.workload, of, working).fault; f != nil && f.pod != "" {
-			c.warn("%v", c.failure(ctx, of, f))
+	for _, svc := range u.services {
+		if f := evaluate(s, u.workload, svc, working).fault; f != nil && f.pod != "" {
+			c.warn("%v", c.failure(ctx, svc, f))
 		}
 	}
 }
@@ -216,15 +216,15 @@ func (c *Client) warnOfFailure(ctx context.Context, s snapshot, u *unit) {
 // explainDelay describes the services of a unit that do not work yet.
 func (c *Client) explainDelay(ctx context.Context, s snapshot, u *unit) error {
 	var errs []error
-	for _, of := range u.services {
-		state := evaluate(s, u.workload, of, working)
+	for _, svc := range u.services {
+		state := evaluate(s, u.workload, svc, working)
 		f := cmp.Or(state.fault, &fault{text: state.text})
 		pods := rolloutOf(s, cmp.Or(s[keyOf(u.workload)], u.workload)).current
-		if state.fault == nil && len(pods) > 0 && statusOf(pods[0], of.Container).State.Running != nil {
-			f = &fault{text: "is running, but not healthy yet", pod: pods[0].Name, container: of.Container}
+		if state.fault == nil && len(pods) > 0 && statusOf(pods[0], svc.Container).State.Running != nil {
+			f = &fault{text: "is running, but not healthy yet", pod: pods[0].Name, container: svc.Container}
 		}
 		if !state.done {
-			errs = append(errs, c.failure(ctx, of, f))
+			errs = append(errs, c.failure(ctx, svc, f))
 		}
 	}
 	return errors.Join(errs...)

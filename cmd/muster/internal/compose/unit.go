@@ -32,21 +32,21 @@ type service struct {
 // unit is a workload with its services. It has several if they share a pod.
 type unit struct {
 	// workload is the planned object until the unit is launched, and then the stored object.
-	workload sdk.Object
-	services []service
-	needs    []need
+	workload     sdk.Object
+	services     []service
+	dependencies []dependency
 	// predecessors ran the unit's services as workloads of another kind or name.
 	predecessors []*unit
 	// done is closed when the unit has been launched or stopped. Other goroutines read its fields only afterwards.
 	done chan struct{}
 	// startedPods is true if the command has started pods, and replaced if they replace those of an existing workload.
-	fresh, replaced bool
+	startedPods, replaced bool
 	// kept is true if --no-recreate has left the workload as it was.
 	kept bool
 }
 
 // dependency is a service of another unit that a unit waits for.
-type need struct {
+type dependency struct {
 	translate.Dependency
 	unit *unit
 }
@@ -65,8 +65,8 @@ func (u *unit) hasAny(names []string) bool {
 
 func (u *unit) reaches(other *unit) bool {
 	seen := map[*unit]bool{}
-	var visit func(need) bool
-	visit = func(n need) bool {
+	var visit func(dependency) bool
+	visit = func(n dependency) bool {
 		if n.unit == other {
 			return true
 		}
@@ -74,9 +74,9 @@ func (u *unit) reaches(other *unit) bool {
 			return false
 		}
 		seen[n.unit] = true
-		return slices.ContainsFunc(n.unit.needs, visit)
+		return slices.ContainsFunc(n.unit.dependencies, visit)
 	}
-	return visit(need{unit: u})
+	return visit(dependency{unit: u})
 }
 
 // link resolves the dependencies among units, and ignores those on other services. It also ignores a dependency that
@@ -84,14 +84,14 @@ func (u *unit) reaches(other *unit) bool {
 func link(units []*unit) {
 	for _, u := range units {
 		u.done = make(chan struct{})
-		u.needs = nil
+		u.dependencies = nil
 	}
 	for _, u := range units {
 		for _, s := range u.services {
 			for _, d := range s.DependsOn {
 				i := slices.IndexFunc(units, func(other *unit) bool { return other.hasAny([]string{d.Service}) })
 				if i >= 0 && !units[i].reaches(u) {
-					u.needs = append(u.needs, need{d, units[i]})
+					u.dependencies = append(u.dependencies, dependency{d, units[i]})
 				}
 			}
 		}

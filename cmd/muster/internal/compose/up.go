@@ -63,7 +63,7 @@ type deployment struct {
 	objects   []manifest
 	units     []*unit
 	// orphans and keptOrphans are the workloads that have left the file. Only orphans are removed.
-	orphans, strays []*unit
+	orphans, keptOrphans []*unit
 	// fills has the data for the volumes that have none yet, by PVC.
 	fills map[string]*fill
 	// digests has the new values of digestAnnotation, by PVC.
@@ -87,7 +87,7 @@ func (d *deployment) run(ctx context.Context) error {
 		return unchanged(err)
 	}
 	d.printWarnings(nil)
-	for _, u := range d.strays {
+	for _, u := range d.keptOrphans {
 		d.warn("service %s is no longer in the Compose file, but keeps running: remove it with --remove-orphans", u.name())
 	}
 	volumeErr := d.planVolumes(ctx)
@@ -145,7 +145,7 @@ func (d *deployment) objectSteps() ([]step, error) {
 	for _, s := range d.file.AllServices() {
 		names[builder.ImageName(d.file.Project, s)] = true
 	}
-	maps.DeleteFunc(d.remembered.Images, func(name string, _ pinned) bool { return !names[name] })
+	maps.DeleteFunc(d.remembered.Images, func(name string, _ pinnedImage) bool { return !names[name] })
 	maps.DeleteFunc(d.remembered.Checked, func(service, _ string) bool { return !d.file.Declares(service) })
 	d.remembered.Volumes = slices.DeleteFunc(d.remembered.Volumes, func(v translate.ImageVolumes) bool {
 		return !d.file.Declares(v.Service)
@@ -181,13 +181,13 @@ func (d *deployment) applyObjects(ctx context.Context) error {
 	if err := d.stop(ctx, d.view, d.orphans, nil); err != nil {
 		return err
 	}
-	var obstacles []sdk.Object
+	var replaced []sdk.Object
 	for _, m := range d.objects {
-		if o := d.obstacle(m); o != nil {
-			obstacles = append(obstacles, o)
+		if o := d.objectToReplace(m); o != nil {
+			replaced = append(replaced, o)
 		}
 	}
-	if err := d.prune(ctx, obstacles); err != nil {
+	if err := d.prune(ctx, replaced); err != nil {
 		return err
 	}
 	steps, err := d.objectSteps()

@@ -23,7 +23,7 @@ import (
 const checkedFormat = "checked"
 
 // locatedError is an error that already begins with its file.
-type located struct{ error }
+type locatedError struct{ error }
 
 // readEnvFiles adds the variables of the env files that are not set yet.
 func readEnvFiles(o *cli.ProjectOptions) error {
@@ -48,9 +48,9 @@ func envText(r io.Reader, name string) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(r, userfile.MaxSize+1))
 	switch {
 	case err != nil:
-		return nil, located{fmt.Errorf("read env file: %w", err)}
+		return nil, locatedError{fmt.Errorf("read env file: %w", err)}
 	case len(raw) > userfile.MaxSize:
-		return nil, located{fmt.Errorf("%s is larger than %d MiB", name, userfile.MaxSize>>20)}
+		return nil, locatedError{fmt.Errorf("%s is larger than %d MiB", name, userfile.MaxSize>>20)}
 	case bytes.ContainsRune(raw, 0):
 		logrus.Warnf("%s is encoded in UTF-16 or UTF-32, which Docker Compose cannot read; save it as UTF-8", name)
 	case bytes.ContainsRune(raw, '\r') && !bytes.ContainsRune(raw, '\n'):
@@ -60,7 +60,7 @@ func envText(r io.Reader, name string) ([]byte, error) {
 	}
 	text, err := userfile.Decode(raw, name)
 	if err != nil {
-		return nil, located{err}
+		return nil, locatedError{err}
 	}
 	return text, nil
 }
@@ -85,7 +85,7 @@ func parseEnvFile(r io.Reader, path string, into map[string]string, lookup func(
 		} else if advice == "" {
 			advice = "; write each line as NAME=VALUE or # COMMENT, and put a value with $ or quotes in single quotes"
 		}
-		return located{fmt.Errorf("%s:%d: %s%s", name, line, message, advice)}
+		return locatedError{fmt.Errorf("%s:%d: %s%s", name, line, message, advice)}
 	}
 	for _, key := range slices.Sorted(maps.Keys(into)) {
 		if !utf8.ValidString(into[key]) {
@@ -108,7 +108,7 @@ func parseRawEnvFile(r io.Reader, path string, into map[string]string, lookup fu
 		}
 		key, value, isSet := strings.Cut(line, "=")
 		if key == "" || strings.ContainsAny(key, " \t") {
-			return located{fmt.Errorf("%s:%d: expected NAME=VALUE, without spaces in the name", display(path), i+1)}
+			return locatedError{fmt.Errorf("%s:%d: expected NAME=VALUE, without spaces in the name", display(path), i+1)}
 		}
 		if !isSet {
 			value, isSet = lookup(key)

@@ -57,7 +57,7 @@ func (h warningHook) Fire(entry *logrus.Entry) error {
 }
 
 // projectLoader runs compose-go's loader.
-type loading struct {
+type projectLoader struct {
 	project   *Project
 	details   types.ConfigDetails
 	configure func(*loader.Options)
@@ -67,15 +67,15 @@ type loading struct {
 }
 
 // recoverAsError reports a panic of compose-go, which asserts the types of some values before it validates them.
-func recovered(err *error) {
+func recoverAsError(err *error) {
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("a value has the wrong type: %v", cause)
 	}
 }
 
 // model returns the merged files. Their paths are still relative.
-func (l *loading) model(ctx context.Context) (model map[string]any, err error) {
-	defer recovered(&err)
+func (l *projectLoader) model(ctx context.Context) (model map[string]any, err error) {
+	defer recoverAsError(&err)
 	details := l.details
 	details.Environment = maps.Clone(details.Environment)
 	return loader.LoadModelWithContext(ctx, details, l.configure, func(o *loader.Options) {
@@ -95,8 +95,8 @@ func (l *loading) model(ctx context.Context) (model map[string]any, err error) {
 }
 
 // load returns the project. adjust may be nil.
-func (l *loading) load(ctx context.Context, adjust func(*loader.Options)) (loaded *types.Project, err error) {
-	defer recovered(&err)
+func (l *projectLoader) load(ctx context.Context, adjust func(*loader.Options)) (loaded *types.Project, err error) {
+	defer recoverAsError(&err)
 	model, err := l.model(ctx)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (l *loading) load(ctx context.Context, adjust func(*loader.Options)) (loade
 }
 
 // prepare resolves the sources of bind mounts, which fills Project.Local, and selects our parser for env files.
-func (l *loading) prepare(model any) {
+func (l *projectLoader) prepare(model any) {
 	switch node := model.(type) {
 	case []any:
 		for _, child := range node {
@@ -148,7 +148,7 @@ func (l *loading) prepare(model any) {
 	}
 }
 
-func (l *loading) resolveBind(source string) string {
+func (l *projectLoader) resolveBind(source string) string {
 	fromPWD := slices.ContainsFunc(l.fromPWD, func(value string) bool { return strings.HasPrefix(value+":", source+":") })
 	if path.IsAbs(source) && !fromPWD {
 		return path.Clean(source)

@@ -65,7 +65,7 @@ func Load(ctx context.Context, options Options) (*Project, error) {
 		o.SetProjectName(cmp.Or(explicit, fromDirectory), explicit != "")
 		o.Profiles = orList(options.Profiles, details.Environment[consts.ComposeProfiles])
 	}
-	l := loading{project: p, details: details, configure: configure, services: options.Services}
+	l := projectLoader{project: p, details: details, configure: configure, services: options.Services}
 	p.Project, err = l.load(ctx, nil)
 	if err != nil {
 		return nil, l.explain(ctx, err)

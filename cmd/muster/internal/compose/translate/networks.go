@@ -91,8 +91,8 @@ func (t *translator) addPolicy(p *pod) {
 	if len(peers) > 0 {
 		spec.Ingress = append(spec.Ingress, networkingv1.NetworkPolicyIngressRule{From: peers})
 	}
-	if len(p.open) > 0 {
-		spec.Ingress = append(spec.Ingress, networkingv1.NetworkPolicyIngressRule{Ports: policyPorts(p.open...)})
+	if len(p.exposed) > 0 {
+		spec.Ingress = append(spec.Ingress, networkingv1.NetworkPolicyIngressRule{Ports: policyPorts(p.exposed...)})
 	}
 	if len(routed) > 0 {
 		proxies := podsIn(ingressconfig.Namespace, ingressconfig.ProxyLabel, ingressconfig.ProxyName)

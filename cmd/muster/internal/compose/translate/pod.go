@@ -32,7 +32,7 @@ type pod struct {
 	writes     []*claim
 	isDatabase bool
 	// exposed are the pod's ports that are published beyond the node.
-	open []corev1.ServicePort
+	exposed []corev1.ServicePort
 }
 
 func (p *pod) first() *service { return p.members[0] }

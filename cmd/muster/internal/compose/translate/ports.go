@@ -98,7 +98,7 @@ func (c *container) publishPorts() {
 			"a service can publish at most %d ports; shorten the range, or use network_mode: host", maxPublishedPorts)
 		return
 	}
-	var balanced, nodePorts []corev1.ServicePort
+	var loadBalanced, nodePorts []corev1.ServicePort
 	for _, entry := range s.Ports {
 		p, ok := c.reserve(entry)
 		if !ok {
@@ -109,7 +109,7 @@ func (c *container) publishPorts() {
 			forwarded.AppProtocol = &entry.AppProtocol
 		}
 		if p.HostIP != loopback {
-			c.pod.open = append(c.pod.open, forwarded)
+			c.pod.exposed = append(c.pod.exposed, forwarded)
 		}
 		inHostMode := entry.Mode == "host" && p.HostPort != 0
 		inNodePortRange := p.HostPort >= ports.NodePortFirst && p.HostPort <= ports.NodePortLast
@@ -120,7 +120,7 @@ func (c *container) publishPorts() {
 			forwarded.NodePort = p.HostPort
 			nodePorts = append(nodePorts, named(forwarded, entry.Name, nodePorts))
 		default:
-			balanced = append(balanced, named(forwarded, entry.Name, balanced))
+			loadBalanced = append(loadBalanced, named(forwarded, entry.Name, loadBalanced))
 		}
 	}
 	if len(c.Ports) > 0 && s.GetScale() > 1 {
@@ -128,7 +128,7 @@ func (c *container) publishPorts() {
 	}
 	c.addPublished("published", corev1.ServiceSpec{
 		Type:                          corev1.ServiceTypeLoadBalancer,
-		Ports:                         balanced,
+		Ports:                         loadBalanced,
 		AllocateLoadBalancerNodePorts: new(false),
 	})
 	c.addPublished("nodeport", corev1.ServiceSpec{Type: corev1.ServiceTypeNodePort, Ports: nodePorts})

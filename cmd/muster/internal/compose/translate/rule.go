@@ -43,13 +43,13 @@ func alternatives(expression ast.Expr) ([]match, error) {
 			return append(left, right...), nil
 		}
 		if e.Op == token.LAND {
-			return both(left, right)
+			return intersect(left, right)
 		}
 	}
 	return nil, errors.New("it has a negation or another operator")
 }
 
-func both(left, right []match) (matches []match, err error) {
+func intersect(left, right []match) (matches []match, err error) {
 	for _, a := range left {
 		for _, b := range right {
 			twoHosts := a.host != "" && b.host != ""

@@ -62,9 +62,9 @@ func splitList(value string) []string {
 
 var (
 	// irrelevantLabel matches the labels that tell Traefik how to find containers, and middlewares, which apply only by name.
-	withoutMeaning = pattern(`^(enable|tags|constraint.*|(docker|swarm)\.\w+|http\.middlewares\..*)$`)
+	irrelevantLabel = pattern(`^(enable|tags|constraint.*|(docker|swarm)\.\w+|http\.middlewares\..*)$`)
 	// ignorableLabel matches the labels without which a route is neither broken nor more open.
-	harmless = pattern(`^http\.(routers\.[^.]+\.(priority|tls\.domains.*|observability.*)|services\..*)$`)
+	ignorableLabel = pattern(`^http\.(routers\.[^.]+\.(priority|tls\.domains.*|observability.*)|services\..*)$`)
 	// publicEntryPoint matches the usual names for ports 80 and 443. Its group is set for 443.
 	publicEntryPoint = pattern(`^(?:web|http|insecure|web-?insecure|(web-?secured?|https|secure))$`)
 )
@@ -82,8 +82,8 @@ func (t *translator) traefikRoutes(s *service) (routes []*route) {
 	for _, key := range sortedKeys(labels) {
 		label := labels[key]
 		switch {
-		case label.used || withoutMeaning().MatchString(key):
-		case harmless().MatchString(key):
+		case label.used || irrelevantLabel().MatchString(key):
+		case ignorableLabel().MatchString(key):
 			t.warn(label.at, "the label traefik.%s has no effect", key)
 		case strings.HasPrefix(key, "tcp.") || strings.HasPrefix(key, "udp."):
 			t.reject(label.at[:len(label.at)-1], "Traefik's TCP and UDP routers are not supported; remove their labels, and use ports")

@@ -214,7 +214,7 @@ func (t *translator) addClaims(pods []*pod) {
 	// A local volume draws its pods to its node. This does the same for a CSI volume that one node attaches.
 	for _, p := range pods {
 		for _, claim := range p.claims {
-			affinity, term := together(p, claimLabel+claim.Claim, "true")
+			affinity, term := labelForAffinity(p, claimLabel+claim.Claim, "true")
 			affinity.PreferredDuringSchedulingIgnoredDuringExecution = append(affinity.PreferredDuringSchedulingIgnoredDuringExecution,
 				corev1.WeightedPodAffinityTerm{Weight: 100, PodAffinityTerm: term})
 		}
@@ -249,14 +249,14 @@ func colocate(first *claim) {
 	for _, p := range pods {
 		p.node = node
 		if needsAffinity && node == "" {
-			affinity, term := together(p, groupLabel, first.Claim)
+			affinity, term := labelForAffinity(p, groupLabel, first.Claim)
 			affinity.RequiredDuringSchedulingIgnoredDuringExecution = []corev1.PodAffinityTerm{term}
 		}
 	}
 }
 
 // labelForAffinity labels a pod, and returns the term for the nodes that run a pod with the label.
-func together(p *pod, key, value string) (*corev1.PodAffinity, corev1.PodAffinityTerm) {
+func labelForAffinity(p *pod, key, value string) (*corev1.PodAffinity, corev1.PodAffinityTerm) {
 	p.Labels[key] = value
 	affinity := affinityOf(p)
 	affinity.PodAffinity = cmp.Or(affinity.PodAffinity, &corev1.PodAffinity{})

@@ -25,7 +25,7 @@ const (
 )
 
 // sourceSummary describes the source of a copy.
-type survey struct {
+type sourceSummary struct {
 	// files excludes the top directory, and bytes is the disk space.
 	files, bytes int64
 	// The remaining fields describe only a local path.
@@ -35,28 +35,28 @@ type survey struct {
 	modified time.Time
 }
 
-func (s *survey) count(size int64) {
+func (s *sourceSummary) count(size int64) {
 	s.files++
 	s.bytes += (size/blockSize + 1) * blockSize
 }
 
-type surveyor struct {
-	survey
+type summarizer struct {
+	sourceSummary
 	root   string
 	hash   hash.Hash
 	hashed int64
 }
 
 // summarizePath describes a local file or directory. It fails if the user cannot read all of it.
-func surveyPath(ctx context.Context, path string) (survey, error) {
+func summarizePath(ctx context.Context, path string) (sourceSummary, error) {
 	if _, err := project.Stat(path); err != nil {
-		return survey{digest: noFiles}, ignore(err, os.IsNotExist) // Docker creates a missing directory.
+		return sourceSummary{digest: noFiles}, ignore(err, os.IsNotExist) // Docker creates a missing directory.
 	}
 	root, err := filepath.EvalSymlinks(path)
 	if err != nil {
-		return survey{}, err
+		return sourceSummary{}, err
 	}
-	s := &surveyor{root: root, hash: sha256.New()}
+	s := &summarizer{root: root, hash: sha256.New()}
 	err = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -70,10 +70,10 @@ func surveyPath(ctx context.Context, path string) (survey, error) {
 	if s.files > 0 {
 		s.digest = fmt.Sprintf("%x", s.hash.Sum(nil)[:16])
 	}
-	return s.survey, err
+	return s.sourceSummary, err
 }
 
-func (s *surveyor) add(path string, entry fs.DirEntry) error {
+func (s *summarizer) add(path string, entry fs.DirEntry) error {
 	info, err := entry.Info()
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (s *surveyor) add(path string, entry fs.DirEntry) error {
 }
 
 // addContent opens every file, so that an unreadable one stops `up` before it changes anything.
-func (s *surveyor) addContent(path string, info fs.FileInfo) error {
+func (s *summarizer) addContent(path string, info fs.FileInfo) error {
 	if info.Size() == 0 {
 		return nil // A copy does not open it either.
 	}

@@ -20,8 +20,8 @@ import (
 
 // explain adds positions and remedies to compose-go's error. compose-go stops at the first mistake, so explain looks
 // for the other mistakes of the same stage.
-func (l *loading) explain(ctx context.Context, first error) error {
-	if _, ok := errors.AsType[located](first); ok {
+func (l *projectLoader) explain(ctx context.Context, first error) error {
+	if _, ok := errors.AsType[locatedError](first); ok {
 		return first
 	}
 	var messages []string
@@ -37,7 +37,7 @@ func (l *loading) explain(ctx context.Context, first error) error {
 }
 
 // invalidSettings loads the settings of each file separately.
-func (l *loading) invalidSettings(ctx context.Context) (messages []string) {
+func (l *projectLoader) invalidSettings(ctx context.Context) (messages []string) {
 	for _, config := range l.details.ConfigFiles {
 		file := l.project.sources.files[config.Filename]
 		alone := *l.project.sources
@@ -68,8 +68,8 @@ func (l *loading) invalidSettings(ctx context.Context) (messages []string) {
 }
 
 // try loads a project that has only one setting.
-func (l *loading) try(ctx context.Context, path Path, value any) (err error) {
-	defer recovered(&err)
+func (l *projectLoader) try(ctx context.Context, path Path, value any) (err error) {
+	defer recoverAsError(&err)
 	for _, key := range slices.Backward(path) {
 		value = map[string]any{key: value}
 	}
@@ -95,7 +95,7 @@ func skipReferences(o *loader.Options) {
 }
 
 // missingReferences lists what the services refer to and the project lacks.
-func (l *loading) missingReferences(loaded *types.Project) (messages []string) {
+func (l *projectLoader) missingReferences(loaded *types.Project) (messages []string) {
 	for _, name := range loaded.ServiceNames() {
 		service := loaded.Services[name]
 		report := func(key, item, message string) {
