@@ -32,7 +32,7 @@ func (d *deployment) planDirectories(ctx context.Context) error {
 	for _, v := range d.volumes() {
 		claim := claimIn(d.before, v.Claim)
 		if v.Upload == "" {
-			if hasNoData(claim) && d.isBind(v.Claim) {
+			if !hasData(claim) && d.isBind(v.Claim) {
 				d.digests[v.Claim] = noFiles
 			} else if d.isBind(v.Claim) {
 				d.warnOfRemovedFiles(claim)
@@ -44,7 +44,7 @@ func (d *deployment) planDirectories(ctx context.Context) error {
 		switch {
 		case err != nil:
 			errs = append(errs, d.unreadable(f, claim, err))
-		case !hasNoData(claim):
+		case hasData(claim):
 			errs = append(errs, d.compareCopy(f, claim))
 			if !d.IgnoreLocalChanges && (d.startsOn(claim) || f.differsFrom(claim)) {
 				copiedEarlier = append(copiedEarlier, f)
@@ -77,7 +77,7 @@ func (d *deployment) shortPath(path string) string {
 
 // unreadable only warns if the PVC has data, because root may have copied the files that its user cannot read.
 func (d *deployment) unreadable(f *fill, claim *corev1.PersistentVolumeClaim, err error) error {
-	if !hasNoData(claim) && (d.DockerVolumes != ImportVolumes || d.IgnoreLocalChanges) {
+	if hasData(claim) && (d.DockerVolumes != ImportVolumes || d.IgnoreLocalChanges) {
 		d.warn("%s is not copied, and volume %s keeps its data, which may differ: %v", f, claim.Name, err)
 		return nil
 	}

@@ -92,7 +92,7 @@ func (d *deployment) planMove(h *handover, svc service, target string) bool {
 	}
 	from, hides := imagevolume.Locate(&h.pod.Spec, containerIn(&h.pod.Spec, svc.Container), target)
 	requested, _ := imagevolume.Handovers(h.pod) // An interrupted `up` may have provisioned the PVC.
-	staysEmpty := hasNoData(claimIn(d.before, to.Name)) && d.fills[to.Name] == nil
+	staysEmpty := !hasData(claimIn(d.before, to.Name)) && d.fills[to.Name] == nil
 	isNew := staysEmpty || slices.Contains(requested, move)
 	switch {
 	case hides && sameDirectory(from, to): // The agent needs no request.

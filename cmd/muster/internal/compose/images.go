@@ -73,7 +73,8 @@ func (s *imageProvider) provide(ctx context.Context, u *unit, svc service) (err 
 			return fmt.Errorf("service %s: %w: change the image's tag instead of using --pull, or have an administrator "+
 				"bind you to a ClusterRole with nonResourceURLs [/v2/*] and verbs [get]", svc.Name, err)
 		case s.Pull && !isBuilt:
-			return fmt.Errorf("service %s: %w: log in with `docker login`, or change the image's tag instead of using --pull", svc.Name, err)
+			return fmt.Errorf("service %s: %w: log in with `docker login`, or change the image's tag instead of using --pull",
+				svc.Name, err)
 		case !isBuilt:
 			s.warn("service %s: %v", svc.Name, err)
 		}

@@ -25,7 +25,8 @@ func (c *Client) checkHeld(ctx context.Context, s snapshot, units []*unit, disca
 		for _, h := range held {
 			isDiscarded := slices.ContainsFunc(discarded, func(o sdk.Object) bool { return o.GetUID() == h.Claim.UID })
 			if h.Destroys() && !isDiscarded {
-				errs = append(errs, fmt.Errorf("service %s keeps running: %s. To discard the data, delete the pods with kubectl", u.name(), h))
+				errs = append(errs,
+					fmt.Errorf("service %s keeps running: %s. To discard the data, delete the pods with kubectl", u.name(), h))
 			}
 		}
 	}
@@ -49,7 +50,8 @@ func (c *Client) reportTrash(ctx context.Context, claims []sdk.Object) {
 		}
 	}
 	if len(ids) > 0 {
-		_, _ = fmt.Fprintf(c.Err, "The data of %s is in the trash. To bring it back before the next up, run: muster volume trash restore %s -n %s\n",
+		_, _ = fmt.Fprintf(c.Err,
+			"The data of %s is in the trash. To bring it back before the next up, run: muster volume trash restore %s -n %s\n",
 			strings.Join(names, ", "), strings.Join(ids, " "), c.Namespace)
 	}
 }

@@ -47,12 +47,12 @@ func claimIn(s snapshot, name string) *corev1.PersistentVolumeClaim {
 	return claim
 }
 
-// hasNoData reports whether a PVC is missing, or neither has data nor waits for a restore.
-func hasNoData(claim *corev1.PersistentVolumeClaim) bool {
+// hasData reports whether a PVC exists, and has data or waits for a restore.
+func hasData(claim *corev1.PersistentVolumeClaim) bool {
 	if claim == nil || claim.Annotations[unfilledAnnotation] != "" {
-		return true
+		return false
 	}
-	return claim.Spec.VolumeName == "" && claim.Spec.DataSourceRef == nil && !volumebinding.Restores(claim)
+	return claim.Spec.VolumeName != "" || claim.Spec.DataSourceRef != nil || volumebinding.Restores(claim)
 }
 
 // wasImported reports whether `muster volume import` has created an unlabelled PVC, which the project then adopts.
@@ -69,7 +69,7 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 	errs := []error{d.planDirectories(ctx)}
 	for _, v := range d.volumes() {
 		claim := claimIn(d.before, v.Claim)
-		if !hasNoData(claim) || v.Upload != "" {
+		if hasData(claim) || v.Upload != "" {
 			continue
 		}
 		if local == nil && v.DockerName != "" && d.DockerVolumes != IgnoreVolumes {
@@ -131,7 +131,7 @@ func (d *deployment) warnOfUnimported(local map[string]builder.Tool) {
 	for _, v := range d.volumes() {
 		switch {
 		case v.DockerName == "":
-		case !hasNoData(claimIn(d.before, v.Claim)):
+		case hasData(claimIn(d.before, v.Claim)):
 			d.warn("volume %s is already in use, so nothing is imported: `muster volume import --overwrite` replaces its data", v.Claim)
 		case local[v.DockerName] == "":
 			d.warn("volume %s starts empty, because Docker has no volume %s", v.Claim, v.DockerName)
@@ -207,7 +207,7 @@ func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) er
 		claim := claimIn(s, v.Claim)
 		return claim == nil || claim.Spec.VolumeName == ""
 	}
-	if !slices.ContainsFunc(group, func(v translate.Volume) bool { return hasNoData(claimIn(d.before, v.Claim)) }) {
+	if !slices.ContainsFunc(group, func(v translate.Volume) bool { return !hasData(claimIn(d.before, v.Claim)) }) {
 		return nil
 	}
 	node, err := d.chooseNode(ctx, group)
@@ -234,7 +234,7 @@ func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) er
 	// The first pod could take an empty volume to another node than the data.
 	var empty []translate.Volume
 	for _, v := range group {
-		staysEmpty := d.fills[v.Claim] == nil && unbound(d.before, v) && hasNoData(claimIn(d.before, v.Claim))
+		staysEmpty := d.fills[v.Claim] == nil && unbound(d.before, v) && !hasData(claimIn(d.before, v.Claim))
 		if node != "" && staysEmpty && d.isLocal(v.Claim) {
 			empty = append(empty, v)
 			requests = append(requests, d.requestVolume(v.Claim, access.HostLabel(node)))

@@ -226,7 +226,8 @@ func (c *container) mountHostPath(m mount) {
 		c.pin(m.at, m.Source)
 		c.noteWrites(m, nil)
 		if !m.ReadOnly && !strings.HasPrefix(m.Source, "/dev/") {
-			c.warn(m.at, "%s is a path on the node, and backups omit it by default; use a named volume, or `muster backup host-path include`", m.Source)
+			c.warn(m.at, "%s is a path on the node, and backups omit it by default; "+
+				"use a named volume, or `muster backup host-path include`", m.Source)
 		}
 	}
 	mounted := c.attach(m, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: m.Source}}, "")

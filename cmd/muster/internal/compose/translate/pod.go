@@ -123,7 +123,8 @@ func (t *translator) findDependencies(p *pod) {
 					Restart:   dependency.Restart,
 				})
 			case dependency.Condition != types.ServiceConditionStarted:
-				t.warn(s.at.At("depends_on", name), "%s has no effect, because the service shares the pod of %s", dependency.Condition, name)
+				t.warn(s.at.At("depends_on", name),
+					"%s has no effect, because the service shares the pod of %s", dependency.Condition, name)
 			}
 		}
 	}

@@ -130,7 +130,8 @@ func (c *container) mountNamed(m mount, declared types.VolumeConfig, subPath str
 			"the PVC is %s, because another volume has a similar name; if it had data before, rename the other volume", volume.Claim)
 	}
 	if swarmTemplate().MatchString(declared.Name) {
-		c.reject(at.At("name"), "Swarm templates are not supported, and all replicas would share the volume; use one service for each replica")
+		c.reject(at.At("name"),
+			"Swarm templates are not supported, and all replicas would share the volume; use one service for each replica")
 	}
 	if m.Extensions["x-muster"] != nil {
 		c.reject(m.at, "x-muster has no effect on the mount of a named volume; move it to the top-level volume %s", m.Source)
