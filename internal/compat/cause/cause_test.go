@@ -52,7 +52,7 @@ func TestEventsOfOlderMembers(t *testing.T) {
 		{"PersistentVolumeClaim", "ProvisioningFailed", `storageclass.storage.k8s.io "fast" not found`,
 			`{"code":"MissingStorageClass","subject":{"kind":"StorageClass","name":"fast"}}`},
 		{"Ingress", "InvalidAnnotation", "auth-url is invalid. Until you correct or remove the annotation, this Ingress returns 503",
-			`{"code":"RouteRejected","severity":"Failing"}`},
+			`{"code":"RouteRejected","severity":"Failing","args":{"fault":"AnnotationFailsClosed"}}`},
 		{"Ingress", "InvalidAnnotation", "proxy-buffering is ignored", `{"code":""}`},
 		{"Gateway", "InvalidCertificate", `the Secret "tls" has no key`,
 			`{"code":"CertificateFailed","subject":{"kind":"Secret","name":"tls"},"severity":"Degraded"}`},

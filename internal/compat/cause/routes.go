@@ -6,33 +6,32 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/warning"
 )
 
 func ofRouteEvent(e *corev1.Event) finding.Finding {
 	switch e.Reason {
 	case "CertificateFailed", "CertificateRefused", "InvalidCertificate":
-		f := finding.Finding{Code: finding.CertificateFailed, Severity: finding.Degraded}
-		if secret := between(e.Message, `Secret "`, `"`); secret != "" {
-			f.Subject = finding.Subject{Kind: "Secret", Name: secret}
-		}
-		return f
+		return warning.CertificateFailed(between(e.Message, `Secret "`, `"`))
 	case "Pending":
-		return finding.Finding{Code: finding.RoutePending, Severity: finding.Failing}
+		return warning.RoutePending()
+	case "UnknownClass", "UnknownParent":
+		return warning.RouteRejected(finding.MissingParent)
 	}
-	if blocksRequests(e.Reason, e.Message) {
-		return finding.Finding{Code: finding.RouteRejected, Severity: finding.Failing}
+	switch {
+	case blocksRequests(e.Reason, e.Message):
+		return warning.RouteRejected("")
+	case strings.HasSuffix(e.Message, "returns 503"):
+		return warning.RouteRejected(finding.AnnotationFailsClosed)
 	}
 	return finding.Finding{}
 }
 
 // blocksRequests reports whether a warning means that requests do not reach a backend. Some reasons also have harmless
-// messages, which differ only in their endings.
+// messages, which differ only in their endings. InvalidBackend is omitted, because readers check backends themselves.
 func blocksRequests(reason, message string) bool {
-	if strings.HasSuffix(message, "returns 503") {
-		return true
-	}
 	switch reason {
-	case "UnknownClass", "UnknownParent", "PathTaken", "HostTaken", "HostClosed", "HostTooLarge", "InvalidCanary", "Refused":
+	case "PathTaken", "HostTaken", "HostClosed", "HostTooLarge", "InvalidCanary", "Refused":
 		return true
 	case "InvalidPath":
 		return strings.HasSuffix(message, "answer 503")

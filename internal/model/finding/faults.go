@@ -57,6 +57,20 @@ const (
 	PodSecurity          Fault = "PodSecurity"
 )
 
+// The faults of routes and load balancers.
+const (
+	// AddressConflict means that another host uses a load balancer's address, which is the Host.
+	AddressConflict Fault = "AddressConflict"
+	// AddressOutsideNetwork means that the event's source node has no subnet with a load balancer's address, which is
+	// the Host.
+	AddressOutsideNetwork Fault = "AddressOutsideNetwork"
+	// AnnotationFailsClosed means that an Ingress returns 503 because an annotation that may restrict access cannot be
+	// applied.
+	AnnotationFailsClosed Fault = "AnnotationFailsClosed"
+	// MissingParent means that an object's class or parent does not exist.
+	MissingParent Fault = "MissingParent"
+)
+
 // The other faults.
 const (
 	// MissingRequest means that a container lacks the request to which an autoscaler's target is relative.

@@ -44,7 +44,7 @@ func newIngressCache(cfg shared) ingressCache {
 // toWarnings converts findings for the warning reporter.
 func toWarnings(findings []translate.Finding) (out []warnings.Finding) {
 	for _, f := range findings {
-		out = append(out, warnings.Finding{Object: f.Ingress, Reason: f.Reason, Message: f.Message, Note: f.Note})
+		out = append(out, warnings.Finding{Object: f.Ingress, Reason: f.Reason, Message: f.Message, Cause: f.Cause, Note: f.Note})
 	}
 	return out
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
@@ -155,7 +156,11 @@ func (c *Routes) Reconcile(ctx context.Context, key controller.Request) (control
 	}
 	err := c.store.Set(ctx, key, want)
 	if configstore.IsRejection(err) {
-		refusal := annotations.Finding{Reason: configstore.ReasonRefused, Message: "the proxies cannot be updated: " + err.Error()}
+		refusal := annotations.Finding{
+			Reason:  configstore.ReasonRefused,
+			Message: "the proxies cannot be updated: " + err.Error(),
+			Cause:   warning.RouteRejected(""),
+		}
 		for _, ing := range seen.Ingresses(key.Name) {
 			findings = append(findings, translate.Finding{Ingress: ing, Finding: refusal})
 		}

@@ -9,8 +9,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
@@ -100,25 +102,39 @@ func decideStatus(ing *networkingv1.Ingress, ours, unknownClass bool, frontend c
 	case ours && len(v.addresses) == 0 && len(frontend.Addresses) > 0 && !frontend.Ready:
 		// Clients use an address as soon as it appears. Existing addresses are kept, because DNS records follow them.
 		message := "no proxy is ready: see kubectl get pods -n " + ingressconfig.Namespace
-		v.problem, v.transient = annotations.Finding{Reason: configstore.ReasonPending, Message: message}, true
+		v.problem = frontendProblem(configstore.ReasonPending, message)
+		v.transient = true
 	case ours:
 		v.addresses = nil
 		for _, a := range frontend.Addresses {
 			v.addresses = append(v.addresses, networkingv1.IngressLoadBalancerIngress{IP: a.IP, Hostname: a.Hostname})
 		}
-		v.problem = annotations.Finding{Reason: frontend.Reason, Message: frontend.Message}
+		v.problem = frontendProblem(frontend.Reason, frontend.Message)
 		v.transient = frontend.Reason == configstore.ReasonPending
 	case unknownClass && (class == "" || class == ingressclass.Nginx):
 		message := "another ingress controller appears to serve this Ingress: to use Muster, set ingressClassName to " + ingressclass.Muster + ", or see docs/how-to/ingress.md"
 		v.problem = annotations.Finding{Reason: "LeftToAnother", Message: message, Note: true}
 	case unknownClass && !others:
 		message := fmt.Sprintf("there is no IngressClass %q: install its controller, or set ingressClassName to %s", class, ingressclass.Muster)
-		v.problem = annotations.Finding{Reason: "UnknownClass", Message: message}
+		v.problem = annotations.Finding{Reason: "UnknownClass", Message: message, Cause: warning.RouteRejected(finding.MissingParent)}
 	}
 	if !ours && !others {
 		v.addresses = nil
 	}
 	return v
+}
+
+// frontendProblem returns the warning for a reason in configstore.Status. The load balancer's reasons have no cause,
+// because they are problems of the frontend's Service.
+func frontendProblem(reason, message string) annotations.Finding {
+	problem := annotations.Finding{Reason: reason, Message: message}
+	switch reason {
+	case configstore.ReasonPending:
+		problem.Cause = warning.RoutePending()
+	case configstore.ReasonRefused:
+		problem.Cause = warning.RouteRejected("")
+	}
+	return problem
 }
 
 // write updates the status of the Ingress as it was read. A conflicting change triggers another reconcile.

@@ -2,12 +2,12 @@ package ingress
 
 import (
 	"context"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
@@ -23,7 +23,7 @@ func (q *explainer) annotations(ctx context.Context, ing *networkingv1.Ingress) 
 	named := &namedObjects{ctx: ctx, q: q}
 	q.settings = annotations.Parse(ing, named, ingressclass.Of(ing) == ingressclass.Nginx)
 	for _, f := range q.settings.Findings {
-		if strings.HasSuffix(f.Message, "returns 503") && !named.unread {
+		if f.Cause.Args.Fault == finding.AnnotationFailsClosed && !named.unread {
 			q.problemf("annotation problem: %s", f.Message)
 		}
 	}

@@ -18,6 +18,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/warning"
@@ -194,10 +196,17 @@ func (q *explainer) end(ctx context.Context, obj metav1.Object) (Explanation, er
 	q.read("events", err)
 	for _, e := range events {
 		q.Warnings = append(q.Warnings, Warning{e.Reason, e.Message, warning.Time(e)})
-		if warning.BlocksIngress(e.Reason, e.Message) {
+		if onlyControllerSees(cause.OfEvent(e)) {
 			q.problemf("the controller reports: %s", e.Message)
 		}
 	}
 	q.Works = len(q.Problems) == 0
 	return q.Explanation, q.err
+}
+
+// onlyControllerSees reports whether requests do not reach a backend for a cause that the explainer does not check
+// itself, such as another Ingress.
+func onlyControllerSees(f finding.Finding) bool {
+	checked := f.Args.Fault == finding.AnnotationFailsClosed || f.Args.Fault == finding.MissingParent
+	return f.Code == finding.RouteRejected && !checked
 }

@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/offline"
 )
 
-// Some warnings are known by their last words, so these are the controller's own.
 func TestTheControllersWarningsAreUnderstood(t *testing.T) {
 	for _, c := range []struct {
 		annotation, host, path string
@@ -17,6 +15,7 @@ func TestTheControllersWarningsAreUnderstood(t *testing.T) {
 		{`use-regex": "true`, "a.test", "/(?!a)", true}, {`use-regex": "false`, "a.test", "/a/*", false},
 		{`auth-url": "https://$host/auth`, "", "/", true}, {`ssl-passthrough": "true`, "a.test", "/part", true},
 		{`proxy-body-size": "much`, "a.test", "/", false},
+		{`configuration-snippet": "deny all;`, "a.test", "/", false},
 	} {
 		cluster := offline.New()
 		if _, err := cluster.Add(fmt.Appendf(nil, `{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"annotations": {"nginx.ingress.kubernetes.io/%s"}},
@@ -26,7 +25,7 @@ func TestTheControllersWarningsAreUnderstood(t *testing.T) {
 		_, findings := cluster.Translate()
 		got := false
 		for _, f := range findings {
-			got = got || warning.BlocksIngress(f.Reason, f.Message)
+			got = got || onlyControllerSees(f.Cause)
 		}
 		if got != c.want {
 			t.Errorf("%+v: in the way is %t", c, got)

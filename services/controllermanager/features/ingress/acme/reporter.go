@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/request"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/schedule"
@@ -74,7 +75,7 @@ func (r *reporter) Reconcile(ctx context.Context, key controller.Request) (contr
 	}
 	var findings []warnings.Finding
 	for _, text := range a.Rejections {
-		findings = append(findings, warnings.Finding{Object: a.Object, Reason: reasonRefused, Message: text})
+		findings = append(findings, newFinding(a.Object, reasonRefused, text))
 	}
 	var undecided []string
 	requeue := resyncInterval
@@ -97,11 +98,24 @@ func (r *reporter) Reconcile(ctx context.Context, key controller.Request) (contr
 		if wait := n.early(a.Object); wait > 0 {
 			requeue = min(requeue, wait)
 		} else if n.text != "" {
-			findings = append(findings, warnings.Finding{Object: a.Object, Reason: n.reason, Message: "Secret " + secret.Name + ": " + n.text, Note: n.reason == reasonWaiting})
+			findings = append(findings, newFinding(a.Object, n.reason, "Secret "+secret.Name+": "+n.text))
 		}
 	}
 	r.findings.Report(key, findings[:min(len(findings), maxNotices)], undecided...)
 	return controller.Result{RequeueAfter: requeue}, nil
+}
+
+// newFinding returns the warning or note for a reason. Its cause names no Secret: older servers find none in these
+// messages, and all servers must derive the same problem ID.
+func newFinding(object request.Object, reason, message string) warnings.Finding {
+	f := warnings.Finding{Object: object, Reason: reason, Message: message}
+	switch reason {
+	case reasonRefused, reasonFailed:
+		f.Cause = warning.CertificateFailed("")
+	case reasonWaiting:
+		f.Note = true
+	}
+	return f
 }
 
 // skippedHosts reports the hosts of an object that a certificate's issuer does not serve.
@@ -109,7 +123,7 @@ func skippedHosts(c *certificate, a *request.Requester) (findings []warnings.Fin
 	for _, host := range slices.Sorted(maps.Keys(c.skipped)) {
 		if slices.ContainsFunc(a.Entries, func(e request.Entry) bool { return e.Secret == c.key.Name && slices.Contains(e.Hosts, host) }) {
 			text := fmt.Sprintf("Secret %s: %q gets no certificate: %v", c.key.Name, host, c.skipped[host])
-			findings = append(findings, warnings.Finding{Object: a.Object, Reason: reasonRefused, Message: text})
+			findings = append(findings, newFinding(a.Object, reasonRefused, text))
 		}
 	}
 	return findings

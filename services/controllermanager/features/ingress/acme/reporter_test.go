@@ -4,7 +4,24 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/compat/cause"
 )
+
+func TestOlderServersParseTheSameCause(t *testing.T) {
+	for _, reason := range []string{reasonRefused, reasonWaiting, reasonFailed, reasonCleanup} {
+		f := newFinding(querying("a")[0], reason, `Secret tls: "a.test" gets no certificate`)
+		e := &corev1.Event{InvolvedObject: corev1.ObjectReference{Kind: "Ingress"}, Reason: f.Reason, Message: f.Message}
+		if parsed := cause.OfEvent(e); f.Cause != parsed {
+			t.Errorf("%s: cause = %+v, but the message has %+v", reason, f.Cause, parsed)
+		}
+		if f.Note != (reason == reasonWaiting) {
+			t.Errorf("%s: note = %t", reason, f.Note)
+		}
+	}
+}
 
 func TestOnlyWaitingNoticesAreDelayedForNewObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -14,8 +14,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/metakey"
+	"github.com/musterhq/muster/internal/model/warning"
 )
 
 const (
@@ -57,6 +59,8 @@ type parser func(s *Settings, value string) error
 type Finding struct {
 	// Reason is the event reason.
 	Reason, Message string
+	// Cause is zero for a warning that no reader should act on.
+	Cause finding.Finding
 	// Note is set if the feature works, but differently than in ingress-nginx.
 	Note bool
 	// Missing is set if the cause is a missing object.
@@ -159,9 +163,11 @@ func (s *Settings) warn(reason string, closes bool, err error) {
 	if len(message) > maxMessage {
 		message = strings.ToValidUTF8(message[:maxMessage], "") + "…"
 	}
+	var cause finding.Finding
 	if closes {
 		s.Closed = true
+		cause = warning.RouteRejected(finding.AnnotationFailsClosed)
 		message += ". Until you correct or remove the annotation, this Ingress returns 503"
 	}
-	s.Findings = append(s.Findings, Finding{Reason: reason, Message: message, Missing: errors.Is(err, errMissing)})
+	s.Findings = append(s.Findings, Finding{Reason: reason, Message: message, Cause: cause, Missing: errors.Is(err, errMissing)})
 }

@@ -178,7 +178,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	err = errors.Join(err, c.write(ctx, s.Updates(frontends, time.Now())), classErr)
 	var findings []warnings.Finding
 	for _, w := range s.Warnings() {
-		findings = append(findings, warnings.Finding{Object: w.Object, Reason: w.Reason, Message: w.Message, Delay: warningDelay})
+		findings = append(findings, warnings.Finding{Object: w.Object, Reason: w.Reason, Message: w.Message, Cause: w.Cause, Delay: warningDelay})
 	}
 	c.findings.Report(all, findings)
 	return controller.Result{}, err

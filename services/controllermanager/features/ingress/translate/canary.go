@@ -13,16 +13,16 @@ func (h *host) addCanary(e *entry, mains []*entry) {
 	i := slices.IndexFunc(mains, func(main *entry) bool { return main.path == e.path && main.kind == e.kind })
 	switch {
 	case i < 0:
-		h.warnMissing(e.member, "InvalidCanary", "%s of %s gets no requests: a canary needs an Ingress with the same host, path and pathType", e, h)
+		h.rejectMissing(e.member, "InvalidCanary", "%s of %s gets no requests: a canary needs an Ingress with the same host, path and pathType", e, h)
 	case mains[i].Namespace != e.Namespace:
-		h.warn(e.member, "InvalidCanary", "%s of %s gets no requests: a canary must be in the namespace of its main Ingress, %s", e, h, mains[i].key())
+		h.reject(e.member, "InvalidCanary", "%s of %s gets no requests: a canary must be in the namespace of its main Ingress, %s", e, h, mains[i].key())
 	case mains[i].canary != nil:
-		h.warn(e.member, "InvalidCanary", "%s of %s gets no requests because it already has the canary %s", e, h, mains[i].canary.Name)
+		h.reject(e.member, "InvalidCanary", "%s of %s gets no requests because it already has the canary %s", e, h, mains[i].canary.Name)
 	case e.reserved: // This is reported elsewhere.
 	case e.Closed:
-		h.warn(e.member, "InvalidCanary", "%s of %s gets no requests while this canary has an invalid or unsupported annotation", e, h)
+		h.reject(e.member, "InvalidCanary", "%s of %s gets no requests while this canary has an invalid or unsupported annotation", e, h)
 	case e.Route.Access != nil && mains[i].Route.Access == nil:
-		h.warn(e.member, "InvalidCanary", "%s of %s gets no requests because a canary uses the access rules of its main Ingress: move allow lists, rate limits and authentication to %s", e, h, mains[i].Name)
+		h.reject(e.member, "InvalidCanary", "%s of %s gets no requests because a canary uses the access rules of its main Ingress: move allow lists, rate limits and authentication to %s", e, h, mains[i].Name)
 	default:
 		mains[i].canary = e
 	}

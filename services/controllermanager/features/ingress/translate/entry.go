@@ -40,7 +40,7 @@ func (h *host) entries() []*entry {
 			out = append(out, e)
 		} else if first.key() != e.key() || first.member == e.member && first.backend.String() != e.backend.String() {
 			// Two Ingresses of one name are manifests for different clusters.
-			h.warn(e.member, "PathTaken", "%s of %s is served by the older Ingress %s: remove the path from one of the Ingresses", e, h, first.key())
+			h.reject(e.member, "PathTaken", "%s of %s is served by the older Ingress %s: remove the path from one of the Ingresses", e, h, first.key())
 		}
 	}
 	for _, e := range h.written(true) {
@@ -108,14 +108,14 @@ func (h *host) setRegex(e *entry) {
 	if err == nil {
 		return
 	}
-	// The path may protect part of what a shorter path serves, so it keeps its place. `muster explain`
-	// recognizes the warning by its ending.
+	// The path may protect part of what a shorter path serves, so it keeps its place. Older readers
+	// recognize the warning by its ending.
 	begin := e.path
 	if i := strings.IndexAny(begin, metacharacters); i >= 0 {
 		begin = begin[:i]
 	}
 	e.broken, e.match.Value = true, "(?i)^"+regexp.QuoteMeta(strings.ToValidUTF8(begin, ""))
-	h.warn(e.member, "InvalidPath", "%s: %v. The syntax is RE2, which has no lookaround or backreferences. Until you fix the path, paths that begin with %s answer 503", e, err, begin)
+	h.reject(e.member, "InvalidPath", "%s: %v. The syntax is RE2, which has no lookaround or backreferences. Until you fix the path, paths that begin with %s answer 503", e, err, begin)
 }
 
 // identity is the same for entries that match the same requests.

@@ -19,14 +19,14 @@ func (h *host) admit(all []*member, owner string) {
 	exclusive := slices.ContainsFunc(all, isDashboard)
 	for _, m := range all {
 		if exclusive && !isDashboard(m) {
-			h.warn(m, "HostTaken", "%s is the hostname of the dashboard, and is not served from any other Ingress", h)
+			h.reject(m, "HostTaken", "%s is the hostname of the dashboard, and is not served from any other Ingress", h)
 			continue
 		}
 		if slices.ContainsFunc(all, func(o *member) bool { return o.Namespace == owner && o.sharesWith(m.Namespace) }) {
 			h.members = append(h.members, m)
 			continue
 		}
-		h.warn(m, "HostTaken", "%s belongs to namespace %s and is not served from this namespace: to share the host, annotate one of its Ingresses in that namespace with %s: %s",
+		h.reject(m, "HostTaken", "%s belongs to namespace %s and is not served from this namespace: to share the host, annotate one of its Ingresses in that namespace with %s: %s",
 			h, owner, annotations.ShareHosts, m.Namespace)
 	}
 	h.warnWildcard()
@@ -60,7 +60,7 @@ func (h *host) warnWildcard() {
 	}
 	for _, m := range members(wildcard, h.cluster) {
 		if !m.sharesWith(h.owner) && (len(m.paths) > 0 || m.Spec.DefaultBackend != nil) {
-			h.warn(m, "HostTaken", "%s does not get the requests for %s, which belongs to namespace %s: if this is intended, add the annotation %s: %s",
+			h.reject(m, "HostTaken", "%s does not get the requests for %s, which belongs to namespace %s: if this is intended, add the annotation %s: %s",
 				wildcard, h, h.owner, annotations.ShareHosts, h.owner)
 		}
 	}

@@ -107,13 +107,13 @@ func (h *host) closed(m *member) bool {
 	}
 	for _, cause := range h.overflowing {
 		if cause.Namespace == m.Namespace && cause.Name != m.Name {
-			h.warn(m, "HostClosed", "%s returns 503 because it would get requests that the Ingress %s should protect, but that Ingress has more than %d hosts: split it", h, cause.Name, maxHosts)
+			h.reject(m, "HostClosed", "%s returns 503 because it would get requests that the Ingress %s should protect, but that Ingress has more than %d hosts: split it", h, cause.Name, maxHosts)
 			return true
 		}
 	}
 	if h.name == "" && m.AuthURLUsesHost() {
-		// `muster explain` recognizes this warning by its ending.
-		h.warn(m, "InvalidAnnotation", "auth-url contains $host and a rule has no host, so a client could choose its own authentication server: set a host in auth-url or in the rule. Until then that rule answers 503")
+		// Older readers recognize this warning by its ending.
+		h.reject(m, "InvalidAnnotation", "auth-url contains $host and a rule has no host, so a client could choose its own authentication server: set a host in auth-url or in the rule. Until then that rule answers 503")
 		return true
 	}
 	for _, o := range h.guards {
@@ -128,10 +128,10 @@ func (h *host) closed(m *member) bool {
 // warnClosed marks the warning as Missing if its only cause is a missing object, which `muster ingress check`
 // does not require to be in the files.
 func (h *host) warnClosed(m, cause *member) {
-	report := h.warnMissing
+	report := h.rejectMissing
 	for _, f := range cause.Findings {
 		if !f.Note && !f.Missing {
-			report = h.warn
+			report = h.reject
 		}
 	}
 	report(m, "HostClosed", "%s returns 503 because a host-wide annotation of the Ingress %s cannot be applied: see that Ingress's events", h, cause.key())

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"crypto/x509"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
 
@@ -92,7 +94,7 @@ func (h *host) certificates(m *member) (certificates []ingressconfig.Certificate
 		case !listed:
 			continue
 		case h.name != "":
-			h.warn(m, "InvalidCertificate", "clients will reject the certificate in the Secret %q, which is not valid for %s", t.SecretName, h)
+			h.report(m, invalidCertificate(t.SecretName, "clients will reject the certificate in the Secret %q, which is not valid for %s", t.SecretName, h))
 		}
 		certificates = append(certificates, *certificate)
 	}
@@ -121,14 +123,24 @@ func (h *host) keyPair(m *member, name string) (*ingressconfig.Certificate, *x50
 	}
 	secret := h.cluster.Secret(m.Namespace, name)
 	if secret == nil {
-		h.warnMissing(m, "InvalidCertificate", "the Secret %q in spec.tls does not exist", name)
+		f := invalidCertificate(name, "the Secret %q in spec.tls does not exist", name)
+		f.Missing = true
+		h.report(m, f)
 		return nil, nil
 	}
 	certificate, leaf, err := annotations.KeyPair(secret)
 	if err != nil {
-		h.warn(m, "InvalidCertificate", "%v", err)
+		h.report(m, invalidCertificate(name, "%v", err))
 	}
 	return certificate, leaf
+}
+
+func invalidCertificate(secret, format string, args ...any) annotations.Finding {
+	return annotations.Finding{
+		Reason:  "InvalidCertificate",
+		Message: fmt.Sprintf(format, args...),
+		Cause:   warning.CertificateFailed(secret),
+	}
 }
 
 // inheritCertificates looks for a certificate in the Ingresses of wider names that are shared with the host's
@@ -182,10 +194,10 @@ func (h *host) passthrough(entries []*entry) (stream *ingressconfig.Stream, pass
 	for _, e := range entries {
 		switch {
 		case root == nil && e.Passthrough:
-			// `muster explain` recognizes this warning by its ending.
-			h.warn(e.member, "InvalidAnnotation", "ssl-passthrough needs a host that belongs to this namespace and has the path /: TLS for %s ends at the proxy", h)
+			// Older readers recognize this warning by its ending.
+			h.reject(e.member, "InvalidAnnotation", "ssl-passthrough needs a host that belongs to this namespace and has the path /: TLS for %s ends at the proxy", h)
 		case root != nil && e.member != root.member:
-			h.warn(e.member, "PathTaken", "%s of %s gets no HTTPS requests because the Ingress %s uses ssl-passthrough for the host", e, h, root.key())
+			h.reject(e.member, "PathTaken", "%s of %s gets no HTTPS requests because the Ingress %s uses ssl-passthrough for the host", e, h, root.key())
 		}
 	}
 	if root == nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
 
@@ -193,7 +194,7 @@ func (h *host) failClosed(shard *ingressconfig.Shard, cause error) {
 		}
 	}
 	for _, m := range h.members {
-		h.warn(m, "HostTooLarge", "%s returns 503 because %v: spread the paths over several hosts, and the hosts over several Ingresses", h, cause)
+		h.reject(m, "HostTooLarge", "%s returns 503 because %v: spread the paths over several hosts, and the hosts over several Ingresses", h, cause)
 	}
 }
 
@@ -207,6 +208,7 @@ func (h *host) report(m *member, f annotations.Finding) {
 	}
 }
 
+// warn records a warning without a cause. Invalid backends have none, because readers check backends themselves.
 func (h *host) warn(m *member, reason, format string, args ...any) {
 	h.report(m, annotations.Finding{Reason: reason, Message: fmt.Sprintf(format, args...)})
 }
@@ -214,4 +216,20 @@ func (h *host) warn(m *member, reason, format string, args ...any) {
 // warnMissing warns of a missing object.
 func (h *host) warnMissing(m *member, reason, format string, args ...any) {
 	h.report(m, annotations.Finding{Reason: reason, Message: fmt.Sprintf(format, args...), Missing: true})
+}
+
+// reject warns that requests do not reach a backend.
+func (h *host) reject(m *member, reason, format string, args ...any) {
+	h.report(m, rejection(reason, format, args...))
+}
+
+// rejectMissing is like reject, if the only cause is a missing object.
+func (h *host) rejectMissing(m *member, reason, format string, args ...any) {
+	f := rejection(reason, format, args...)
+	f.Missing = true
+	h.report(m, f)
+}
+
+func rejection(reason, format string, args ...any) annotations.Finding {
+	return annotations.Finding{Reason: reason, Message: fmt.Sprintf(format, args...), Cause: warning.RouteRejected("")}
 }

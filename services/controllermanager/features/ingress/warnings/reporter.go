@@ -5,6 +5,7 @@ package warnings
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
@@ -69,6 +71,7 @@ type warningState struct {
 	// object is nil for a warning that an earlier leader emitted.
 	object sdk.AnyObject
 	where  corev1.ObjectReference
+	cause  finding.Finding
 	// holders counts the keys that report the warning. An Ingress may have the same warning on many hosts.
 	holders       int
 	due           time.Time
@@ -152,11 +155,11 @@ func (t *Reporter) round(now time.Time) (next time.Time) {
 // another warning with the same reason.
 func (t *Reporter) emit(n warningKey, w *warningState, others bool, now time.Time) bool {
 	if w.holders > 0 {
-		kind := corev1.EventTypeWarning
 		if w.note {
-			kind = corev1.EventTypeNormal
+			t.events.EventAbout(w.object, corev1.EventTypeNormal, n.reason, "%s", n.message)
+		} else {
+			t.events.EventAbout(w.object, corev1.EventTypeWarning, n.reason, "%s", withCause(n.message, w.cause))
 		}
-		t.events.EventAbout(w.object, kind, n.reason, "%s", n.message)
 		w.emitted, w.due = true, now.Add(repeatInterval)
 		return true
 	}
@@ -172,6 +175,16 @@ func (t *Reporter) emit(n warningKey, w *warningState, others bool, now time.Tim
 		}
 	}
 	return false
+}
+
+// withCause attaches a cause to a warning's message. A harmless warning gets an empty list, so that readers do not
+// parse its message.
+func withCause(message string, cause finding.Finding) error {
+	err := &finding.Error{Err: errors.New(message)}
+	if cause.Code != "" {
+		err.Findings = []finding.Finding{cause}
+	}
+	return err
 }
 
 // inherit adopts the warnings that earlier leaders left active. Those that no controller reports with the

@@ -11,8 +11,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -95,6 +98,33 @@ func TestWarningIsRepeatedAndResolved(t *testing.T) {
 			l.Report(controller.Request{Name: step.key}, step.findings, step.undecided)
 			if got := strings.Join(l.within(step.minutes*time.Minute), ", "); got != step.want {
 				t.Errorf("step %d: got %q, want %q", i, got, step.want)
+			}
+		}
+	})
+}
+
+func TestWarningKeepsItsCauseWhateverTheMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := sdktest.New(t).Client(t)
+		ing := &networkingv1.Ingress{ObjectMeta: there.ObjectMeta}
+		want := map[string]finding.Finding{"InvalidPath": warning.RouteRejected(""), "InvalidAnnotation": {}}
+		l := lead(t, client)
+		l.Report(controller.Request{}, []warnings.Finding{
+			{Object: ing, Reason: "InvalidPath", Message: strings.Repeat("/long", 300) + " answer 503", Cause: want["InvalidPath"]},
+			{Object: ing, Reason: "InvalidAnnotation", Message: "a harmless 100% of a quoted value returns 503"},
+		})
+		l.within(time.Hour) // The warnings are repeated.
+		page, err := sdk.List[*corev1.Event](t.Context(), client, sdk.ListOptions{})
+		if err != nil || len(page.Items) != len(want) {
+			t.Fatalf("events = %v, %v", page, err)
+		}
+		for _, e := range page.Items {
+			if got := cause.OfEvent(e); got != want[e.Reason] {
+				t.Errorf("%s: cause = %+v, want %+v", e.Reason, got, want[e.Reason])
+			}
+			e.Annotations = nil
+			if cause.OfEvent(e) == want[e.Reason] {
+				t.Errorf("%s: the message alone has the cause, so the test proves nothing: %s", e.Reason, e.Message)
 			}
 		}
 	})

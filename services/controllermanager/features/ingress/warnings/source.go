@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -17,6 +18,8 @@ import (
 type Finding struct {
 	Object          sdk.AnyObject
 	Reason, Message string
+	// Cause is attached to the event. It is zero for a warning that no reader should act on.
+	Cause finding.Finding
 	// Note makes it a Normal event, which is emitted once and never resolved.
 	Note bool
 	// Delay is how long the finding must persist before it is emitted.
@@ -67,7 +70,9 @@ func (s *Source) Report(key controller.Request, findings []Finding, undecided ..
 		if !before[n] && !now[n] {
 			t.hold(n, f)
 		}
-		now[n], t.known[n].object = true, f.Object
+		now[n] = true
+		t.known[n].object = f.Object
+		t.known[n].cause = f.Cause
 	}
 	for n := range before {
 		if slices.Contains(undecided, n.reason) {

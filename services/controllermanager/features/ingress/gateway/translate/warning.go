@@ -7,16 +7,28 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/warning"
 )
 
 // Warning is a user error for which the API has no condition that Muster may write.
 type Warning struct {
 	Object          Object
 	Reason, Message string
+	// Cause is zero for a warning that no reader should act on.
+	Cause finding.Finding
 }
 
 func warningf(about Object, reason, format string, args ...any) Warning {
-	return Warning{about, reason, fmt.Sprintf(format, args...)}
+	return Warning{Object: about, Reason: reason, Message: fmt.Sprintf(format, args...)}
+}
+
+// missingParent warns that an object's class or parent does not exist.
+func missingParent(about Object, reason, format string, args ...any) []Warning {
+	w := warningf(about, reason, format, args...)
+	w.Cause = warning.RouteRejected(finding.MissingParent)
+	return []Warning{w}
 }
 
 // Warnings returns the current warnings as of the last Updates, in any order.
@@ -33,15 +45,17 @@ func (t *Translation) Warnings() (out []Warning) {
 	for _, p := range t.parents {
 		for _, l := range p.listeners {
 			if l.wrongCertificate {
-				out = append(out, warningf(p.object(), "InvalidCertificate",
-					"listener %s: clients will reject the certificate, which is not valid for %s: set tls.certificateRefs to a Secret with a matching certificate", l.Name, l.host))
+				w := warningf(p.object(), "InvalidCertificate",
+					"listener %s: clients will reject the certificate, which is not valid for %s: set tls.certificateRefs to a Secret with a matching certificate", l.Name, l.host)
+				w.Cause = warning.CertificateFailed("")
+				out = append(out, w)
 			}
 		}
 	}
 	for own, p := range t.policies {
 		for _, g := range p.unlisted {
 			w := warningf(p.BackendTLSPolicy, "TooManyAncestors", "%s also applies to %s, but its status can list only %d Gateways", own, g.own, maxAncestors)
-			out = append(out, w, Warning{g.Gateway, w.Reason, w.Message})
+			out = append(out, w, Warning{Object: g.Gateway, Reason: w.Reason, Message: w.Message})
 		}
 	}
 	return out
@@ -57,7 +71,7 @@ func (t *Translation) orphaned(obj Object) []Warning {
 	case *gatewayv1.Gateway:
 		class := reference{gatewayv1.GroupName, "GatewayClass", "", string(o.Spec.GatewayClassName)}
 		if !t.has(class) && !hasStatus(o.Status.Conditions) {
-			return []Warning{warningf(o, "UnknownClass", "there is no GatewayClass %s: install its controller, or set gatewayClassName to muster", class.name)}
+			return missingParent(o, "UnknownClass", "there is no GatewayClass %s: install its controller, or set gatewayClassName to muster", class.name)
 		}
 	case *gatewayv1.ListenerSet:
 		if ref := o.Spec.ParentRef; !hasStatus(o.Status.Conditions) {
@@ -83,7 +97,7 @@ func (t *Translation) parentless(obj Object, ref gatewayv1.ParentReference) []Wa
 	if ref.Namespace == nil {
 		advice += ", which needs a namespace if the " + to.kind + " is in another namespace"
 	}
-	return []Warning{warningf(obj, "UnknownParent", "there is no %s: %s", to, advice)}
+	return missingParent(obj, "UnknownParent", "there is no %s: %s", to, advice)
 }
 
 func (t *Translation) routeWarnings(r *route) (out []Warning) {

@@ -1,0 +1,28 @@
+package cause_test
+
+import (
+	"testing"
+
+	"github.com/musterhq/muster/internal/compat/cause"
+)
+
+func TestRouteWarningsOfOlderMembers(t *testing.T) {
+	const (
+		harmless = `{"code":""}`
+		rejected = `{"code":"RouteRejected","severity":"Failing"}`
+		orphaned = `{"code":"RouteRejected","severity":"Failing","args":{"fault":"MissingParent"}}`
+	)
+	for _, tt := range []struct{ reason, message, want string }{
+		{"PathTaken", "the path / of a.test is served by the older Ingress a/old: remove the path from one of the Ingresses", rejected},
+		{"InvalidPath", "the path /( is matched literally: use pathType Prefix to match everything under a path, or set the use-regex annotation", harmless},
+		{"InvalidPath", "the path /(: missing closing ). The syntax is RE2, which has no lookaround or backreferences. " +
+			"Until you fix the path, paths that begin with / answer 503", rejected},
+		{"InvalidAnnotation", "ssl-passthrough needs a host that belongs to this namespace and has the path /: TLS for a.test ends at the proxy", rejected},
+		{"InvalidBackend", `the path / returns 503 because the Service "web" does not exist`, harmless},
+		{"UnknownClass", `there is no IngressClass "edge": install its controller, or set ingressClassName to muster`, orphaned},
+		{"Pending", "no proxy is ready: see kubectl get pods -n muster-ingress", `{"code":"RoutePending","severity":"Failing"}`},
+		{"CertificateRefused", `Secret tls: "b.test" gets no certificate`, `{"code":"CertificateFailed","severity":"Degraded"}`},
+	} {
+		expect(t, tt.message, cause.OfEvent(event("Ingress", tt.reason, tt.message)), tt.want)
+	}
+}
