@@ -54,7 +54,7 @@ func (q *explainer) locate(ctx context.Context, t target) (s *corev1.Service, po
 	s, err := sdk.Get[*corev1.Service](ctx, q.client, t.namespace, t.name)
 	switch {
 	case apierrors.IsNotFound(err):
-		q.problemf("there is no Service %s/%s: list the namespace's Services with `kubectl -n %[1]s get services`", t.namespace, t.name)
+		q.missingBackendf("there is no Service %s/%s: list the namespace's Services with `kubectl -n %[1]s get services`", t.namespace, t.name)
 		return nil, port, "no such Service"
 	case !q.read("Services in "+t.namespace, err):
 		return nil, port, "unknown"
@@ -69,10 +69,16 @@ func (q *explainer) locate(ctx context.Context, t target) (s *corev1.Service, po
 	case s.Spec.Type == corev1.ServiceTypeExternalName:
 		return s, port, "ExternalName " + s.Spec.ExternalName
 	case !found:
-		q.problemf("the Service %s/%s has no TCP port %s: use a port that `kubectl -n %[1]s describe service %[2]s` lists, not its targetPort", s.Namespace, s.Name, routecheck.PortText(t.port))
+		q.missingBackendf("the Service %s/%s has no TCP port %s: use a port that `kubectl -n %[1]s describe service %[2]s` lists, not its targetPort", s.Namespace, s.Name, routecheck.PortText(t.port))
 		return s, port, "no such port"
 	}
 	return s, port, ""
+}
+
+// missingBackendf adds the problem of a missing Service or port. It replaces the route's condition, which has no remedy.
+func (q *explainer) missingBackendf(format string, args ...any) {
+	q.Problems = slices.DeleteFunc(q.Problems, func(problem string) bool { return problem == q.backendNotFound })
+	q.problemf(format, args...)
 }
 
 // endpoint is a ready endpoint.

@@ -8,7 +8,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -105,6 +104,8 @@ type explainer struct {
 	excess map[string]bool
 	// targets caches the inspected backends.
 	targets map[target]Backend
+	// backendNotFound is the problem from Muster's condition with the reason BackendNotFound, if a route has one.
+	backendNotFound string
 	// err is the error of the first failed call.
 	err error
 }
@@ -116,10 +117,8 @@ func begin(client *sdk.Client, kind, namespace, name string) *explainer {
 	}
 }
 
-// problemf adds a problem. It replaces an earlier problem that has the same text without a remedy.
 func (q *explainer) problemf(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	q.Problems = appendNew(slices.DeleteFunc(q.Problems, func(bare string) bool { return strings.Contains(text, bare+": ") }), text)
+	q.Problems = appendNew(q.Problems, fmt.Sprintf(format, args...))
 }
 
 func (q *explainer) hintf(format string, args ...any) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -117,18 +116,21 @@ func (q *explainer) gateway(ctx context.Context, g *gatewayv1.Gateway) {
 // status is not reported.
 func (q *explainer) parentConditions(r *gatewayv1.HTTPRoute, ref gatewayv1.ParentReference, explained bool) {
 	k, _ := parentOf(r.Namespace, ref)
-	var conditions []metav1.Condition
+	var status gatewayv1.RouteParentStatus
 	for _, p := range r.Status.Parents {
 		if o, _ := parentOf(r.Namespace, p.ParentRef); o == k && ptr.Equal(p.ParentRef.SectionName, ref.SectionName) && ptr.Equal(p.ParentRef.Port, ref.Port) {
-			conditions = p.Conditions
+			status = p
 		}
 	}
-	if conditions != nil || !explained {
-		q.conditions(r, conditions, "Accepted", "ResolvedRefs", "PartiallyInvalid")
+	if status.Conditions != nil || !explained {
+		q.conditions(r, status.Conditions, "Accepted", "ResolvedRefs", "PartiallyInvalid")
 	}
-	// This is Muster's message for a host that another listener or route gets.
-	if c := meta.FindStatusCondition(conditions, "Accepted"); c != nil && strings.HasPrefix(c.Message, "but ") {
-		q.problemf("%s accepts the route, %s: attach the route there, or change its hostnames", k, c.Message)
+	if message := translate.Shadowed(status); message != "" {
+		q.problemf("%s accepts the route, %s: attach the route there, or change its hostnames", k, message)
+	}
+	refs := meta.FindStatusCondition(status.Conditions, "ResolvedRefs")
+	if status.ControllerName == translate.ControllerName && refs != nil && refs.Reason == string(gatewayv1.RouteReasonBackendNotFound) {
+		q.backendNotFound = refs.Message
 	}
 }
 

@@ -2,13 +2,21 @@ package ingress
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	"sigs.k8s.io/yaml"
 
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
+
+	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/sdk/sdktest"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
 )
 
 func parse[T any](t *testing.T, text string) *T {
@@ -51,6 +59,44 @@ func TestAnOlderRouteWithTheSameMatchWins(t *testing.T) {
 			t.Errorf("with %q: lost is %t", change[1], lost)
 		}
 	}
+}
+
+func TestRouteConditions(t *testing.T) {
+	const (
+		accepted = "{type: Accepted, status: 'True'}, "
+		notFound = accepted + "{type: ResolvedRefs, status: 'False', reason: BackendNotFound, message: reworded}"
+		shadowed = "{type: Accepted, status: 'True', message: although}"
+	)
+	synctest.Test(t, func(t *testing.T) {
+		client := sdktest.New(t).Client(t)
+		if _, err := sdk.Create(t.Context(), client, parse[corev1.Service](t, "metadata: {namespace: a, name: portless}")); err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range []struct {
+			controller, conditions, backend string
+			want                            []string
+		}{
+			{translate.ControllerName, accepted, "", nil},
+			{translate.ControllerName, shadowed, "", []string{"Gateway a/g accepts the route, although: attach"}},
+			{"example.com/other", shadowed, "", nil},
+			{translate.ControllerName, "{type: Accepted, status: 'False', message: denied}", "", []string{"denied"}},
+			{translate.ControllerName, notFound, "", []string{"reworded"}},
+			{translate.ControllerName, notFound, "none", []string{"there is no Service a/none: "}},
+			{translate.ControllerName, notFound, "portless", []string{"the Service a/portless has no TCP port 80: "}},
+			{"example.com/other", notFound, "none", []string{"reworded", "there is no Service a/none: "}},
+		} {
+			r := parse[gatewayv1.HTTPRoute](t, fmt.Sprintf("metadata: {namespace: a}, "+
+				"status: {parents: [{parentRef: {name: g}, controllerName: %s, conditions: [%s]}]}", c.controller, c.conditions))
+			q := begin(client, "HTTPRoute", "a", "r")
+			q.parentConditions(r, r.Status.Parents[0].ParentRef, false)
+			if c.backend != "" {
+				q.locate(t.Context(), target{"a", c.backend, networkingv1.ServiceBackendPort{Number: 80}})
+			}
+			if !slices.EqualFunc(q.Problems, c.want, strings.HasPrefix) {
+				t.Errorf("%+v: problems = %q", c, q.Problems)
+			}
+		}
+	})
 }
 
 func TestRefusalNeedsAllTestedEndpointsToFail(t *testing.T) {

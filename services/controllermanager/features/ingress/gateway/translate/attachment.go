@@ -5,6 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
@@ -106,8 +110,19 @@ func (c claim) lostTo(r *route) string {
 	return ""
 }
 
+// Shadowed returns the message with which Muster reports that another listener or route gets one of an accepted route's
+// hosts, or "". The conformance tests require the reason Accepted, so the presence of a message is the signal: Muster
+// writes no other message in a true Accepted condition of a route.
+func Shadowed(status gatewayv1.RouteParentStatus) string {
+	c := meta.FindStatusCondition(status.Conditions, accepted)
+	if status.ControllerName != ControllerName || c == nil || c.Status != metav1.ConditionTrue {
+		return ""
+	}
+	return c.Message
+}
+
 // shadowedMessage describes the first host that the route gets on none of its listeners on a port. The API
-// requires such a route to be accepted anyway. `muster explain` recognizes the message by its prefix "but ".
+// requires such a route to be accepted anyway. Older clients recognize the message by its prefix "but ".
 func (s *ruleset) shadowedMessage() string {
 	for _, c := range s.claims {
 		won := func(o claim) bool { return o.Port == c.Port && o.name == c.name && o.lostTo(s.route) == "" }

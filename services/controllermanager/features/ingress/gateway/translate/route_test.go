@@ -160,6 +160,10 @@ func TestStreamGoesToTheOldestRouteOfTheBestListener(t *testing.T) {
 		w.add("TLSRoute a/"+name, "spec: {parentRefs: [{name: door}], hostnames: ["+name+".example], rules: [{"+toWeb+"}]}")
 		w.settle()
 		w.says("TLSRoute a/"+name, want)
+		status := w.objects["TLSRoute a/"+name].(*gatewayv1.TLSRoute).Status.Parents[0]
+		if message := translate.Shadowed(status); (message != "") != (name == "shop") {
+			t.Errorf("%s: Shadowed = %q", name, message)
+		}
 	}
 }
 
