@@ -2,21 +2,18 @@ package translate
 
 import (
 	"cmp"
-	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/musterhq/muster/internal/compat/cause"
 )
 
-// signature ends the message of Accepted or Programmed. The status of a Gateway or ListenerSet names no
-// controller, so this is how Muster recognizes its own status once it no longer serves the object. Do not
-// reword it: it is compared with statuses that other versions wrote.
-const signature = "by " + ControllerName
-
-// signed returns the two conditions, using the signature as the message where there is no other.
+// signed returns the two conditions, using the signature as the message where there is no other. The signature
+// is how Muster recognizes its own status once it no longer serves the object.
 func signed(acceptance, programming metav1.Condition) []metav1.Condition {
+	const signature = cause.GatewaySignature
 	if acceptance.Message != "" && programming.Message != "" {
 		const end = "; reported " + signature
 		programming.Message = cut(programming.Message, maxMessage-len(end)) + end
@@ -25,23 +22,17 @@ func signed(acceptance, programming metav1.Condition) []metav1.Condition {
 	return []metav1.Condition{acceptance, programming}
 }
 
-func hasSignature(conditions []metav1.Condition) bool {
-	return slices.ContainsFunc(conditions, func(c metav1.Condition) bool {
-		return (c.Type == accepted || c.Type == programmed) && strings.HasSuffix(c.Message, signature)
-	})
-}
-
 // disown resets the status of a Gateway or ListenerSet that Muster no longer serves, if Muster wrote it.
 func (u *updates) disown(obj Object) {
 	switch o := obj.(type) {
 	case *gatewayv1.Gateway:
-		if hasSignature(o.Status.Conditions) {
+		if cause.HasGatewaySignature(o.Status.Conditions) {
 			out := o.DeepCopy()
 			out.Status = gatewayv1.GatewayStatus{Conditions: u.unknown(o, o.Status.Conditions, "the GatewayClass was deleted or belongs to another controller")}
 			u.objects = append(u.objects, out)
 		}
 	case *gatewayv1.ListenerSet:
-		if hasSignature(o.Status.Conditions) {
+		if cause.HasGatewaySignature(o.Status.Conditions) {
 			out := o.DeepCopy()
 			out.Status = gatewayv1.ListenerSetStatus{Conditions: u.unknown(o, o.Status.Conditions, "the Gateway was deleted or belongs to another controller")}
 			u.objects = append(u.objects, out)
