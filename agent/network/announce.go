@@ -9,7 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/network/announce"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -72,18 +74,23 @@ func (m *Manager) stillOwns(ctx context.Context, cached *corev1.Service) bool {
 	return err == nil && m.owns(s)
 }
 
-// recordAnnounceEvent records a warning event on the Service that has the address. `muster explain
-// service` looks for the prefix "Node NAME " and for " ADDRESS," in the messages.
+// recordAnnounceEvent records a warning event on the Service that has the address.
 func (m *Manager) recordAnnounceEvent(t announce.Problem) {
+	reason, message := describeAnnounceProblem(m.cfg.NodeName, t)
 	for _, s := range m.cfg.Services.List() {
-		switch {
-		case !m.owns(s) || !slices.Contains(lbpool.Addresses(s), t.Address):
-		case t.ConflictingMAC != "":
-			m.cfg.Recorder.Event(s, corev1.EventTypeWarning, "AddressConflict",
-				"The host with MAC address %s also uses %s, so clients may reach either host: remove the address from that host or from the load balancer pool", t.ConflictingMAC, t.Address)
-		default:
-			m.cfg.Recorder.Event(s, corev1.EventTypeWarning, "AddressOutsideNetwork",
-				"Node %s is not on a subnet that contains %s, so the address cannot be announced: use addresses from the nodes' subnet in the load balancer pool", m.cfg.NodeName, t.Address)
+		if m.owns(s) && slices.Contains(lbpool.Addresses(s), t.Address) {
+			m.cfg.Recorder.Event(s, corev1.EventTypeWarning, reason, "%s", message)
 		}
 	}
+}
+
+// describeAnnounceProblem returns an event's reason, and its message with a finding. Older clients look for the prefix
+// "Node NAME " and for " ADDRESS," in the messages.
+func describeAnnounceProblem(node string, t announce.Problem) (reason string, message error) {
+	if t.ConflictingMAC != "" {
+		return "AddressConflict", warning.UnusableAddress(finding.AddressConflict, t.Address.String()).Errorf(
+			"The host with MAC address %s also uses %s, so clients may reach either host: remove the address from that host or from the load balancer pool", t.ConflictingMAC, t.Address)
+	}
+	return "AddressOutsideNetwork", warning.UnusableAddress(finding.AddressOutsideNetwork, t.Address.String()).Errorf(
+		"Node %s is not on a subnet that contains %s, so the address cannot be announced: use addresses from the nodes' subnet in the load balancer pool", node, t.Address)
 }

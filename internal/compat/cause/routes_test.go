@@ -41,3 +41,17 @@ func TestGatewaySignatureOfOlderMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestAnnouncementsOfOlderMembers(t *testing.T) {
+	for _, tt := range []struct{ reason, message, want string }{
+		{"AddressConflict", "The host with MAC address 02:00:00:00:00:01 also uses 192.0.2.1, so clients may reach either host: " +
+			"remove the address from that host or from the load balancer pool",
+			`{"code":"LoadBalancerPending","args":{"fault":"AddressConflict","host":"192.0.2.1"}}`},
+		{"AddressOutsideNetwork", "Node 10.0.0.5 is not on a subnet that contains 2001:db8::1, so the address cannot be announced: " +
+			"use addresses from the nodes' subnet in the load balancer pool",
+			`{"code":"LoadBalancerPending","args":{"fault":"AddressOutsideNetwork","host":"2001:db8::1"}}`},
+		{"PortInUse", "A process on node n1 already listens on the Service's port, so the port is not forwarded on that node", `{"code":""}`},
+	} {
+		expect(t, tt.message, cause.OfAnnouncement(event("Service", tt.reason, tt.message)), tt.want)
+	}
+}

@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/services/controllermanager/features/loadbalancer"
 )
@@ -79,8 +80,8 @@ func (f *Facts) loadBalancerUnreachable(e *Explanation) string {
 	case len(s.Status.LoadBalancer.Ingress) == 0, lbpool.FromPool(&s.Status) && lbpool.Owner(&s.Status) == "":
 		return inside + "load balancer " + e.LoadBalancer
 	}
-	if message := f.warned("AddressOutsideNetwork"); strings.HasPrefix(message, "Node "+lbpool.Owner(&s.Status)+" ") {
-		return inside + uncapital(message)
+	if event := f.warned(finding.AddressOutsideNetwork); event != nil && event.Source.Host == lbpool.Owner(&s.Status) {
+		return inside + uncapital(event.Message)
 	}
 	return ""
 }
@@ -90,26 +91,33 @@ func (f *Facts) loadBalancerDegraded(e *Explanation) string {
 	if e.LoadBalancer != "" && apimeta.FindStatusCondition(f.Service.Status.Conditions, loadbalancer.Served) != nil {
 		return "load balancer " + e.LoadBalancer
 	}
-	if message := f.warned("AddressConflict"); message != "" {
-		return "unless this was fixed after the AddressConflict event, " + uncapital(message)
+	if event := f.warned(finding.AddressConflict); event != nil {
+		return "unless this was fixed after the AddressConflict event, " + uncapital(event.Message)
 	}
 	return ""
 }
 
-// warned returns the latest event message with the reason about an address that the Service still has. Nodes
+// warned returns the latest event with the fault about an address that the Service still has, or nil. Nodes
 // report what they find on their network only through events.
-func (f *Facts) warned(reason string) (message string) {
-	var last time.Time
+func (f *Facts) warned(fault finding.Fault) (last *corev1.Event) {
 	for _, event := range f.Events {
-		if event.Reason == reason && !event.LastTimestamp.Time.Before(last) &&
-			slices.ContainsFunc(ingressIPs(f.Service), func(ip string) bool { return strings.Contains(event.Message, " "+ip+",") }) {
-			message, last = event.Message, event.LastTimestamp.Time
+		args := cause.OfAnnouncement(event).Args
+		if args.Fault != fault || !slices.Contains(ingressIPs(f.Service), args.Host) {
+			continue
+		}
+		if last == nil || !event.LastTimestamp.Before(&last.LastTimestamp) {
+			last = event
 		}
 	}
-	return message
+	return last
 }
 
-func uncapital(sentence string) string { return strings.ToLower(sentence[:1]) + sentence[1:] }
+func uncapital(sentence string) string {
+	if sentence == "" {
+		return ""
+	}
+	return strings.ToLower(sentence[:1]) + sentence[1:]
+}
 
 func addresses(number int) string {
 	if number == 1 {
