@@ -14,17 +14,14 @@ import (
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
-// fallbackPrefix precedes the reason why an endpoint that IsFallback is not ready.
-const fallbackPrefix = "used because no pod is ready: "
-
 // IsFallback reports whether an endpoint gets connections only because none of the Service's pods is ready.
 func IsFallback(s *corev1.Service, e *discoveryv1.Endpoint) bool {
 	return dockercompat.Enabled(s.Annotations, dockercompat.NotReadyFallback) && !s.Spec.PublishNotReadyAddresses &&
 		ptr.Deref(e.Conditions.Ready, true) && !ptr.Deref(e.Conditions.Serving, true)
 }
 
-// use reports whether connections reach an endpoint, and why not.
-func (f *Facts) use(e *discoveryv1.Endpoint, inside, outside bool, p *corev1.ServicePort) (used bool, why string) {
+// withUse returns the entry with whether connections reach its endpoint, and why not.
+func (f *Facts) withUse(entry Endpoint, e *discoveryv1.Endpoint, inside, outside bool, p *corev1.ServicePort) Endpoint {
 	terminating := ptr.Deref(e.Conditions.Terminating, false)
 	ready := ptr.Deref(e.Conditions.Ready, true)
 	if headless(f.Service) { // clients connect to the addresses in DNS
@@ -33,23 +30,26 @@ func (f *Facts) use(e *discoveryv1.Endpoint, inside, outside bool, p *corev1.Ser
 	}
 	switch {
 	case inside && terminating:
-		return true, "terminating, but used because no other endpoint is ready"
+		entry.Why = "terminating, but used because no other endpoint is ready"
 	case inside && IsFallback(f.Service, e):
-		return true, fallbackPrefix + f.notReady(e)
+		entry.notReady = f.notReady(e)
+		entry.Why = "used because no pod is ready: " + entry.notReady
 	case inside && p != nil && !outside:
-		return true, "internal traffic only: externalTrafficPolicy is Local, and the pod runs on another node"
+		entry.Why = "internal traffic only: externalTrafficPolicy is Local, and the pod runs on another node"
 	case inside:
-		return true, ""
 	case terminating:
-		return false, "terminating: keeps its existing connections"
+		entry.Why = "terminating: keeps its existing connections"
 	case outside:
-		return true, "external traffic only: internalTrafficPolicy is Local, and the pod runs on another node"
+		entry.Why = "external traffic only: internalTrafficPolicy is Local, and the pod runs on another node"
 	case !ready:
-		return false, f.notReady(e)
+		entry.Why = f.notReady(e)
 	case ptr.Deref(f.Service.Spec.InternalTrafficPolicy, "") != corev1.ServiceInternalTrafficPolicyLocal:
-		return false, fmt.Sprintf("other endpoints are closer to %s (trafficDistribution: %s)", f.Node, ptr.Deref(f.Service.Spec.TrafficDistribution, "topology hints"))
+		entry.Why = fmt.Sprintf("other endpoints are closer to %s (trafficDistribution: %s)", f.Node, ptr.Deref(f.Service.Spec.TrafficDistribution, "topology hints"))
+	default:
+		entry.Why = fmt.Sprintf("runs on another node, and traffic must stay on %s (internalTrafficPolicy: Local)", f.Node)
 	}
-	return false, fmt.Sprintf("runs on another node, and traffic must stay on %s (internalTrafficPolicy: Local)", f.Node)
+	entry.Used = inside || (outside && !terminating)
+	return entry
 }
 
 // notReady says what keeps an endpoint from being ready.

@@ -233,8 +233,7 @@ func (f *Facts) endpoints(p *corev1.ServicePort) []Endpoint {
 				if number == 0 {
 					entry.Address = address
 				}
-				entry.Used, entry.Why = f.use(e, slices.Contains(inside, target), slices.Contains(outside, target), p)
-				out = append(out, entry)
+				out = append(out, f.withUse(entry, e, slices.Contains(inside, target), slices.Contains(outside, target), p))
 			}
 		}
 	}

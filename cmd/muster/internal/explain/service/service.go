@@ -83,6 +83,9 @@ type Endpoint struct {
 	Used bool `json:"used"`
 	// Why says why the endpoint is not used, or only used in part.
 	Why string `json:"why,omitempty"`
+
+	// notReady says why the endpoint is not ready, if it is used only because no pod is ready.
+	notReady string
 }
 
 // DNS is the response of the node's DNS server for the Service's name.

@@ -120,8 +120,8 @@ func (f *Facts) portText(port int32) string {
 // onlyFallback reports a Service that forwards to pods that are not ready.
 func (f *Facts) onlyFallback(e *Explanation) string {
 	for _, x := range e.Endpoints {
-		if why, ok := strings.CutPrefix(x.Why, fallbackPrefix); ok {
-			return fmt.Sprintf("no pod is ready, so connections go to the running pods (%s); %s: %s", dockercompat.NotReadyFallback, x.Pod, why)
+		if x.notReady != "" {
+			return fmt.Sprintf("no pod is ready, so connections go to the running pods (%s); %s: %s", dockercompat.NotReadyFallback, x.Pod, x.notReady)
 		}
 	}
 	return ""
