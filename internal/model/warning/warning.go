@@ -5,11 +5,12 @@ package warning
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
 // The reasons of the Normal event that resolves a warning. Outdated is used while the object has another
@@ -24,7 +25,7 @@ const maxMessage = 1024
 
 // Truncate shortens a message to the length that an event can hold.
 func Truncate(message string) string {
-	return strings.ToValidUTF8(message[:min(len(message), maxMessage)], "")
+	return clip.Bytes(message, maxMessage)
 }
 
 // ResolvedMessage returns the message of the event that resolves a warning. Do not reword it: controllers and

@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
 const (
@@ -161,7 +162,7 @@ const maxMessage = 600
 func (s *Settings) warn(reason string, closes bool, err error) {
 	message := err.Error()
 	if len(message) > maxMessage {
-		message = strings.ToValidUTF8(message[:maxMessage], "") + "…"
+		message = clip.Bytes(message, maxMessage) + "…"
 	}
 	var cause finding.Finding
 	if closes {

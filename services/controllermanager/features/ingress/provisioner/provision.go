@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/configstore"
 )
@@ -75,7 +75,7 @@ func configMapData(portMap []byte, rejected map[string]string) map[string]string
 	entries := map[string]string{portMapKey: string(portMap)}
 	for _, frontend := range slices.Sorted(maps.Keys(rejected)) {
 		if why := rejected[frontend]; len(entries) <= maxRejections || frontend == ingressconfig.IngressFrontend {
-			entries[configstore.RejectedPrefix+frontend] = strings.ToValidUTF8(why[:min(len(why), maxRejectionBytes)], "")
+			entries[configstore.RejectedPrefix+frontend] = clip.Bytes(why, maxRejectionBytes)
 		}
 	}
 	return entries

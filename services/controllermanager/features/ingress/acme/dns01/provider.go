@@ -14,6 +14,8 @@ import (
 	"github.com/libdns/duckdns"
 	"github.com/libdns/libdns"
 	"github.com/libdns/porkbun"
+
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
 const (
@@ -121,7 +123,7 @@ func (c *Config) redact(text string) string {
 		}
 	}
 	text = strings.Join(strings.Fields(text), " ")
-	return strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
+	return clip.Bytes(text, maxErrorBytes)
 }
 
 // cloudflareClient limits the size of responses, and reports a failed lookup during a removal. The library

@@ -3,10 +3,11 @@ package translate
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
 // The condition types, which are the same for all kinds.
@@ -56,7 +57,7 @@ func cut(message string, limit int) string {
 	if len(message) <= limit {
 		return message
 	}
-	return strings.ToValidUTF8(message[:limit-len(more)], "") + more
+	return clip.Bytes(message, limit-len(more)) + more
 }
 
 // updates collects the objects whose status changes.
