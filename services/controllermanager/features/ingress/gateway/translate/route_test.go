@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/testing/randtest"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
 )
 
 const toWeb = "backendRefs: [{name: web, port: 80}]"
