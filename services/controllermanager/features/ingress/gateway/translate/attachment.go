@@ -111,7 +111,7 @@ func (c claim) lostTo(r *route) string {
 }
 
 // Shadowed returns the message with which Muster reports that another listener or route gets one of an accepted route's
-// hosts, or "". The conformance tests require the reason Accepted, so the presence of a message is the signal: Muster
+// hosts, or "". The API defines no reason for this case, so the presence of a message is the signal: Muster
 // writes no other message in a true Accepted condition of a route.
 func Shadowed(status gatewayv1.RouteParentStatus) string {
 	c := meta.FindStatusCondition(status.Conditions, accepted)
