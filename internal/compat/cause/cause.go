@@ -24,7 +24,7 @@ func OfEvent(e *corev1.Event) finding.Finding {
 	switch e.InvolvedObject.Kind {
 	case "Pod":
 		return ofPodEvent(e)
-	case "Ingress", "Gateway", "HTTPRoute":
+	case "Ingress", "Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute":
 		return ofRouteEvent(e)
 	case "CronJob":
 		if e.Reason == "SawCompletedJob" && strings.HasSuffix(e.Message, string(batchv1.JobFailed)) {

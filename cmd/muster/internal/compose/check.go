@@ -15,6 +15,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -200,7 +202,7 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []ste
 			return nil, err
 		case i < len(prerequisites):
 			return nil, fmt.Errorf("%s: %s: choose an existing namespace with --namespace", rejected.subject, reason)
-		case !rejected.mayExceedQuota || !strings.Contains(reason, "exceeded quota"): // Kubernetes has no typed cause for a quota.
+		case !rejected.mayExceedQuota || cause.OfFailedCreate(reason).Code != finding.QuotaExceeded:
 			errs = append(errs, fmt.Errorf("%s: %s", rejected.subject, reason))
 		}
 		steps = slices.Delete(remaining, i, i+1)[len(prerequisites):]

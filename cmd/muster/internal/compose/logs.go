@@ -1,11 +1,9 @@
 package compose
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -123,8 +121,8 @@ func (p *logPrinter) print(ctx context.Context) error {
 
 func (p *logPrinter) search(ctx context.Context, q *logsv1.Query) error {
 	p.tailing = q.Tail != nil
-	format := podlogs.Format{Timestamps: p.Timestamps, Labeler: p}
-	return podlogs.Print(ctx, logsv1.NewLogServiceClient(p.API.Conn()), q, format, p.Out, onlyWarnings{p.Err})
+	format := podlogs.Format{Timestamps: p.Timestamps, NoHints: true, Labeler: p}
+	return podlogs.Print(ctx, logsv1.NewLogServiceClient(p.API.Conn()), q, format, p.Out, p.Err)
 }
 
 // Label implements podlogs.Labeler.
@@ -152,14 +150,4 @@ func timestamp(t time.Time) *timestamppb.Timestamp {
 		return nil
 	}
 	return timestamppb.New(t)
-}
-
-// onlyWarnings drops the hints of `muster logs`, which are about its flags.
-type onlyWarnings struct{ io.Writer }
-
-func (w onlyWarnings) Write(line []byte) (int, error) {
-	if !bytes.HasPrefix(line, []byte("Warning: ")) {
-		return len(line), nil
-	}
-	return w.Writer.Write(line)
 }

@@ -20,6 +20,8 @@ type Format struct {
 	// JSON prints one object for each line. The other fields apply only to text.
 	JSON                      bool
 	Timestamps, Prefix, Color bool
+	// NoHints omits the explanation of an empty result, which names the flags of `muster logs`.
+	NoHints bool
 	// Labeler may be nil.
 	Labeler Labeler
 }

@@ -146,7 +146,7 @@ func (s *session) print(response *logsv1.SearchResponse) error {
 	if c := response.GetCaughtUp(); c != nil && !s.caughtUp {
 		if s.caughtUp = true; len(s.printed) == 0 {
 			s.floor = c.GetTime().AsTime()
-			s.notice(explainEmpty(s.query, c.GetPods(), s.warned))
+			s.hint(explainEmpty(s.query, c.GetPods(), s.warned))
 		}
 	}
 	return nil
@@ -169,6 +169,12 @@ func (s *session) resume() *logsv1.Query {
 func (s *session) notice(text string) {
 	if text != "" {
 		_, _ = fmt.Fprintln(s.notices, escape(text))
+	}
+}
+
+func (s *session) hint(text string) {
+	if !s.format.NoHints {
+		s.notice(text)
 	}
 }
 
