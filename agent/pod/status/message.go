@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/agent/logs"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
 // Kubelet's limits for termination messages, in bytes and lines.
@@ -91,10 +92,10 @@ func shareMessages(spec *corev1.PodSpec, s *corev1.PodStatus) {
 		for i := range list {
 			for _, state := range []*corev1.ContainerState{&list[i].State, &list[i].LastTerminationState} {
 				if t := state.Terminated; t != nil {
-					t.Message = cut(t.Message, share)
+					t.Message = clip.Bytes(t.Message, share)
 				}
 				if w := state.Waiting; w != nil {
-					w.Message = cut(w.Message, max(share, minWaitingMessage))
+					w.Message = clip.Bytes(w.Message, max(share, minWaitingMessage))
 				}
 			}
 		}
@@ -102,15 +103,4 @@ func shareMessages(spec *corev1.PodSpec, s *corev1.PodStatus) {
 }
 
 // Truncate limits an error to the length of a termination message.
-func Truncate(message string) string { return cut(message, maxMessage) }
-
-// cut truncates s to at most n bytes at a character boundary.
-func cut(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
-}
+func Truncate(message string) string { return clip.Bytes(message, maxMessage) }
