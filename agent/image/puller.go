@@ -17,6 +17,7 @@ import (
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // The reasons for which a container waits for its image.
@@ -38,6 +39,8 @@ type Error struct {
 	Cause error
 	// Retry is the delay before the next attempt.
 	Retry time.Duration
+	// Finding is set if the Reason is ReasonPull. The caller records the event for that reason, because Notify takes only text.
+	Finding finding.Finding
 }
 
 // Error implements error.
@@ -133,7 +136,7 @@ func (p *Puller) ensure(ctx context.Context, c *corev1.Container, r request) (ru
 			return p.loaded(ctx, r)
 		}
 	}
-	return p.pull(ctx, r)
+	return p.pull(ctx, c, r)
 }
 
 // allow runs credential providers only if the pod's pull secrets do not give access to a present image.
@@ -162,7 +165,7 @@ func (p *Puller) loaded(ctx context.Context, r request) (runtime.Image, error) {
 	return img, nil
 }
 
-func (p *Puller) pull(ctx context.Context, r request) (runtime.Image, error) {
+func (p *Puller) pull(ctx context.Context, c *corev1.Container, r request) (runtime.Image, error) {
 	key := r.podUID + "_" + r.text
 	if left, _ := p.backoff.Remaining(key, p.backoff.Updated(key), time.Now()); left > 0 {
 		msg := fmt.Sprintf("Back-off pulling image %q", r.text)
@@ -187,8 +190,13 @@ func (p *Puller) pull(ctx context.Context, r request) (runtime.Image, error) {
 		delay := p.backoff.Next(key, now, now)
 		why := shorten(err.Error())
 		p.backoff.SetReason(key, why)
-		r.notify(corev1.EventTypeWarning, "Failed", fmt.Sprintf("Failed to pull image %q: %s", r.text, why))
-		return runtime.Image{}, &Error{Reason: ReasonPull, Message: why, Cause: err, Retry: min(delay/2, pullErrorVisible)}
+		return runtime.Image{}, &Error{
+			Reason:  ReasonPull,
+			Message: why,
+			Cause:   err,
+			Retry:   min(delay/2, pullErrorVisible),
+			Finding: pullFinding(c, err),
+		}
 	}
 	p.backoff.Forget(key)
 	took := time.Since(begin).Round(time.Millisecond)

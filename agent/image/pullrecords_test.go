@@ -210,7 +210,7 @@ func TestBackOffReportsTheCause(t *testing.T) {
 	if got := strings.Join(messages, "|"); got != want {
 		t.Errorf("status %s\nwant   %s", got, want)
 	}
-	const told = `Pulling: Pulling image "reg.test/app:1"|Failed: Failed to pull image "reg.test/app:1": 401 Unauthorized|BackOff: Back-off pulling image "reg.test/app:1"`
+	const told = `Pulling: Pulling image "reg.test/app:1"|BackOff: Back-off pulling image "reg.test/app:1"`
 	if got := strings.Join(events, "|"); got != told {
 		t.Errorf("events %s\nwant   %s", got, told)
 	}

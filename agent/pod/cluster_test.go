@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/agent/pod"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -40,6 +41,8 @@ type cluster struct {
 	disks     disks
 	// workloads has the controllers of pods, by name. The node may not read any other.
 	workloads map[string]metav1.Object
+	// findings has the findings of the events that have any.
+	findings map[string][]finding.Finding
 }
 
 func (c *cluster) put(p *corev1.Pod) {
@@ -206,7 +209,13 @@ func (c *cluster) Detach(_ context.Context, uid, _ string) error {
 func (c *cluster) Event(_ sdk.Object, _, reason, format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.events = append(c.events, reason+": "+fmt.Sprintf(format, args...))
+	event := reason + ": " + fmt.Sprintf(format, args...)
+	c.events = append(c.events, event)
+	for _, arg := range args {
+		if err, ok := arg.(error); ok && finding.In(err) != nil {
+			c.findings[event] = finding.In(err)
+		}
+	}
 }
 
 // countEvents counts the events that contain a text.

@@ -21,8 +21,10 @@ import (
 	"github.com/musterhq/muster/agent/pod/status"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/restart"
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
 // configRetry is the retry interval for a missing ConfigMap or Secret.
@@ -31,6 +33,9 @@ const configRetry = 5 * time.Second
 // startRetry is the delay before the next sync after a container failed to start. The backoff decides when it
 // restarts.
 const startRetry = time.Second
+
+// maxConfigDetail limits the error in a finding, in bytes. An error can quote a command of any length.
+const maxConfigDetail = 1024
 
 // containers starts and removes the containers of one pod, and knows why they wait.
 type containers struct {
@@ -55,7 +60,7 @@ func (r *containers) start(ctx context.Context, pod *corev1.Pod, s plan.Start, f
 	if missing, ok := errors.AsType[*image.Error](err); ok {
 		// The puller backs off, so the same error is returned repeatedly.
 		if why := (waiting{Reason: missing.Reason, Message: missing.Message}); r.waits[c.Name] != why {
-			r.setWaiting(pod, c, why, missing.Reason)
+			r.setWaiting(pod, c, why, errors.New(missing.Reason))
 		}
 		return missing.Retry, nil
 	}
@@ -76,7 +81,7 @@ func (r *containers) start(ctx context.Context, pod *corev1.Pod, s plan.Start, f
 		return 0, ctx.Err()
 	}
 	if err != nil {
-		r.setWaiting(pod, c, waiting{Reason: "CreateContainerConfigError", Message: err.Error()}, err.Error())
+		r.cannotCreate(pod, c, "CreateContainerConfigError", err)
 		return configRetry, nil
 	}
 	if !s.Since.IsZero() && !s.Resized {
@@ -113,7 +118,7 @@ func (r *containers) create(ctx context.Context, pod *corev1.Pod, c *corev1.Cont
 		return 0, ctx.Err()
 	}
 	if err != nil {
-		r.setWaiting(pod, c, waiting{Reason: "CreateContainerError", Message: err.Error()}, err.Error())
+		r.cannotCreate(pod, c, "CreateContainerError", err)
 		return 0, err
 	}
 	if err := r.cfg.Logs.Link(r.logPod(), c.Name, got.ID, cfg.Attempt); err != nil {
@@ -200,9 +205,21 @@ func (r *containers) logPod() logs.Pod {
 	return logs.Pod{Namespace: r.state.Sandbox.Namespace, Name: r.state.Sandbox.Name, UID: r.UID}
 }
 
+// cannotCreate reports an error of a container's configuration or creation. Unless the error has a finding, the
+// cause is InvalidConfig.
+func (r *containers) cannotCreate(pod *corev1.Pod, c *corev1.Container, reason string, err error) {
+	f := finding.First(finding.In(err))
+	if f.Code == "" {
+		f = finding.Finding{Code: finding.InvalidConfig, Args: finding.Args{Detail: err.Error()}}
+	}
+	f.Args.Container = c.Name
+	f.Args.Detail = clip.Ellipsis(f.Args.Detail, maxConfigDetail)
+	r.setWaiting(pod, c, waiting{Reason: reason, Message: err.Error()}, f.Wrap(err))
+}
+
 // setWaiting sets the container's waiting reason and records an event. The recorder aggregates repeated events.
-func (r *containers) setWaiting(pod *corev1.Pod, c *corev1.Container, why waiting, problem string) {
-	r.Event(pod, corev1.EventTypeWarning, "Failed", "Error: %s", problem)
+func (r *containers) setWaiting(pod *corev1.Pod, c *corev1.Container, why waiting, problem error) {
+	r.Event(pod, corev1.EventTypeWarning, "Failed", "Error: %v", problem)
 	r.waits[c.Name] = why
 }
 

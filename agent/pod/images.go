@@ -2,6 +2,7 @@ package pod
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 
 	corev1 "k8s.io/api/core/v1"
@@ -44,19 +45,25 @@ func (p *images) pull(ctx context.Context, pod *corev1.Pod, c *corev1.Container)
 	if err != nil {
 		return runtime.Image{}, err
 	}
-	return p.puller.Ensure(ctx, p.UID, c, keyring, p.imageEvents(pod, c))
+	notify := func(eventType, reason, message string) { p.record(pod, c, eventType, reason, errors.New(message)) }
+	img, err := p.puller.Ensure(ctx, p.UID, c, keyring, notify)
+	if failed, ok := errors.AsType[*image.Error](err); ok && failed.Reason == image.ReasonPull {
+		message := failed.Finding.Errorf("Failed to pull image %q: %s", c.Image, failed.Message)
+		p.record(pod, c, corev1.EventTypeWarning, "Failed", message)
+	}
+	return img, err
 }
 
-func (p *images) imageEvents(pod *corev1.Pod, c *corev1.Container) image.Notify {
-	return func(eventType, reason, message string) {
-		if reason != "Pulling" && reason != "Pulled" {
-			if p.lastEvent[c.Name] == reason+message {
-				return
-			}
-			p.lastEvent[c.Name] = reason + message
+// record records an event, unless it repeats the container's last failure or backoff.
+func (p *images) record(pod *corev1.Pod, c *corev1.Container, eventType, reason string, message error) {
+	if reason != "Pulling" && reason != "Pulled" {
+		key := reason + message.Error()
+		if p.lastEvent[c.Name] == key {
+			return
 		}
-		p.Event(pod, eventType, reason, "%s", message)
+		p.lastEvent[c.Name] = key
 	}
+	p.Event(pod, eventType, reason, "%v", message)
 }
 
 func (p *images) keyring(ctx context.Context, pod *corev1.Pod) (image.Keyring, error) {

@@ -65,7 +65,7 @@ func (p *probes) start(o *plan.Observed, c *corev1.Container, r runtime.Containe
 			return p.cfg.AwaitResume != nil && p.cfg.AwaitResume(ctx, p.UID, since)
 		},
 		Changed: p.changed, Counted: p.cfg.Probes.Of(pod.Namespace, pod.Name, p.UID, c.Name), Logger: p.Log,
-		Failed:      func(kind string, reason error) { p.recordFailure(pod, kind, reason) },
+		Failed:      func(kind string, reason error) { p.recordFailure(pod, c.Name, kind, reason) },
 		Healthcheck: r.Healthcheck,
 		ExecVerbatim: func(ctx context.Context, command []string, limit time.Duration) ([]byte, int, error) {
 			return p.cfg.Runtime.Exec(ctx, p.UID, r.ID, command, limit)
@@ -89,14 +89,17 @@ func (p *probes) start(o *plan.Observed, c *corev1.Container, r runtime.Containe
 	p.wg.Go(func() { prober.Run(ctx) })
 }
 
-func (p *probes) recordFailure(pod *corev1.Pod, kind string, reason error) {
-	event, format := "Unhealthy", "%s probe failed: %v"
+func (p *probes) recordFailure(pod *corev1.Pod, container, kind string, reason error) {
+	if _, warning := errors.AsType[*probe.Warning](reason); warning {
+		p.Event(pod, corev1.EventTypeWarning, "ProbeWarning", "%s probe warning: %v", kind, reason)
+		return
+	}
+	format := "%s probe failed: %v"
 	if _, unknown := errors.AsType[*probe.UnknownError](reason); unknown {
 		format = "%s probe errored and resulted in unknown state: %v"
-	} else if _, warning := errors.AsType[*probe.Warning](reason); warning {
-		event, format = "ProbeWarning", "%s probe warning: %v"
 	}
-	p.Event(pod, corev1.EventTypeWarning, event, format, kind, reason)
+	f := probe.Finding(container, kind, reason)
+	p.Event(pod, corev1.EventTypeWarning, "Unhealthy", format, kind, f.Wrap(reason))
 }
 
 // exec runs a probe's commands. As in kubelet, only variables with literal values are expanded.

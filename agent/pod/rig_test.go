@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/runtime/fake"
 	"github.com/musterhq/muster/agent/volume/kubeletdir"
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // rig is a node with a fake runtime and an in-memory cluster.
@@ -49,7 +50,7 @@ type rig struct {
 func newRig(t *testing.T, images ...string) *rig {
 	r := &rig{t: t, runtime: fake.New(images...), dir: t.TempDir(), cluster: &cluster{
 		pods: map[string]*corev1.Pod{}, maps: map[string]*corev1.ConfigMap{}, secrets: map[string]*corev1.Secret{},
-		addresses: map[string]netip.Addr{}, panics: map[string]int{}, disks: disks{},
+		addresses: map[string]netip.Addr{}, panics: map[string]int{}, disks: disks{}, findings: map[string][]finding.Finding{},
 	}}
 	r.allocatable = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("4"), corev1.ResourceMemory: resource.MustParse("8Gi")}
 	r.start()

@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/plan"
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // runContainers prepares what the containers need, executes the actions and reports the result.
@@ -138,7 +139,8 @@ func (w *worker) ensureSandbox(ctx context.Context, pod *corev1.Pod) error {
 	_, ofInterface := containerconfig.Sysctls(pod)
 	ips, err := w.cfg.Network.Attach(ctx, w.UID, ns, ofInterface)
 	if err != nil {
-		return fmt.Errorf("setup network for sandbox %q: %w", w.UID, err)
+		f := finding.Finding{Code: finding.SandboxFailed, Args: finding.Args{Fault: finding.PodNetwork}}
+		return f.Errorf("setup network for sandbox %q: %w", w.UID, err)
 	}
 	w.state.PodIPs, w.attached = ips, ns
 	if !w.state.Running() {
@@ -167,7 +169,7 @@ func (w *worker) act(ctx context.Context, o *plan.Observed, a *plan.Actions) (ag
 		err = errors.Join(err, w.containers.remove(ctx, c))
 	}
 	for _, s := range a.Stop {
-		w.Event(pod, corev1.EventTypeNormal, "Killing", "%s", s.Message)
+		w.Event(pod, corev1.EventTypeNormal, "Killing", "%v", stopMessage(s))
 		grace := cmp.Or(s.Grace, podspec.GracePeriod(pod))
 		err = errors.Join(err, w.lifecycle.Stop(ctx, pod, runtime.Container{ID: s.ID, Name: s.Name}, grace))
 	}
@@ -185,6 +187,16 @@ func (w *worker) act(ctx context.Context, o *plan.Observed, a *plan.Actions) (ag
 		again, err = soonest(again, retry), errors.Join(err, startErr)
 	}
 	return again, err
+}
+
+// stopMessage has a finding if a probe has caused the stop.
+func stopMessage(s plan.Stop) error {
+	message := errors.New(s.Message)
+	if s.Probe == "" {
+		return message
+	}
+	args := finding.Args{Fault: finding.ContainerStopped, Container: s.Name, Probe: s.Probe}
+	return finding.Finding{Code: finding.ProbeFailed, Args: args}.Wrap(message)
 }
 
 // reportResult publishes the result of the actions, and returns the delay before the next sync.

@@ -29,6 +29,14 @@ const (
 	dialTimeout = 30 * time.Second
 )
 
+// statusError is the HTTP status code of a failed probe.
+type statusError int
+
+// Error implements error.
+func (e statusError) Error() string {
+	return fmt.Sprintf("HTTP probe failed with statuscode: %d", int(e))
+}
+
 // get succeeds with any status from 200 to 399.
 func get(ctx context.Context, h *corev1.HTTPGetAction, ip string, c *corev1.Container, limit time.Duration) error {
 	req, err := request(ctx, h, ip, c, "probe")
@@ -49,7 +57,7 @@ func get(ctx context.Context, h *corev1.HTTPGetAction, ip string, c *corev1.Cont
 		return &Warning{fmt.Sprintf("Probe terminated redirects, Response body: %s", body)}
 	}
 	if resp.StatusCode < 200 || resp.StatusCode >= 400 {
-		return fmt.Errorf("HTTP probe failed with statuscode: %d", resp.StatusCode)
+		return statusError(resp.StatusCode)
 	}
 	return nil
 }

@@ -12,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // file is a file to write: its path within the volume, content and mode.
@@ -135,41 +137,53 @@ func onlyUser(pod *corev1.Pod) *int64 {
 }
 
 func fromConfigMap(ctx context.Context, src Source, namespace, name string, items []corev1.KeyToPath, mode int32, optional bool) ([]file, error) {
+	subject := finding.Subject{Kind: "ConfigMap", Name: name}
 	cm, err := src.ConfigMap(ctx, namespace, name)
 	if apierrors.IsNotFound(err) && optional {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, absent(err, "configmap", name)
+		return nil, absent(err, finding.MissingConfigMap, subject)
 	}
 	data := make(map[string][]byte, len(cm.Data)+len(cm.BinaryData))
 	for k, v := range cm.Data {
 		data[k] = []byte(v)
 	}
 	maps.Copy(data, cm.BinaryData)
-	return pick(data, items, mode, optional, "configmap")
+	return pick(data, items, mode, optional, subject)
 }
 
 func fromSecret(ctx context.Context, src Source, namespace, name string, items []corev1.KeyToPath, mode int32, optional bool) ([]file, error) {
+	subject := finding.Subject{Kind: "Secret", Name: name}
 	s, err := src.Secret(ctx, namespace, name)
 	if apierrors.IsNotFound(err) && optional {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, absent(err, "secret", name)
+		return nil, absent(err, finding.MissingSecret, subject)
 	}
-	return pick(s.Data, items, mode, optional, "secret")
+	return pick(s.Data, items, mode, optional, subject)
 }
 
 // absent reports a missing object in kubelet's wording; the API server says "configmaps".
-func absent(err error, kind, name string) error {
+func absent(err error, code finding.Code, subject finding.Subject) error {
 	if apierrors.IsNotFound(err) {
-		return fmt.Errorf("%s %q not found", kind, name)
+		missing := finding.Finding{Code: code, Subject: subject}
+		return missing.Errorf("%s %q not found", strings.ToLower(subject.Kind), subject.Name)
 	}
 	return err
 }
 
-func pick(data map[string][]byte, items []corev1.KeyToPath, mode int32, optional bool, kind string) ([]file, error) {
+// missingKey uses kubelet's wording, which omits the object's name.
+func missingKey(subject finding.Subject, key string) error {
+	missing := finding.Finding{Code: finding.MissingKey, Subject: subject, Args: finding.Args{Key: key}}
+	if subject.Kind == "Secret" {
+		return missing.Errorf("secret references non-existent secret key: %s", key)
+	}
+	return missing.Errorf("configmap references non-existent config key: %s", key)
+}
+
+func pick(data map[string][]byte, items []corev1.KeyToPath, mode int32, optional bool, subject finding.Subject) ([]file, error) {
 	var files []file
 	if len(items) == 0 {
 		for k, v := range data {
@@ -183,7 +197,7 @@ func pick(data map[string][]byte, items []corev1.KeyToPath, mode int32, optional
 			if optional {
 				continue
 			}
-			return nil, fmt.Errorf("%s references non-existent %s key: %s", kind, map[string]string{"configmap": "config", "secret": "secret"}[kind], item.Key)
+			return nil, missingKey(subject, item.Key)
 		}
 		m := ptr.Deref(item.Mode, mode)
 		files = append(files, file{path: path.Clean(item.Path), data: v, mode: m})

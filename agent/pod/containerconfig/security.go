@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // applySecurityContext applies the security contexts. The container's overrides the pod's.
@@ -79,20 +80,23 @@ func capabilities(list []corev1.Capability) []string {
 
 // nonRoot rejects a container that would run as root, with kubelet's messages.
 func nonRoot(pod *corev1.Pod, c *corev1.Container, uid *int64, imageUser string) error {
-	where := fmt.Sprintf(`pod: "%s_%s(%s)", container: %s`, pod.Name, pod.Namespace, pod.UID, c.Name)
+	reject := func(detail string) error {
+		f := finding.Finding{Code: finding.InvalidConfig, Args: finding.Args{Fault: finding.RunsAsRoot, Detail: detail}}
+		return f.Errorf(`%s (pod: "%s_%s(%s)", container: %s)`, detail, pod.Name, pod.Namespace, pod.UID, c.Name)
+	}
 	if uid != nil {
 		if *uid == 0 {
-			return fmt.Errorf("container's runAsUser breaks non-root policy (%s)", where)
+			return reject("container's runAsUser breaks non-root policy")
 		}
 		return nil
 	}
 	user, _, _ := strings.Cut(imageUser, ":")
 	number, err := strconv.Atoi(user) // Parse as containerd does: 00, +0 and -0 are root too.
 	if user == "" || err == nil && number == 0 {
-		return fmt.Errorf("container has runAsNonRoot and image will run as root (%s)", where)
+		return reject("container has runAsNonRoot and image will run as root")
 	}
 	if err != nil {
-		return fmt.Errorf("container has runAsNonRoot and image has non-numeric user (%s), cannot verify user is non-root (%s)", user, where)
+		return reject(fmt.Sprintf("container has runAsNonRoot and image has non-numeric user (%s), cannot verify user is non-root", user))
 	}
 	return nil
 }

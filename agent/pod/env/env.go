@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pod/runstate"
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // Variables are a container's environment, in order.
@@ -171,11 +172,14 @@ type object struct {
 	optional              *bool
 }
 
+func (o object) subject() finding.Subject { return finding.Subject{Kind: o.kind, Name: o.name} }
+
 func (s *Sources) keyValue(ctx context.Context, ref object, key string) (value string, present bool, err error) {
 	data, err := s.data(ctx, ref)
 	value, present = data[key]
 	if err == nil && !present && !ptr.Deref(ref.optional, false) {
-		err = fmt.Errorf("couldn't find key %v in %s %v/%v", key, ref.kind, ref.namespace, ref.name)
+		missing := finding.Finding{Code: finding.MissingKey, Subject: ref.subject(), Args: finding.Args{Key: key}}
+		err = missing.Errorf("couldn't find key %v in %s %v/%v", key, ref.kind, ref.namespace, ref.name)
 	}
 	return value, present, err
 }
@@ -189,7 +193,11 @@ func (s *Sources) data(ctx context.Context, ref object) (map[string]string, erro
 	case ptr.Deref(ref.optional, false):
 		return nil, nil
 	}
-	return nil, fmt.Errorf("%s %q not found", strings.ToLower(ref.kind), ref.name) // as the API server words it
+	missing := finding.Finding{Code: finding.MissingConfigMap, Subject: ref.subject()}
+	if ref.kind == secret {
+		missing.Code = finding.MissingSecret
+	}
+	return nil, missing.Errorf("%s %q not found", strings.ToLower(ref.kind), ref.name) // as the API server words it
 }
 
 func (s *Sources) read(ctx context.Context, ref object) (map[string]string, error) {

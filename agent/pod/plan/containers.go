@@ -36,6 +36,8 @@ type Stop struct {
 	ID, Name, Message string
 	// Grace overrides the pod's grace period unless it is 0.
 	Grace time.Duration
+	// Probe is the kind of the probe whose failure causes the stop, or "".
+	Probe string
 }
 
 // Start starts an instance.
@@ -206,7 +208,7 @@ func (o *Observed) RestartUnhealthy(a *Actions) {
 		default:
 			message = "Container " + message
 		}
-		a.Stop = append(a.Stop, Stop{ID: l.ID, Name: l.Name, Message: message, Grace: result.Grace})
+		a.Stop = append(a.Stop, Stop{ID: l.ID, Name: l.Name, Message: message, Grace: result.Grace, Probe: result.Failed})
 		if !restarts {
 			continue
 		}

@@ -60,10 +60,35 @@ func (f *failures) addTo(err error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	text := err.Error()
+	var hidden []error
 	for _, host := range slices.Sorted(maps.Keys(f.byHost)) {
 		if !strings.Contains(text, "://"+host) {
-			err = fmt.Errorf("%w; %s: %w", err, host, f.byHost[host])
+			hidden = append(hidden, fmt.Errorf("%s: %w", host, f.byHost[host]))
 		}
 	}
-	return err
+	if len(hidden) == 0 {
+		return err
+	}
+	return &hostErrors{reported: err, hidden: hidden}
+}
+
+// hostErrors is containerd's error, followed by the errors that containerd has omitted.
+type hostErrors struct {
+	reported error
+	hidden   []error
+}
+
+// Error implements error.
+func (e *hostErrors) Error() string { return e.reported.Error() + "; " + e.Hidden() }
+
+// Unwrap returns all errors.
+func (e *hostErrors) Unwrap() []error { return append([]error{e.reported}, e.hidden...) }
+
+// Hidden lists the omitted errors. Package image reads it to find the cause of a failed pull.
+func (e *hostErrors) Hidden() string {
+	var texts []string
+	for _, err := range e.hidden {
+		texts = append(texts, err.Error())
+	}
+	return strings.Join(texts, "; ")
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -202,8 +203,13 @@ func TestFailuresBehindMirrors(t *testing.T) {
 	mirror := registry.Mirror{URL: r.mirror.URL, TLS: r.mirror.Client().Transport.(*http.Transport).TLSClientConfig}
 	c := registry.Config{Mirrors: []registry.Mirror{mirror}, CertsDir: t.TempDir()}
 	configure(t, c.CertsDir, host(r.own), "hosts.toml", r.fill("server = 'OWN'\n"))
-	if _, err := r.resolve(t, c, "rare:1"); err == nil || !strings.Contains(err.Error(), "not found; "+host(r.own)+": tls: ") {
-		t.Errorf("an unknown authority: %v", err)
+	_, err := r.resolve(t, c, "rare:1")
+	if err == nil || !strings.Contains(err.Error(), "not found; "+host(r.own)+": tls: ") {
+		t.Fatalf("an unknown authority: %v", err)
+	}
+	var hiding interface{ Hidden() string }
+	if !errors.As(err, &hiding) || !strings.HasSuffix(err.Error(), "not found; "+hiding.Hidden()) {
+		t.Errorf("the hidden errors of %v are missing", err)
 	}
 	private := fake(t, "", func(w http.ResponseWriter, _ *http.Request) bool {
 		w.Header().Set("Www-Authenticate", `Basic realm="test"`)
