@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/scheduler/core"
 	"github.com/musterhq/muster/services/scheduler/core/devices"
@@ -87,7 +88,8 @@ func (s *Scheduler) place(items []*queue.Item) (placed []*queue.Item, results []
 		switch {
 		case res.RetrySoon:
 			if res.Blocked != "" {
-				s.recorder.Event(items[i].Pod.Object, corev1.EventTypeWarning, "FailedScheduling", "%s", res.Blocked)
+				f := finding.Finding{Code: finding.Unschedulable, Args: finding.Args{Detail: res.Blocked}}
+				s.recorder.Event(items[i].Pod.Object, corev1.EventTypeWarning, "FailedScheduling", "%v", f.Errorf("%s", res.Blocked))
 			}
 			s.wake(res.Freed)
 			s.queue.Retry(items[i])
@@ -109,7 +111,7 @@ func (s *Scheduler) place(items []*queue.Item) (placed []*queue.Item, results []
 // could be bound and then be marked unschedulable.
 func (s *Scheduler) handleUnschedulable(ctx context.Context, items []*queue.Item, failures []core.Result) {
 	pods := objectsOf(items)
-	s.report(ctx, pods, failures)
+	s.report(ctx, items, failures)
 	s.updateGroupStatus(ctx, pods, failures)
 	failed := s.preempt(ctx, pods, failures)
 	for i, it := range items {

@@ -61,7 +61,7 @@ func (s *Scheduler) bindWithClaims(ctx context.Context, it *queue.Item, res *cor
 	if res.Devices != nil {
 		s.finishReservation(res.Devices, versions, err)
 		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) { // for example, an exceeded quota
-			s.report(ctx, []*corev1.Pod{pod}, []core.Result{{Total: res.Total, Blocked: bindingRejected + sdk.Reason(err)}})
+			s.report(ctx, []*queue.Item{it}, []core.Result{{Total: res.Total, Blocked: bindingRejected + sdk.Reason(err)}})
 		}
 	}
 	if err == nil && res.Waits {

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"strings"
 	"time"
 
@@ -11,19 +12,33 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/scheduler/core"
+	"github.com/musterhq/muster/services/scheduler/queue"
 )
 
+// eventInterval is how often an unschedulable pod's event is repeated, at the pod's next attempt. Events expire after an hour.
+const eventInterval = 15 * time.Minute
+
 // report records why pods are unschedulable, in each pod's condition and in an event.
-func (s *Scheduler) report(ctx context.Context, pods []*corev1.Pod, results []core.Result) {
+func (s *Scheduler) report(ctx context.Context, items []*queue.Item, results []core.Result) {
 	var ops []sdk.Operation
 	var of []*corev1.Pod
-	for i, pod := range pods {
+	for i, it := range items {
+		if results[i].Silent {
+			continue
+		}
+		pod := it.Pod.Object
 		message := results[i].Message()
-		// Report each message only once, because a pod that waits for other pods is retried often.
-		if patch := unschedulable(pod, message, results[i].Nominated); patch != nil && !results[i].Silent {
-			s.recorder.Event(pod, corev1.EventTypeWarning, "FailedScheduling", "%s", message)
+		patch := unschedulable(pod, message, results[i].Nominated)
+		// Do not report every attempt, because a pod that waits for other pods is retried often.
+		if patch != nil || time.Since(it.Reported) >= eventInterval {
+			why := &finding.Error{Err: errors.New(message), Findings: results[i].Findings()}
+			s.recorder.Event(pod, corev1.EventTypeWarning, "FailedScheduling", "%v", why)
+			it.Reported = time.Now()
+		}
+		if patch != nil {
 			ops = append(ops, sdk.PatchOp[*corev1.Pod](pod.Namespace, pod.Name, "status", types.StrategicMergePatchType, patch))
 			of = append(of, pod)
 		}

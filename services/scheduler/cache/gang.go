@@ -37,6 +37,7 @@ func (c *Cache) PlaceGang(pods []*core.Pod, minCount int) []core.Result {
 		return slices.Repeat([]core.Result{{RetrySoon: true}}, len(pods))
 	}
 	blocked := fmt.Sprintf("the %d pods that must start together do not all fit: %s", minCount, firstRejection(out))
+	missingClaim := firstUnplaced(out).MissingClaim
 	retries := false // The next attempt may succeed without preemption.
 	for i, res := range out {
 		if out[i] = (core.Result{Total: len(c.sorted), Backoff: res.Backoff}); res.Node == nil {
@@ -49,9 +50,11 @@ func (c *Cache) PlaceGang(pods []*core.Pod, minCount int) []core.Result {
 	}
 	if waits {
 		blocked = fmt.Sprintf("waiting for preempted pods to terminate, so that %d pods can start together", minCount)
+		missingClaim = ""
 	}
 	for i, p := range pods {
 		out[i].Blocked, out[i].Nominated = blocked, c.nominated[p.Object.UID].node
+		out[i].MissingClaim = missingClaim
 		out[i].Backoff = out[i].Backoff || p.Devices.Err() != nil
 	}
 	return out
@@ -82,11 +85,17 @@ func (a *attempt) fill(pods []*core.Pod, hopeless func(fit, left int) bool) (out
 // firstRejection returns why the first unplaced pod fits on no node. It omits node counts, so that the status
 // of a large group is rarely rewritten.
 func firstRejection(results []core.Result) string {
+	first := firstUnplaced(results)
+	return cmp.Or(first.Blocked, strings.Join(slices.Sorted(maps.Keys(first.Reasons)), ", "), "insufficient capacity")
+}
+
+// firstUnplaced returns the first result without a node, or the zero Result.
+func firstUnplaced(results []core.Result) core.Result {
 	i := slices.IndexFunc(results, func(res core.Result) bool { return res.Node == nil })
 	if i < 0 {
-		return "insufficient capacity"
+		return core.Result{}
 	}
-	return cmp.Or(results[i].Blocked, strings.Join(slices.Sorted(maps.Keys(results[i].Reasons)), ", "), "insufficient capacity")
+	return results[i]
 }
 
 // preemptForGang clears the pods' nominations, selects victims and nominates their nodes. It selects no

@@ -22,6 +22,8 @@ const (
 	reasonPorts         = "node(s) didn't have free ports for the requested pod ports"
 	reasonFeatures      = "node(s) didn't match Pod's required features"
 	reasonPods          = "Too many pods"
+	// reasonInsufficient precedes the name of a resource.
+	reasonInsufficient = "Insufficient "
 )
 
 // filter returns the reasons why a pod cannot run on a node, or nil.
@@ -101,13 +103,21 @@ func taints(p *Pod, n *Node) []string {
 	if !n.tainted {
 		return nil
 	}
-	t, found := helpers.FindMatchingUntoleratedTaint(klog.Logger{}, n.Object.Spec.Taints, p.Object.Spec.Tolerations, func(t *corev1.Taint) bool {
-		return t.Effect == corev1.TaintEffectNoSchedule || t.Effect == corev1.TaintEffectNoExecute
-	}, false)
+	t, found := untoleratedTaint(p, n)
 	if !found {
 		return nil
 	}
-	return reject(fmt.Sprintf("node(s) had untolerated taint {%s: %s}", t.Key, t.Value))
+	return reject(taintReason(t))
+}
+
+func untoleratedTaint(p *Pod, n *Node) (corev1.Taint, bool) {
+	return helpers.FindMatchingUntoleratedTaint(klog.Logger{}, n.Object.Spec.Taints, p.Object.Spec.Tolerations, func(t *corev1.Taint) bool {
+		return t.Effect == corev1.TaintEffectNoSchedule || t.Effect == corev1.TaintEffectNoExecute
+	}, false)
+}
+
+func taintReason(t corev1.Taint) string {
+	return fmt.Sprintf("node(s) had untolerated taint {%s: %s}", t.Key, t.Value)
 }
 
 func nodePorts(p *Pod, n *Node) []string {
@@ -132,13 +142,13 @@ func resourcesFit(p *Pod, n *Node) []string {
 			out = append(out, reason)
 		}
 	}
-	short(p.requests.MilliCPU, n.requested.MilliCPU, n.allocatable.MilliCPU, "Insufficient cpu")
-	short(p.requests.Memory, n.requested.Memory, n.allocatable.Memory, "Insufficient memory")
-	short(p.requests.Ephemeral, n.requested.Ephemeral, n.allocatable.Ephemeral, "Insufficient ephemeral-storage")
+	short(p.requests.MilliCPU, n.requested.MilliCPU, n.allocatable.MilliCPU, reasonInsufficient+"cpu")
+	short(p.requests.Memory, n.requested.Memory, n.allocatable.Memory, reasonInsufficient+"memory")
+	short(p.requests.Ephemeral, n.requested.Ephemeral, n.allocatable.Ephemeral, reasonInsufficient+"ephemeral-storage")
 	if len(p.requests.Extended) > 0 {
 		for _, name := range slices.Sorted(maps.Keys(p.requests.Extended)) {
 			if !providedByDRA(p, n, name) {
-				short(p.requests.Extended[name], n.requested.Extended[name], n.allocatable.Extended[name], "Insufficient "+string(name))
+				short(p.requests.Extended[name], n.requested.Extended[name], n.allocatable.Extended[name], reasonInsufficient+string(name))
 			}
 		}
 	}

@@ -55,7 +55,8 @@ func TestFilters(t *testing.T) {
 		{"host port on another address", pod("p", hostPort("10.0.0.2", 80)), with(node("n"), pod("q", hostPort("10.0.0.1", 80))), nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			verdicts, _ := core.NewPlacer().Explain(tc.pod, []*core.Node{tc.node})
+			verdicts, res := core.NewPlacer().Explain(tc.pod, []*core.Node{tc.node})
+			checkFindings(t, res)
 			if v := verdicts[0]; v.Feasible != (len(tc.want) == 0) || !slices.Equal(v.Reasons, tc.want) {
 				t.Errorf("feasible %v, reasons %q; want %q", v.Feasible, v.Reasons, tc.want)
 			}

@@ -2,10 +2,9 @@ package core
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	resourcev1 "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -25,6 +24,8 @@ type Result struct {
 	Advice []string
 	// Blocked is Pod.Blocked. If it is set, no node was evaluated.
 	Blocked string
+	// MissingClaim names the PVC if Blocked says that the PVC does not exist.
+	MissingClaim string
 	// Volumes are the bindings of the pod's PVCs on the chosen node.
 	Volumes []storage.Binding
 	// Devices are the pod's ResourceClaims on the chosen node, or nil.
@@ -48,6 +49,10 @@ type Result struct {
 	Freed string
 	// Displaced are the lower-priority pods that lost their nomination to this one and need another node.
 	Displaced []types.UID
+
+	// taints and extended include all taints and extended resources that Reasons name, if no node is feasible.
+	taints   []corev1.Taint
+	extended map[corev1.ResourceName]int64
 }
 
 // Placer chooses nodes for pods. It reuses buffers, and is not safe for concurrent use.
@@ -61,6 +66,8 @@ type Placer struct {
 	scorer   *scorer
 	feasible []candidate
 	series   []*series // most recently used first
+	// examples has the first node that the last call of Place has rejected for each reason.
+	examples []*Node
 }
 
 // NewPlacer returns a Placer with the default filters.
@@ -71,7 +78,11 @@ func NewPlacer() *Placer { return &Placer{filters: filters()} }
 func (pl *Placer) Place(p *Pod, nodes []*Node) Result {
 	res := Result{Total: len(nodes), Blocked: p.Blocked}
 	pl.feasible, pl.scorer = pl.feasible[:0], nil
+	pl.examples = pl.examples[:0]
 	if p.Blocked != "" {
+		if p.Claims != nil {
+			res.MissingClaim = p.Claims.Missing
+		}
 		return res
 	}
 	pl.counts = countTopology(p, nodes)
@@ -91,13 +102,21 @@ func (pl *Placer) Place(p *Pod, nodes []*Node) Result {
 		if res.Reasons == nil {
 			res.Reasons = map[string]int{}
 		}
+		known := len(res.Reasons)
 		for _, r := range reasons {
 			res.Reasons[r]++
 		}
+		if len(res.Reasons) > known {
+			pl.examples = append(pl.examples, n)
+		}
 	}
-	if len(pl.feasible) == 1 {
+	switch len(pl.feasible) {
+	case 0:
+		res.taints = untoleratedTaints(p, pl.examples)
+		res.extended = p.requests.Extended
+	case 1:
 		res.Node = nodes[pl.feasible[0].node]
-	} else if len(pl.feasible) > 1 {
+	default:
 		res.Node = nodes[pl.score(p, nodes)]
 	}
 	return res
@@ -115,23 +134,6 @@ func (pl *Placer) score(p *Pod, nodes []*Node) int {
 		pl.feasible[i].score += pl.scorer.claims[pl.feasible[i].node].total()
 	}
 	return pl.scorer.choose(pl.feasible)
-}
-
-// Message summarizes the rejections as Kubernetes does: "0/3 nodes are available: 1 Insufficient cpu, 2
-// node(s) had untolerated taint {k: v}."
-func (r Result) Message() string {
-	if r.Total == 0 {
-		return "no nodes available to schedule pods"
-	}
-	if r.Blocked != "" {
-		return fmt.Sprintf("0/%d nodes are available: %s.", r.Total, r.Blocked)
-	}
-	parts := make([]string, 0, len(r.Reasons))
-	for reason, n := range r.Reasons {
-		parts = append(parts, fmt.Sprintf("%d %s", n, reason))
-	}
-	slices.Sort(parts)
-	return fmt.Sprintf("0/%d nodes are available: %s.", r.Total, strings.Join(parts, ", "))
 }
 
 // Verdict is the evaluation of one node.

@@ -76,6 +76,7 @@ func TestMessage(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			res := core.NewPlacer().Place(pod("p", requests("cpu", "2", "memory", "1Gi")), tc.nodes)
+			checkFindings(t, res)
 			if res.Node != nil || res.Message() != tc.want {
 				t.Errorf("%v %q, want %q", res.Node, res.Message(), tc.want)
 			}

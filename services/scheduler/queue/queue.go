@@ -41,6 +41,8 @@ type Item struct {
 	Since time.Time
 	// MinInterval is the minimum time between a pop and a retry that an event causes.
 	MinInterval time.Duration
+	// Reported is when this scheduler last recorded an event that says why the pod is unschedulable.
+	Reported time.Time
 
 	failures      int
 	wakes         uint64    // the queue's count of wakes when it was popped

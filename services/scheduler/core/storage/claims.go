@@ -29,6 +29,8 @@ func HasClaims(pod *corev1.Pod) bool {
 type Claims struct {
 	// Blocked is the reason why the pod cannot be scheduled on any node, and Remedy says what to do.
 	Blocked, Remedy string
+	// Missing names the PVC if the pod is blocked because the PVC does not exist.
+	Missing string
 	// Settling is true if the pod is blocked by a PVC that has a volume, but whose binding is incomplete.
 	Settling bool
 	// Pending is true while one of the PVCs is being bound for another pod.
@@ -131,6 +133,7 @@ func (c *Claims) add(pod *corev1.Pod, volume *corev1.Volume, k key) (blocked, re
 	case !ok && volume.Ephemeral != nil:
 		return fmt.Sprintf("waiting for ephemeral volume controller to create the persistentvolumeclaim %q", k.Name), ""
 	case !ok:
+		c.Missing = k.Name
 		return fmt.Sprintf("persistentvolumeclaim %q not found", k.Name), fmt.Sprintf("create the PersistentVolumeClaim %q in the namespace %q", k.Name, k.Namespace)
 	case claim.Status.Phase == corev1.ClaimLost:
 		return lost(claim)
