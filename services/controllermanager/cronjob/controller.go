@@ -106,7 +106,7 @@ func (c *Controller) jobsOf(ctx context.Context, cron *batchv1.CronJob) ([]*batc
 
 func (c *Controller) recordEvents(cron *batchv1.CronJob, events []Event) {
 	for _, e := range events {
-		c.events.Event(cron, e.Type, e.Reason, "%s", e.Message)
+		c.events.Event(cron, e.Type, e.Reason, "%v", e.Err())
 	}
 }
 

@@ -3,6 +3,7 @@
 package cronjob
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 var kind = batchv1.SchemeGroupVersion.WithKind("CronJob")
@@ -43,6 +46,17 @@ type Event struct {
 	Type, Reason, Message string
 	// Of is the scheduled time that the event refers to, if any.
 	Of time.Time
+	// Finding is the cause of a failure, if any.
+	Finding finding.Finding
+}
+
+// Err returns the message, with the finding if there is one.
+func (e Event) Err() error {
+	message := errors.New(e.Message)
+	if e.Finding.Code == "" {
+		return message
+	}
+	return e.Finding.Wrap(message)
 }
 
 // Plan lists the changes to apply.
@@ -108,7 +122,7 @@ func (d *decision) syncStatus() {
 		case i < 0:
 			d.change("MissingJob", "Active job went missing: %v", ref.Name)
 		case outcome(d.Jobs[i]) != "":
-			d.change("SawCompletedJob", "Saw completed job: %s, condition: %v", ref.Name, outcome(d.Jobs[i]))
+			d.sawCompleted(d.Jobs[i])
 		case ref.UID == "":
 			active = append(active, reference(d.Jobs[i]))
 		default:
@@ -125,6 +139,18 @@ func (d *decision) syncStatus() {
 			d.note(corev1.EventTypeWarning, "UnexpectedJob", time.Time{}, "Saw a job that the controller did not create or forgot: %s", job.Name)
 		}
 	}
+}
+
+func (d *decision) sawCompleted(job *batchv1.Job) {
+	e := Event{
+		Type:    corev1.EventTypeNormal,
+		Reason:  "SawCompletedJob",
+		Message: fmt.Sprintf("Saw completed job: %s, condition: %v", job.Name, outcome(job)),
+	}
+	if outcome(job) == batchv1.JobFailed {
+		e.Finding.Code = finding.JobFailed
+	}
+	d.plan.Changes = append(d.plan.Changes, e)
 }
 
 // unexpected reports whether a Job was created neither by the schedule nor by kubectl create job.

@@ -143,7 +143,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 		c.awaitVolume(ctx, plan.Volume)
 	}
 	for _, e := range plan.Events {
-		c.events.Event(claim, e.Type, e.Reason, "%s", e.Message)
+		c.events.Event(claim, e.Type, e.Reason, "%v", e.Err())
 	}
 	return controller.Result{RequeueAfter: plan.RequeueAfter}, nil
 }

@@ -5,6 +5,7 @@ package persistentvolumeclaim
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/csimigration"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
@@ -52,7 +54,20 @@ type Disk struct {
 }
 
 // Event to record for the claim.
-type Event struct{ Type, Reason, Message string }
+type Event struct {
+	Type, Reason, Message string
+	// Finding is the cause of a failure, if any.
+	Finding finding.Finding
+}
+
+// Err returns the message, with the finding if there is one.
+func (e Event) Err() error {
+	message := errors.New(e.Message)
+	if e.Finding.Code == "" {
+		return message
+	}
+	return e.Finding.Wrap(message)
+}
 
 // Plan is the desired state of a PVC and its volume.
 type Plan struct {
@@ -172,7 +187,7 @@ func (d *decision) find() {
 	case class == "":
 		d.wait(corev1.EventTypeNormal, "FailedBinding", "no persistent volumes available for this claim and no storage class is set")
 	case d.Class == nil:
-		d.wait(corev1.EventTypeWarning, "ProvisioningFailed", "storageclass.storage.k8s.io %q not found", class)
+		d.waitForClass(class)
 	case d.requested():
 		d.provisionRequested()
 	case volumebinding.Copies(d.Claim, d.Class):
@@ -182,6 +197,16 @@ func (d *decision) find() {
 	default:
 		d.provision()
 	}
+}
+
+func (d *decision) waitForClass(name string) {
+	d.plan.Events = append(d.plan.Events, Event{
+		Type:    corev1.EventTypeWarning,
+		Reason:  "ProvisioningFailed",
+		Message: fmt.Sprintf("storageclass.storage.k8s.io %q not found", name),
+		Finding: finding.Finding{Code: finding.MissingStorageClass, Subject: finding.Subject{Kind: "StorageClass", Name: name}},
+	})
+	d.plan.RequeueAfter = eventInterval
 }
 
 func (d *decision) waitForPod() {

@@ -8,6 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/services/controllermanager/persistentvolumeclaim"
 )
 
@@ -94,5 +96,19 @@ func TestVolumesAreKeptForTheirClaim(t *testing.T) {
 		if plan.Claim.Spec.VolumeName != "v" || plan.Claim.Status.Phase != corev1.ClaimBound || plan.Volume.Spec.ClaimRef.UID != "u" {
 			t.Errorf("%s: claim %+v, events %+v", name, plan.Claim, plan.Events)
 		}
+	}
+}
+
+func TestMissingClassHasAFinding(t *testing.T) {
+	claim := &corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: new("fast")}}
+	plan := persistentvolumeclaim.Decide(persistentvolumeclaim.Observed{Claim: claim})
+	e := plan.Events[0]
+	want := finding.Finding{Code: finding.MissingStorageClass, Subject: finding.Subject{Kind: "StorageClass", Name: "fast"}}
+	parsed := cause.OfEvent(&corev1.Event{InvolvedObject: corev1.ObjectReference{Kind: "PersistentVolumeClaim"}, Message: e.Err().Error()})
+	if got := finding.First(finding.In(e.Err())); got != want || parsed != want {
+		t.Errorf("attached %+v, parsed %+v, want %+v", got, parsed, want)
+	}
+	if plan.RequeueAfter == 0 {
+		t.Error("the event is not repeated")
 	}
 }
