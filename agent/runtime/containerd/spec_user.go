@@ -15,6 +15,7 @@ import (
 	"github.com/containerd/containerd/v2/pkg/oci"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // withUser sets the user and the groups.
@@ -25,7 +26,8 @@ func withUser(u runtime.User, imageUser string) oci.SpecOpts {
 		}
 		who := &s.Process.User
 		if u.NonRoot && (who.UID == 0 || who.UID > math.MaxInt32) {
-			return fmt.Errorf("container has runAsNonRoot and its user %q has UID %d in the image", u.Name, who.UID)
+			err := fmt.Errorf("container has runAsNonRoot and its user %q has UID %d in the image", u.Name, who.UID)
+			return finding.Finding{Code: finding.InvalidConfig, Args: finding.Args{Fault: finding.RunsAsRoot, Detail: err.Error()}}.Wrap(err)
 		}
 		if len(u.GroupNames) > 0 {
 			if err := oci.WithAppendAdditionalGroups(u.GroupNames...)(ctx, c, ctr, s); err != nil {
