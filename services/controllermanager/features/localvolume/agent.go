@@ -20,6 +20,7 @@ import (
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/text/clip"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -55,36 +56,53 @@ func NewDial(config *tls.Config, dial func(ctx context.Context, address string) 
 			}
 			security = credentials.NewTLS(own)
 		}
-		return grpc.NewClient("passthrough:///"+nodelink.AgentAddress(n), grpc.WithTransportCredentials(security), grpc.WithNoProxy(), grpc.WithContextDialer(dial))
+		return grpc.NewClient("passthrough:///"+nodelink.AgentAddress(n),
+			grpc.WithTransportCredentials(security),
+			grpc.WithNoProxy(),
+			grpc.WithContextDialer(dial),
+		)
 	}
 }
 
 // call returns an error that is meant for users, and whose text is the same for each attempt.
 func (c *Controller) call(ctx context.Context, call Call, volumes []*corev1.PersistentVolume, refs []*volumev1.ReplicaVolume) error {
-	err := c.connected(call.Host, func(agent volumev1.ReplicaServiceClient) error { return invoke(ctx, agent, call, volumes, refs) })
+	err := c.connected(call.Host, func(agent volumev1.ReplicaServiceClient) error {
+		return invoke(ctx, agent, call, volumes, refs)
+	})
+	if err == nil {
+		return nil
+	}
 	if errors.Is(err, errCopying) {
 		// Only the primary knows of a transfer that has not reached the receiver.
-		_ = c.connected(volumebinding.LocalHost(volumes[0]), func(agent volumev1.ReplicaServiceClient) error {
-			statuses, unreachable := statusOf(ctx, agent, volumes)
-			for _, s := range statuses {
-				if s.GetError() != "" {
-					err = fmt.Errorf("has no complete copy: %s", bounded(s.GetError()))
-				}
-			}
-			return unreachable
-		})
+		if failure := c.sendFailure(ctx, volumes); failure != "" {
+			err = fmt.Errorf("has no complete copy: %s", clip.Bytes(failure, maxMessage))
+		}
 	}
-	switch s, isStatus := status.FromError(err); {
-	case err == nil:
-		return nil
+	s, isStatus := status.FromError(err)
+	switch {
 	case !isStatus:
 		return fmt.Errorf("node %s %w", call.Host, err)
 	case s.Code() == codes.Unavailable || s.Code() == codes.DeadlineExceeded:
 		c.cfg.Logger.Debug("call to an agent failed", "node", call.Host, "method", call.Method, "error", err)
 		return fmt.Errorf("the agent of node %s, or a node that it depends on, does not respond", call.Host)
 	default:
-		return fmt.Errorf("node %s: %s", call.Host, bounded(s.Message()))
+		return fmt.Errorf("node %s: %s", call.Host, clip.Bytes(s.Message(), maxMessage))
 	}
+}
+
+// sendFailure returns why the primary's last transfer of the volumes has failed. It returns "" if the transfer has
+// succeeded, or if the primary does not respond.
+func (c *Controller) sendFailure(ctx context.Context, volumes []*corev1.PersistentVolume) (failure string) {
+	_ = c.connected(volumebinding.LocalHost(volumes[0]), func(agent volumev1.ReplicaServiceClient) error {
+		statuses, err := statusOf(ctx, agent, volumes)
+		for _, s := range statuses {
+			if s.GetError() != "" {
+				failure = s.GetError()
+			}
+		}
+		return err
+	})
+	return failure
 }
 
 func (c *Controller) connected(host string, use func(volumev1.ReplicaServiceClient) error) error {
@@ -115,12 +133,17 @@ func invoke(ctx context.Context, agent volumev1.ReplicaServiceClient, call Call,
 	case HasCopy, Receives:
 		err = hasCopy(ctx, agent, volumes, call.Method == Receives)
 	case Seal, Unused:
-		_, err = agent.Seal(ctx, &volumev1.SealRequest{Volumes: refs, Target: decode(volumes[0]).target(), SkipTransfer: call.Method == Unused})
+		_, err = agent.Seal(ctx, &volumev1.SealRequest{
+			Volumes:      refs,
+			Target:       decode(volumes[0]).target(),
+			SkipTransfer: call.Method == Unused,
+		})
 	case Fence:
 		_, err = agent.Fence(ctx, &volumev1.FenceRequest{Volumes: refs})
 	case Activate, Alive:
 		var response *volumev1.ActivateResponse
-		if response, err = agent.Activate(ctx, &volumev1.ActivateRequest{Volumes: refs}); len(response.GetLineages()) == len(refs) {
+		response, err = agent.Activate(ctx, &volumev1.ActivateRequest{Volumes: refs})
+		if len(response.GetLineages()) == len(refs) {
 			for i, ref := range refs {
 				ref.Lineage = response.GetLineages()[i]
 			}
@@ -161,5 +184,3 @@ func references(volumes []*corev1.PersistentVolume) (refs []*volumev1.ReplicaVol
 	}
 	return refs
 }
-
-func bounded(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxMessage)], "") }

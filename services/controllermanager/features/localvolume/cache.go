@@ -27,7 +27,7 @@ type cache struct {
 }
 
 func newCache(caches *controller.Caches) cache {
-	c := cache{volumes.NewCache(caches), lookup.Nodes(caches)}
+	c := cache{Cache: volumes.NewCache(caches), pods: lookup.Nodes(caches)}
 	c.Volumes.AddIndex(namespaceIndex, func(pv *corev1.PersistentVolume) []string {
 		if !live(pv) {
 			return nil
@@ -45,7 +45,10 @@ func newCache(caches *controller.Caches) cache {
 
 // live reports whether a volume is local, and its node is not about to delete it.
 func live(pv *corev1.PersistentVolume) bool {
-	return volumebinding.LocalHost(pv) != "" && (pv.DeletionTimestamp == nil || slices.Contains(pv.Finalizers, volumebinding.VolumeProtection))
+	if volumebinding.LocalHost(pv) == "" {
+		return false
+	}
+	return pv.DeletionTimestamp == nil || slices.Contains(pv.Finalizers, volumebinding.VolumeProtection)
 }
 
 // namespaceOf returns "" for a volume without a PVC.
@@ -74,8 +77,12 @@ func (c cache) groups(namespace string) []Group {
 			groups[i].Held = append(groups[i].Held, volumebinding.HeldBy(pod, claim, c.volume)...)
 		}
 		for _, pv := range g.Volumes {
-			if bound := c.claim(pv); bound != nil && model.StandbyLack(bound) != "" {
-				groups[i].Lacks = append(groups[i].Lacks, model.StandbyLack(bound))
+			bound := c.claim(pv)
+			if bound == nil {
+				continue
+			}
+			if reason := model.StandbyLack(bound); reason != "" {
+				groups[i].Lacks = append(groups[i].Lacks, reason)
 			}
 		}
 	}
@@ -89,12 +96,15 @@ func (c cache) volume(name string) *corev1.PersistentVolume {
 
 // claim returns the PVC that a volume is bound to, or nil.
 func (c cache) claim(pv *corev1.PersistentVolume) *corev1.PersistentVolumeClaim {
-	if ref := pv.Spec.ClaimRef; ref != nil {
-		if claim, ok := c.Claims.Get(ref.Namespace, ref.Name); ok && claim.UID == ref.UID {
-			return claim
-		}
+	ref := pv.Spec.ClaimRef
+	if ref == nil {
+		return nil
 	}
-	return nil
+	claim, ok := c.Claims.Get(ref.Namespace, ref.Name)
+	if !ok || claim.UID != ref.UID {
+		return nil
+	}
+	return claim
 }
 
 // users omits the owner of a generic ephemeral volume, because its replacement gets a new volume.
@@ -103,10 +113,11 @@ func (c cache) users(pv *corev1.PersistentVolume) []*corev1.Pod {
 	if claim == nil {
 		return nil
 	}
+	namesClaim := func(v corev1.Volume) bool {
+		return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
+	}
 	return slices.DeleteFunc(c.Users(claim.Namespace, claim.Name), func(pod *corev1.Pod) bool {
-		return podstate.Terminal(pod) || !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-			return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
-		})
+		return podstate.Terminal(pod) || !slices.ContainsFunc(pod.Spec.Volumes, namesClaim)
 	})
 }
 
@@ -135,8 +146,9 @@ func (p planned) Available(host string) int64 { return p.cache.Available(host) -
 
 func (p planned) add(s Step) {
 	for i, pv := range s.Write {
-		was, now := decode(s.Volumes[i]), model.PlacementOf(pv)
-		for _, host := range []string{now.Standby, volume{Placement: now}.target()} {
+		was := decode(s.Volumes[i])
+		now := decode(pv)
+		for _, host := range []string{now.Standby, now.target()} {
 			if host != "" && host != was.Standby && host != was.target() {
 				p.bytes[host] += volumebinding.Size(pv.Spec.Capacity)
 			}

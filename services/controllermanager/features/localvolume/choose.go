@@ -27,7 +27,8 @@ func (d *decision) choose(unfit func(host string) string, standby bool) (host, w
 	var reasons []string
 	for _, node := range slices.SortedFunc(slices.Values(d.cluster.Nodes()), byName) {
 		candidate := node.Labels[corev1.LabelHostname]
-		if candidate == d.host || standby && candidate == d.standbyHost() {
+		isReplacedStandby := standby && candidate == d.standbyHost()
+		if candidate == d.host || isReplacedStandby {
 			continue
 		}
 		why := unfit(candidate)
@@ -38,18 +39,13 @@ func (d *decision) choose(unfit func(host string) string, standby bool) (host, w
 			reasons = append(reasons, "node "+candidate+" "+why)
 			continue
 		}
-		rank := 0 // The criteria, most important first.
-		for _, good := range []bool{
-			d.some(func(v volume) bool { return v.Standby == candidate }),
-			!d.repelled(node),
-			standby == (node.Labels[corev1.LabelTopologyZone] != d.node.Labels[corev1.LabelTopologyZone]),
-		} {
-			if rank *= 2; good {
-				rank++
-			}
-		}
-		if free := d.cluster.Available(candidate); host == "" || cmp.Or(cmp.Compare(rank, bestRank), cmp.Compare(free, bestFree)) > 0 {
-			host, bestRank, bestFree = candidate, rank, free
+		rank := d.rank(node, standby)
+		free := d.cluster.Available(candidate)
+		better := rank > bestRank || (rank == bestRank && free > bestFree)
+		if host == "" || better {
+			host = candidate
+			bestRank = rank
+			bestFree = free
 		}
 	}
 	if host != "" {
@@ -59,6 +55,23 @@ func (d *decision) choose(unfit func(host string) string, standby bool) (host, w
 		reasons = append(reasons[:3], "the other nodes do not fit either")
 	}
 	return "", cmp.Or(strings.Join(reasons, "; "), "no other node is Ready and schedulable")
+}
+
+// rank scores a candidate. Each criterion outweighs all later criteria together.
+func (d *decision) rank(node *corev1.Node, standby bool) int {
+	host := node.Labels[corev1.LabelHostname]
+	rank := 0
+	if d.some(func(v volume) bool { return v.Standby == host }) {
+		rank += 4
+	}
+	if !d.repelled(node) {
+		rank += 2
+	}
+	otherZone := node.Labels[corev1.LabelTopologyZone] != d.node.Labels[corev1.LabelTopologyZone]
+	if standby == otherZone {
+		rank++
+	}
+	return rank
 }
 
 // unfit returns why a node cannot receive the group, or "". The text continues "node NAME".
@@ -87,40 +100,50 @@ func (d *decision) unfit(host string) string {
 			size += volumebinding.Size(v.Spec.Capacity)
 		}
 	}
-	if why := d.mismatch(node); why != "" || size == 0 || size <= d.cluster.Available(host) {
+	if why := d.mismatch(node); why != "" {
 		return why
 	}
-	return fmt.Sprintf("does not have %s of free capacity", volumebinding.Bytes(size))
+	if size != 0 && size > d.cluster.Available(host) {
+		return fmt.Sprintf("does not have %s of free capacity", volumebinding.Bytes(size))
+	}
+	return ""
 }
 
 // unfitTarget is unfit for a move. Anti-affinity only lowers a standby's rank, because its copy still protects
 // the data.
 func (d *decision) unfitTarget(host string) string {
-	if why := d.unfit(host); why != "" || !d.repelled(d.cluster.Node(host)) {
+	if why := d.unfit(host); why != "" {
 		return why
 	}
-	return "has a pod that the anti-affinity of the volume's pod excludes"
+	if d.repelled(d.cluster.Node(host)) {
+		return "has a pod that the anti-affinity of the volume's pod excludes"
+	}
+	return ""
 }
 
 // mismatch returns why the group's pods could not run on a node, apart from the node's current condition.
 func (d *decision) mismatch(node *corev1.Node) string {
-	if d.some(func(v volume) bool {
-		return !volumebinding.Allowed(d.cluster.Topologies(v.Spec.StorageClassName), node)
-	}) {
-		return "is outside the allowedTopologies of the StorageClass"
+	for _, v := range d.volumes {
+		if !volumebinding.Allowed(d.cluster.Topologies(v.Spec.StorageClassName), node) {
+			return "is outside the allowedTopologies of the StorageClass"
+		}
 	}
 	for _, pod := range d.Pods {
-		if matches, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node); err != nil || !matches {
+		matches, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node)
+		if err != nil || !matches {
 			return fmt.Sprintf("does not match the node selector or affinity of pod %s", pod.Name)
 		}
-		taint, untolerated := helpers.FindMatchingUntoleratedTaint(klog.Logger{}, node.Spec.Taints, pod.Spec.Tolerations, func(t *corev1.Taint) bool {
-			return t.Effect != corev1.TaintEffectPreferNoSchedule && !strings.HasPrefix(t.Key, "node.kubernetes.io/")
-		}, false)
+		taint, untolerated := helpers.FindMatchingUntoleratedTaint(klog.Logger{}, node.Spec.Taints, pod.Spec.Tolerations, excludesPods, false)
 		if untolerated {
 			return fmt.Sprintf("has the taint %s, which pod %s does not tolerate", taint.Key, pod.Name)
 		}
 	}
 	return ""
+}
+
+// excludesPods selects the taints that prevent scheduling, except those that reflect a node's current condition.
+func excludesPods(t *corev1.Taint) bool {
+	return t.Effect != corev1.TaintEffectPreferNoSchedule && !strings.HasPrefix(t.Key, "node.kubernetes.io/")
 }
 
 // repelled reports whether a pod of the group has a required anti-affinity to a pod of its namespace on the node.
@@ -131,10 +154,13 @@ func (d *decision) repelled(node *corev1.Node) bool {
 		}
 		for _, term := range pod.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
 			selector, err := metav1.LabelSelectorAsSelector(term.LabelSelector)
-			if err == nil && slices.ContainsFunc(d.cluster.PodsOn(node), func(other *corev1.Pod) bool {
-				return other.Namespace == pod.Namespace && podstate.Active(other) && selector.Matches(labels.Set(other.Labels))
-			}) {
-				return true
+			if err != nil {
+				continue
+			}
+			for _, other := range d.cluster.PodsOn(node) {
+				if other.Namespace == pod.Namespace && podstate.Active(other) && selector.Matches(labels.Set(other.Labels)) {
+					return true
+				}
 			}
 		}
 	}
@@ -144,10 +170,10 @@ func (d *decision) repelled(node *corev1.Node) bool {
 // sameHandle returns another volume on a node that has the directory of one of the group's volumes, or "".
 func (d *decision) sameHandle(host string) (name string) {
 	for _, other := range d.cluster.On(host) {
-		if d.some(func(v volume) bool {
-			return v.Name != other.Name && v.Spec.CSI.VolumeHandle == other.Spec.CSI.VolumeHandle
-		}) {
-			name = max(name, other.Name)
+		for _, v := range d.volumes {
+			if v.Name != other.Name && v.Spec.CSI.VolumeHandle == other.Spec.CSI.VolumeHandle {
+				name = max(name, other.Name)
+			}
 		}
 	}
 	return name

@@ -43,7 +43,12 @@ type Controller struct {
 
 // New creates the controller. Call it before the caches run.
 func New(cfg Config) *Controller {
-	return &Controller{cfg: cfg, cache: newCache(cfg.Caches), clock: retention.New(nil), started: map[string]map[string]context.CancelFunc{}}
+	return &Controller{
+		cfg:     cfg,
+		cache:   newCache(cfg.Caches),
+		clock:   retention.New(nil),
+		started: map[string]map[string]context.CancelFunc{},
+	}
 }
 
 // Name implements controller.Controller.
@@ -62,11 +67,11 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.Reads[*corev1.PersistentVolumeClaim](),
 		controller.News("added and deleted PVCs, and failed standbys", func(add func(controller.Request)) func() {
 			return c.cache.Claims.OnChange(func(old, now *corev1.PersistentVolumeClaim) {
-				if old == nil || now == nil || old.UID != now.UID || !old.DeletionTimestamp.Equal(now.DeletionTimestamp) ||
-					model.StandbyLack(old) != model.StandbyLack(now) {
-					for _, request := range c.ifManaged(cmp.Or(now, old).Namespace) {
-						add(request)
-					}
+				if !affectsDecision(old, now) {
+					return
+				}
+				for _, request := range c.ifManaged(cmp.Or(now, old).Namespace) {
+					add(request)
 				}
 			})
 		}),
@@ -82,10 +87,21 @@ func (c *Controller) Inputs() []controller.Input {
 	}
 }
 
+// affectsDecision reports whether Decide depends on a change of a PVC. Either version may be nil.
+func affectsDecision(old, now *corev1.PersistentVolumeClaim) bool {
+	if old == nil || now == nil || old.UID != now.UID {
+		return true
+	}
+	return !old.DeletionTimestamp.Equal(now.DeletionTimestamp) || model.StandbyLack(old) != model.StandbyLack(now)
+}
+
 // Outputs implements controller.Controller.
 func (c *Controller) Outputs() []string {
 	return []string{
-		controller.Shared("persistentvolumes"), controller.Shared("persistentvolumeclaims/status"), controller.Shared("pods"), controller.Shared("pods/status"),
+		controller.Shared("persistentvolumes"),
+		controller.Shared("persistentvolumeclaims/status"),
+		controller.Shared("pods"),
+		controller.Shared("pods/status"),
 	}
 }
 
@@ -107,7 +123,7 @@ func (c *Controller) allManaged() (all []controller.Request) {
 // outlive the call, and end with the runner's context.
 func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (controller.Result, error) {
 	steps := map[string]Step{}
-	cluster := planned{c.cache, map[string]int64{}}
+	cluster := planned{cache: c.cache, bytes: map[string]int64{}}
 	for _, g := range c.cache.groups(req.Name) {
 		for _, s := range Decide(g, cluster, c.clock.Now(replaceAfter)) {
 			steps[s.key()] = s
@@ -116,21 +132,26 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before, current := c.started[req.Name], map[string]context.CancelFunc{}
+	before := c.started[req.Name]
 	for key, cancel := range before {
 		if _, wanted := steps[key]; !wanted {
 			cancel()
 		}
 	}
+	current := map[string]context.CancelFunc{}
 	for key, s := range steps {
-		if current[key] = before[key]; current[key] == nil {
-			ctx, cancel := context.WithCancel(ctx)
+		if cancel := before[key]; cancel != nil {
 			current[key] = cancel
-			c.wg.Go(func() { c.run(ctx, s) })
+			continue
 		}
+		ctx, cancel := context.WithCancel(ctx)
+		current[key] = cancel
+		c.wg.Go(func() { c.run(ctx, s) })
 	}
-	if c.started[req.Name] = current; len(current) == 0 {
+	if len(current) == 0 {
 		delete(c.started, req.Name)
+	} else {
+		c.started[req.Name] = current
 	}
 	return controller.Result{}, nil
 }

@@ -124,7 +124,8 @@ func (d *decision) all(is func(volume) bool) bool {
 
 // common returns the value on which all volumes agree, or "".
 func (d *decision) common(value func(volume) string) string {
-	if first := value(d.volumes[0]); d.all(func(v volume) bool { return value(v) == first }) {
+	first := value(d.volumes[0])
+	if d.all(func(v volume) bool { return value(v) == first }) {
 		return first
 	}
 	return ""
@@ -167,12 +168,11 @@ func (d *decision) report(problem string) []Step {
 
 // podsOn returns the group's pods that are bound to a node.
 func (d *decision) podsOn(host string) []*corev1.Pod {
-	return slices.DeleteFunc(slices.Clone(d.Pods), func(pod *corev1.Pod) bool {
-		if node := d.cluster.Node(host); node != nil {
-			return pod.Spec.NodeName != node.Name
-		}
-		return pod.Spec.NodeName != host
-	})
+	name := host
+	if node := d.cluster.Node(host); node != nil {
+		name = node.Name
+	}
+	return slices.DeleteFunc(slices.Clone(d.Pods), func(pod *corev1.Pod) bool { return pod.Spec.NodeName != name })
 }
 
 // cleanUp activates the volumes of a new primary, and retires the former nodes.
@@ -186,11 +186,12 @@ func (d *decision) cleanUp() (steps []Step) {
 		own := []*corev1.PersistentVolume{v.PersistentVolume}
 		for _, f := range v.Former {
 			s := Step{Volumes: own, Calls: []Call{activate}}
-			switch node := d.cluster.Node(f.Node); {
-			case ready(node):
+			node := d.cluster.Node(f.Node)
+			if ready(node) {
 				s.Calls = append(s.Calls, Call{Retire, f.Node})
-				fallthrough
-			case node == nil && !f.Diverged:
+			}
+			nothingToRetire := node == nil && !f.Diverged
+			if ready(node) || nothingToRetire {
 				s.Write = append(s.Write, v.edit(func(v *volume) { v.forget(f.Node) }))
 			}
 			steps = append(steps, s)
@@ -210,10 +211,19 @@ func (d *decision) strays() (steps []Step) {
 		if node == "" || node == d.node.Name || d.all(func(v volume) bool { return v.Epoch == 0 }) {
 			continue
 		}
-		if d.some(func(v volume) bool { return v.isFormer(node) }) || pod.Status.Phase == corev1.PodPending && metav1.GetControllerOfNoCopy(pod) != nil {
-			steps = append(steps, Step{Volumes: d.Volumes, Delay: strayDelay, Write: d.Volumes, Delete: []*corev1.Pod{pod},
-				Event: warning("StrayPodDeleted", "Pod %s was deleted, because it was bound to node %s and the volume is on node %s", pod.Name, node, d.host)})
+		onFormerNode := d.some(func(v volume) bool { return v.isFormer(node) })
+		replaceable := pod.Status.Phase == corev1.PodPending && metav1.GetControllerOfNoCopy(pod) != nil
+		if !onFormerNode && !replaceable {
+			continue
 		}
+		steps = append(steps, Step{
+			Volumes: d.Volumes,
+			Delay:   strayDelay,
+			Write:   d.Volumes,
+			Delete:  []*corev1.Pod{pod},
+			Event: warning("StrayPodDeleted", "Pod %s was deleted, because it was bound to node %s and the volume is on node %s",
+				pod.Name, node, d.host),
+		})
 	}
 	return steps
 }
@@ -227,9 +237,9 @@ func readiness(node *corev1.Node) corev1.NodeCondition {
 }
 
 func normal(reason, format string, args ...any) *Event {
-	return &Event{corev1.EventTypeNormal, reason, fmt.Sprintf(format, args...)}
+	return &Event{Type: corev1.EventTypeNormal, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
 func warning(reason, format string, args ...any) *Event {
-	return &Event{corev1.EventTypeWarning, reason, fmt.Sprintf(format, args...)}
+	return &Event{Type: corev1.EventTypeWarning, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }

@@ -26,21 +26,24 @@ type Group struct {
 func Groups(volumes []*corev1.PersistentVolume, users func(*corev1.PersistentVolume) []*corev1.Pod) []Group {
 	type link struct{ host, pod, group string }
 	pods := map[string][]*corev1.Pod{}
-	var groups []Group
-	for _, members := range model.Partition(slices.SortedFunc(slices.Values(volumes), byName), func(pv *corev1.PersistentVolume) (links []link) {
-		host, p := volumebinding.LocalHost(pv), model.PlacementOf(pv)
-		if decode(pv).doomed() {
+	linksOf := func(pv *corev1.PersistentVolume) (links []link) {
+		v := decode(pv)
+		if v.doomed() {
 			return nil
 		}
+		host := volumebinding.LocalHost(pv)
 		pods[pv.Name] = users(pv)
 		for _, pod := range pods[pv.Name] {
 			links = append(links, link{host: host, pod: pod.Name})
 		}
-		if p.Group != "" && (len(links) == 0 || p.Move != nil) {
-			links = append(links, link{host: host, group: p.Group})
+		if v.Group != "" && (len(links) == 0 || v.Move != nil) {
+			links = append(links, link{host: host, group: v.Group})
 		}
 		return links
-	}) {
+	}
+	sorted := slices.SortedFunc(slices.Values(volumes), byName)
+	var groups []Group
+	for _, members := range model.Partition(sorted, linksOf) {
 		g := Group{Volumes: members}
 		for _, pv := range members {
 			g.Pods = append(g.Pods, pods[pv.Name]...)
@@ -60,7 +63,8 @@ func byName[T interface{ GetName() string }](a, b T) int {
 func managed(pv *corev1.PersistentVolume) bool {
 	a := pv.Annotations
 	policy := model.PolicyOf(a)
-	return policy.Standby || policy.MoveOnDrain || a[model.AnnotationPlacement] != "" || a[model.AnnotationMoveTo] != "" || a[model.AnnotationPromote] != ""
+	hasRequest := a[model.AnnotationMoveTo] != "" || a[model.AnnotationPromote] != ""
+	return policy.Standby || policy.MoveOnDrain || a[model.AnnotationPlacement] != "" || hasRequest
 }
 
 // volume is a PersistentVolume with its decoded annotations.
@@ -71,7 +75,7 @@ type volume struct {
 }
 
 func decode(pv *corev1.PersistentVolume) volume {
-	return volume{pv, model.PlacementOf(pv), model.PolicyOf(pv.Annotations)}
+	return volume{PersistentVolume: pv, Placement: model.PlacementOf(pv), policy: model.PolicyOf(pv.Annotations)}
 }
 
 func (v volume) filling() bool {
@@ -127,7 +131,9 @@ func (v *volume) handOver(host string, diverged bool) {
 	v.Former = append(v.Former, model.Former{Node: volumebinding.LocalHost(v.PersistentVolume), Diverged: diverged})
 	v.Spec.NodeAffinity = model.Affinity(host)
 	v.Epoch++
-	v.Armed, v.Move, v.Problem = false, nil, ""
+	v.Armed = false
+	v.Move = nil
+	v.Problem = ""
 	if v.Standby == host {
 		v.Standby = ""
 	}

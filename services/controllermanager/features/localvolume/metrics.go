@@ -33,7 +33,8 @@ func collect(out chan<- prometheus.Metric, v volume, claim *corev1.PersistentVol
 		return
 	}
 	age := math.Inf(1)
-	if copied := model.StandbyTime(claim); v.Standby != "" && !copied.IsZero() {
+	copied := model.StandbyTime(claim)
+	if v.Standby != "" && !copied.IsZero() {
 		age = max(now.Sub(copied).Seconds(), 0)
 	}
 	out <- prometheus.MustNewConstMetric(standbyAge, prometheus.GaugeValue, age, claim.Namespace, claim.Name)

@@ -20,10 +20,11 @@ func (d *decision) move() (steps []Step, busy bool) {
 	if drain {
 		wanted = model.AnyNode
 	}
-	if wanted == "" || wanted == d.host && !conflict {
-		if wanted == "" && !d.moving() {
-			return nil, false
-		}
+	if wanted == "" && !d.moving() {
+		return nil, false
+	}
+	alreadyThere := wanted == d.host && !conflict
+	if wanted == "" || alreadyThere {
 		return []Step{d.endMove(normal("MoveCanceled", "The volume stays on node %s", d.host), "")}, true
 	}
 	to, why := d.destination(wanted)
@@ -44,7 +45,8 @@ func (d *decision) moving() bool { return d.some(func(v volume) bool { return v.
 // requested returns the node that the annotations request, AnyNode or "".
 func (d *decision) requested() (host string, conflict bool) {
 	for _, v := range d.volumes {
-		switch to := v.Annotations[model.AnnotationMoveTo]; {
+		to := v.Annotations[model.AnnotationMoveTo]
+		switch {
 		case host == "" || host == model.AnyNode:
 			host = cmp.Or(to, host)
 		case to != "" && to != model.AnyNode && to != host:
@@ -57,8 +59,16 @@ func (d *decision) requested() (host string, conflict bool) {
 // draining reports whether the group follows pods that were evicted from its cordoned node. Uncordoning the node
 // cancels that move.
 func (d *decision) draining() bool {
-	return d.node != nil && d.node.Spec.Unschedulable && d.some(func(v volume) bool { return v.policy.MoveOnDrain }) && len(d.running()) == 0 &&
-		(d.moving() || ready(d.node) && slices.ContainsFunc(d.Pods, func(pod *corev1.Pod) bool { return pod.Spec.NodeName == "" }))
+	cordoned := d.node != nil && d.node.Spec.Unschedulable
+	followsPods := d.some(func(v volume) bool { return v.policy.MoveOnDrain })
+	if !cordoned || !followsPods || len(d.running()) > 0 {
+		return false
+	}
+	if d.moving() {
+		return true
+	}
+	unscheduled := slices.ContainsFunc(d.Pods, func(pod *corev1.Pod) bool { return pod.Spec.NodeName == "" })
+	return ready(d.node) && unscheduled
 }
 
 // running returns the pods on the primary that are not terminating.
@@ -107,7 +117,8 @@ func (d *decision) immovable() string {
 		return "the volume is still waiting for its data"
 	}
 	for _, other := range d.cluster.On(d.host) {
-		if source, _ := model.SourceOf(other); d.some(func(v volume) bool { return source.Volume != "" && v.Spec.CSI.VolumeHandle == source.Volume }) {
+		source, _ := model.SourceOf(other)
+		if source.Volume != "" && d.some(func(v volume) bool { return v.Spec.CSI.VolumeHandle == source.Volume }) {
 			return "the volume is being cloned"
 		}
 	}
@@ -117,37 +128,67 @@ func (d *decision) immovable() string {
 	return ""
 }
 
+// advance returns the step for the current phase of a move.
 func (d *decision) advance(to string) []Step {
 	switch {
 	case !ready(d.node):
 		return d.report(fmt.Sprintf("%snode %s is not Ready", moveWaiting, d.host))
 	case d.common(volume.target) != to:
-		if d.some(func(v volume) bool { return v.isFormer(to) }) {
-			return d.report(fmt.Sprintf("%snode %s is removing its old copy", moveWaiting, to))
-		}
-		return []Step{d.write(normal("Moving", "Copying the volume from node %s to node %s", d.host, to), func(v *volume) {
-			v.Move, v.Problem = &model.Move{To: to}, ""
-		})}
+		return d.startMove(to)
 	case !d.all(func(v volume) bool { return v.Move.Stopping }):
-		s := d.write(normal("Moving", "Node %s has a first copy; stopping the volume's pods", to), func(v *volume) { v.Move.Stopping, v.Problem = true, "" })
-		s.Calls, s.Evict, s.DryRun, s.Waiting = []Call{{Receives, to}, {Alive, d.host}}, d.running(), true, moveWaiting
-		return []Step{s}
+		return []Step{d.markStopping(to)}
 	case len(d.running()) > 0:
-		// Waiting could last forever, because the budget may count an evicted pod whose replacement waits for the move.
-		denied := d.failMove("a PodDisruptionBudget does not allow all pods of the volume to stop")
-		return []Step{{Volumes: d.Volumes, Evict: d.running(), Waiting: moveWaiting, Otherwise: &denied}}
-	case len(d.podsOn(d.host)) > 0:
+		return []Step{d.evictPods()}
+	case len(d.podsOn(d.host)) > 0: // The pods are terminating.
 		return nil
 	}
-	s := d.write(normal("Moved", "The volume has moved from node %s to node %s", d.host, to), func(v *volume) {
-		swap := v.Standby == to && !d.node.Spec.Unschedulable
+	return []Step{d.finishMove(to)}
+}
+
+func (d *decision) startMove(to string) []Step {
+	if d.some(func(v volume) bool { return v.isFormer(to) }) {
+		return d.report(fmt.Sprintf("%snode %s is removing its old copy", moveWaiting, to))
+	}
+	event := normal("Moving", "Copying the volume from node %s to node %s", d.host, to)
+	s := d.write(event, func(v *volume) {
+		v.Move = &model.Move{To: to}
+		v.Problem = ""
+	})
+	return []Step{s}
+}
+
+// markStopping keeps new pods from starting, once the target has a copy and the running pods may be evicted.
+func (d *decision) markStopping(to string) Step {
+	event := normal("Moving", "Node %s has a first copy; stopping the volume's pods", to)
+	s := d.write(event, func(v *volume) {
+		v.Move.Stopping = true
+		v.Problem = ""
+	})
+	s.Calls = []Call{{Receives, to}, {Alive, d.host}}
+	s.Evict = d.running()
+	s.DryRun = true
+	s.Waiting = moveWaiting
+	return s
+}
+
+func (d *decision) evictPods() Step {
+	// Waiting could last forever, because the budget may count an evicted pod whose replacement waits for the move.
+	denied := d.failMove("a PodDisruptionBudget does not allow all pods of the volume to stop")
+	return Step{Volumes: d.Volumes, Evict: d.running(), Waiting: moveWaiting, Otherwise: &denied}
+}
+
+func (d *decision) finishMove(to string) Step {
+	event := normal("Moved", "The volume has moved from node %s to node %s", d.host, to)
+	s := d.write(event, func(v *volume) {
+		swapRoles := v.Standby == to && !d.node.Spec.Unschedulable
 		v.handOver(to, false)
-		if swap {
+		if swapRoles {
 			v.Standby = d.host
 		}
 	})
-	s.Calls, s.Waiting = []Call{{Seal, d.host}}, moveWaiting
-	return []Step{s}
+	s.Calls = []Call{{Seal, d.host}}
+	s.Waiting = moveWaiting
+	return s
 }
 
 func (d *decision) failMove(why string) Step {
@@ -157,6 +198,7 @@ func (d *decision) failMove(why string) Step {
 func (d *decision) endMove(event *Event, problem string) Step {
 	return d.write(event, func(v *volume) {
 		delete(v.Annotations, model.AnnotationMoveTo)
-		v.Move, v.Problem = nil, problem
+		v.Move = nil
+		v.Problem = problem
 	})
 }

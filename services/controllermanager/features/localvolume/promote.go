@@ -23,8 +23,10 @@ func (d *decision) promotion() (steps []Step, busy bool) {
 	standby := d.standbyHost()
 	node := d.cluster.Node(standby)
 	requested := d.some(func(v volume) bool { return v.Annotations[model.AnnotationPromote] != "" })
-	if why := d.unpromotable(standby); requested && why != "" {
-		return []Step{d.failPromotion(why)}, true
+	if requested {
+		if why := d.unpromotable(standby); why != "" {
+			return []Step{d.failPromotion(why)}, true
+		}
 	}
 	if node == nil {
 		return nil, false
@@ -67,7 +69,9 @@ func (d *decision) promote(standby, cause string, proofs ...Call) Step {
 		}
 		v.handOver(standby, true)
 	})
-	s.Calls, s.Delete, s.Waiting = proofs, d.podsOn(d.host), promotionWaiting
+	s.Calls = proofs
+	s.Delete = d.podsOn(d.host)
+	s.Waiting = promotionWaiting
 	return s
 }
 
@@ -78,10 +82,13 @@ func (d *decision) replaceLost(standby string, requested bool) []Step {
 	var s Step
 	switch {
 	case !d.all(func(v volume) bool { return v.target() == standby && v.Move.Stopping }):
-		s = d.write(warning("Promoting", "Stopping the volume's pods, because %s", cause), func(v *volume) {
-			v.Move, v.Problem = &model.Move{To: standby, Stopping: true}, ""
+		event := warning("Promoting", "Stopping the volume's pods, because %s", cause)
+		s = d.write(event, func(v *volume) {
+			v.Move = &model.Move{To: standby, Stopping: true}
+			v.Problem = ""
 		})
-		s.Calls, s.Waiting = []Call{{HasCopy, standby}}, promotionWaiting
+		s.Calls = []Call{{HasCopy, standby}}
+		s.Waiting = promotionWaiting
 		if !requested {
 			s.Delay = lossGrace
 		}
@@ -114,9 +121,14 @@ func (d *decision) unpromotable(standby string) string {
 	confirmedOff := false
 	for _, v := range d.volumes {
 		epoch, onlyLost := strings.CutPrefix(v.Annotations[model.AnnotationPromote], model.PromoteLost)
-		confirmedOff = confirmedOff || epoch != "" && !onlyLost
-		if epoch != "" && epoch != strconv.FormatInt(v.Epoch, 10) {
+		if epoch == "" {
+			continue
+		}
+		if epoch != strconv.FormatInt(v.Epoch, 10) {
 			return fmt.Sprintf("the request is for epoch %s, but the volume is in epoch %d", epoch, v.Epoch)
+		}
+		if !onlyLost {
+			confirmedOff = true
 		}
 	}
 	switch {

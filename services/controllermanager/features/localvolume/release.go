@@ -9,8 +9,11 @@ import (
 	model "github.com/musterhq/muster/internal/model/localvolume"
 )
 
-// releaseFallback is how long the deletion of a PersistentVolume waits for the node that it would rather hear from.
+// releaseFallback delays the second of two ways to release the copies of a deleted PersistentVolume, so that it applies
+// only if the node that the first way depends on does not respond.
 const releaseFallback = time.Minute
+
+const deletionWaiting = "The deletion is waiting, because another node may have the only copy: "
 
 // doomed reports whether a PersistentVolume is deleted as soon as its placement lists no copies.
 func (v volume) doomed() bool {
@@ -27,24 +30,44 @@ func (d *decision) release() []Step {
 	if !v.HasCopies() {
 		return nil
 	}
-	gone := d.node == nil || v.lost() || v.filling()
-	drop := d.write(nil, func(v *volume) { v.Standby, v.Move, v.Armed, v.Problem = "", nil, false, "" })
-	drop.Write[0] = decode(drop.Write[0]).edit(func(v *volume) { v.Former = nil })
-	drop.Calls, drop.Waiting = []Call{{Alive, d.host}}, "The deletion is waiting, because another node may have the only copy: "
+	primaryLacksData := d.node == nil || v.lost() || v.filling()
+	if v.DeletionTimestamp == nil {
+		switch {
+		case primaryLacksData:
+			return []Step{d.retain()}
+		case !ready(d.node):
+			return d.report(fmt.Sprintf("%snode %s is not Ready. To keep the data, run `muster volume promote pv/%s`", deletionWaiting, d.host, v.Name))
+		}
+		return []Step{d.dropCopies(0)}
+	}
 	switch {
-	case v.DeletionTimestamp == nil && gone:
-		return []Step{d.retain()}
-	case v.DeletionTimestamp == nil && !ready(d.node):
-		return d.report(fmt.Sprintf("%snode %s is not Ready. To keep the data, run `muster volume promote pv/%s`", drop.Waiting, d.host, v.Name))
-	case v.DeletionTimestamp == nil:
-		return []Step{drop}
-	case gone || !ready(d.node):
+	case primaryLacksData || !ready(d.node):
 		return d.setCopiesAside(0)
 	case v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete:
-		return append(d.setCopiesAside(releaseFallback), drop)
+		return append(d.setCopiesAside(releaseFallback), d.dropCopies(0))
 	}
-	drop.Delay = releaseFallback
-	return append(d.setCopiesAside(0), drop)
+	return append(d.setCopiesAside(0), d.dropCopies(releaseFallback))
+}
+
+// dropCopies removes all other nodes from the placement, once the primary has confirmed that it has the data.
+func (d *decision) dropCopies(delay time.Duration) Step {
+	s := d.write(nil, func(v *volume) {
+		v.removeReceivers()
+		v.Problem = ""
+	})
+	// The first edit has listed the standby and the move's target as former nodes.
+	s.Write[0] = decode(s.Write[0]).edit(func(v *volume) { v.Former = nil })
+	s.Delay = delay
+	s.Calls = []Call{{Alive, d.host}}
+	s.Waiting = deletionWaiting
+	return s
+}
+
+// removeReceivers ends the replication to the standby and to the target of a move.
+func (v *volume) removeReceivers() {
+	v.Standby = ""
+	v.Move = nil
+	v.Armed = false
 }
 
 func (d *decision) retain() Step {
@@ -52,7 +75,8 @@ func (d *decision) retain() Step {
 		"The reclaim policy is now Retain. Promote the standby with `muster volume promote pv/%s`, or delete the PersistentVolume",
 		d.host, d.volumes[0].Name)
 	return d.write(event, func(v *volume) {
-		v.Spec.PersistentVolumeReclaimPolicy, v.Problem = corev1.PersistentVolumeReclaimRetain, ""
+		v.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
+		v.Problem = ""
 	})
 }
 
@@ -60,14 +84,15 @@ func (d *decision) retain() Step {
 func (d *decision) setCopiesAside(delay time.Duration) (steps []Step) {
 	v := d.volumes[0]
 	if v.Standby != "" || v.Move != nil {
-		s := d.write(nil, func(v *volume) { v.Standby, v.Move, v.Armed = "", nil, false })
+		s := d.write(nil, (*volume).removeReceivers)
 		s.Delay = delay
 		return []Step{s}
 	}
 	for _, f := range v.Former {
 		s := d.write(nil, func(v *volume) { v.forget(f.Node) })
 		s.Delay = delay
-		switch node := d.cluster.Node(f.Node); {
+		node := d.cluster.Node(f.Node)
+		switch {
 		case node == nil || f.Diverged: // No node deletes the directory of a former primary without the PersistentVolume.
 		case ready(node):
 			s.Calls = []Call{{Retire, f.Node}}
@@ -83,7 +108,8 @@ func (d *decision) setCopiesAside(delay time.Duration) (steps []Step) {
 
 // awaitFormer explains the wait for the last former node.
 func (d *decision) awaitFormer(f model.Former) []Step {
-	if len(d.volumes[0].Former) > 1 || ready(d.node) && !d.lost() {
+	primaryHasData := ready(d.node) && !d.lost()
+	if len(d.volumes[0].Former) > 1 || primaryHasData {
 		return nil
 	}
 	return d.report(fmt.Sprintf("The deletion is waiting, because node %s may have the only copy, and is not Ready", f.Node))

@@ -28,19 +28,23 @@ func (d *decision) standby() []Step {
 	}
 	if ready(d.node) && !d.lost() {
 		more, why := d.arm()
-		if steps = append(steps, more...); problem == "" {
+		steps = append(steps, more...)
+		if problem == "" {
 			problem = why
 		}
 	}
 	for _, s := range d.report(problem) {
-		if d.some(func(v volume) bool {
-			return strings.HasPrefix(v.Problem, model.MoveFailed) || strings.HasPrefix(v.Problem, model.PromotionFailed)
-		}) {
+		if d.some(volume.requestFailed) {
 			s.Delay = showFailure
 		}
 		steps = append(steps, s)
 	}
 	return steps
+}
+
+// requestFailed reports whether the volume's problem is a failed move or promotion.
+func (v volume) requestFailed() bool {
+	return strings.HasPrefix(v.Problem, model.MoveFailed) || strings.HasPrefix(v.Problem, model.PromotionFailed)
 }
 
 // assign chooses, replaces or removes the standby.
@@ -66,13 +70,8 @@ func (d *decision) assign() (steps []Step, problem string) {
 	var delay time.Duration
 	leaving := node != nil && node.Spec.Unschedulable && node.Annotations[model.AnnotationNoStandbys] == "true"
 	if node != nil && !leaving {
-		why := d.mismatch(node)
-		if why == "" {
-			why, delay = d.diskFault()
-		}
-		if why == "" && !ready(node) {
-			why, delay = "is not Ready", readiness(node).LastTransitionTime.Add(replaceAfter).Sub(d.now)
-		}
+		var why string
+		why, delay = d.standbyFault(node)
 		if why == "" {
 			return nil, ""
 		}
@@ -95,20 +94,29 @@ func (d *decision) assign() (steps []Step, problem string) {
 	return nil, problem
 }
 
-// diskFault returns why the standby's disk cannot keep the group, or "", and how long to wait for a repair. A full
+// standbyFault returns why the standby's node cannot keep the group, or "", and how long to wait for a repair. A full
 // disk is left only if it has no copy of any volume.
-func (d *decision) diskFault() (why string, wait time.Duration) {
+func (d *decision) standbyFault(node *corev1.Node) (why string, wait time.Duration) {
+	if why := d.mismatch(node); why != "" {
+		return why, 0
+	}
 	switch {
 	case slices.Contains(d.Lacks, model.ReasonDiskFailed):
 		return "has a failed disk", lossGrace
 	case slices.Contains(d.Lacks, model.ReasonDiskFull) && len(d.Lacks) == len(d.volumes):
 		return "has " + model.CopyDiskFull, replaceAfter
+	case !ready(node):
+		deadline := readiness(node).LastTransitionTime.Add(replaceAfter)
+		return "is not Ready", deadline.Sub(d.now)
 	}
 	return "", 0
 }
 
 func (d *decision) setStandby(host string, event *Event) Step {
-	s := d.write(event, func(v *volume) { v.Standby, v.Armed = host, false })
+	s := d.write(event, func(v *volume) {
+		v.Standby = host
+		v.Armed = false
+	})
 	if d.some(func(v volume) bool { return v.Standby != "" }) {
 		s.Calls = []Call{{Alive, d.host}} // The Ready condition lags behind a failure, and says nothing about the disk.
 	}
@@ -118,30 +126,52 @@ func (d *decision) setStandby(host string, event *Event) Step {
 // arm starts or ends the lease. problem says why a requested automatic failover is not possible.
 func (d *decision) arm() (steps []Step, problem string) {
 	standby := d.standbyHost()
-	if d.some(func(v volume) bool { return v.policy.Automatic }) {
-		if i := slices.IndexFunc(d.Pods, func(pod *corev1.Pod) bool { return pod.Spec.HostNetwork }); i >= 0 {
-			problem = fmt.Sprintf("Automatic failover is off, because pod %s uses the host network and cannot be fenced", d.Pods[i].Name)
-		} else if i := slices.IndexFunc(d.Pods, func(pod *corev1.Pod) bool { return pod.Spec.RuntimeClassName != nil }); i >= 0 {
-			problem = fmt.Sprintf("Automatic failover is off, because pod %s has a RuntimeClass, which may bypass the fence", d.Pods[i].Name)
-		} else if !d.automatic() {
-			problem = "Automatic failover is off, because another volume of the same pod does not request it"
+	problem = d.failoverProblem()
+	wanted := d.automatic() && problem == "" && standby != "" && !d.some(volume.filling)
+	if !wanted {
+		if d.some(func(v volume) bool { return v.Armed }) {
+			event := normal("FailoverDisarmed", "Automatic failover is off")
+			steps = append(steps, d.write(event, func(v *volume) { v.Armed = false }))
+		}
+		return steps, problem
+	}
+	if d.all(volume.leased) {
+		return nil, problem
+	}
+	event := normal("FailoverArmed", "Automatic failover to node %s is on", standby)
+	s := d.write(event, func(v *volume) {
+		v.Armed = true
+		v.Term++
+	})
+	// A primary that was downgraded still declares the feature, but would never request a lease.
+	s.Calls = []Call{{HasCopy, standby}, {Alive, d.host}}
+	if d.some(func(v volume) bool { return model.Disarmed(v.PersistentVolume) }) {
+		s.Delay = rearmAfter
+		problem = fmt.Sprintf("Automatic failover is off until node %s can renew its lease with node %s", d.host, standby)
+	}
+	if !ready(d.cluster.Node(standby)) {
+		return nil, problem
+	}
+	return []Step{s}, problem
+}
+
+// failoverProblem returns why the group cannot have the automatic failover that a volume requests.
+func (d *decision) failoverProblem() string {
+	if !d.some(func(v volume) bool { return v.policy.Automatic }) {
+		return ""
+	}
+	for _, pod := range d.Pods {
+		if pod.Spec.HostNetwork {
+			return fmt.Sprintf("Automatic failover is off, because pod %s uses the host network and cannot be fenced", pod.Name)
 		}
 	}
-	switch wanted := d.automatic() && problem == "" && standby != "" && !d.some(volume.filling); {
-	case !wanted && d.some(func(v volume) bool { return v.Armed }):
-		steps = append(steps, d.write(normal("FailoverDisarmed", "Automatic failover is off"), func(v *volume) { v.Armed = false }))
-	case wanted && !d.all(volume.leased):
-		s := d.write(normal("FailoverArmed", "Automatic failover to node %s is on", standby), func(v *volume) {
-			v.Armed = true
-			v.Term++
-		})
-		if d.some(func(v volume) bool { return model.Disarmed(v.PersistentVolume) }) {
-			s.Delay, problem = rearmAfter, fmt.Sprintf("Automatic failover is off until node %s can renew its lease with node %s", d.host, standby)
-		}
-		// A primary that was downgraded still declares the feature, but would never request a lease.
-		if s.Calls = []Call{{HasCopy, standby}, {Alive, d.host}}; ready(d.cluster.Node(standby)) {
-			steps = append(steps, s)
+	for _, pod := range d.Pods {
+		if pod.Spec.RuntimeClassName != nil {
+			return fmt.Sprintf("Automatic failover is off, because pod %s has a RuntimeClass, which may bypass the fence", pod.Name)
 		}
 	}
-	return steps, problem
+	if !d.automatic() {
+		return "Automatic failover is off, because another volume of the same pod does not request it"
+	}
+	return ""
 }

@@ -25,6 +25,7 @@ const (
 	// maxRequestRetry bounds the backoff of a move or a promotion, and maxRetry that of other steps.
 	maxRequestRetry = 2 * time.Second
 	maxRetry        = 15 * time.Second
+	commitTimeout   = 2 * time.Second
 )
 
 // run retries a step until it succeeds or ctx ends. It reports a failure once the backoff has reached its limit.
@@ -34,7 +35,9 @@ func (c *Controller) run(ctx context.Context, s Step) {
 		limit = maxRequestRetry
 	}
 	reported := ""
-	for delay, backoff := s.Delay, firstRetry; ; delay, backoff = backoff, min(2*backoff, limit) {
+	delay := s.Delay
+	backoff := firstRetry
+	for {
 		if !wait.Sleep(ctx, delay) {
 			return
 		}
@@ -42,9 +45,14 @@ func (c *Controller) run(ctx context.Context, s Step) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if backoff == limit && err.Error() != reported && !apierrors.IsConflict(err) && c.report(ctx, s, err) {
-			reported = err.Error()
+		if backoff == limit && err.Error() != reported && !apierrors.IsConflict(err) {
+			recorded := c.report(ctx, s, err)
+			if recorded {
+				reported = err.Error()
+			}
 		}
+		delay = backoff
+		backoff = min(2*backoff, limit)
 	}
 }
 
@@ -80,7 +88,7 @@ func (c *Controller) attempt(ctx context.Context, s Step) (err error) {
 // checkHeld fails if a pod is all that keeps a deleted PVC. It reads the PVCs, because the cache may lack the deletion.
 func (c *Controller) checkHeld(ctx context.Context, pods []*corev1.Pod) (failed error) {
 	for _, pod := range pods {
-		held := volumebinding.HeldBy(pod, func(name string) *corev1.PersistentVolumeClaim {
+		readClaim := func(name string) *corev1.PersistentVolumeClaim {
 			claim, err := sdk.Get[*corev1.PersistentVolumeClaim](ctx, c.cfg.Client, pod.Namespace, name)
 			if err == nil {
 				return claim
@@ -89,7 +97,8 @@ func (c *Controller) checkHeld(ctx context.Context, pods []*corev1.Pod) (failed 
 				failed = fmt.Errorf("get PVC %s: %s", name, sdk.Reason(err))
 			}
 			return nil
-		}, c.cache.volume)
+		}
+		held := volumebinding.HeldBy(pod, readClaim, c.cache.volume)
 		if len(held) > 0 {
 			return errors.New(held[0].String())
 		}
@@ -107,29 +116,43 @@ func (c *Controller) commit(ctx context.Context, s Step) error {
 	for i, pv := range s.Write {
 		tx.Update(pv)
 		claim := c.cache.claim(pv)
-		if claim != nil && model.PlacementOf(pv).Standby != model.PlacementOf(s.Volumes[i]).Standby &&
-			slices.ContainsFunc(claim.Status.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool { return c.Type == model.ConditionStandby }) {
-			tx.Add(sdk.PatchOp[*corev1.PersistentVolumeClaim](claim.Namespace, claim.Name, "status", types.StrategicMergePatchType,
-				fmt.Appendf(nil, `{"status":{"conditions":[{"type":%q,"$patch":"delete"}]}}`, model.ConditionStandby)))
+		standbyChanges := model.PlacementOf(pv).Standby != model.PlacementOf(s.Volumes[i]).Standby
+		if claim != nil && standbyChanges {
+			removeStandbyCondition(&tx, claim)
 		}
 	}
 	for _, pod := range s.Delete {
-		// As in podgc, the phase releases a pod with a finalizer, and the condition tells a Job of the disruption.
-		tx.Add(sdk.PatchOp[*corev1.Pod](pod.Namespace, pod.Name, "status", types.StrategicMergePatchType, fmt.Appendf(nil,
-			`{"metadata":{"uid":%q},"status":{"phase":"Failed","conditions":[{"type":%q,"status":"True","reason":"VolumeMoved"}]}}`, pod.UID, corev1.DisruptionTarget)))
-		tx.Add(sdk.DeleteOp[*corev1.Pod](pod.Namespace, pod.Name, sdk.DeleteOptions{UID: pod.UID, GracePeriodSeconds: ptr.To(int64(0))}))
+		forceDelete(&tx, pod)
 	}
 	// The watch event of this very write cancels ctx, often before the response arrives.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
 	defer cancel()
-	if _, err := tx.Commit(ctx, c.cfg.Client); err != nil && !errors.Is(err, sdk.ErrAnswerTooLarge) {
+	_, err := tx.Commit(ctx, c.cfg.Client)
+	if err != nil && !errors.Is(err, sdk.ErrAnswerTooLarge) {
 		return err
 	}
 	c.record(s.Volumes, s.Event)
 	return nil
 }
 
-const commitTimeout = 2 * time.Second
+// removeStandbyCondition deletes the report of the former standby, if the PVC has one.
+func removeStandbyCondition(tx *sdk.Transaction, claim *corev1.PersistentVolumeClaim) {
+	if model.StandbyCondition(claim).Type == "" {
+		return
+	}
+	patch := fmt.Appendf(nil, `{"status":{"conditions":[{"type":%q,"$patch":"delete"}]}}`, model.ConditionStandby)
+	tx.Add(sdk.PatchOp[*corev1.PersistentVolumeClaim](claim.Namespace, claim.Name, "status", types.StrategicMergePatchType, patch))
+}
+
+// forceDelete deletes a pod without waiting for its node. As in podgc, the phase releases a pod with a finalizer, and
+// the condition tells a Job of the disruption.
+func forceDelete(tx *sdk.Transaction, pod *corev1.Pod) {
+	const format = `{"metadata":{"uid":%q},"status":{"phase":"Failed","conditions":[{"type":%q,"status":"True","reason":"VolumeMoved"}]}}`
+	patch := fmt.Appendf(nil, format, pod.UID, corev1.DisruptionTarget)
+	tx.Add(sdk.PatchOp[*corev1.Pod](pod.Namespace, pod.Name, "status", types.StrategicMergePatchType, patch))
+	options := sdk.DeleteOptions{UID: pod.UID, GracePeriodSeconds: ptr.To(int64(0))}
+	tx.Add(sdk.DeleteOp[*corev1.Pod](pod.Namespace, pod.Name, options))
+}
 
 // report tells users why a step fails, and returns whether it could.
 func (c *Controller) report(ctx context.Context, s Step, cause error) bool {
@@ -140,17 +163,18 @@ func (c *Controller) report(ctx context.Context, s Step, cause error) bool {
 		return true
 	}
 	problem := s.Waiting + cause.Error()
-	if !slices.ContainsFunc(s.Volumes, func(pv *corev1.PersistentVolume) bool { return model.PlacementOf(pv).Problem != problem }) {
+	outdated := func(pv *corev1.PersistentVolume) bool { return model.PlacementOf(pv).Problem != problem }
+	if !slices.ContainsFunc(s.Volumes, outdated) {
 		return true
 	}
-	note := Step{Volumes: s.Volumes}
+	update := Step{Volumes: s.Volumes}
 	if !errors.Is(cause, errCopying) {
-		note.Event = warning("VolumeProblem", "%s", problem)
+		update.Event = warning("VolumeProblem", "%s", problem)
 	}
 	for _, pv := range s.Volumes {
-		note.Write = append(note.Write, decode(pv).edit(func(v *volume) { v.Problem = problem }))
+		update.Write = append(update.Write, decode(pv).edit(func(v *volume) { v.Problem = problem }))
 	}
-	return c.commit(ctx, note) == nil
+	return c.commit(ctx, update) == nil
 }
 
 func (c *Controller) record(volumes []*corev1.PersistentVolume, e *Event) {
