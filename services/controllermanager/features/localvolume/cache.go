@@ -82,7 +82,7 @@ func (c cache) groups(namespace string) []Group {
 				continue
 			}
 			if reason := model.StandbyLack(bound); reason != "" {
-				groups[i].Lacks = append(groups[i].Lacks, reason)
+				groups[i].MissingCopies = append(groups[i].MissingCopies, reason)
 			}
 		}
 	}

@@ -64,7 +64,7 @@ func (d *decision) rank(node *corev1.Node, standby bool) int {
 	if d.some(func(v volume) bool { return v.Standby == host }) {
 		rank += 4
 	}
-	if !d.repelled(node) {
+	if !d.violatesAntiAffinity(node) {
 		rank += 2
 	}
 	otherZone := node.Labels[corev1.LabelTopologyZone] != d.node.Labels[corev1.LabelTopologyZone]
@@ -84,7 +84,7 @@ func (d *decision) unfit(host string) string {
 		return "is not Ready"
 	case node.Spec.Unschedulable:
 		return "is cordoned"
-	case host == d.standbyHost() && slices.Contains(d.Lacks, model.ReasonDiskFailed):
+	case host == d.standbyHost() && slices.Contains(d.MissingCopies, model.ReasonDiskFailed):
 		return "has a failed disk"
 	case !slices.Contains(node.Status.DeclaredFeatures, nodefeatures.VolumeData):
 		return "needs a newer version of Muster"
@@ -115,7 +115,7 @@ func (d *decision) unfitTarget(host string) string {
 	if why := d.unfit(host); why != "" {
 		return why
 	}
-	if d.repelled(d.cluster.Node(host)) {
+	if d.violatesAntiAffinity(d.cluster.Node(host)) {
 		return "has a pod that the anti-affinity of the volume's pod excludes"
 	}
 	return ""
@@ -146,8 +146,8 @@ func excludesPods(t *corev1.Taint) bool {
 	return t.Effect != corev1.TaintEffectPreferNoSchedule && !strings.HasPrefix(t.Key, "node.kubernetes.io/")
 }
 
-// repelled reports whether a pod of the group has a required anti-affinity to a pod of its namespace on the node.
-func (d *decision) repelled(node *corev1.Node) bool {
+// violatesAntiAffinity reports whether a pod of the group has a required anti-affinity to a pod of its namespace on the node.
+func (d *decision) violatesAntiAffinity(node *corev1.Node) bool {
 	for _, pod := range d.Pods {
 		if pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil {
 			continue

@@ -78,8 +78,8 @@ type Step struct {
 
 	// Waiting, if set, precedes the error in the volumes' Problem while the step fails.
 	Waiting string
-	// Otherwise replaces the step if an eviction is denied.
-	Otherwise *Step
+	// OnDenied replaces the step if an eviction is denied.
+	OnDenied *Step
 }
 
 type decision struct {
@@ -104,7 +104,7 @@ func Decide(g Group, cluster Cluster, now time.Time) []Step {
 		d.volumes = append(d.volumes, decode(pv))
 	}
 	steps, busy := d.promotion()
-	if !busy && d.some(volume.doomed) {
+	if !busy && d.some(volume.awaitsDeletion) {
 		return d.release()
 	}
 	if !busy {
@@ -192,20 +192,20 @@ func (d *decision) cleanUp() (steps []Step) {
 			}
 			nothingToRetire := node == nil && !f.Diverged
 			if ready(node) || nothingToRetire {
-				s.Write = append(s.Write, v.edit(func(v *volume) { v.forget(f.Node) }))
+				s.Write = append(s.Write, v.edit(func(v *volume) { v.removeFormer(f.Node) }))
 			}
 			steps = append(steps, s)
 		}
 	}
-	return append(steps, d.strays()...)
+	return append(steps, d.deleteStrayPods()...)
 }
 
 // strayDelay slows down the deletions if a pod template names the wrong node.
 const strayDelay = 5 * time.Second
 
-// strays deletes the pods that the scheduler has bound to a former primary, having not yet seen the change. That
+// deleteStrayPods deletes the pods that the scheduler has bound to a former primary, having not yet seen the change. That
 // node may already be retired. Writing the unchanged volumes makes the deletion conditional on their versions.
-func (d *decision) strays() (steps []Step) {
+func (d *decision) deleteStrayPods() (steps []Step) {
 	for _, pod := range d.Pods {
 		node := pod.Spec.NodeName
 		if node == "" || node == d.node.Name || d.all(func(v volume) bool { return v.Epoch == 0 }) {

@@ -18,8 +18,8 @@ type Group struct {
 	Pods []*corev1.Pod
 	// Held are the deleted PVCs, of any kind of volume, that would disappear with the pods.
 	Held []volumebinding.Held
-	// Lacks has a reason of model.StandbyLack for each volume of which the standby reports no complete copy.
-	Lacks []string
+	// MissingCopies has a reason of model.StandbyLack for each volume of which the standby reports no complete copy.
+	MissingCopies []string
 }
 
 // Groups partitions the local volumes of a namespace. users returns the pods of a volume.
@@ -28,7 +28,7 @@ func Groups(volumes []*corev1.PersistentVolume, users func(*corev1.PersistentVol
 	pods := map[string][]*corev1.Pod{}
 	linksOf := func(pv *corev1.PersistentVolume) (links []link) {
 		v := decode(pv)
-		if v.doomed() {
+		if v.awaitsDeletion() {
 			return nil
 		}
 		host := volumebinding.LocalHost(pv)
@@ -78,7 +78,7 @@ func decode(pv *corev1.PersistentVolume) volume {
 	return volume{PersistentVolume: pv, Placement: model.PlacementOf(pv), policy: model.PolicyOf(pv.Annotations)}
 }
 
-func (v volume) filling() bool {
+func (v volume) awaitsData() bool {
 	_, waiting := model.SourceOf(v.PersistentVolume)
 	return waiting
 }
@@ -115,19 +115,19 @@ func (v volume) edit(change func(*volume)) *corev1.PersistentVolume {
 			next.Former = append(next.Former, model.Former{Node: host})
 		}
 	}
-	next.forget(volumebinding.LocalHost(next.PersistentVolume))
+	next.removeFormer(volumebinding.LocalHost(next.PersistentVolume))
 	next.Former = next.Former[max(0, len(next.Former)-maxFormer):]
 	next.Lost = next.Lost[max(0, len(next.Lost)-maxFormer):]
 	model.SetPlacement(next.PersistentVolume, next.Placement)
 	return next.PersistentVolume
 }
 
-func (v *volume) forget(host string) {
+func (v *volume) removeFormer(host string) {
 	v.Former = slices.DeleteFunc(v.Former, func(f model.Former) bool { return f.Node == host })
 }
 
-// handOver makes host the primary in a new epoch, which ends all requests.
-func (v *volume) handOver(host string, diverged bool) {
+// changePrimary makes host the primary in a new epoch, which ends all requests.
+func (v *volume) changePrimary(host string, diverged bool) {
 	v.Former = append(v.Former, model.Former{Node: volumebinding.LocalHost(v.PersistentVolume), Diverged: diverged})
 	v.Spec.NodeAffinity = model.Affinity(host)
 	v.Epoch++

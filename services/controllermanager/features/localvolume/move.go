@@ -113,7 +113,7 @@ func (d *decision) immovable() string {
 			return fmt.Sprintf("no controller would recreate pod %s; delete the pod first", pod.Name)
 		}
 	}
-	if d.some(volume.filling) {
+	if d.some(volume.awaitsData) {
 		return "the volume is still waiting for its data"
 	}
 	for _, other := range d.cluster.On(d.host) {
@@ -174,14 +174,14 @@ func (d *decision) markStopping(to string) Step {
 func (d *decision) evictPods() Step {
 	// Waiting could last forever, because the budget may count an evicted pod whose replacement waits for the move.
 	denied := d.failMove("a PodDisruptionBudget does not allow all pods of the volume to stop")
-	return Step{Volumes: d.Volumes, Evict: d.running(), Waiting: moveWaiting, Otherwise: &denied}
+	return Step{Volumes: d.Volumes, Evict: d.running(), Waiting: moveWaiting, OnDenied: &denied}
 }
 
 func (d *decision) finishMove(to string) Step {
 	event := normal("Moved", "The volume has moved from node %s to node %s", d.host, to)
 	s := d.write(event, func(v *volume) {
 		swapRoles := v.Standby == to && !d.node.Spec.Unschedulable
-		v.handOver(to, false)
+		v.changePrimary(to, false)
 		if swapRoles {
 			v.Standby = d.host
 		}

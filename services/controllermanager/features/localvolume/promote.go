@@ -31,7 +31,7 @@ func (d *decision) promotion() (steps []Step, busy bool) {
 	if node == nil {
 		return nil, false
 	}
-	automatic := d.automatic() && !node.Spec.Unschedulable && !d.some(volume.doomed)
+	automatic := d.automatic() && !node.Spec.Unschedulable && !d.some(volume.awaitsDeletion)
 	switch {
 	case ready(d.node) && d.lost() && (requested || automatic):
 		steps = d.replaceLost(standby, requested)
@@ -64,10 +64,10 @@ func (d *decision) promote(standby, cause string, proofs ...Call) Step {
 		if lost && !slices.Contains(v.Lost, d.host) {
 			v.Lost = append(v.Lost, d.host)
 		}
-		if v.doomed() { // The new primary would delete the data.
+		if v.awaitsDeletion() { // The new primary would delete the data.
 			v.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
 		}
-		v.handOver(standby, true)
+		v.changePrimary(standby, true)
 	})
 	s.Calls = proofs
 	s.Delete = d.podsOn(d.host)

@@ -15,22 +15,22 @@ const releaseFallback = time.Minute
 
 const deletionWaiting = "The deletion is waiting, because another node may have the only copy: "
 
-// doomed reports whether a PersistentVolume is deleted as soon as its placement lists no copies.
-func (v volume) doomed() bool {
+// awaitsDeletion reports whether a PersistentVolume is deleted as soon as its placement lists no copies.
+func (v volume) awaitsDeletion() bool {
 	if v.DeletionTimestamp != nil {
 		return v.Status.Phase != corev1.VolumeBound
 	}
 	return v.Status.Phase == corev1.VolumeReleased && v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
 }
 
-// release decides on the copies of a doomed volume, which is alone in its group. Their nodes delete them with the
+// release decides on the copies of a volume that awaits deletion, and so is alone in its group. Their nodes delete them with the
 // PersistentVolume, so the primary first proves that they are not the only data.
 func (d *decision) release() []Step {
 	v := d.volumes[0]
 	if !v.HasCopies() {
 		return nil
 	}
-	primaryLacksData := d.node == nil || v.lost() || v.filling()
+	primaryLacksData := d.node == nil || v.lost() || v.awaitsData()
 	if v.DeletionTimestamp == nil {
 		switch {
 		case primaryLacksData:
@@ -89,7 +89,7 @@ func (d *decision) setCopiesAside(delay time.Duration) (steps []Step) {
 		return []Step{s}
 	}
 	for _, f := range v.Former {
-		s := d.write(nil, func(v *volume) { v.forget(f.Node) })
+		s := d.write(nil, func(v *volume) { v.removeFormer(f.Node) })
 		s.Delay = delay
 		node := d.cluster.Node(f.Node)
 		switch {

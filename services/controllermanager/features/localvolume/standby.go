@@ -52,7 +52,7 @@ func (d *decision) assign() (steps []Step, problem string) {
 	current := d.standbyHost()
 	node := d.cluster.Node(current)
 	switch {
-	case d.some(volume.filling):
+	case d.some(volume.awaitsData):
 		return nil, ""
 	case !ready(d.node): // The standby may have the only copy.
 		if node == nil {
@@ -101,9 +101,9 @@ func (d *decision) standbyFault(node *corev1.Node) (why string, wait time.Durati
 		return why, 0
 	}
 	switch {
-	case slices.Contains(d.Lacks, model.ReasonDiskFailed):
+	case slices.Contains(d.MissingCopies, model.ReasonDiskFailed):
 		return "has a failed disk", lossGrace
-	case slices.Contains(d.Lacks, model.ReasonDiskFull) && len(d.Lacks) == len(d.volumes):
+	case slices.Contains(d.MissingCopies, model.ReasonDiskFull) && len(d.MissingCopies) == len(d.volumes):
 		return "has " + model.CopyDiskFull, replaceAfter
 	case !ready(node):
 		deadline := readiness(node).LastTransitionTime.Add(replaceAfter)
@@ -127,7 +127,7 @@ func (d *decision) setStandby(host string, event *Event) Step {
 func (d *decision) arm() (steps []Step, problem string) {
 	standby := d.standbyHost()
 	problem = d.failoverProblem()
-	wanted := d.automatic() && problem == "" && standby != "" && !d.some(volume.filling)
+	wanted := d.automatic() && problem == "" && standby != "" && !d.some(volume.awaitsData)
 	if !wanted {
 		if d.some(func(v volume) bool { return v.Armed }) {
 			event := normal("FailoverDisarmed", "Automatic failover is off")

@@ -29,7 +29,7 @@ func TestStandbyOnABadDisk(t *testing.T) {
 	} {
 		w := newWorld()
 		test.change(w)
-		g := localvolume.Group{Pods: []*corev1.Pod{w.pod}, Lacks: strings.Fields(test.lacks)}
+		g := localvolume.Group{Pods: []*corev1.Pod{w.pod}, MissingCopies: strings.Fields(test.lacks)}
 		for i, text := range strings.Split(test.volumes, "|") {
 			g.Volumes = append(g.Volumes, volume(fmt.Sprint(i), text))
 		}

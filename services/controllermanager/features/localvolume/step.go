@@ -75,8 +75,8 @@ func (c *Controller) attempt(ctx context.Context, s Step) (err error) {
 	}
 	for _, pod := range s.Evict {
 		err := sdk.Evict(ctx, c.cfg.Client, pod.Namespace, pod.Name, sdk.DeleteOptions{UID: pod.UID, DryRun: s.DryRun})
-		if s.Otherwise != nil && deniedByBudget(err) {
-			return c.commit(ctx, *s.Otherwise)
+		if s.OnDenied != nil && deniedByBudget(err) {
+			return c.commit(ctx, *s.OnDenied)
 		}
 		if err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("evict pod %s: %s", pod.Name, sdk.Reason(err))
