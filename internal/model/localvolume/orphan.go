@@ -29,7 +29,7 @@ const SecondCopyGuide = `"Recover a second copy of a volume" in the manual`
 
 // Orphan is a directory in such an event.
 type Orphan struct {
-	// Dir is the node's volumes directory, and Handle the name of the volume's directory in it.
+	// Dir is the node's volumes directory, or "" if it is unknown. Handle is the name of the volume's directory in it.
 	Dir, Handle string
 	// Claim is the PVC that used the volume last, as NAMESPACE/NAME, or "".
 	Claim string
@@ -49,17 +49,18 @@ func OrphansHead(count int, dir string) string {
 		"After a restore they may have the newest data, so check before you delete them: ", count, dir)
 }
 
-var orphansMessage = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`directories in (.+)\. Adopt .*: (.+)$`) })
+var orphansMessage = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`directories in .+\. Adopt .*: (.+)$`) })
 
-// ParseOrphans returns the directories that the event's message lists. Only nodes of release v0.4.0 have no other report.
+// ParseOrphans returns the orphans that the event's message lists. Only nodes of release v0.4.0 have no other report.
+// Dir stays empty, because anyone who can create events can choose the directory in the message.
 func ParseOrphans(message string) (orphans []Orphan) {
 	parts := orphansMessage().FindStringSubmatch(message)
 	if parts == nil {
 		return nil
 	}
-	for item := range strings.SplitSeq(parts[2], ", ") {
+	for item := range strings.SplitSeq(parts[1], ", ") {
 		handle, claim, _ := strings.Cut(item, " (PVC ")
-		orphans = append(orphans, Orphan{Dir: parts[1], Handle: handle, Claim: strings.TrimSuffix(claim, ")")})
+		orphans = append(orphans, Orphan{Handle: handle, Claim: strings.TrimSuffix(claim, ")")})
 	}
 	return orphans
 }
