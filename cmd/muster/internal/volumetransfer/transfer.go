@@ -122,7 +122,7 @@ func explain(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case s.Code() == codes.AlreadyExists && message == ErrHasData.Error():
+	case s.Code() == codes.AlreadyExists && len(s.Details()) == 0: // An object that exists has a Kubernetes Status as its detail.
 		return ErrHasData
 	case s.Code() == codes.Unimplemented:
 		return errors.New("the server's version cannot import or export volumes: upgrade all servers")

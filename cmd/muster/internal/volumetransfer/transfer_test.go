@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/musterhq/muster/cmd/muster/internal/volumetransfer"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
@@ -65,6 +66,24 @@ func TestImportCommitsOnlyACompleteSource(t *testing.T) {
 		_, err = volumetransfer.Import(t.Context(), server, &transferv1.ImportStart{}, source, progress)
 		if stop(); server.committed != c.committed || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("got %v and committed %t, want %q and %t", err, server.committed, c.want, c.committed)
+		}
+	}
+}
+
+func TestImportRecognizesAVolumeWithData(t *testing.T) {
+	claimExists := status.New(codes.AlreadyExists, `persistentvolumeclaims "data" already exists`).Proto()
+	claimExists.Details = []*anypb.Any{{TypeUrl: "type.googleapis.com/k8s.io.apimachinery.pkg.apis.meta.v1.Status"}}
+	for _, c := range []struct {
+		result  error
+		hasData bool
+	}{
+		{status.Error(codes.AlreadyExists, "any wording"), true},
+		{status.ErrorProto(claimExists), false},
+	} {
+		server := &importer{accepted: true, result: c.result}
+		_, err := volumetransfer.Import(t.Context(), server, &transferv1.ImportStart{}, nil, nil)
+		if errors.Is(err, volumetransfer.ErrHasData) != c.hasData {
+			t.Errorf("%v is reported as %v", c.result, err)
 		}
 	}
 }
