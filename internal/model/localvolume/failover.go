@@ -7,13 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// When the controller rejects or abandons a request, it removes the request's annotation and begins
-// Placement.Problem with one of these prefixes.
-const (
-	MoveFailed      = "The move failed: "
-	PromotionFailed = "The promotion failed: "
-)
-
 // CopyDiskFull is part of the error that a node reports while its disk is too full to receive a volume.
 const CopyDiskFull = "not enough free disk space for the copy"
 

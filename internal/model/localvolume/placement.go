@@ -6,6 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/finding"
 )
 
 // The annotations that move a volume between nodes. Nodes are named by their hostname label, as in the
@@ -55,6 +57,10 @@ type Placement struct {
 	Group string `json:"group,omitempty"`
 	// Problem explains why the volume has no standby, or why the last request waits or has failed.
 	Problem string `json:"problem,omitempty"`
+	// Reason classifies Problem. Cause is set if Problem includes the full explanation of lost data or of a deleted PVC.
+	// Both are stored from feature level 5, so read them with package compat/volumetext.
+	Reason ProblemReason   `json:"reason,omitempty"`
+	Cause  finding.Finding `json:"cause,omitzero"`
 }
 
 // Move is a transfer to another node that loses no write. The promotion of a volume whose data is lost stops the pods

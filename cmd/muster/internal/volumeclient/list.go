@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -45,7 +46,8 @@ type Volume struct {
 	Backup    Backup  `json:"backup"`
 	Problem   string  `json:"problem,omitempty"`
 
-	claimUID types.UID
+	claimUID  types.UID
+	placement localvolume.Placement
 }
 
 // Standby describes a volume's standby copy.
@@ -170,9 +172,10 @@ func (v *Volume) describe(pv *corev1.PersistentVolume) {
 		return
 	}
 	placement, policy := localvolume.PlacementOf(pv), localvolume.PolicyOf(pv.Annotations)
+	v.placement = placement
 	v.Problem = placement.Problem
 	lost := localvolume.DataLost(pv)
-	if lost != "" && !strings.Contains(v.Problem, lost) {
+	if lost != "" && !volumetext.Explains(placement, localvolume.CauseDataLost(pv.Name), lost) {
 		v.addProblem(fmt.Sprintf("Node %s has lost the data: %s. %s", v.Node, lost, localvolume.LossAdvice(pv)))
 	}
 	switch _, filling := localvolume.SourceOf(pv); {

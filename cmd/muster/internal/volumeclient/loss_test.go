@@ -124,3 +124,20 @@ func TestDrainExplainsAReleasedVolumeWithoutData(t *testing.T) {
 		}
 	})
 }
+
+func TestListDoesNotRepeatTheCauseOfAProblem(t *testing.T) {
+	run(t, func(f *fixture) {
+		const ownExplanation = "has lost the data"
+		f.lose("a")
+		p := placement{Epoch: 3, Problem: "Reworded", Reason: localvolume.ProblemMoveFailed}
+		f.place("a", "", p)
+		if got := f.list(); !strings.Contains(got, ownExplanation) {
+			t.Errorf("the list lacks the loss:\n%s", got)
+		}
+		p.Cause = localvolume.CauseDataLost(f.get("a").Name)
+		f.place("a", "", p)
+		if got := f.list(); strings.Contains(got, ownExplanation) {
+			t.Errorf("the list repeats the loss:\n%s", got)
+		}
+	})
+}

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -83,7 +83,7 @@ func lossless(pv *corev1.PersistentVolume, from string) error {
 func moveProgress(pv *corev1.PersistentVolume) (string, error) {
 	p := localvolume.PlacementOf(pv)
 	switch {
-	case strings.HasPrefix(p.Problem, "The move is waiting"):
+	case volumetext.Reason(p) == localvolume.ProblemMoveWaiting:
 		return p.Problem, nil
 	case p.Move == nil:
 		return "waiting for the controller manager to start the move", nil

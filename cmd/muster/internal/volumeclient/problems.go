@@ -3,28 +3,26 @@ package volumeclient
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/compat/volumetext"
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/sdk"
 )
 
-// addProblem appends a sentence to Problem, unless Problem already says that.
+// addProblem appends a sentence to Problem.
 func (v *Volume) addProblem(text string) {
-	switch {
-	case strings.Contains(v.Problem, text):
-	case v.Problem == "":
-		v.Problem = text
-	default:
-		v.Problem += ". " + text
+	if v.Problem != "" {
+		v.Problem += ". "
 	}
+	v.Problem += text
 }
 
 // describeDeletion reports a PVC or a PersistentVolume that was deleted, but still exists. Either may be nil.
@@ -33,8 +31,10 @@ func (v *Volume) describeDeletion(claim *corev1.PersistentVolumeClaim, pv *corev
 	case claim != nil && claim.DeletionTimestamp != nil:
 		owner := metav1.GetControllerOfNoCopy(claim)
 		endsWithPod := owner != nil && owner.Kind == "Pod"
-		if claim.Status.Phase == corev1.ClaimBound && !endsWithPod {
-			v.addProblem(volumebinding.Held{Claim: claim, Volume: pv}.String())
+		text := volumebinding.Held{Claim: claim, Volume: pv}.String()
+		explained := volumetext.Explains(v.placement, localvolume.CauseDeletedClaim(claim.Name), text)
+		if claim.Status.Phase == corev1.ClaimBound && !endsWithPod && !explained {
+			v.addProblem(text)
 		}
 	case pv == nil || pv.DeletionTimestamp == nil:
 		return
@@ -84,7 +84,7 @@ func (l *Listing) addReplicationFailures(ctx context.Context, c *sdk.Client, nam
 		}
 		latest, message := v.Standby.Time, ""
 		for _, e := range byClaim[[2]string{v.Namespace, v.PVC}] {
-			ofStandby := v.Standby.Node == "" || strings.Contains(e.Message, " node "+v.Standby.Node+" ")
+			ofStandby := v.Standby.Node == "" || volumetext.FailedReceiver(e.Message) == v.Standby.Node
 			if at := lastSeen(e); at.After(latest) && ofStandby && e.InvolvedObject.UID == v.claimUID {
 				latest, message = at, e.Message
 			}

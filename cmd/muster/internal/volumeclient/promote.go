@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -93,10 +93,11 @@ func (o Operator) promote(ctx context.Context, pv *corev1.PersistentVolume, read
 	}
 	promoted, err := o.run(ctx, pv, request{noun: "promotion", annotation: localvolume.AnnotationPromote, value: value,
 		progress: func(pv *corev1.PersistentVolume) (string, error) {
-			if problem := localvolume.PlacementOf(pv).Problem; strings.HasPrefix(problem, "The promotion is waiting") {
-				return problem, nil
+			now := localvolume.PlacementOf(pv)
+			if volumetext.Reason(now) == localvolume.ProblemPromotionWaiting {
+				return now.Problem, nil
 			}
-			if move := localvolume.PlacementOf(pv).Move; move != nil && move.Stopping {
+			if now.Move != nil && now.Move.Stopping {
 				return "stopping the pods on node " + volumebinding.LocalHost(pv), nil
 			}
 			return "checking the copy on node " + placement.Standby, nil

@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -144,8 +145,9 @@ func (o Operator) run(ctx context.Context, start *corev1.PersistentVolume, r req
 	if changed(pv) {
 		return pv, nil
 	}
-	if why, failed := failure(pv); failed {
-		return nil, fmt.Errorf("the %s of %s failed: %s", r.noun, title(pv), objectdiff.Printable(why))
+	placement := localvolume.PlacementOf(pv)
+	if volumetext.Reason(placement).RequestFailed() {
+		return nil, fmt.Errorf("%s: %s", title(pv), objectdiff.Printable(placement.Problem))
 	}
 	return nil, fmt.Errorf("the %s of %s was canceled by another client", r.noun, title(pv))
 }
@@ -200,15 +202,6 @@ func (o Operator) withdraw(ctx context.Context, start *corev1.PersistentVolume, 
 		return pv, nil
 	}
 	return nil, fmt.Errorf("%w; the %s was canceled, and %s stays on node %s", cause, r.noun, title(pv), volumebinding.LocalHost(pv))
-}
-
-// failure returns why the controller has ended the last request.
-func failure(pv *corev1.PersistentVolume) (why string, failed bool) {
-	problem := localvolume.PlacementOf(pv).Problem
-	if why, failed = strings.CutPrefix(problem, localvolume.MoveFailed); failed {
-		return why, true
-	}
-	return strings.CutPrefix(problem, localvolume.PromotionFailed)
 }
 
 // Cancel removes an annotation, AnnotationMoveTo or AnnotationPromote, from a volume's group.

@@ -125,9 +125,10 @@ func TestMoveShowsProgress(t *testing.T) {
 		f.requests("a", "n3", "")
 		f.place("a", "", placement{Epoch: 3, Move: &localvolume.Move{To: "n3"}})
 		f.place("a", "", placement{Epoch: 3, Move: &localvolume.Move{To: "n3"}, Problem: "The move is waiting: a budget"})
+		f.place("a", "", placement{Epoch: 3, Move: &localvolume.Move{To: "n3"}, Problem: "Reworded", Reason: localvolume.ProblemMoveWaiting})
 		f.place("a", "", placement{Epoch: 3, Move: &localvolume.Move{To: "n3", Stopping: true}})
 		f.place("a", "n3", placement{Epoch: 4})
-		wait("", "copying to node n3", "waiting: a budget", "stopping the pods", "moved from node n1 to node n3")
+		wait("", "copying to node n3", "waiting: a budget", "Reworded", "stopping the pods", "moved from node n1 to node n3")
 	})
 }
 
@@ -135,6 +136,9 @@ func TestMoveEndsOtherwise(t *testing.T) {
 	for want, end := range map[string]func(*fixture, context.CancelFunc){
 		"failed: no capacity": func(f *fixture, _ context.CancelFunc) {
 			f.place("a", "n1", placement{Epoch: 3, Problem: localvolume.MoveFailed + "no capacity"})
+		},
+		"shop/a: Reworded": func(f *fixture, _ context.CancelFunc) {
+			f.place("a", "n1", placement{Epoch: 3, Problem: "Reworded", Reason: localvolume.ProblemMoveFailed})
 		},
 		"was promoted": func(f *fixture, _ context.CancelFunc) {
 			f.place("a", "n2", placement{Epoch: 4, Former: []localvolume.Former{{Node: "n1", Diverged: true}}})

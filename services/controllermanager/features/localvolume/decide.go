@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	model "github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
@@ -76,8 +77,8 @@ type Step struct {
 	Delete []*corev1.Pod
 	Event  *Event
 
-	// Waiting, if set, precedes the error in the volumes' Problem while the step fails.
-	Waiting string
+	// Waiting, if set, is the reason of the volumes' problem while the step fails.
+	Waiting model.ProblemReason
 	// OnDenied replaces the step if an eviction is denied.
 	OnDenied *Step
 }
@@ -153,15 +154,15 @@ func (d *decision) write(event *Event, change func(*volume)) Step {
 }
 
 // report returns the step that records a problem, unless the volumes already have it.
-func (d *decision) report(problem string) []Step {
-	if d.all(func(v volume) bool { return v.Problem == problem && v.Group == d.groupName() }) {
+func (d *decision) report(p problem) []Step {
+	if d.all(func(v volume) bool { return v.hasProblem(p) && v.Group == d.groupName() }) {
 		return nil
 	}
 	var event *Event
-	if problem != "" {
-		event = warning("VolumeProblem", "%s", problem)
+	if p.text != "" {
+		event = warning("VolumeProblem", "%s", p.text)
 	}
-	s := d.write(event, func(v *volume) { v.Problem = problem })
+	s := d.write(event, func(v *volume) { v.setProblem(p) })
 	s.Delay = time.Second // Two leaders with different views of a node would otherwise overwrite each other in a loop.
 	return []Step{s}
 }

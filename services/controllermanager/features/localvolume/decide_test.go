@@ -83,7 +83,7 @@ func describe(steps []localvolume.Step) string {
 	for _, s := range steps {
 		line := fmt.Sprintf("%v %v evict=%d delete=%d", s.Delay, s.Calls, len(s.Evict), len(s.Delete))
 		for _, pv := range s.Write {
-			a := pv.Annotations
+			a := withoutReason(pv).Annotations
 			line += fmt.Sprintf(" %s%s%s%s", volumebinding.LocalHost(pv), a[model.AnnotationPlacement], a[model.AnnotationMoveTo], a[model.AnnotationPromote])
 		}
 		lines = append(lines, strings.ReplaceAll(line, `"`, ""))
@@ -180,6 +180,7 @@ func TestDecide(t *testing.T) {
 			g.Volumes = append(g.Volumes, volume(fmt.Sprint(i), text))
 		}
 		steps := localvolume.Decide(g, w, time.Time{})
+		checkReasons(t, name, steps)
 		if got := describe(steps); !strings.Contains(got, test.want) || test.want == "" && len(steps) > 0 {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, test.want)
 		}

@@ -36,6 +36,7 @@ func TestPodOfADeletedClaimStays(t *testing.T) {
 			Volumes: []*corev1.PersistentVolume{volume("0", test.volume)}, Pods: []*corev1.Pod{w.pod}, Held: []volumebinding.Held{{Claim: other}},
 		}
 		steps := localvolume.Decide(g, w, time.Time{})
+		checkReasons(t, name, steps)
 		got := describe(steps)
 		if len(steps) != 1 || !strings.Contains(got, "evict=0 delete=0") || !strings.Contains(got, test.want+": PersistentVolumeClaim shop/nfs") {
 			t.Errorf("%s: got %s", name, got)
@@ -73,6 +74,7 @@ func TestCopiesOfAReleasedVolume(t *testing.T) {
 			pv.DeletionTimestamp = &metav1.Time{}
 		}
 		steps := localvolume.Decide(localvolume.Group{Volumes: []*corev1.PersistentVolume{pv}}, w, time.Time{})
+		checkReasons(t, name, steps)
 		if got := describe(steps); !strings.Contains(got, test.want) {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, test.want)
 		} else if policy := steps[0].Write[0].Spec.PersistentVolumeReclaimPolicy; (policy == corev1.PersistentVolumeReclaimRetain) != test.retained {

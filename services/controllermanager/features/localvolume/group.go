@@ -133,7 +133,7 @@ func (v *volume) changePrimary(host string, diverged bool) {
 	v.Epoch++
 	v.Armed = false
 	v.Move = nil
-	v.Problem = ""
+	v.clearProblem()
 	if v.Standby == host {
 		v.Standby = ""
 	}

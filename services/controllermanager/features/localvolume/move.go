@@ -2,6 +2,7 @@ package localvolume
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,8 +11,6 @@ import (
 
 	model "github.com/musterhq/muster/internal/model/localvolume"
 )
-
-const moveWaiting = "The move is waiting: "
 
 // move returns the next step of a move. busy is false if no move is requested or in progress.
 func (d *decision) move() (steps []Step, busy bool) {
@@ -25,19 +24,19 @@ func (d *decision) move() (steps []Step, busy bool) {
 	}
 	alreadyThere := wanted == d.host && !conflict
 	if wanted == "" || alreadyThere {
-		return []Step{d.endMove(normal("MoveCanceled", "The volume stays on node %s", d.host), "")}, true
+		return []Step{d.endMove(normal("MoveCanceled", "The volume stays on node %s", d.host), problem{})}, true
 	}
-	to, why := d.destination(wanted)
+	to, err := d.destination(wanted)
 	if conflict {
-		why = "the volumes of one pod have requests for different nodes"
+		err = errors.New("the volumes of one pod have requests for different nodes")
 	}
 	switch {
-	case why == "":
+	case err == nil:
 		return d.advance(to), true
 	case drain && !d.moving():
-		return d.report("The volume cannot leave its cordoned node: " + why), true
+		return d.report(problemOf(model.ProblemDrainBlocked, err)), true
 	}
-	return []Step{d.failMove(why)}, true
+	return []Step{d.failMove(err)}, true
 }
 
 func (d *decision) moving() bool { return d.some(func(v volume) bool { return v.Move != nil }) }
@@ -77,62 +76,67 @@ func (d *decision) running() []*corev1.Pod {
 }
 
 // destination returns the target of the move, or why the move is not possible.
-func (d *decision) destination(wanted string) (host, why string) {
-	if why := d.immovable(); why != "" {
-		return "", why
+func (d *decision) destination(wanted string) (string, error) {
+	if err := d.checkMovable(); err != nil {
+		return "", err
 	}
 	if wanted == model.AnyNode {
 		// The current target and the standby already have data.
 		for _, host := range []string{d.common(volume.target), d.standbyHost()} {
 			if host != "" && d.unfitTarget(host) == "" {
-				return host, ""
+				return host, nil
 			}
 		}
-		return d.choose(d.unfitTarget, false)
+		host, why := d.choose(d.unfitTarget, false)
+		if why != "" {
+			return "", errors.New(why)
+		}
+		return host, nil
 	}
 	if why := d.unfitTarget(wanted); why != "" {
-		return "", "node " + wanted + " " + why
+		return "", fmt.Errorf("node %s %s", wanted, why)
 	}
-	return wanted, ""
+	return wanted, nil
 }
 
-func (d *decision) immovable() string {
+func (d *decision) checkMovable() error {
 	if d.node == nil {
-		return fmt.Sprintf("node %s has been deleted", d.host)
+		return fmt.Errorf("node %s has been deleted", d.host)
 	}
 	for _, v := range d.volumes {
 		if v.lost() {
-			return fmt.Sprintf("node %s has lost the data: %s. %s", d.host, model.DataLost(v.PersistentVolume), model.LossAdvice(v.PersistentVolume))
+			return model.CauseDataLost(v.Name).Errorf("node %s has lost the data: %s. %s",
+				d.host, model.DataLost(v.PersistentVolume), model.LossAdvice(v.PersistentVolume))
 		}
 	}
 	if len(d.Held) > 0 {
-		return d.Held[0].String()
+		return heldError(d.Held[0])
 	}
 	for _, pod := range d.running() {
 		if metav1.GetControllerOfNoCopy(pod) == nil {
-			return fmt.Sprintf("no controller would recreate pod %s; delete the pod first", pod.Name)
+			return fmt.Errorf("no controller would recreate pod %s; delete the pod first", pod.Name)
 		}
 	}
 	if d.some(volume.awaitsData) {
-		return "the volume is still waiting for its data"
+		return errors.New("the volume is still waiting for its data")
 	}
 	for _, other := range d.cluster.On(d.host) {
 		source, _ := model.SourceOf(other)
 		if source.Volume != "" && d.some(func(v volume) bool { return v.Spec.CSI.VolumeHandle == source.Volume }) {
-			return "the volume is being cloned"
+			return errors.New("the volume is being cloned")
 		}
 	}
 	if other := d.sameHandle(d.host); other != "" {
-		return fmt.Sprintf("PersistentVolume %s uses the same directory; set its reclaim policy to Retain and delete it first", other)
+		return fmt.Errorf("PersistentVolume %s uses the same directory; set its reclaim policy to Retain and delete it first", other)
 	}
-	return ""
+	return nil
 }
 
 // advance returns the step for the current phase of a move.
 func (d *decision) advance(to string) []Step {
 	switch {
 	case !ready(d.node):
-		return d.report(fmt.Sprintf("%snode %s is not Ready", moveWaiting, d.host))
+		return d.report(problemOf(model.ProblemMoveWaiting, fmt.Errorf("node %s is not Ready", d.host)))
 	case d.common(volume.target) != to:
 		return d.startMove(to)
 	case !d.all(func(v volume) bool { return v.Move.Stopping }):
@@ -147,12 +151,12 @@ func (d *decision) advance(to string) []Step {
 
 func (d *decision) startMove(to string) []Step {
 	if d.some(func(v volume) bool { return v.isFormer(to) }) {
-		return d.report(fmt.Sprintf("%snode %s is removing its old copy", moveWaiting, to))
+		return d.report(problemOf(model.ProblemMoveWaiting, fmt.Errorf("node %s is removing its old copy", to)))
 	}
 	event := normal("Moving", "Copying the volume from node %s to node %s", d.host, to)
 	s := d.write(event, func(v *volume) {
 		v.Move = &model.Move{To: to}
-		v.Problem = ""
+		v.clearProblem()
 	})
 	return []Step{s}
 }
@@ -162,19 +166,19 @@ func (d *decision) markStopping(to string) Step {
 	event := normal("Moving", "Node %s has a first copy; stopping the volume's pods", to)
 	s := d.write(event, func(v *volume) {
 		v.Move.Stopping = true
-		v.Problem = ""
+		v.clearProblem()
 	})
 	s.Calls = []Call{{Receives, to}, {Alive, d.host}}
 	s.Evict = d.running()
 	s.DryRun = true
-	s.Waiting = moveWaiting
+	s.Waiting = model.ProblemMoveWaiting
 	return s
 }
 
 func (d *decision) evictPods() Step {
 	// Waiting could last forever, because the budget may count an evicted pod whose replacement waits for the move.
-	denied := d.failMove("a PodDisruptionBudget does not allow all pods of the volume to stop")
-	return Step{Volumes: d.Volumes, Evict: d.running(), Waiting: moveWaiting, OnDenied: &denied}
+	denied := d.failMove(errors.New("a PodDisruptionBudget does not allow all pods of the volume to stop"))
+	return Step{Volumes: d.Volumes, Evict: d.running(), Waiting: model.ProblemMoveWaiting, OnDenied: &denied}
 }
 
 func (d *decision) finishMove(to string) Step {
@@ -187,18 +191,19 @@ func (d *decision) finishMove(to string) Step {
 		}
 	})
 	s.Calls = []Call{{Seal, d.host}}
-	s.Waiting = moveWaiting
+	s.Waiting = model.ProblemMoveWaiting
 	return s
 }
 
-func (d *decision) failMove(why string) Step {
-	return d.endMove(warning("MoveFailed", "%s%s", model.MoveFailed, why), model.MoveFailed+why)
+func (d *decision) failMove(err error) Step {
+	p := problemOf(model.ProblemMoveFailed, err)
+	return d.endMove(warning("MoveFailed", "%s", p.text), p)
 }
 
-func (d *decision) endMove(event *Event, problem string) Step {
+func (d *decision) endMove(event *Event, p problem) Step {
 	return d.write(event, func(v *volume) {
 		delete(v.Annotations, model.AnnotationMoveTo)
 		v.Move = nil
-		v.Problem = problem
+		v.setProblem(p)
 	})
 }

@@ -1,6 +1,7 @@
 package localvolume
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,11 +13,8 @@ import (
 	"github.com/musterhq/muster/services/controllermanager/podgc"
 )
 
-const (
-	promotionWaiting = "The promotion is waiting: "
-	// lossGrace lets a disk that is mounted late return before its volumes fail over.
-	lossGrace = model.LeaseDuration
-)
+// lossGrace lets a disk that is mounted late return before its volumes fail over.
+const lossGrace = model.LeaseDuration
 
 // promotion returns the steps of a promotion. busy is false if the group needs none.
 func (d *decision) promotion() (steps []Step, busy bool) {
@@ -24,8 +22,8 @@ func (d *decision) promotion() (steps []Step, busy bool) {
 	node := d.cluster.Node(standby)
 	requested := d.some(func(v volume) bool { return v.Annotations[model.AnnotationPromote] != "" })
 	if requested {
-		if why := d.unpromotable(standby); why != "" {
-			return []Step{d.failPromotion(why)}, true
+		if err := d.checkPromotable(standby); err != nil {
+			return []Step{d.failPromotion(err)}, true
 		}
 	}
 	if node == nil {
@@ -50,7 +48,7 @@ func (d *decision) promotion() (steps []Step, busy bool) {
 		if d.moving() {
 			return nil, false // The move ends first.
 		}
-		return d.report(promotionWaiting + d.Held[0].String()), true
+		return d.report(problemOf(model.ProblemPromotionWaiting, heldError(d.Held[0]))), true
 	}
 	return steps, true
 }
@@ -71,7 +69,7 @@ func (d *decision) promote(standby, cause string, proofs ...Call) Step {
 	})
 	s.Calls = proofs
 	s.Delete = d.podsOn(d.host)
-	s.Waiting = promotionWaiting
+	s.Waiting = model.ProblemPromotionWaiting
 	return s
 }
 
@@ -85,15 +83,15 @@ func (d *decision) replaceLost(standby string, requested bool) []Step {
 		event := warning("Promoting", "Stopping the volume's pods, because %s", cause)
 		s = d.write(event, func(v *volume) {
 			v.Move = &model.Move{To: standby, Stopping: true}
-			v.Problem = ""
+			v.clearProblem()
 		})
 		s.Calls = []Call{{HasCopy, standby}}
-		s.Waiting = promotionWaiting
+		s.Waiting = model.ProblemPromotionWaiting
 		if !requested {
 			s.Delay = lossGrace
 		}
 	case len(d.running()) > 0:
-		s = Step{Volumes: d.Volumes, Stop: d.running(), Waiting: promotionWaiting}
+		s = Step{Volumes: d.Volumes, Stop: d.running(), Waiting: model.ProblemPromotionWaiting}
 	default:
 		s = d.promote(standby, cause, Call{Unused, d.host}, Call{HasCopy, standby})
 	}
@@ -106,18 +104,19 @@ func (d *decision) replaceLost(standby string, requested bool) []Step {
 }
 
 // failPromotion removes the request. It would otherwise apply at a later failure, which no administrator has confirmed.
-func (d *decision) failPromotion(why string) Step {
-	return d.write(warning("PromotionFailed", "%s%s", model.PromotionFailed, why), func(v *volume) {
+func (d *decision) failPromotion(err error) Step {
+	p := problemOf(model.ProblemPromotionFailed, err)
+	return d.write(warning("PromotionFailed", "%s", p.text), func(v *volume) {
 		delete(v.Annotations, model.AnnotationPromote)
-		v.Problem = model.PromotionFailed + why
+		v.setProblem(p)
 		if v.Annotations[model.AnnotationMoveTo] == "" {
 			v.Move = nil // Canceling it in a later step would clear the problem.
 		}
 	})
 }
 
-// unpromotable returns why a requested promotion is rejected, or "".
-func (d *decision) unpromotable(standby string) string {
+// checkPromotable returns why a requested promotion is rejected.
+func (d *decision) checkPromotable(standby string) error {
 	confirmedOff := false
 	for _, v := range d.volumes {
 		epoch, onlyLost := strings.CutPrefix(v.Annotations[model.AnnotationPromote], model.PromoteLost)
@@ -125,7 +124,7 @@ func (d *decision) unpromotable(standby string) string {
 			continue
 		}
 		if epoch != strconv.FormatInt(v.Epoch, 10) {
-			return fmt.Sprintf("the request is for epoch %s, but the volume is in epoch %d", epoch, v.Epoch)
+			return fmt.Errorf("the request is for epoch %s, but the volume is in epoch %d", epoch, v.Epoch)
 		}
 		if !onlyLost {
 			confirmedOff = true
@@ -133,18 +132,18 @@ func (d *decision) unpromotable(standby string) string {
 	}
 	switch {
 	case ready(d.node) && !d.lost():
-		return fmt.Sprintf("node %s is Ready and reports no lost data; use `muster volume move`, which loses no writes, "+
+		return fmt.Errorf("node %s is Ready and reports no lost data; use `muster volume move`, which loses no writes, "+
 			"or turn the node off first", d.host)
 	case !ready(d.node) && !confirmedOff:
-		return fmt.Sprintf("node %s is no longer Ready, and may still run the pods; turn the node off, and promote the standby again", d.host)
+		return fmt.Errorf("node %s is no longer Ready, and may still run the pods; turn the node off, and promote the standby again", d.host)
 	case standby == "":
-		return "the volume, or another volume of its pods, has no standby"
+		return errors.New("the volume, or another volume of its pods, has no standby")
 	case d.cluster.Node(standby) == nil:
-		return fmt.Sprintf("the standby's node %s has been deleted", standby)
+		return fmt.Errorf("the standby's node %s has been deleted", standby)
 	case len(d.Held) > 0:
-		return d.Held[0].String()
+		return heldError(d.Held[0])
 	}
-	return ""
+	return nil
 }
 
 // automatic reports whether every volume has opted in to losing recent writes.

@@ -13,8 +13,6 @@ import (
 // only if the node that the first way depends on does not respond.
 const releaseFallback = time.Minute
 
-const deletionWaiting = "The deletion is waiting, because another node may have the only copy: "
-
 // awaitsDeletion reports whether a PersistentVolume is deleted as soon as its placement lists no copies.
 func (v volume) awaitsDeletion() bool {
 	if v.DeletionTimestamp != nil {
@@ -36,7 +34,8 @@ func (d *decision) release() []Step {
 		case primaryLacksData:
 			return []Step{d.retain()}
 		case !ready(d.node):
-			return d.report(fmt.Sprintf("%snode %s is not Ready. To keep the data, run `muster volume promote pv/%s`", deletionWaiting, d.host, v.Name))
+			err := fmt.Errorf("node %s is not Ready. To keep the data, run `muster volume promote pv/%s`", d.host, v.Name)
+			return d.report(problemOf(model.ProblemDeletionWaiting, err))
 		}
 		return []Step{d.dropCopies(0)}
 	}
@@ -53,13 +52,13 @@ func (d *decision) release() []Step {
 func (d *decision) dropCopies(delay time.Duration) Step {
 	s := d.write(nil, func(v *volume) {
 		v.removeReceivers()
-		v.Problem = ""
+		v.clearProblem()
 	})
 	// The first edit has listed the standby and the move's target as former nodes.
 	s.Write[0] = decode(s.Write[0]).edit(func(v *volume) { v.Former = nil })
 	s.Delay = delay
 	s.Calls = []Call{{Alive, d.host}}
-	s.Waiting = deletionWaiting
+	s.Waiting = model.ProblemDeletionWaiting
 	return s
 }
 
@@ -76,7 +75,7 @@ func (d *decision) retain() Step {
 		d.host, d.volumes[0].Name)
 	return d.write(event, func(v *volume) {
 		v.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
-		v.Problem = ""
+		v.clearProblem()
 	})
 }
 
@@ -112,5 +111,5 @@ func (d *decision) awaitFormer(f model.Former) []Step {
 	if len(d.volumes[0].Former) > 1 || primaryHasData {
 		return nil
 	}
-	return d.report(fmt.Sprintf("The deletion is waiting, because node %s may have the only copy, and is not Ready", f.Node))
+	return d.report(problemf(model.ProblemDeletionWaiting, "The deletion is waiting, because node %s may have the only copy, and is not Ready", f.Node))
 }

@@ -1,9 +1,7 @@
 package localvolume
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -22,18 +20,18 @@ const (
 
 // standby returns the steps that give the group the standby and the lease that its policy requests.
 func (d *decision) standby() []Step {
-	steps, problem := d.assign()
+	steps, p := d.assign()
 	if len(steps) > 0 && steps[0].Delay <= 0 {
 		return steps
 	}
 	if ready(d.node) && !d.lost() {
-		more, why := d.arm()
+		more, failover := d.arm()
 		steps = append(steps, more...)
-		if problem == "" {
-			problem = why
+		if p.text == "" {
+			p = failover
 		}
 	}
-	for _, s := range d.report(problem) {
+	for _, s := range d.report(p) {
 		if d.some(volume.requestFailed) {
 			s.Delay = showFailure
 		}
@@ -42,30 +40,26 @@ func (d *decision) standby() []Step {
 	return steps
 }
 
-// requestFailed reports whether the volume's problem is a failed move or promotion.
-func (v volume) requestFailed() bool {
-	return strings.HasPrefix(v.Problem, model.MoveFailed) || strings.HasPrefix(v.Problem, model.PromotionFailed)
-}
-
 // assign chooses, replaces or removes the standby.
-func (d *decision) assign() (steps []Step, problem string) {
+func (d *decision) assign() (steps []Step, p problem) {
 	current := d.standbyHost()
 	node := d.cluster.Node(current)
 	switch {
 	case d.some(volume.awaitsData):
-		return nil, ""
+		return nil, problem{}
 	case !ready(d.node): // The standby may have the only copy.
 		if node == nil {
-			return nil, ""
+			return nil, problem{}
 		}
-		return nil, fmt.Sprintf("Node %s is not Ready. If the node is off, promote the standby with `muster volume promote`", d.host)
+		return nil, problemf(model.ProblemPrimaryNotReady,
+			"Node %s is not Ready. If the node is off, promote the standby with `muster volume promote`", d.host)
 	case d.lost(): // The annotation explains that.
-		return nil, ""
+		return nil, problem{}
 	case !d.some(func(v volume) bool { return v.policy.Standby }):
 		if d.some(func(v volume) bool { return v.Standby != "" }) {
 			steps = append(steps, d.setStandby("", normal("StandbyRemoved", "The volume no longer requests a standby")))
 		}
-		return steps, ""
+		return steps, problem{}
 	}
 	var delay time.Duration
 	leaving := node != nil && node.Spec.Unschedulable && node.Annotations[model.AnnotationNoStandbys] == "true"
@@ -73,25 +67,25 @@ func (d *decision) assign() (steps []Step, problem string) {
 		var why string
 		why, delay = d.standbyFault(node)
 		if why == "" {
-			return nil, ""
+			return nil, problem{}
 		}
-		problem = fmt.Sprintf("The standby's node %s %s", current, why)
+		p = problemf(model.ProblemStandbyUnfit, "The standby's node %s %s", current, why)
 	}
 	host, why := d.choose(d.unfit, true)
 	switch {
 	case why == "":
 		s := d.setStandby(host, normal("StandbyAssigned", "Node %s keeps the standby copy", host))
 		s.Delay = delay
-		return []Step{s}, problem
+		return []Step{s}, p
 	case leaving:
-		return []Step{d.setStandby("", warning("StandbyRemoved", "The standby's node %s is leaving the cluster", current))}, ""
+		return []Step{d.setStandby("", warning("StandbyRemoved", "The standby's node %s is leaving the cluster", current))}, problem{}
 	case node == nil:
-		problem = "The volume has no standby: " + why
+		p = problemf(model.ProblemNoStandby, "The volume has no standby: %s", why)
 		if current != "" {
-			return []Step{d.setStandby("", warning("StandbyRemoved", "The standby's node %s has been deleted", current))}, problem
+			return []Step{d.setStandby("", warning("StandbyRemoved", "The standby's node %s has been deleted", current))}, p
 		}
 	}
-	return nil, problem
+	return nil, p
 }
 
 // standbyFault returns why the standby's node cannot keep the group, or "", and how long to wait for a repair. A full
@@ -123,20 +117,20 @@ func (d *decision) setStandby(host string, event *Event) Step {
 	return s
 }
 
-// arm starts or ends the lease. problem says why a requested automatic failover is not possible.
-func (d *decision) arm() (steps []Step, problem string) {
+// arm starts or ends the lease. p says why a requested automatic failover is not possible.
+func (d *decision) arm() (steps []Step, p problem) {
 	standby := d.standbyHost()
-	problem = d.failoverProblem()
-	wanted := d.automatic() && problem == "" && standby != "" && !d.some(volume.awaitsData)
+	p = d.failoverProblem()
+	wanted := d.automatic() && p.text == "" && standby != "" && !d.some(volume.awaitsData)
 	if !wanted {
 		if d.some(func(v volume) bool { return v.Armed }) {
 			event := normal("FailoverDisarmed", "Automatic failover is off")
 			steps = append(steps, d.write(event, func(v *volume) { v.Armed = false }))
 		}
-		return steps, problem
+		return steps, p
 	}
 	if d.all(volume.leased) {
-		return nil, problem
+		return nil, p
 	}
 	event := normal("FailoverArmed", "Automatic failover to node %s is on", standby)
 	s := d.write(event, func(v *volume) {
@@ -147,31 +141,31 @@ func (d *decision) arm() (steps []Step, problem string) {
 	s.Calls = []Call{{HasCopy, standby}, {Alive, d.host}}
 	if d.some(func(v volume) bool { return model.Disarmed(v.PersistentVolume) }) {
 		s.Delay = rearmAfter
-		problem = fmt.Sprintf("Automatic failover is off until node %s can renew its lease with node %s", d.host, standby)
+		p = problemf(model.ProblemFailoverOff, "Automatic failover is off until node %s can renew its lease with node %s", d.host, standby)
 	}
 	if !ready(d.cluster.Node(standby)) {
-		return nil, problem
+		return nil, p
 	}
-	return []Step{s}, problem
+	return []Step{s}, p
 }
 
 // failoverProblem returns why the group cannot have the automatic failover that a volume requests.
-func (d *decision) failoverProblem() string {
+func (d *decision) failoverProblem() problem {
 	if !d.some(func(v volume) bool { return v.policy.Automatic }) {
-		return ""
+		return problem{}
 	}
 	for _, pod := range d.Pods {
 		if pod.Spec.HostNetwork {
-			return fmt.Sprintf("Automatic failover is off, because pod %s uses the host network and cannot be fenced", pod.Name)
+			return problemf(model.ProblemFailoverOff, "Automatic failover is off, because pod %s uses the host network and cannot be fenced", pod.Name)
 		}
 	}
 	for _, pod := range d.Pods {
 		if pod.Spec.RuntimeClassName != nil {
-			return fmt.Sprintf("Automatic failover is off, because pod %s has a RuntimeClass, which may bypass the fence", pod.Name)
+			return problemf(model.ProblemFailoverOff, "Automatic failover is off, because pod %s has a RuntimeClass, which may bypass the fence", pod.Name)
 		}
 	}
 	if !d.automatic() {
-		return "Automatic failover is off, because another volume of the same pod does not request it"
+		return problemf(model.ProblemFailoverOff, "Automatic failover is off, because another volume of the same pod does not request it")
 	}
-	return ""
+	return problem{}
 }

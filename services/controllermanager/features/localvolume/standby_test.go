@@ -34,6 +34,7 @@ func TestStandbyOnABadDisk(t *testing.T) {
 			g.Volumes = append(g.Volumes, volume(fmt.Sprint(i), text))
 		}
 		steps := localvolume.Decide(g, w, time.Time{})
+		checkReasons(t, name, steps)
 		if got := describe(steps); !strings.Contains(got, test.want) || test.want == "" && len(steps) > 0 {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, test.want)
 		}

@@ -100,7 +100,7 @@ func (c *Controller) checkHeld(ctx context.Context, pods []*corev1.Pod) (failed 
 		}
 		held := volumebinding.HeldBy(pod, readClaim, c.cache.volume)
 		if len(held) > 0 {
-			return errors.New(held[0].String())
+			return heldError(held[0])
 		}
 	}
 	return failed
@@ -162,17 +162,17 @@ func (c *Controller) report(ctx context.Context, s Step, cause error) bool {
 		}
 		return true
 	}
-	problem := s.Waiting + cause.Error()
-	outdated := func(pv *corev1.PersistentVolume) bool { return model.PlacementOf(pv).Problem != problem }
+	p := problemOf(s.Waiting, cause)
+	outdated := func(pv *corev1.PersistentVolume) bool { return !decode(pv).hasProblem(p) }
 	if !slices.ContainsFunc(s.Volumes, outdated) {
 		return true
 	}
 	update := Step{Volumes: s.Volumes}
 	if !errors.Is(cause, errCopying) {
-		update.Event = warning("VolumeProblem", "%s", problem)
+		update.Event = warning("VolumeProblem", "%s", p.text)
 	}
 	for _, pv := range s.Volumes {
-		update.Write = append(update.Write, decode(pv).edit(func(v *volume) { v.Problem = problem }))
+		update.Write = append(update.Write, decode(pv).edit(func(v *volume) { v.setProblem(p) }))
 	}
 	return c.commit(ctx, update) == nil
 }

@@ -29,6 +29,7 @@ func PersistentVolume(o registry.Options) *registry.Kind {
 				unprotect(obj, volumebinding.LocalData)
 			}
 		},
+		Level4: dropProblemReason,
 		PrepareCreate: func(obj *corev1.PersistentVolume) {
 			obj.Status.Phase = corev1.VolumePending
 			setPhaseTransition(obj)

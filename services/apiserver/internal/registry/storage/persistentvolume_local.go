@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
@@ -54,6 +55,17 @@ func validateLocalLevel4(obj *corev1.PersistentVolume) (errs field.ErrorList) {
 		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationTrashDays), ""))
 	}
 	return errs
+}
+
+// dropProblemReason removes the fields of a placement that release v0.4.0 lacks. Any other annotation keeps its bytes.
+func dropProblemReason(obj *corev1.PersistentVolume) {
+	p := localvolume.PlacementOf(obj)
+	if p.Reason == "" && p.Cause == (finding.Finding{}) {
+		return
+	}
+	p.Reason = ""
+	p.Cause = finding.Finding{}
+	localvolume.SetPlacement(obj, p)
 }
 
 // validateLocal checks the annotations of package localvolume.

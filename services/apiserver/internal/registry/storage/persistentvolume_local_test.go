@@ -52,6 +52,21 @@ func TestLocalVolumeAnnotations(t *testing.T) {
 	}
 }
 
+func TestProblemReasonNeedsFeatureLevel5(t *testing.T) {
+	kind := storage.PersistentVolume(registry.Options{})
+	for text, want := range map[string]string{
+		`a`: ``,
+		`a placement={"term":2,"problem":"p","reason":"MoveFailed","cause":{"code":"VolumeDataLost"}}`: `{"term":2,"problem":"p"}`,
+		`a placement={"problem":"p","term":2}`:                                                         `{"problem":"p","term":2}`,
+	} {
+		pv := localVolume(text)
+		kind.Level4(pv)
+		if got := pv.Annotations["muster.io/placement"]; got != want {
+			t.Errorf("%s is stored as %q, want %q", text, got, want)
+		}
+	}
+}
+
 func TestLocalVolumeUpdates(t *testing.T) {
 	const armed = `a placement={"term":2,"standby":"b","armed":true}`
 	kind := storage.PersistentVolume(registry.Options{})
