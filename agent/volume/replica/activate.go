@@ -19,8 +19,12 @@ const errMissing = preconditionError("this node has neither the volume's directo
 // primary, and only behind the volume's fence. pod is nil for an import or an export, which handle lost data themselves.
 func (n *Node) Gate(ctx context.Context, pod *corev1.Pod, pv *corev1.PersistentVolume) error {
 	v := placedOf(pv)
+	if v.primary == "" {
+		return nil
+	}
 	// A volume gets a record under its lock before it is first sent, so no move can have overtaken this mount.
-	if v.primary == "" || n.records.get(v.Handle) == (Record{}) && pv.Annotations[localvolume.AnnotationPlacement] == "" {
+	hasRecord := n.records.get(v.Handle) != Record{}
+	if !hasRecord && pv.Annotations[localvolume.AnnotationPlacement] == "" {
 		return nil
 	}
 	v, err := n.read(ctx, v.ref())
@@ -37,9 +41,12 @@ func (n *Node) Gate(ctx context.Context, pod *corev1.Pod, pv *corev1.PersistentV
 		return lostError(v, why)
 	}
 	// If an administrator has given the directory a second PersistentVolume, the first one's record and fence apply.
-	if r := n.records.get(v.Handle); !r.held() || r.UID == v.uid() || v.Epoch > 0 {
+	r := n.records.get(v.Handle)
+	isSecondVolume := r.held() && r.UID != v.uid() && v.Epoch <= 0
+	if !isSecondVolume {
 		err := n.activate(ctx, v, n.cfg.Mounts.Users(v.Handle))
-		if err != nil && !(errors.Is(err, errMissing) && made(v)) {
+		dataLost := errors.Is(err, errMissing) && made(v) // The check below explains that to a pod.
+		if err != nil && !dataLost {
 			return err
 		}
 	}
@@ -88,7 +95,8 @@ func (r Record) active(v placed) bool {
 
 // promotable reports whether the copy is the data of a volume that has just got this node as its primary.
 func (r Record) promotable(v placed) bool {
-	return r.complete() && r.Copy.Epoch < v.Epoch && (!r.held() || r.Live.Epoch <= r.Copy.Epoch)
+	liveIsNewer := r.held() && r.Live.Epoch > r.Copy.Epoch
+	return r.complete() && r.Copy.Epoch < v.Epoch && !liveIsNewer
 }
 
 // hold activates a volume if necessary. v may be stale.
@@ -123,7 +131,8 @@ func (n *Node) activate(ctx context.Context, v placed, pods []string) error {
 	}
 	defer n.Changed()
 	defer n.resweep.raise()
-	switch r := n.records.get(v.Handle); {
+	r := n.records.get(v.Handle)
+	switch {
 	case r.promotable(v):
 		if len(pods) > 0 {
 			return refusal("a pod from an earlier epoch still uses PersistentVolume %s on this node", v.pv.Name)
@@ -150,7 +159,9 @@ func (n *Node) promote(ctx context.Context, v placed) error {
 	}
 	n.leases.forget(v.Handle)
 	err := n.records.edit(v, func(r *Record) {
-		r.Live, r.Copy, r.Fenced = LiveRecord{Lineage: extendLineage(r.Copy.Lineage), Epoch: v.Epoch, Installing: true}, CopyRecord{}, false
+		r.Live = LiveRecord{Lineage: extendLineage(r.Copy.Lineage), Epoch: v.Epoch, Installing: true}
+		r.Copy = CopyRecord{}
+		r.Fenced = false
 	})
 	if err != nil {
 		return err
@@ -162,7 +173,11 @@ func (n *Node) install(ctx context.Context, v placed) error {
 	if _, err := n.cfg.Disk.Move(v.Volume, Copy, Live); err != nil {
 		return err
 	}
-	if err := n.records.edit(v, func(r *Record) { r.Live.Epoch, r.Live.Installing = v.Epoch, false }); err != nil {
+	err := n.records.edit(v, func(r *Record) {
+		r.Live.Epoch = v.Epoch
+		r.Live.Installing = false
+	})
+	if err != nil {
 		return err
 	}
 	n.cfg.Logger.Info("volume activated", "volume", v.pv.Name, "epoch", v.Epoch)
@@ -189,7 +204,8 @@ func (n *Node) adopt(ctx context.Context, v placed) error {
 			return err
 		}
 	}
-	if why, err := n.loss(v); why != "" || err != nil {
+	why, err := n.loss(v)
+	if why != "" || err != nil {
 		return errors.Join(fmt.Errorf("PersistentVolume %s: %w", v.pv.Name, errMissing), err)
 	}
 	if err := n.disarmUnknownTerm(ctx, v); err != nil {
@@ -224,6 +240,8 @@ func (n *Node) settle(v placed) error {
 	}
 	// This also repeats a failed save, which may have committed a journal that is about to be replaced.
 	return n.records.edit(v, func(r *Record) {
-		r.Copy.Journaled, r.Copy.Filled, r.Copy.Directory = false, !dir.Empty, dir.ID
+		r.Copy.Journaled = false
+		r.Copy.Filled = !dir.Empty
+		r.Copy.Directory = dir.ID
 	})
 }

@@ -22,8 +22,10 @@ func (a clusterAPI) Volume(ctx context.Context, name string) (*corev1.Persistent
 func (a clusterAPI) Annotate(ctx context.Context, pv *corev1.PersistentVolume, annotations map[string]string) error {
 	values := map[string]any{}
 	for key, value := range annotations {
-		if values[key] = value; value == "" {
+		if value == "" {
 			values[key] = nil
+		} else {
+			values[key] = value
 		}
 	}
 	_, err := sdk.MergePatch[*corev1.PersistentVolume](ctx, a.client, "", pv.Name, "", map[string]any{

@@ -22,7 +22,11 @@ func (n *Node) hasCopy(handle string, r Record) (bool, error) {
 		return false, nil
 	}
 	dir, err := n.cfg.Disk.Inspect(Volume{Handle: handle}, Copy)
-	return err == nil && dir.Exists && !(dir.Empty && r.Copy.Filled) && !dir.replaces(r.Copy.Directory), err
+	if err != nil {
+		return false, err
+	}
+	emptied := dir.Empty && r.Copy.Filled
+	return dir.Exists && !emptied && !dir.replaces(r.Copy.Directory), nil
 }
 
 // inspectCopy corrects the report of a copy that the disk has lost, or has replaced with an older one.
@@ -39,13 +43,16 @@ func (n *Node) inspectCopy(ctx context.Context, handle string, r Record) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	pv, unreadable := n.cfg.API.Volume(ctx, r.Name)
-	switch {
-	case unreadable != nil || string(pv.UID) != r.UID:
-	case n.records.get(handle).Copy != r.Copy: // A generation that was committed meanwhile may have emptied the copy.
-	case has:
+	pv, readErr := n.cfg.API.Volume(ctx, r.Name)
+	if readErr != nil || string(pv.UID) != r.UID {
+		return
+	}
+	if n.records.get(handle).Copy != r.Copy {
+		return // A generation that was committed meanwhile may have emptied the copy.
+	}
+	if has {
 		n.compareReport(ctx, placedOf(pv), r.Copy)
-	default:
+	} else {
 		n.withdraw(ctx, placedOf(pv), lackOf(err, true))
 	}
 }
@@ -60,8 +67,11 @@ func (n *Node) compareReport(ctx context.Context, v placed, own CopyRecord) {
 		}
 		c := localvolume.StandbyCondition(claim)
 		ofOtherCopy := c.Status == corev1.ConditionTrue && c.LastTransitionTime.Unix() != time.Unix(0, own.Since).Unix()
-		if ofOtherCopy && n.noted(v.uid()).current.IsZero() && !n.publish(ctx, v, time.Unix(0, own.Time)) {
-			return
+		if ofOtherCopy && n.noted(v.uid()).current.IsZero() {
+			published := n.publish(ctx, v, time.Unix(0, own.Time))
+			if !published {
+				return
+			}
 		}
 	}
 	n.note(v.uid(), func(seen *note) { seen.compared = true })
@@ -91,7 +101,9 @@ func (n *Node) withdrawIfMissing(ctx context.Context, v placed, hadCopy bool) bo
 
 // withdraw publishes that this node has no complete copy. Another attempt does not hide the failure of the last one.
 func (n *Node) withdraw(ctx context.Context, v placed, reason string) {
-	if was := n.noted(v.uid()).withdrawn; was == reason || was != "" && reason == localvolume.ReasonNoCopy {
+	was := n.noted(v.uid()).withdrawn
+	hidesFailure := was != "" && reason == localvolume.ReasonNoCopy
+	if was == reason || hidesFailure {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
@@ -105,8 +117,12 @@ func (n *Node) withdraw(ctx context.Context, v placed, reason string) {
 	case localvolume.ReasonDiskFailed:
 		text = "has a failed disk"
 	}
-	message := fmt.Sprintf("Node %s %s", n.cfg.Host, text)
-	if n.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{Status: corev1.ConditionFalse, Reason: reason, Message: message}) {
+	published := n.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
+		Status:  corev1.ConditionFalse,
+		Reason:  reason,
+		Message: fmt.Sprintf("Node %s %s", n.cfg.Host, text),
+	})
+	if published {
 		n.note(v.uid(), func(seen *note) { seen.withdrawn = reason })
 	}
 }
@@ -116,17 +132,24 @@ func (n *Node) report(ctx context.Context, group []placed, at time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	for _, v := range group {
-		n.note(v.uid(), func(seen *note) { seen.current, seen.failure, seen.withdrawn = at, "", "" })
+		n.note(v.uid(), func(seen *note) {
+			seen.current = at
+			seen.failure = ""
+			seen.withdrawn = ""
+		})
 		n.publish(ctx, v, at)
 	}
 }
 
 // publish writes the time of a copy. The time of the transition identifies the copy.
 func (n *Node) publish(ctx context.Context, v placed, at time.Time) bool {
+	since := time.Unix(0, n.records.get(v.Handle).Copy.Since)
 	return n.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
-		Status: corev1.ConditionTrue, Reason: "Replicated",
-		Message:       fmt.Sprintf("Node %s has a copy of the volume as of the last probe time", n.cfg.Host),
-		LastProbeTime: metav1.NewTime(at), LastTransitionTime: metav1.NewTime(time.Unix(0, n.records.get(v.Handle).Copy.Since)),
+		Status:             corev1.ConditionTrue,
+		Reason:             "Replicated",
+		Message:            fmt.Sprintf("Node %s has a copy of the volume as of the last probe time", n.cfg.Host),
+		LastProbeTime:      metav1.NewTime(at),
+		LastTransitionTime: metav1.NewTime(since),
 	})
 }
 

@@ -13,10 +13,11 @@ import (
 func (n *Node) SandboxCreated(ctx context.Context, pod string) error {
 	s := &n.leases
 	defer s.lock()()
-	if until, limited := s.deadlines()[pod]; limited {
-		return n.cfg.Fence.Limit(ctx, pod, until)
+	until, limited := s.deadlines()[pod]
+	if !limited {
+		return nil
 	}
-	return nil
+	return n.cfg.Fence.Limit(ctx, pod, until)
 }
 
 // admit fences a pod that is about to mount a volume. If the pod cannot be fenced, the term is disarmed first.
@@ -39,7 +40,8 @@ func (s *leases) limit(ctx context.Context, handle, pod string) (lease, error) {
 	if l == nil || l.over {
 		return lease{}, nil
 	}
-	return *l, s.node.cfg.Fence.Limit(ctx, pod, s.deadlines()[pod])
+	err := s.node.cfg.Fence.Limit(ctx, pod, s.deadlines()[pod])
+	return *l, err
 }
 
 // forget drops the lease of a volume that no pod uses.
@@ -53,8 +55,12 @@ func (s *leases) forget(handle string) {
 func (s *leases) deadlines() map[string]time.Time {
 	deadlines := map[string]time.Time{}
 	for handle, l := range s.byHandle {
+		if l.over {
+			continue
+		}
 		for _, pod := range s.pods(handle) {
-			if until, limited := deadlines[pod]; !l.over && (!limited || l.until.Before(until)) {
+			until, limited := deadlines[pod]
+			if !limited || l.until.Before(until) {
 				deadlines[pod] = l.until
 			}
 		}
@@ -79,15 +85,14 @@ func (s *leases) enforce(ctx context.Context, selected func(*lease) bool) error 
 		}
 		l.installed = true
 		for _, pod := range s.pods(handle) {
-			if _, done := results[pod]; !done {
-				if until, limited := deadlines[pod]; limited {
-					results[pod] = s.node.cfg.Fence.Limit(ctx, pod, until)
-				} else {
-					results[pod] = s.node.cfg.Fence.Lift(ctx, pod)
-				}
+			err, done := results[pod]
+			if !done {
+				err = s.updateFence(ctx, pod, deadlines)
+				results[pod] = err
 			}
-			if err := results[pod]; err != nil {
-				l.installed, errs = false, append(errs, fmt.Errorf("volume %s: %w", l.name, err))
+			if err != nil {
+				l.installed = false
+				errs = append(errs, fmt.Errorf("volume %s: %w", l.name, err))
 				s.noteFailure(l.uid, err)
 			}
 		}
@@ -95,21 +100,38 @@ func (s *leases) enforce(ctx context.Context, selected func(*lease) bool) error 
 			ended = append(ended, handle)
 		}
 	}
-	if len(ended) == 0 {
-		return errors.Join(errs...)
-	}
 	// The record changes last, so that a crash leaves no fence that the next process would not lift.
+	if len(ended) > 0 {
+		errs = append(errs, s.remove(ended))
+	}
+	return errors.Join(errs...)
+}
+
+// updateFence limits a pod that has a deadline, and lifts the fence of any other pod.
+func (s *leases) updateFence(ctx context.Context, pod string, deadlines map[string]time.Time) error {
+	until, limited := deadlines[pod]
+	if !limited {
+		return s.node.cfg.Fence.Lift(ctx, pod)
+	}
+	return s.node.cfg.Fence.Limit(ctx, pod, until)
+}
+
+// remove records that the volumes are no longer fenced, and then drops their leases.
+func (s *leases) remove(handles []string) error {
 	err := s.node.records.update(func(all map[string]Record) error {
 		for handle, r := range all {
-			r.Fenced = r.Fenced && !slices.Contains(ended, handle)
-			all[handle] = r
+			if slices.Contains(handles, handle) {
+				r.Fenced = false
+				all[handle] = r
+			}
 		}
 		return nil
 	})
-	if err == nil {
-		for _, handle := range ended {
-			delete(s.byHandle, handle)
-		}
+	if err != nil {
+		return err
 	}
-	return errors.Join(append(errs, err)...)
+	for _, handle := range handles {
+		delete(s.byHandle, handle)
+	}
+	return nil
 }

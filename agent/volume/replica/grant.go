@@ -35,14 +35,16 @@ func (n *Node) Renew(ctx context.Context, request *volumev1.RenewRequest) (*volu
 	var beginning errgroup.Group
 	beginning.SetLimit(concurrentTerms)
 	for _, ref := range request.GetVolumes() {
-		if _, r := n.records.find(ref.GetUid()); r.UID != "" && r.Granted < ref.GetTerm() {
-			beginning.Go(func() error {
-				if err := n.beginTerm(ctx, ref, caller); err != nil {
-					n.cfg.Logger.Debug("lease denied", "volume", ref.GetName(), "error", err)
-				}
-				return nil
-			})
+		_, r := n.records.find(ref.GetUid())
+		if r.UID == "" || r.Granted >= ref.GetTerm() {
+			continue
 		}
+		beginning.Go(func() error {
+			if err := n.beginTerm(ctx, ref, caller); err != nil {
+				n.cfg.Logger.Debug("lease denied", "volume", ref.GetName(), "error", err)
+			}
+			return nil
+		})
 	}
 	_ = beginning.Wait()
 	response := &volumev1.RenewResponse{}
@@ -61,12 +63,15 @@ func (n *Node) beginTerm(ctx context.Context, ref *volumev1.ReplicaVolume, calle
 		return refusal("term %d is not armed between these nodes", ref.GetTerm())
 	}
 	return n.records.update(func(all map[string]Record) error {
-		if r := all[v.Handle]; r.UID == v.uid() && r.Granted < v.Term {
-			r.Granted, r.Grantee = v.Term, caller
-			all[v.Handle] = r
-			// Fence must find this time as soon as it finds the term: the primary granted itself the first lease.
-			n.note(r.UID, func(seen *note) { seen.granted = time.Now() })
+		r := all[v.Handle]
+		if r.UID != v.uid() || r.Granted >= v.Term {
+			return nil
 		}
+		r.Granted = v.Term
+		r.Grantee = caller
+		all[v.Handle] = r
+		// Fence must find this time as soon as it finds the term: the primary granted itself the first lease.
+		n.note(r.UID, func(seen *note) { seen.granted = time.Now() })
 		return nil
 	})
 }
@@ -88,18 +93,34 @@ func (n *Node) grant(ref *volumev1.ReplicaVolume, caller string) bool {
 
 // Fence implements ReplicaService.
 func (n *Node) Fence(ctx context.Context, request *volumev1.FenceRequest) (*volumev1.FenceResponse, error) {
-	if err := checkCount(request.GetVolumes()); err != nil {
+	refs := request.GetVolumes()
+	if err := checkCount(refs); err != nil {
 		return nil, err
 	}
-	err := n.records.update(func(all map[string]Record) error {
-		for _, ref := range request.GetVolumes() {
+	if err := n.revoke(refs); err != nil {
+		return nil, err
+	}
+	// No lease is granted after the revocation, so the last grant is final.
+	expiry := n.lastGrant(refs).Add(localvolume.LeaseDuration + fenceMargin)
+	if !wait.Sleep(ctx, time.Until(expiry)) {
+		return nil, ctx.Err()
+	}
+	return &volumev1.FenceResponse{}, nil
+}
+
+// revoke durably ends the terms of all volumes, or of none.
+func (n *Node) revoke(refs []*volumev1.ReplicaVolume) error {
+	return n.records.update(func(all map[string]Record) error {
+		for _, ref := range refs {
 			handle, r := n.records.find(ref.GetUid())
 			if r.Granted == 0 || r.Granted != ref.GetTerm() {
 				return refusal("node %s has granted no lease for PersistentVolume %s in term %d", n.cfg.Host, ref.GetName(), ref.GetTerm())
 			}
-			if has, err := n.hasCopy(handle, r); err != nil {
+			has, err := n.hasCopy(handle, r)
+			if err != nil {
 				return err
-			} else if !has || r.Copy.Epoch != ref.GetEpoch() {
+			}
+			if !has || r.Copy.Epoch != ref.GetEpoch() {
 				return refusal("node %s has no complete copy of PersistentVolume %s in epoch %d", n.cfg.Host, ref.GetName(), ref.GetEpoch())
 			}
 			r.Revoked = r.Granted
@@ -107,17 +128,16 @@ func (n *Node) Fence(ctx context.Context, request *volumev1.FenceRequest) (*volu
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
+}
+
+// lastGrant returns the latest time at which this node may have granted a lease for one of the volumes.
+func (n *Node) lastGrant(refs []*volumev1.ReplicaVolume) time.Time {
 	last := n.started // The previous process may have granted a lease just before it ended.
-	for _, ref := range request.GetVolumes() {
-		if granted := n.noted(ref.GetUid()).granted; granted.After(last) {
+	for _, ref := range refs {
+		granted := n.noted(ref.GetUid()).granted
+		if granted.After(last) {
 			last = granted
 		}
 	}
-	if !wait.Sleep(ctx, time.Until(last.Add(localvolume.LeaseDuration+fenceMargin))) {
-		return nil, ctx.Err()
-	}
-	return &volumev1.FenceResponse{}, nil
+	return last
 }

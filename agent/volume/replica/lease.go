@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -30,7 +30,8 @@ const (
 
 // callTimeout bounds a renewal, and the write that disarms a term. Fencing is safe with any value.
 func (n *Node) callTimeout() time.Duration {
-	return min(max(n.reads.Timeout(minCallTimeout), n.renewals.Timeout(minCallTimeout)), maxCallTimeout)
+	slowest := max(n.reads.Timeout(minCallTimeout), n.renewals.Timeout(minCallTimeout))
+	return min(slowest, maxCallTimeout)
 }
 
 func (v placed) armed() bool {
@@ -43,12 +44,23 @@ type lease struct {
 	epoch, term int64
 	// until is when the pods lose their network. It is zero if only the kernel knows, as after a restart.
 	until time.Time
-	// installed is true if all pods have their fence, and over if the term can no longer lead to a promotion.
-	installed, over bool
+	// installed is true if all pods have their fence.
+	installed bool
+	// over is true if the term can no longer lead to a promotion.
+	over bool
 }
 
 func (l *lease) ref() *volumev1.ReplicaVolume {
 	return &volumev1.ReplicaVolume{Name: l.name, Uid: l.uid, Epoch: l.epoch, Term: l.term}
+}
+
+// endedBy reports whether a placement has replaced or disarmed the lease's term.
+func (l *lease) endedBy(v placed) bool {
+	if l.epoch != v.Epoch {
+		return false
+	}
+	disarmed := v.Term == l.term && !v.armed()
+	return v.Term > l.term || disarmed
 }
 
 // leases is the primary's side of the lease protocol.
@@ -69,7 +81,13 @@ func (s *leases) lock() (unlock func()) {
 }
 
 func (s *leases) load(n *Node) {
-	*s = leases{node: n, wake: make(signal, 1), busy: make(chan struct{}, 1), byHandle: map[string]*lease{}, admitted: map[string]string{}}
+	*s = leases{
+		node:     n,
+		wake:     make(signal, 1),
+		busy:     make(chan struct{}, 1),
+		byHandle: map[string]*lease{},
+		admitted: map[string]string{},
+	}
 	for handle, r := range n.records.all() {
 		if r.Fenced {
 			s.byHandle[handle] = &lease{name: r.Name, uid: r.UID, epoch: r.Live.Epoch, term: r.Asked}
@@ -81,17 +99,8 @@ func (s *leases) run(ctx context.Context) error {
 	for {
 		start := time.Now()
 		due, delay := s.review(ctx)
-		var wg sync.WaitGroup
-		failed := make(signal, 1)
-		for standby, held := range due {
-			wg.Go(func() {
-				if !s.renew(ctx, standby, held) {
-					failed.raise()
-				}
-			})
-		}
-		wg.Wait()
-		if len(failed) > 0 {
+		renewed := s.renewAll(ctx, due)
+		if !renewed {
 			delay = renewRetry
 		}
 		if delay > 0 { // A burst of changes must not cause a burst of renewals.
@@ -111,42 +120,62 @@ func (s *leases) run(ctx context.Context) error {
 func (s *leases) review(ctx context.Context) (due map[string]map[string]lease, next time.Duration) {
 	volumes := s.node.replicated()
 	defer s.lock()()
-	due = map[string]map[string]lease{}
-	var begun []placed
+	var fenceable []placed
 	for _, v := range volumes {
-		r, l := s.node.records.get(v.Handle), s.byHandle[v.Handle]
+		r := s.node.records.get(v.Handle)
 		if !r.active(v) {
 			continue
 		}
-		if l != nil && l.epoch == v.Epoch && (v.Term > l.term || v.Term == l.term && !v.armed()) {
+		if l := s.byHandle[v.Handle]; l != nil && l.endedBy(v) {
 			l.over = true
 		}
-		if v.armed() && v.Term > r.Asked {
-			next = renewInterval
-			var err error
-			for _, pod := range s.pods(v.Handle) {
-				err = errors.Join(err, s.node.cfg.Fence.Check(ctx, pod))
-			}
-			if s.noteFailure(v.uid(), err); err == nil {
-				begun = append(begun, v)
-			}
+		isNewTerm := v.armed() && v.Term > r.Asked
+		if !isNewTerm {
+			continue
+		}
+		next = renewInterval
+		err := s.checkFences(ctx, v.Handle)
+		s.noteFailure(v.uid(), err)
+		if err == nil {
+			fenceable = append(fenceable, v)
 		}
 	}
-	if err := errors.Join(s.begin(begun), s.enforce(ctx, func(l *lease) bool { return l.over || !l.installed })); err != nil && ctx.Err() == nil {
+	beginErr := s.begin(fenceable)
+	enforceErr := s.enforce(ctx, func(l *lease) bool { return l.over || !l.installed })
+	err := errors.Join(beginErr, enforceErr)
+	if err != nil && ctx.Err() == nil {
 		s.node.cfg.Logger.Warn("updating the network fences of pods failed", "node", s.node.cfg.Host, "error", err)
 		next = renewRetry
 	}
-	for _, v := range volumes {
-		if l := s.byHandle[v.Handle]; l != nil && !l.over && l.uid == v.uid() {
-			if due[v.Standby] == nil {
-				due[v.Standby] = map[string]lease{}
-			}
-			if due[v.Standby][v.Handle] = *l; next == 0 {
-				next = renewInterval
-			}
-		}
+	due = s.byStandby(volumes)
+	if len(due) > 0 && next == 0 {
+		next = renewInterval
 	}
 	return due, next
+}
+
+// checkFences returns why some pods of a volume cannot be fenced.
+func (s *leases) checkFences(ctx context.Context, handle string) (err error) {
+	for _, pod := range s.pods(handle) {
+		err = errors.Join(err, s.node.cfg.Fence.Check(ctx, pod))
+	}
+	return err
+}
+
+// byStandby returns copies of the volumes' current leases, by standby and handle.
+func (s *leases) byStandby(volumes []placed) map[string]map[string]lease {
+	current := map[string]map[string]lease{}
+	for _, v := range volumes {
+		l := s.byHandle[v.Handle]
+		if l == nil || l.over || l.uid != v.uid() {
+			continue
+		}
+		if current[v.Standby] == nil {
+			current[v.Standby] = map[string]lease{}
+		}
+		current[v.Standby][v.Handle] = *l
+	}
+	return current
 }
 
 func (s *leases) noteFailure(uid string, err error) {
@@ -165,7 +194,8 @@ func (s *leases) begin(volumes []placed) error {
 			if !r.active(v) {
 				return refusal("PersistentVolume %s has left this node", v.pv.Name)
 			}
-			r.Asked, r.Fenced = v.Term, true
+			r.Asked = v.Term
+			r.Fenced = true
 			all[v.Handle] = r
 		}
 		return nil
@@ -174,36 +204,71 @@ func (s *leases) begin(volumes []placed) error {
 		return err
 	}
 	for _, v := range volumes {
-		s.byHandle[v.Handle] = &lease{name: v.pv.Name, uid: v.uid(), epoch: v.Epoch, term: v.Term, until: time.Now().Add(localvolume.LeaseDuration)}
+		s.byHandle[v.Handle] = &lease{
+			name:  v.pv.Name,
+			uid:   v.uid(),
+			epoch: v.Epoch,
+			term:  v.Term,
+			until: time.Now().Add(localvolume.LeaseDuration),
+		}
 	}
 	return nil
 }
 
+// renewAll calls the standbys concurrently, and reports whether all leases were renewed.
+func (s *leases) renewAll(ctx context.Context, due map[string]map[string]lease) bool {
+	var wg sync.WaitGroup
+	var failed atomic.Bool
+	for standby, held := range due {
+		wg.Go(func() {
+			renewed := s.renew(ctx, standby, held)
+			if !renewed {
+				failed.Store(true)
+			}
+		})
+	}
+	wg.Wait()
+	return !failed.Load()
+}
+
 // renew requests leases from one standby, and disarms those that are about to expire. It reports whether all
 // were granted.
-func (s *leases) renew(ctx context.Context, standby string, held map[string]lease) bool {
-	asked, request := []string{}, &volumev1.RenewRequest{}
-	for handle, l := range held {
+func (s *leases) renew(ctx context.Context, standby string, pending map[string]lease) bool {
+	var requested []string
+	request := &volumev1.RenewRequest{}
+	for handle, l := range pending {
 		if l.installed {
-			asked, request.Volumes = append(asked, handle), append(request.Volumes, l.ref())
+			requested = append(requested, handle)
+			request.Volumes = append(request.Volumes, l.ref())
 		}
 	}
+	// The clock is read before the request, so the lease ends here no later than the standby expects.
 	until := time.Now().Add(localvolume.LeaseDuration)
 	granted, cause := s.ask(ctx, standby, request)
+
 	unlock := s.lock()
-	for i, handle := range asked[:min(len(asked), len(granted))] {
-		if l := s.byHandle[handle]; granted[i] && l != nil && l.term == held[handle].term {
+	for i, handle := range requested {
+		if i >= len(granted) || !granted[i] {
+			continue
+		}
+		l := s.byHandle[handle]
+		if l != nil && l.term == pending[handle].term {
 			l.until = until
-			delete(held, handle)
+			delete(pending, handle)
 		}
 	}
 	// A failure clears installed, which the next review reports.
 	err := s.enforce(ctx, func(l *lease) bool { return l.until.Equal(until) })
 	unlock()
-	all := len(held) == 0
-	maps.DeleteFunc(held, func(_ string, l lease) bool { return time.Until(l.until) > disarmMargin+s.node.callTimeout() })
-	s.disarmAll(ctx, held, cause)
-	return err == nil && all
+
+	expiring := map[string]lease{}
+	for handle, l := range pending {
+		if time.Until(l.until) <= disarmMargin+s.node.callTimeout() {
+			expiring[handle] = l
+		}
+	}
+	s.disarmAll(ctx, expiring, cause)
+	return err == nil && len(pending) == 0
 }
 
 // ask returns which leases were granted, and why any others were not.
@@ -226,66 +291,11 @@ func (s *leases) ask(ctx context.Context, standby string, request *volumev1.Rene
 	return response.GetGranted(), fmt.Sprintf("node %s did not renew the lease", standby)
 }
 
-// Disarm ends all leases after Run has returned, so that the pods keep their network without an agent.
-// keepRunning is called only if there are leases, and reports whether the pods outlive the agent.
-func (n *Node) Disarm(ctx context.Context, keepRunning func(context.Context) bool) {
-	held := map[string]lease{}
-	unlock := n.leases.lock()
-	for handle, l := range n.leases.byHandle {
-		held[handle] = *l
-	}
-	unlock()
-	if len(held) > 0 && keepRunning(ctx) {
-		n.leases.disarmAll(ctx, held, fmt.Sprintf("the agent of node %s has stopped", n.cfg.Host))
-	}
-}
-
-func (s *leases) disarmAll(ctx context.Context, held map[string]lease, cause string) {
-	var wg sync.WaitGroup
-	for handle, l := range held {
-		wg.Go(func() {
-			if err := s.disarm(ctx, handle, l, cause); err != nil && ctx.Err() == nil && time.Until(l.until) > 0 {
-				s.node.cfg.Logger.Warn("renewing and disarming a volume's lease failed; its pods lose their network when the lease expires", "volume", l.name, "error", err)
-			}
-		})
-	}
-	wg.Wait()
-}
-
-// disarm forbids promotion in a lease's term, and then lifts the fence. The write and a promotion are conditional
-// on the same resource version, so only one of them succeeds.
-func (s *leases) disarm(ctx context.Context, handle string, held lease, cause string) error {
-	call, cancel := context.WithTimeout(ctx, s.node.callTimeout())
-	defer cancel()
-	v, err := s.node.read(call, held.ref())
-	if err != nil {
-		return err
-	}
-	if v.primary != s.node.cfg.Host {
-		return refusal("PersistentVolume %s is on node %s", v.pv.Name, v.primary)
-	}
-	if v.armed() && v.Term <= held.term {
-		if s.node.groupLost(v) {
-			return nil // The fence lets the standby take over, even if the pods hang on the disk.
-		}
-		if err := s.node.cfg.API.Annotate(call, v.pv, map[string]string{localvolume.AnnotationDisarmed: strconv.FormatInt(v.Term, 10)}); err != nil {
-			return err
-		}
-		s.node.warn(v, "FailoverDisarmed", "Automatic failover is suspended, because %s", cause)
-	}
-	defer s.lock()()
-	l := s.byHandle[handle]
-	if l == nil || l.term != held.term {
-		return nil
-	}
-	l.over = true
-	return s.enforce(ctx, func(other *lease) bool { return other == l })
-}
-
 // pods returns the pods that use a volume, or are about to.
 func (s *leases) pods(handle string) []string {
 	pods := s.node.cfg.Mounts.Users(handle)
-	if pod := s.admitted[handle]; pod != "" && !slices.Contains(pods, pod) {
+	pod := s.admitted[handle]
+	if pod != "" && !slices.Contains(pods, pod) {
 		return append(slices.Clone(pods), pod)
 	}
 	return pods

@@ -25,7 +25,11 @@ func extendLineage(lineage string) string {
 
 // descends reports whether the data of a lineage continues the data of ancestor.
 func descends(lineage, ancestor string) bool {
-	return ancestor != "" && slices.Contains(strings.Split(lineage, "."), ancestor[strings.LastIndex(ancestor, ".")+1:])
+	if ancestor == "" {
+		return false
+	}
+	lastID := ancestor[strings.LastIndex(ancestor, ".")+1:]
+	return slices.Contains(strings.Split(lineage, "."), lastID)
 }
 
 // Replacing must be called before a volume's directory gets the data of a backup. It starts a new lineage, so that

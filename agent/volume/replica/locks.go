@@ -45,14 +45,14 @@ func (l *locks) acquire(ctx context.Context, preempt bool, keys ...string) (_ co
 	}
 	defer l.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
-	h := &holder{cancel, make(chan struct{})}
+	h := &holder{cancel: cancel, done: make(chan struct{})}
 	if l.held == nil {
 		l.held = map[string]*holder{}
 	}
 	for _, key := range keys {
 		l.held[key] = h
 	}
-	return ctx, func() {
+	release = func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, key := range keys {
@@ -60,7 +60,8 @@ func (l *locks) acquire(ctx context.Context, preempt bool, keys ...string) (_ co
 		}
 		cancel(nil)
 		close(h.done)
-	}, nil
+	}
+	return ctx, release, nil
 }
 
 // drain cancels the current holders and waits for them.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/musterhq/muster/agent/volume/driver"
@@ -31,12 +30,14 @@ func (n *Node) runInspections(ctx context.Context) error {
 		interval := idleInspectInterval
 		own := map[string]bool{}
 		for _, pv := range n.cfg.Volumes() {
-			if v := placedOf(pv); v.primary == n.cfg.Host {
-				own[v.Handle] = true
-				n.inspect(ctx, v)
-				if v.Standby != "" {
-					interval = inspectInterval
-				}
+			v := placedOf(pv)
+			if v.primary != n.cfg.Host {
+				continue
+			}
+			own[v.Handle] = true
+			n.inspect(ctx, v)
+			if v.Standby != "" {
+				interval = inspectInterval
 			}
 		}
 		for handle, r := range n.records.all() {
@@ -47,7 +48,7 @@ func (n *Node) runInspections(ctx context.Context) error {
 		}
 		examined = n.examineStrays(ctx, own, examined)
 		// The wakeup is shared with idle groups.
-		if err := n.reinspect.wait(ctx, time.Until(time.Now().Truncate(interval).Add(interval))); err != nil {
+		if err := n.reinspect.wait(ctx, untilNextMultiple(interval)); err != nil {
 			return err
 		}
 	}
@@ -71,10 +72,12 @@ func (n *Node) reportLoss(ctx context.Context, v placed) error {
 		return err
 	}
 	// The write is conditional on this read, so the second look at the disk is at the current placement's data.
-	if v, err = n.read(ctx, v.ref()); err != nil {
+	v, err = n.read(ctx, v.ref())
+	if err != nil {
 		return err
 	}
-	if why, err = n.verdict(v); err != nil || why == v.pv.Annotations[localvolume.AnnotationDataLost] {
+	why, err = n.verdict(v)
+	if err != nil || why == v.pv.Annotations[localvolume.AnnotationDataLost] {
 		return err
 	}
 	if why != "" {
@@ -85,7 +88,8 @@ func (n *Node) reportLoss(ctx context.Context, v placed) error {
 
 // verdict is loss, and also counts files that cannot be read for the standby.
 func (n *Node) verdict(v placed) (why string, err error) {
-	if why, err = n.loss(v); why == "" && n.noted(v.uid()).unreadable {
+	why, err = n.loss(v)
+	if why == "" && n.noted(v.uid()).unreadable {
 		why = "reading the volume's files fails with an I/O error"
 	}
 	return why[:min(len(why), maxLoss)], err
@@ -97,8 +101,10 @@ func (n *Node) loss(v placed) (why string, _ error) {
 	if r.UID != v.uid() {
 		r = Record{}
 	}
+	neverHadData := !made(v) && v.Epoch == 0
+	activating := r.Live.Installing || r.promotable(v)
 	switch {
-	case v.filling(), !made(v) && v.Epoch == 0, r.Live.Installing, r.promotable(v):
+	case v.filling() || neverHadData || activating:
 		return "", nil
 	case r.held() && r.Live.Epoch < v.Epoch:
 		return fmt.Sprintf("the disk has the data of epoch %d, but the volume is in epoch %d", r.Live.Epoch, v.Epoch), nil
@@ -147,7 +153,9 @@ func (n *Node) track(v placed, was LiveRecord, dir Directory) error {
 	if emptied || dir.replaces(was.Directory) {
 		next.Lineage = newLineage()
 	}
-	next.Directory, next.Filled, next.Emptied = dir.ID, was.Filled || !dir.Empty, was.Emptied || emptied
+	next.Directory = dir.ID
+	next.Filled = was.Filled || !dir.Empty
+	next.Emptied = was.Emptied || emptied
 	if next == was {
 		return nil
 	}
@@ -205,7 +213,13 @@ func lostError(v placed, why string) error {
 
 // groupLost reports whether this node has reported the loss of a volume, or of another volume of its group.
 func (n *Node) groupLost(v placed) bool {
-	return localvolume.DataLost(v.pv) != "" || v.Group != "" && slices.ContainsFunc(n.replicated(), func(other placed) bool {
+	if localvolume.DataLost(v.pv) != "" {
+		return true
+	}
+	if v.Group == "" {
+		return false
+	}
+	return slices.ContainsFunc(n.replicated(), func(other placed) bool {
 		return other.Group == v.Group && localvolume.DataLost(other.pv) != ""
 	})
 }
@@ -216,5 +230,5 @@ func (n *Node) disarmUnknownTerm(ctx context.Context, v placed) error {
 	if !v.armed() || !n.noted(v.uid()).missed {
 		return nil
 	}
-	return n.cfg.API.Annotate(ctx, v.pv, map[string]string{localvolume.AnnotationDisarmed: strconv.FormatInt(v.Term, 10)})
+	return n.writeDisarmed(ctx, v)
 }

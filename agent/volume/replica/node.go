@@ -69,15 +69,23 @@ type note struct {
 func New(cfg Config) *Node {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	n := &Node{
-		cfg: cfg, started: time.Now(), notes: map[string]note{}, replan: make(signal, 1), resweep: make(signal, 1),
-		reinspect: make(signal, 1), firstCopies: fair.NewSlots(2, 1), updates: fair.NewSlots(3, 1),
+		cfg:         cfg,
+		started:     time.Now(),
+		notes:       map[string]note{},
+		replan:      make(signal, 1),
+		resweep:     make(signal, 1),
+		reinspect:   make(signal, 1),
+		firstCopies: fair.NewSlots(2, 1),
+		updates:     fair.NewSlots(3, 1),
 	}
 	all, err := cfg.Store.Load()
 	if err != nil {
 		cfg.Logger.Error("reading the records of volume copies failed; replicated volumes are unavailable on this node", "node", cfg.Host, "error", err)
 		n.records.broken = fmt.Errorf("read the records of volume copies: %w", err)
 	}
-	n.records.store, n.records.current, n.records.writing = cfg.Store, all, make(chan struct{}, 1)
+	n.records.store = cfg.Store
+	n.records.current = all
+	n.records.writing = make(chan struct{}, 1)
 	n.leases.load(n)
 	return n
 }
@@ -114,8 +122,13 @@ func (n *Node) Status(_ context.Context, request *volumev1.ReplicaServiceStatusR
 			r.Copy.Time = max(r.Copy.Time, seen.current.UnixNano())
 		}
 		response.Volumes = append(response.Volumes, &volumev1.ReplicaStatus{
-			Complete: complete, Epoch: r.Copy.Epoch, Sequence: r.Copy.Sequence, CurrentUnixNano: r.Copy.Time,
-			GrantedTerm: r.Granted, Error: seen.failure, LeaseError: seen.leaseFailure,
+			Complete:        complete,
+			Epoch:           r.Copy.Epoch,
+			Sequence:        r.Copy.Sequence,
+			CurrentUnixNano: r.Copy.Time,
+			GrantedTerm:     r.Granted,
+			Error:           seen.failure,
+			LeaseError:      seen.leaseFailure,
 		})
 	}
 	return response, nil
@@ -159,7 +172,7 @@ type placed struct {
 func placedOf(pv *corev1.PersistentVolume) placed {
 	v := placed{pv: pv, Placement: localvolume.PlacementOf(pv), primary: volumebinding.LocalHost(pv)}
 	if v.primary != "" {
-		v.Volume = Volume{pv.Spec.CSI.VolumeHandle, volumebinding.Size(pv.Spec.Capacity)}
+		v.Volume = Volume{Handle: pv.Spec.CSI.VolumeHandle, Size: volumebinding.Size(pv.Spec.Capacity)}
 	}
 	return v
 }
@@ -194,12 +207,10 @@ func (v placed) filling() bool { return v.pv.Annotations[localvolume.AnnotationS
 func (n *Node) read(ctx context.Context, ref *volumev1.ReplicaVolume) (placed, error) {
 	start := time.Now()
 	pv, err := n.cfg.API.Volume(ctx, ref.GetName())
-	if err == nil {
-		n.reads.Observe(time.Since(start))
-	}
 	if err != nil {
 		return placed{}, err
 	}
+	n.reads.Observe(time.Since(start))
 	v := placedOf(pv)
 	switch {
 	case v.uid() != ref.GetUid() || v.primary == "":
@@ -247,6 +258,13 @@ func totalSize(group []placed) (sum int64) {
 		sum += min(v.Size, maxSize)
 	}
 	return sum
+}
+
+// untilNextMultiple returns the time until the clock next shows a multiple of an interval. Loops that wait for it
+// wake up together.
+func untilNextMultiple(interval time.Duration) time.Duration {
+	next := time.Now().Truncate(interval).Add(interval)
+	return time.Until(next)
 }
 
 // signal wakes a loop. Its capacity is 1.

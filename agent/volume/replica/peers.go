@@ -57,15 +57,18 @@ func (p *Peers) Client(host string) (volumev1.ReplicaServiceClient, error) {
 		return volumev1.NewReplicaServiceClient(known), nil
 	}
 	next := peer{address: address}
-	if next.calls, err = p.connect(node, address); err != nil {
+	next.calls, err = p.connect(node, address)
+	if err != nil {
 		return nil, err
 	}
-	if next.streams, err = p.connect(node, address); err != nil {
+	next.streams, err = p.connect(node, address)
+	if err != nil {
 		return nil, errors.Join(err, next.calls.Close())
 	}
 	if found {
 		_ = known.close()
-	} else if p.byNode == nil {
+	}
+	if p.byNode == nil {
 		p.byNode = map[string]peer{}
 	}
 	p.byNode[node] = next

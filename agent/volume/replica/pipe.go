@@ -35,7 +35,8 @@ func (p *pipe) Read(b []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		p.unread, p.ended = f.GetData(), f.GetEnd()
+		p.unread = f.GetData()
+		p.ended = f.GetEnd()
 	}
 	n := copy(b, p.unread)
 	p.unread = p.unread[n:]
@@ -58,7 +59,8 @@ func (p *pipe) finish() error {
 	if err := p.send(nil, true); err != nil {
 		return err
 	}
-	switch _, err := p.Read(make([]byte, 1)); {
+	_, err := p.Read(make([]byte, 1))
+	switch {
 	case errors.Is(err, io.EOF):
 		return nil
 	case err == nil:

@@ -24,7 +24,8 @@ type job struct {
 
 // key changes whenever the job has to restart.
 func (j job) key() string {
-	return fmt.Sprint(j.target, j.interval, each(j.group, func(v placed) string { return fmt.Sprint(v.uid(), "/", v.Epoch) }))
+	epochs := each(j.group, func(v placed) string { return fmt.Sprint(v.uid(), "/", v.Epoch) })
+	return fmt.Sprint(j.target, j.interval, epochs)
 }
 
 func byHandle(a, b placed) int { return strings.Compare(a.Handle, b.Handle) }
@@ -36,10 +37,12 @@ func groupsOf(volumes []placed, pods []*corev1.Pod) [][]placed {
 	users := map[string][]link{}
 	for _, pod := range pods {
 		for _, claim := range volumebinding.ClaimNames(pod) {
-			users[pod.Namespace+"/"+claim] = append(users[pod.Namespace+"/"+claim], link{namespace: pod.Namespace, pod: pod.Name})
+			key := pod.Namespace + "/" + claim
+			users[key] = append(users[key], link{namespace: pod.Namespace, pod: pod.Name})
 		}
 	}
-	return localvolume.Partition(slices.SortedFunc(slices.Values(volumes), byHandle), func(v placed) (links []link) {
+	sorted := slices.SortedFunc(slices.Values(volumes), byHandle)
+	return localvolume.Partition(sorted, func(v placed) (links []link) {
 		// A released volume still names its former PVC.
 		if ref := v.pv.Spec.ClaimRef; ref != nil && v.pv.Status.Phase != corev1.VolumeReleased {
 			links = append(links, users[ref.Namespace+"/"+ref.Name]...)
@@ -62,11 +65,15 @@ func plan(groups [][]placed) map[string]job {
 		for _, v := range group {
 			interval := localvolume.PolicyOf(v.pv.Annotations).Interval // 0 if only another volume requests the standby
 			for _, target := range v.targets() {
-				j := byGroup[route{target, i}]
-				if j.interval == 0 || interval != 0 && interval < j.interval {
+				key := route{target: target, group: i}
+				j := byGroup[key]
+				j.target = target
+				j.group = append(j.group, v)
+				shorter := interval != 0 && interval < j.interval
+				if j.interval == 0 || shorter {
 					j.interval = interval
 				}
-				byGroup[route{target, i}] = job{target, append(j.group, v), j.interval}
+				byGroup[key] = j
 			}
 		}
 	}
@@ -75,7 +82,8 @@ func plan(groups [][]placed) map[string]job {
 		j.interval = max(cmp.Or(j.interval, localvolume.DefaultInterval), time.Second)
 		// Sending only a part of a group would leave the copies at different instants.
 		// A former primary first turns its data into the copy, which saves a full transfer.
-		if !slices.ContainsFunc(j.group, func(v placed) bool { return v.filling() || v.former(j.target) >= 0 }) {
+		mustWait := func(v placed) bool { return v.filling() || v.former(j.target) >= 0 }
+		if !slices.ContainsFunc(j.group, mustWait) {
 			jobs[j.key()] = j
 		}
 	}

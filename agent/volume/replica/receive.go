@@ -81,38 +81,17 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 	if err != nil {
 		return err
 	}
-	first := make([]bool, len(group))
-	base := n.records.get(group[0].Handle).Copy.Generation
-	for i, v := range group {
-		hadCopy := n.records.get(v.Handle).complete()
-		err := n.prepare(ctx, v, refs[i].GetLineage())
-		n.withdrawIfMissing(ctx, v, hadCopy)
-		if err != nil {
-			return err
-		}
-		r := n.records.get(v.Handle)
-		if first[i] = !r.complete(); r.Copy.Generation != base {
-			base = ""
-		}
+	first, base, err := n.prepareGroup(ctx, group, refs)
+	if err != nil {
+		return err
 	}
-	at := time.Now()
-	if err := stream.Send(&volumev1.ReplicateResponse{First: slices.Contains(first, true), Generation: base}); err != nil {
+	anyFirst := slices.Contains(first, true)
+	at := time.Now() // The primary captures only after the next message.
+	if err := stream.Send(&volumev1.ReplicateResponse{First: anyFirst, Generation: base}); err != nil {
 		return err
 	}
 	for i, v := range group {
-		p := &pipe{
-			send: func(data []byte, end bool) error {
-				return stream.Send(&volumev1.ReplicateResponse{Data: data, End: end})
-			},
-			receive: func() (frame, error) { return stream.Recv() },
-		}
-		if err := n.cfg.Disk.Receive(ctx, v.Volume, first[i], p); err != nil {
-			if first[i] && errors.Is(err, ErrFull) {
-				n.withdraw(ctx, v, localvolume.ReasonDiskFull)
-			}
-			return fmt.Errorf("receive %s on node %s: %w", v.pv.Name, n.cfg.Host, err)
-		}
-		if err := p.finish(); err != nil {
+		if err := n.receiveVolume(ctx, stream, v, first[i]); err != nil {
 			return err
 		}
 	}
@@ -120,20 +99,63 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 	if err := n.commit(ctx, group, refs, CopyRecord{Generation: generation, Time: at.UnixNano()}); err != nil {
 		return err
 	}
-	if slices.Contains(first, true) {
+	if anyFirst {
 		n.reinspect.raise() // A node with a copy looks more often.
 	}
 	n.report(ctx, group, at)
 	return stream.Send(&volumev1.ReplicateResponse{Generation: generation})
 }
 
+// prepareGroup prepares the locked copies. It returns which volumes need a first copy, and the generation that all
+// copies have, or "".
+func (n *Node) prepareGroup(ctx context.Context, group []placed, refs []*volumev1.ReplicaVolume) (first []bool, base string, _ error) {
+	first = make([]bool, len(group))
+	base = n.records.get(group[0].Handle).Copy.Generation
+	for i, v := range group {
+		hadCopy := n.records.get(v.Handle).complete()
+		err := n.prepare(ctx, v, refs[i].GetLineage())
+		n.withdrawIfMissing(ctx, v, hadCopy)
+		if err != nil {
+			return nil, "", err
+		}
+		r := n.records.get(v.Handle)
+		first[i] = !r.complete()
+		if r.Copy.Generation != base {
+			base = ""
+		}
+	}
+	return first, base, nil
+}
+
+// receiveVolume writes one volume's first copy, or its journal.
+func (n *Node) receiveVolume(ctx context.Context, stream volumev1.ReplicaService_ReplicateServer, v placed, first bool) error {
+	p := &pipe{
+		send: func(data []byte, end bool) error {
+			return stream.Send(&volumev1.ReplicateResponse{Data: data, End: end})
+		},
+		receive: func() (frame, error) { return stream.Recv() },
+	}
+	if err := n.cfg.Disk.Receive(ctx, v.Volume, first, p); err != nil {
+		if first && errors.Is(err, ErrFull) {
+			n.withdraw(ctx, v, localvolume.ReasonDiskFull)
+		}
+		return fmt.Errorf("receive %s on node %s: %w", v.pv.Name, n.cfg.Host, err)
+	}
+	return p.finish()
+}
+
 // commit records a received generation for all volumes in one write, and then applies their journals.
 func (n *Node) commit(ctx context.Context, group []placed, refs []*volumev1.ReplicaVolume, generation CopyRecord) error {
 	err := n.records.update(func(all map[string]Record) error {
 		for i, v := range group {
-			r, next := all[v.Handle], generation
-			next.Lineage, next.Epoch, next.Sequence = refs[i].GetLineage(), v.Epoch, r.Copy.Sequence+1
-			next.Journaled, next.Since, next.Retain = r.complete(), cmp.Or(r.Copy.Since, time.Now().UnixNano()), retained(v)
+			r := all[v.Handle]
+			next := generation
+			next.Lineage = refs[i].GetLineage()
+			next.Epoch = v.Epoch
+			next.Sequence = r.Copy.Sequence + 1
+			next.Journaled = r.complete()
+			next.Since = cmp.Or(r.Copy.Since, time.Now().UnixNano())
+			next.Retain = retained(v)
 			next.Directory = r.Copy.Directory
 			r.Copy = next
 			// After a restore of the cluster, the Live directory can be ahead of the volume. It must not pass for the next epoch.
@@ -142,12 +164,15 @@ func (n *Node) commit(ctx context.Context, group []placed, refs []*volumev1.Repl
 		}
 		return ctx.Err()
 	})
+	if err != nil {
+		return err
+	}
 	for _, v := range group {
-		if err == nil {
-			err = n.settle(v)
+		if err := n.settle(v); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // prepare makes sure that the locked copy can be overwritten with data of a lineage.
@@ -164,7 +189,8 @@ func (n *Node) prepare(ctx context.Context, v placed, lineage string) error {
 			return err
 		}
 	}
-	if r.complete() && (!descends(lineage, r.Copy.Lineage) || r.Copy.Epoch > v.Epoch) {
+	continuesCopy := descends(lineage, r.Copy.Lineage) && r.Copy.Epoch <= v.Epoch
+	if r.complete() && !continuesCopy {
 		// The primary was restored from a backup, which may be older than this copy.
 		if _, err := n.discardCopy(v, true); err != nil {
 			return err
@@ -179,7 +205,8 @@ func (n *Node) prepare(ctx context.Context, v placed, lineage string) error {
 
 // Confirm implements ReplicaService.
 func (n *Node) Confirm(ctx context.Context, request *volumev1.ConfirmRequest) (*volumev1.ConfirmResponse, error) {
-	at := time.Now().Add(-time.Duration(max(request.GetAgeNanos(), 0)))
+	age := time.Duration(max(request.GetAgeNanos(), 0))
+	at := time.Now().Add(-age)
 	group, err := n.authorize(ctx, request.GetVolumes())
 	if err != nil {
 		return nil, err
@@ -187,7 +214,9 @@ func (n *Node) Confirm(ctx context.Context, request *volumev1.ConfirmRequest) (*
 	for _, v := range group {
 		r := n.records.get(v.Handle)
 		has := n.withdrawIfMissing(ctx, v, r.complete())
-		if !has || r.UID != v.uid() || r.Copy.Generation != request.GetGeneration() || r.Copy.Epoch != v.Epoch || r.Copy.Retain != retained(v) {
+		sameGeneration := r.UID == v.uid() && r.Copy.Generation == request.GetGeneration() && r.Copy.Epoch == v.Epoch
+		samePolicy := r.Copy.Retain == retained(v)
+		if !has || !sameGeneration || !samePolicy {
 			return &volumev1.ConfirmResponse{}, nil
 		}
 	}

@@ -107,11 +107,15 @@ func (s *records) update(change func(all map[string]Record) error) error {
 	defer func() { <-s.writing }()
 	next := map[string]Record{}
 	maps.Copy(next, s.all())
-	if err := change(next); err != nil || !s.unsure && maps.Equal(next, s.all()) {
+	if err := change(next); err != nil {
 		return err
 	}
+	if !s.unsure && maps.Equal(next, s.all()) {
+		return nil
+	}
 	err := s.store.Save(next)
-	if s.unsure = err != nil; s.unsure {
+	s.unsure = err != nil
+	if err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -124,7 +128,8 @@ func (s *records) update(change func(all map[string]Record) error) error {
 func (s *records) edit(v placed, change func(*Record)) error {
 	return s.update(func(all map[string]Record) error {
 		r := all[v.Handle]
-		r.Name, r.UID = v.pv.Name, string(v.pv.UID)
+		r.Name = v.pv.Name
+		r.UID = v.uid()
 		change(&r)
 		all[v.Handle] = r
 		return nil

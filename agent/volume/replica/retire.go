@@ -28,8 +28,11 @@ func (n *Node) Retire(ctx context.Context, request *volumev1.RetireRequest) (*vo
 	}
 	response := &volumev1.RetireResponse{}
 	err = n.cfg.Mounts.Locked(ctx, v.Handle, func(pods []string) error {
-		if n.records.broken != nil || n.records.get(v.Handle).UID != v.uid() {
+		if n.records.broken != nil {
 			return n.records.broken
+		}
+		if n.records.get(v.Handle).UID != v.uid() {
+			return nil
 		}
 		if len(pods) > 0 {
 			return refusal("a pod on node %s still uses PersistentVolume %s", n.cfg.Host, v.pv.Name)
@@ -39,7 +42,8 @@ func (n *Node) Retire(ctx context.Context, request *volumev1.RetireRequest) (*vo
 			return err
 		}
 		defer release()
-		if v, err = n.read(ctx, request.GetVolume()); err != nil {
+		v, err = n.read(ctx, request.GetVolume())
+		if err != nil {
 			return err
 		}
 		response.KeptPath, err = n.retire(v, request.GetVolume().GetLineage())
@@ -59,10 +63,12 @@ func (n *Node) retire(v placed, lineage string) (kept string, err error) {
 	receives := slices.Contains(v.targets(), n.cfg.Host)
 	// A directory that returns with a lost disk has the writes that the promotion left behind.
 	liveSuperseded := superseded(n.records.get(v.Handle).Live.Lineage) && !slices.Contains(v.Lost, n.cfg.Host)
-	if kept, err = n.retireLive(v, liveSuperseded, receives); err != nil || receives {
+	kept, err = n.retireLive(v, liveSuperseded, receives)
+	if err != nil || receives {
 		return kept, err
 	}
-	keptCopy, err := n.discardCopy(v, !superseded(n.records.get(v.Handle).Copy.Lineage))
+	copySuperseded := superseded(n.records.get(v.Handle).Copy.Lineage)
+	keptCopy, err := n.discardCopy(v, !copySuperseded)
 	if err != nil {
 		return "", err
 	}
@@ -92,9 +98,7 @@ func (n *Node) retireLive(v placed, superseded, receives bool) (kept string, err
 	case !superseded || r.Live.Epoch != v.Epoch-1: // A later promotion may have lost writes that are here.
 		kept, err = n.setAside(v, Live)
 	case receives && !r.complete():
-		if _, err = n.cfg.Disk.Move(v.Volume, Copy, Nowhere); err == nil {
-			_, err = n.cfg.Disk.Move(v.Volume, Live, Copy)
-		}
+		err = n.demote(v)
 		// When the data was last current is unknown. The first generation from the new primary sets the time.
 		r.Copy = CopyRecord{Lineage: r.Live.Lineage, Epoch: r.Live.Epoch, Since: time.Now().UnixNano(), Retain: retained(v)}
 	default:
@@ -104,7 +108,21 @@ func (n *Node) retireLive(v placed, superseded, receives bool) (kept string, err
 		return "", err
 	}
 	n.leases.forget(v.Handle)
-	return kept, n.records.edit(v, func(now *Record) { now.Live, now.Copy, now.Fenced = LiveRecord{}, r.Copy, false })
+	err = n.records.edit(v, func(now *Record) {
+		now.Live = LiveRecord{}
+		now.Copy = r.Copy
+		now.Fenced = false
+	})
+	return kept, err
+}
+
+// demote replaces an incomplete copy with the Live directory.
+func (n *Node) demote(v placed) error {
+	if _, err := n.cfg.Disk.Move(v.Volume, Copy, Nowhere); err != nil {
+		return err
+	}
+	_, err := n.cfg.Disk.Move(v.Volume, Live, Copy)
+	return err
 }
 
 func retained(v placed) bool {
@@ -115,19 +133,21 @@ func (n *Node) setAside(v placed, from Place) (string, error) {
 	path, err := n.cfg.Disk.Move(v.Volume, from, Aside)
 	if path != "" {
 		n.cfg.Logger.Info("volume data set aside", "volume", v.pv.Name, "path", path)
-		n.warn(v, "VolumeDataSetAside", "Node %s keeps data that the volume may lack in %s. Delete the directory when you no longer need it", n.cfg.Host, path)
+		n.warn(v, "VolumeDataSetAside", "Node %s keeps data that the volume may lack in %s. Delete the directory when you no longer need it",
+			n.cfg.Host, path)
 	}
 	return path, err
 }
 
 // discardCopy deletes the locked copy. With keep, a complete copy is set aside instead.
 func (n *Node) discardCopy(v placed, keep bool) (kept string, err error) {
-	if r := n.records.get(v.Handle); r.complete() {
+	if n.records.get(v.Handle).complete() {
 		if keep {
 			if err := n.settle(v); err != nil {
 				return "", err
 			}
-			if kept, err = n.setAside(v, Copy); err != nil {
+			kept, err = n.setAside(v, Copy)
+			if err != nil {
 				return "", err
 			}
 		}
@@ -168,13 +188,17 @@ func (n *Node) gone(ctx context.Context, handle string, r Record) bool {
 		return false
 	}
 	pv, err := n.cfg.API.Volume(ctx, r.Name)
-	return apierrors.IsNotFound(err) || err == nil && string(pv.UID) != r.UID
+	if err != nil {
+		return apierrors.IsNotFound(err)
+	}
+	return string(pv.UID) != r.UID
 }
 
 // remove discards the locked copy and the record of a deleted PersistentVolume. The Live directory is the
 // provisioner's.
 func (n *Node) remove(handle string, r Record, keep bool) error {
-	v := placed{Volume: Volume{Handle: handle}, pv: &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: r.Name, UID: types.UID(r.UID)}}}
+	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: r.Name, UID: types.UID(r.UID)}}
+	v := placed{Volume: Volume{Handle: handle}, pv: pv}
 	if r.Live.Installing {
 		if _, err := n.setAside(v, Copy); err != nil {
 			return err
@@ -204,7 +228,8 @@ func (n *Node) runSweeps(ctx context.Context) error {
 			if own[r.UID] || time.Since(n.noted(r.UID).current) < sweepInterval {
 				continue
 			}
-			if err := n.sweep(ctx, handle); err != nil && !errors.Is(err, context.Canceled) {
+			err := n.sweep(ctx, handle)
+			if err != nil && !errors.Is(err, context.Canceled) {
 				n.cfg.Logger.Warn("removing the copy of a deleted volume failed", "volume", r.Name, "error", err)
 			}
 		}
@@ -219,10 +244,11 @@ func (n *Node) sweep(ctx context.Context, handle string) error {
 		return nil //nolint:nilerr // A transfer is in progress.
 	}
 	defer release()
-	if r := n.records.get(handle); r.UID != "" && n.gone(ctx, handle, r) {
-		return n.remove(handle, r, n.keepsCopy(r))
+	r := n.records.get(handle)
+	if r.UID == "" || !n.gone(ctx, handle, r) {
+		return nil
 	}
-	return nil
+	return n.remove(handle, r, n.keepsCopy(r))
 }
 
 // keepsCopy reports whether the copy of a deleted PersistentVolume is set aside.

@@ -51,7 +51,9 @@ func (n *Node) lastSent(j job) sent {
 func (n *Node) runJob(ctx context.Context, j job) {
 	defer n.sent.Delete(j.route())
 	defer n.noteUnreadable(j, nil)
-	for retry, failures := firstRetry, 0; ; {
+	retry := firstRetry
+	failures := 0
+	for {
 		start := time.Now()
 		paused, err := n.update(ctx, j)
 		if ctx.Err() != nil {
@@ -62,28 +64,34 @@ func (n *Node) runJob(ctx context.Context, j job) {
 		// A transfer that takes longer than the interval must not pause the pods back to back.
 		delay := max(j.interval-time.Since(start), j.interval/4)
 		if err == nil {
-			retry, failures = firstRetry, 0
+			retry = firstRetry
+			failures = 0
 			if !paused {
 				// Idle groups share one wakeup, and their status writes one Raft log entry.
-				delay = time.Until(time.Now().Truncate(j.interval).Add(j.interval))
+				delay = untilNextMultiple(j.interval)
 			}
 		} else {
 			failures++
 			// A single failure to connect is normal while the placement changes.
 			if failures > 1 || paused {
-				n.cfg.Logger.Warn("sending a volume to another node failed", "volume", j.group[0].pv.Name, "node", j.target, "error", err)
-				for _, v := range j.group {
-					n.warn(v, "ReplicationFailed", "The copy on node %s was not updated: %s", j.target, status.Convert(err).Message())
-				}
+				n.warnOfFailedTransfer(j, err)
 			}
 			if paused {
 				retry = max(retry, j.interval/4)
 			}
-			delay, retry = min(retry, j.interval), min(2*retry, j.interval)
+			delay = min(retry, j.interval)
+			retry = min(2*retry, j.interval)
 		}
 		if !wait.Sleep(ctx, delay) {
 			return
 		}
+	}
+}
+
+func (n *Node) warnOfFailedTransfer(j job, err error) {
+	n.cfg.Logger.Warn("sending a volume to another node failed", "volume", j.group[0].pv.Name, "node", j.target, "error", err)
+	for _, v := range j.group {
+		n.warn(v, "ReplicationFailed", "The copy on node %s was not updated: %s", j.target, status.Convert(err).Message())
 	}
 }
 
@@ -102,17 +110,10 @@ func (n *Node) noteUnreadable(j job, err error) {
 func (n *Node) update(ctx context.Context, j job) (paused bool, err error) {
 	defer panics.Recover(n.cfg.Logger, "sending a volume", &err)
 	last := n.lastSent(j)
-	if start := time.Now(); last.capture != nil && last.capture.Unchanged(ctx) {
-		peer, err := n.cfg.Peer(j.target)
-		if err != nil {
-			return false, err
-		}
-		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-		defer cancel()
-		response, err := peer.Confirm(ctx, &volumev1.ConfirmRequest{
-			Volumes: each(j.group, placed.ref), Generation: last.generation, AgeNanos: int64(time.Since(start)),
-		})
-		if err != nil || response.GetCurrent() {
+	start := time.Now()
+	if last.capture != nil && last.capture.Unchanged(ctx) {
+		current, err := n.confirm(ctx, j, last.generation, start)
+		if err != nil || current {
 			return false, err
 		}
 	}
@@ -122,6 +123,23 @@ func (n *Node) update(ctx context.Context, j job) (paused bool, err error) {
 		}
 	}
 	return n.send(ctx, j, false)
+}
+
+// confirm tells the target that the volumes equalled a generation at a time. It reports whether the target still has
+// that generation.
+func (n *Node) confirm(ctx context.Context, j job, generation string, at time.Time) (current bool, _ error) {
+	peer, err := n.cfg.Peer(j.target)
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	response, err := peer.Confirm(ctx, &volumev1.ConfirmRequest{
+		Volumes:    each(j.group, placed.ref),
+		Generation: generation,
+		AgeNanos:   int64(time.Since(at)),
+	})
+	return response.GetCurrent(), err
 }
 
 // Seal implements ReplicaService.
@@ -143,7 +161,8 @@ func (n *Node) Seal(ctx context.Context, request *volumev1.SealRequest) (*volume
 			if len(pods) > 0 {
 				return refusal("a pod on node %s still uses PersistentVolume %s", n.cfg.Host, v.pv.Name)
 			}
-			if v, err = n.read(ctx, ref); err != nil || request.GetSkipTransfer() {
+			v, err = n.read(ctx, ref)
+			if err != nil || request.GetSkipTransfer() {
 				return err
 			}
 			return n.activate(ctx, v, nil)
@@ -166,7 +185,8 @@ func (n *Node) Seal(ctx context.Context, request *volumev1.SealRequest) (*volume
 // send transfers one generation of active volumes, and reports whether it may have paused their pods. A final
 // generation waits for no other transfer.
 func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err error) {
-	ctx, release, err := n.sends.acquire(ctx, final, each(j.group, func(v placed) string { return j.target + "/" + v.Handle })...)
+	keys := each(j.group, func(v placed) string { return j.target + "/" + v.Handle })
+	ctx, release, err := n.sends.acquire(ctx, final, keys...)
 	if err != nil {
 		return false, err
 	}
@@ -211,7 +231,7 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err er
 	}
 	generation, err := transfer(ctx, stream, capture, len(j.group))
 	if err == nil && !final {
-		n.sent.Store(j.route(), sent{capture, generation})
+		n.sent.Store(j.route(), sent{capture: capture, generation: generation})
 	} else if ctx.Err() == nil {
 		n.sent.Delete(j.route()) // After an error, the copy may be damaged. The next transfer compares everything.
 	}
@@ -234,7 +254,8 @@ func (n *Node) open(ctx context.Context, j job, lineages []string) (
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := stream.Send(&volumev1.ReplicateRequest{Volumes: refs}); err != nil && !errors.Is(err, io.EOF) {
+	err = stream.Send(&volumev1.ReplicateRequest{Volumes: refs})
+	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, nil, err
 	}
 	accepted, err = stream.Recv()
@@ -253,11 +274,8 @@ func transfer(ctx context.Context, stream volumev1.ReplicaService_ReplicateClien
 		if err == nil {
 			err = p.finish()
 		}
-		if errors.Is(err, io.EOF) && stream.CloseSend() == nil {
-			// Send reports only that the receiver has ended the stream. Recv reports why.
-			for err = nil; err == nil; {
-				_, err = stream.Recv()
-			}
+		if errors.Is(err, io.EOF) {
+			err = receiverError(stream, err)
 		}
 		if err != nil {
 			return "", err
@@ -268,4 +286,16 @@ func transfer(ctx context.Context, stream volumev1.ReplicaService_ReplicateClien
 		err = fmt.Errorf("the receiver did not commit: %w", io.ErrUnexpectedEOF)
 	}
 	return committed.GetGeneration(), err
+}
+
+// receiverError returns why the receiver has ended a stream. sendErr, the error of Send, says only that it has.
+func receiverError(stream volumev1.ReplicaService_ReplicateClient, sendErr error) error {
+	if err := stream.CloseSend(); err != nil {
+		return sendErr
+	}
+	for {
+		if _, err := stream.Recv(); err != nil {
+			return err
+		}
+	}
 }

@@ -14,9 +14,14 @@ func (n *Node) examineStrays(ctx context.Context, own, examined map[string]bool)
 	handles, _ := n.cfg.Disk.List() // The inspection of each volume reports a disk that fails.
 	next := map[string]bool{}
 	for _, handle := range handles {
-		if !own[handle] {
-			next[handle] = examined[handle] || n.examineStray(ctx, handle)
+		if own[handle] {
+			continue
 		}
+		done := examined[handle]
+		if !done {
+			done = n.examineStray(ctx, handle)
+		}
+		next[handle] = done
 	}
 	return next
 }
@@ -60,12 +65,19 @@ func (n *Node) outdated(v placed, r Record) bool {
 }
 
 func (n *Node) setStrayAside(v placed) error {
-	if _, err := n.setAside(v, Live); err != nil || !n.records.get(v.Handle).held() {
+	if _, err := n.setAside(v, Live); err != nil {
 		return err
 	}
+	if !n.records.get(v.Handle).held() {
+		return nil
+	}
 	n.leases.forget(v.Handle)
-	if r := n.records.get(v.Handle); !r.complete() && !slices.Contains(v.targets(), n.cfg.Host) {
+	hasCopy := n.records.get(v.Handle).complete()
+	if !hasCopy && !slices.Contains(v.targets(), n.cfg.Host) {
 		return n.forget(v)
 	}
-	return n.records.edit(v, func(r *Record) { r.Live, r.Fenced = LiveRecord{}, false })
+	return n.records.edit(v, func(r *Record) {
+		r.Live = LiveRecord{}
+		r.Fenced = false
+	})
 }

@@ -4,7 +4,8 @@ package localvolume
 // pod, or if other volumes connect them. The groups and their volumes keep the order of the input.
 func Partition[V any, L comparable](volumes []V, links func(V) []L) (groups [][]V) {
 	// parent is a union-find forest, in which each root is the first volume of its group.
-	parent, holder := make([]int, len(volumes)), map[L]int{}
+	parent := make([]int, len(volumes))
+	holder := map[L]int{}
 	root := func(i int) int {
 		for ; parent[i] != i; i = parent[i] {
 			parent[i] = parent[parent[i]]
@@ -15,7 +16,8 @@ func Partition[V any, L comparable](volumes []V, links func(V) []L) (groups [][]
 		parent[i] = i
 		for _, link := range links(v) {
 			if other, ok := holder[link]; ok {
-				a, b := root(i), root(other)
+				a := root(i)
+				b := root(other)
 				parent[max(a, b)] = min(a, b)
 			}
 			holder[link] = i
@@ -24,7 +26,8 @@ func Partition[V any, L comparable](volumes []V, links func(V) []L) (groups [][]
 	position := make([]int, len(volumes))
 	for i, v := range volumes {
 		if root(i) == i {
-			position[i], groups = len(groups), append(groups, nil)
+			position[i] = len(groups)
+			groups = append(groups, nil)
 		}
 		at := position[root(i)]
 		groups[at] = append(groups[at], v)

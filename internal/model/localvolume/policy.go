@@ -78,7 +78,8 @@ func PolicyOf(annotations map[string]string) Policy {
 		SkipBackup:  annotations[AnnotationBackup] == "false",
 	}
 	if p.Standby {
-		p.Automatic, p.Interval = annotations[AnnotationFailover] == "automatic", DefaultInterval
+		p.Automatic = annotations[AnnotationFailover] == "automatic"
+		p.Interval = DefaultInterval
 		if d, err := time.ParseDuration(annotations[AnnotationInterval]); err == nil && d > 0 {
 			p.Interval = d
 		}

@@ -66,7 +66,7 @@ func (d Disk) Load() (map[string]replica.Record, error) {
 
 // Save implements replica.Store.
 func (d Disk) Save(records map[string]replica.Record) error {
-	content, err := json.Marshal(recordsFile{recordsVersion, records})
+	content, err := json.Marshal(recordsFile{Version: recordsVersion, Volumes: records})
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,8 @@ func (d Disk) path(v replica.Volume, at replica.Place) string {
 	case replica.Copy:
 		return filepath.Join(d.home(v), "data")
 	case replica.Aside:
-		return filepath.Join(d.Local.Dir, AsideDir, fmt.Sprintf("%.200s-%s-%.4s", v.Handle, time.Now().UTC().Format(asideTime), rand.Text()))
+		name := fmt.Sprintf("%.200s-%s-%.4s", v.Handle, time.Now().UTC().Format(asideTime), rand.Text())
+		return filepath.Join(d.Local.Dir, AsideDir, name)
 	default:
 		return d.Local.Path(v.Handle)
 	}
@@ -134,20 +135,27 @@ func (d Disk) Has(v replica.Volume, at replica.Place) (bool, error) {
 // Move implements replica.Disk.
 func (d Disk) Move(v replica.Volume, from, to replica.Place) (path string, err error) {
 	if from == replica.Nowhere {
-		return d.path(v, to), d.Local.Fill(v.Handle, v.Size, func(string) error { return nil })
+		path = d.path(v, to)
+		err = d.Local.Fill(v.Handle, v.Size, func(string) error { return nil })
+		return path, err
 	}
 	has, err := d.Has(v, from)
+	if err != nil {
+		return "", err
+	}
 	switch {
-	case err != nil:
 	case !has:
 		err = ignoreMissing(directory.Sync(d.Local.Dir)) // The previous process may have ended before its sync.
 	case to == replica.Nowhere && from == replica.Live:
-		err = errors.Join(d.Local.Delete(v.Handle), durable.SyncDir(d.Local.Dir))
+		deleteErr := d.Local.Delete(v.Handle)
+		syncErr := durable.SyncDir(d.Local.Dir)
+		err = errors.Join(deleteErr, syncErr)
 	case to == replica.Nowhere:
 		err = directory.Remove(d.path(v, from))
 	case to == replica.Live:
 		limit(d.path(v, from), v.Size)
-		path, err = d.path(v, to), d.Local.Install(d.path(v, from), v.Handle)
+		path = d.path(v, to)
+		err = d.Local.Install(d.path(v, from), v.Handle)
 	default:
 		path = d.path(v, to)
 		err = d.rename(d.path(v, from), path)

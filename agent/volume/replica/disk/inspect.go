@@ -56,7 +56,8 @@ func inspect(dir *replica.Directory) error {
 	dir.Empty = len(names) == 0 || slices.Equal(names, []string{"lost+found"})
 	// A new directory often gets the inode number of a deleted one, but never its birth time.
 	var stat unix.Statx_t
-	if unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &stat) == nil && stat.Mask&unix.STATX_BTIME != 0 {
+	err = unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &stat)
+	if err == nil && stat.Mask&unix.STATX_BTIME != 0 {
 		dir.ID = fmt.Sprintf("%d.%09d", stat.Btime.Sec, stat.Btime.Nsec)
 	}
 	return nil

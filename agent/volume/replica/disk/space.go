@@ -28,7 +28,8 @@ func Grants(local directory.Driver) (grants []space.Grant) {
 	d := Disk{Local: local}
 	handles, _ := directory.Driver{Dir: local.Path(CopiesDir)}.Volumes()
 	for _, handle := range handles {
-		v, text := replica.Volume{Handle: handle}, make([]byte, 32)
+		v := replica.Volume{Handle: handle}
+		text := make([]byte, 32)
 		n, err := unix.Getxattr(d.home(v), sizeAttribute, text)
 		if err != nil {
 			continue

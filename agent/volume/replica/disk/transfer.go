@@ -44,7 +44,12 @@ func (d Disk) Capture(ctx context.Context, handles []string, base replica.Captur
 	if err != nil {
 		return nil, err
 	}
-	c := &capture{d.Snapshots, trees, release, make([]*delta.Index, len(trees))}
+	c := &capture{
+		snapshots: d.Snapshots,
+		trees:     trees,
+		release:   release,
+		indexes:   make([]*delta.Index, len(trees)),
+	}
 	if base, ok := base.(*capture); ok {
 		copy(c.indexes, base.indexes)
 	}
@@ -52,7 +57,8 @@ func (d Disk) Capture(ctx context.Context, handles []string, base replica.Captur
 }
 
 func (c *capture) Send(ctx context.Context, i int, peer io.ReadWriter) (err error) {
-	if c.indexes[i], _, err = delta.Send(ctx, peer, c.trees[i].Dir, c.indexes[i]); err != nil {
+	c.indexes[i], _, err = delta.Send(ctx, peer, c.trees[i].Dir, c.indexes[i])
+	if err != nil {
 		return cmp.Or(c.trees[i].Evicted(), err)
 	}
 	return c.trees[i].Verify(ctx)
@@ -70,7 +76,9 @@ func (d Disk) Receive(ctx context.Context, v replica.Volume, first bool, peer io
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(d.ensure(d.home(v)), d.removeJournal(v)); err != nil {
+	ensureErr := d.ensure(d.home(v))
+	removeErr := d.removeJournal(v)
+	if err := errors.Join(ensureErr, removeErr); err != nil {
 		return err
 	}
 	d.noteSize(v)
@@ -78,7 +86,8 @@ func (d Disk) Receive(ctx context.Context, v replica.Volume, first bool, peer io
 	request := space.Request{Kind: space.Copy, Handle: v.Handle, Paths: []string{to.Dir}}
 	if !first {
 		to.Journal = d.journal(v)
-		request.Kind, request.Paths = space.Journal, []string{to.Journal, to.Journal + partialSuffix}
+		request.Kind = space.Journal
+		request.Paths = []string{to.Journal, to.Journal + partialSuffix}
 	} else if !has {
 		if err := d.Local.Prepare(to.Dir, v.Size); err != nil {
 			return err
@@ -89,7 +98,8 @@ func (d Disk) Receive(ctx context.Context, v replica.Volume, first bool, peer io
 	err = d.receive(ctx, request, v.Size, peer, to)
 	if shortage, ok := errors.AsType[*space.Shortage](err); ok {
 		// An incomplete copy is kept only after other errors, for the next attempt.
-		return errors.Join(fmt.Errorf("%w: %s", replica.ErrFull, shortage.Detail), directory.Remove(request.Paths[0]))
+		removeErr := directory.Remove(request.Paths[0])
+		return errors.Join(fmt.Errorf("%w: %s", replica.ErrFull, shortage.Detail), removeErr)
 	}
 	return err
 }
@@ -102,8 +112,15 @@ func (d Disk) receive(ctx context.Context, request space.Request, size int64, pe
 	to.Reserve = reserve(lease, to.Journal != "")
 	err = lease.Do(func(ctx context.Context) error {
 		tree, err := delta.Receive(ctx, peer, to)
-		if err != nil || to.Journal == "" || tree.Size/blockSize+tree.Entries <= size/blockSize {
+		if err != nil {
 			return err
+		}
+		if to.Journal == "" {
+			return nil
+		}
+		maxBlocks := tree.Size/blockSize + tree.Entries
+		if maxBlocks <= size/blockSize {
+			return nil
 		}
 		// The volume may have outgrown its size, so the copy would keep the space that the journal has borrowed.
 		journal, err := os.Stat(to.Journal)
@@ -112,7 +129,8 @@ func (d Disk) receive(ctx context.Context, request space.Request, size int64, pe
 		}
 		return lease.Keep(journal.Size())
 	})
-	return cmp.Or(lease.End(), err)
+	endErr := lease.End()
+	return cmp.Or(endErr, err)
 }
 
 // reserve returns a function that fails before a transfer exceeds its lease. Applying a journal can take its size
@@ -120,7 +138,8 @@ func (d Disk) receive(ctx context.Context, request space.Request, size int64, pe
 func reserve(lease *space.Lease, journaled bool) func(bytes int64) error {
 	var stored, allowed int64
 	return func(bytes int64) error {
-		if stored += bytes; stored <= allowed {
+		stored += bytes
+		if stored <= allowed {
 			return nil
 		}
 		need := bytes

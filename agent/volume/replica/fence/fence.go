@@ -51,20 +51,21 @@ func (e unfenceable) Error() string { return string(e) }
 
 // Check implements replica.Fence.
 func (f *Fence) Check(ctx context.Context, pod string) error {
-	return f.in(ctx, pod, func(*namespace) error { return nil })
+	return f.withNamespace(ctx, pod, func(*namespace) error { return nil })
 }
 
 // Limit implements replica.Fence.
 func (f *Fence) Limit(ctx context.Context, pod string, until time.Time) error {
-	return f.in(ctx, pod, func(ns *namespace) error { return ns.limit(until) })
+	return f.withNamespace(ctx, pod, func(ns *namespace) error { return ns.limit(until) })
 }
 
 // Lift implements replica.Fence.
 func (f *Fence) Lift(ctx context.Context, pod string) error {
-	if err := f.in(ctx, pod, (*namespace).lift); !errors.As(err, new(unfenceable)) {
-		return err
+	err := f.withNamespace(ctx, pod, (*namespace).lift)
+	if errors.As(err, new(unfenceable)) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // Forget must be called when a pod has a new network namespace.
@@ -82,7 +83,7 @@ func (f *Fence) close(pod string) {
 	}
 }
 
-func (f *Fence) in(ctx context.Context, pod string, do func(*namespace) error) error {
+func (f *Fence) withNamespace(ctx context.Context, pod string, do func(*namespace) error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	ns := f.open[pod]
@@ -107,7 +108,8 @@ func (f *Fence) connect(ctx context.Context, uid string) (*nftables.Conn, error)
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	pod, err := f.pod(ctx, uid)
-	switch s := pod.Sandbox; {
+	s := pod.Sandbox
+	switch {
 	case errors.Is(err, runtime.ErrNotFound):
 		return nil, nil
 	case err != nil || s.Name == "":
@@ -126,8 +128,11 @@ func (f *Fence) connect(ctx context.Context, uid string) (*nftables.Conn, error)
 	}
 	defer file.Close()
 	var fs unix.Statfs_t
-	if err := unix.Fstatfs(int(file.Fd()), &fs); err != nil || fs.Type != unix.NSFS_MAGIC {
-		return nil, err // After a reboot, only the mount point is left.
+	if err := unix.Fstatfs(int(file.Fd()), &fs); err != nil {
+		return nil, err
+	}
+	if fs.Type != unix.NSFS_MAGIC {
+		return nil, nil // After a reboot, only the mount point is left.
 	}
 	return nftables.New(nftables.AsLasting(), nftables.WithNetNSFd(int(file.Fd())))
 }

@@ -53,7 +53,8 @@ func (ns *namespace) limit(until time.Time) error {
 			&expr.Meta{Key: expr.MetaKeyMARK, Register: reg},
 			&expr.Bitwise{SourceRegister: reg, DestRegister: reg, Len: 4, Mask: make([]byte, 4), Xor: key},
 		}
-		ns.conn.AddRule(&nftables.Rule{Table: t, Chain: lease, Exprs: nft.Exprs(constant, nft.Member(reg, leases()), verdict(expr.VerdictAccept))})
+		acceptWhileLeased := nft.Exprs(constant, nft.Member(reg, leases()), verdict(expr.VerdictAccept))
+		ns.conn.AddRule(&nftables.Rule{Table: t, Chain: lease, Exprs: acceptWhileLeased})
 	}
 	if !ns.hooked {
 		ns.hook(t, "prerouting", nftables.ChainHookPrerouting, nft.InNot(reg, "lo"))
@@ -69,7 +70,8 @@ func (ns *namespace) addLease(until time.Time) ([]byte, error) {
 		if time.Until(until) < slack+minTimeout {
 			return nil, nil
 		}
-		set, key := leases(), binary.NativeEndian.AppendUint32(nil, rand.Uint32())
+		set := leases()
+		key := binary.NativeEndian.AppendUint32(nil, rand.Uint32())
 		timeout := max(time.Until(until)-slack, minTimeout)
 		ns.conn.AddTable(set.Table)
 		if err := ns.conn.AddSet(set, []nftables.SetElement{{Key: key, Timeout: timeout}}); err != nil {
@@ -88,7 +90,11 @@ func (ns *namespace) addLease(until time.Time) ([]byte, error) {
 // hook drops the packets that match external, unless the lease chain accepts them.
 func (ns *namespace) hook(t *nftables.Table, name string, hook *nftables.ChainHook, external []expr.Any) {
 	chain := ns.conn.AddChain(&nftables.Chain{
-		Table: t, Name: name, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: nftables.ChainPriorityRef(priority),
+		Table:    t,
+		Name:     name,
+		Type:     nftables.ChainTypeFilter,
+		Hooknum:  hook,
+		Priority: nftables.ChainPriorityRef(priority),
 	})
 	ns.conn.FlushChain(chain)
 	ns.conn.AddRule(&nftables.Rule{Table: t, Chain: chain, Exprs: nft.Jump("lease")})
@@ -96,7 +102,8 @@ func (ns *namespace) hook(t *nftables.Table, name string, hook *nftables.ChainHo
 }
 
 func (ns *namespace) lift() error {
-	ns.conn.DelTable(ns.conn.AddTable(table()))
+	t := ns.conn.AddTable(table()) // Deleting a missing table would fail.
+	ns.conn.DelTable(t)
 	ns.hooked = false
 	return ns.conn.Flush()
 }

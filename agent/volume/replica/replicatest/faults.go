@@ -40,13 +40,19 @@ func (m *Machine) Lose(handle string, at replica.Place) {
 // Unplug takes all directories and records away, as when a disk is not mounted.
 func (m *Machine) Unplug() {
 	m.do(func() {
-		m.unplugged, m.disk = m.disk, newDisk()
+		m.unplugged = m.disk
+		m.disk = newDisk()
 		m.serial = m.unplugged.serial + 1
 	})
 }
 
 // Replug mounts the unplugged disk again, which hides what was stored since.
-func (m *Machine) Replug() { m.do(func() { m.disk, m.unplugged = m.unplugged, newDisk() }) }
+func (m *Machine) Replug() {
+	m.do(func() {
+		m.disk = m.unplugged
+		m.unplugged = newDisk()
+	})
+}
 
 // Break makes all access to the disk fail, or work again.
 func (m *Machine) Break(broken bool) { m.do(func() { m.broken = broken }) }

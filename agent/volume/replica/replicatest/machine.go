@@ -40,8 +40,11 @@ const Torn = "(torn)"
 // NewMachine returns an empty machine.
 func NewMachine() *Machine {
 	return &Machine{
-		disk: newDisk(), users: map[string][]string{},
-		deadlines: map[string]time.Time{}, hostNetwork: map[string]bool{}, locks: map[string]chan struct{}{},
+		disk:        newDisk(),
+		users:       map[string][]string{},
+		deadlines:   map[string]time.Time{},
+		hostNetwork: map[string]bool{},
+		locks:       map[string]chan struct{}{},
 	}
 }
 
@@ -136,7 +139,10 @@ func (m *Machine) Attach(cfg *replica.Config, step func(name string) error) {
 		step = func(string) error { return nil }
 	}
 	p := process{m, step}
-	cfg.Mounts, cfg.Store, cfg.Disk, cfg.Fence = m, p, p, p
+	cfg.Mounts = m
+	cfg.Store = p
+	cfg.Disk = p
+	cfg.Fence = p
 }
 
 type process struct {
@@ -181,7 +187,8 @@ func (p process) Move(v replica.Volume, from, to replica.Place) (path string, fa
 			p.content[location{v.Handle, to}] = content
 		}
 		delete(p.content, location{v.Handle, from})
-		if path = fmt.Sprint(v.Handle, "/", to); from == replica.Copy {
+		path = fmt.Sprint(v.Handle, "/", to)
+		if from == replica.Copy {
 			delete(p.journals, v.Handle)
 		}
 	})
@@ -194,7 +201,8 @@ func (p process) Receive(_ context.Context, v replica.Volume, first bool, peer i
 		return err
 	}
 	var full bool
-	if p.do(func() { full = p.full }); full {
+	p.do(func() { full = p.full })
+	if full {
 		return replica.ErrFull
 	}
 	if first {
@@ -214,8 +222,10 @@ func (p process) writeCopy(handle, content string) error {
 }
 
 func (p process) Apply(v replica.Volume) error {
-	content, exists := "", false
-	if p.do(func() { content, exists = p.journals[v.Handle] }); !exists {
+	var content string
+	var exists bool
+	p.do(func() { content, exists = p.journals[v.Handle] })
+	if !exists {
 		return nil
 	}
 	return p.writeCopy(v.Handle, content)
