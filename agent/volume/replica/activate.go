@@ -18,7 +18,7 @@ const errMissing = preconditionError("this node has neither the volume's directo
 // Gate implements persistent.Gate. It admits a pod only to the data of the current epoch on the current
 // primary, and only behind the volume's fence. pod is nil for an import or an export, which handle lost data themselves.
 func (n *Node) Gate(ctx context.Context, pod *corev1.Pod, pv *corev1.PersistentVolume) error {
-	v := placedOf(pv)
+	v := decodeVolume(pv)
 	if v.primary == "" {
 		return nil
 	}
@@ -32,20 +32,20 @@ func (n *Node) Gate(ctx context.Context, pod *corev1.Pod, pv *corev1.PersistentV
 		return err
 	}
 	if v.Move != nil && v.Move.Stopping {
-		return refusal("PersistentVolume %s is moving to node %s", pv.Name, v.Move.To)
+		return failedPrecondition("PersistentVolume %s is moving to node %s", pv.Name, v.Move.To)
 	}
 	if v.pv.Annotations[localvolume.AnnotationPromote] == strconv.FormatInt(v.Epoch, 10) {
-		return refusal("the standby of PersistentVolume %s is being promoted", pv.Name)
+		return failedPrecondition("the standby of PersistentVolume %s is being promoted", pv.Name)
 	}
 	if why := localvolume.DataLost(v.pv); why != "" && pod != nil {
 		return lostError(v, why)
 	}
 	// If an administrator has given the directory a second PersistentVolume, the first one's record and fence apply.
 	r := n.records.get(v.Handle)
-	isSecondVolume := r.held() && r.UID != v.uid() && v.Epoch <= 0
+	isSecondVolume := r.hasLive() && r.UID != v.uid() && v.Epoch <= 0
 	if !isSecondVolume {
 		err := n.activate(ctx, v, n.cfg.Mounts.Users(v.Handle))
-		dataLost := errors.Is(err, errMissing) && made(v) // The check below explains that to a pod.
+		dataLost := errors.Is(err, errMissing) && provisioned(v) // The check below explains that to a pod.
 		if err != nil && !dataLost {
 			return err
 		}
@@ -53,14 +53,14 @@ func (n *Node) Gate(ctx context.Context, pod *corev1.Pod, pv *corev1.PersistentV
 	if pod == nil {
 		return nil
 	}
-	if err := n.intact(v); err != nil {
+	if err := n.checkIntact(v); err != nil {
 		return err
 	}
 	return n.leases.admit(ctx, v.Handle, string(pod.UID))
 }
 
-// made reports whether the volume has ever had a directory that a pod could write to.
-func made(v placed) bool { return v.pv.Annotations[persistent.PathAnnotation] != "" }
+// provisioned reports whether the volume has ever had a directory that a pod could write to.
+func provisioned(v localVolume) bool { return v.pv.Annotations[persistent.PathAnnotation] != "" }
 
 // Activate implements ReplicaService.
 func (n *Node) Activate(ctx context.Context, request *volumev1.ActivateRequest) (*volumev1.ActivateResponse, error) {
@@ -73,14 +73,14 @@ func (n *Node) Activate(ctx context.Context, request *volumev1.ActivateRequest) 
 		if err != nil {
 			return nil, err
 		}
-		if err := n.hold(ctx, v); err != nil {
+		if err := n.ensureActive(ctx, v); err != nil {
 			return nil, err
 		}
 		// The former primary deletes its data after this response.
 		if v.primary != n.cfg.Host {
 			return nil, errMissing
 		}
-		lineages, err := n.verify([]placed{v})
+		lineages, err := n.verify([]localVolume{v})
 		if err != nil {
 			return nil, err
 		}
@@ -89,18 +89,18 @@ func (n *Node) Activate(ctx context.Context, request *volumev1.ActivateRequest) 
 	return response, nil
 }
 
-func (r Record) active(v placed) bool {
-	return r.UID == v.uid() && r.held() && r.Live.Epoch == v.Epoch && !r.Live.Installing
+func (r Record) active(v localVolume) bool {
+	return r.UID == v.uid() && r.hasLive() && r.Live.Epoch == v.Epoch && !r.Live.Installing
 }
 
 // promotable reports whether the copy is the data of a volume that has just got this node as its primary.
-func (r Record) promotable(v placed) bool {
-	liveIsNewer := r.held() && r.Live.Epoch > r.Copy.Epoch
+func (r Record) promotable(v localVolume) bool {
+	liveIsNewer := r.hasLive() && r.Live.Epoch > r.Copy.Epoch
 	return r.complete() && r.Copy.Epoch < v.Epoch && !liveIsNewer
 }
 
-// hold activates a volume if necessary. v may be stale.
-func (n *Node) hold(ctx context.Context, v placed) error {
+// ensureActive activates a volume if necessary. v may be stale.
+func (n *Node) ensureActive(ctx context.Context, v localVolume) error {
 	if n.records.get(v.Handle).active(v) {
 		return nil
 	}
@@ -114,9 +114,9 @@ func (n *Node) hold(ctx context.Context, v placed) error {
 }
 
 // activate makes the Live directory the data of the volume's epoch. v was read under the volume's lock.
-func (n *Node) activate(ctx context.Context, v placed, pods []string) error {
+func (n *Node) activate(ctx context.Context, v localVolume, pods []string) error {
 	if v.primary != n.cfg.Host {
-		return refusal("PersistentVolume %s is on node %s", v.pv.Name, v.primary)
+		return failedPrecondition("PersistentVolume %s is on node %s", v.pv.Name, v.primary)
 	}
 	if n.records.get(v.Handle).active(v) {
 		return nil
@@ -130,29 +130,29 @@ func (n *Node) activate(ctx context.Context, v placed, pods []string) error {
 		return err
 	}
 	defer n.Changed()
-	defer n.resweep.raise()
+	defer n.resweep.notify()
 	r := n.records.get(v.Handle)
 	switch {
 	case r.promotable(v):
 		if len(pods) > 0 {
-			return refusal("a pod from an earlier epoch still uses PersistentVolume %s on this node", v.pv.Name)
+			return failedPrecondition("a pod from an earlier epoch still uses PersistentVolume %s on this node", v.pv.Name)
 		}
 		return n.promote(ctx, v)
-	case r.held() && r.Live.Epoch < v.Epoch:
-		return refusal("this node has PersistentVolume %s as of epoch %d, but no complete copy for epoch %d", v.pv.Name, r.Live.Epoch, v.Epoch)
+	case r.hasLive() && r.Live.Epoch < v.Epoch:
+		return failedPrecondition("this node has PersistentVolume %s as of epoch %d, but no complete copy for epoch %d", v.pv.Name, r.Live.Epoch, v.Epoch)
 	case r.Live.Installing:
 		return n.install(ctx, v)
 	}
-	return n.adopt(ctx, v)
+	return n.startLineage(ctx, v)
 }
 
 // promote replaces the Live directory with the copy.
-func (n *Node) promote(ctx context.Context, v placed) error {
-	if err := n.settle(v); err != nil {
+func (n *Node) promote(ctx context.Context, v localVolume) error {
+	if err := n.finishCommit(v); err != nil {
 		return err
 	}
 	if !n.records.get(v.Handle).complete() {
-		return refusal("the copy of PersistentVolume %s has disappeared from this node", v.pv.Name)
+		return failedPrecondition("the copy of PersistentVolume %s has disappeared from this node", v.pv.Name)
 	}
 	if _, err := n.setAside(v, Live); err != nil {
 		return err
@@ -169,7 +169,7 @@ func (n *Node) promote(ctx context.Context, v placed) error {
 	return n.install(ctx, v)
 }
 
-func (n *Node) install(ctx context.Context, v placed) error {
+func (n *Node) install(ctx context.Context, v localVolume) error {
 	if _, err := n.cfg.Disk.Move(v.Volume, Copy, Live); err != nil {
 		return err
 	}
@@ -188,16 +188,16 @@ func (n *Node) install(ctx context.Context, v placed) error {
 	return nil
 }
 
-// adopt starts a lineage with the Live directory. That happens before a volume is first sent, and after a restore
+// startLineage starts a lineage with the Live directory. That happens before a volume is first sent, and after a restore
 // has replaced the data or lowered the epoch.
-func (n *Node) adopt(ctx context.Context, v placed) error {
+func (n *Node) startLineage(ctx context.Context, v localVolume) error {
 	has, err := n.cfg.Disk.Has(v.Volume, Live)
 	switch {
 	case err != nil:
 		return err
-	case v.filling():
-		return refusal("PersistentVolume %s is waiting for its data", v.pv.Name)
-	case !has && (made(v) || v.Epoch > 0):
+	case v.awaitsData():
+		return failedPrecondition("PersistentVolume %s is waiting for its data", v.pv.Name)
+	case !has && (provisioned(v) || v.Epoch > 0):
 		return fmt.Errorf("PersistentVolume %s: %w", v.pv.Name, errMissing)
 	case !has:
 		if _, err := n.cfg.Disk.Move(v.Volume, Nowhere, Live); err != nil {
@@ -217,8 +217,8 @@ func (n *Node) adopt(ctx context.Context, v placed) error {
 	return n.records.edit(v, func(r *Record) { r.Live = LiveRecord{Lineage: newLineage(), Epoch: v.Epoch} })
 }
 
-// settle finishes an interrupted commit, and forgets a copy whose data is gone. The copy is locked.
-func (n *Node) settle(v placed) error {
+// finishCommit finishes an interrupted commit, and forgets a copy whose data is gone. The copy is locked.
+func (n *Node) finishCommit(v localVolume) error {
 	r := n.records.get(v.Handle)
 	if !r.complete() {
 		return nil

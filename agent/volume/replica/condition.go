@@ -32,13 +32,13 @@ func (n *Node) hasCopy(handle string, r Record) (bool, error) {
 // inspectCopy corrects the report of a copy that the disk has lost, or has replaced with an older one.
 func (n *Node) inspectCopy(ctx context.Context, handle string, r Record) {
 	has, err := n.hasCopy(handle, r)
-	seen := n.noted(r.UID)
+	state := n.stateOf(r.UID)
 	switch {
 	case err != nil && !errors.Is(err, ErrDiskFailed):
 		return
-	case has && (seen.compared || !seen.current.IsZero()):
+	case has && (state.conditionChecked || !state.current.IsZero()):
 		return
-	case !has && seen.withdrawn == lackOf(err, true):
+	case !has && state.noCopyReason == noCopyReason(err, true):
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
@@ -51,15 +51,15 @@ func (n *Node) inspectCopy(ctx context.Context, handle string, r Record) {
 		return // A generation that was committed meanwhile may have emptied the copy.
 	}
 	if has {
-		n.compareReport(ctx, placedOf(pv), r.Copy)
+		n.compareReport(ctx, decodeVolume(pv), r.Copy)
 	} else {
-		n.withdraw(ctx, placedOf(pv), lackOf(err, true))
+		n.reportNoCopy(ctx, decodeVolume(pv), noCopyReason(err, true))
 	}
 }
 
 // compareReport is for a copy that this process has not reported yet. If the agent was started with another disk,
 // the PVC may have the time of a copy that is no longer there.
-func (n *Node) compareReport(ctx context.Context, v placed, own CopyRecord) {
+func (n *Node) compareReport(ctx context.Context, v localVolume, own CopyRecord) {
 	if n.isReporter(v) && own.Epoch == v.Epoch {
 		claim, err := n.cfg.API.Claim(ctx, v.pv.Spec.ClaimRef)
 		if err != nil {
@@ -67,18 +67,18 @@ func (n *Node) compareReport(ctx context.Context, v placed, own CopyRecord) {
 		}
 		c := localvolume.StandbyCondition(claim)
 		ofOtherCopy := c.Status == corev1.ConditionTrue && c.LastTransitionTime.Unix() != time.Unix(0, own.Since).Unix()
-		if ofOtherCopy && n.noted(v.uid()).current.IsZero() {
+		if ofOtherCopy && n.stateOf(v.uid()).current.IsZero() {
 			published := n.publish(ctx, v, time.Unix(0, own.Time))
 			if !published {
 				return
 			}
 		}
 	}
-	n.note(v.uid(), func(seen *note) { seen.compared = true })
+	n.updateState(v.uid(), func(state *volumeState) { state.conditionChecked = true })
 }
 
-// lackOf returns the reason for a missing copy. err is the result of inspecting its directory.
-func lackOf(err error, hadCopy bool) string {
+// noCopyReason returns the reason for a missing copy. err is the result of inspecting its directory.
+func noCopyReason(err error, hadCopy bool) string {
 	switch {
 	case errors.Is(err, ErrDiskFailed):
 		return localvolume.ReasonDiskFailed
@@ -88,20 +88,20 @@ func lackOf(err error, hadCopy bool) string {
 	return localvolume.ReasonNoCopy
 }
 
-// withdrawIfMissing reports whether this node has a complete copy, and publishes why if it has none.
-func (n *Node) withdrawIfMissing(ctx context.Context, v placed, hadCopy bool) bool {
+// reportIfNoCopy reports whether this node has a complete copy, and publishes why if it has none.
+func (n *Node) reportIfNoCopy(ctx context.Context, v localVolume, hadCopy bool) bool {
 	if has, _ := n.hasCopy(v.Handle, n.records.get(v.Handle)); has {
 		return true
 	}
 	_, err := n.cfg.Disk.Inspect(v.Volume, Copy)
-	repaired := n.noted(v.uid()).withdrawn == localvolume.ReasonDiskFailed
-	n.withdraw(ctx, v, lackOf(err, hadCopy || repaired || n.records.broken != nil))
+	repaired := n.stateOf(v.uid()).noCopyReason == localvolume.ReasonDiskFailed
+	n.reportNoCopy(ctx, v, noCopyReason(err, hadCopy || repaired || n.records.loadErr != nil))
 	return false
 }
 
-// withdraw publishes that this node has no complete copy. Another attempt does not hide the failure of the last one.
-func (n *Node) withdraw(ctx context.Context, v placed, reason string) {
-	was := n.noted(v.uid()).withdrawn
+// reportNoCopy publishes that this node has no complete copy. Another attempt does not hide the failure of the last one.
+func (n *Node) reportNoCopy(ctx context.Context, v localVolume, reason string) {
+	was := n.stateOf(v.uid()).noCopyReason
 	hidesFailure := was != "" && reason == localvolume.ReasonNoCopy
 	if was == reason || hidesFailure {
 		return
@@ -123,26 +123,26 @@ func (n *Node) withdraw(ctx context.Context, v placed, reason string) {
 		Message: fmt.Sprintf("Node %s %s", n.cfg.Host, text),
 	})
 	if published {
-		n.note(v.uid(), func(seen *note) { seen.withdrawn = reason })
+		n.updateState(v.uid(), func(state *volumeState) { state.noCopyReason = reason })
 	}
 }
 
 // report publishes that the copies equalled the volumes at a time.
-func (n *Node) report(ctx context.Context, group []placed, at time.Time) {
+func (n *Node) report(ctx context.Context, group []localVolume, at time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	for _, v := range group {
-		n.note(v.uid(), func(seen *note) {
-			seen.current = at
-			seen.failure = ""
-			seen.withdrawn = ""
+		n.updateState(v.uid(), func(state *volumeState) {
+			state.current = at
+			state.transferError = ""
+			state.noCopyReason = ""
 		})
 		n.publish(ctx, v, at)
 	}
 }
 
 // publish writes the time of a copy. The time of the transition identifies the copy.
-func (n *Node) publish(ctx context.Context, v placed, at time.Time) bool {
+func (n *Node) publish(ctx context.Context, v localVolume, at time.Time) bool {
 	since := time.Unix(0, n.records.get(v.Handle).Copy.Since)
 	return n.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
 		Status:             corev1.ConditionTrue,
@@ -154,12 +154,12 @@ func (n *Node) publish(ctx context.Context, v placed, at time.Time) bool {
 }
 
 // isReporter reports whether this node writes the ConditionStandby of a volume's PVC.
-func (n *Node) isReporter(v placed) bool {
+func (n *Node) isReporter(v localVolume) bool {
 	return v.Standby == n.cfg.Host && v.pv.Spec.ClaimRef != nil && v.pv.Status.Phase != corev1.VolumeReleased
 }
 
 // setCondition writes the PVC's ConditionStandby if this node is the standby, and reports whether nothing is left to do.
-func (n *Node) setCondition(ctx context.Context, v placed, condition corev1.PersistentVolumeClaimCondition) bool {
+func (n *Node) setCondition(ctx context.Context, v localVolume, condition corev1.PersistentVolumeClaimCondition) bool {
 	if !n.isReporter(v) {
 		return true
 	}

@@ -48,7 +48,7 @@ func (s *leases) disarm(ctx context.Context, handle string, held lease, cause st
 		return err
 	}
 	if v.primary != s.node.cfg.Host {
-		return refusal("PersistentVolume %s is on node %s", v.pv.Name, v.primary)
+		return failedPrecondition("PersistentVolume %s is on node %s", v.pv.Name, v.primary)
 	}
 	if v.armed() && v.Term <= held.term {
 		if s.node.groupLost(v) {
@@ -64,12 +64,12 @@ func (s *leases) disarm(ctx context.Context, handle string, held lease, cause st
 	if l == nil || l.term != held.term {
 		return nil
 	}
-	l.over = true
+	l.ended = true
 	return s.enforce(ctx, func(other *lease) bool { return other == l })
 }
 
 // writeDisarmed forbids automatic failover in the volume's term, provided that the PersistentVolume has not changed.
-func (n *Node) writeDisarmed(ctx context.Context, v placed) error {
+func (n *Node) writeDisarmed(ctx context.Context, v localVolume) error {
 	term := strconv.FormatInt(v.Term, 10)
 	return n.cfg.API.Annotate(ctx, v.pv, map[string]string{localvolume.AnnotationDisarmed: term})
 }

@@ -37,7 +37,7 @@ func (s *leases) limit(ctx context.Context, handle, pod string) (lease, error) {
 	defer s.lock()()
 	s.admitted[handle] = pod
 	l := s.byHandle[handle]
-	if l == nil || l.over {
+	if l == nil || l.ended {
 		return lease{}, nil
 	}
 	err := s.node.cfg.Fence.Limit(ctx, pod, s.deadlines()[pod])
@@ -55,7 +55,7 @@ func (s *leases) forget(handle string) {
 func (s *leases) deadlines() map[string]time.Time {
 	deadlines := map[string]time.Time{}
 	for handle, l := range s.byHandle {
-		if l.over {
+		if l.ended {
 			continue
 		}
 		for _, pod := range s.pods(handle) {
@@ -68,7 +68,7 @@ func (s *leases) deadlines() map[string]time.Time {
 	return deadlines
 }
 
-// enforce updates the fences of the selected leases' pods, and removes the selected leases that are over.
+// enforce updates the fences of the selected leases' pods, and removes the selected leases that have ended.
 func (s *leases) enforce(ctx context.Context, selected func(*lease) bool) error {
 	var (
 		deadlines map[string]time.Time
@@ -93,10 +93,10 @@ func (s *leases) enforce(ctx context.Context, selected func(*lease) bool) error 
 			if err != nil {
 				l.installed = false
 				errs = append(errs, fmt.Errorf("volume %s: %w", l.name, err))
-				s.noteFailure(l.uid, err)
+				s.setLeaseError(l.uid, err)
 			}
 		}
-		if l.over && l.installed {
+		if l.ended && l.installed {
 			ended = append(ended, handle)
 		}
 	}

@@ -60,7 +60,7 @@ func (n *Node) beginTerm(ctx context.Context, ref *volumev1.ReplicaVolume, calle
 		return err
 	}
 	if !v.armed() || v.Term != ref.GetTerm() || v.Standby != n.cfg.Host || v.primary != caller {
-		return refusal("term %d is not armed between these nodes", ref.GetTerm())
+		return failedPrecondition("term %d is not armed between these nodes", ref.GetTerm())
 	}
 	return n.records.update(func(all map[string]Record) error {
 		r := all[v.Handle]
@@ -71,7 +71,7 @@ func (n *Node) beginTerm(ctx context.Context, ref *volumev1.ReplicaVolume, calle
 		r.Grantee = caller
 		all[v.Handle] = r
 		// Fence must find this time as soon as it finds the term: the primary granted itself the first lease.
-		n.note(r.UID, func(seen *note) { seen.granted = time.Now() })
+		n.updateState(r.UID, func(state *volumeState) { state.granted = time.Now() })
 		return nil
 	})
 }
@@ -85,9 +85,9 @@ func (n *Node) grant(ref *volumev1.ReplicaVolume, caller string) bool {
 	if r.Granted != ref.GetTerm() || r.Grantee != caller || r.Revoked >= r.Granted {
 		return false
 	}
-	seen := n.notes[r.UID]
-	seen.granted = time.Now()
-	n.notes[r.UID] = seen
+	state := n.states[r.UID]
+	state.granted = time.Now()
+	n.states[r.UID] = state
 	return true
 }
 
@@ -114,14 +114,14 @@ func (n *Node) revoke(refs []*volumev1.ReplicaVolume) error {
 		for _, ref := range refs {
 			handle, r := n.records.find(ref.GetUid())
 			if r.Granted == 0 || r.Granted != ref.GetTerm() {
-				return refusal("node %s has granted no lease for PersistentVolume %s in term %d", n.cfg.Host, ref.GetName(), ref.GetTerm())
+				return failedPrecondition("node %s has granted no lease for PersistentVolume %s in term %d", n.cfg.Host, ref.GetName(), ref.GetTerm())
 			}
 			has, err := n.hasCopy(handle, r)
 			if err != nil {
 				return err
 			}
 			if !has || r.Copy.Epoch != ref.GetEpoch() {
-				return refusal("node %s has no complete copy of PersistentVolume %s in epoch %d", n.cfg.Host, ref.GetName(), ref.GetEpoch())
+				return failedPrecondition("node %s has no complete copy of PersistentVolume %s in epoch %d", n.cfg.Host, ref.GetName(), ref.GetEpoch())
 			}
 			r.Revoked = r.Granted
 			all[handle] = r
@@ -134,7 +134,7 @@ func (n *Node) revoke(refs []*volumev1.ReplicaVolume) error {
 func (n *Node) lastGrant(refs []*volumev1.ReplicaVolume) time.Time {
 	last := n.started // The previous process may have granted a lease just before it ended.
 	for _, ref := range refs {
-		granted := n.noted(ref.GetUid()).granted
+		granted := n.stateOf(ref.GetUid()).granted
 		if granted.After(last) {
 			last = granted
 		}

@@ -34,7 +34,7 @@ func (n *Node) callTimeout() time.Duration {
 	return min(slowest, maxCallTimeout)
 }
 
-func (v placed) armed() bool {
+func (v localVolume) armed() bool {
 	return v.Armed && v.Standby != "" && v.pv.Annotations[localvolume.AnnotationDisarmed] != strconv.FormatInt(v.Term, 10)
 }
 
@@ -46,8 +46,8 @@ type lease struct {
 	until time.Time
 	// installed is true if all pods have their fence.
 	installed bool
-	// over is true if the term can no longer lead to a promotion.
-	over bool
+	// ended is true if the term can no longer lead to a promotion.
+	ended bool
 }
 
 func (l *lease) ref() *volumev1.ReplicaVolume {
@@ -55,7 +55,7 @@ func (l *lease) ref() *volumev1.ReplicaVolume {
 }
 
 // endedBy reports whether a placement has replaced or disarmed the lease's term.
-func (l *lease) endedBy(v placed) bool {
+func (l *lease) endedBy(v localVolume) bool {
 	if l.epoch != v.Epoch {
 		return false
 	}
@@ -67,24 +67,24 @@ func (l *lease) endedBy(v placed) bool {
 type leases struct {
 	node *Node
 	wake signal
-	// busy is held while the fields below or the fences change. It is never held during an RPC.
+	// mutex is held while the fields below or the fences change. It is never held during an RPC.
 	// It is a channel so that virtual time advances while a goroutine waits for it.
-	busy     chan struct{}
+	mutex    chan struct{}
 	byHandle map[string]*lease
 	// admitted is the pod that last passed a volume's gate, which may not be one of its users yet.
 	admitted map[string]string
 }
 
 func (s *leases) lock() (unlock func()) {
-	s.busy <- struct{}{}
-	return func() { <-s.busy }
+	s.mutex <- struct{}{}
+	return func() { <-s.mutex }
 }
 
 func (s *leases) load(n *Node) {
 	*s = leases{
 		node:     n,
 		wake:     make(signal, 1),
-		busy:     make(chan struct{}, 1),
+		mutex:    make(chan struct{}, 1),
 		byHandle: map[string]*lease{},
 		admitted: map[string]string{},
 	}
@@ -98,7 +98,7 @@ func (s *leases) load(n *Node) {
 func (s *leases) run(ctx context.Context) error {
 	for {
 		start := time.Now()
-		due, delay := s.review(ctx)
+		due, delay := s.reconcile(ctx)
 		renewed := s.renewAll(ctx, due)
 		if !renewed {
 			delay = renewRetry
@@ -115,19 +115,19 @@ func (s *leases) run(ctx context.Context) error {
 	}
 }
 
-// review follows the cached placements. It returns the leases to renew, by standby and handle, and when the next
-// review is due, or 0. The cache may be stale: a lease whose volume it lacks keeps its fence and expires.
-func (s *leases) review(ctx context.Context) (due map[string]map[string]lease, next time.Duration) {
+// reconcile follows the cached placements. It returns the leases to renew, by standby and handle, and when the next
+// call is due, or 0. The cache may be stale: a lease whose volume it lacks keeps its fence and expires.
+func (s *leases) reconcile(ctx context.Context) (due map[string]map[string]lease, next time.Duration) {
 	volumes := s.node.replicated()
 	defer s.lock()()
-	var fenceable []placed
+	var fenceable []localVolume
 	for _, v := range volumes {
 		r := s.node.records.get(v.Handle)
 		if !r.active(v) {
 			continue
 		}
 		if l := s.byHandle[v.Handle]; l != nil && l.endedBy(v) {
-			l.over = true
+			l.ended = true
 		}
 		isNewTerm := v.armed() && v.Term > r.Asked
 		if !isNewTerm {
@@ -135,13 +135,13 @@ func (s *leases) review(ctx context.Context) (due map[string]map[string]lease, n
 		}
 		next = renewInterval
 		err := s.checkFences(ctx, v.Handle)
-		s.noteFailure(v.uid(), err)
+		s.setLeaseError(v.uid(), err)
 		if err == nil {
 			fenceable = append(fenceable, v)
 		}
 	}
-	beginErr := s.begin(fenceable)
-	enforceErr := s.enforce(ctx, func(l *lease) bool { return l.over || !l.installed })
+	beginErr := s.beginTerms(fenceable)
+	enforceErr := s.enforce(ctx, func(l *lease) bool { return l.ended || !l.installed })
 	err := errors.Join(beginErr, enforceErr)
 	if err != nil && ctx.Err() == nil {
 		s.node.cfg.Logger.Warn("updating the network fences of pods failed", "node", s.node.cfg.Host, "error", err)
@@ -163,11 +163,11 @@ func (s *leases) checkFences(ctx context.Context, handle string) (err error) {
 }
 
 // byStandby returns copies of the volumes' current leases, by standby and handle.
-func (s *leases) byStandby(volumes []placed) map[string]map[string]lease {
+func (s *leases) byStandby(volumes []localVolume) map[string]map[string]lease {
 	current := map[string]map[string]lease{}
 	for _, v := range volumes {
 		l := s.byHandle[v.Handle]
-		if l == nil || l.over || l.uid != v.uid() {
+		if l == nil || l.ended || l.uid != v.uid() {
 			continue
 		}
 		if current[v.Standby] == nil {
@@ -178,13 +178,13 @@ func (s *leases) byStandby(volumes []placed) map[string]map[string]lease {
 	return current
 }
 
-func (s *leases) noteFailure(uid string, err error) {
-	s.node.note(uid, func(seen *note) { seen.leaseFailure = status.Convert(err).Message() })
+func (s *leases) setLeaseError(uid string, err error) {
+	s.node.updateState(uid, func(state *volumeState) { state.leaseError = status.Convert(err).Message() })
 }
 
-// begin enters new terms. The primary grants itself the first lease, which is safe because the standby fences a
+// beginTerms enters new terms. The primary grants itself the first lease, which is safe because the standby fences a
 // term only after a request, and then waits for a full lease.
-func (s *leases) begin(volumes []placed) error {
+func (s *leases) beginTerms(volumes []localVolume) error {
 	if len(volumes) == 0 {
 		return nil
 	}
@@ -192,7 +192,7 @@ func (s *leases) begin(volumes []placed) error {
 		for _, v := range volumes {
 			r := all[v.Handle]
 			if !r.active(v) {
-				return refusal("PersistentVolume %s has left this node", v.pv.Name)
+				return failedPrecondition("PersistentVolume %s has left this node", v.pv.Name)
 			}
 			r.Asked = v.Term
 			r.Fenced = true
@@ -244,7 +244,7 @@ func (s *leases) renew(ctx context.Context, standby string, pending map[string]l
 	}
 	// The clock is read before the request, so the lease ends here no later than the standby expects.
 	until := time.Now().Add(localvolume.LeaseDuration)
-	granted, cause := s.ask(ctx, standby, request)
+	granted, cause := s.requestLeases(ctx, standby, request)
 
 	unlock := s.lock()
 	for i, handle := range requested {
@@ -257,7 +257,7 @@ func (s *leases) renew(ctx context.Context, standby string, pending map[string]l
 			delete(pending, handle)
 		}
 	}
-	// A failure clears installed, which the next review reports.
+	// A failure clears installed, which the next call of reconcile reports.
 	err := s.enforce(ctx, func(l *lease) bool { return l.until.Equal(until) })
 	unlock()
 
@@ -271,8 +271,8 @@ func (s *leases) renew(ctx context.Context, standby string, pending map[string]l
 	return err == nil && len(pending) == 0
 }
 
-// ask returns which leases were granted, and why any others were not.
-func (s *leases) ask(ctx context.Context, standby string, request *volumev1.RenewRequest) (granted []bool, cause string) {
+// requestLeases returns which leases were granted, and why any others were not.
+func (s *leases) requestLeases(ctx context.Context, standby string, request *volumev1.RenewRequest) (granted []bool, cause string) {
 	if len(request.GetVolumes()) == 0 {
 		return nil, "the pods' network fence could not be installed"
 	}

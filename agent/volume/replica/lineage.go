@@ -35,11 +35,11 @@ func descends(lineage, ancestor string) bool {
 // Replacing must be called before a volume's directory gets the data of a backup. It starts a new lineage, so that
 // other nodes keep their copies, which may be newer.
 func (n *Node) Replacing(handle string) error {
-	if !n.records.get(handle).held() {
+	if !n.records.get(handle).hasLive() {
 		return nil
 	}
 	return n.records.update(func(all map[string]Record) error {
-		if r := all[handle]; r.held() {
+		if r := all[handle]; r.hasLive() {
 			r.Live = LiveRecord{Lineage: newLineage(), Epoch: r.Live.Epoch, Installing: r.Live.Installing}
 			all[handle] = r
 		}

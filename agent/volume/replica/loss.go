@@ -30,7 +30,7 @@ func (n *Node) runInspections(ctx context.Context) error {
 		interval := idleInspectInterval
 		own := map[string]bool{}
 		for _, pv := range n.cfg.Volumes() {
-			v := placedOf(pv)
+			v := decodeVolume(pv)
 			if v.primary != n.cfg.Host {
 				continue
 			}
@@ -55,7 +55,7 @@ func (n *Node) runInspections(ctx context.Context) error {
 }
 
 // inspect keeps a volume's annotation AnnotationDataLost true. v may be stale.
-func (n *Node) inspect(ctx context.Context, v placed) {
+func (n *Node) inspect(ctx context.Context, v localVolume) {
 	if v.pv.DeletionTimestamp != nil && !slices.Contains(v.pv.Finalizers, volumebinding.VolumeProtection) {
 		return // The provisioner is deleting the data.
 	}
@@ -66,8 +66,8 @@ func (n *Node) inspect(ctx context.Context, v placed) {
 	}
 }
 
-func (n *Node) reportLoss(ctx context.Context, v placed) error {
-	why, err := n.verdict(v)
+func (n *Node) reportLoss(ctx context.Context, v localVolume) error {
+	why, err := n.reportedLoss(v)
 	if err != nil || why == v.pv.Annotations[localvolume.AnnotationDataLost] {
 		return err
 	}
@@ -76,7 +76,7 @@ func (n *Node) reportLoss(ctx context.Context, v placed) error {
 	if err != nil {
 		return err
 	}
-	why, err = n.verdict(v)
+	why, err = n.reportedLoss(v)
 	if err != nil || why == v.pv.Annotations[localvolume.AnnotationDataLost] {
 		return err
 	}
@@ -86,32 +86,32 @@ func (n *Node) reportLoss(ctx context.Context, v placed) error {
 	return n.cfg.API.Annotate(ctx, v.pv, map[string]string{localvolume.AnnotationDataLost: why})
 }
 
-// verdict is loss, and also counts files that cannot be read for the standby.
-func (n *Node) verdict(v placed) (why string, err error) {
+// reportedLoss is loss, and also counts files that cannot be read for the standby.
+func (n *Node) reportedLoss(v localVolume) (why string, err error) {
 	why, err = n.loss(v)
-	if why == "" && n.noted(v.uid()).unreadable {
+	if why == "" && n.stateOf(v.uid()).unreadable {
 		why = "reading the volume's files fails with an I/O error"
 	}
 	return why[:min(len(why), maxLoss)], err
 }
 
 // loss returns why this node lacks the data of a volume whose primary it is, or "". An error means that it cannot tell.
-func (n *Node) loss(v placed) (why string, _ error) {
+func (n *Node) loss(v localVolume) (why string, _ error) {
 	r := n.records.get(v.Handle)
 	if r.UID != v.uid() {
 		r = Record{}
 	}
-	neverHadData := !made(v) && v.Epoch == 0
+	neverHadData := !provisioned(v) && v.Epoch == 0
 	activating := r.Live.Installing || r.promotable(v)
 	switch {
-	case v.filling() || neverHadData || activating:
+	case v.awaitsData() || neverHadData || activating:
 		return "", nil
-	case r.held() && r.Live.Epoch < v.Epoch:
+	case r.hasLive() && r.Live.Epoch < v.Epoch:
 		return fmt.Sprintf("the disk has the data of epoch %d, but the volume is in epoch %d", r.Live.Epoch, v.Epoch), nil
 	}
-	dir, why, err := n.look(v.Volume, r.Live)
+	dir, why, err := n.inspectLive(v.Volume, r.Live)
 	if why != "" || err != nil {
-		n.note(v.uid(), func(seen *note) { seen.missed = true })
+		n.updateState(v.uid(), func(state *volumeState) { state.dataMissing = true })
 		return why, err
 	}
 	if dir.Empty && r.Live.Directory == "" && v.Standby != "" && localvolume.DataLost(v.pv) != "" {
@@ -119,15 +119,15 @@ func (n *Node) loss(v placed) (why string, _ error) {
 	}
 	if r.active(v) {
 		// A full disk must not make intact data unavailable. A sender fails in verify.
-		_ = n.track(v, r.Live, dir)
+		_ = n.recordDirectory(v, r.Live, dir)
 	}
 	return "", nil
 }
 
 const lossReplaced = "the volume's directory was replaced by an empty directory"
 
-// look inspects a Live directory, and returns why it is not usable as the recorded one.
-func (n *Node) look(v Volume, live LiveRecord) (dir Directory, why string, err error) {
+// inspectLive inspects a Live directory, and returns why it is not usable as the recorded one.
+func (n *Node) inspectLive(v Volume, live LiveRecord) (dir Directory, why string, err error) {
 	dir, err = n.cfg.Disk.Inspect(v, Live)
 	switch {
 	case errors.Is(err, ErrDiskFailed):
@@ -145,9 +145,9 @@ func (n *Node) look(v Volume, live LiveRecord) (dir Directory, why string, err e
 // replaces reports whether a directory is known not to be the one with an ID.
 func (d Directory) replaces(id string) bool { return id != "" && d.ID != "" && d.ID != id }
 
-// track records what a Live directory looks like. Another directory starts a new lineage, so that the standby keeps
+// recordDirectory records what a Live directory looks like. Another directory starts a new lineage, so that the standby keeps
 // its copy. So does an emptied directory, but only once, because some applications empty their volume all the time.
-func (n *Node) track(v placed, was LiveRecord, dir Directory) error {
+func (n *Node) recordDirectory(v localVolume, was LiveRecord, dir Directory) error {
 	next := was
 	emptied := was.Filled && dir.Empty && !was.Emptied
 	if emptied || dir.replaces(was.Directory) {
@@ -169,18 +169,18 @@ func (n *Node) track(v placed, was LiveRecord, dir Directory) error {
 }
 
 // verify returns the lineages of active volumes, or an error if the data of one is lost.
-func (n *Node) verify(group []placed) (lineages []string, _ error) {
+func (n *Node) verify(group []localVolume) (lineages []string, _ error) {
 	for _, v := range group {
 		live := n.records.get(v.Handle).Live
-		dir, why, err := n.look(v.Volume, live)
+		dir, why, err := n.inspectLive(v.Volume, live)
 		if why != "" {
-			n.reinspect.raise()
-			return nil, refusal("the data of PersistentVolume %s is lost: %s", v.pv.Name, why)
+			n.reinspect.notify()
+			return nil, failedPrecondition("the data of PersistentVolume %s is lost: %s", v.pv.Name, why)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if err := n.track(v, live, dir); err != nil {
+		if err := n.recordDirectory(v, live, dir); err != nil {
 			return nil, err
 		}
 		lineages = append(lineages, n.records.get(v.Handle).Live.Lineage)
@@ -191,43 +191,43 @@ func (n *Node) verify(group []placed) (lineages []string, _ error) {
 // Intact returns a driver.ErrLost if this node is the primary of a volume and has lost its data.
 func (n *Node) Intact(handle string) error {
 	for _, pv := range n.cfg.Volumes() {
-		if v := placedOf(pv); v.primary == n.cfg.Host && v.Handle == handle {
-			return n.intact(v)
+		if v := decodeVolume(pv); v.primary == n.cfg.Host && v.Handle == handle {
+			return n.checkIntact(v)
 		}
 	}
 	return nil
 }
 
-func (n *Node) intact(v placed) error {
+func (n *Node) checkIntact(v localVolume) error {
 	why, err := n.loss(v)
 	if why == "" {
 		return err
 	}
-	n.reinspect.raise()
+	n.reinspect.notify()
 	return lostError(v, why)
 }
 
-func lostError(v placed, why string) error {
+func lostError(v localVolume, why string) error {
 	return fmt.Errorf("%w: %s. %s", driver.ErrLost, why, localvolume.LossAdvice(v.pv))
 }
 
 // groupLost reports whether this node has reported the loss of a volume, or of another volume of its group.
-func (n *Node) groupLost(v placed) bool {
+func (n *Node) groupLost(v localVolume) bool {
 	if localvolume.DataLost(v.pv) != "" {
 		return true
 	}
 	if v.Group == "" {
 		return false
 	}
-	return slices.ContainsFunc(n.replicated(), func(other placed) bool {
+	return slices.ContainsFunc(n.replicated(), func(other localVolume) bool {
 		return other.Group == v.Group && localvolume.DataLost(other.pv) != ""
 	})
 }
 
 // disarmUnknownTerm is for data that has returned without its record. The primary may have used its first lease of
 // the term already.
-func (n *Node) disarmUnknownTerm(ctx context.Context, v placed) error {
-	if !v.armed() || !n.noted(v.uid()).missed {
+func (n *Node) disarmUnknownTerm(ctx context.Context, v localVolume) error {
+	if !v.armed() || !n.stateOf(v.uid()).dataMissing {
 		return nil
 	}
 	return n.writeDisarmed(ctx, v)

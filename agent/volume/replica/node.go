@@ -5,17 +5,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/model/localvolume"
-	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/rtt"
@@ -45,24 +41,24 @@ type Node struct {
 	// reads and renewals measure the links to the servers and to the standbys.
 	reads, renewals rtt.Estimator
 
-	mu    sync.Mutex
-	notes map[string]note // by the UID of the PersistentVolume
+	mu     sync.Mutex
+	states map[string]volumeState // by the UID of the PersistentVolume
 }
 
-// note is what a node remembers about a volume until it restarts.
-type note struct {
+// volumeState is what a node remembers about a volume until it restarts.
+type volumeState struct {
 	// granted is when the last lease was granted, and current when the primary last confirmed the copy.
 	granted, current time.Time
-	// failure and leaseFailure are for Status.
-	failure, leaseFailure string
-	// withdrawn is the reason with which the PVC says that this node has no copy.
-	withdrawn string
-	// compared is true once the PVC is known not to describe a copy on another disk.
-	compared bool
+	// transferError and leaseError are for Status.
+	transferError, leaseError string
+	// noCopyReason is the reason with which the PVC says that this node has no copy.
+	noCopyReason string
+	// conditionChecked is true once the PVC is known not to describe a copy on another disk.
+	conditionChecked bool
 	// unreadable is true if the last update of the standby failed with an I/O error of this node.
 	unreadable bool
-	// missed is true once this node, as the primary, has not found the data.
-	missed bool
+	// dataMissing is true once this node, as the primary, has not found the data.
+	dataMissing bool
 }
 
 // New loads the records. If that fails, the Node rejects all work on volumes that have a placement.
@@ -71,7 +67,7 @@ func New(cfg Config) *Node {
 	n := &Node{
 		cfg:         cfg,
 		started:     time.Now(),
-		notes:       map[string]note{},
+		states:      map[string]volumeState{},
 		replan:      make(signal, 1),
 		resweep:     make(signal, 1),
 		reinspect:   make(signal, 1),
@@ -81,20 +77,20 @@ func New(cfg Config) *Node {
 	all, err := cfg.Store.Load()
 	if err != nil {
 		cfg.Logger.Error("reading the records of volume copies failed; replicated volumes are unavailable on this node", "node", cfg.Host, "error", err)
-		n.records.broken = fmt.Errorf("read the records of volume copies: %w", err)
+		n.records.loadErr = fmt.Errorf("read the records of volume copies: %w", err)
 	}
 	n.records.store = cfg.Store
 	n.records.current = all
-	n.records.writing = make(chan struct{}, 1)
+	n.records.writeMutex = make(chan struct{}, 1)
 	n.leases.load(n)
 	return n
 }
 
 // Changed must be called when Config.Volumes has changed, and when a pod was added to Config.Pods.
 func (n *Node) Changed() {
-	n.replan.raise()
-	n.reinspect.raise()
-	n.leases.wake.raise()
+	n.replan.notify()
+	n.reinspect.notify()
+	n.leases.wake.notify()
 }
 
 // Run sends generations, renews leases, reports lost data and removes obsolete copies until ctx ends. Fences stay in place.
@@ -117,9 +113,9 @@ func (n *Node) Status(_ context.Context, request *volumev1.ReplicaServiceStatusR
 	for _, ref := range request.GetVolumes() {
 		handle, r := n.records.find(ref.GetUid())
 		complete, _ := n.hasCopy(handle, r)
-		seen := n.noted(ref.GetUid())
-		if r.complete() && !seen.current.IsZero() {
-			r.Copy.Time = max(r.Copy.Time, seen.current.UnixNano())
+		state := n.stateOf(ref.GetUid())
+		if r.complete() && !state.current.IsZero() {
+			r.Copy.Time = max(r.Copy.Time, state.current.UnixNano())
 		}
 		response.Volumes = append(response.Volumes, &volumev1.ReplicaStatus{
 			Complete:        complete,
@@ -127,96 +123,54 @@ func (n *Node) Status(_ context.Context, request *volumev1.ReplicaServiceStatusR
 			Sequence:        r.Copy.Sequence,
 			CurrentUnixNano: r.Copy.Time,
 			GrantedTerm:     r.Granted,
-			Error:           seen.failure,
-			LeaseError:      seen.leaseFailure,
+			Error:           state.transferError,
+			LeaseError:      state.leaseError,
 		})
 	}
 	return response, nil
 }
 
-func (n *Node) noted(uid string) note {
+func (n *Node) stateOf(uid string) volumeState {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.notes[uid]
+	return n.states[uid]
 }
 
-func (n *Node) note(uid string, change func(*note)) {
+func (n *Node) updateState(uid string, change func(*volumeState)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	seen := n.notes[uid]
-	change(&seen)
-	n.notes[uid] = seen
+	state := n.states[uid]
+	change(&state)
+	n.states[uid] = state
 }
 
-// noteTransfer remembers the outcome of a transfer for Status.
-func (n *Node) noteTransfer(group []placed, err error) {
+// setTransferError remembers the outcome of a transfer for Status.
+func (n *Node) setTransferError(group []localVolume, err error) {
 	for _, v := range group {
-		n.note(v.uid(), func(seen *note) { seen.failure = status.Convert(err).Message() })
+		n.updateState(v.uid(), func(state *volumeState) { state.transferError = status.Convert(err).Message() })
 	}
 }
 
-func (n *Node) warn(v placed, reason, format string, args ...any) {
+func (n *Node) warn(v localVolume, reason, format string, args ...any) {
 	if n.cfg.Warn != nil && v.pv.Spec.ClaimRef != nil {
 		n.cfg.Warn(v.pv, reason, fmt.Sprintf(format, args...))
 	}
 }
 
-// placed is a local PersistentVolume with its decoded placement.
-type placed struct {
-	Volume
-	localvolume.Placement
-	pv      *corev1.PersistentVolume
-	primary string
-}
-
-func placedOf(pv *corev1.PersistentVolume) placed {
-	v := placed{pv: pv, Placement: localvolume.PlacementOf(pv), primary: volumebinding.LocalHost(pv)}
-	if v.primary != "" {
-		v.Volume = Volume{Handle: pv.Spec.CSI.VolumeHandle, Size: volumebinding.Size(pv.Spec.Capacity)}
-	}
-	return v
-}
-
-func (v placed) uid() string { return string(v.pv.UID) }
-
-func (v placed) ref() *volumev1.ReplicaVolume {
-	return &volumev1.ReplicaVolume{Name: v.pv.Name, Uid: v.uid(), Epoch: v.Epoch, Term: v.Term}
-}
-
-// targets returns the nodes that receive the volume's generations.
-func (v placed) targets() []string {
-	var hosts []string
-	if v.Standby != "" {
-		hosts = append(hosts, v.Standby)
-	}
-	if v.Move != nil && v.Move.To != v.Standby {
-		hosts = append(hosts, v.Move.To)
-	}
-	return slices.DeleteFunc(hosts, func(host string) bool { return host == v.primary })
-}
-
-// former returns the index of a node in Former, or -1.
-func (v placed) former(host string) int {
-	return slices.IndexFunc(v.Former, func(f localvolume.Former) bool { return f.Node == host })
-}
-
-// filling reports whether the volume still waits for its first data.
-func (v placed) filling() bool { return v.pv.Annotations[localvolume.AnnotationSource] != "" }
-
 // read returns the current PersistentVolume, provided that it has the UID and the epoch that the caller expects.
-func (n *Node) read(ctx context.Context, ref *volumev1.ReplicaVolume) (placed, error) {
+func (n *Node) read(ctx context.Context, ref *volumev1.ReplicaVolume) (localVolume, error) {
 	start := time.Now()
 	pv, err := n.cfg.API.Volume(ctx, ref.GetName())
 	if err != nil {
-		return placed{}, err
+		return localVolume{}, err
 	}
 	n.reads.Observe(time.Since(start))
-	v := placedOf(pv)
+	v := decodeVolume(pv)
 	switch {
 	case v.uid() != ref.GetUid() || v.primary == "":
-		return v, refusal("PersistentVolume %s was replaced, or is not a local volume", pv.Name)
+		return v, failedPrecondition("PersistentVolume %s was replaced, or is not a local volume", pv.Name)
 	case v.Epoch != ref.GetEpoch():
-		return v, refusal("PersistentVolume %s is in epoch %d, not %d", pv.Name, v.Epoch, ref.GetEpoch())
+		return v, failedPrecondition("PersistentVolume %s is in epoch %d, not %d", pv.Name, v.Epoch, ref.GetEpoch())
 	}
 	return v, nil
 }
@@ -238,26 +192,8 @@ func (e preconditionError) GRPCStatus() *status.Status {
 	return status.New(codes.FailedPrecondition, string(e))
 }
 
-func refusal(format string, args ...any) error {
+func failedPrecondition(format string, args ...any) error {
 	return preconditionError(fmt.Sprintf(format, args...))
-}
-
-func each[T any](group []placed, of func(placed) T) []T {
-	out := make([]T, len(group))
-	for i, v := range group {
-		out[i] = of(v)
-	}
-	return out
-}
-
-func handles(group []placed) []string { return each(group, func(v placed) string { return v.Handle }) }
-
-func totalSize(group []placed) (sum int64) {
-	const maxSize = 1 << 50 // The sum must not overflow.
-	for _, v := range group {
-		sum += min(v.Size, maxSize)
-	}
-	return sum
 }
 
 // untilNextMultiple returns the time until the clock next shows a multiple of an interval. Loops that wait for it
@@ -270,7 +206,7 @@ func untilNextMultiple(interval time.Duration) time.Duration {
 // signal wakes a loop. Its capacity is 1.
 type signal chan struct{}
 
-func (s signal) raise() { wait.Notify(s) }
+func (s signal) notify() { wait.Notify(s) }
 
 // wait returns when the signal is raised, after timeout unless it is 0, or with an error when ctx ends.
 func (s signal) wait(ctx context.Context, timeout time.Duration) error {

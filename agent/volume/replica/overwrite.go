@@ -7,11 +7,11 @@ func (n *Node) Overwriting(handle string) error {
 	if n.Intact(handle) != nil {
 		return n.Replacing(handle)
 	}
-	if !n.records.get(handle).held() {
+	if !n.records.get(handle).hasLive() {
 		return nil
 	}
 	return n.records.update(func(all map[string]Record) error {
-		if r := all[handle]; r.held() {
+		if r := all[handle]; r.hasLive() {
 			r.Live.Directory = ""
 			all[handle] = r
 		}

@@ -18,21 +18,21 @@ import (
 // job sends the volumes of a group to one node.
 type job struct {
 	target   string
-	group    []placed
+	group    []localVolume
 	interval time.Duration
 }
 
 // key changes whenever the job has to restart.
 func (j job) key() string {
-	epochs := each(j.group, func(v placed) string { return fmt.Sprint(v.uid(), "/", v.Epoch) })
+	epochs := each(j.group, func(v localVolume) string { return fmt.Sprint(v.uid(), "/", v.Epoch) })
 	return fmt.Sprint(j.target, j.interval, epochs)
 }
 
-func byHandle(a, b placed) int { return strings.Compare(a.Handle, b.Handle) }
+func byHandle(a, b localVolume) int { return strings.Compare(a.Handle, b.Handle) }
 
 // groupsOf joins the volumes that share a pod, or a group that the controller has recorded. Recorded groups
 // outlast their pods, but lag behind a new pod.
-func groupsOf(volumes []placed, pods []*corev1.Pod) [][]placed {
+func groupsOf(volumes []localVolume, pods []*corev1.Pod) [][]localVolume {
 	type link struct{ namespace, pod, group string }
 	users := map[string][]link{}
 	for _, pod := range pods {
@@ -42,7 +42,7 @@ func groupsOf(volumes []placed, pods []*corev1.Pod) [][]placed {
 		}
 	}
 	sorted := slices.SortedFunc(slices.Values(volumes), byHandle)
-	return localvolume.Partition(sorted, func(v placed) (links []link) {
+	return localvolume.Partition(sorted, func(v localVolume) (links []link) {
 		// A released volume still names its former PVC.
 		if ref := v.pv.Spec.ClaimRef; ref != nil && v.pv.Status.Phase != corev1.VolumeReleased {
 			links = append(links, users[ref.Namespace+"/"+ref.Name]...)
@@ -55,7 +55,7 @@ func groupsOf(volumes []placed, pods []*corev1.Pod) [][]placed {
 }
 
 // plan returns the jobs by key.
-func plan(groups [][]placed) map[string]job {
+func plan(groups [][]localVolume) map[string]job {
 	type route struct {
 		target string
 		group  int
@@ -82,7 +82,7 @@ func plan(groups [][]placed) map[string]job {
 		j.interval = max(cmp.Or(j.interval, localvolume.DefaultInterval), time.Second)
 		// Sending only a part of a group would leave the copies at different instants.
 		// A former primary first turns its data into the copy, which saves a full transfer.
-		mustWait := func(v placed) bool { return v.filling() || v.former(j.target) >= 0 }
+		mustWait := func(v localVolume) bool { return v.awaitsData() || v.formerIndex(j.target) >= 0 }
 		if !slices.ContainsFunc(j.group, mustWait) {
 			jobs[j.key()] = j
 		}
@@ -91,10 +91,10 @@ func plan(groups [][]placed) map[string]job {
 }
 
 // replicated returns this node's volumes that have a placement.
-func (n *Node) replicated() (volumes []placed) {
+func (n *Node) replicated() (volumes []localVolume) {
 	for _, pv := range n.cfg.Volumes() {
 		if pv.Annotations[localvolume.AnnotationPlacement] != "" && volumebinding.LocalHost(pv) == n.cfg.Host {
-			volumes = append(volumes, placedOf(pv))
+			volumes = append(volumes, decodeVolume(pv))
 		}
 	}
 	return volumes

@@ -19,11 +19,11 @@ import (
 )
 
 // authorize returns the volumes if the caller is their primary and this node is to receive them.
-func (n *Node) authorize(ctx context.Context, refs []*volumev1.ReplicaVolume) ([]placed, error) {
+func (n *Node) authorize(ctx context.Context, refs []*volumev1.ReplicaVolume) ([]localVolume, error) {
 	if err := checkCount(refs); err != nil {
 		return nil, err
 	}
-	var group []placed
+	var group []localVolume
 	for _, ref := range refs {
 		v, err := n.read(ctx, ref)
 		switch {
@@ -65,7 +65,7 @@ func (n *Node) Replicate(stream volumev1.ReplicaService_ReplicateServer) error {
 		defer func() { done <- err }()
 		defer panics.Recover(n.cfg.Logger, "receiving a volume", &err)
 		err = n.receive(ctx, stream, begin.GetVolumes())
-		n.noteTransfer(group, err)
+		n.setTransferError(group, err)
 	}()
 	<-ctx.Done()
 	select {
@@ -100,7 +100,7 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 		return err
 	}
 	if anyFirst {
-		n.reinspect.raise() // A node with a copy looks more often.
+		n.reinspect.notify() // A node with a copy looks more often.
 	}
 	n.report(ctx, group, at)
 	return stream.Send(&volumev1.ReplicateResponse{Generation: generation})
@@ -108,13 +108,13 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 
 // prepareGroup prepares the locked copies. It returns which volumes need a first copy, and the generation that all
 // copies have, or "".
-func (n *Node) prepareGroup(ctx context.Context, group []placed, refs []*volumev1.ReplicaVolume) (first []bool, base string, _ error) {
+func (n *Node) prepareGroup(ctx context.Context, group []localVolume, refs []*volumev1.ReplicaVolume) (first []bool, base string, _ error) {
 	first = make([]bool, len(group))
 	base = n.records.get(group[0].Handle).Copy.Generation
 	for i, v := range group {
 		hadCopy := n.records.get(v.Handle).complete()
 		err := n.prepare(ctx, v, refs[i].GetLineage())
-		n.withdrawIfMissing(ctx, v, hadCopy)
+		n.reportIfNoCopy(ctx, v, hadCopy)
 		if err != nil {
 			return nil, "", err
 		}
@@ -128,7 +128,7 @@ func (n *Node) prepareGroup(ctx context.Context, group []placed, refs []*volumev
 }
 
 // receiveVolume writes one volume's first copy, or its journal.
-func (n *Node) receiveVolume(ctx context.Context, stream volumev1.ReplicaService_ReplicateServer, v placed, first bool) error {
+func (n *Node) receiveVolume(ctx context.Context, stream volumev1.ReplicaService_ReplicateServer, v localVolume, first bool) error {
 	p := &pipe{
 		send: func(data []byte, end bool) error {
 			return stream.Send(&volumev1.ReplicateResponse{Data: data, End: end})
@@ -137,7 +137,7 @@ func (n *Node) receiveVolume(ctx context.Context, stream volumev1.ReplicaService
 	}
 	if err := n.cfg.Disk.Receive(ctx, v.Volume, first, p); err != nil {
 		if first && errors.Is(err, ErrFull) {
-			n.withdraw(ctx, v, localvolume.ReasonDiskFull)
+			n.reportNoCopy(ctx, v, localvolume.ReasonDiskFull)
 		}
 		return fmt.Errorf("receive %s on node %s: %w", v.pv.Name, n.cfg.Host, err)
 	}
@@ -145,7 +145,7 @@ func (n *Node) receiveVolume(ctx context.Context, stream volumev1.ReplicaService
 }
 
 // commit records a received generation for all volumes in one write, and then applies their journals.
-func (n *Node) commit(ctx context.Context, group []placed, refs []*volumev1.ReplicaVolume, generation CopyRecord) error {
+func (n *Node) commit(ctx context.Context, group []localVolume, refs []*volumev1.ReplicaVolume, generation CopyRecord) error {
 	err := n.records.update(func(all map[string]Record) error {
 		for i, v := range group {
 			r := all[v.Handle]
@@ -168,7 +168,7 @@ func (n *Node) commit(ctx context.Context, group []placed, refs []*volumev1.Repl
 		return err
 	}
 	for _, v := range group {
-		if err := n.settle(v); err != nil {
+		if err := n.finishCommit(v); err != nil {
 			return err
 		}
 	}
@@ -176,7 +176,7 @@ func (n *Node) commit(ctx context.Context, group []placed, refs []*volumev1.Repl
 }
 
 // prepare makes sure that the locked copy can be overwritten with data of a lineage.
-func (n *Node) prepare(ctx context.Context, v placed, lineage string) error {
+func (n *Node) prepare(ctx context.Context, v localVolume, lineage string) error {
 	if lineage == "" || len(lineage) > maxLineage {
 		return status.Errorf(codes.InvalidArgument, "a lineage must have 1 to %d bytes", maxLineage)
 	}
@@ -196,11 +196,11 @@ func (n *Node) prepare(ctx context.Context, v placed, lineage string) error {
 			return err
 		}
 	}
-	defer n.resweep.raise()
+	defer n.resweep.notify()
 	if err := n.records.edit(v, func(r *Record) { r.Live.Installing = false }); err != nil {
 		return err
 	}
-	return n.settle(v)
+	return n.finishCommit(v)
 }
 
 // Confirm implements ReplicaService.
@@ -213,7 +213,7 @@ func (n *Node) Confirm(ctx context.Context, request *volumev1.ConfirmRequest) (*
 	}
 	for _, v := range group {
 		r := n.records.get(v.Handle)
-		has := n.withdrawIfMissing(ctx, v, r.complete())
+		has := n.reportIfNoCopy(ctx, v, r.complete())
 		sameGeneration := r.UID == v.uid() && r.Copy.Generation == request.GetGeneration() && r.Copy.Epoch == v.Epoch
 		samePolicy := r.Copy.Retain == retained(v)
 		if !has || !sameGeneration || !samePolicy {

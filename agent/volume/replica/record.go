@@ -61,19 +61,19 @@ type CopyRecord struct {
 	Directory string `json:"directory,omitempty"`
 }
 
-func (r Record) held() bool     { return r.Live.Lineage != "" }
+func (r Record) hasLive() bool  { return r.Live.Lineage != "" }
 func (r Record) complete() bool { return r.Copy.Lineage != "" }
 
 // records is the Store's content. All volumes share one file, so that a group commits atomically.
 type records struct {
 	store Store
-	// broken is why the records could not be loaded. Nothing is written then.
-	broken error
+	// loadErr is why the records could not be loaded. Nothing is written then.
+	loadErr error
 
-	// writing is a lock, as leases.busy is.
-	writing chan struct{}
-	// unsure is true if the last Save failed, and may or may not have taken effect.
-	unsure bool
+	// writeMutex is a lock, as leases.mutex is.
+	writeMutex chan struct{}
+	// saveFailed is true if the last Save failed, and may or may not have taken effect.
+	saveFailed bool
 
 	mu      sync.Mutex
 	current map[string]Record
@@ -100,21 +100,21 @@ func (s *records) find(uid string) (string, Record) {
 
 // update durably applies a change, unless it fails. Updates are serialized.
 func (s *records) update(change func(all map[string]Record) error) error {
-	if s.broken != nil {
-		return s.broken
+	if s.loadErr != nil {
+		return s.loadErr
 	}
-	s.writing <- struct{}{}
-	defer func() { <-s.writing }()
+	s.writeMutex <- struct{}{}
+	defer func() { <-s.writeMutex }()
 	next := map[string]Record{}
 	maps.Copy(next, s.all())
 	if err := change(next); err != nil {
 		return err
 	}
-	if !s.unsure && maps.Equal(next, s.all()) {
+	if !s.saveFailed && maps.Equal(next, s.all()) {
 		return nil
 	}
 	err := s.store.Save(next)
-	s.unsure = err != nil
+	s.saveFailed = err != nil
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (s *records) update(change func(all map[string]Record) error) error {
 }
 
 // edit updates one volume's record, and creates it if necessary.
-func (s *records) edit(v placed, change func(*Record)) error {
+func (s *records) edit(v localVolume, change func(*Record)) error {
 	return s.update(func(all map[string]Record) error {
 		r := all[v.Handle]
 		r.Name = v.pv.Name

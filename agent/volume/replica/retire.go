@@ -28,14 +28,14 @@ func (n *Node) Retire(ctx context.Context, request *volumev1.RetireRequest) (*vo
 	}
 	response := &volumev1.RetireResponse{}
 	err = n.cfg.Mounts.Locked(ctx, v.Handle, func(pods []string) error {
-		if n.records.broken != nil {
-			return n.records.broken
+		if n.records.loadErr != nil {
+			return n.records.loadErr
 		}
 		if n.records.get(v.Handle).UID != v.uid() {
 			return nil
 		}
 		if len(pods) > 0 {
-			return refusal("a pod on node %s still uses PersistentVolume %s", n.cfg.Host, v.pv.Name)
+			return failedPrecondition("a pod on node %s still uses PersistentVolume %s", n.cfg.Host, v.pv.Name)
 		}
 		_, release, err := n.copies.acquire(ctx, true, v.Handle)
 		if err != nil {
@@ -54,12 +54,12 @@ func (n *Node) Retire(ctx context.Context, request *volumev1.RetireRequest) (*vo
 
 // retire keeps the data that the primary's lineage does not continue. After a restore of the cluster, such data
 // can be newer than the primary's.
-func (n *Node) retire(v placed, lineage string) (kept string, err error) {
-	i := v.former(n.cfg.Host)
+func (n *Node) retire(v localVolume, lineage string) (kept string, err error) {
+	i := v.formerIndex(n.cfg.Host)
 	if i < 0 || v.primary == n.cfg.Host {
-		return "", refusal("node %s is not a former node of PersistentVolume %s", n.cfg.Host, v.pv.Name)
+		return "", failedPrecondition("node %s is not a former node of PersistentVolume %s", n.cfg.Host, v.pv.Name)
 	}
-	superseded := func(own string) bool { return !v.Former[i].Diverged && !v.filling() && descends(lineage, own) }
+	superseded := func(own string) bool { return !v.Former[i].Diverged && !v.awaitsData() && descends(lineage, own) }
 	receives := slices.Contains(v.targets(), n.cfg.Host)
 	// A directory that returns with a lost disk has the writes that the promotion left behind.
 	liveSuperseded := superseded(n.records.get(v.Handle).Live.Lineage) && !slices.Contains(v.Lost, n.cfg.Host)
@@ -76,9 +76,9 @@ func (n *Node) retire(v placed, lineage string) (kept string, err error) {
 }
 
 // retireLive gives up the directory of a former primary.
-func (n *Node) retireLive(v placed, superseded, receives bool) (kept string, err error) {
+func (n *Node) retireLive(v localVolume, superseded, receives bool) (kept string, err error) {
 	r := n.records.get(v.Handle)
-	if !r.held() {
+	if !r.hasLive() {
 		return "", nil
 	}
 	if r.Live.Installing {
@@ -91,7 +91,7 @@ func (n *Node) retireLive(v placed, superseded, receives bool) (kept string, err
 		return "", err
 	}
 	shared := slices.ContainsFunc(n.cfg.Volumes(), func(pv *corev1.PersistentVolume) bool {
-		return pv.UID != v.pv.UID && placedOf(pv).Handle == v.Handle
+		return pv.UID != v.pv.UID && decodeVolume(pv).Handle == v.Handle
 	})
 	switch {
 	case !has || shared:
@@ -117,7 +117,7 @@ func (n *Node) retireLive(v placed, superseded, receives bool) (kept string, err
 }
 
 // demote replaces an incomplete copy with the Live directory.
-func (n *Node) demote(v placed) error {
+func (n *Node) demote(v localVolume) error {
 	if _, err := n.cfg.Disk.Move(v.Volume, Copy, Nowhere); err != nil {
 		return err
 	}
@@ -125,11 +125,11 @@ func (n *Node) demote(v placed) error {
 	return err
 }
 
-func retained(v placed) bool {
+func retained(v localVolume) bool {
 	return v.pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimDelete
 }
 
-func (n *Node) setAside(v placed, from Place) (string, error) {
+func (n *Node) setAside(v localVolume, from Place) (string, error) {
 	path, err := n.cfg.Disk.Move(v.Volume, from, Aside)
 	if path != "" {
 		n.cfg.Logger.Info("volume data set aside", "volume", v.pv.Name, "path", path)
@@ -140,10 +140,10 @@ func (n *Node) setAside(v placed, from Place) (string, error) {
 }
 
 // discardCopy deletes the locked copy. With keep, a complete copy is set aside instead.
-func (n *Node) discardCopy(v placed, keep bool) (kept string, err error) {
+func (n *Node) discardCopy(v localVolume, keep bool) (kept string, err error) {
 	if n.records.get(v.Handle).complete() {
 		if keep {
-			if err := n.settle(v); err != nil {
+			if err := n.finishCommit(v); err != nil {
 				return "", err
 			}
 			kept, err = n.setAside(v, Copy)
@@ -159,10 +159,10 @@ func (n *Node) discardCopy(v placed, keep bool) (kept string, err error) {
 	return kept, err
 }
 
-func (n *Node) forget(v placed) error {
+func (n *Node) forget(v localVolume) error {
 	n.leases.forget(v.Handle)
 	n.mu.Lock()
-	delete(n.notes, v.uid())
+	delete(n.states, v.uid())
 	n.mu.Unlock()
 	return n.records.update(func(all map[string]Record) error {
 		delete(all, v.Handle)
@@ -171,19 +171,19 @@ func (n *Node) forget(v placed) error {
 }
 
 // claimRecord fails if the volume's handle has the record of another PersistentVolume that still exists.
-func (n *Node) claimRecord(ctx context.Context, v placed) error {
+func (n *Node) claimRecord(ctx context.Context, v localVolume) error {
 	r := n.records.get(v.Handle)
 	if r.UID == "" || r.UID == v.uid() {
-		return n.records.broken
+		return n.records.loadErr
 	}
-	if !n.gone(ctx, v.Handle, r) {
-		return refusal("PersistentVolumes %s and %s have the same volume handle; only one can be replicated", r.Name, v.pv.Name)
+	if !n.isDeleted(ctx, v.Handle, r) {
+		return failedPrecondition("PersistentVolumes %s and %s have the same volume handle; only one can be replicated", r.Name, v.pv.Name)
 	}
 	return n.remove(v.Handle, r, n.keepsCopy(r)) // A volume that returns from the trash has its former handle.
 }
 
-// gone reports whether a record's PersistentVolume is known to be deleted, and no fenced pod uses its data.
-func (n *Node) gone(ctx context.Context, handle string, r Record) bool {
+// isDeleted reports whether a record's PersistentVolume is known to be deleted, and no fenced pod uses its data.
+func (n *Node) isDeleted(ctx context.Context, handle string, r Record) bool {
 	if r.Fenced && len(n.cfg.Mounts.Users(handle)) > 0 {
 		return false
 	}
@@ -198,7 +198,7 @@ func (n *Node) gone(ctx context.Context, handle string, r Record) bool {
 // provisioner's.
 func (n *Node) remove(handle string, r Record, keep bool) error {
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: r.Name, UID: types.UID(r.UID)}}
-	v := placed{Volume: Volume{Handle: handle}, pv: pv}
+	v := localVolume{Volume: Volume{Handle: handle}, pv: pv}
 	if r.Live.Installing {
 		if _, err := n.setAside(v, Copy); err != nil {
 			return err
@@ -225,7 +225,7 @@ func (n *Node) runSweeps(ctx context.Context) error {
 			own[string(pv.UID)] = true
 		}
 		for handle, r := range n.records.all() {
-			if own[r.UID] || time.Since(n.noted(r.UID).current) < sweepInterval {
+			if own[r.UID] || time.Since(n.stateOf(r.UID).current) < sweepInterval {
 				continue
 			}
 			err := n.sweep(ctx, handle)
@@ -245,18 +245,18 @@ func (n *Node) sweep(ctx context.Context, handle string) error {
 	}
 	defer release()
 	r := n.records.get(handle)
-	if r.UID == "" || !n.gone(ctx, handle, r) {
+	if r.UID == "" || !n.isDeleted(ctx, handle, r) {
 		return nil
 	}
 	return n.remove(handle, r, n.keepsCopy(r))
 }
 
 // keepsCopy reports whether the copy of a deleted PersistentVolume is set aside.
-func (n *Node) keepsCopy(r Record) bool { return r.Copy.Retain || n.mayBeForgotten(r) }
+func (n *Node) keepsCopy(r Record) bool { return r.Copy.Retain || n.mayPredateRestore(r) }
 
-// mayBeForgotten reports whether a restore of the cluster may be why a copy's PersistentVolume is missing. The
+// mayPredateRestore reports whether a restore of the cluster may be why a copy's PersistentVolume is missing. The
 // copy is then the only data of a volume whose primary was lost.
-func (n *Node) mayBeForgotten(r Record) bool {
+func (n *Node) mayPredateRestore(r Record) bool {
 	if n.cfg.Node == nil {
 		return false
 	}
@@ -265,5 +265,5 @@ func (n *Node) mayBeForgotten(r Record) bool {
 		return true
 	}
 	since := localvolume.KnownSince(node)
-	return time.Unix(0, r.Copy.Time).Before(since) && n.noted(r.UID).current.Before(since)
+	return time.Unix(0, r.Copy.Time).Before(since) && n.stateOf(r.UID).current.Before(since)
 }

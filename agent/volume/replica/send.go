@@ -50,7 +50,7 @@ func (n *Node) lastSent(j job) sent {
 
 func (n *Node) runJob(ctx context.Context, j job) {
 	defer n.sent.Delete(j.route())
-	defer n.noteUnreadable(j, nil)
+	defer n.setUnreadable(j, nil)
 	retry := firstRetry
 	failures := 0
 	for {
@@ -59,8 +59,8 @@ func (n *Node) runJob(ctx context.Context, j job) {
 		if ctx.Err() != nil {
 			return
 		}
-		n.noteTransfer(j.group, err)
-		n.noteUnreadable(j, err)
+		n.setTransferError(j.group, err)
+		n.setUnreadable(j, err)
 		// A transfer that takes longer than the interval must not pause the pods back to back.
 		delay := max(j.interval-time.Since(start), j.interval/4)
 		if err == nil {
@@ -95,12 +95,12 @@ func (n *Node) warnOfFailedTransfer(j job, err error) {
 	}
 }
 
-// noteUnreadable remembers whether an I/O error of this node keeps a standby from being updated. Errors of the
+// setUnreadable remembers whether an I/O error of this node keeps a standby from being updated. Errors of the
 // receiver arrive as text.
-func (n *Node) noteUnreadable(j job, err error) {
+func (n *Node) setUnreadable(j job, err error) {
 	for _, v := range j.group {
 		if v.Standby == j.target {
-			n.note(v.uid(), func(seen *note) { seen.unreadable = errors.Is(err, syscall.EIO) })
+			n.updateState(v.uid(), func(state *volumeState) { state.unreadable = errors.Is(err, syscall.EIO) })
 		}
 	}
 }
@@ -118,7 +118,7 @@ func (n *Node) update(ctx context.Context, j job) (paused bool, err error) {
 		}
 	}
 	for _, v := range j.group {
-		if err := n.hold(ctx, v); err != nil {
+		if err := n.ensureActive(ctx, v); err != nil {
 			return false, err
 		}
 	}
@@ -135,7 +135,7 @@ func (n *Node) confirm(ctx context.Context, j job, generation string, at time.Ti
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	response, err := peer.Confirm(ctx, &volumev1.ConfirmRequest{
-		Volumes:    each(j.group, placed.ref),
+		Volumes:    each(j.group, localVolume.ref),
 		Generation: generation,
 		AgeNanos:   int64(time.Since(at)),
 	})
@@ -154,12 +154,12 @@ func (n *Node) Seal(ctx context.Context, request *volumev1.SealRequest) (*volume
 			return nil, err
 		}
 		if v.Move == nil || !v.Move.Stopping || v.Move.To != j.target {
-			return nil, refusal("PersistentVolume %s is not stopping for a move to node %s", v.pv.Name, j.target)
+			return nil, failedPrecondition("PersistentVolume %s is not stopping for a move to node %s", v.pv.Name, j.target)
 		}
 		// The gate rejects every pod that takes the lock later, for as long as the move is stopping.
 		err = n.cfg.Mounts.Locked(ctx, v.Handle, func(pods []string) error {
 			if len(pods) > 0 {
-				return refusal("a pod on node %s still uses PersistentVolume %s", n.cfg.Host, v.pv.Name)
+				return failedPrecondition("a pod on node %s still uses PersistentVolume %s", n.cfg.Host, v.pv.Name)
 			}
 			v, err = n.read(ctx, ref)
 			if err != nil || request.GetSkipTransfer() {
@@ -185,7 +185,7 @@ func (n *Node) Seal(ctx context.Context, request *volumev1.SealRequest) (*volume
 // send transfers one generation of active volumes, and reports whether it may have paused their pods. A final
 // generation waits for no other transfer.
 func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err error) {
-	keys := each(j.group, func(v placed) string { return j.target + "/" + v.Handle })
+	keys := each(j.group, func(v localVolume) string { return j.target + "/" + v.Handle })
 	ctx, release, err := n.sends.acquire(ctx, final, keys...)
 	if err != nil {
 		return false, err
@@ -198,7 +198,7 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err er
 	if err != nil {
 		return false, err
 	}
-	stream, accepted, err := n.open(ctx, j, lineages)
+	stream, accepted, err := n.openStream(ctx, j, lineages)
 	if err != nil {
 		return false, err
 	}
@@ -227,7 +227,7 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err er
 		return true, err
 	}
 	if !slices.Equal(captured, lineages) {
-		return true, refusal("a volume's directory was replaced during the transfer")
+		return true, failedPrecondition("a volume's directory was replaced during the transfer")
 	}
 	generation, err := transfer(ctx, stream, capture, len(j.group))
 	if err == nil && !final {
@@ -238,11 +238,11 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err er
 	return true, err
 }
 
-// open starts a stream, and waits until the target has accepted it.
-func (n *Node) open(ctx context.Context, j job, lineages []string) (
+// openStream starts a stream, and waits until the target has accepted it.
+func (n *Node) openStream(ctx context.Context, j job, lineages []string) (
 	_ volumev1.ReplicaService_ReplicateClient, accepted *volumev1.ReplicateResponse, _ error,
 ) {
-	refs := each(j.group, placed.ref)
+	refs := each(j.group, localVolume.ref)
 	for i, ref := range refs {
 		ref.Lineage = lineages[i]
 	}

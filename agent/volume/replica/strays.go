@@ -36,7 +36,7 @@ func (n *Node) examineStray(ctx context.Context, handle string) (done bool) {
 			done = apierrors.IsNotFound(err) || apierrors.IsForbidden(err) // The provisioner reports an orphan.
 			return err
 		}
-		v := placedOf(pv)
+		v := decodeVolume(pv)
 		if len(pods) > 0 || v.Handle != handle || !n.outdated(v, r) {
 			return nil
 		}
@@ -51,12 +51,12 @@ func (n *Node) examineStray(ctx context.Context, handle string) (done bool) {
 }
 
 // outdated reports whether this node's Live directory is from before a promotion, although the node was retired.
-func (n *Node) outdated(v placed, r Record) bool {
-	if v.primary == n.cfg.Host || v.former(n.cfg.Host) >= 0 || v.filling() {
+func (n *Node) outdated(v localVolume, r Record) bool {
+	if v.primary == n.cfg.Host || v.formerIndex(n.cfg.Host) >= 0 || v.awaitsData() {
 		return false
 	}
 	lost := slices.Contains(v.Lost, n.cfg.Host)
-	if !r.held() {
+	if !r.hasLive() {
 		return lost
 	}
 	// After a restore of the cluster, the directory can be ahead of the PersistentVolume.
@@ -64,11 +64,11 @@ func (n *Node) outdated(v placed, r Record) bool {
 	return earlier && (lost || v.Standby == n.cfg.Host)
 }
 
-func (n *Node) setStrayAside(v placed) error {
+func (n *Node) setStrayAside(v localVolume) error {
 	if _, err := n.setAside(v, Live); err != nil {
 		return err
 	}
-	if !n.records.get(v.Handle).held() {
+	if !n.records.get(v.Handle).hasLive() {
 		return nil
 	}
 	n.leases.forget(v.Handle)
