@@ -15,7 +15,7 @@ func internalKeys() []Key {
 		written(Annotation, "muster.io/completed", []string{"Deployment.apps", "DaemonSet.apps", "ReplicaSet.apps", "ControllerRevision.apps"},
 			"The pod templates whose work has finished"),
 		written(Annotation, "muster.io/completed-earlier", pod, "The finished work that the pod does not repeat"),
-		written(Annotation, "muster.io/findings", []string{"Event", "Event.events.k8s.io"}, "The causes that the event's message describes"),
+		written(Annotation, "muster.io/findings", []string{"Event"}, "The causes that the event's message describes"),
 		written(Annotation, "muster.io/replaces", pod, "The pod on an unreachable node that this pod replaces"),
 		written(Annotation, "muster.io/image-volume-handover", pod, "The PVCs that get the files of the pod's `VOLUME` paths when it stops"),
 		written(Label, "muster.io/may-sleep", slice, "The pods can sleep"),
