@@ -1,11 +1,6 @@
 package localvolume
 
-import (
-	"fmt"
-	"regexp"
-	"strings"
-	"sync"
-)
+import "fmt"
 
 // ReasonOrphaned is the reason of a Node's event that lists the volume directories that no PersistentVolume of the node has.
 const ReasonOrphaned = "OrphanedVolumes"
@@ -47,20 +42,4 @@ func (o Orphan) String() string {
 func OrphansHead(count int, dir string) string {
 	return fmt.Sprintf("No PersistentVolume refers to %d of the directories in %s. Adopt them with `muster volume adopt`. "+
 		"After a restore they may have the newest data, so check before you delete them: ", count, dir)
-}
-
-var orphansMessage = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`directories in .+\. Adopt .*: (.+)$`) })
-
-// ParseOrphans returns the orphans that the event's message lists. Only nodes of release v0.4.0 have no other report.
-// Dir stays empty, because anyone who can create events can choose the directory in the message.
-func ParseOrphans(message string) (orphans []Orphan) {
-	parts := orphansMessage().FindStringSubmatch(message)
-	if parts == nil {
-		return nil
-	}
-	for item := range strings.SplitSeq(parts[1], ", ") {
-		handle, claim, _ := strings.Cut(item, " (PVC ")
-		orphans = append(orphans, Orphan{Handle: handle, Claim: strings.TrimSuffix(claim, ")")})
-	}
-	return orphans
 }

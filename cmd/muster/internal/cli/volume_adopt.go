@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
+	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -150,7 +151,7 @@ func reportedOrphans(ctx context.Context, client *sdk.Client, isOld func(node st
 func parseOrphans(events []*corev1.Event) []orphan {
 	found := []orphan{}
 	for _, e := range events {
-		for _, o := range localvolume.ParseOrphans(e.Message) {
+		for _, o := range volumetext.Orphans(e.Message) {
 			found = append(found, orphan{o.Handle, e.InvolvedObject.Name, o.Dir, o.Claim})
 		}
 	}
@@ -198,8 +199,9 @@ func (a adoption) adopt(ctx context.Context, client *sdk.Client, found []orphan,
 	}
 	pv := volumebinding.NewLocal(claim, class, access.HostLabel(found[0].Node))
 	pv.Name, pv.Spec.CSI.VolumeHandle, pv.Spec.PersistentVolumeReclaimPolicy = handle, handle, corev1.PersistentVolumeReclaimRetain
-	// With its path recorded, a missing directory is never replaced by an empty one.
-	pv.Annotations["muster.io/path"] = found[0].Dir + "/" + handle
+	// With its path recorded, a missing directory is never replaced by an empty one. An event gives no Dir, and the
+	// path is then relative to the node's volumes directory.
+	pv.Annotations[localvolume.AnnotationPath] = path.Join(found[0].Dir, handle)
 	_, err = client.Transact(ctx, sdk.CreateOp(pv), sdk.CreateOp(claim))
 	if apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("%w: choose another --pvc; deleting the existing PVC can delete its data and its standby", err)
