@@ -1,7 +1,9 @@
 # Start with `make up` and `make test`. `make help` lists all targets.
-SHELL      := /bin/bash
+# With CDPATH, cd prints its directory into the output of scripts.
+SHELL      := /usr/bin/env -u CDPATH /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
-NAME       ?= dev
+# WSL exports the hostname as NAME.
+NAME       := $(or $(if $(WSL_DISTRO_NAME),,$(NAME)),dev)
 DATA_DIR   ?= /var/lib/muster-dev/$(NAME)
 VERSION    ?= $(shell scripts/version)
 COMMIT     ?= $(shell git rev-parse --short=8 HEAD 2>/dev/null || echo unknown)
@@ -16,6 +18,7 @@ export MUSTER_BUILD := $(BUILD)
 KUBERNETES  = $(shell sed -n 's|.*k8s.io/kubectl v0\(\S*\).*|v1\1|p' integration/go.mod)
 KUBECTL     = $(foreach m,component-base/version client-go/pkg/version,-X k8s.io/$m.gitVersion=$(KUBERNETES) -X k8s.io/$m.gitMajor=1 -X k8s.io/$m.gitMinor=$(word 2,$(subst ., ,$(KUBERNETES))))
 TOOL       := scripts/tool
+ISOLATE    := -exec "'$(CURDIR)/scripts/isolate'"
 INPLACE    := $(foreach p,muster/store muster/api muster/cluster/v1/replica.proto muster/history/v1/journal.proto,--path proto/$p)
 GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/endpoints/openapi ./services/apiserver/internal/endpoints/descriptors ./cmd/muster/internal/{apply/gatewayapi,apply/snapshotapi,docgen} \
 	./services/apiserver/internal/features/dashboard/jsonrpc/typegen && scripts/dashboard run build
@@ -90,7 +93,7 @@ release: ## Build release VERSION=v1.2.3 for all platforms into build/release; s
 	@scripts/release '$(VERSION)' '$(or $(OUT),build/release)'
 
 up: ## Start a local cluster (3 servers, 2 nodes), deploy the examples and query their Service
-	@[ "$$(id -u)" = 0 ] || { echo 'up: a cluster needs root; run sudo make up' >&2; exit 1; }
+	@[ "$$(id -u)" = 0 ] || { echo 'up: a cluster and its kubeconfig need root; run sudo -s, and then make up' >&2; exit 1; }
 	@$(MAKE) -j 3 example-images
 	@scripts/up $(NAME) $(DATA_DIR)
 
@@ -119,7 +122,7 @@ test-quickstart: images ## The README's quick start on a real cluster; needs roo
 	@scripts/go-test $@ e2e integration/e2e/quickstart -- -tags e2e -count 1 $(ARGS)
 
 test-kernel: setup-volumes setup-machines images cni-plugins ## Packages against the kernel and containerd, each in its own namespaces; needs root
-	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal sdk services integration -- -tags root -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 15m $(ARGS)
+	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal sdk services integration -- -tags root $(ISOLATE) -p 2 -count 1 -timeout 15m $(ARGS)
 
 test-e2e: setup images debian-docker debian-kubectl debian-nginx released browser ## End-to-end tests: real clusters, the dashboard, released data, the manual under systemd; needs root
 	@scripts/go-test $@-cluster e2e integration/e2e/{cluster,dashboard} -- -tags e2e $(E2E) -timeout 25m $(ARGS) || failed=1; \
@@ -145,7 +148,7 @@ test-volumes-long: setup images
 	@$(call E2E_LONG,$(addprefix integration/e2e/,volumes sequences plugins))
 
 test-kernel-long: setup images debian-alerts
-	@scripts/go-test $@ long agent cmd internal sdk services integration/{sim,api,chaos,ingress,volumesim} -- -tags root,long -exec $(CURDIR)/scripts/isolate -p 2 -count 1 -timeout 20m $(ARGS)
+	@scripts/go-test $@ long agent cmd internal sdk services integration/{sim,api,chaos,ingress,volumesim} -- -tags root,long $(ISOLATE) -p 2 -count 1 -timeout 20m $(ARGS)
 
 crash-points: setup-go ## Kill Raft members at every failpoint, one at a time and all together
 	@scripts/go-test $@ - ./services/apiserver/internal/store/crash -- -count 1 -timeout 20m -args -every
@@ -195,6 +198,6 @@ released: setup-go
 	@for commit in 4b3ab64 324d21b ad4ce6d8 b4af3f16; do scripts/released $$commit >/dev/null; done
 
 cni-plugins:
-	@GOWORK=off GOBIN=$(CURDIR)/build/cni go install github.com/containernetworking/plugins/plugins/{main/bridge,ipam/host-local,meta/portmap}@v1.10.0
+	@GOWORK=off GOBIN='$(CURDIR)/build/cni' go install github.com/containernetworking/plugins/plugins/{main/bridge,ipam/host-local,meta/portmap}@v1.10.0
 
 include scripts/suites.mk

@@ -15,7 +15,7 @@ compose-down: ## Remove the Compose cluster and its data
 	@deploy/compose/down
 
 compose-check: compose-engine images ## Start the Compose cluster, inject faults and check that its removal leaves nothing; needs root
-	@scripts/go-test $@ long integration/compose -- -tags long -exec $(CURDIR)/scripts/isolate -count 1 -timeout 15m
+	@scripts/go-test $@ long integration/compose -- -tags long $(ISOLATE) -count 1 -timeout 15m
 
 test-differential: setup-cluster build ## Send the same requests to Kubernetes and to Muster, and compare; needs root and micromamba
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/differential -- -tags long -count 1 -timeout 60m $(ARGS)
@@ -34,7 +34,7 @@ HOSTS = go test -tags e2e,long -count 1 -parallel 2 -v -timeout 120m ./integrati
 
 test-hosts: setup setup-vm images debian-docker ## The quick start and a traffic matrix on each kind of host; ARCH=amd64 ARGS='-run Hosts/ufw' runs a part; needs root
 	@scripts/setup mmdebstrap qemu-system-arm && scripts/debian-unpack ufw ufw iptables && scripts/debian-unpack firewalld firewalld dbus
-	@GOWORK=off GOBIN=$(CURDIR)/build/hosts/containerd2 go install -tags no_cri github.com/containerd/containerd/v2/cmd/containerd{,-shim-runc-v2}@v2.4.2
+	@GOWORK=off GOBIN='$(CURDIR)/build/hosts/containerd2' go install -tags no_cri github.com/containerd/containerd/v2/cmd/containerd{,-shim-runc-v2}@v2.4.2
 	@for arch in $(or $(ARCH),amd64 arm64); do scripts/vm-host $$arch; GOARCH=$$arch go build -o build/hosts/whoami-$$arch ./deploy/examples/whoami; done
 	@$(MAKE) package OUT=build/hosts/release >/dev/null
 	$(HOSTS) -run TestHosts $(ARGS)
@@ -123,7 +123,7 @@ bench-volumes: setup-volumes images ## Compare the backup, restore and import of
 	go test -tags e2e,long -run - -bench Import -benchtime 1x -timeout 30m ./integration/e2e/volumes
 
 soak: setup-volumes images ## Run pod churn, rollouts and backups for DURATION=2h, and check that resource use levels off; needs root
-	go test -tags e2e,long -count 1 -v -timeout 0 ./integration/e2e/soak -duration $(or $(DURATION),2h) -samples $(CURDIR)/build/soak.jsonl
+	go test -tags e2e,long -count 1 -v -timeout 0 ./integration/e2e/soak -duration $(or $(DURATION),2h) -samples '$(CURDIR)/build/soak.jsonl'
 
 chaos-sim: setup-go ## Inject faults in virtual time and check linearizability; SEEDS=100, or SEED=N for one run
 	@go run ./integration/cmd/chaos sim -seeds $(or $(SEEDS),100) -seed $(or $(SEED),0)
@@ -132,7 +132,7 @@ chaos: setup-volumes images ## Inject faults into real processes for DURATION=10
 	@go run ./integration/cmd/chaos run -duration $(or $(DURATION),10m) -seed $(or $(SEED),0)
 	@go run ./integration/cmd/chaos address
 	@MUSTER_TEST_SEED=$(or $(SEED),random) FORMAT=standard-verbose scripts/go-test $@ long integration/sim/combined -- \
-		-tags long -exec $(CURDIR)/scripts/isolate -count 1 -timeout 0 -args -duration $(or $(DURATION),10m)
+		-tags long $(ISOLATE) -count 1 -timeout 0 -args -duration $(or $(DURATION),10m)
 
 chaos-compose: compose-engine build ## Inject faults into the Compose cluster
 	@go run ./integration/cmd/chaos run -compose -duration $(or $(DURATION),10m) -seed $(or $(SEED),0)
