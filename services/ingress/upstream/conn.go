@@ -33,7 +33,6 @@ type conn struct {
 	profile   profile
 	in        *bufio.Reader
 	out       *bufio.Writer
-	usual     usual
 	idleSince time.Time
 	// alarm is the deadline for reads while nothing is watched.
 	alarm time.Time

@@ -94,11 +94,6 @@ func (c *conn) readResponse(method string) (*http.Response, error) {
 	if _, err := c.in.Peek(1); err != nil {
 		return nil, fmt.Errorf("wait for the response: %w", err)
 	}
-	if method != http.MethodHead {
-		if response := c.usual.read(c.in); response != nil {
-			return response, nil
-		}
-	}
 	return http.ReadResponse(c.in, &http.Request{Method: method})
 }
 
