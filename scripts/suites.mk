@@ -109,7 +109,7 @@ bench-dashboard: images browser ## Measure the dashboard in Chromium, with 20,00
 screenshots: images browser ## Check every screen of the dashboard with axe, and save screenshots in build/screenshots; needs root
 	go test -tags e2e,long -run TestScreens -count 1 -v -timeout 30m ./integration/e2e/dashboard
 
-bench-store: setup-go ## Compare the store with etcd; ARGS='-run put/members=3 -rounds 1', or -growth
+bench-store: setup-go ## Compare the store with etcd; ARGS='-run put/members=3 -rounds 1'
 	@scripts/setup etcd-server
 	go run ./integration/cmd/bench-store $(ARGS)
 

@@ -51,14 +51,10 @@ func lists(ctx context.Context, b *bed) ([]Figure, error) {
 	if err := b.fill(ctx, listed, listedObjects, listedSize); err != nil {
 		return nil, err
 	}
-	return b.list(ctx, listed)
-}
-
-func (b *bed) list(ctx context.Context, namespace string) ([]Figure, error) {
 	o, err := b.generate(ctx, 1, func(ctx context.Context, _, n int) error {
-		got, err := b.client(n).List(ctx, namespace, listedObjects)
+		got, err := b.client(n).List(ctx, listed, listedObjects)
 		if err == nil && got != listedObjects {
-			err = fmt.Errorf("list %s: %d objects, not %d", namespace, got, listedObjects)
+			err = fmt.Errorf("list %s: %d objects, not %d", listed, got, listedObjects)
 		}
 		return err
 	})

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"slices"
 )
 
 // Figure is one value that a case measured in one round.
@@ -26,8 +25,6 @@ type Case struct {
 	Group string
 	// Fresh clusters for every round.
 	Fresh bool
-	// Once measures in the first round only.
-	Once bool
 	// Kills counts rounds by Options.Kills; the report has median and maximum.
 	Kills   bool
 	measure measure
@@ -59,29 +56,4 @@ func Cases() []Case {
 		Case{Name: fmt.Sprintf("restart/objects=%d", objects), Members: 1, Group: "restart", measure: restarts(objects)},
 		Case{Name: "leader-lost/members=3/gap", Members: 3, Group: "leader-lost", Kills: true, measure: failover},
 	)
-}
-
-// GrowthCases are measured on one member with a given count of objects. The
-// names of their figures end in /objects=N.
-func GrowthCases(objects int) []Case {
-	const callers = 64
-	group := fmt.Sprintf("growth/objects=%d", objects)
-	one := func(name string, once bool, m measure) Case {
-		return Case{Name: fmt.Sprintf("%s/objects=%d", name, objects), Members: 1, Group: group, Once: once, measure: m}
-	}
-	return []Case{
-		one("memory", true, memory(objects)), // the first one, as it fills the namespace
-		one("put/members=1/callers=64", false, plain(puts(callers, objects))),
-		one("get/members=1/callers=64", false, plain(gets(callers, objects))),
-		one("list-10000", false, func(ctx context.Context, b *bed) ([]Figure, error) { return b.list(ctx, working) }),
-		one("restart", true, restarts(objects)),
-	}
-}
-
-// plain leaves out what has a suffix.
-func plain(m measure) measure {
-	return func(ctx context.Context, b *bed) ([]Figure, error) {
-		figures, err := m(ctx, b)
-		return slices.DeleteFunc(figures, func(f Figure) bool { return f.Suffix != "" }), err
-	}
 }

@@ -101,9 +101,6 @@ func runGroup(ctx context.Context, pair Pair, cases []Case, options Options) ([]
 			beds.close()
 		}
 		for _, c := range cases {
-			if c.Once && round > 0 {
-				continue
-			}
 			if err := runCase(ctx, beds, c, round, r); err != nil {
 				return nil, fmt.Errorf("%s: %w", c.Name, err)
 			}

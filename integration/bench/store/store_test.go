@@ -132,13 +132,11 @@ func TestRunRefused(t *testing.T) {
 // TestNames holds the names of the cases together: figures are compared by them
 // from one run to the next.
 func TestNames(t *testing.T) {
-	for _, cases := range [][]store.Case{store.Cases(), append(store.GrowthCases(10_000), store.GrowthCases(100_000)...)} {
-		seen := map[string]bool{}
-		for _, c := range cases {
-			if seen[c.Name] {
-				t.Errorf("two cases %s", c.Name)
-			}
-			seen[c.Name] = true
+	seen := map[string]bool{}
+	for _, c := range store.Cases() {
+		if seen[c.Name] {
+			t.Errorf("two cases %s", c.Name)
 		}
+		seen[c.Name] = true
 	}
 }

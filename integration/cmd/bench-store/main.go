@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/musterhq/muster/integration/bench/report"
 	"github.com/musterhq/muster/integration/bench/store"
 	"github.com/musterhq/muster/integration/bench/store/etcd"
 	"github.com/musterhq/muster/integration/bench/store/muster"
@@ -27,8 +28,6 @@ const memberCommand = "member"
 // settings are the command line.
 type settings struct {
 	run     *regexp.Regexp
-	growth  bool
-	sizes   []int
 	options store.Options
 }
 
@@ -56,22 +55,14 @@ func main() {
 func parse() (settings, error) {
 	var s settings
 	pattern := flag.String("run", "", "measure the cases that match this regular `expression`, such as put/members=3/callers=64$")
-	flag.BoolVar(&s.growth, "growth", false, "measure and plot how the results scale with the number of objects, instead of running the cases")
-	counts := flag.String("sizes", "10000,100000,1000000", "comma-separated object counts for -growth")
 	flag.IntVar(&s.options.Rounds, "rounds", 3, "number of rounds per case; the median is reported")
 	flag.IntVar(&s.options.Kills, "kills", 20, "number of leaders to kill when measuring failover")
 	flag.DurationVar(&s.options.Duration, "duration", 3*time.Second, "time to measure each case in each round")
-	flag.DurationVar(&s.options.Warmup, "warmup", 0, "time to run each case before measuring it (default 1s, or 12s with -growth)")
+	flag.DurationVar(&s.options.Warmup, "warmup", time.Second, "time to run each case before measuring it")
 	flag.IntVar(&s.options.Connections, "connections", 2, "number of connections to each member")
 	flag.BoolVar(&s.options.Profile, "profile", false, "save CPU profiles of Muster's members and the load generator in build/bench/store")
 	flag.Parse()
 	s.options.Progress = os.Stderr
-	if s.options.Warmup == 0 {
-		s.options.Warmup = time.Second
-		if s.growth { // what was given back to the kernel after the fill is taken again first
-			s.options.Warmup = 12 * time.Second
-		}
-	}
 	if flag.NArg() > 0 || s.options.Rounds < 1 || s.options.Kills < 1 || s.options.Connections < 1 || s.options.Duration <= 0 {
 		return s, fmt.Errorf("arguments %q, or a flag that is too small; see -help", flag.Args())
 	}
@@ -79,8 +70,7 @@ func parse() (settings, error) {
 	if s.run, err = regexp.Compile(*pattern); err != nil {
 		return s, fmt.Errorf("-run: %w", err)
 	}
-	s.sizes, err = sizes(*counts)
-	return s, err
+	return s, nil
 }
 
 func run(ctx context.Context) error {
@@ -97,11 +87,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cases := store.Cases()
-	if s.growth {
-		cases = growthCases(s.sizes)
-	}
-	cases = slices.DeleteFunc(cases, func(c store.Case) bool { return !s.run.MatchString(c.Name) })
+	cases := slices.DeleteFunc(store.Cases(), func(c store.Case) bool { return !s.run.MatchString(c.Name) })
 	if len(cases) == 0 {
 		return fmt.Errorf("no case matches -run %s", s.run)
 	}
@@ -120,7 +106,8 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.finish(out, pair, rows)
+	fmt.Println("peer is etcd in the same run; of rates (/s) more is better, of times and bytes less")
+	return report.Write(os.Stdout, out, "store", rows)
 }
 
 // makers are Muster and etcd, at loopback addresses that no other run uses.
