@@ -3,7 +3,6 @@ package sdk
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -14,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/compat/apierror"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk/exchange"
 )
@@ -163,6 +163,9 @@ func IsExpired(err error) bool {
 	return apierrors.IsResourceExpired(err) || apierrors.IsGone(err)
 }
 
+// causeNotServed is the status cause for a type that the server does not serve. Servers of v0.4.0 omit it.
+const causeNotServed metav1.CauseType = "TypeNotServed"
+
 // IsNotServed reports whether the server does not serve the requested type. During a rolling upgrade this
 // comes from an older server, so a retry may succeed.
 func IsNotServed(err error) bool {
@@ -170,10 +173,11 @@ func IsNotServed(err error) bool {
 	if !errors.As(err, &answer) {
 		return false
 	}
-	// Released servers identify this error only by its text.
+	if apierrors.HasStatusCause(err, causeNotServed) {
+		return true
+	}
 	s := answer.Status()
-	return s.Reason == metav1.StatusReasonBadRequest &&
-		strings.Contains(s.Message, "objects of type ") && strings.HasSuffix(s.Message, " are not served")
+	return s.Reason == metav1.StatusReasonBadRequest && apierror.IsNotServed(s.Message)
 }
 
 // RefusedError is returned when a transaction is not applied because one of its operations was rejected. It
@@ -194,7 +198,7 @@ func (e *RefusedError) Unwrap() error { return e.status }
 
 // Reason returns the server's message without the operation's index.
 func (e *RefusedError) Reason() string {
-	return strings.TrimPrefix(e.Error(), fmt.Sprintf("operation %d: ", e.Index))
+	return apierror.TrimOperation(e.Error(), e.Index)
 }
 
 // Reason returns the text of err for display to a user. For a [RefusedError], it omits the operation's

@@ -40,9 +40,11 @@ var rules = []rule{
 	{in: "proto", deny: ours(""), allow: ours("proto"), why: "the gRPC contracts depend on no other part of Muster"},
 	{
 		in: "sdk", deny: ours(""),
-		allow: ours("sdk", "proto", "internal/transport/rtt", "internal/process/tick", "internal/process/fair", "internal/process/wait"),
-		why:   "the SDK must not add Muster's components to its users' dependencies",
+		allow: ours("sdk", "proto", "internal/transport/rtt", "internal/process/tick", "internal/process/fair", "internal/process/wait",
+			"internal/compat/apierror"),
+		why: "the SDK must not add Muster's components to its users' dependencies",
 	},
+	{in: "internal/compat/apierror", deny: ours(""), why: "the SDK imports this package"},
 	{in: "internal", deny: ours("services", "agent", "cmd", "sdk"), why: "shared packages do not import their consumers"},
 	{in: "agent", deny: ours("services", "cmd"), why: "the agent calls the services only through their gRPC contracts"},
 	{in: "agent/runtime", deny: ours("agent/pod", "sdk"), why: "the container runtime depends on neither the pod workers nor the API"},

@@ -7,14 +7,11 @@ import (
 	"io"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
 )
@@ -114,12 +111,4 @@ func addWarnings(warnings *annotations.Annotations, texts []string) {
 			warnings.Add(fmt.Errorf("%.500s", text))
 		}
 	}
-}
-
-func remoteError(err error) error {
-	s := status.Convert(err)
-	if detail, ok := strings.CutPrefix(s.Message(), ErrLimit.Error()); ok && s.Code() == codes.ResourceExhausted {
-		return fmt.Errorf("%w%.500s", ErrLimit, detail)
-	}
-	return err
 }

@@ -3,6 +3,7 @@ package timeseries
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -111,7 +112,7 @@ func (s *Service) query(ctx context.Context, sel *seriesv1.Selector, run func(st
 		err = run(q, matchers)
 	}
 	if errors.Is(err, ErrLimit) {
-		return status.Error(codes.ResourceExhausted, err.Error())
+		return limitStatus(err)
 	}
 	if _, ok := status.FromError(err); ok {
 		return err
@@ -124,8 +125,8 @@ func parseMatchers(list []*seriesv1.Matcher) ([]*labels.Matcher, error) {
 	bytes := 0
 	for _, m := range list {
 		if bytes += len(m.GetName()) + len(m.GetValue()); bytes > maxMatcherBytes || len(list) > maxMatchers {
-			return nil, status.Errorf(codes.ResourceExhausted, "%v: a selector may have %d matchers with %d KiB in total",
-				ErrLimit, maxMatchers, maxMatcherBytes>>10)
+			return nil, limitStatus(fmt.Errorf("%w: a selector may have %d matchers with %d KiB in total",
+				ErrLimit, maxMatchers, maxMatcherBytes>>10))
 		}
 		if m.GetType() < seriesv1.MatchType_MATCH_TYPE_EQUAL || m.GetType() > seriesv1.MatchType_MATCH_TYPE_NOT_REGEXP {
 			return nil, status.Errorf(codes.InvalidArgument, "unknown matcher type %d", m.GetType())

@@ -3,11 +3,13 @@ package join
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -90,7 +92,7 @@ func Join(ctx context.Context, r Request) (*Granted, error) {
 			if err == nil {
 				return granted(r, keyPEM, response)
 			}
-			if isForeignCluster(err) {
+			if errors.Is(err, pki.ErrForeignCluster) {
 				return nil, fmt.Errorf("join through %s: %w: create a token on a server of the cluster that you want to join (`muster token create`), or correct the address", address, pki.ErrForeignCluster)
 			}
 			if isPermanent(err) {
@@ -128,12 +130,6 @@ func reason(err error) string {
 	return dialing.ReplaceAllString(status.Convert(err).Message(), "$1")
 }
 
-// isForeignCluster reports whether the server belongs to a different cluster than the token. gRPC preserves
-// only the text of a handshake error.
-func isForeignCluster(err error) bool {
-	return strings.Contains(err.Error(), pki.ErrForeignCluster.Error())
-}
-
 // isPermanent reports whether retrying is pointless.
 func isPermanent(err error) bool {
 	switch status.Code(err) {
@@ -143,15 +139,29 @@ func isPermanent(err error) bool {
 	return false
 }
 
+// requestJoin calls one server. It returns pki.ErrForeignCluster if the server's CA does not match the token.
 func requestJoin(ctx context.Context, address string, r Request, message *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	conn, err := Connect(address, pki.PinnedTLS(r.Token.Pin, "h2"), nil)
+	// gRPC preserves only the text of a handshake error, so record the cause during the handshake.
+	var foreign atomic.Bool
+	config := pki.PinnedTLS(r.Token.Pin, "h2")
+	verify := config.VerifyConnection
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		err := verify(state)
+		foreign.Store(errors.Is(err, pki.ErrForeignCluster))
+		return err
+	}
+	conn, err := Connect(address, config, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	return clusterv1.NewClusterServiceClient(conn).Join(ctx, message)
+	response, err := clusterv1.NewClusterServiceClient(conn).Join(ctx, message)
+	if err != nil && foreign.Load() {
+		return nil, pki.ErrForeignCluster
+	}
+	return response, err
 }
 
 // Connect creates a gRPC connection to one server.

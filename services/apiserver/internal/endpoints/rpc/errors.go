@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 
 	"google.golang.org/grpc/codes"
@@ -20,6 +21,14 @@ const (
 	typePrefix = "type.googleapis.com/"
 	statusType = typePrefix + "k8s.io.apimachinery.pkg.apis.meta.v1.Status"
 )
+
+// notServed returns the error for a type that this server does not serve. The SDK recognizes its cause, and the SDK
+// of v0.4.0 its text.
+func notServed(typeName string) error {
+	err := apierrors.NewBadRequest(fmt.Sprintf("objects of type %q are not served", typeName))
+	err.ErrStatus.Details = &metav1.StatusDetails{Causes: []metav1.StatusCause{{Type: "TypeNotServed"}}}
+	return err
+}
 
 // Refused converts a Kubernetes API error to a gRPC error. It returns other errors unchanged.
 func Refused(err error) error {

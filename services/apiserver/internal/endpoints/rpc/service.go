@@ -54,7 +54,7 @@ func (s *Service) kind(name string) (*registry.Kind, error) {
 	if k, ok := kinds.ByType(name); ok {
 		return k, nil
 	}
-	return nil, apierrors.NewBadRequest(fmt.Sprintf("objects of type %q are not served", name))
+	return nil, notServed(name)
 }
 
 func (s *Service) target(key *apiv1.ObjectKey, subresource string) (objects.Target, error) {

@@ -106,7 +106,6 @@ func TestManyLargeObjects(t *testing.T) {
 	})
 }
 
-// Clients tell by the text that a type is not served: released servers say no more.
 func TestTypeThatIsNotServed(t *testing.T) {
 	client, err := sdk.Dial(sdk.Config{Servers: []string{"bufconn"}, Dialer: listenOver(t, objectstest.NewReplica()), ProbeInterval: -1})
 	if err != nil {
@@ -114,7 +113,7 @@ func TestTypeThatIsNotServed(t *testing.T) {
 	}
 	defer client.Close()
 	_, err = sdk.MetadataOf(client, "k8s.io.api.core.v3.Pod").Watch(t.Context(), sdk.WatchOptions{}).Next()
-	if !sdk.IsNotServed(err) {
+	if !sdk.IsNotServed(err) || !apierrors.HasStatusCause(err, "TypeNotServed") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -175,11 +175,16 @@ func isDiskFull(err error) bool {
 	return errors.Is(err, ErrDiskFull) || status.Code(err) == codes.FailedPrecondition
 }
 
-// asDiskFull converts such an error to ErrDiskFull. The text of ErrDiskFull is part of the protocol between
-// members.
+// asDiskFull converts such an error to ErrDiskFull.
 func asDiskFull(err error) error {
 	if errors.Is(err, ErrDiskFull) {
 		return err
 	}
-	return fmt.Errorf("%w%s", ErrDiskFull, strings.TrimPrefix(status.Convert(err).Message(), ErrDiskFull.Error()))
+	return remoteDiskFullError(status.Convert(err).Message())
 }
+
+// remoteDiskFullError is ErrDiskFull with the leader's message.
+type remoteDiskFullError string
+
+func (e remoteDiskFullError) Error() string { return string(e) }
+func (remoteDiskFullError) Unwrap() error   { return ErrDiskFull }
