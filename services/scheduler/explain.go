@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/compat/conditiontext"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/podexplanation"
@@ -105,7 +106,7 @@ func (s *Scheduler) summary(pod *corev1.Pod, res core.Result) string {
 		return "The pod will be assigned to " + pod.Status.NominatedNodeName + " when its volumes and devices are ready"
 	case res.Node != nil:
 		for _, c := range pod.Status.Conditions {
-			if _, why, ok := strings.Cut(c.Message, bindingRejected); ok && c.Type == corev1.PodScheduled {
+			if why, ok := conditiontext.ParseRejectedBinding(c.Message); ok && c.Type == corev1.PodScheduled {
 				return "The pod fits on " + res.Node.Name + ", but the API server rejected the last attempt to assign it: " + why
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/compat/conditiontext"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
@@ -35,7 +36,7 @@ func (o *observation) healthCondition(s *corev1.PodStatus) {
 		health := o.health(l)
 		if health.Status == probe.Unhealthy {
 			output := strings.ToValidUTF8(health.Output[:min(len(health.Output), maxHealthOutput)], "")
-			o.set(s, dockercompat.Healthy, corev1.ConditionFalse, "Unhealthy", healthPrefix(c.Name)+strings.TrimSpace(output))
+			o.set(s, dockercompat.Healthy, corev1.ConditionFalse, "Unhealthy", conditiontext.Unhealthy(c.Name, strings.TrimSpace(output)))
 			return
 		}
 		pending = pending || health.Status == probe.Starting
@@ -66,15 +67,13 @@ func (o *observation) health(l runtime.Container) probe.Health {
 	return ReportedHealth(old, was)
 }
 
-func healthPrefix(container string) string { return "container " + container + ": " }
-
 // ReportedHealth recovers a container's health from the pod's status.
 func ReportedHealth(s *corev1.PodStatus, c *corev1.ContainerStatus) probe.Health {
 	if c.Ready {
 		return probe.Health{Status: probe.Healthy}
 	}
 	if healthy := condition(s, dockercompat.Healthy); healthy != nil {
-		if output, ok := strings.CutPrefix(healthy.Message, healthPrefix(c.Name)); ok {
+		if output, ok := conditiontext.ParseUnhealthy(healthy.Message, c.Name); ok {
 			return probe.Health{Status: probe.Unhealthy, Output: output}
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/compat/kubemessage"
 	"github.com/musterhq/muster/internal/model/custommetric"
 )
 
@@ -149,7 +150,7 @@ func decodeReading(response *http.Response) (Reading, error) {
 		err = json.Unmarshal(data, &body)
 	}
 	switch failed := response.StatusCode != http.StatusOK; {
-	case response.StatusCode == http.StatusNotFound && (body.Message == "" || body.Message == errNotServed.Error()):
+	case response.StatusCode == http.StatusNotFound && (body.Message == "" || kubemessage.IsUnknownPath(body.Message)):
 		return r, errNotServed
 	case failed && body.Message != "":
 		return r, fmt.Errorf("%.1000s", body.Message)

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/compat/conditiontext"
 	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/nodelink"
 )
@@ -140,11 +141,8 @@ func (v Verdict) Matches(n *corev1.Node) bool {
 	return c != nil && c.Status == v.Status && c.Reason == v.Reason && c.Message == v.Message
 }
 
-const neverReachedMessage = "The node has registered, but the servers cannot connect to its agent. Open TCP port 10250 on the node. " +
-	"If it is behind NAT, set --overlay wireguard on all nodes, and --tunnel always on this node if that is not enough."
-
 // neverReached reports whether a node without a tunnel has not responded since it registered.
 func neverReached(n *corev1.Node) bool {
 	c := readyCondition(n)
-	return c != nil && (c.Reason == "Starting" || c.Message == neverReachedMessage) && !nodelink.Tunnelled(n)
+	return c != nil && (c.Reason == "Starting" || conditiontext.IsNeverReached(c.Message)) && !nodelink.Tunnelled(n)
 }

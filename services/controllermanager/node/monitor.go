@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/compat/conditiontext"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/transport/tunnel"
@@ -198,7 +199,7 @@ func (m *Monitor) updateCondition(ctx context.Context, name string, health Healt
 		return min(next, wait)
 	}
 	if (report.Outcome == NoResponse || report == outOfReach) && neverReached(node) {
-		verdict.Message = neverReachedMessage
+		verdict.Message = conditiontext.NeverReached
 	}
 	verdict = verdict.withAgentFailure(node)
 	if verdict.Matches(node) {

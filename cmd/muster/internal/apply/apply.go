@@ -36,6 +36,8 @@ type Config struct {
 	Out, Err io.Writer
 
 	aggregatedAPIs aggregated
+	// warnings, if set, collects the warnings in place of Err.
+	warnings *[]string
 }
 
 // Run applies manifests. With Atomic, an error names the rejected object, and nothing was applied. Otherwise it
@@ -122,6 +124,10 @@ func (cfg Config) printChange(m manifest.Manifest, change apiv1.Change) {
 }
 
 func (cfg Config) warn(warnings []string) {
+	if cfg.warnings != nil {
+		*cfg.warnings = append(*cfg.warnings, warnings...)
+		return
+	}
 	for _, text := range warnings {
 		_, _ = fmt.Fprintf(cfg.Err, "Warning: %s\n", text)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/readiness"
+	"github.com/musterhq/muster/internal/compat/kubemessage"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -74,12 +75,11 @@ func transactionError(err error, manifests []manifest.Manifest, of []int) error 
 	return fmt.Errorf("nothing was applied: %w", err)
 }
 
-// hints are remedies for errors that contain these texts.
+// hints are remedies for the type errors of structured-merge-diff, which contain these texts.
 var hints = []struct{ match, do string }{
 	{": expected string, got ", "these values must be strings: put numbers, and words like true and yes, in quotes"},
 	{": expected numeric ", "these values must be numbers: write them without quotes"},
 	{": expected boolean, got ", "these values must be true or false: write them without quotes"},
-	{"field is immutable", "delete the object and apply it again, or leave this field unchanged"},
 }
 
 // hint returns a remedy for an error, or "".
@@ -88,6 +88,9 @@ func hint(err error) string {
 		if strings.Contains(err.Error(), h.match) {
 			return "\n" + h.do
 		}
+	}
+	if kubemessage.IsImmutableField(err.Error()) {
+		return "\ndelete the object and apply it again, or leave this field unchanged"
 	}
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) || status.Status().Details == nil {

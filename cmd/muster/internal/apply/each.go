@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
@@ -19,8 +18,8 @@ const objectTimeout = 45 * time.Second
 type Outcome struct {
 	// Changed is true if the object was created or updated.
 	Changed bool
-	// Warnings has one line for each warning.
-	Warnings string
+	// Warnings are the warnings about the object.
+	Warnings []string
 	// Err names the object and its source position.
 	Err error
 }
@@ -33,6 +32,8 @@ func Each(ctx context.Context, cfg Config, manifests []manifest.Manifest) ([]Out
 		return nil, err
 	}
 	cfg.aggregatedAPIs = cfg.aggregatedIn(ctx, manifests, served)
+	cfg.Out = io.Discard
+	cfg.Err = io.Discard
 	outcomes, newKinds := make([]Outcome, len(manifests)), false
 	for _, i := range manifest.Order(manifests) {
 		m := manifests[i]
@@ -41,10 +42,10 @@ func Each(ctx context.Context, cfg Config, manifests []manifest.Manifest) ([]Out
 				served, newKinds = now, false
 			}
 		}
-		var warnings strings.Builder
-		cfg.Out, cfg.Err = io.Discard, &warnings
+		var warnings []string
+		cfg.warnings = &warnings
 		changed, err := cfg.applyOnce(ctx, m, served)
-		outcomes[i] = Outcome{Changed: changed, Warnings: warnings.String(), Err: err}
+		outcomes[i] = Outcome{Changed: changed, Warnings: warnings, Err: err}
 		newKinds = newKinds || isCRD(m)
 	}
 	return outcomes, nil

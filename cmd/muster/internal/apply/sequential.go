@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/readiness"
+	"github.com/musterhq/muster/internal/compat/kubemessage"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
@@ -130,15 +130,15 @@ func (e rejectedError) Unwrap() error { return e.error }
 // isTransient reports whether a rejected object may be accepted later.
 func isTransient(err error) bool {
 	var terminating *terminatingError
-	switch text := err.Error(); {
+	switch {
 	case errors.As(err, &terminating), apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		return true
 	case apierrors.IsConflict(err): // retry a concurrent update, but not a field manager conflict
 		return !apierrors.HasStatusCause(err, metav1.CauseTypeFieldManagerConflict)
 	case apierrors.IsMethodNotSupported(err): // the CRD is being deleted
-		return strings.Contains(text, "terminating")
+		return kubemessage.IsTerminatingCRD(err.Error())
 	case apierrors.IsInternalError(err): // invalid manifests also cause internal errors
-		return strings.Contains(text, "failed calling webhook") || strings.Contains(text, "conversion webhook for")
+		return kubemessage.IsWebhookFailure(err.Error())
 	}
 	return sdk.IsRetryable(err) || sdk.IsNotServed(err) // the server may be lagging
 }

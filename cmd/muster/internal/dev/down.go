@@ -188,7 +188,8 @@ func (c *Cluster) restoreForwarding() error {
 	if needed, err := podnetwork.Kept(); err != nil || len(needed) > 0 {
 		return err
 	}
-	if err := os.WriteFile(forwardingFile, []byte("0"), 0); err != nil && !strings.Contains(err.Error(), "read-only") {
+	err = os.WriteFile(forwardingFile, []byte("0"), 0)
+	if err != nil && !errors.Is(err, unix.EROFS) {
 		return fmt.Errorf("disable IP forwarding: %w", err)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/compat/apierror"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -43,7 +44,7 @@ var dialError = regexp.MustCompile(`(?:rpc error: code = \w+ desc = )?(?:latest 
 
 // Simplify replaces gRPC's verbose connection errors in a message with a short form.
 func Simplify(message string) string {
-	if strings.Contains(message, " does not respond: ") { // The failed connection was to a node or to a local component.
+	if apierror.NamesUnreachablePeer(message) { // The failed connection was to a node or to a local component.
 		return dialError.ReplaceAllString(message, "$1")
 	}
 	return dialError.ReplaceAllString(message, "no server is reachable: $1")

@@ -19,6 +19,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/internal/compat/apierror"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	"github.com/musterhq/muster/sdk"
@@ -44,7 +45,7 @@ func (c Client) call(ctx context.Context, operation string, do func(context.Cont
 		return nil
 	}
 	message := objectdiff.Printable(grpccall.Wrap(operation, err).Error())
-	if status.Code(err) == codes.PermissionDenied && strings.Contains(message, "muster.io") {
+	if status.Code(err) == codes.PermissionDenied && apierror.DeniesMusterGroup(message) {
 		message += "\nThe history needs its own permission: the verb list, or delete to forget, on the resource history in the API group muster.io"
 	}
 	return callError{message, status.Code(err)}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/musterhq/muster/internal/compat/apierror"
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -73,7 +74,7 @@ func commitError(plan *undov1.PlanResponse, s *status.Status, dryRun bool) error
 			continue
 		}
 		index := rejected.GetIndex()
-		message = strings.TrimPrefix(message, fmt.Sprintf("operation %d: ", index))
+		message = apierror.TrimOperation(message, int(index))
 		for _, step := range plan.GetSteps() {
 			if index -= int32(step.GetOperations()); index < 0 {
 				object := objectdiff.Printable(step.GetObject())

@@ -18,6 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply"
 	"github.com/musterhq/muster/internal/model/manifeststatus"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -129,6 +130,18 @@ func settings(name, data string) string {
 }
 
 type texts = map[string]string
+
+func TestWarningsAreReportedOnceAndUnchanged(t *testing.T) {
+	w := &watcher{Config: Config{Logger: slog.New(slog.DiscardHandler)}}
+	got := w.summarize("a.yaml", []apply.Outcome{
+		{Warnings: []string{"deprecated", "the webhook says Warning: slow"}},
+		{Warnings: []string{"deprecated"}},
+	})
+	want := []note{{corev1.EventTypeWarning, reasonWarning, "a.yaml: deprecated; the webhook says Warning: slow"}}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
 
 func TestDirectory(t *testing.T) {
 	connect := startServer(t)

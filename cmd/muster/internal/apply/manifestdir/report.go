@@ -131,25 +131,31 @@ func (w *watcher) report(ctx context.Context, client *sdk.Client, outcomes map[s
 // note is an Event about the server's status.
 type note struct{ eventType, reason, message string }
 
+// maxWarnings limits the distinct warnings that are collected for one file. More do not fit into an Event.
+const maxWarnings = 64
+
 // summarize logs the changes and warnings of one file, and returns their Events.
 func (w *watcher) summarize(path string, outcomes []apply.Outcome) (notes []note) {
-	changed, warnings := 0, ""
+	changed := 0
+	var warnings []string
 	for _, outcome := range outcomes {
 		if outcome.Changed {
 			changed++
 		}
-		if outcome.Warnings != "" && len(warnings) < 1024 && !strings.Contains(warnings, outcome.Warnings) {
-			warnings += outcome.Warnings
+		for _, text := range outcome.Warnings {
+			if len(warnings) < maxWarnings && !slices.Contains(warnings, text) {
+				warnings = append(warnings, text)
+			}
 		}
 	}
 	if changed > 0 {
 		w.Logger.Info("manifest applied", "file", path, "changed", changed)
 		notes = append(notes, note{corev1.EventTypeNormal, reasonApplied, fmt.Sprintf("%s: objects created or updated: %d", path, changed)})
 	}
-	if warnings != "" {
-		warnings = warning.Truncate(oneLine(strings.ReplaceAll(warnings, "Warning: ", "")))
-		w.Logger.Warn("manifest was applied with warnings", "file", path, "warnings", warnings)
-		notes = append(notes, note{corev1.EventTypeWarning, reasonWarning, path + ": " + warnings})
+	if len(warnings) > 0 {
+		text := warning.Truncate(oneLine(strings.Join(warnings, "; ")))
+		w.Logger.Warn("manifest was applied with warnings", "file", path, "warnings", text)
+		notes = append(notes, note{corev1.EventTypeWarning, reasonWarning, path + ": " + text})
 	}
 	return notes
 }

@@ -6,15 +6,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/internal/compat/flagerror"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/userfile"
 )
@@ -65,9 +64,7 @@ func withOrigin(err error, entries []configEntry) error {
 		return nil
 	}
 	for _, entry := range entries {
-		namesFlag := regexp.MustCompile(`--` + entry.name + `($|[^\w-])`).MatchString(err.Error())
-		quotesValue := entry.value.Value != "" && strings.Contains(err.Error(), strconv.Quote(entry.value.Value))
-		if namesFlag || quotesValue {
+		if flagerror.Mentions(err.Error(), entry.name, entry.value.Value) {
 			return fmt.Errorf("%w (%s is set in %s)", err, entry.name, entry.at)
 		}
 	}

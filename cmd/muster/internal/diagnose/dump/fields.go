@@ -14,6 +14,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	resourcev1 "k8s.io/api/resource/v1"
 	storagev1 "k8s.io/api/storage/v1"
+
+	"github.com/musterhq/muster/internal/compat/kubemessage"
 )
 
 // The allowlist of string fields. A path includes everything below it. Numbers and booleans are always included.
@@ -70,7 +72,7 @@ func kinds() []kind {
 // can contain probe output, a command or a rejected value.
 func hasSafeMessage(e *corev1.Event) bool {
 	if e.Reason == "Failed" {
-		return strings.HasPrefix(e.Message, "Failed to pull image ")
+		return kubemessage.IsPullFailure(e.Message)
 	}
 	return slices.Contains(strings.Fields(`Scheduled FailedScheduling Preempted Pulling Pulled ErrImageNeverPull Created Started Killing
 		BackOff Evicted FailedMount FailedCreatePodSandBox FailedBinding ProvisioningFailed SuccessfulCreate SuccessfulDelete
