@@ -1,5 +1,5 @@
-// Package wording_test checks the product's messages: log lines name their objects, and every message
-// that the error reference quotes exists in the source.
+// Package wording_test checks the product's messages: log lines name their objects, every message that
+// the error reference quotes exists in the source, and only internal/compat parses Muster's own messages.
 package wording_test
 
 import (
@@ -19,8 +19,10 @@ import (
 
 const root = "../../.."
 
-// source holds the strings and log calls of all files except tests.
+// source holds the syntax trees, strings and log calls of all files except tests.
 type source struct {
+	// files maps each path in the repository to its syntax tree.
+	files map[string]*ast.File
 	// texts are the string literals and their concatenations.
 	texts []string
 	lines []logLine
@@ -35,7 +37,8 @@ type logLine struct {
 }
 
 var parseSource = sync.OnceValues(func() (*source, error) {
-	s, files := &source{bound: map[string][]string{}}, token.NewFileSet()
+	s := &source{files: map[string]*ast.File{}, bound: map[string][]string{}}
+	files := token.NewFileSet()
 	for _, dir := range []string{"agent", "cmd", "internal", "sdk", "services"} {
 		err := fs.WalkDir(os.DirFS(root), dir, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
@@ -70,6 +73,7 @@ var (
 )
 
 func (s *source) add(path string, files *token.FileSet, file *ast.File) {
+	s.files[path] = file
 	for node := range ast.Preorder(file) {
 		if text := textOf(node); text != "" {
 			s.texts = append(s.texts, text)
