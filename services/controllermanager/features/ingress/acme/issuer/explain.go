@@ -45,9 +45,14 @@ func problemOf(err error) (p acme.Problem) {
 func (i *Issuer) Explain(err error) string {
 	message, remedy := err.Error(), ""
 	p := problemOf(err)
+	failed, hasStep := errors.AsType[*stepError](err)
+	loginFailed := hasStep && failed.step == stepLogin
 	if p.Type != "" {
-		step, _, _ := strings.Cut(message, ": ")
-		message, remedy = step+": "+p.Detail, advice[p.Type]
+		message = p.Detail
+		if hasStep {
+			message = failed.step + ": " + message
+		}
+		remedy = advice[p.Type]
 		for _, sub := range p.Subproblems {
 			message += "; " + sub.Detail
 		}
@@ -62,13 +67,13 @@ func (i *Issuer) Explain(err error) string {
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		remedy = "An administrator must add the CA of the issuer's serving certificate to the ca.crt key of SECRET."
 	case errors.As(err, new(*url.Error)):
-		if cause, first := strings.CutPrefix(message, loggingIn); first {
-			message = "the issuer cannot be reached" + cause
+		if loginFailed {
+			message = "the issuer cannot be reached: " + failed.err.Error()
 		}
 		remedy = "The cluster's servers must be able to reach " + i.Directory + "."
 	case errors.Is(err, context.DeadlineExceeded):
 		remedy = "The issuer is slow to respond; the next attempt resumes the order."
-	case strings.HasPrefix(message, loggingIn):
+	case loginFailed:
 		remedy = "An administrator must check SECRET."
 	}
 	if remedy == adviceReachability && i.DNS != nil {

@@ -44,7 +44,7 @@ type Order struct {
 func (s *Session) Obtain(ctx context.Context, o Order) ([]byte, error) {
 	order, err := s.resume(ctx, o)
 	if err != nil {
-		return nil, fmt.Errorf("place the order: %w", err)
+		return nil, &stepError{"place the order", err}
 	}
 	if order.Status == acme.StatusPending {
 		if err := s.authorize(ctx, order, o); err != nil {
@@ -53,7 +53,7 @@ func (s *Session) Obtain(ctx context.Context, o Order) ([]byte, error) {
 	}
 	if order.Status != acme.StatusValid {
 		if order, err = s.finalize(ctx, order, o); err != nil {
-			return nil, fmt.Errorf("finalize the order: %w", err)
+			return nil, &stepError{"finalize the order", err}
 		}
 	}
 	return s.fetch(ctx, order)
@@ -66,7 +66,7 @@ func (s *Session) fetch(ctx context.Context, order acme.Order) ([]byte, error) {
 	defer cancel()
 	chains, err := s.client.GetCertificateChain(ctx, s.account, order.Certificate)
 	if err != nil {
-		return nil, fmt.Errorf("fetch the certificate: %w", err)
+		return nil, &stepError{"fetch the certificate", err}
 	}
 	return chains[0].ChainPEM, nil
 }
@@ -125,7 +125,7 @@ func (s *Session) authorize(ctx context.Context, order acme.Order, o Order) erro
 	for _, url := range order.Authorizations {
 		a, err := s.client.GetAuthorization(ctx, s.account, url)
 		if err != nil {
-			return fmt.Errorf("fetch a challenge: %w", err)
+			return &stepError{"fetch a challenge", err}
 		}
 		if a.Status == acme.StatusValid {
 			continue
@@ -175,7 +175,7 @@ func (s *Session) validate(ctx context.Context, open []acme.Authorization) error
 			continue // an earlier attempt has requested it
 		}
 		if _, err := s.client.InitiateChallenge(ctx, s.account, a.Challenges[0]); err != nil {
-			return fmt.Errorf("request validation of %s: %w", a.IdentifierValue(), err)
+			return &stepError{"request validation of " + a.IdentifierValue(), err}
 		}
 	}
 	for i, a := range open {
@@ -189,7 +189,7 @@ func (s *Session) validate(ctx context.Context, open []acme.Authorization) error
 			_, err = s.client.PollAuthorization(ctx, s.account, a)
 		}
 		if err != nil {
-			return fmt.Errorf("validate %s: %w", host, err)
+			return &stepError{"validate " + host, err}
 		}
 	}
 	return nil

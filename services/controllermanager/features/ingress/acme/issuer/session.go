@@ -22,12 +22,21 @@ const (
 	requestTimeout = 20 * time.Second
 	pollInterval   = time.Second
 	userAgent      = "muster"
-	// loggingIn is the prefix of Login's errors.
-	loggingIn = "log in"
+	// stepLogin is the step of Login's errors.
+	stepLogin = "log in"
 )
 
 // ErrClosed means that the issuer has deactivated or revoked the account.
 var ErrClosed = errors.New("the issuer has deactivated the account")
+
+// stepError says in which step of a session a request to the issuer failed.
+type stepError struct {
+	step string
+	err  error
+}
+
+func (e *stepError) Error() string { return e.step + ": " + e.err.Error() }
+func (e *stepError) Unwrap() error { return e.err }
 
 // Session is a series of requests to an issuer. It is not safe for concurrent use.
 type Session struct {
@@ -76,7 +85,7 @@ func (s *Session) connect(ctx context.Context) error {
 // Login looks up the account of a key, or registers it, which accepts the issuer's terms of service.
 func (s *Session) Login(ctx context.Context, key crypto.Signer) error {
 	if err := s.connect(ctx); err != nil {
-		return fmt.Errorf(loggingIn+": %w", err)
+		return &stepError{stepLogin, err}
 	}
 	want := acme.Account{PrivateKey: key}
 	if s.issuer.Email != "" {
@@ -94,7 +103,7 @@ func (s *Session) Login(ctx context.Context, key crypto.Signer) error {
 		_, err = s.client.UpdateAccount(ctx, want)
 	}
 	if err != nil {
-		return fmt.Errorf(loggingIn+": %w", err)
+		return &stepError{stepLogin, err}
 	}
 	s.account = account
 	return nil
