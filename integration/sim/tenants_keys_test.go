@@ -35,7 +35,7 @@ var keyWriters = map[string]string{
 		~completed-earlier ~image-volume-handover ~expected-host-paths`,
 	// The role "edit" includes neither snapshots nor EndpointSlices.
 	"": `~backup ~standby ~standby-interval ~failover ~move-on-drain ~placement ~move-to ~promote ~data-source ~restored-from
-		~ingress ~default-storage-class ~default-snapshot-class ~node ~snapshot-batch ~trash-days
+		~ingress ~default-storage-class ~default-snapshot-class ~node ~snapshot-batch ~trash-days ~original-paths
 		~snapshot-set ~local-snapshot ~rollout-side ~rollout-traffic ~may-sleep ~external-ips`,
 }
 

@@ -31,6 +31,7 @@ func internalKeys() []Key {
 		written(Annotation, "muster.io/restored-from", volume, "The backup that was restored"),
 		written(Annotation, "muster.io/expected-host-paths", []string{"Namespace", "Pod", "PersistentVolume"},
 			"The host paths that had data before the cluster was restored"),
+		written(Annotation, "muster.io/original-paths", namespace, "The host paths and NFS exports that a restored copy must not write to"),
 		written(Annotation, "muster.io/restore", claim, "The PVC waits for a restore that an administrator has requested"),
 		written(Annotation, "muster.io/provision-on", claim, "A request of `muster volume import` for a volume without a pod"),
 		written(Annotation, "muster.io/promised", []string{"CSIStorageCapacity.storage.k8s.io"}, "The total size of the node's volumes"),

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo/plan"
+	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -49,6 +50,9 @@ func (n *namespace) extract(view state.View, file string, summary *backup.Summar
 			o.SetName(cmp.Or(n.as, o.GetName()))
 			b.Objects, n.found = append(b.Objects, o), true
 		}
+	}
+	if n.copiesNamespace() {
+		n.owned[file] = hostpaths.OwnedBy(view, n.saved.Namespace)
 	}
 	n.saved.Backups, n.taken[file] = append(n.saved.Backups, b), summary.Time
 	return nil

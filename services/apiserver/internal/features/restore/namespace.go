@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo/plan"
+	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
 
@@ -37,6 +38,8 @@ type namespace struct {
 	// taken has the times of the backups, by name, and data the volumes' data, by snapshot.
 	taken map[string]time.Time
 	data  map[string]claimData
+	// owned has the paths that the original of a copy could write to, by the name of the backup.
+	owned map[string][]hostpaths.OwnedPath
 	// unknown lists the resources whose CRDs the cluster lacks.
 	unknown []string
 
@@ -48,6 +51,7 @@ type namespace struct {
 func (s *Service) newNamespace(r *volumev1.RestoreNamespaceRequest) *namespace {
 	n := &namespace{Service: s, into: cmp.Or(r.GetTargetNamespace(), r.GetNamespace()), as: r.GetTargetClaim()}
 	n.taken, n.data = map[string]time.Time{}, map[string]claimData{}
+	n.owned = map[string][]hostpaths.OwnedPath{}
 	n.saved = plan.Restore{Namespace: r.GetNamespace(), Claim: r.GetClaim(), Chosen: r.GetBackup() != "", KeepExisting: r.GetKeepExisting()}
 	n.saved.Copy = n.into != r.GetNamespace() || n.as != "" && n.as != r.GetClaim()
 	return n
@@ -89,6 +93,9 @@ func (n *namespace) restore(ctx context.Context) error {
 	ctx = objects.WithManager(ctx, manager)
 	p, err := n.plan(ctx)
 	if err != nil {
+		return err
+	}
+	if err := n.protectOriginal(ctx, &p); err != nil {
 		return err
 	}
 	if err := n.reportSource(); err != nil {
