@@ -47,8 +47,36 @@ var (
 	ErrLocked = errors.New("the repository is locked")
 )
 
-func damaged(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
+// DamageError is an ErrDamaged with the facts that a repair needs.
+type DamageError struct {
+	// Message begins with the text of ErrDamaged.
+	Message string
+	// File is the name of the damaged file, if one is known.
+	File string
+	// NotIndexed is set if no index lists a blob that a snapshot needs.
+	NotIndexed bool
+
+	cause error
+}
+
+func (e *DamageError) Error() string { return e.Message }
+func (e *DamageError) Unwrap() error { return e.cause }
+
+// Is matches ErrDamaged.
+func (e *DamageError) Is(target error) bool { return target == ErrDamaged }
+
+func damaged(format string, args ...any) error { return damagedFile("", format, args...) }
+
+func damagedFile(name, format string, args ...any) error {
+	return &DamageError{Message: ErrDamaged.Error() + ": " + fmt.Sprintf(format, args...), File: name}
+}
+
+// InFile returns the error of a Backend's Load, as a DamageError if it matches ErrDamaged.
+func InFile(name string, err error) error {
+	if !errors.Is(err, ErrDamaged) {
+		return err
+	}
+	return &DamageError{Message: err.Error(), File: name, cause: err}
 }
 
 // ID is the SHA-256 of a file or blob.

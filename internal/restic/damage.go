@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"regexp"
-	"sync"
+	"path"
 	"time"
+
+	"github.com/musterhq/muster/internal/text/clip"
 )
 
 // Muster's additions to a repository, which restic ignores. They contain only the names of files, and are not encrypted.
@@ -30,20 +31,18 @@ type mark struct {
 	After ID `json:"after,omitzero"`
 }
 
-// fileInText finds the name of a pack or an index file in an error. An error from a node consists only of text.
-var fileInText = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(data/[0-9a-f]{2}|index)/[0-9a-f]{64}`)
-})
+// isPackOrIndex reports whether a name, which may come from a node, is that of a pack or an index file.
+func isPackOrIndex(name string) bool {
+	id, err := ParseID(path.Base(name))
+	return err == nil && (name == FileName(dataDir, id) || name == FileName(indexDir, id))
+}
 
-// Mark records in the repository that a file is damaged, if cause is ErrDamaged and names a pack or an index file.
+// Mark records in the repository that a file is damaged, if cause is a DamageError of a pack or an index file.
 // Until Repair has run, Check then fails. A damaged snapshot, and data that is in no index, need no mark, because no backup
 // relies on them.
 func (r *Repository) Mark(ctx context.Context, cause error) error {
-	if !errors.Is(cause, ErrDamaged) {
-		return nil
-	}
-	file := fileInText().FindString(cause.Error())
-	if file == "" {
+	damage, ok := errors.AsType[*DamageError](cause)
+	if !ok || !isPackOrIndex(damage.File) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markTimeout)
@@ -52,7 +51,7 @@ func (r *Repository) Mark(ctx context.Context, cause error) error {
 	if marked, err := r.loadNote(ctx, markName, new(mark)); marked || err != nil {
 		return err
 	}
-	return r.saveNote(ctx, markName, mark{File: file})
+	return r.saveNote(ctx, markName, mark{File: damage.File})
 }
 
 // marking marks the damage that err reports, and returns err.
@@ -67,7 +66,7 @@ func (r *Repository) KnownDamage(ctx context.Context) error {
 	if marked, err := r.loadNote(ctx, markName, &m); !marked || err != nil {
 		return err
 	}
-	return damaged("%.100s is missing or altered", m.File)
+	return damagedFile(clip.Bytes(m.File, 100), "%.100s is missing or altered", m.File)
 }
 
 // loadNote reads one of Muster's files. An altered file counts as empty, which only causes more reading.

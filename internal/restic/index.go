@@ -3,6 +3,7 @@ package restic
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/musterhq/muster/internal/process/budget"
@@ -152,12 +153,14 @@ func (r *Repository) loadIndex(ctx context.Context, memory *budget.Account) (_ *
 func (x *index) add(p *pack) {
 	size, ok := x.stored[p.ID]
 	if !ok {
-		x.damage = damaged("%s is missing", FileName(dataDir, p.ID))
+		name := FileName(dataDir, p.ID)
+		x.damage = damagedFile(name, "%s is missing", name)
 		return
 	}
 	if !p.fits(size) {
 		x.omitted = append(x.omitted, p)
-		x.damage = damaged("%s does not match the index", FileName(dataDir, p.ID))
+		name := FileName(dataDir, p.ID)
+		x.damage = damagedFile(name, "%s does not match the index", name)
 		return
 	}
 	x.packs = append(x.packs, p)
@@ -175,9 +178,6 @@ func (x *index) has(k blobKey) bool {
 	return ok
 }
 
-// notIndexed identifies the error for a blob that no index lists, also in the text of a node's error.
-const notIndexed = "is in no index"
-
 func (x *index) find(k blobKey) (location, error) {
 	switch l, ok := x.first[k]; {
 	case ok:
@@ -185,7 +185,9 @@ func (x *index) find(k blobKey) (location, error) {
 	case x.damage != nil:
 		return l, x.damage
 	default:
-		return l, damaged("%s blob %.8s %s", k.Type, k.ID, notIndexed)
+		// A server of v0.4.0 recognizes a node's error by this wording.
+		message := fmt.Sprintf("%v: %s blob %.8s is in no index", ErrDamaged, k.Type, k.ID)
+		return l, &DamageError{Message: message, NotIndexed: true}
 	}
 }
 

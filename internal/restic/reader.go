@@ -50,10 +50,10 @@ func (r *reader) loadRange(ctx context.Context, p *pack, start, end int64) ([]by
 	name := FileName(dataDir, p.ID)
 	data, err := r.repo.backend.Load(ctx, name, start, end-start)
 	if err != nil {
-		return nil, fmt.Errorf("load %s: %w", name, err)
+		return nil, fmt.Errorf("load %s: %w", name, InFile(name, err))
 	}
 	if int64(len(data)) != end-start {
-		return nil, damaged("%s is truncated", name)
+		return nil, damagedFile(name, "%s is truncated", name)
 	}
 	return data, nil
 }
@@ -73,7 +73,8 @@ func (r *reader) decode(l location, sealed []byte) (plain []byte, err error) {
 		ok = err == nil && int64(len(plain)) == l.plainSize() && sha256.Sum256(plain) == l.ID
 	}
 	if !ok {
-		return nil, damaged("blob %.8s in %s does not match its checksum", l.ID, FileName(dataDir, l.pack.ID))
+		name := FileName(dataDir, l.pack.ID)
+		return nil, damagedFile(name, "blob %.8s in %s does not match its checksum", l.ID, name)
 	}
 	return plain, nil
 }

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/musterhq/muster/internal/process/budget"
 )
@@ -53,7 +52,7 @@ func (r *Repository) repairMarked(ctx context.Context) error {
 // readopt indexes the packs that are intact again, if err reports data that is in no index. The next attempt then finds
 // a pack that was put back, or that a repair could not read. A deleted volume has no backup that would do this.
 func (r *Repository) readopt(ctx context.Context, err error) {
-	if errors.Is(err, ErrDamaged) && strings.Contains(err.Error(), notIndexed) {
+	if damage, ok := errors.AsType[*DamageError](err); ok && damage.NotIndexed {
 		_ = r.reindex(ctx, nil) // The caller reports err.
 	}
 }

@@ -172,12 +172,13 @@ func (r *Repository) save(ctx context.Context, dir string, data []byte) (ID, err
 }
 
 func (r *Repository) load(ctx context.Context, dir string, id ID) ([]byte, error) {
-	data, err := r.backend.Load(ctx, FileName(dir, id), 0, 0)
+	name := FileName(dir, id)
+	data, err := r.backend.Load(ctx, name, 0, 0)
 	if err != nil {
-		return nil, fmt.Errorf("load %s: %w", FileName(dir, id), err)
+		return nil, fmt.Errorf("load %s: %w", name, InFile(name, err))
 	}
 	if sha256.Sum256(data) != id {
-		return nil, damaged("%s does not match its checksum", FileName(dir, id))
+		return nil, damagedFile(name, "%s does not match its checksum", name)
 	}
 	return data, nil
 }
@@ -213,7 +214,8 @@ func (r *Repository) loadJSON(ctx context.Context, dir string, id ID, into any) 
 		text, err = newDecoder(1, zstd.WithDecoderMaxMemory(limit)).DecodeAll(text[1:], nil)
 	}
 	if !ok || err != nil || bytes.Count(text, []byte{','}) > maxJSONValues || json.Unmarshal(text, into) != nil {
-		return damaged("%s cannot be decoded", FileName(dir, id))
+		name := FileName(dir, id)
+		return damagedFile(name, "%s cannot be decoded", name)
 	}
 	return nil
 }

@@ -206,7 +206,7 @@ func (o *operator) start(ctx context.Context, volume uint32, t *transfer, op *vo
 			data, reply.Error, reply.NotFound = nil, printable(err.Error()), errors.Is(err, fs.ErrNotExist)
 			t.mu.Lock()
 			if t.failure == nil && !reply.NotFound && ctx.Err() == nil {
-				t.failure = fmt.Errorf("access %.80q: %w", op.GetName(), err)
+				t.failure = fmt.Errorf("access %.80q: %w", op.GetName(), restic.InFile(op.GetName(), err))
 			}
 			t.mu.Unlock()
 		}

@@ -104,10 +104,12 @@ func (b *groupBackup) run(ctx context.Context) {
 				}
 			},
 			finish: func(tree restic.ID, err error) {
-				if result.Err = err; err == nil {
-					result.Snapshot, result.Err = v.Repository.SaveSnapshot(ctx,
-						restic.Snapshot{Time: start, Parent: parent.ID, Tree: tree, Hostname: v.Hostname, Tags: v.Tags})
+				if err != nil {
+					result.Err = attribute(err, b.volumes)
+					return
 				}
+				snapshot := restic.Snapshot{Time: start, Parent: parent.ID, Tree: tree, Hostname: v.Hostname, Tags: v.Tags}
+				result.Snapshot, result.Err = v.Repository.SaveSnapshot(ctx, snapshot)
 			},
 		})
 	}
@@ -168,7 +170,7 @@ func streamError(err error) error {
 	case codes.AlreadyExists:
 		return ErrHasData
 	case codes.DataLoss:
-		return &describedError{text, restic.ErrDamaged}
+		return &describedError{text, damageOf(s)}
 	case codes.Unimplemented:
 		return &describedError{"the node's agent does not support volume backups: upgrade the node", err}
 	case codes.Unavailable:

@@ -115,8 +115,12 @@ func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 		return
 	}
 	if task == backUp {
-		if p.VolumeError = ""; volumes {
-			p.VolumeError = oneLine(s.awaitVolumes(ctx, r))
+		p.VolumeError = ""
+		p.Unverified = false
+		if volumes {
+			err := s.awaitVolumes(ctx, r)
+			p.VolumeError = oneLine(err)
+			p.Unverified = errors.Is(err, errUnverified) && s.config.Replica.Store().View().Level() >= causesLevel
 		}
 	}
 	if s.backUpState(ctx, p, task) {

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/musterhq/muster/internal/restic"
@@ -20,34 +19,15 @@ const (
 	verifyTime = 2 * time.Minute
 	// inspectTimeout bounds the check of a volume's last snapshot after damage was found in another.
 	inspectTimeout = time.Minute
-	// verifyFailed begins the error of a verification that could not read the destination.
-	verifyFailed = "verify stored data"
 )
+
+// errUnverified means that a verification could not read the destination.
+var errUnverified = errors.New("verify stored data")
 
 // isDamage reports whether an error means that files of a repository are missing or altered.
 func isDamage(err error) bool {
 	is := func(kind error) bool { return errors.Is(err, kind) }
 	return slices.ContainsFunc([]error{restic.ErrDamaged, restic.ErrNoRepository, restic.ErrWrongPassword, fs.ErrNotExist}, is)
-}
-
-// describeDamage returns the text with which the error in a volume's record begins if its snapshot may be damaged.
-func describeDamage(cause error) string {
-	prefix := restic.ErrDamaged.Error() + ": "
-	text := oneLine(cause)
-	if _, detail, ok := strings.Cut(text, prefix); ok {
-		text = detail
-	}
-	text, _, _ = strings.Cut(text, "; ")
-	return prefix + text
-}
-
-// recordedDamage returns the result of describeDamage that a record has, or "".
-func recordedDamage(v backup.Volume) string {
-	if !strings.HasPrefix(v.Error, restic.ErrDamaged.Error()) {
-		return ""
-	}
-	damage, _, _ := strings.Cut(v.Error, "; ")
-	return damage
 }
 
 // RestoreFailed takes note of the damage, if any, for which a restore of data has failed. A volume whose last snapshot may
@@ -58,9 +38,11 @@ func (s *Service) RestoreFailed(ctx context.Context, data backup.Volume, cause e
 	}
 	// Otherwise the restore may have searched a destination that never had the repository.
 	opened := errors.Is(cause, restic.ErrDamaged)
-	for _, v := range backup.AllVolumes(s.config.Replica.Store().View()) {
+	view := s.config.Replica.Store().View()
+	for _, v := range backup.AllVolumes(view) {
 		switch {
-		case v.Password != data.Password || recordedDamage(v) != "": // Only one repository has a password.
+		case v.Password != data.Password: // Only one repository has a password.
+		case readVolume(view, v.Key()).value.Damage != nil:
 		case opened && v.Snapshot == data.Snapshot:
 			s.recordDamage(ctx, v, cause)
 		case v.Place == s.own.Place || opened && v.Location == s.own.Location:
@@ -106,11 +88,13 @@ func (s *Service) checkSnapshot(ctx context.Context, v backup.Volume, cause erro
 
 // recordDamage marks a volume as failed, unless it has got a newer snapshot.
 func (s *Service) recordDamage(ctx context.Context, v backup.Volume, cause error) {
-	stored := read[backup.Volume](s.config.Replica.Store().View(), v.Key())
-	if stored.revision == 0 || stored.value.Snapshot != v.Snapshot || recordedDamage(stored.value) != "" {
+	view := s.config.Replica.Store().View()
+	stored := readVolume(view, v.Key())
+	if stored.revision == 0 || stored.value.Snapshot != v.Snapshot || stored.value.Damage != nil {
 		return
 	}
-	stored.value.Error = describeDamage(cause)
+	stored.value.setDamage(cause)
+	stored.value = stored.value.storable(view)
 	if _, err := s.apply(ctx, stored.put()); err != nil {
 		s.logger.Debug("recording the damage of a backup failed", "volume", v.Handle, "error", err)
 	}
@@ -120,7 +104,7 @@ func (s *Service) recordDamage(ctx context.Context, v backup.Volume, cause error
 // reportDamage tells the administrator of damage, which outlasts a backup that stores the data again.
 func (s *Service) reportDamage(ctx context.Context, v backup.Volume, cause error) {
 	message := fmt.Sprintf("%s: %s. Backups that were taken until now may be incomplete: check the destination's storage",
-		titleOf(v), describeDamage(cause))
+		titleOf(v), damageOf(cause).Message)
 	s.logger.Error("backups need attention", "place", v.Place, "error", message)
 	s.warn(ctx, "BackupDamaged", v.Place+": "+message)
 }
@@ -148,20 +132,20 @@ func (r *volumeRun) verify(ctx context.Context) (unverified error) {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", verifyFailed, err)
+		return fmt.Errorf("%w: %w", errUnverified, err)
 	}
 	return nil
 }
 
 // repair repairs the repository of a volume whose record reports damage. Afterwards the record's error describes what
 // the last snapshot still lacks.
-func (r *volumeRun) repair(ctx context.Context, v *backup.Volume) error {
+func (r *volumeRun) repair(ctx context.Context, v *volumeRecord) error {
 	repository, _, err := r.repositories.Open(ctx, v.Handle, v.Password)
 	if err != nil {
 		return err
 	}
 	// The server that found the damage may have been unable to write the mark.
-	if err := repository.Mark(ctx, fmt.Errorf("%w: %s", restic.ErrDamaged, v.Error)); err != nil {
+	if err := repository.Mark(ctx, &restic.DamageError{Message: v.Damage.Message, File: v.Damage.File}); err != nil {
 		return err
 	}
 	if err := repository.Repair(ctx); err != nil {
@@ -172,9 +156,9 @@ func (r *volumeRun) repair(ctx context.Context, v *backup.Volume) error {
 	}
 	switch {
 	case err == nil:
-		v.Error = ""
+		v.clearError()
 	case isDamage(err):
-		v.Error = describeDamage(err)
+		v.setDamage(err)
 	default:
 		return err
 	}

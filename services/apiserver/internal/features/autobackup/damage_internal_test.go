@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -148,4 +149,31 @@ func TestDamagedSnapshotKeepsTheDataOfADeletedVolume(t *testing.T) {
 			t.Errorf("the restore returned %v with the damaged file, and %v with the intact file", failed, err)
 		}
 	})
+}
+
+func TestDamageIsAFieldFromLevel5(t *testing.T) {
+	for _, level := range []uint32{4, 5} {
+		t.Run(strconv.Itoa(int(level)), func(t *testing.T) {
+			inVolumeWorld(t, level, func(t *testing.T, w *volumeWorld) {
+				w.addVolume("a", "n")
+				w.write(50_000)
+				s, _ := w.start("s1", t.TempDir(), 0, true)
+				w.now(s)
+				last := w.record("a")
+				w.alter("a", "data/*/*")
+				s.RestoreFailed(t.Context(), last, w.restore(last))
+				if stored := read[volumeRecord](w.store.View(), last.Key()).value; (stored.Damage != nil) != (level == 5) {
+					t.Errorf("the stored damage is %+v", stored.Damage)
+				}
+				if d := readVolume(w.store.View(), last.Key()).value.Damage; d == nil || !strings.HasPrefix(d.File, "data/") {
+					t.Errorf("the damage is %+v", d)
+				}
+				w.now(s)
+				w.expect(s, "a=PROTECTED")
+				if d := readVolume(w.store.View(), last.Key()).value.Damage; d != nil {
+					t.Errorf("the damage %+v outlasts a backup", d)
+				}
+			})
+		})
+	}
 }

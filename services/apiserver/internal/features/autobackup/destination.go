@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/musterhq/muster/internal/compat/backuperror"
 )
 
 const (
@@ -40,6 +41,8 @@ type destination struct {
 	// VolumeError is why volumes are missing from the last backup. It is not a failure of the attempt, because
 	// retries would displace older backups.
 	VolumeError string `json:"volumeError,omitempty"`
+	// Unverified is set if VolumeError only says that stored data could not be verified. It requires causesLevel.
+	Unverified bool `json:"unverified,omitempty"`
 	// Files are the stored backups, newest first.
 	Files []file `json:"files,omitempty"`
 	// Mount is the mount point of a directory's file system.
@@ -127,7 +130,7 @@ func (p destination) problem(every time.Duration, running bool, now time.Time) s
 		return "the last backup failed its test restore: " + p.last().TrialError
 	case every != 0 && !running && now.Sub(p.due(every)) > overdueAfter:
 		return fmt.Sprintf("a backup is overdue since %s: `muster member list` shows whether the servers are running and accept writes", p.due(every).UTC().Format(time.RFC3339))
-	case strings.HasPrefix(p.VolumeError, verifyFailed):
+	case p.Unverified || backuperror.Unverified(p.VolumeError):
 		return "the last backup is complete, but the server failed to " + p.VolumeError
 	case p.VolumeError != "":
 		return "the last backup lacks current volume data: " + p.VolumeError

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -22,7 +21,7 @@ import (
 // backUpGroup records new snapshots for all volumes of a group or for none, so that the records are of one instant.
 func (r *volumeRun) backUpGroup(ctx, work context.Context, group []volume) error {
 	view := r.config.Replica.Store().View() // A restore may have found damage since the pass began.
-	records := make([]backup.Volume, len(group))
+	records := make([]volumeRecord, len(group))
 	for i, v := range group {
 		records[i] = r.recordOf(view, v)
 	}
@@ -46,10 +45,21 @@ func (r *volumeRun) backUpGroup(ctx, work context.Context, group []volume) error
 	}
 	var operations []*storev1.Operation
 	for i, v := range records {
-		if v.Error = describeFailure(v, failure); failure == nil && results[i].Err == nil {
-			v.Snapshot, v.Taken, v.Size = results[i].Snapshot.ID.String(), began, results[i].Total.Bytes
+		switch {
+		case failure == nil:
+			v.clearError()
+		case len(group) == 1 && v.Damage == nil && errors.Is(failure, restic.ErrDamaged):
+			v.Damage = damageOf(failure)
+			v.Error = oneLine(failure)
+		default:
+			v.setFailure(failure)
 		}
-		put := record[backup.Volume]{key: v.Key(), value: v}.put()
+		if failure == nil && results[i].Err == nil {
+			v.Snapshot = results[i].Snapshot.ID.String()
+			v.Taken = began
+			v.Size = results[i].Total.Bytes
+		}
+		put := record[volumeRecord]{key: v.Key(), value: v.storable(view)}.put()
 		put.Precondition = storev1.Precondition_PRECONDITION_UNSPECIFIED
 		operations = append(operations, put)
 	}
@@ -87,20 +97,11 @@ func (r *volumeRun) whileExists(ctx context.Context, group []volume) (_ context.
 	}
 }
 
-// describeFailure returns the error for a record. The damage of the last snapshot stays in it until a backup succeeds.
-func describeFailure(v backup.Volume, failure error) string {
-	damage := recordedDamage(v)
-	if failure != nil && damage != "" && !strings.HasPrefix(failure.Error(), damage) {
-		failure = fmt.Errorf("%s; %w", damage, failure)
-	}
-	return oneLine(failure)
-}
-
 // transfer takes and checks a snapshot of each volume. It adds the repositories' passwords to the records. A volume
 // that has never had data does not fail its group, and its result keeps remote.ErrNoData.
-func (r *volumeRun) transfer(ctx context.Context, group []volume, records []backup.Volume) ([]remote.Result, error) {
+func (r *volumeRun) transfer(ctx context.Context, group []volume, records []volumeRecord) ([]remote.Result, error) {
 	for i := range records {
-		if recordedDamage(records[i]) == "" {
+		if records[i].Damage == nil {
 			continue
 		}
 		if err := r.repair(ctx, &records[i]); err != nil {
@@ -125,9 +126,9 @@ func (r *volumeRun) transfer(ctx context.Context, group []volume, records []back
 	}
 	var failure error
 	for i, target := range targets {
-		err := accept(ctx, group[i], records[i], target.Repository, results[i])
+		err := accept(ctx, group[i], records[i].Volume, target.Repository, results[i])
 		if err != nil && len(group) > 1 {
-			err = fmt.Errorf("%s: %w", culprit(group, i, err).title(), err)
+			err = fmt.Errorf("%s: %w", failedVolume(group, i, err).title(), err)
 		}
 		if failure == nil || errors.Is(err, storage.ErrFull) && !errors.Is(failure, storage.ErrFull) {
 			failure = err
@@ -136,18 +137,21 @@ func (r *volumeRun) transfer(ctx context.Context, group []volume, records []back
 	return results, failure
 }
 
-// culprit returns the volume that has caused the error of group[i]. A failed capture is the error of every volume, and
-// names the handle of the volume that it failed on.
-func culprit(group []volume, i int, err error) volume {
+// failedVolume returns the volume that has caused the error of group[i].
+func failedVolume(group []volume, i int, err error) volume {
+	failed, ok := errors.AsType[*remote.VolumeError](err)
+	if !ok {
+		return group[i]
+	}
 	for _, v := range group {
-		if strings.Contains(err.Error(), "volume "+v.handle+":") {
+		if v.handle == failed.Handle {
 			return v
 		}
 	}
 	return group[i]
 }
 
-func (r *volumeRun) open(ctx context.Context, group []volume, records []backup.Volume) ([]remote.Volume, error) {
+func (r *volumeRun) open(ctx context.Context, group []volume, records []volumeRecord) ([]remote.Volume, error) {
 	targets := make([]remote.Volume, len(group))
 	for i, v := range group {
 		if err := r.checkDestination(v.nodeName, v.hostPath); err != nil {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/musterhq/muster/internal/restic/remote"
 )
 
 func TestFailedCaptureNamesItsPVC(t *testing.T) {
@@ -13,7 +15,7 @@ func TestFailedCaptureNamesItsPVC(t *testing.T) {
 		w.addPod("p", "a", "b")
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.now(s)
-		failure := errors.New("copy volume pvc-b: too many files")
+		failure := &remote.VolumeError{Handle: "pvc-b", Err: errors.New("too many files")}
 		w.broken["pvc-a"], w.broken["pvc-b"] = failure, failure
 		if w.now(s); !strings.HasPrefix(w.record("a").Error, "shop/b: ") {
 			t.Error(w.record("a").Error)

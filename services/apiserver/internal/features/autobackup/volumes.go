@@ -112,7 +112,9 @@ func (r *volumeRun) pass(ctx, work context.Context, view state.View) error {
 	if r.hasImages(view) {
 		groups = append(groups, []volume{{name: registryTitle, handle: backup.RegistryHandle}})
 	}
-	slices.SortStableFunc(groups, func(a, b []volume) int { return compareTurns(r.recordOf(view, a[0]), r.recordOf(view, b[0])) })
+	slices.SortStableFunc(groups, func(a, b []volume) int {
+		return compareTurns(r.recordOf(view, a[0]).Volume, r.recordOf(view, b[0]).Volume)
+	})
 	var hosts []string
 	byHost := map[string][][]volume{}
 	r.total, r.waiting = 0, 0
@@ -178,8 +180,8 @@ func (r *volumeRun) timeSlice(work context.Context) (context.Context, context.Ca
 }
 
 // recordOf returns a volume's record for this server's destination, or a new record.
-func (r *volumeRun) recordOf(view state.View, v volume) backup.Volume {
-	out := read[backup.Volume](view, backup.Volume{Place: r.own.Place, Handle: v.handle}.Key()).value
+func (r *volumeRun) recordOf(view state.View, v volume) volumeRecord {
+	out := readVolume(view, backup.Volume{Place: r.own.Place, Handle: v.handle}.Key()).value
 	out.Place, out.Location, out.Handle, out.Repository = r.own.Place, r.own.Location, v.handle, r.repositories.Path(v.handle)
 	out.Namespace, out.Claim = v.namespace, v.claim
 	out.Node, out.HostPath = v.nodeName, v.hostPath

@@ -1,0 +1,74 @@
+package autobackup
+
+import (
+	"errors"
+
+	"github.com/musterhq/muster/internal/compat/backuperror"
+	"github.com/musterhq/muster/internal/restic"
+	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+// causesLevel is the feature level from which records store the cause of an error in a field.
+const causesLevel = 5
+
+// volumeRecord is the stored backup.Volume, with the fields that only backups need.
+type volumeRecord struct {
+	backup.Volume
+
+	// Damage is set while the last snapshot may be damaged. Below causesLevel it is not stored, and
+	// readVolume parses it from the beginning of Error.
+	Damage *damage `json:"damage,omitempty"`
+}
+
+// damage describes missing or altered files of a repository.
+type damage struct {
+	Message string `json:"message"`
+	// File is the damaged pack or index file, if one is known.
+	File string `json:"file,omitempty"`
+}
+
+// damageOf describes an error for which isDamage is true.
+func damageOf(cause error) *damage {
+	if known, ok := errors.AsType[*restic.DamageError](cause); ok {
+		return &damage{Message: oneLine(known), File: known.File}
+	}
+	return &damage{Message: restic.ErrDamaged.Error() + ": " + oneLine(cause)}
+}
+
+func readVolume(view state.View, key state.Key) record[volumeRecord] {
+	stored := read[volumeRecord](view, key)
+	if stored.value.Damage != nil {
+		return stored
+	}
+	if parsed, ok := backuperror.RecordedDamage(stored.value.Error); ok {
+		stored.value.Damage = &damage{Message: parsed.Message, File: parsed.File}
+	}
+	return stored
+}
+
+// storable returns the record without the fields that the cluster's feature level does not allow.
+func (v volumeRecord) storable(view state.View) volumeRecord {
+	if view.Level() < causesLevel {
+		v.Damage = nil
+	}
+	return v
+}
+
+func (v *volumeRecord) setDamage(cause error) {
+	v.Damage = damageOf(cause)
+	v.Error = v.Damage.Message
+}
+
+func (v *volumeRecord) clearError() {
+	v.Damage = nil
+	v.Error = ""
+}
+
+// setFailure records why a backup has failed. The damage of the last snapshot stays until a backup succeeds.
+func (v *volumeRecord) setFailure(failure error) {
+	v.Error = oneLine(failure)
+	if v.Damage != nil && v.Error != v.Damage.Message {
+		v.Error = oneLine(errors.New(v.Damage.Message + "; " + v.Error))
+	}
+}
