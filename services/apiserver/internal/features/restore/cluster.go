@@ -132,7 +132,7 @@ func (c Cluster) deleteNodes(ctx context.Context, w writer) error {
 		}
 	}
 	for r := range requests(store.View()) {
-		if s := decide(store.View(), r); s.action == replace {
+		if s := decide(store.View(), r, time.Now()); s.action == replace {
 			if err := w.replace(ctx, store.View(), r, s); err != nil {
 				return err
 			}

@@ -35,15 +35,13 @@ type step struct {
 	action action
 	// reason explains a wait or a discard.
 	reason string
-	// timedOut is set if the request finishes only because traceFor has passed.
-	timedOut bool
-	claim    *corev1.PersistentVolumeClaim
-	volume   *corev1.PersistentVolume
-	node     *corev1.Node
+	claim  *corev1.PersistentVolumeClaim
+	volume *corev1.PersistentVolume
+	node   *corev1.Node
 }
 
 // decide returns a request's next step. It concludes nothing about a volume's data from a missing annotation.
-func decide(view state.View, r request) step {
+func decide(view state.View, r request, now time.Time) step {
 	s, original := locate(view, r)
 	switch {
 	case s.volume == nil && s.claim != nil && s.claim.Spec.VolumeName != "":
@@ -57,18 +55,9 @@ func decide(view state.View, r request) step {
 	case volumebinding.LocalHost(s.volume) == "", s.volume.Name != r.Original.Name && s.volume.Name != volumebinding.LocalName(r.Claim.UID):
 		s.action, s.reason = discard, "the PVC was bound to the existing PersistentVolume "+s.volume.Name
 	default:
-		return decideVolume(view, r, s, original)
+		return decideVolume(view, r, s, original, now)
 	}
 	return s
-}
-
-// decide is like the function, but a step of the clock does not end the search for a volume's data.
-func (s *Service) decide(view state.View, r request) step {
-	next := decide(view, r)
-	if next.timedOut && s.clock.Now(traceFor).Sub(localvolume.KnownSince(next.node)) <= traceFor {
-		next.action = trace
-	}
-	return next
 }
 
 func (s step) bound() bool { return s.claim != nil && s.claim.Spec.VolumeName == s.volume.Name }
@@ -99,7 +88,7 @@ func (r request) passesOn(stored, namespace *state.Entry) bool {
 }
 
 // decideVolume returns the step of a request that has its volume.
-func decideVolume(view state.View, r request, s step, original bool) step {
+func decideVolume(view state.View, r request, s step, original bool, now time.Time) step {
 	host, placement := volumebinding.LocalHost(s.volume), localvolume.PlacementOf(s.volume)
 	source, _ := localvolume.SourceOf(s.volume)
 	released := !source.Backup && !r.hasBackup() && r.Searched
@@ -109,8 +98,8 @@ func decideVolume(view state.View, r request, s step, original bool) step {
 		s.action = finish
 	case released && s.node == nil:
 		s.action = finish
-	case released && time.Since(localvolume.KnownSince(s.node)) > traceFor:
-		s.action, s.timedOut = finish, true
+	case released && now.Sub(localvolume.KnownSince(s.node)) > traceFor:
+		s.action = finish
 	case released:
 		s.action = trace
 	case !source.Backup:

@@ -117,7 +117,7 @@ func (s *Service) progress(view state.View, r request) (out *report, unused bool
 	ended, known := s.outcomes[r.id()]
 	s.mu.Unlock()
 	_, pending := load(view, r.id())
-	switch next := decide(view, r); {
+	switch next := decide(view, r, s.now()); {
 	case !pending && !known:
 		out.State, out.Message = failed, "another server has ended the restore: `kubectl describe pvc` shows the result"
 	case !pending && ended.state == restored:

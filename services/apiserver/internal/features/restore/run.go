@@ -143,6 +143,9 @@ func (s *Service) Run(ctx context.Context) error {
 	return nil
 }
 
+// now returns the time for decide. A step of the clock does not end the search for a volume's data early.
+func (s *Service) now() time.Time { return s.clock.Now(traceFor) }
+
 // start starts the steps that are due, and cancels those that are obsolete.
 func (s *Service) start(ctx context.Context, view state.View, running *sync.WaitGroup) {
 	s.mu.Lock()
@@ -155,7 +158,7 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 		if own[r.id()] = true; s.jobs[r.id()] == nil {
 			s.jobs[r.id()] = &job{transfers: r.hasBackup()}
 		}
-		switch j, next := s.jobs[r.id()], s.decide(view, r); {
+		switch j, next := s.jobs[r.id()], decide(view, r, s.now()); {
 		case j.cancel != nil:
 			// A transfer continues while its node is briefly not ready.
 			if j.step.action == fill && next.action != fill && (next.action != postpone || next.node == nil) {

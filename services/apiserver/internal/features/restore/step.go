@@ -69,7 +69,7 @@ func (s *Service) perform(ctx context.Context, id string, j *job, planned action
 	if !ok {
 		return nil
 	}
-	switch now := s.decide(view, r); {
+	switch now := decide(view, r, s.now()); {
 	case now.action != planned:
 		return nil
 	case planned == mark:
