@@ -36,7 +36,8 @@ func (s *Service) read(ctx context.Context, r *volumev1.RestoreNamespaceRequest)
 		return nil, err
 	}
 	var locked error
-	n, searched := s.newNamespace(r), 0
+	n := s.newNamespace(r)
+	searched := 0
 	for _, file := range files {
 		if searched == maxSearched || ctx.Err() != nil {
 			break
@@ -60,9 +61,15 @@ func (s *Service) read(ctx context.Context, r *volumev1.RestoreNamespaceRequest)
 	if ctx.Err() != nil {
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
-	if n.found {
-		return n, nil
+	if !n.found {
+		return nil, notInBackups(r, files, searched, locked)
 	}
+	return n, nil
+}
+
+// notInBackups returns the error for a namespace or PVC that no searched backup has. locked is why a backup could not be
+// decrypted, or nil.
+func notInBackups(r *volumev1.RestoreNamespaceRequest, files []backup.Source, searched int, locked error) error {
 	what := "namespace " + r.GetNamespace()
 	if r.GetClaim() != "" {
 		what = "PVC " + r.GetNamespace() + "/" + r.GetClaim()
@@ -74,44 +81,55 @@ func (s *Service) read(ctx context.Context, r *volumev1.RestoreNamespaceRequest)
 	missing := what + " is not in " + where + ": check the name, or choose a backup with --from"
 	switch {
 	case searched == 0:
-		return nil, status.Error(codes.FailedPrecondition, locked.Error())
+		return status.Error(codes.FailedPrecondition, locked.Error())
 	case locked != nil:
 		missing += "; also, " + locked.Error()
 	}
-	return nil, status.Error(codes.NotFound, missing)
+	return status.Error(codes.NotFound, missing)
 }
 
 // backups returns the requested backup, or else all automatic backups, newest first.
-func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceRequest) (files []backup.Source, err error) {
+func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceRequest) ([]backup.Source, error) {
 	keys := slices.Clone(s.config.Keys(s.replica.Store().View()))
 	for _, key := range r.GetKeys() {
 		keys = append(keys, backup.Key(key))
 	}
+	wanted := func(name string) bool {
+		if r.GetBackup() != "" {
+			return name == path.Base(r.GetBackup())
+		}
+		_, automatic := backup.ParseName(name)
+		return automatic
+	}
 	destinations, unread := s.destinations()
-	where, newest, hidden := []string{}, map[string]storage.Storage{}, false
+	var locations []string
+	byName := map[string]storage.Storage{}
+	ownUnread := false
 	for _, destination := range slices.Backward(destinations) {
-		found, err := destination.List(ctx, func(name string) bool {
-			_, automatic := backup.ParseName(name)
-			return r.GetBackup() == "" && automatic || r.GetBackup() != "" && name == path.Base(r.GetBackup())
-		})
-		if where = append(where, destination.Location()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		found, err := destination.List(ctx, wanted)
+		locations = append(locations, destination.Location())
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			unread = errors.Join(unread, err)
 			// The destination that the server was restored from has only older backups.
-			unread, hidden = errors.Join(unread, err), hidden || destination == s.config.Destination
+			ownUnread = ownUnread || destination == s.config.Destination
 		}
 		for _, f := range found {
-			newest[f.Name] = destination
+			byName[f.Name] = destination
 		}
 	}
-	for name, destination := range newest {
-		files = append(files, backup.Source{Name: name, Keys: keys, Encrypted: true, Open: func() (io.ReadCloser, error) { return destination.Open(ctx, name) }})
+	var files []backup.Source
+	for name, destination := range byName {
+		open := func() (io.ReadCloser, error) { return destination.Open(ctx, name) }
+		files = append(files, backup.Source{Name: name, Keys: keys, Encrypted: true, Open: open})
 	}
 	slices.SortFunc(files, func(a, b backup.Source) int { return strings.Compare(b.Name, a.Name) })
 	switch {
-	case unread != nil && len(files) == 0, hidden && r.GetBackup() == "":
+	case unread != nil && len(files) == 0, ownUnread && r.GetBackup() == "":
 		return nil, status.Errorf(codes.FailedPrecondition, "list the backups: %v", unread)
 	case len(files) == 0:
-		return nil, status.Errorf(codes.NotFound, "server %s has %s in %s: `muster backup list` shows the backups; copy one from another server's directory",
-			s.config.Name, strings.TrimSpace("no backup "+r.GetBackup()), strings.Join(where, " or "))
+		return nil, status.Errorf(codes.NotFound,
+			"server %s has %s in %s: `muster backup list` shows the backups; copy one from another server's directory",
+			s.config.Name, strings.TrimSpace("no backup "+r.GetBackup()), strings.Join(locations, " or "))
 	}
 	return files, nil
 }

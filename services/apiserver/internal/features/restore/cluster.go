@@ -40,7 +40,7 @@ type Cluster struct {
 	Lost func(title string)
 }
 
-func (c Cluster) lose(title string) {
+func (c Cluster) reportLost(title string) {
 	if c.NewMachines && c.Lost != nil {
 		c.Lost(title)
 	}
@@ -50,52 +50,55 @@ func (c Cluster) lose(title string) {
 // error: the nodes may still have it.
 func (c Cluster) Preparer(ctx context.Context, server, dataDir string) func(state.View, *state.Store, *backup.Summary) error {
 	return func(before state.View, store *state.Store, saved *backup.Summary) error {
-		ctx, w := asServer(ctx, server), writer{replica: offline{store}}
-		var err error
-		if w.objects, err = objects.New(objects.Config{Kinds: catalog.New(registry.Options{}), Replica: w.replica}); err != nil {
-			return err
-		}
-		data := backup.Volumes(before, saved.Server)
-		if err := c.rescue(ctx, w); err != nil {
-			return fmt.Errorf("keep the deleted volumes that are in use: %w", err)
-		}
-		lacking, err := c.requestVolumes(ctx, w, server, data)
-		if err != nil {
-			return fmt.Errorf("prepare the volumes: %w", err)
-		}
-		defer func() { c.warnOfMissing(lacking) }()
-		if err := c.expectHostPaths(ctx, w, data); err != nil {
-			return fmt.Errorf("record the host paths that had data: %w", err)
-		}
-		if c.NewMachines {
-			if err := c.deleteNodes(ctx, w); err != nil {
-				return fmt.Errorf("delete the old Nodes: %w", err)
-			}
-		} else if err := w.markNodes(ctx); err != nil {
-			return fmt.Errorf("record the restore on the Nodes: %w", err)
-		}
-		if len(data) == 0 {
-			c.report("the backup has no volume data and no images: load the images of the built-in registry again with `muster image load`")
-			if len(Pinned(store.View())) == 0 {
-				return nil
-			}
-		}
-		from, err := storage.New(c.From)
-		if err == nil {
-			err = saveOrigin(dataDir, from.Location(), c.From.S3)
-		}
-		if err != nil {
-			return fmt.Errorf("record the backup's destination: %w", err)
-		}
-		lacking = append(lacking, c.checkSnapshots(ctx, from, store.View())...)
-		if images, ok := data[backup.RegistryHandle]; ok {
-			c.report("restoring the images of the built-in registry")
-			if err := restoreImages(ctx, from, images, dataDir); err != nil {
-				c.report("warning: the images were not restored. Restore again, or load them with `muster image load`: %v", err)
-			}
-		}
-		return ctx.Err()
+		return c.prepare(asServer(ctx, server), store, server, dataDir, backup.Volumes(before, saved.Server))
 	}
+}
+
+func (c Cluster) prepare(ctx context.Context, store *state.Store, server, dataDir string, data map[string]backup.Volume) error {
+	service, err := objects.New(objects.Config{Kinds: catalog.New(registry.Options{}), Replica: offline{store}})
+	if err != nil {
+		return err
+	}
+	w := writer{objects: service, replica: offline{store}}
+	if err := c.undeleteInUse(ctx, w); err != nil {
+		return fmt.Errorf("keep the deleted volumes that are in use: %w", err)
+	}
+	lacking, err := c.requestVolumes(ctx, w, server, data)
+	if err != nil {
+		return fmt.Errorf("prepare the volumes: %w", err)
+	}
+	defer func() { c.warnOfMissing(lacking) }()
+	if err := c.expectHostPaths(ctx, w, data); err != nil {
+		return fmt.Errorf("record the host paths that had data: %w", err)
+	}
+	if c.NewMachines {
+		if err := c.deleteNodes(ctx, w); err != nil {
+			return fmt.Errorf("delete the old Nodes: %w", err)
+		}
+	} else if err := w.markNodes(ctx); err != nil {
+		return fmt.Errorf("record the restore on the Nodes: %w", err)
+	}
+	if len(data) == 0 {
+		c.report("the backup has no volume data and no images: load the images of the built-in registry again with `muster image load`")
+		if len(Pinned(store.View())) == 0 {
+			return nil
+		}
+	}
+	from, err := storage.New(c.From)
+	if err == nil {
+		err = saveOrigin(dataDir, from.Location(), c.From.S3)
+	}
+	if err != nil {
+		return fmt.Errorf("record the backup's destination: %w", err)
+	}
+	lacking = append(lacking, c.checkSnapshots(ctx, from, store.View())...)
+	if images, ok := data[backup.RegistryHandle]; ok {
+		c.report("restoring the images of the built-in registry")
+		if err := restoreImages(ctx, from, images, dataDir); err != nil {
+			c.report("warning: the images were not restored. Restore again, or load them with `muster image load`: %v", err)
+		}
+	}
+	return ctx.Err()
 }
 
 func (c Cluster) report(format string, args ...any) { _, _ = fmt.Fprintf(c.Out, format+"\n", args...) }
@@ -132,10 +135,12 @@ func (c Cluster) deleteNodes(ctx context.Context, w writer) error {
 		}
 	}
 	for r := range requests(store.View()) {
-		if s := decide(store.View(), r, time.Now()); s.action == replace {
-			if err := w.replace(ctx, store.View(), r, s); err != nil {
-				return err
-			}
+		next := decide(store.View(), r, time.Now())
+		if next.action != replace {
+			continue
+		}
+		if err := w.replace(ctx, store.View(), r, next); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -152,13 +157,14 @@ func (c Cluster) checkSnapshots(ctx context.Context, from storage.Storage, view 
 		if err == nil {
 			err = withSnapshot(ctx, []storage.Storage{from}, r.Data, nil)
 		}
-		if errors.Is(err, storage.ErrStalled) || errors.As(err, new(net.Error)) && storage.IsS3(from.Location()) {
+		bucketUnreachable := errors.As(err, new(net.Error)) && storage.IsS3(from.Location())
+		if bucketUnreachable || errors.Is(err, storage.ErrStalled) {
 			unreachable = err // Each further attempt would take as long.
 		}
 		if err != nil {
 			c.report("warning: %s: %s", r.title(), oneLine(err))
 			missing = append(missing, r.title())
-			c.lose(r.title())
+			c.reportLost(r.title())
 		}
 	}
 	if len(missing) > 0 {
@@ -202,7 +208,9 @@ func (o offline) Apply(_ context.Context, tx *storev1.Transaction) (*storev1.Res
 	if err := state.Check(tx); err != nil {
 		return nil, err
 	}
-	return o.store.Apply(o.store.View().Index()+1, &storev1.Command{Transactions: []*storev1.Transaction{tx}})[0], nil
+	command := &storev1.Command{Transactions: []*storev1.Transaction{tx}}
+	results := o.store.Apply(o.store.View().Index()+1, command)
+	return results[0], nil
 }
 
 func (o offline) ApplyAll(ctx context.Context, txs []*storev1.Transaction) []replica.Outcome {

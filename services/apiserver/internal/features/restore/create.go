@@ -25,7 +25,8 @@ import (
 func (n *namespace) audit(ctx context.Context, verb string, t objects.Target, name string) func(error) {
 	return n.config.Audit(ctx, audit.Call{
 		Request: auth.Request{Verb: verb, Resource: t.Kind.GroupResource(), Namespace: t.Namespace, Name: name},
-		Version: t.Kind.GVK.Version, URI: volumev1.RestoreService_RestoreNamespace_FullMethodName,
+		Version: t.Kind.GVK.Version,
+		URI:     volumev1.RestoreService_RestoreNamespace_FullMethodName,
 	})
 }
 
@@ -71,20 +72,22 @@ func (n *namespace) restoreObject(ctx context.Context, step plan.Step, out *repo
 		return true, n.restoreClaim(ctx, target, o, step.Data)
 	case *corev1.Namespace:
 		err := n.create(ctx, target, o)
-		n.founded = err == nil
+		n.createdNamespace = err == nil
 		return true, err
 	case *corev1.ServiceAccount:
 		err := n.create(ctx, target, o)
-		if apierrors.IsAlreadyExists(err) && n.founded && o.Name == "default" { // The new one lacks the imagePullSecrets.
+		// The default ServiceAccount of a new namespace lacks the imagePullSecrets.
+		if apierrors.IsAlreadyExists(err) && n.createdNamespace && o.Name == "default" {
 			target.Name = o.Name
 			_, err = n.objects.Patch(ctx, target, objects.Patch{Type: types.MergePatchType, Data: text}, false)
 		}
 		return false, err
 	case *corev1.Service:
-		if err := n.create(ctx, target, o); !apierrors.IsInvalid(err) {
+		err := n.create(ctx, target, o)
+		if !apierrors.IsInvalid(err) {
 			return false, err
 		}
-		release(o) // The cluster has other CIDRs or ports, or a Service has taken them since the plan.
+		clearAllocations(o) // The cluster has other CIDRs or ports, or a Service has taken them since the plan.
 		out.Message = strings.TrimSpace(out.Message + " The Service gets new IP addresses and node ports.")
 	case *corev1.Secret:
 		if o.Type == corev1.SecretTypeServiceAccountToken { // The token was issued to another ServiceAccount.
@@ -102,7 +105,8 @@ func (n *namespace) restoreObject(ctx context.Context, step plan.Step, out *repo
 // moveSubject returns a subject that names the ServiceAccounts of the namespace to, instead of those of from. Otherwise
 // the original's pods would get the permissions in a copy, and the copy's pods would lack them.
 func moveSubject(s rbacv1.Subject, from, to string) rbacv1.Subject {
-	const users, groups = "system:serviceaccount:", "system:serviceaccounts:"
+	const users = "system:serviceaccount:"
+	const groups = "system:serviceaccounts:"
 	account, isAccount := strings.CutPrefix(s.Name, users+from+":")
 	switch {
 	case s.Namespace == from && s.Kind == rbacv1.ServiceAccountKind:
@@ -115,10 +119,11 @@ func moveSubject(s rbacv1.Subject, from, to string) rbacv1.Subject {
 	return s
 }
 
-// release removes the cluster-wide allocations from a Service.
-func release(s *corev1.Service) {
+// clearAllocations removes the cluster-wide allocations from a Service.
+func clearAllocations(s *corev1.Service) {
 	if s.Spec.ClusterIP != corev1.ClusterIPNone {
-		s.Spec.ClusterIP, s.Spec.ClusterIPs = "", nil
+		s.Spec.ClusterIP = ""
+		s.Spec.ClusterIPs = nil
 	}
 	s.Spec.HealthCheckNodePort = 0
 	for i := range s.Spec.Ports {

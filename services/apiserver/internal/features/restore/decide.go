@@ -52,19 +52,29 @@ func decide(view state.View, r request, now time.Time) step {
 		s.reason = "no pod that uses the PVC has been scheduled"
 	case s.volume == nil, s.volume.DeletionTimestamp != nil && !s.bound():
 		return decideDeleted(view, r, s)
-	case volumebinding.LocalHost(s.volume) == "", s.volume.Name != r.Original.Name && s.volume.Name != volumebinding.LocalName(r.Claim.UID):
-		s.action, s.reason = discard, "the PVC was bound to the existing PersistentVolume "+s.volume.Name
+	case !r.restoresInto(s.volume):
+		s.action = discard
+		s.reason = "the PVC was bound to the existing PersistentVolume " + s.volume.Name
 	default:
 		return decideVolume(view, r, s, original, now)
 	}
 	return s
 }
 
+// restoresInto reports whether a volume is local, and is the request's original or was provisioned for its PVC.
+func (r request) restoresInto(pv *corev1.PersistentVolume) bool {
+	if volumebinding.LocalHost(pv) == "" {
+		return false
+	}
+	return pv.Name == r.Original.Name || pv.Name == volumebinding.LocalName(r.Claim.UID)
+}
+
 func (s step) bound() bool { return s.claim != nil && s.claim.Spec.VolumeName == s.volume.Name }
 
 // decideDeleted returns the step of a request whose PVC or volume was deleted. The step has the PVC's successor, if any.
 func decideDeleted(view state.View, r request, s step) step {
-	s.action, s.reason = discard, "the PVC or its volume was deleted"
+	s.action = discard
+	s.reason = "the PVC or its volume was deleted"
 	successor := get[corev1.PersistentVolumeClaim](view, claims, r.Claim.Namespace, r.Claim.Name)
 	if successor == nil {
 		return s
@@ -84,12 +94,14 @@ func decideDeleted(view state.View, r request, s step) step {
 // passesOn reports whether a new PVC with the same name may continue a request. A recreated namespace may belong to
 // someone else, and the successor of an original would get older data than was deleted.
 func (r request) passesOn(stored, namespace *state.Entry) bool {
-	return r.hasBackup() && r.Original.UID == "" && stored != nil && namespace != nil && namespace.CreateRevision < stored.CreateRevision
+	sameNamespace := stored != nil && namespace != nil && namespace.CreateRevision < stored.CreateRevision
+	return r.hasBackup() && r.Original.UID == "" && sameNamespace
 }
 
 // decideVolume returns the step of a request that has its volume.
 func decideVolume(view state.View, r request, s step, original bool, now time.Time) step {
-	host, placement := volumebinding.LocalHost(s.volume), localvolume.PlacementOf(s.volume)
+	host := volumebinding.LocalHost(s.volume)
+	placement := localvolume.PlacementOf(s.volume)
 	source, _ := localvolume.SourceOf(s.volume)
 	released := !source.Backup && !r.hasBackup() && r.Searched
 	s.node = nodeOf(view, host)
@@ -133,27 +145,33 @@ func (r request) lostNodeAdvice() string {
 
 // locate finds a request's PVC and PersistentVolume, and reports whether that is the one that was backed up.
 func locate(view state.View, r request) (s step, original bool) {
-	of := r.Claim
-	if s.volume = get[corev1.PersistentVolume](view, volumes, "", r.Original.Name); s.volume != nil && s.volume.UID == r.Original.UID {
-		original = true
-		if to := s.volume.Spec.ClaimRef; to != nil { // An administrator may have bound a retained volume again.
-			of = ref{Namespace: to.Namespace, Name: to.Name, UID: to.UID}
-		}
+	saved := get[corev1.PersistentVolume](view, volumes, "", r.Original.Name)
+	original = saved != nil && saved.UID == r.Original.UID
+	wanted := r.Claim
+	if original && saved.Spec.ClaimRef != nil { // An administrator may have bound a retained volume again.
+		to := saved.Spec.ClaimRef
+		wanted = ref{Namespace: to.Namespace, Name: to.Name, UID: to.UID}
 	}
-	if claim := get[corev1.PersistentVolumeClaim](view, claims, of.Namespace, of.Name); claim != nil && claim.UID == of.UID {
+	claim := get[corev1.PersistentVolumeClaim](view, claims, wanted.Namespace, wanted.Name)
+	if claim != nil && claim.UID == wanted.UID {
 		s.claim = claim
 	}
-	if original {
-		return s, true
+	switch {
+	case original:
+		s.volume = saved
+	case s.claim != nil:
+		s.volume = boundVolume(view, s.claim)
 	}
-	if s.volume = nil; s.claim != nil {
-		// The PVC's owner chooses volumeName, but not the volume's claimRef.
-		pv := get[corev1.PersistentVolume](view, volumes, "", s.claim.Spec.VolumeName)
-		if pv != nil && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == s.claim.UID {
-			s.volume = pv
-		}
+	return s, original
+}
+
+// boundVolume returns a PVC's volume, or nil. The PVC's owner chooses volumeName, but not the volume's claimRef.
+func boundVolume(view state.View, claim *corev1.PersistentVolumeClaim) *corev1.PersistentVolume {
+	pv := get[corev1.PersistentVolume](view, volumes, "", claim.Spec.VolumeName)
+	if pv == nil || pv.Spec.ClaimRef == nil || pv.Spec.ClaimRef.UID != claim.UID {
+		return nil
 	}
-	return s, false
+	return pv
 }
 
 // nodeOf returns the node with a hostname label, or nil.

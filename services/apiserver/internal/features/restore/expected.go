@@ -21,7 +21,8 @@ const maxExpectedNodes = 100
 func (c Cluster) expectHostPaths(ctx context.Context, w writer, data map[string]backup.Volume) error {
 	view := w.replica.Store().View()
 	uses := hostpaths.Uses(hostpaths.In(view))
-	byNamespace, byVolume := map[string][]hostpaths.Use{}, map[string][]hostpaths.Use{}
+	byNamespace := map[string][]hostpaths.Use{}
+	byVolume := map[string][]hostpaths.Use{}
 	for _, use := range uses {
 		if use.Volume == "" {
 			byNamespace[use.Namespace] = append(byNamespace[use.Namespace], use)
@@ -54,7 +55,8 @@ func (c Cluster) expectInNamespace(ctx context.Context, w writer, name string, u
 	}
 	all := c.expected(namespace, uses)
 	for pod := range list[corev1.Pod](view, "pods", name) {
-		if err := w.expect(ctx, "pods", pod, &pod.ObjectMeta, poddata.Needed(all, poddata.Mounts(&pod.Spec))); err != nil {
+		needed := poddata.Needed(all, poddata.Mounts(&pod.Spec))
+		if err := w.expect(ctx, "pods", pod, &pod.ObjectMeta, needed); err != nil {
 			return err
 		}
 	}
@@ -105,17 +107,20 @@ func (c Cluster) reportHostPaths(uses []hostpaths.Use, policies hostpaths.Polici
 		if reported[title] {
 			continue
 		}
-		reported[title], reported["host path "+use.Path] = true, true
+		reported[title] = true
+		reported["host path "+use.Path] = true
 		policy, decided := policies.For(use.Node, use.Path)
 		if saved, ok := data[hostpaths.Handle(policy.Node, policy.Path)]; ok {
-			c.report("%s: backed up at %s. The pods of %s wait until you run `muster backup host-path restore %s --node %s --to-node NODE --key-file FILE`",
+			c.report("%s: backed up at %s. The pods of %s wait until you run "+
+				"`muster backup host-path restore %s --node %s --to-node NODE --key-file FILE`",
 				title, formatTime(saved.Taken), use.Workload(), policy.Path, policy.Node)
 			continue
 		}
-		c.report("warning: %s: not in the backup. The pods of %s wait until you put the files in place, or run `muster backup host-path accept %s`",
+		c.report("warning: %s: not in the backup. The pods of %s wait until you put the files in place, "+
+			"or run `muster backup host-path accept %s`",
 			title, use.Workload(), use.Path)
 		if use.Node != "" && (!decided || policy.Include) {
-			c.lose(title)
+			c.reportLost(title)
 		}
 	}
 }

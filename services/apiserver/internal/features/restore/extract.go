@@ -41,20 +41,23 @@ func (n *namespace) extract(view state.View, file string, summary *backup.Summar
 		switch {
 		case e.Key.Resource == "namespaces":
 			o.SetName(n.into)
-			b.Namespace, n.found = o, n.found || n.saved.Claim == ""
+			b.Namespace = o
+			n.found = n.found || n.saved.Claim == ""
 		case kind.GVK.Group == volumebinding.SnapshotGroup: // A new VolumeSnapshot would capture the present data.
 		// A Helm release names its namespace, so that uninstalling the copy would delete the original's objects.
 		case n.saved.Copy && e.Key.Resource == "secrets" && o.Object["type"] == "helm.sh/release.v1":
 		default:
 			o.SetNamespace(n.into)
 			o.SetName(cmp.Or(n.as, o.GetName()))
-			b.Objects, n.found = append(b.Objects, o), true
+			b.Objects = append(b.Objects, o)
+			n.found = true
 		}
 	}
 	if n.copiesNamespace() {
 		n.owned[file] = hostpaths.OwnedBy(view, n.saved.Namespace)
 	}
-	n.saved.Backups, n.taken[file] = append(n.saved.Backups, b), summary.Time
+	n.saved.Backups = append(n.saved.Backups, b)
+	n.taken[file] = summary.Time
 	return nil
 }
 
@@ -62,13 +65,16 @@ func (n *namespace) extract(view state.View, file string, summary *backup.Summar
 // of a namespace that was deleted and created again.
 func (n *namespace) entries(view state.View) iter.Seq[*state.Entry] {
 	return func(yield func(*state.Entry) bool) {
-		from, claim := n.saved.Namespace, n.saved.Claim
+		from := n.saved.Namespace
+		claim := n.saved.Claim
 		ns := get[corev1.Namespace](view, "namespaces", "", from)
 		if ns == nil {
 			return
 		}
 		older := slices.ContainsFunc(n.saved.Backups, plan.Backup.Usable)
-		seen := slices.ContainsFunc(n.saved.Backups, func(b plan.Backup) bool { return b.Whole() && b.Namespace.GetUID() == ns.UID })
+		seen := slices.ContainsFunc(n.saved.Backups, func(b plan.Backup) bool {
+			return b.Whole() && b.Namespace.GetUID() == ns.UID
+		})
 		for e := range view.All() {
 			var wanted bool
 			switch key := e.Key; {
@@ -78,7 +84,8 @@ func (n *namespace) entries(view state.View) iter.Seq[*state.Entry] {
 			case claim != "":
 				wanted = key.Resource == claims && key.Name == claim
 			default:
-				wanted = !older || key.Resource == claims || key.Resource == "secrets" && !seen
+				earlierSecret := key.Resource == "secrets" && !seen
+				wanted = !older || key.Resource == claims || earlierSecret
 			}
 			if wanted && !yield(e) {
 				return
@@ -89,13 +96,19 @@ func (n *namespace) entries(view state.View) iter.Seq[*state.Entry] {
 
 // extractVolumes returns the namespace's volumes by plan.VolumeID, and remembers how to request their data.
 func (n *namespace) extractVolumes(view state.View, server string) map[string]plan.Saved {
-	saved, data := map[string]plan.Saved{}, backup.Volumes(view, server)
+	saved := map[string]plan.Saved{}
+	data := backup.Volumes(view, server)
 	add := func(id string, r request, pv *corev1.PersistentVolume, restored bool) {
 		if _, newer := n.data[r.Data.Snapshot]; !newer {
-			n.data[r.Data.Snapshot] = claimData{r, pv}
+			n.data[r.Data.Snapshot] = claimData{request: r, volume: pv}
 		}
-		retained := pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
-		saved[id] = plan.Saved{Snapshot: r.Data.Snapshot, Taken: r.Data.Taken, Size: r.Data.Size, Restored: restored, Retained: retained}
+		saved[id] = plan.Saved{
+			Snapshot: r.Data.Snapshot,
+			Taken:    r.Data.Taken,
+			Size:     r.Data.Size,
+			Restored: restored,
+			Retained: pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain,
+		}
 	}
 	for pv := range list[corev1.PersistentVolume](view, volumes, "") {
 		ref := pv.Spec.ClaimRef
@@ -108,14 +121,16 @@ func (n *namespace) extractVolumes(view state.View, server string) map[string]pl
 			continue
 		}
 		if d, ok := data[pv.Spec.CSI.VolumeHandle]; ok {
-			add(pv.Name, newRequest(n.config.Name, d, pv), pv, pv.Annotations[plan.AnnotationRestoredFrom] != "")
+			restored := pv.Annotations[plan.AnnotationRestoredFrom] != ""
+			add(pv.Name, newRequest(n.config.Name, d, pv), pv, restored)
 		}
 	}
 	for claim := range list[corev1.PersistentVolumeClaim](view, claims, n.saved.Namespace) {
 		if pending, ok := requestOf(view, string(claim.UID)); ok { // The backup was taken during a restore.
 			pv := get[corev1.PersistentVolume](view, volumes, "", claim.Spec.VolumeName)
 			again := request{Server: n.config.Name, Data: pending.Data, Reclaim: pending.Reclaim, Policy: pending.Policy}
-			add(cmp.Or(claim.Spec.VolumeName, string(claim.UID)), again, cmp.Or(pv, &corev1.PersistentVolume{}), true)
+			id := cmp.Or(claim.Spec.VolumeName, string(claim.UID))
+			add(id, again, cmp.Or(pv, &corev1.PersistentVolume{}), true)
 		}
 	}
 	return saved

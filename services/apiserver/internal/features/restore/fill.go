@@ -30,14 +30,16 @@ func (s *Service) fill(ctx context.Context, view state.View, r request, j *job, 
 	case r.mayBeElsewhere(), !r.hasBackup():
 		return s.search(ctx, view, r, j, to)
 	default:
-		if err := s.transfer(ctx, r, j, to); errors.Is(err, remote.ErrHasData) {
+		err := s.transfer(ctx, r, j, to)
+		if errors.Is(err, remote.ErrHasData) {
 			return s.keep(ctx, view, r, to)
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 	}
 	s.event(ctx, to, corev1.EventTypeNormal, "Restored", "Restored the data from the backup of "+formatTime(r.Data.Taken))
-	s.conclude(r, restored, "")
+	s.recordOutcome(r, restored, "")
 	annotations := map[string]string{plan.AnnotationRestoredFrom: r.Data.Snapshot}
 	maps.Copy(annotations, r.Policy)
 	r.Policy = annotations
@@ -59,7 +61,8 @@ func (s *Service) primaryHasData(ctx context.Context, r request, at step) (bool,
 func (s *Service) transfer(ctx context.Context, r request, j *job, to step) error {
 	destinations, unread := s.destinations()
 	err := withSnapshot(ctx, destinations, r.Data, func(repository *restic.Repository, id restic.ID) error {
-		size := volumebinding.Bytes((r.Data.Size + 1<<20 - 1) >> 20 << 20)
+		const mebibyte = 1 << 20
+		size := volumebinding.Bytes((r.Data.Size + mebibyte - 1) / mebibyte * mebibyte)
 		message := fmt.Sprintf("Restoring %s from the backup of %s on node %s", size, formatTime(r.Data.Taken), to.node.Name)
 		s.event(ctx, to, corev1.EventTypeNormal, "Restoring", message)
 		volume := remote.Volume{Handle: to.volume.Spec.CSI.VolumeHandle, Repository: repository, Snapshot: id}
@@ -86,12 +89,13 @@ func (s *Service) transfer(ctx context.Context, r request, j *job, to step) erro
 func (s *Service) keep(ctx context.Context, view state.View, r request, at step) error {
 	standby := localvolume.PlacementOf(at.volume).Standby
 	if node := nodeOf(view, standby); node != nil {
-		promoted, err := s.received(ctx, r, node, at.volume)
+		promoted, err := s.becamePrimary(ctx, r, node, at.volume)
 		if err != nil {
 			return err
 		}
 		if promoted {
-			return s.relocate(ctx, view, at, standby, []localvolume.Former{{Node: volumebinding.LocalHost(at.volume), Diverged: true}})
+			former := localvolume.Former{Node: volumebinding.LocalHost(at.volume), Diverged: true}
+			return s.relocate(ctx, view, at, standby, []localvolume.Former{former})
 		}
 	}
 	message := "Node " + at.node.Name + " already has data of the volume, and keeps that data"
@@ -99,6 +103,6 @@ func (s *Service) keep(ctx context.Context, view state.View, r request, at step)
 		message += " instead of the backup of " + formatTime(r.Data.Taken)
 	}
 	s.event(ctx, at, corev1.EventTypeNormal, "RestoreSkipped", message)
-	s.conclude(r, exists, "the backup's data was not restored, because node "+at.node.Name+" already has data of the volume")
+	s.recordOutcome(r, exists, "the backup's data was not restored, because node "+at.node.Name+" already has data of the volume")
 	return s.release(ctx, r, at, r.remove())
 }

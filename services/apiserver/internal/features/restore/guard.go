@@ -55,7 +55,11 @@ func (Guard) Check(_ context.Context, a *admission.Request) error {
 // pendingRequest returns a request without its password. The change fails if the request ends concurrently.
 func pendingRequest(view admission.View, id string) (r request, ok bool) {
 	found, ok := view.Get(table, "", id)
-	return r, ok && json.Unmarshal(found.Value, &r) == nil
+	if !ok {
+		return r, false
+	}
+	err := json.Unmarshal(found.Value, &r)
+	return r, err == nil
 }
 
 func admitClaim(a *admission.Request, claim, old *corev1.PersistentVolumeClaim) error {
@@ -69,7 +73,9 @@ func admitClaim(a *admission.Request, claim, old *corev1.PersistentVolumeClaim) 
 	if !ok {
 		return nil
 	}
-	if name := claim.Spec.VolumeName; name != "" && old.Spec.VolumeName == "" && !volumebinding.CanBind(old, name) {
+	name := claim.Spec.VolumeName
+	binds := name != "" && old.Spec.VolumeName == ""
+	if binds && !volumebinding.CanBind(old, name) {
 		return a.Forbidden(fmt.Errorf("the PVC waits for its data from the backup of %s, so it cannot be bound to PersistentVolume %s: "+
 			"to cancel the restore, delete the PVC", formatTime(r.Data.Taken), name))
 	}
@@ -85,12 +91,14 @@ func admitVolume(a *admission.Request, pv *corev1.PersistentVolume) {
 		if source, _ := localvolume.SourceOf(old); !source.Backup {
 			return
 		}
-		if ids = append(ids, string(old.UID)); old.Spec.ClaimRef != nil {
+		ids = append(ids, string(old.UID))
+		if old.Spec.ClaimRef != nil {
 			ids = append(ids, string(old.Spec.ClaimRef.UID))
 		}
 	}
 	for _, id := range ids {
-		if _, ok := pendingRequest(a.View, id); !ok || volumebinding.LocalHost(pv) == "" {
+		_, pending := pendingRequest(a.View, id)
+		if !pending || volumebinding.LocalHost(pv) == "" {
 			continue
 		}
 		localvolume.SetSource(pv, localvolume.Source{Backup: true})
@@ -108,7 +116,8 @@ func admitSuccessor(a *admission.Request, claim *corev1.PersistentVolumeClaim) {
 	if role := a.User.Role(); role == accessv1.Role_ROLE_CONTROLLER_MANAGER || role == accessv1.Role_ROLE_SERVER {
 		return
 	}
-	if _, exists := a.View.Peek(claims, a.Namespace, claim.Name); exists || !getsEmptyVolume(a.View, claim) {
+	_, exists := a.View.Peek(claims, a.Namespace, claim.Name)
+	if exists || !getsEmptyVolume(a.View, claim) {
 		return
 	}
 	if r, ok := inheritedRequest(a.View, a.Namespace, claim.Name); ok {
@@ -136,10 +145,15 @@ func inheritedRequest(view admission.View, namespace, name string) (request, boo
 
 // getsEmptyVolume reports whether a new PVC requests a local volume, and names no data for it.
 func getsEmptyVolume(view admission.View, claim *corev1.PersistentVolumeClaim) bool {
-	if spec := claim.Spec; spec.VolumeName != "" || spec.DataSource != nil || spec.DataSourceRef != nil || volumebinding.Restores(claim) {
+	spec := claim.Spec
+	namesData := spec.VolumeName != "" || spec.DataSource != nil || spec.DataSourceRef != nil
+	if namesData || volumebinding.Restores(claim) {
 		return false
 	}
 	var class storagev1.StorageClass
 	found, ok := view.Peek("storageclasses.storage.k8s.io", "", volumebinding.ClaimClass(claim))
-	return ok && class.Unmarshal(found.Value) == nil && class.Provisioner == volumebinding.LocalProvisioner
+	if !ok || class.Unmarshal(found.Value) != nil {
+		return false
+	}
+	return class.Provisioner == volumebinding.LocalProvisioner
 }

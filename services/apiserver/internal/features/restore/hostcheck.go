@@ -31,7 +31,8 @@ type hostCheck struct {
 
 func (n *namespace) newHostCheck(ctx context.Context, view state.View) hostCheck {
 	return hostCheck{
-		nodes: hostpaths.Nodes(hostpaths.In(view)), known: map[string]string{},
+		nodes:   hostpaths.Nodes(hostpaths.In(view)),
+		known:   map[string]string{},
 		inspect: func(node *corev1.Node, path string) string { return n.inspect(ctx, node, path) },
 	}
 }
@@ -43,7 +44,8 @@ func (h hostCheck) missing(spec *corev1.PodSpec, volumeNodes *corev1.VolumeNodeA
 		volume := &corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{NodeAffinity: volumeNodes}}
 		return volumebinding.CheckNodeAffinity(volume, node.Labels) != nil
 	})
-	if available := slices.DeleteFunc(slices.Clone(nodes), func(node *corev1.Node) bool { return !accepts(node, spec) }); len(available) > 0 {
+	available := slices.DeleteFunc(slices.Clone(nodes), func(node *corev1.Node) bool { return !schedulable(node, spec) })
+	if len(available) > 0 {
 		nodes = available
 	}
 	if len(nodes) == 0 {
@@ -54,19 +56,22 @@ func (h hostCheck) missing(spec *corev1.PodSpec, volumeNodes *corev1.VolumeNodeA
 		if _, asked := h.known[title]; !asked {
 			h.known[title] = h.inspect(node, path)
 		}
-		if problem := h.known[title]; problem != "" && len(nodes) > 1 {
-			return problem + ", and no nodeSelector keeps its pods off that node"
-		} else if problem != "" {
-			return problem
+		problem := h.known[title]
+		if problem == "" {
+			continue
 		}
+		if len(nodes) > 1 {
+			problem += ", and no nodeSelector keeps its pods off that node"
+		}
+		return problem
 	}
 	return ""
 }
 
-// accepts reports whether the scheduler could choose a node now.
-func accepts(node *corev1.Node, spec *corev1.PodSpec) bool {
-	repels := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
-	_, untolerated := helpers.FindMatchingUntoleratedTaint(klog.Logger{}, node.Spec.Taints, spec.Tolerations, repels, false)
+// schedulable reports whether the scheduler could choose a node now.
+func schedulable(node *corev1.Node, spec *corev1.PodSpec) bool {
+	blocks := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
+	_, untolerated := helpers.FindMatchingUntoleratedTaint(klog.Logger{}, node.Spec.Taints, spec.Tolerations, blocks, false)
 	return nodestate.Ready(node) && !node.Spec.Unschedulable && !untolerated
 }
 
@@ -79,7 +84,8 @@ func (n *namespace) inspect(ctx context.Context, node *corev1.Node, path string)
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	switch exists, hasData, err := n.config.Nodes.InspectHostPath(ctx, node, path); {
+	exists, hasData, err := n.config.Nodes.InspectHostPath(ctx, node, path)
+	switch {
 	case err != nil:
 		return fmt.Sprintf("node %s could not check the host path %s (%s)", node.Name, path, oneLine(err))
 	case hasData, exists && n.saved.KeepExisting:

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"net/url"
 	"strings"
 
 	"google.golang.org/grpc"
@@ -19,8 +17,6 @@ import (
 	"github.com/musterhq/muster/internal/restic/remote"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
-	"github.com/musterhq/muster/services/apiserver/internal/audit"
-	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 )
 
@@ -35,16 +31,16 @@ type savedPath struct {
 
 // RestoreHostPath implements RestoreService.
 func (s *Service) RestoreHostPath(r *volumev1.RestoreHostPathRequest, stream grpc.ServerStreamingServer[volumev1.RestoreHostPathResponse]) (err error) {
-	const method = volumev1.RestoreService_RestoreHostPath_FullMethodName
-	query := url.Values{} // It omits the keys.
-	for name, value := range map[string]string{"path": r.GetPath(), "node": r.GetNode(), "to": r.GetTargetPath(), "to-node": r.GetTargetNode(), "from": r.GetBackup()} {
-		if value != "" {
-			query.Set(name, fmt.Sprintf("%.253s", value))
-		}
-	}
-	done := s.config.Audit(stream.Context(), audit.Call{Request: auth.Request{Verb: "post", Path: method}, URI: method + "?" + query.Encode()})
+	done := s.auditCall(stream.Context(), volumev1.RestoreService_RestoreHostPath_FullMethodName, map[string]string{
+		"path":    r.GetPath(),
+		"node":    r.GetNode(),
+		"to":      r.GetTargetPath(),
+		"to-node": r.GetTargetNode(),
+		"from":    r.GetBackup(),
+	})
 	defer func() { done(err) }()
-	return s.restoreHostPath(stream.Context(), r, func(step *report) error { return stream.Send(&volumev1.RestoreHostPathResponse{Step: step}) })
+	send := func(step *report) error { return stream.Send(&volumev1.RestoreHostPathResponse{Step: step}) }
+	return s.restoreHostPath(stream.Context(), r, send)
 }
 
 func (s *Service) restoreHostPath(ctx context.Context, r *volumev1.RestoreHostPathRequest, send func(*report) error) error {
@@ -72,13 +68,20 @@ func (s *Service) restoreHostPath(ctx context.Context, r *volumev1.RestoreHostPa
 }
 
 func (s *Service) sendHostPath(ctx context.Context, saved savedPath, node *corev1.Node, target string, send func(*report) error) error {
-	data, title := saved.data, hostpaths.Title(node.Name, target)
+	data := saved.data
+	title := hostpaths.Title(node.Name, target)
 	progress := func(state volumev1.RestoreNamespaceResponse_State, bytes int64) error {
 		return send(&report{Subject: title, State: state, Taken: timestamppb.New(data.Taken), Bytes: bytes, TotalBytes: data.Size})
 	}
 	destinations, unread := s.destinations()
 	err := withSnapshot(ctx, destinations, data, func(repository *restic.Repository, id restic.ID) error {
-		volume := remote.Volume{Handle: data.Handle, HostPath: target, Repository: repository, Snapshot: id, Subdirectory: saved.subdirectory}
+		volume := remote.Volume{
+			Handle:       data.Handle,
+			HostPath:     target,
+			Repository:   repository,
+			Snapshot:     id,
+			Subdirectory: saved.subdirectory,
+		}
 		// If the caller is gone, ctx ends.
 		return s.config.Nodes.Restore(ctx, node, volume, data.Size, func(p restic.Progress) { _ = progress(restoring, p.Bytes) })
 	})
@@ -112,14 +115,16 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 		if errors.As(err, new(*backup.KeyError)) {
 			advice = "for the backups of another cluster, or of this cluster before its restore, set --key-file"
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return found, status.Errorf(codes.FailedPrecondition, "%v; choose another backup with --from", err)
 		}
 		data, err := selectHostPath(backup.Volumes(view, summary.Server), cmp.Or(r.GetNode(), found.data.Node), path)
 		if err != nil {
 			return found, err
 		}
-		switch saved, err := s.partOf(ctx, file.Name, data, path); {
+		saved, err := s.partOf(ctx, file.Name, data, path)
+		switch {
 		case errors.Is(err, restic.ErrNoDirectory):
 		case err != nil:
 			return found, status.Errorf(codes.FailedPrecondition, "%s: %s; choose another backup with --from", file.Name, oneLine(err))
@@ -160,7 +165,8 @@ func (s *Service) partOf(ctx context.Context, file string, data backup.Volume, p
 // any single node.
 func selectHostPath(records map[string]backup.Volume, node, path string) (selected backup.Volume, err error) {
 	for _, v := range records {
-		if v.HostPath == "" || !poddata.Within(path, v.HostPath) || node != "" && v.Node != node {
+		otherNode := node != "" && v.Node != node
+		if v.HostPath == "" || !poddata.Within(path, v.HostPath) || otherNode {
 			continue
 		}
 		if selected.Node != "" && selected.Node != v.Node {

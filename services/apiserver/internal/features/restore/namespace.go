@@ -43,18 +43,29 @@ type namespace struct {
 	// unknown lists the resources whose CRDs the cluster lacks.
 	unknown []string
 
-	// founded is true if this call has created the namespace.
-	founded   bool
-	requested []request
+	// createdNamespace is true if this call has created the namespace.
+	createdNamespace bool
+	requested        []request
 }
 
 func (s *Service) newNamespace(r *volumev1.RestoreNamespaceRequest) *namespace {
-	n := &namespace{Service: s, into: cmp.Or(r.GetTargetNamespace(), r.GetNamespace()), as: r.GetTargetClaim()}
-	n.taken, n.data = map[string]time.Time{}, map[string]claimData{}
-	n.owned = map[string][]hostpaths.OwnedPath{}
-	n.saved = plan.Restore{Namespace: r.GetNamespace(), Claim: r.GetClaim(), Chosen: r.GetBackup() != "", KeepExisting: r.GetKeepExisting()}
-	n.saved.Copy = n.into != r.GetNamespace() || n.as != "" && n.as != r.GetClaim()
-	return n
+	into := cmp.Or(r.GetTargetNamespace(), r.GetNamespace())
+	renamesClaim := r.GetTargetClaim() != "" && r.GetTargetClaim() != r.GetClaim()
+	return &namespace{
+		Service: s,
+		into:    into,
+		as:      r.GetTargetClaim(),
+		saved: plan.Restore{
+			Namespace:    r.GetNamespace(),
+			Claim:        r.GetClaim(),
+			Copy:         into != r.GetNamespace() || renamesClaim,
+			Chosen:       r.GetBackup() != "",
+			KeepExisting: r.GetKeepExisting(),
+		},
+		taken: map[string]time.Time{},
+		data:  map[string]claimData{},
+		owned: map[string][]hostpaths.OwnedPath{},
+	}
 }
 
 // plan compares the backups with the cluster.
@@ -81,7 +92,8 @@ func (n *namespace) plan(ctx context.Context) (plan.Plan, error) {
 	p, err := plan.NewRestore(n.saved, undo.Present(ctx, n.objects))
 	if errors.As(err, new(plan.Rejection)) {
 		return p, status.Errorf(codes.FailedPrecondition, "nothing was changed: %v", err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return p, rpc.Refused(err)
 	}
 	return p, nil
@@ -101,12 +113,24 @@ func (n *namespace) restore(ctx context.Context) error {
 	if err := n.reportSource(); err != nil {
 		return err
 	}
-	notes, steps := map[plan.Key][]plan.Note{}, slices.Concat(p.Kept, p.Steps)
+	if err := n.performPlan(ctx, p); err != nil {
+		return err
+	}
+	if n.dryRun {
+		return nil
+	}
+	return n.returnToOwners(ctx, slices.Concat(p.Kept, p.Steps))
+}
+
+// performPlan performs and reports each step, and then reports the objects that have only notes.
+func (n *namespace) performPlan(ctx context.Context, p plan.Plan) error {
+	notes := map[plan.Key][]plan.Note{}
 	for _, note := range p.Notes {
 		notes[note.Key] = append(notes[note.Key], note)
 	}
-	for i, step := range steps {
-		key, state := plan.KeyOf(step.Object()), created
+	for i, step := range slices.Concat(p.Kept, p.Steps) {
+		key := plan.KeyOf(step.Object())
+		state := created
 		if i < len(p.Kept) {
 			state = exists
 		}
@@ -130,10 +154,7 @@ func (n *namespace) restore(ctx context.Context) error {
 			}
 		}
 	}
-	if n.dryRun {
-		return nil
-	}
-	return n.returnToOwners(ctx, steps)
+	return nil
 }
 
 // reportSource reports the backup, and what cannot be read from the backups.
@@ -150,7 +171,8 @@ func (n *namespace) reportSource() error {
 		return err
 	}
 	for _, resource := range slices.Compact(slices.Sorted(slices.Values(n.unknown))) {
-		if err := n.send(&report{Subject: resource, State: failed, Message: "the cluster lacks this CRD: install it, and restore again"}); err != nil {
+		out := &report{Subject: resource, State: failed, Message: "the cluster lacks this CRD: install it, and restore again"}
+		if err := n.send(out); err != nil {
 			return err
 		}
 	}
@@ -160,7 +182,8 @@ func (n *namespace) reportSource() error {
 // performStep performs a step, and adds the result to its report. An error ends the restore.
 func (n *namespace) performStep(ctx context.Context, step plan.Step, kept bool, out *report) (err error) {
 	if step.Data != nil {
-		out.Taken, out.TotalBytes = timestamppb.New(step.Data.Taken), step.Data.Size
+		out.Taken = timestamppb.New(step.Data.Taken)
+		out.TotalBytes = step.Data.Size
 	}
 	essential := true
 	switch {
@@ -175,11 +198,13 @@ func (n *namespace) performStep(ctx context.Context, step plan.Step, kept bool, 
 	switch {
 	case err == nil:
 	case essential:
-		return status.Errorf(codes.FailedPrecondition, "restore %s: %v; no workload was restored: fix the cause, and restore again", out.GetSubject(), err)
+		return status.Errorf(codes.FailedPrecondition,
+			"restore %s: %v; no workload was restored: fix the cause, and restore again", out.GetSubject(), err)
 	case apierrors.IsAlreadyExists(err):
 		out.State = exists
 	default:
-		out.State, out.Message = failed, oneLine(err)
+		out.State = failed
+		out.Message = oneLine(err)
 	}
 	return nil
 }
@@ -189,7 +214,8 @@ func reportOf(key plan.Key, state volumev1.RestoreNamespaceResponse_State, notes
 	out := &report{Subject: subject(key), State: state}
 	var sentences []string
 	for _, note := range notes {
-		if sentences = append(sentences, note.Message); note.Missing && !note.Harmless {
+		sentences = append(sentences, note.Message)
+		if note.Missing && !note.Harmless {
 			out.State = failed
 		}
 		if note.Skipped != nil {

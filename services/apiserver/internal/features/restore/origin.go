@@ -33,25 +33,34 @@ type origin struct {
 
 // saveOrigin copies the credentials too, because the service may not be able to read the administrator's files.
 func saveOrigin(dataDir, location string, s3 storage.S3Config) error {
-	o := origin{Location: location, Endpoint: s3.Endpoint, Region: s3.Region, CredentialChain: s3.CredentialChain, Addressing: s3.Addressing}
-	var uncopied error
-	keep := func(path, name string) string {
-		if path == "" {
-			return ""
-		}
-		content, err := os.ReadFile(path)
-		if err == nil {
-			err = durable.ReplaceFile(filepath.Join(dataDir, name), content, 0o600)
-		}
-		uncopied = errors.Join(uncopied, err)
-		return name
+	credentialsFile, credentialsErr := copyInto(dataDir, s3.CredentialsFile, "restored-from.credentials")
+	caFile, caErr := copyInto(dataDir, s3.CAFile, "restored-from.crt")
+	o := origin{
+		Location:        location,
+		Endpoint:        s3.Endpoint,
+		Region:          s3.Region,
+		CredentialsFile: credentialsFile,
+		CAFile:          caFile,
+		CredentialChain: s3.CredentialChain,
+		Addressing:      s3.Addressing,
 	}
-	o.CredentialsFile, o.CAFile = keep(s3.CredentialsFile, "restored-from.credentials"), keep(s3.CAFile, "restored-from.crt")
 	content, err := json.MarshalIndent(o, "", "  ")
-	if err := errors.Join(uncopied, err); err != nil {
+	if err := errors.Join(credentialsErr, caErr, err); err != nil {
 		return err
 	}
 	return durable.ReplaceFile(filepath.Join(dataDir, originFile), content, 0o600)
+}
+
+// copyInto copies a file to the data directory, and returns the name of the copy. It returns "" for an empty path.
+func copyInto(dataDir, path, name string) (string, error) {
+	if path == "" {
+		return "", nil
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	return name, durable.ReplaceFile(filepath.Join(dataDir, name), content, 0o600)
 }
 
 // loadOrigin returns nil if the server remembers no destination.
@@ -74,8 +83,14 @@ func loadOrigin(dataDir string) (storage.Storage, error) {
 		}
 	}
 	return storage.New(storage.Config{
-		Location: o.Location, S3: storage.S3Config{
-			Endpoint: o.Endpoint, Region: o.Region, CredentialsFile: o.CredentialsFile, CAFile: o.CAFile, CredentialChain: o.CredentialChain, Addressing: o.Addressing,
+		Location: o.Location,
+		S3: storage.S3Config{
+			Endpoint:        o.Endpoint,
+			Region:          o.Region,
+			CredentialsFile: o.CredentialsFile,
+			CAFile:          o.CAFile,
+			CredentialChain: o.CredentialChain,
+			Addressing:      o.Addressing,
 		},
 	})
 }
@@ -87,7 +102,8 @@ func findSnapshot(ctx context.Context, tree storage.Tree, data backup.Volume) (r
 		return nil, id, err
 	}
 	backend := volumerepo.Backend(tree, data.Repository)
-	if _, err = backend.Load(ctx, restic.FileName("snapshots", id), 0, 0); errors.Is(err, fs.ErrNotExist) {
+	_, err = backend.Load(ctx, restic.FileName("snapshots", id), 0, 0)
+	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("snapshot %.8s is not in %s: %w", data.Snapshot, data.Repository, fs.ErrNotExist)
 	}
 	return backend, id, err
@@ -96,7 +112,8 @@ func findSnapshot(ctx context.Context, tree storage.Tree, data backup.Volume) (r
 // withFirstLocation adds the directory that a volume's backup was written to, if this machine has it. A restore that was
 // pending in a backup may need a destination of an earlier cluster.
 func withFirstLocation(destinations []storage.Storage, data backup.Volume) []storage.Storage {
-	if !filepath.IsAbs(data.Location) || slices.ContainsFunc(destinations, func(d storage.Storage) bool { return d.Location() == data.Location }) {
+	listed := slices.ContainsFunc(destinations, func(d storage.Storage) bool { return d.Location() == data.Location })
+	if listed || !filepath.IsAbs(data.Location) {
 		return destinations
 	}
 	if _, err := os.Stat(filepath.Join(data.Location, data.Repository)); err != nil {
@@ -137,5 +154,6 @@ func withSnapshot(ctx context.Context, destinations []storage.Storage, data back
 		}
 		return use(repository, id)
 	}
-	return errors.Join(fmt.Errorf("the server cannot read the volume's backup, which was written to %s: set backup-to to that destination", data.Location), missing)
+	err := fmt.Errorf("the server cannot read the volume's backup, which was written to %s: set backup-to to that destination", data.Location)
+	return errors.Join(err, missing)
 }

@@ -34,12 +34,12 @@ type outcome struct {
 	at      time.Time
 }
 
-// conclude records an outcome. It is called before the request is deleted, and counts from then on.
-func (s *Service) conclude(r request, as volumev1.RestoreNamespaceResponse_State, message string) {
+// recordOutcome records an outcome. It is called before the request is deleted, and counts from then on.
+func (s *Service) recordOutcome(r request, as volumev1.RestoreNamespaceResponse_State, message string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.outcomes, func(_ string, o outcome) bool { return time.Since(o.at) > keepOutcomes })
-	s.outcomes[r.id()] = outcome{as, message, time.Now()}
+	s.outcomes[r.id()] = outcome{state: as, message: message, at: time.Now()}
 }
 
 // follow reports the progress of requests until each has finished, has failed, or has no pod.
@@ -54,14 +54,16 @@ func (s *Service) follow(ctx context.Context, open []request, send func(*report)
 	if err != nil {
 		return err
 	}
-	sent, active := map[string]*report{}, time.Now()
+	sent := map[string]*report{}
+	active := time.Now()
 	for {
 		view := s.replica.Store().View()
 		var remaining []request
 		for _, r := range open {
 			now, unused := s.progress(view, r)
 			if now.GetState() == waiting || now.GetState() == restoring {
-				if remaining = append(remaining, r); !unused {
+				remaining = append(remaining, r)
+				if !unused {
 					active = time.Now()
 				}
 			}
@@ -72,7 +74,8 @@ func (s *Service) follow(ctx context.Context, open []request, send func(*report)
 				sent[r.id()] = now
 			}
 		}
-		if open = remaining; len(open) == 0 || time.Since(active) >= podTimeout {
+		open = remaining
+		if len(open) == 0 || time.Since(active) >= podTimeout {
 			return nil
 		}
 		if !wait.Sleep(ctx, pollInterval) {
@@ -89,7 +92,9 @@ func (s *Service) dropUnreadable(ctx context.Context, all []request, send func(*
 		missing := withSnapshot(ctx, destinations, r.Data, nil)
 		if missing == nil {
 			readable = append(readable, r)
-		} else if err := send(&report{Subject: r.subject(), State: failed, Message: r.retrying(missing)}); err != nil {
+			continue
+		}
+		if err := send(&report{Subject: r.subject(), State: failed, Message: r.retrying(missing)}); err != nil {
 			return nil, err
 		}
 	}
@@ -117,29 +122,48 @@ func (s *Service) progress(view state.View, r request) (out *report, unused bool
 	ended, known := s.outcomes[r.id()]
 	s.mu.Unlock()
 	_, pending := load(view, r.id())
-	switch next := decide(view, r, s.now()); {
+	next := decide(view, r, s.now())
+	switch {
 	case !pending && !known:
-		out.State, out.Message = failed, "another server has ended the restore: `kubectl describe pvc` shows the result"
+		out.State = failed
+		out.Message = "another server has ended the restore: `kubectl describe pvc` shows the result"
 	case !pending && ended.state == restored:
-		out.State, out.Bytes = restored, r.Data.Size
+		out.State = restored
+		out.Bytes = r.Data.Size
 	case !pending:
-		out.State, out.Message = ended.state, ended.message
+		out.State = ended.state
+		out.Message = ended.message
 	case next.action == discard:
-		out.State, out.Message = failed, next.reason
+		out.State = failed
+		out.Message = next.reason
 	case j.err != nil && j.cancel == nil:
-		out.State, out.Message = failed, r.retrying(j.err)
+		out.State = failed
+		out.Message = r.retrying(j.err)
 	case next.action == postpone:
-		out.State, out.Message, unused = waiting, next.reason, next.volume == nil
-		for pod := range list[corev1.Pod](view, "pods", r.Claim.Namespace) {
-			// Only the scheduler provisions a volume, so a pod that has a node or has finished does not count.
-			if pod.Spec.NodeName == "" && !podstate.Terminal(pod) && slices.Contains(volumebinding.ClaimNames(pod), r.Claim.Name) {
-				out.Message, unused = next.reason+whyUnscheduled(pod), false
-			}
+		out.State = waiting
+		out.Message = next.reason
+		pod := unscheduledUser(view, r.Claim)
+		if pod != nil {
+			out.Message += whyUnscheduled(pod)
 		}
+		unused = next.volume == nil && pod == nil
 	default:
 		out.Bytes = j.bytes
 	}
 	return out, unused
+}
+
+// unscheduledUser returns the last pod that uses a PVC and waits for the scheduler, or nil. Only the scheduler provisions
+// a volume, so a pod that has a node or has finished does not count.
+func unscheduledUser(view state.View, claim ref) *corev1.Pod {
+	var found *corev1.Pod
+	for pod := range list[corev1.Pod](view, "pods", claim.Namespace) {
+		unscheduled := pod.Spec.NodeName == "" && !podstate.Terminal(pod)
+		if unscheduled && slices.Contains(volumebinding.ClaimNames(pod), claim.Name) {
+			found = pod
+		}
+	}
+	return found
 }
 
 // whyUnscheduled returns what the scheduler has said about a pod, as an addition to a message, or "".

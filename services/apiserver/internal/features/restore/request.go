@@ -91,25 +91,31 @@ func (r request) mayBeElsewhere() bool { return r.Original.Name != "" && !r.Sear
 
 // put stores the password separately, because unencrypted snapshots include the requests.
 func (r request) put() []*storev1.Operation {
-	password := &storev1.Operation{
-		Key: &storev1.Key{Resource: cluster.RestorePasswordsTable, Name: r.id()}, Action: storev1.Action_ACTION_PUT, Value: []byte(r.Data.Password),
-	}
+	password := r.Data.Password
 	r.Data.Password = ""
 	value, err := json.Marshal(r)
 	if err != nil {
 		panic("restore: a request cannot be encoded: " + err.Error())
 	}
-	operations := []*storev1.Operation{{Key: &storev1.Key{Resource: table, Name: r.id()}, Action: storev1.Action_ACTION_PUT, Value: value}}
-	if len(password.Value) > 0 {
-		operations = append(operations, password)
+	operations := []*storev1.Operation{{Key: r.key(table), Action: storev1.Action_ACTION_PUT, Value: value}}
+	if password != "" {
+		operations = append(operations, &storev1.Operation{
+			Key:    r.key(cluster.RestorePasswordsTable),
+			Action: storev1.Action_ACTION_PUT,
+			Value:  []byte(password),
+		})
 	}
 	return operations
 }
 
+func (r request) key(resource string) *storev1.Key {
+	return &storev1.Key{Resource: resource, Name: r.id()}
+}
+
 func (r request) remove() []*storev1.Operation {
 	return []*storev1.Operation{
-		{Key: &storev1.Key{Resource: table, Name: r.id()}, Action: storev1.Action_ACTION_DELETE},
-		{Key: &storev1.Key{Resource: cluster.RestorePasswordsTable, Name: r.id()}, Action: storev1.Action_ACTION_DELETE},
+		{Key: r.key(table), Action: storev1.Action_ACTION_DELETE},
+		{Key: r.key(cluster.RestorePasswordsTable), Action: storev1.Action_ACTION_DELETE},
 	}
 }
 
@@ -124,13 +130,18 @@ func load(view state.View, id string) (r request, ok bool) {
 		r.Data.Password = string(e.Value())
 	}
 	e, ok := view.Get(state.Key{Resource: table, Name: id})
-	return r, ok && json.Unmarshal(e.Value(), &r) == nil
+	if !ok {
+		return r, false
+	}
+	err := json.Unmarshal(e.Value(), &r)
+	return r, err == nil
 }
 
 func requests(view state.View) iter.Seq[request] {
 	return func(yield func(request) bool) {
 		for e := range view.List(table, "") {
-			if r, ok := load(view, e.Key.Name); ok && !yield(r) {
+			r, ok := load(view, e.Key.Name)
+			if ok && !yield(r) {
 				return
 			}
 		}
@@ -173,7 +184,8 @@ type message[T any] interface {
 // get returns an object of a built-in kind, or nil.
 func get[T any, P message[T]](view state.View, resource, namespace, name string) P {
 	obj := P(new(T))
-	if e, ok := view.Get(state.Key{Resource: resource, Namespace: namespace, Name: name}); !ok || obj.Unmarshal(e.Value()) != nil {
+	e, ok := view.Get(state.Key{Resource: resource, Namespace: namespace, Name: name})
+	if !ok || obj.Unmarshal(e.Value()) != nil {
 		return nil
 	}
 	return obj
@@ -183,7 +195,11 @@ func get[T any, P message[T]](view state.View, resource, namespace, name string)
 func list[T any, P message[T]](view state.View, resource, namespace string) iter.Seq[P] {
 	return func(yield func(P) bool) {
 		for e := range view.List(resource, namespace) {
-			if obj := P(new(T)); obj.Unmarshal(e.Value()) == nil && !yield(obj) {
+			obj := P(new(T))
+			if obj.Unmarshal(e.Value()) != nil {
+				continue
+			}
+			if !yield(obj) {
 				return
 			}
 		}

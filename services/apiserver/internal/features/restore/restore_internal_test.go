@@ -271,7 +271,7 @@ func TestEachRestoreSkipsTheTermsThatNodesMayHaveUsed(t *testing.T) {
 		used := int64(0)
 		for range 2 { // The same backup, from before the volume got its standby.
 			pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{localvolume.AnnotationStandby: "true"}}}
-			settle(pv)
+			cancelPendingChanges(pv)
 			term := localvolume.PlacementOf(pv).Term
 			if term < used+1000 {
 				t.Errorf("term %d follows %d", term, used)

@@ -121,8 +121,13 @@ type job struct {
 // New returns a Service.
 func New(config Config) *Service {
 	return &Service{
-		writer: writer{config.Objects, config.Replica}, config: config, reading: make(chan struct{}, 1),
-		jobs: map[string]*job{}, outcomes: map[string]outcome{}, served: map[string]time.Time{}, clock: retention.New(nil),
+		writer:   writer{objects: config.Objects, replica: config.Replica},
+		config:   config,
+		clock:    retention.New(nil),
+		reading:  make(chan struct{}, 1),
+		jobs:     map[string]*job{},
+		outcomes: map[string]outcome{},
+		served:   map[string]time.Time{},
 	}
 }
 
@@ -131,10 +136,12 @@ func (s *Service) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	s.started = time.Now()
-	ctx, store := asServer(ctx, s.config.Name), s.replica.Store()
+	ctx = asServer(ctx, s.config.Name)
+	store := s.replica.Store()
 	for ctx.Err() == nil {
 		view := store.View()
-		if s.start(ctx, view, &running); view.Count(table, "") == 0 {
+		s.start(ctx, view, &running)
+		if view.Count(table, "") == 0 {
 			store.WaitChange(ctx, table, view.Revision())
 			continue
 		}
@@ -151,53 +158,92 @@ func (s *Service) start(ctx context.Context, view state.View, running *sync.Wait
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := map[string]bool{}
-	for _, r := range inTurn(requests(view), s.served) {
+	for _, r := range leastRecentlyServed(requests(view), s.served) {
 		if r.Server != s.config.Name && !s.config.Inherits(r.Server) {
 			continue
 		}
-		if own[r.id()] = true; s.jobs[r.id()] == nil {
-			s.jobs[r.id()] = &job{transfers: r.hasBackup()}
+		own[r.id()] = true
+		j := s.jobs[r.id()]
+		if j == nil {
+			j = &job{transfers: r.hasBackup()}
+			s.jobs[r.id()] = j
 		}
-		switch j, next := s.jobs[r.id()], decide(view, r, s.now()); {
-		case j.cancel != nil:
-			// A transfer continues while its node is briefly not ready.
-			if j.step.action == fill && next.action != fill && (next.action != postpone || next.node == nil) {
+		next := decide(view, r, s.now())
+		if j.cancel != nil {
+			if j.obsoletedBy(next) {
 				j.cancel()
 			}
-		case time.Now().Before(j.next), next.action == postpone && !j.due(next.reason), next.action == fill && s.busy(next.node, j.transfers):
-		case next.action == trace && j.searched == view.Count("nodes", ""), next.action == discard && next.claim == nil && j.lingers():
-		default:
-			if next.action == fill {
-				s.served[r.Claim.Namespace] = time.Now()
-			}
-			work, cancel := context.WithCancel(ctx)
-			j.cancel, j.step, j.bytes = cancel, next, 0
-			running.Go(func() { s.attempt(work, r, j, next) })
+			continue
 		}
+		if !s.mayStart(view, j, next) {
+			continue
+		}
+		if next.action == fill {
+			s.served[r.Claim.Namespace] = time.Now()
+		}
+		work, cancel := context.WithCancel(ctx)
+		j.cancel = cancel
+		j.step = next
+		j.bytes = 0
+		running.Go(func() { s.attempt(work, r, j, next) })
 	}
+	s.dropJobsExcept(own)
+}
+
+// obsoletedBy reports whether a running transfer is no longer needed. It continues while its node is briefly not ready.
+func (j *job) obsoletedBy(next step) bool {
+	nodeNotReady := next.action == postpone && next.node != nil
+	return j.step.action == fill && next.action != fill && !nodeNotReady
+}
+
+// mayStart reports whether an idle job's next step is due. The caller holds s.mu.
+func (s *Service) mayStart(view state.View, j *job, next step) bool {
+	if time.Now().Before(j.next) {
+		return false
+	}
+	switch next.action {
+	case postpone:
+		return j.due(next.reason)
+	case fill:
+		return !s.busy(next.node, j.transfers)
+	case trace:
+		return j.searched != view.Count("nodes", "")
+	case discard:
+		return next.claim != nil || !j.mayBeRecreated()
+	default:
+		return true
+	}
+}
+
+// dropJobsExcept cancels and forgets the jobs of the requests that this server no longer has. The caller holds s.mu.
+func (s *Service) dropJobsExcept(own map[string]bool) {
 	if len(own) == 0 {
 		clear(s.served)
 	}
 	for id, j := range s.jobs {
-		if !own[id] {
-			if delete(s.jobs, id); j.cancel != nil {
-				j.cancel()
-			}
+		if own[id] {
+			continue
+		}
+		delete(s.jobs, id)
+		if j.cancel != nil {
+			j.cancel()
 		}
 	}
 }
 
-// inTurn sorts requests so that the namespace that was served longest ago comes first.
-func inTurn(all iter.Seq[request], served map[string]time.Time) []request {
-	return slices.SortedStableFunc(all, func(a, b request) int { return served[a.Claim.Namespace].Compare(served[b.Claim.Namespace]) })
+// leastRecentlyServed sorts requests so that the namespace that was served longest ago comes first.
+func leastRecentlyServed(all iter.Seq[request], served map[string]time.Time) []request {
+	return slices.SortedStableFunc(all, func(a, b request) int {
+		return served[a.Claim.Namespace].Compare(served[b.Claim.Namespace])
+	})
 }
 
 func (j *job) due(message string) bool {
 	return message != j.reported || time.Since(j.reportedAt) > eventInterval
 }
 
-// lingers reports whether a deleted PVC may still be recreated. The first call starts that period.
-func (j *job) lingers() bool {
+// mayBeRecreated reports whether a deleted PVC may still be recreated. The first call starts that period.
+func (j *job) mayBeRecreated() bool {
 	if j.deletedAt.IsZero() {
 		j.deletedAt = time.Now()
 	}
@@ -206,10 +252,11 @@ func (j *job) lingers() bool {
 
 // busy reports whether another transfer to a node, or another query, would exceed a limit.
 func (s *Service) busy(node *corev1.Node, transfers bool) bool {
-	all, toNode := 0, 0
+	var all, toNode int
 	for _, j := range s.jobs {
 		if j.cancel != nil && j.step.action == fill && j.transfers == transfers {
-			if all++; j.step.node.Name == node.Name {
+			all++
+			if j.step.node.Name == node.Name {
 				toNode++
 			}
 		}

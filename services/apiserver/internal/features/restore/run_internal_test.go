@@ -16,7 +16,7 @@ func TestNamespacesTakeTurns(t *testing.T) {
 		all = append(all, request{Claim: ref{Namespace: namespace}})
 	}
 	var order string
-	for _, r := range inTurn(slices.Values(all), map[string]time.Time{"a": time.Unix(2, 0), "b": time.Unix(1, 0)}) {
+	for _, r := range leastRecentlyServed(slices.Values(all), map[string]time.Time{"a": time.Unix(2, 0), "b": time.Unix(1, 0)}) {
 		order += r.Claim.Namespace
 	}
 	if order != "cbaa" {

@@ -33,7 +33,7 @@ func (s *Service) search(ctx context.Context, view state.View, r request, j *job
 		if !own {
 			continue
 		}
-		has, err := s.received(ctx, r, node, at.volume)
+		has, err := s.becamePrimary(ctx, r, node, at.volume)
 		if err != nil {
 			return err
 		}
@@ -43,7 +43,8 @@ func (s *Service) search(ctx context.Context, view state.View, r request, j *job
 	}
 	switch {
 	case len(found) > 1:
-		return waitError(fmt.Sprintf("the nodes %s all have the volume directory %s: move it away on all nodes but the one with the data that you want",
+		return waitError(fmt.Sprintf("the nodes %s all have the volume directory %s: "+
+			"move it away on all nodes but the one with the data that you want",
 			strings.Join(found, ", "), at.volume.Spec.CSI.VolumeHandle))
 	case len(found) == 1:
 		return s.relocate(ctx, view, at, found[0], nil)
@@ -59,13 +60,14 @@ func (s *Service) search(ctx context.Context, view state.View, r request, j *job
 	return nil
 }
 
-// received reports whether a node has become a volume's primary since the backup.
-func (s *Service) received(ctx context.Context, r request, node *corev1.Node, pv *corev1.PersistentVolume) (bool, error) {
+// becamePrimary reports whether a node has become a volume's primary since the backup.
+func (s *Service) becamePrimary(ctx context.Context, r request, node *corev1.Node, pv *corev1.PersistentVolume) (bool, error) {
 	host := access.HostLabel(node.Name)
 	if host == volumebinding.LocalHost(pv) || slices.Contains(r.Former, host) || !handlesData(node) {
 		return false, nil
 	}
-	has, err := false, error(waitError("not ready"))
+	var has bool
+	var err error = waitError("not ready")
 	if nodestate.Ready(node) {
 		has, err = s.hasData(ctx, node, pv)
 	}
@@ -123,7 +125,8 @@ func (s *Service) trace(ctx context.Context, view state.View, r request, j *job,
 func (s *Service) relocate(ctx context.Context, view state.View, at step, host string, former []localvolume.Former) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	pv, was := at.volume.DeepCopy(), localvolume.PlacementOf(at.volume)
+	pv := at.volume.DeepCopy()
+	was := localvolume.PlacementOf(at.volume)
 	next := localvolume.Placement{Epoch: was.Epoch + 1, Term: unusedTerm(was.Term), Group: was.Group, Former: former}
 	if was.Standby != host {
 		next.Standby = was.Standby

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -26,32 +26,41 @@ func (s *Service) attempt(ctx context.Context, r request, j *job, planned step) 
 	if ctx.Err() != nil || errors.Is(err, errChanged) {
 		err = nil
 	}
-	reason, kind, message, limit := "RestoreWaiting", corev1.EventTypeNormal, "", maxBackoff
+	limit := maxBackoff
 	switch {
 	case planned.action == postpone:
-		message = planned.reason
+		s.reportIfDue(ctx, j, planned, corev1.EventTypeNormal, "RestoreWaiting", planned.reason)
 	case errors.As(err, new(waitError)):
-		message, limit = err.Error(), maxWait
+		limit = maxWait
+		s.reportIfDue(ctx, j, planned, corev1.EventTypeNormal, "RestoreWaiting", err.Error())
 	case err != nil:
-		reason, kind, message = "RestoreFailed", corev1.EventTypeWarning, oneLine(err)
 		s.config.Logger.Warn("volume restore failed", "volume", r.Data.Handle, "error", err)
-	}
-	s.mu.Lock()
-	due := message != "" && j.due(message)
-	s.mu.Unlock()
-	if due {
-		s.event(ctx, planned, kind, reason, message)
+		s.reportIfDue(ctx, j, planned, corev1.EventTypeWarning, "RestoreFailed", oneLine(err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if due {
-		j.reported, j.reportedAt = message, time.Now()
-	}
 	j.cancel()
-	if j.cancel, j.err = nil, err; err != nil {
+	j.cancel = nil
+	j.err = err
+	if err != nil {
 		j.backoff = min(max(2*j.backoff, pollInterval), limit)
 		j.next = time.Now().Add(j.backoff)
 	}
+}
+
+// reportIfDue records an event, unless the job has recently reported the same message.
+func (s *Service) reportIfDue(ctx context.Context, j *job, about step, kind, reason, message string) {
+	s.mu.Lock()
+	due := message != "" && j.due(message)
+	s.mu.Unlock()
+	if !due {
+		return
+	}
+	s.event(ctx, about, kind, reason, message)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j.reported = message
+	j.reportedAt = time.Now()
 }
 
 // perform performs an action if the request still needs it: the local state may have been stale.
@@ -59,9 +68,9 @@ func (s *Service) perform(ctx context.Context, id string, j *job, planned action
 	if planned == postpone {
 		return nil
 	}
-	brief, cancel := context.WithTimeout(ctx, writeTimeout)
+	writeCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	view, err := s.replica.Read(brief)
+	view, err := s.replica.Read(writeCtx)
 	if err != nil {
 		return err
 	}
@@ -69,51 +78,56 @@ func (s *Service) perform(ctx context.Context, id string, j *job, planned action
 	if !ok {
 		return nil
 	}
-	switch now := decide(view, r, s.now()); {
-	case now.action != planned:
+	current := decide(view, r, s.now())
+	if current.action != planned {
 		return nil
-	case planned == mark:
-		return s.mark(brief, view, r, now)
-	case planned == fill:
-		return s.fill(ctx, view, r, j, now)
-	case planned == search:
-		return s.search(ctx, view, r, j, now)
-	case planned == trace:
-		return s.trace(ctx, view, r, j, now)
-	case planned == replace:
-		message := "Node " + volumebinding.LocalHost(now.volume) + " was deleted, so the volume is restored on another node"
-		s.event(brief, now, corev1.EventTypeNormal, "RestoreRescheduled", message)
-		return s.replace(brief, view, r, now)
-	case planned == finish:
-		s.conclude(r, exists, "the volume keeps the data that is on its node")
-		return s.release(brief, r, now, r.remove())
-	case planned == inherit:
-		return s.inherit(brief, r, now)
+	}
+	switch planned {
+	case mark:
+		return s.mark(writeCtx, view, r, current)
+	case fill:
+		return s.fill(ctx, view, r, j, current)
+	case search:
+		return s.search(ctx, view, r, j, current)
+	case trace:
+		return s.trace(ctx, view, r, j, current)
+	case replace:
+		message := "Node " + volumebinding.LocalHost(current.volume) + " was deleted, so the volume is restored on another node"
+		s.event(writeCtx, current, corev1.EventTypeNormal, "RestoreRescheduled", message)
+		return s.replace(writeCtx, view, r, current)
+	case finish:
+		s.recordOutcome(r, exists, "the volume keeps the data that is on its node")
+		return s.release(writeCtx, r, current, r.remove())
+	case inherit:
+		return s.inherit(writeCtx, r, current)
 	default:
-		return s.discard(brief, view, r, now)
+		return s.discard(writeCtx, view, r, current)
 	}
 }
 
 // inherit passes a request on to the PVC that has replaced its PVC.
 func (s *Service) inherit(ctx context.Context, r request, to step) error {
 	next := r
-	next.Claim.UID, next.Original = to.claim.UID, ref{}
-	s.conclude(r, failed, "the PVC was recreated, and the new PVC waits for the data")
+	next.Claim.UID = to.claim.UID
+	next.Original = ref{}
+	s.recordOutcome(r, failed, "the PVC was recreated, and the new PVC waits for the data")
 	return s.apply(ctx, append(next.put(), r.remove()...)...)
 }
 
 // discard ends a request that has restored nothing.
 func (s *Service) discard(ctx context.Context, view state.View, r request, at step) error {
-	s.conclude(r, failed, at.reason)
+	s.recordOutcome(r, failed, at.reason)
 	if !r.hasBackup() {
 		return s.apply(ctx, r.remove()...)
 	}
 	about := at
 	if about.claim == nil && r.Claim.Name != "" {
-		about.claim = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: r.Claim.Namespace, Name: r.Claim.Name, UID: r.Claim.UID}}
+		meta := metav1.ObjectMeta{Namespace: r.Claim.Namespace, Name: r.Claim.Name, UID: r.Claim.UID}
+		about.claim = &corev1.PersistentVolumeClaim{ObjectMeta: meta}
 	}
-	s.event(ctx, about, corev1.EventTypeWarning, "RestoreCancelled", fmt.Sprintf(
-		"The data from the backup of %s was not restored, because %s. To get the data, run `muster backup restore`", formatTime(r.Data.Taken), at.reason))
+	message := fmt.Sprintf("The data from the backup of %s was not restored, because %s. To get the data, run `muster backup restore`",
+		formatTime(r.Data.Taken), at.reason)
+	s.event(ctx, about, corev1.EventTypeWarning, "RestoreCancelled", message)
 	if at.claim == nil || at.claim.UID != r.Claim.UID {
 		return s.apply(ctx, r.remove()...)
 	}
@@ -129,27 +143,36 @@ func (s *Service) hasData(ctx context.Context, node *corev1.Node, pv *corev1.Per
 
 // destinations returns this server's destination, and the one that it was restored from.
 func (s *Service) destinations() ([]storage.Storage, error) {
-	from, err := loadOrigin(s.config.DataDir)
-	if err != nil {
-		from = nil
+	var all []storage.Storage
+	if s.config.Destination != nil {
+		all = append(all, s.config.Destination)
 	}
-	return slices.DeleteFunc([]storage.Storage{s.config.Destination, from}, func(d storage.Storage) bool { return d == nil }), err
+	from, err := loadOrigin(s.config.DataDir)
+	if err == nil && from != nil {
+		all = append(all, from)
+	}
+	return all, err
 }
 
 // event records an event about a PVC, or about a volume that has none.
 func (s *Service) event(ctx context.Context, about step, kind, reason, message string) {
 	now := metav1.Now()
 	event := &corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault},
-		Type:       kind, Reason: reason, Message: message, Source: corev1.EventSource{Component: "restore", Host: s.config.Name},
-		FirstTimestamp: now, LastTimestamp: now, Count: 1,
+		ObjectMeta:     metav1.ObjectMeta{Namespace: metav1.NamespaceDefault},
+		Type:           kind,
+		Reason:         reason,
+		Message:        message,
+		Source:         corev1.EventSource{Component: "restore", Host: s.config.Name},
+		FirstTimestamp: now,
+		LastTimestamp:  now,
+		Count:          1,
 	}
-	switch claim, pv := about.claim, about.volume; {
-	case claim != nil:
-		event.Namespace = claim.Namespace
-		event.InvolvedObject = corev1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID}
-	case pv != nil:
-		event.InvolvedObject = corev1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolume", Name: pv.Name, UID: pv.UID}
+	switch {
+	case about.claim != nil:
+		event.Namespace = about.claim.Namespace
+		event.InvolvedObject = referenceTo("PersistentVolumeClaim", about.claim)
+	case about.volume != nil:
+		event.InvolvedObject = referenceTo("PersistentVolume", about.volume)
 	default:
 		return
 	}
@@ -161,10 +184,14 @@ func (s *Service) event(ctx context.Context, about step, kind, reason, message s
 	}
 }
 
+func referenceTo(kind string, obj metav1.Object) corev1.ObjectReference {
+	return corev1.ObjectReference{APIVersion: "v1", Kind: kind, Namespace: obj.GetNamespace(), Name: obj.GetName(), UID: obj.GetUID()}
+}
+
 // eventName returns the object's name, a dot and the time. `muster status` finds and orders events by that convention.
 func eventName(object string, at time.Time) string {
 	suffix := fmt.Sprintf(".%016x%s", at.UnixNano(), rand.String(4))
-	object = object[:min(len(object), validation.DNS1123SubdomainMaxLength-len(suffix))]
+	object = clip.Bytes(object, validation.DNS1123SubdomainMaxLength-len(suffix))
 	return strings.TrimRight(object, ".-") + suffix
 }
 
@@ -172,6 +199,7 @@ func eventName(object string, at time.Time) string {
 func oneLine(err error) string {
 	const maxSize = 600
 	blank := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }
-	text := strings.Join(strings.FieldsFunc(strings.ReplaceAll(err.Error(), "\n", "; "), blank), " ")
-	return strings.ToValidUTF8(text[:min(len(text), maxSize)], "")
+	text := strings.ReplaceAll(err.Error(), "\n", "; ")
+	words := strings.FieldsFunc(text, blank)
+	return clip.Bytes(strings.Join(words, " "), maxSize)
 }

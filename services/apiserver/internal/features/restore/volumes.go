@@ -14,21 +14,25 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// rescue revokes the deletion of the PVCs and PersistentVolumes that were still in use. The restore replaces pods,
+// undeleteInUse revokes the deletion of the PVCs and PersistentVolumes that were still in use. The restore replaces pods,
 // which would complete the deletion.
-func (c Cluster) rescue(ctx context.Context, w writer) error {
+func (c Cluster) undeleteInUse(ctx context.Context, w writer) error {
 	view := w.replica.Store().View()
 	for claim := range list[corev1.PersistentVolumeClaim](view, claims, "") {
-		pv := get[corev1.PersistentVolume](view, volumes, "", claim.Spec.VolumeName)
+		pv := boundVolume(view, claim)
 		switch {
-		case pv == nil, pv.Spec.ClaimRef == nil, pv.Spec.ClaimRef.UID != claim.UID:
+		case pv == nil:
 			continue
-		case claim.DeletionTimestamp == nil && pv.DeletionTimestamp == nil, claim.DeletionTimestamp != nil && !held(view, claim):
+		case claim.DeletionTimestamp == nil && pv.DeletionTimestamp == nil:
+			continue
+		case claim.DeletionTimestamp != nil && !held(view, claim):
 			continue
 		}
 		c.report("PVC %s/%s: the PVC or its volume was Terminating but in use, and is no longer marked for deletion", claim.Namespace, claim.Name)
-		claim.DeletionTimestamp, claim.DeletionGracePeriodSeconds = nil, nil
-		pv.DeletionTimestamp, pv.DeletionGracePeriodSeconds = nil, nil
+		claim.DeletionTimestamp = nil
+		claim.DeletionGracePeriodSeconds = nil
+		pv.DeletionTimestamp = nil
+		pv.DeletionGracePeriodSeconds = nil
 		if err := w.store(ctx, view, step{claim: claim, volume: pv}); err != nil {
 			return err
 		}
@@ -79,10 +83,10 @@ func (c Cluster) requestVolumes(ctx context.Context, w writer, server string, da
 			c.report("%s: not in the backup; its data was on node %s", r.title(), host)
 			lacking = append(lacking, r.title())
 			if !excluded(view, r, pv) {
-				c.lose(r.title())
+				c.reportLost(r.title())
 			}
 		}
-		settle(pv)
+		cancelPendingChanges(pv)
 		var operations []*storev1.Operation
 		if r.hasBackup() || searchable(view, pv) {
 			localvolume.SetSource(pv, localvolume.Source{Backup: true})
@@ -111,7 +115,8 @@ func excluded(view state.View, r request, pv *corev1.PersistentVolume) bool {
 // resume takes over the restores that were pending in the backup. Each may have finished since, and its volume may have
 // been used on any node. It deletes the requests that have a PersistentVolume, and returns them by the volume's name.
 func (c Cluster) resume(ctx context.Context, w writer, server string) (map[string]request, error) {
-	view, pending := w.replica.Store().View(), map[string]request{}
+	view := w.replica.Store().View()
+	pending := map[string]request{}
 	for r := range requests(view) {
 		s, _ := locate(view, r)
 		operations := r.remove()
@@ -123,7 +128,9 @@ func (c Cluster) resume(ctx context.Context, w writer, server string) (map[strin
 		case s.volume != nil:
 			pending[s.volume.Name] = r
 		case s.claim != nil:
-			r.Server, r.Searched, r.Original = server, c.NewMachines, ref{Name: volumebinding.LocalName(r.Claim.UID)}
+			r.Server = server
+			r.Searched = c.NewMachines
+			r.Original = ref{Name: volumebinding.LocalName(r.Claim.UID)}
 			operations = r.put()
 		}
 		if err := w.apply(ctx, operations...); err != nil {
@@ -135,8 +142,11 @@ func (c Cluster) resume(ctx context.Context, w writer, server string) (map[strin
 
 // originalRequest returns the request for a volume of the backup, with the data and the former nodes of earlier.
 func originalRequest(server string, earlier request, pv *corev1.PersistentVolume) request {
-	r, placement := newRequest(server, earlier.Data, pv), localvolume.PlacementOf(pv)
-	r.Original, r.Epoch, r.Former = ref{Name: pv.Name, UID: pv.UID}, placement.Epoch, earlier.Former
+	placement := localvolume.PlacementOf(pv)
+	r := newRequest(server, earlier.Data, pv)
+	r.Original = ref{Name: pv.Name, UID: pv.UID}
+	r.Epoch = placement.Epoch
+	r.Former = earlier.Former
 	for _, former := range placement.Former {
 		r.Former = append(r.Former, former.Node)
 	}
@@ -151,21 +161,25 @@ func originalRequest(server string, earlier request, pv *corev1.PersistentVolume
 func searchable(view state.View, pv *corev1.PersistentVolume) bool {
 	source, waiting := localvolume.SourceOf(pv)
 	node := nodeOf(view, volumebinding.LocalHost(pv))
-	return view.Level() >= level && (!waiting || source.Backup) && (node == nil || handlesData(node))
+	awaitsOtherSource := waiting && !source.Backup
+	agentTooOld := node != nil && !handlesData(node)
+	return view.Level() >= level && !awaitsOtherSource && !agentTooOld
 }
 
 // unusedTerm returns a failover term above those that nodes may have used since a backup with the term was. The clock
 // makes the result differ when the same backup is restored again.
 func unusedTerm(was int64) int64 { return max(was+1<<20, time.Now().UnixMilli()) }
 
-// settle cancels what was in progress at the time of the backup. The volume may have moved since, so that a
+// cancelPendingChanges cancels what was in progress at the time of the backup. The volume may have moved since, so that a
 // former node has the newest data.
-func settle(pv *corev1.PersistentVolume) {
+func cancelPendingChanges(pv *corev1.PersistentVolume) {
 	delete(pv.Annotations, localvolume.AnnotationMoveTo)
 	delete(pv.Annotations, localvolume.AnnotationPromote)
 	delete(pv.Annotations, localvolume.AnnotationDataLost) // The node reports that again if it is still true.
-	if _, ok := pv.Annotations[localvolume.AnnotationPlacement]; ok || localvolume.PolicyOf(pv.Annotations).Standby {
+	_, placed := pv.Annotations[localvolume.AnnotationPlacement]
+	if placed || localvolume.PolicyOf(pv.Annotations).Standby {
 		p := localvolume.PlacementOf(pv)
-		localvolume.SetPlacement(pv, localvolume.Placement{Epoch: p.Epoch, Standby: p.Standby, Term: unusedTerm(p.Term), Group: p.Group})
+		next := localvolume.Placement{Epoch: p.Epoch, Standby: p.Standby, Term: unusedTerm(p.Term), Group: p.Group}
+		localvolume.SetPlacement(pv, next)
 	}
 }

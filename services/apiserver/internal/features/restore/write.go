@@ -65,14 +65,19 @@ func (w writer) patch(obj registry.Object, metadata, spec fields) objects.Change
 
 // remove returns the changes that delete an object without waiting for its node or its finalizers.
 func (w writer) remove(obj registry.Object) []objects.Change {
-	now := &metav1.DeleteOptions{GracePeriodSeconds: new(int64(0)), Preconditions: metav1.NewUIDPreconditions(string(obj.GetUID()))}
+	now := &metav1.DeleteOptions{
+		GracePeriodSeconds: new(int64(0)),
+		Preconditions:      metav1.NewUIDPreconditions(string(obj.GetUID())),
+	}
 	changes := []objects.Change{{Target: w.target(obj), Delete: now}}
 	if len(obj.GetFinalizers()) == 0 {
 		return changes
 	}
 	// Either change can be the one that removes the object.
 	changes = append(changes, w.patch(obj, fields{"finalizers": nil}, nil))
-	if obj.GetDeletionTimestamp() == nil || obj.GetDeletionGracePeriodSeconds() != nil && *obj.GetDeletionGracePeriodSeconds() > 0 {
+	grace := obj.GetDeletionGracePeriodSeconds()
+	inGracePeriod := grace != nil && *grace > 0
+	if obj.GetDeletionTimestamp() == nil || inGracePeriod {
 		slices.Reverse(changes)
 	}
 	return changes
@@ -86,12 +91,8 @@ func (w writer) reschedule(ctx context.Context, pod *corev1.Pod) error {
 	}
 	_, err := w.objects.Transact(ctx, w.remove(pod), false)
 	if err == nil && metav1.GetControllerOf(pod) == nil && pod.DeletionTimestamp == nil {
-		again := &corev1.Pod{Spec: *pod.Spec.DeepCopy(), ObjectMeta: metav1.ObjectMeta{
-			Namespace: pod.Namespace, Name: pod.Name, Labels: pod.Labels, Annotations: pod.Annotations, OwnerReferences: pod.OwnerReferences,
-		}}
-		spec := &again.Spec
-		spec.NodeName, spec.EphemeralContainers, spec.Priority, spec.PreemptionPolicy, spec.Overhead = "", nil, nil, nil, nil
-		_, err = w.objects.Create(ctx, objects.Target{Kind: w.target(pod).Kind, Namespace: pod.Namespace}, again, false)
+		target := objects.Target{Kind: w.target(pod).Kind, Namespace: pod.Namespace}
+		_, err = w.objects.Create(ctx, target, unscheduledCopy(pod), false)
 	}
 	if err != nil {
 		return fmt.Errorf("reschedule pod %s/%s: %w", pod.Namespace, pod.Name, err)
@@ -99,14 +100,34 @@ func (w writer) reschedule(ctx context.Context, pod *corev1.Pod) error {
 	return nil
 }
 
+// unscheduledCopy returns a pod without its node, and without the fields that a client cannot set on creation.
+func unscheduledCopy(pod *corev1.Pod) *corev1.Pod {
+	spec := pod.Spec.DeepCopy()
+	spec.NodeName = ""
+	spec.EphemeralContainers = nil
+	spec.Priority = nil
+	spec.PreemptionPolicy = nil
+	spec.Overhead = nil
+	meta := metav1.ObjectMeta{
+		Namespace:       pod.Namespace,
+		Name:            pod.Name,
+		Labels:          pod.Labels,
+		Annotations:     pod.Annotations,
+		OwnerReferences: pod.OwnerReferences,
+	}
+	return &corev1.Pod{ObjectMeta: meta, Spec: *spec}
+}
+
 // rescheduleUsers reschedules the pods that use a PVC, except those on the node with a hostname label.
 func (w writer) rescheduleUsers(ctx context.Context, view state.View, claim *corev1.PersistentVolumeClaim, except string) error {
 	for pod := range list[corev1.Pod](view, "pods", claim.Namespace) {
-		if access.HostLabel(pod.Spec.NodeName) != except && slices.Contains(volumebinding.ClaimNames(pod), claim.Name) {
-			// The step of the pod's other volume, or a controller, may have been faster.
-			if err := w.reschedule(ctx, pod); err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
-				return err
-			}
+		if access.HostLabel(pod.Spec.NodeName) == except || !slices.Contains(volumebinding.ClaimNames(pod), claim.Name) {
+			continue
+		}
+		err := w.reschedule(ctx, pod)
+		// The step of the pod's other volume, or a controller, may have been faster.
+		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+			return err
 		}
 	}
 	return nil
@@ -133,7 +154,9 @@ func (w writer) replace(ctx context.Context, view state.View, r request, s step)
 	if err != nil {
 		return err
 	}
-	drop.Action, drop.Value, drop.Index = storev1.Action_ACTION_DELETE, nil, nil
+	drop.Action = storev1.Action_ACTION_DELETE
+	drop.Value = nil
+	drop.Index = nil
 	operations := append(next.put(), drop, unbind)
 	if next.id() != r.id() {
 		operations = append(operations, r.remove()...)
@@ -153,16 +176,26 @@ func rewrite(view state.View, resource string, obj registry.Object) (*storev1.Op
 	e, _ := view.Get(state.Key{Resource: resource, Namespace: obj.GetNamespace(), Name: obj.GetName()})
 	value, err := obj.Marshal()
 	return &storev1.Operation{
-		Key: &storev1.Key{Resource: resource, Namespace: obj.GetNamespace(), Name: obj.GetName()}, Action: storev1.Action_ACTION_PUT,
-		Precondition: storev1.Precondition_PRECONDITION_REVISION, Revision: e.ModRevision, Value: value, Index: e.Index(),
+		Key:          &storev1.Key{Resource: resource, Namespace: obj.GetNamespace(), Name: obj.GetName()},
+		Action:       storev1.Action_ACTION_PUT,
+		Precondition: storev1.Precondition_PRECONDITION_REVISION,
+		Revision:     e.ModRevision,
+		Value:        value,
+		Index:        e.Index(),
 	}, err
 }
 
 // unbound returns a copy of a PVC without the traces of its binding, except for the volume's name.
 func unbound(claim *corev1.PersistentVolumeClaim) *corev1.PersistentVolumeClaim {
 	claim = claim.DeepCopy()
-	for _, name := range []string{volumebinding.AnnotationBindCompleted, volumebinding.AnnotationBoundByController, volumebinding.AnnotationSelectedNode,
-		volumebinding.AnnotationProvisioner, volumebinding.AnnotationBetaProvisioner, localvolume.AnnotationRestore} {
+	for _, name := range []string{
+		volumebinding.AnnotationBindCompleted,
+		volumebinding.AnnotationBoundByController,
+		volumebinding.AnnotationSelectedNode,
+		volumebinding.AnnotationProvisioner,
+		volumebinding.AnnotationBetaProvisioner,
+		localvolume.AnnotationRestore,
+	} {
 		delete(claim.Annotations, name)
 	}
 	claim.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimPending}
@@ -174,7 +207,10 @@ func awaiting(view state.View, claim *corev1.PersistentVolumeClaim, was *corev1.
 	claim = unbound(claim)
 	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, localvolume.AnnotationRestore, snapshot)
 	spec := &claim.Spec
-	spec.VolumeName, spec.Selector, spec.DataSource, spec.DataSourceRef = "", nil, nil, nil
+	spec.VolumeName = ""
+	spec.Selector = nil
+	spec.DataSource = nil
+	spec.DataSourceRef = nil
 	if size := *was.Spec.Capacity.Storage(); size.Cmp(*spec.Resources.Requests.Storage()) > 0 {
 		spec.Resources.Requests[corev1.ResourceStorage] = size
 	}
@@ -227,7 +263,8 @@ func (w writer) release(ctx context.Context, r request, at step, operations []*s
 		return err
 	}
 	s, original := locate(view, r)
-	if s.volume == nil || s.volume.UID != at.volume.UID || volumebinding.LocalHost(s.volume) != volumebinding.LocalHost(at.volume) {
+	sameVolume := s.volume != nil && s.volume.UID == at.volume.UID
+	if !sameVolume || volumebinding.LocalHost(s.volume) != volumebinding.LocalHost(at.volume) {
 		return errChanged
 	}
 	// The volume may have been found on another node. Removing the pods of a deleted PVC would delete the volume.
