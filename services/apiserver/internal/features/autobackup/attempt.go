@@ -12,7 +12,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 
+	"github.com/musterhq/muster/internal/text/clip"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
@@ -36,7 +38,10 @@ const (
 
 // attempt acquires the lease, runs a task and records the result.
 func (s *Service) attempt(ctx context.Context, p record[destination], task task, request uint64) error {
-	p.value.Began, p.value.By, p.value.Open, p.value.Served = time.Now(), s.config.Name, true, max(p.value.Served, request)
+	p.value.Began = time.Now()
+	p.value.By = s.config.Name
+	p.value.Open = true
+	p.value.Served = max(p.value.Served, request)
 	p.value.Failures++
 	if _, err := s.apply(ctx, p.put(), s.acquire(record[lease]{key: leaseKey})); err != nil {
 		return err
@@ -55,7 +60,8 @@ func (s *Service) attempt(ctx context.Context, p record[destination], task task,
 	if ctx.Err() != nil || superseded {
 		return nil // The attempt stays open, and is retried.
 	}
-	p.value.Open, p.value.Files = false, p.value.Files[:min(len(p.value.Files), maxFiles)]
+	p.value.Open = false
+	p.value.Files = p.value.Files[:min(len(p.value.Files), maxFiles)]
 	s.report(ctx, p.value)
 	return s.record(ctx, p)
 }
@@ -76,12 +82,12 @@ func (s *Service) record(ctx context.Context, p record[destination]) error {
 }
 
 // acquire returns the operation that takes or renews the lease.
-func (s *Service) acquire(t record[lease]) *storev1.Operation {
-	t.value = lease{Server: s.config.Name, Place: s.own.Place}
+func (s *Service) acquire(stored record[lease]) *storev1.Operation {
+	stored.value = lease{Server: s.config.Name, Place: s.own.Place}
 	if progress := s.progress.Load(); progress != nil {
-		t.value.Progress = *progress
+		stored.value.Progress = *progress
 	}
-	put := t.put()
+	put := stored.put()
 	put.ExpiresUnix = time.Now().Add(leaseDuration).Unix()
 	return put
 }
@@ -100,9 +106,10 @@ func (s *Service) renew(ctx context.Context) (superseded bool) {
 			return false
 		case <-tick.C:
 		}
-		if t := read[lease](s.config.Replica.Store().View(), leaseKey); t.value.Server == s.config.Name {
-			_, _ = s.apply(ctx, s.acquire(t))
-		} else if t.value.Server != "" {
+		stored := read[lease](s.config.Replica.Store().View(), leaseKey)
+		if stored.value.Server == s.config.Name {
+			_, _ = s.apply(ctx, s.acquire(stored)) // The next tick tries again.
+		} else if stored.value.Server != "" {
 			return true
 		}
 	}
@@ -110,7 +117,8 @@ func (s *Service) renew(ctx context.Context) (superseded bool) {
 
 // work runs a task. The volumes go first, so that the state in the backup names their snapshots.
 func (s *Service) work(ctx context.Context, r *record[destination], task task) {
-	p, volumes := &r.value, s.backsUpVolumes()
+	p := &r.value
+	volumes := s.backsUpVolumes()
 	if !s.mounted(ctx, p) || !s.responds(ctx, p) {
 		return
 	}
@@ -123,10 +131,12 @@ func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 			p.Unverified = errors.Is(err, errUnverified) && s.config.Replica.Store().View().Level() >= causesLevel
 		}
 	}
-	if s.backUpState(ctx, p, task) {
-		if p.Failures = 0; volumes && p.PruneError == "" {
-			p.PruneError = oneLine(s.pruneVolumes(ctx, *p))
-		}
+	if !s.backUpState(ctx, p, task) {
+		return
+	}
+	p.Failures = 0
+	if volumes && p.PruneError == "" {
+		p.PruneError = oneLine(s.pruneVolumes(ctx, *p))
 	}
 }
 
@@ -139,8 +149,10 @@ func (s *Service) mounted(ctx context.Context, p *destination) bool {
 		return true
 	}
 	mount, err := dir.MountPoint(ctx)
-	if last := p.last().Name; err == nil && last != "" && len(mount) < len(p.Mount) {
-		if files, _ := dir.List(ctx, func(name string) bool { return name == last }); len(files) == 0 {
+	last := p.last().Name
+	if err == nil && last != "" && len(mount) < len(p.Mount) {
+		files, _ := dir.List(ctx, func(name string) bool { return name == last })
+		if len(files) == 0 {
 			err = fmt.Errorf("%s is not mounted, and the backup would go to the disk of %s: mount it, or change backup-to", p.Mount, mount)
 		}
 	}
@@ -157,16 +169,19 @@ func (s *Service) mounted(ctx context.Context, p *destination) bool {
 func (s *Service) awaitVolumes(ctx context.Context, p *record[destination]) error {
 	done := make(chan error, 1)
 	go func() { done <- s.backUpVolumes(ctx) }()
-	for wait := min(interimAfter, cmp.Or(s.own.Every, interimAfter)); ; wait = cmp.Or(s.own.Every, minVolumesTimeout) {
+	wait := min(interimAfter, cmp.Or(s.own.Every, interimAfter))
+	for {
 		select {
 		case err := <-done:
 			return err
 		case <-time.After(wait):
 		}
-		if s.backUpState(ctx, &p.value, interim); ctx.Err() != nil {
+		s.backUpState(ctx, &p.value, interim)
+		if ctx.Err() != nil {
 			return <-done
 		}
 		_ = s.record(ctx, *p) // The end of the attempt records the backup too.
+		wait = cmp.Or(s.own.Every, minVolumesTimeout)
 	}
 }
 
@@ -178,19 +193,23 @@ func (s *Service) backUpState(ctx context.Context, p *destination, task task) bo
 		return false
 	}
 	if task != retest {
-		made, err := s.put(ctx, p.last())
-		if p.Error = oneLine(err); err != nil {
+		created, err := s.put(ctx, p.last())
+		p.Error = oneLine(err)
+		if err != nil {
 			return false
 		}
-		made.Interim = task == interim
-		p.Files = slices.Insert(p.Files, 0, made)
+		created.Interim = task == interim
+		p.Files = slices.Insert(p.Files, 0, created)
 	}
 	last := &p.Files[0]
 	err := s.testRestore(ctx, *last)
-	if last.Tried, last.TrialError = time.Now(), oneLine(err); err != nil {
+	last.Tried = time.Now()
+	last.TrialError = oneLine(err)
+	if err != nil {
 		return false
 	}
-	p.Proven, p.PruneError = last.Taken, oneLine(s.prune(ctx, p))
+	p.Tested = last.Taken
+	p.PruneError = oneLine(s.prune(ctx, p))
 	return true
 }
 
@@ -210,11 +229,14 @@ func (s *Service) put(ctx context.Context, last file) (file, error) {
 	}
 	f := file{Name: name.String(), Taken: name.Time}
 	f.InventoryError = oneLine(s.saveInventory(ctx, view, name, &f))
-	key, sum, size := read[recoveryKeys](view, keysKey).value.current(), sha256.New(), new(counter)
+	key := read[recoveryKeys](view, keysKey).value.current()
+	sum := sha256.New()
+	size := new(counter)
 	err = s.storage.Put(ctx, name.String(), func(to io.Writer) error {
 		return backup.Write(io.MultiWriter(to, sum, size), key, origin, view)
 	})
-	f.Size, f.SHA256 = int64(*size), hex.EncodeToString(sum.Sum(nil))
+	f.Size = int64(*size)
+	f.SHA256 = hex.EncodeToString(sum.Sum(nil))
 	return f, err
 }
 
@@ -241,7 +263,8 @@ func (s *Service) testRestore(ctx context.Context, f file) error {
 		return fmt.Errorf("test restore skipped: %w", err)
 	}
 	saved, err := backup.TestRestore(backup.Source{
-		Name: f.Name, Keys: RecoveryKeys(s.config.Replica.Store().View()),
+		Name: f.Name,
+		Keys: RecoveryKeys(s.config.Replica.Store().View()),
 		Open: func() (io.ReadCloser, error) { return s.storage.Open(ctx, f.Name) },
 	}, s.scratch())
 	if err == nil && saved.SHA256 != f.SHA256 {
@@ -260,8 +283,10 @@ func (s *Service) checkMemory() error {
 	for e := range s.config.Replica.Store().View().All() {
 		need += 2 * int64(e.Size()) // including uncollected garbage
 	}
-	if available, _, err := s.config.Memory(); err == nil && available < need {
-		return fmt.Errorf("not enough memory for a test restore: %d MiB are available on server %s, and about %d are needed", available>>20, s.config.Name, need>>20+1)
+	available, _, err := s.config.Memory()
+	if err == nil && available < need {
+		return fmt.Errorf("not enough memory for a test restore: %d MiB are available on server %s, and about %d are needed",
+			available>>20, s.config.Name, need>>20+1)
 	}
 	return nil
 }
@@ -297,19 +322,17 @@ func (s *Service) ours(text string) bool {
 
 // report logs the result of an attempt, and records an event if an administrator must act.
 func (s *Service) report(ctx context.Context, p destination) {
-	reason, message := "BackupFailed", p.problem(0, false, time.Now())
-	if message != "" {
-		s.logger.Error("backups need attention", "place", s.own.Place, "error", message)
-		message = s.own.Place + ": " + message
-	} else {
-		s.logger.Info("backup completed and passed its test restore", "place", s.own.Place, "file", p.last().Name, "bytes", p.last().Size)
-		if !read[recoveryKeys](s.config.Replica.Store().View(), keysKey).value.Fetched.IsZero() {
-			return
-		}
-		reason, message = "RecoveryKeyNotFetched", backup.Reminder
-		s.logger.Warn(backup.Reminder, "place", s.own.Place)
+	if problem := p.problem(0, false, time.Now()); problem != "" {
+		s.logger.Error("backups need attention", "place", s.own.Place, "error", problem)
+		s.warn(ctx, "BackupFailed", s.own.Place+": "+problem)
+		return
 	}
-	s.warn(ctx, reason, message)
+	s.logger.Info("backup completed and passed its test restore", "place", s.own.Place, "file", p.last().Name, "bytes", p.last().Size)
+	keys := read[recoveryKeys](s.config.Replica.Store().View(), keysKey).value
+	if keys.Fetched.IsZero() {
+		s.logger.Warn(backup.Reminder, "place", s.own.Place)
+		s.warn(ctx, "RecoveryKeyNotFetched", backup.Reminder)
+	}
 }
 
 // warn records a warning event.
@@ -326,8 +349,8 @@ func oneLine(err error) string {
 	if err == nil {
 		return ""
 	}
-	text := strings.Join(strings.FieldsFunc(err.Error(), func(r rune) bool { return r <= ' ' || r >= 0x7f && r < 0xa0 }), " ")
-	return strings.ToValidUTF8(text[:min(len(text), maxErrorSize)], "")
+	words := strings.FieldsFunc(err.Error(), func(r rune) bool { return r == ' ' || unicode.IsControl(r) })
+	return clip.Bytes(strings.Join(words, " "), maxErrorSize)
 }
 
 // counter counts the bytes that are written to it.

@@ -130,13 +130,21 @@ func New(config Config) (s *Service, err error) {
 	case !explicit:
 		config.Storage.Location = filepath.Join(config.DataDir, backup.DefaultDirectory)
 	}
-	if s.storage, err = storage.New(config.Storage); err != nil {
+	s.storage, err = storage.New(config.Storage)
+	if err != nil {
 		return nil, fmt.Errorf("--backup-to: %w", err)
 	}
 	location := s.storage.Location()
-	s.own = server{Place: config.Name + ":" + location, Location: location, Every: config.Every, Keep: config.Keep}
-	s.own.Volumes, s.own.NoVolumes = explicit && config.Volumes, explicit && !config.Volumes
-	if s.shared = storage.IsS3(location); s.shared {
+	s.own = server{
+		Place:     config.Name + ":" + location,
+		Location:  location,
+		Every:     config.Every,
+		Keep:      config.Keep,
+		Volumes:   explicit && config.Volumes,
+		NoVolumes: explicit && !config.Volumes,
+	}
+	s.shared = storage.IsS3(location)
+	if s.shared {
 		s.own.Place = location + " at " + strings.TrimRight(config.Storage.S3.Endpoint, "/")
 	}
 	return s, nil
@@ -170,7 +178,8 @@ func (s *Service) reconcile(ctx context.Context) error {
 	store := s.config.Replica.Store()
 	for range 4 {
 		before := store.View().Revision()
-		if err := s.step(ctx); err != nil || store.View().Revision() == before {
+		err := s.step(ctx)
+		if err != nil || store.View().Revision() == before {
 			return err
 		}
 	}
@@ -191,7 +200,8 @@ func (s *Service) step(ctx context.Context) error {
 	if s.copied != keys.revision {
 		s.copyKeys(keys)
 	}
-	known, p := s.polled.server.refresh(view, serverKey(s.config.Name)), s.polled.destination.refresh(view, destinationKey(s.own.Place))
+	known := s.polled.server.refresh(view, serverKey(s.config.Name))
+	p := s.polled.destination.refresh(view, destinationKey(s.own.Place))
 	if known.value != s.own || p.revision == 0 {
 		return s.announce(ctx, view, known, p)
 	}
@@ -200,42 +210,54 @@ func (s *Service) step(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		view, p = latest, s.polled.destination.refresh(latest, p.key)
+		view = latest
+		p = s.polled.destination.refresh(latest, p.key)
 	}
 	uptime := s.clock.Uptime()
 	now := s.timeline.now(p.value, time.Now(), uptime)
-	switch t := read[lease](view, leaseKey); {
-	case t.revision != 0 && s.leaseWatch.abandoned(t.revision, uptime):
-		fallthrough
-	case t.value.Server == s.config.Name: // The work is done, or the lease is from an earlier process.
-		_, err := s.apply(ctx, t.remove())
-		return err
-	case t.revision != 0:
-		return nil
+	if held := read[lease](view, leaseKey); held.revision != 0 {
+		return s.releaseIfUnused(ctx, held, uptime)
 	}
 	request := read[struct{}](view, requestKey).revision
-	if task, at := p.value.next(s.own.Every, request, s.config.Name, now); task != nothing && !at.After(now) {
-		if s.uncopied {
-			s.copyKeys(keys)
-		}
-		return s.attempt(ctx, read[destination](view, p.key), task, request) // attempt must not share the cached slices.
+	task, at := p.value.next(s.own.Every, request, s.config.Name, now)
+	if task == nothing || at.After(now) {
+		return nil
 	}
-	return nil
+	if s.uncopied {
+		s.copyKeys(keys)
+	}
+	return s.attempt(ctx, read[destination](view, p.key), task, request) // attempt must not share the cached slices.
+}
+
+// releaseIfUnused deletes a lease that is no longer renewed. It also deletes this server's lease, whose work is done or
+// belonged to an earlier process.
+func (s *Service) releaseIfUnused(ctx context.Context, held record[lease], uptime time.Duration) error {
+	abandoned := s.leaseWatch.abandoned(held.revision, uptime)
+	if !abandoned && held.value.Server != s.config.Name {
+		return nil
+	}
+	_, err := s.apply(ctx, held.remove())
+	return err
 }
 
 // announce records this server's destination, and deletes destinations that no server uses.
 func (s *Service) announce(ctx context.Context, view state.View, known record[server], p record[destination]) error {
 	known.value = s.own
 	if p.revision == 0 {
-		p.value.Since, p.value.Files = time.Now(), s.existing(ctx)
+		p.value.Since = time.Now()
+		p.value.Files = s.existing(ctx)
 	}
 	operations := []*storev1.Operation{known.put(), p.put()}
-	used, members := map[string]bool{s.own.Place: true}, s.servers(view)
+	used := map[string]bool{s.own.Place: true}
+	members := s.servers(view)
 	for name, other := range all[server](view, serversSpace) {
-		if _, member := members[name]; !member && name != s.config.Name {
-			operations = append(operations, other.remove())
-		} else if name != s.config.Name {
+		if name == s.config.Name {
+			continue
+		}
+		if _, member := members[name]; member {
 			used[other.value.Place] = true
+		} else {
+			operations = append(operations, other.remove())
 		}
 	}
 	for name, other := range all[destination](view, destinationsSpace) {

@@ -133,7 +133,8 @@ func withoutVolume(view state.View, claim *corev1.PersistentVolumeClaim, awaited
 // awaiting returns the volume as one that waits for a backup, if there is one.
 func (v volume) awaiting(data backup.Volume) volume {
 	if data.Snapshot != "" {
-		v.awaited, v.skipped = data, backupv1.VolumeState_VOLUME_STATE_PENDING
+		v.awaited = data
+		v.skipped = backupv1.VolumeState_VOLUME_STATE_PENDING
 		v.reason = "waiting for a restore: keep " + data.Location + "/" + data.Repository + ", which may have the only copy of the data"
 	}
 	return v
@@ -144,11 +145,13 @@ func classify(pv *corev1.PersistentVolume, nodes map[string]*corev1.Node, epheme
 	const unprotected = backupv1.VolumeState_VOLUME_STATE_UNPROTECTED
 	v := volume{name: pv.Name, host: volumebinding.LocalHost(pv), unused: pv.Annotations[localvolume.AnnotationPath] == ""}
 	if ref := pv.Spec.ClaimRef; ref != nil {
-		v.namespace, v.claim = ref.Namespace, ref.Name
+		v.namespace = ref.Namespace
+		v.claim = ref.Name
 	}
 	v.released = pv.Status.Phase == corev1.VolumeReleased
 	skip := func(as backupv1.VolumeState, format string, args ...any) volume {
-		v.skipped, v.reason = as, fmt.Sprintf(format, args...)
+		v.skipped = as
+		v.reason = fmt.Sprintf(format, args...)
 		return v
 	}
 	switch {
@@ -161,7 +164,9 @@ func classify(pv *corev1.PersistentVolume, nodes map[string]*corev1.Node, epheme
 	case !volumerepo.ValidHandle(pv.Spec.CSI.VolumeHandle):
 		return skip(unprotected, "the volume handle %.100q cannot name a repository", pv.Spec.CSI.VolumeHandle)
 	}
-	v.handle, v.node, v.lost = pv.Spec.CSI.VolumeHandle, nodes[v.host], localvolume.DataLost(pv)
+	v.handle = pv.Spec.CSI.VolumeHandle
+	v.node = nodes[v.host]
+	v.lost = localvolume.DataLost(pv)
 	if v.released && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
 		return skip(backupv1.VolumeState_VOLUME_STATE_EXCLUDED, "the volume is being deleted with its PVC")
 	}
@@ -175,7 +180,8 @@ func classify(pv *corev1.PersistentVolume, nodes map[string]*corev1.Node, epheme
 }
 
 func typeOf(pv *corev1.PersistentVolume) string {
-	switch spec := pv.Spec; {
+	spec := pv.Spec
+	switch {
 	case spec.CSI != nil:
 		return "CSI (" + spec.CSI.Driver + ")"
 	case spec.HostPath != nil:
@@ -194,25 +200,11 @@ func groupsIn(view state.View, volumes []volume) [][]volume {
 	if len(volumes) == 0 {
 		return nil
 	}
-	volumeOf, users := map[string]string{}, map[string][]string{} // by the namespace and name of a PVC, or by handle
-	policies := hostpaths.PoliciesIn(view)
-	each(view, "persistentvolumeclaims", func(c *corev1.PersistentVolumeClaim) { volumeOf[c.Namespace+"/"+c.Name] = c.Spec.VolumeName })
-	each(view, "pods", func(pod *corev1.Pod) {
-		if podstate.Terminal(pod) {
-			return
-		}
-		dirs := poddata.HostDataOf(pod)
-		for _, claim := range volumebinding.ClaimNames(pod) {
-			var pv corev1.PersistentVolume
-			if len(policies) > 0 && load(view, "persistentvolumes", volumeOf[pod.Namespace+"/"+claim], &pv) && poddata.DirectoryOf(&pv) != "" {
-				dirs = append(dirs, poddata.DirectoryOf(&pv))
-			}
-			users[pod.Namespace+"/"+claim] = append(users[pod.Namespace+"/"+claim], pod.Namespace+"/"+pod.Name)
-		}
-		for _, handle := range policies.HandlesOf(pod.Spec.NodeName, dirs) {
-			users[handle] = append(users[handle], pod.Namespace+"/"+pod.Name)
-		}
+	volumeOf := map[string]string{} // by the namespace and name of a PVC
+	each(view, "persistentvolumeclaims", func(c *corev1.PersistentVolumeClaim) {
+		volumeOf[c.Namespace+"/"+c.Name] = c.Spec.VolumeName
 	})
+	users := usersIn(view, volumeOf)
 	return localvolume.Partition(volumes, func(v volume) (links []string) {
 		for _, pod := range users[v.handle] {
 			links = append(links, v.host+"/"+pod)
@@ -225,6 +217,35 @@ func groupsIn(view state.View, volumes []volume) [][]volume {
 		}
 		return links
 	})
+}
+
+// usersIn returns the pods that have not terminated, by the namespace and name of each of their PVCs, and by the handle
+// of each of their included host paths.
+func usersIn(view state.View, volumeOf map[string]string) map[string][]string {
+	users := map[string][]string{}
+	policies := hostpaths.PoliciesIn(view)
+	each(view, "pods", func(pod *corev1.Pod) {
+		if podstate.Terminal(pod) {
+			return
+		}
+		user := pod.Namespace + "/" + pod.Name
+		dirs := poddata.HostDataOf(pod)
+		for _, name := range volumebinding.ClaimNames(pod) {
+			claim := pod.Namespace + "/" + name
+			users[claim] = append(users[claim], user)
+			var pv corev1.PersistentVolume
+			if len(policies) == 0 || !load(view, "persistentvolumes", volumeOf[claim], &pv) {
+				continue
+			}
+			if dir := poddata.DirectoryOf(&pv); dir != "" {
+				dirs = append(dirs, dir)
+			}
+		}
+		for _, handle := range policies.HandlesOf(pod.Spec.NodeName, dirs) {
+			users[handle] = append(users[handle], user)
+		}
+	})
+	return users
 }
 
 // unreachable returns why a volume's node cannot be called, or nil.

@@ -45,7 +45,7 @@ func (s *Service) RestoreFailed(ctx context.Context, data backup.Volume, cause e
 		case readVolume(view, v.Key()).value.Damage != nil:
 		case opened && v.Snapshot == data.Snapshot:
 			s.recordDamage(ctx, v, cause)
-		case v.Place == s.own.Place || opened && v.Location == s.own.Location:
+		case v.Place == s.own.Place, opened && v.Location == s.own.Location:
 			s.inspect(ctx, v, cause)
 		}
 	}
@@ -117,12 +117,14 @@ func (r *volumeRun) verify(ctx context.Context) (unverified error) {
 	}
 	progress := "verifying stored data"
 	r.progress.Store(&progress)
-	limit := min(verifyTime*time.Duration((r.config.VerifyMiB+1023)/1024), r.volumesTimeout()/4)
+	gibibytes := (r.config.VerifyMiB + 1023) / 1024
+	limit := min(verifyTime*time.Duration(gibibytes), r.volumesTimeout()/4)
 	failures, err := r.repositories.Verify(ctx, volumerepo.Budget{Bytes: int64(r.config.VerifyMiB) << 20, Time: limit})
 	for _, handle := range slices.Sorted(maps.Keys(failures)) {
 		key := backup.Volume{Place: r.own.Place, Handle: handle}
 		stored := read[backup.Volume](r.config.Replica.Store().View(), key.Key())
-		switch cause := failures[handle]; {
+		cause := failures[handle]
+		switch {
 		case !isDamage(cause):
 			err = errors.Join(err, fmt.Errorf("%s: %w", r.repositories.Path(handle), cause))
 		case stored.revision == 0: // The volume was deleted. Pruning repairs its repository.

@@ -47,8 +47,8 @@ type destination struct {
 	Files []file `json:"files,omitempty"`
 	// Mount is the mount point of a directory's file system.
 	Mount string `json:"mount,omitempty"`
-	// Proven is the time of the last backup that passed a test restore.
-	Proven time.Time `json:"proven,omitzero"`
+	// Tested is the time of the last backup that passed a test restore.
+	Tested time.Time `json:"proven,omitzero"`
 }
 
 // file is a backup.
@@ -89,7 +89,8 @@ func (p destination) last() file {
 
 // due returns when the next backup is scheduled.
 func (p destination) due(every time.Duration) time.Time {
-	if len(p.Files) == 0 || p.last().Taken.Before(p.Since) && p.Proven.IsZero() { // Files that were only found do not count.
+	onlyFound := p.last().Taken.Before(p.Since) && p.Tested.IsZero() // Files that were only found do not count.
+	if len(p.Files) == 0 || onlyFound {
 		return p.Since.Add(min(every, firstAfter))
 	}
 	return p.last().Taken.Add(every)
@@ -109,7 +110,8 @@ func (p destination) next(every time.Duration, request uint64, server string, no
 	case p.Failures == 0:
 		return backUp, p.due(every)
 	}
-	retry := p.Began.Add(min(every, retryAfter<<min(p.Failures-1, 16)))
+	backoff := retryAfter << min(p.Failures-1, 16)
+	retry := p.Began.Add(min(every, backoff))
 	if p.By == server {
 		retry = retry.Add(yieldFor)
 	}
@@ -129,7 +131,8 @@ func (p destination) problem(every time.Duration, running bool, now time.Time) s
 	case p.last().TrialError != "":
 		return "the last backup failed its test restore: " + p.last().TrialError
 	case every != 0 && !running && now.Sub(p.due(every)) > overdueAfter:
-		return fmt.Sprintf("a backup is overdue since %s: `muster member list` shows whether the servers are running and accept writes", p.due(every).UTC().Format(time.RFC3339))
+		return fmt.Sprintf("a backup is overdue since %s: `muster member list` shows whether the servers are running and accept writes",
+			p.due(every).UTC().Format(time.RFC3339))
 	case p.Unverified || backuperror.Unverified(p.VolumeError):
 		return "the last backup is complete, but the server failed to " + p.VolumeError
 	case p.VolumeError != "":
@@ -148,7 +151,8 @@ func (p destination) ordered(found []file) []file {
 	last := p.last()
 	out := []file{last}
 	for _, f := range found {
-		if i := slices.IndexFunc(p.Files, func(known file) bool { return known.Name == f.Name }); i > 0 {
+		i := slices.IndexFunc(p.Files, func(known file) bool { return known.Name == f.Name })
+		if i > 0 {
 			out = append(out, p.Files[i])
 		} else if i < 0 {
 			out = append(out, f)

@@ -17,8 +17,9 @@ func (s *Service) existing(ctx context.Context) (found []file) {
 	defer cancel()
 	stored, _ := s.storage.List(ctx, s.ours) // The first backup reports a destination that fails.
 	for _, f := range stored {
+		name, _ := backup.ParseName(f.Name)
 		// A file from the future would postpone the first backup.
-		if name, _ := backup.ParseName(f.Name); name.Time.Before(time.Now()) {
+		if name.Time.Before(time.Now()) {
 			found = append(found, file{Name: f.Name, Taken: name.Time, Size: f.Size})
 		}
 	}

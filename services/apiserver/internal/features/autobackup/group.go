@@ -80,7 +80,8 @@ func (r *volumeRun) whileExists(ctx context.Context, group []volume) (_ context.
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		for store := r.config.Replica.Store(); ctx.Err() == nil; {
+		store := r.config.Replica.Store()
+		for ctx.Err() == nil {
 			view := store.View()
 			for _, v := range group {
 				_, exists := view.Get(state.Key{Resource: "persistentvolumes", Name: v.name})
@@ -130,7 +131,8 @@ func (r *volumeRun) transfer(ctx context.Context, group []volume, records []volu
 		if err != nil && len(group) > 1 {
 			err = fmt.Errorf("%s: %w", failedVolume(group, i, err).title(), err)
 		}
-		if failure == nil || errors.Is(err, storage.ErrFull) && !errors.Is(failure, storage.ErrFull) {
+		firstFull := errors.Is(err, storage.ErrFull) && !errors.Is(failure, storage.ErrFull)
+		if failure == nil || firstFull {
 			failure = err
 		}
 	}
@@ -163,7 +165,13 @@ func (r *volumeRun) open(ctx context.Context, group []volume, records []volumeRe
 		}
 		records[i].Password = password
 		parent, _ := restic.ParseID(records[i].Snapshot) // A first backup has none.
-		targets[i] = remote.Volume{Handle: v.handle, HostPath: v.hostPath, Repository: repository, Snapshot: parent, Hostname: cmp.Or(v.host, r.config.Name)}
+		targets[i] = remote.Volume{
+			Handle:     v.handle,
+			HostPath:   v.hostPath,
+			Repository: repository,
+			Snapshot:   parent,
+			Hostname:   cmp.Or(v.host, r.config.Name),
+		}
 		if v.claim != "" {
 			targets[i].Tags = []string{"pvc=" + v.title()}
 		} else if v.hostPath != "" {

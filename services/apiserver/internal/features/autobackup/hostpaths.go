@@ -33,12 +33,15 @@ func decidedHostPaths(view state.View, policies hostpaths.Policies) []volume {
 	for _, p := range policies {
 		v := newHostPath(p.Node, p.Path)
 		if !p.Include {
-			v.skipped, v.reason = backupv1.VolumeState_VOLUME_STATE_EXCLUDED, "an administrator has excluded the host path"
+			v.skipped = backupv1.VolumeState_VOLUME_STATE_EXCLUDED
+			v.reason = "an administrator has excluded the host path"
 			volumes = append(volumes, v)
 			continue
 		}
-		v.handle, v.host = hostpaths.Handle(p.Node, p.Path), access.HostLabel(p.Node)
-		if node := new(corev1.Node); load(view, "nodes", p.Node, node) {
+		v.handle = hostpaths.Handle(p.Node, p.Path)
+		v.host = access.HostLabel(p.Node)
+		node := new(corev1.Node)
+		if load(view, "nodes", p.Node, node) {
 			v.node = node
 		}
 		if v.node != nil && !slices.Contains(v.node.Status.DeclaredFeatures, nodefeatures.Level5) {
@@ -60,7 +63,8 @@ func load(view state.View, resource, name string, into interface{ Unmarshal([]by
 // below a policy's directory counts as that directory.
 func hostPathsIn(view state.View, selected func(hostpaths.Use) bool) []volume {
 	policies := hostpaths.PoliciesIn(view)
-	volumes, index := decidedHostPaths(view, policies), map[string]int{}
+	volumes := decidedHostPaths(view, policies)
+	index := map[string]int{}
 	for i, v := range volumes {
 		index[v.name] = i
 	}
@@ -74,7 +78,8 @@ func hostPathsIn(view state.View, selected func(hostpaths.Use) bool) []volume {
 			index[name] = len(volumes)
 			volumes = append(volumes, undecided(view, use))
 		}
-		if v := &volumes[index[name]]; len(v.workloads) < maxWorkloads && !slices.Contains(v.workloads, use.Workload()) {
+		v := &volumes[index[name]]
+		if len(v.workloads) < maxWorkloads && !slices.Contains(v.workloads, use.Workload()) {
 			v.workloads = append(v.workloads, use.Workload())
 		}
 	}
@@ -91,12 +96,14 @@ func inlineHostPathsIn(view state.View) []volume {
 
 // decidedDirectories returns the PersistentVolumes whose directories have a policy on every node that uses them.
 func decidedDirectories(view state.View) map[string]bool {
-	policies, decided := hostpaths.PoliciesIn(view), map[string]bool{}
+	policies := hostpaths.PoliciesIn(view)
 	if len(policies) == 0 {
 		return nil
 	}
+	decided := map[string]bool{}
 	for _, use := range hostpaths.Uses(hostpaths.In(view)) {
-		if soFar, seen := decided[use.Volume]; use.Node != "" && (soFar || !seen) {
+		soFar, seen := decided[use.Volume]
+		if use.Node != "" && (soFar || !seen) {
 			_, decided[use.Volume] = policies.For(use.Node, use.Path)
 		}
 	}
@@ -129,7 +136,8 @@ func undecided(view state.View, use hostpaths.Use) volume {
 	v.reason = "a host path of " + use.Workload() + ": include or exclude it with `muster backup host-path`"
 	var pv corev1.PersistentVolume
 	if load(view, "persistentvolumes", use.Volume, &pv) && localvolume.PolicyOf(pv.Annotations).SkipBackup {
-		v.skipped, v.reason = backupv1.VolumeState_VOLUME_STATE_EXCLUDED, "PersistentVolume "+pv.Name+" is excluded"
+		v.skipped = backupv1.VolumeState_VOLUME_STATE_EXCLUDED
+		v.reason = "PersistentVolume " + pv.Name + " is excluded"
 	}
 	return v
 }
@@ -142,7 +150,9 @@ func (s *Service) ListHostPaths(ctx context.Context, r *backupv1.ListHostPathsRe
 	view := s.config.Replica.Store().View()
 	paths := hostPathsIn(view, func(use hostpaths.Use) bool { return r.GetNamespace() == "" || use.Namespace == r.GetNamespace() })
 	paths = slices.DeleteFunc(paths, func(v volume) bool {
-		return r.GetNode() != "" && v.nodeName != r.GetNode() || r.GetNamespace() != "" && len(v.workloads) == 0
+		otherNode := r.GetNode() != "" && v.nodeName != r.GetNode()
+		otherNamespace := r.GetNamespace() != "" && len(v.workloads) == 0
+		return otherNode || otherNamespace
 	})
 	return &backupv1.ListHostPathsResponse{HostPaths: s.describeVolumes(view, paths)}, nil
 }
@@ -188,7 +198,8 @@ func checkPolicy(view state.View, policy hostpaths.Policy) error {
 	}
 	policies := hostpaths.PoliciesIn(view)
 	present, _ := policies.For(policy.Node, policy.Path)
-	if _, exists := view.Get(state.Key{Resource: "nodes", Name: policy.Node}); !exists && present.Path != policy.Path {
+	_, exists := view.Get(state.Key{Resource: "nodes", Name: policy.Node})
+	if !exists && present.Path != policy.Path {
 		return fmt.Errorf("node %.253q does not exist: see `muster node list`", policy.Node)
 	}
 	return policies.Check(policy)

@@ -60,12 +60,16 @@ func (s *Service) change(ctx context.Context, edit func(*recoveryKeys) (bool, er
 			}
 			r.value.Keys = []backup.Key{key}
 		}
-		if changed, err := edit(&r.value); err != nil || !changed && r.revision != 0 {
+		changed, err := edit(&r.value)
+		upToDate := !changed && r.revision != 0
+		if err != nil || upToDate {
 			return r.value, err
 		}
-		if _, err := s.apply(ctx, r.put()); err == nil {
+		_, err = s.apply(ctx, r.put())
+		if err == nil {
 			return r.value, nil
-		} else if !errors.Is(err, errChanged) {
+		}
+		if !errors.Is(err, errChanged) {
 			return recoveryKeys{}, status.Error(codes.Unavailable, err.Error())
 		}
 	}
@@ -78,10 +82,11 @@ func (s *Service) keys(ctx context.Context) (recoveryKeys, error) {
 // GetKey implements BackupService.
 func (s *Service) GetKey(ctx context.Context, r *backupv1.GetKeyRequest) (*backupv1.GetKeyResponse, error) {
 	ring, err := s.change(ctx, func(k *recoveryKeys) (changed bool, err error) {
-		if changed = r.GetReplace(); changed {
-			k.Next, err = backup.NewKey()
+		if !r.GetReplace() {
+			return false, nil
 		}
-		return changed, err
+		k.Next, err = backup.NewKey()
+		return true, err
 	})
 	if err != nil {
 		return nil, err
@@ -103,7 +108,9 @@ func (s *Service) ConfirmKey(ctx context.Context, r *backupv1.ConfirmKeyRequest)
 	_, err := s.change(ctx, func(k *recoveryKeys) (bool, error) {
 		switch {
 		case k.Next != "" && k.Next.ID() == r.GetKeyId():
-			k.Keys, k.Next = slices.Insert(k.Keys[:min(len(k.Keys), maxKeys-1)], 0, k.Next), ""
+			earlier := k.Keys[:min(len(k.Keys), maxKeys-1)]
+			k.Keys = slices.Insert(earlier, 0, k.Next)
+			k.Next = ""
 		case k.current().ID() != r.GetKeyId():
 			return false, status.Error(codes.Aborted, "the recovery key was rotated by another client: fetch it again, into another file")
 		}
@@ -120,15 +127,18 @@ func (s *Service) ConfirmKey(ctx context.Context, r *backupv1.ConfirmKeyRequest)
 // copyKeys copies the keys to the data directory, where a restore finds them if the log is corrupt or no
 // server is running.
 func (s *Service) copyKeys(keys record[recoveryKeys]) {
-	path, kept := filepath.Join(s.config.DataDir, backup.KeyFile), keys.value.Keys
+	path := filepath.Join(s.config.DataDir, backup.KeyFile)
+	kept := keys.value.Keys
 	// A starting server has the state of its last snapshot, and keeps it without a quorum. The copy may be
 	// newer, and the only key for the latest backups.
-	if held, _ := backup.ReadKeys(path, s.config.KeyFiles); slices.Contains(held, keys.value.current()) {
+	held, _ := backup.ReadKeys(path, s.config.KeyFiles)
+	if slices.Contains(held, keys.value.current()) {
 		kept = held
 	}
 	// Delete unwrapped copies first, in case a later step fails.
 	stale, _ := filepath.Glob(path + ".*.tmp")
-	if old, _ := os.ReadFile(path); s.config.KeyFiles.Key != "" && !json.Valid(old) {
+	old, _ := os.ReadFile(path)
+	if s.config.KeyFiles.Key != "" && !json.Valid(old) {
 		stale = append(stale, path)
 	}
 	for _, file := range stale {
@@ -138,7 +148,9 @@ func (s *Service) copyKeys(keys record[recoveryKeys]) {
 	if err == nil {
 		err = durable.ReplaceFile(path, content, 0o600)
 	}
-	if s.copied, s.uncopied = keys.revision, err != nil; err != nil {
+	s.copied = keys.revision
+	s.uncopied = err != nil
+	if err != nil {
 		s.logger.Warn("copying the recovery key to the data directory failed: a restore on this server needs --key-file", "path", path, "error", err)
 	}
 }

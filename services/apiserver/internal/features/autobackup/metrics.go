@@ -20,7 +20,8 @@ var (
 	failing    = gauge("failing", "1 while backups fail, fail their test restore, are overdue or cannot be pruned.")
 	keyFetched = gauge("key_fetched", "1 once an administrator has fetched the recovery key.")
 	// Every server reports on all volumes.
-	volumeCount = prometheus.NewDesc("muster_backup_volumes", "Number of PersistentVolumes, and of included and excluded host paths, by backup state.", []string{"state"}, nil)
+	volumeCount = prometheus.NewDesc("muster_backup_volumes",
+		"Number of PersistentVolumes, and of included and excluded host paths, by backup state.", []string{"state"}, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -39,7 +40,7 @@ func (s *Service) Collect(out chan<- prometheus.Metric) {
 	}
 	flag := map[bool]int64{true: 1}
 	for desc, value := range map[*prometheus.Desc]int64{
-		lastTaken:  max(0, p.value.Proven.Unix()),
+		lastTaken:  max(0, p.value.Tested.Unix()),
 		lastSize:   p.value.last().Size,
 		failing:    flag[describe(view, s.own, time.Now()).GetProblem() != ""],
 		keyFetched: flag[!read[recoveryKeys](view, keysKey).value.Fetched.IsZero()],
@@ -65,8 +66,9 @@ func (s *Service) countVolumes(view state.View) map[string]int {
 	}
 	counts := map[string]int{}
 	for _, v := range s.describeVolumes(view, volumesIn(view)) {
-		counts[strings.ToLower(strings.TrimPrefix(v.GetState().String(), "VOLUME_STATE_"))]++
+		name := strings.TrimPrefix(v.GetState().String(), "VOLUME_STATE_")
+		counts[strings.ToLower(name)]++
 	}
-	s.counted.Store(&volumeCounts{time.Now(), counts})
+	s.counted.Store(&volumeCounts{at: time.Now(), counts: counts})
 	return counts
 }

@@ -88,10 +88,11 @@ func all[T any](view state.View, space string) iter.Seq2[string, record[T]] {
 
 func (r record[T]) put() *storev1.Operation {
 	o := r.operation(storev1.Action_ACTION_PUT)
-	var err error
-	if o.Value, err = json.Marshal(r.value); err != nil {
+	value, err := json.Marshal(r.value)
+	if err != nil {
 		panic("autobackup: a record cannot be encoded: " + err.Error())
 	}
+	o.Value = value
 	return o
 }
 
@@ -99,11 +100,13 @@ func (r record[T]) remove() *storev1.Operation { return r.operation(storev1.Acti
 
 func (r record[T]) operation(action storev1.Action) *storev1.Operation {
 	o := &storev1.Operation{
-		Key:    &storev1.Key{Resource: r.key.Resource, Namespace: r.key.Namespace, Name: r.key.Name},
-		Action: action, Precondition: storev1.Precondition_PRECONDITION_ABSENT,
+		Key:          &storev1.Key{Resource: r.key.Resource, Namespace: r.key.Namespace, Name: r.key.Name},
+		Action:       action,
+		Precondition: storev1.Precondition_PRECONDITION_ABSENT,
 	}
 	if r.revision != 0 {
-		o.Precondition, o.Revision = storev1.Precondition_PRECONDITION_REVISION, r.revision
+		o.Precondition = storev1.Precondition_PRECONDITION_REVISION
+		o.Revision = r.revision
 	}
 	return o
 }

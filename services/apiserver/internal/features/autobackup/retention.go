@@ -44,13 +44,16 @@ func (s *Service) dropRecords(ctx context.Context) error {
 
 // saveInventory lists the snapshots that a backup of the view names, and counts them in the file.
 func (s *Service) saveInventory(ctx context.Context, view state.View, name backup.Name, f *file) error {
-	volumes := slices.DeleteFunc(backup.AllVolumes(view), func(v backup.Volume) bool { return v.Place != s.own.Place || v.Snapshot == "" })
+	volumes := slices.DeleteFunc(backup.AllVolumes(view), func(v backup.Volume) bool {
+		return v.Place != s.own.Place || v.Snapshot == ""
+	})
 	if len(volumes) == 0 {
 		return nil
 	}
 	for _, v := range volumes {
 		if v.Handle != backup.RegistryHandle {
-			f.Volumes, f.VolumesSize = f.Volumes+1, f.VolumesSize+v.Size
+			f.Volumes++
+			f.VolumesSize += v.Size
 		}
 	}
 	repositories, err := s.openRepositories()
@@ -84,30 +87,43 @@ func (s *Service) pruneVolumes(ctx context.Context, p destination) error {
 	if err != nil {
 		return err
 	}
-	keep := volumerepo.Retention{Handles: map[string]bool{}, Snapshots: map[string]bool{}, Expired: func(name backup.Name) bool {
-		// Another server may still be writing its backup.
-		return !exists[name.String()] && (s.ours(name.String()) || time.Since(name.Time) > attemptTimeout)
-	}}
-	keep.Empty = map[string]bool{}
-	if s.config.Data.Pinned != nil {
-		maps.Copy(keep.Snapshots, s.config.Data.Pinned(view))
-	}
-	for _, v := range backup.AllVolumes(view) {
-		keep.Handles[v.Handle], keep.Snapshots[v.Snapshot] = true, true
-		if v.Snapshot != "" && v.Size == 0 {
-			keep.Empty[v.Handle] = true
-		}
-	}
+	keep := s.retention(view, exists)
 	repositories, err := s.openRepositories()
 	if err != nil {
 		return err
 	}
 	defer repositories.Tree.Close()
 	return repositories.Prune(ctx, keep, func(handle string, cause error) {
-		if stored := read[backup.Volume](view, backup.Volume{Place: s.own.Place, Handle: handle}.Key()); isDamage(cause) {
-			s.inspect(ctx, stored.value, cause)
+		if isDamage(cause) {
+			key := backup.Volume{Place: s.own.Place, Handle: handle}.Key()
+			s.inspect(ctx, read[backup.Volume](view, key).value, cause)
 		}
 	})
+}
+
+// retention returns what pruning must keep. exists has the names of the destination's backups.
+func (s *Service) retention(view state.View, exists map[string]bool) volumerepo.Retention {
+	keep := volumerepo.Retention{
+		Handles:   map[string]bool{},
+		Snapshots: map[string]bool{},
+		Empty:     map[string]bool{},
+		Expired: func(name backup.Name) bool {
+			// Another server may still be writing its backup.
+			finished := s.ours(name.String()) || time.Since(name.Time) > attemptTimeout
+			return finished && !exists[name.String()]
+		},
+	}
+	if s.config.Data.Pinned != nil {
+		maps.Copy(keep.Snapshots, s.config.Data.Pinned(view))
+	}
+	for _, v := range backup.AllVolumes(view) {
+		keep.Handles[v.Handle] = true
+		keep.Snapshots[v.Snapshot] = true
+		if v.Snapshot != "" && v.Size == 0 {
+			keep.Empty[v.Handle] = true
+		}
+	}
+	return keep
 }
 
 // latest returns the state with all acknowledged writes.

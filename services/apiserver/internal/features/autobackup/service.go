@@ -53,17 +53,21 @@ func (s *Service) GetStatus(_ context.Context, r *backupv1.GetStatusRequest) (*b
 	view := s.config.Replica.Store().View()
 	out := &backupv1.GetStatusResponse{Inactive: s.inactive(view)}
 	if keys := read[recoveryKeys](view, keysKey); keys.revision != 0 {
-		out.KeyId, out.KeyFetched = keys.value.current().ID(), stamp(keys.value.Fetched)
+		out.KeyId = keys.value.current().ID()
+		out.KeyFetched = stamp(keys.value.Fetched)
 	}
-	if _, out.VolumesInactive = s.volumePlaces(view); r.GetVolumes() {
+	_, out.VolumesInactive = s.volumePlaces(view)
+	if r.GetVolumes() {
 		out.Volumes = s.describeVolumes(view, persistentVolumesIn(view))
 	}
 	if r.GetHostPaths() {
 		out.Volumes = append(out.Volumes, s.describeVolumes(view, inlineHostPathsIn(view))...)
 	}
-	servers, sharing := s.servers(view), map[string][]string{}
+	servers := s.servers(view)
+	sharing := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
-		sharing[servers[name].Place] = append(sharing[servers[name].Place], name)
+		place := servers[name].Place
+		sharing[place] = append(sharing[place], name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(sharing)) {
 		// The shortest interval applies.
@@ -80,21 +84,34 @@ func (s *Service) GetStatus(_ context.Context, r *backupv1.GetStatusRequest) (*b
 // describe returns the status of a server's destination.
 func describe(view state.View, own server, now time.Time) *backupv1.Place {
 	p := read[destination](view, destinationKey(own.Place)).value
-	out := &backupv1.Place{Name: own.Place, Location: own.Location, Every: durationpb.New(own.Every), Keep: uint32(own.Keep), Served: p.Served}
-	t := read[lease](view, leaseKey).value
-	if p.Open && t.Place == own.Place {
-		out.Running, out.Progress = t.Server, t.Progress
+	out := &backupv1.Place{
+		Name:     own.Place,
+		Location: own.Location,
+		Every:    durationpb.New(own.Every),
+		Keep:     uint32(own.Keep),
+		Served:   p.Served,
+	}
+	held := read[lease](view, leaseKey).value
+	if p.Open && held.Place == own.Place {
+		out.Running = held.Server
+		out.Progress = held.Progress
 	} else {
 		_, at := p.next(own.Every, read[struct{}](view, requestKey).revision, "", now)
 		out.Next = stamp(at)
 	}
-	if t.Server != "" { // A backup that waits for another server's volumes is not overdue.
+	if held.Server != "" { // A backup that waits for another server's volumes is not overdue.
 		own.Every = 0
 	}
 	out.Problem = p.problem(own.Every, out.GetRunning() != "", now)
 	for _, f := range p.Files {
 		out.Files = append(out.Files, &backupv1.File{
-			Name: f.Name, Taken: stamp(f.Taken), Size: f.Size, Tried: stamp(f.Tried), TrialError: f.TrialError, Volumes: f.Volumes, VolumesSize: f.VolumesSize,
+			Name:        f.Name,
+			Taken:       stamp(f.Taken),
+			Size:        f.Size,
+			Tried:       stamp(f.Tried),
+			TrialError:  f.TrialError,
+			Volumes:     f.Volumes,
+			VolumesSize: f.VolumesSize,
 		})
 	}
 	return out
@@ -144,7 +161,8 @@ func (s *Service) Save(r *backupv1.SaveRequest, stream grpc.ServerStreamingServe
 		return err
 	}
 	out := bufio.NewWriterSize(parts{stream}, partSize)
-	if err = backup.Write(out, keys.current(), origin, view); err == nil {
+	err = backup.Write(out, keys.current(), origin, view)
+	if err == nil {
 		err = out.Flush()
 	}
 	if err != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// leaveGranted returns a check that keeps uploads out of the space that was granted to volumes. It returns nil unless
+// reserveForVolumes returns a check that keeps uploads out of the space that was granted to volumes. It returns nil unless
 // the destination is on the disk of such volumes.
-func (s *Service) leaveGranted(view state.View) func(bytes int64) error {
+func (s *Service) reserveForVolumes(view state.View) func(bytes int64) error {
 	dir, ok := s.storage.(*storage.Directory)
 	if !ok {
 		return nil

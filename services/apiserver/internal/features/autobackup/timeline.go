@@ -21,9 +21,11 @@ func (t *timeline) now(p destination, wall time.Time, uptime time.Duration) time
 		return t.origin.Add(uptime)
 	}
 	now := wall.Round(0)
-	switch ahead := stamp.Sub(now); {
-	case ahead.Abs() < minInterval:
-	case t.known, ahead > 0 && ahead <= maxClockSkew: // Otherwise, only the wall clock knows the attempt's age.
+	ahead := stamp.Sub(now)
+	clocksAgree := ahead.Abs() < minInterval
+	// Otherwise, only the wall clock knows the attempt's age.
+	justBegan := t.known || (ahead > 0 && ahead <= maxClockSkew)
+	if justBegan && !clocksAgree {
 		now = stamp.Round(0)
 	}
 	*t = timeline{known: true, stamp: stamp, origin: now.Add(-uptime)}
@@ -38,7 +40,7 @@ type leaseWatch struct {
 
 func (w *leaseWatch) abandoned(revision uint64, uptime time.Duration) bool {
 	if revision != w.revision {
-		*w = leaseWatch{revision, uptime}
+		*w = leaseWatch{revision: revision, since: uptime}
 	}
 	return uptime-w.since > 2*leaseDuration
 }

@@ -12,7 +12,7 @@ func TestWrongClockNeitherAddsNorDelaysBackups(t *testing.T) {
 	for _, by := range []time.Duration{20 * time.Hour, 3 * day, 3650 * day, -20 * time.Hour, -3650 * day} {
 		for _, lasting := range []time.Duration{time.Minute, 3 * time.Hour, day} {
 			start := time.Unix(1e9, 0)
-			p := destination{Since: start, Began: start, Proven: start, Files: []file{{Taken: start}}}
+			p := destination{Since: start, Began: start, Tested: start, Files: []file{{Taken: start}}}
 			var servers [2]timeline
 			var taken []time.Duration
 			for uptime := time.Duration(0); uptime < day; uptime += time.Minute {

@@ -69,7 +69,8 @@ func (s *Service) backsUpVolumes() bool {
 // openRepositories opens the destination. The caller closes the Tree.
 func (s *Service) openRepositories() (volumerepo.Set, error) {
 	tree, err := s.storage.Tree()
-	return volumerepo.Set{Tree: tree, Cluster: backup.ShortID(s.config.ClusterID), Keys: RecoveryKeys(s.config.Replica.Store().View())}, err
+	keys := RecoveryKeys(s.config.Replica.Store().View())
+	return volumerepo.Set{Tree: tree, Cluster: backup.ShortID(s.config.ClusterID), Keys: keys}, err
 }
 
 // backUpVolumes backs up the volumes and the registry. The failure of a volume is in its record, and the result
@@ -81,7 +82,8 @@ func (s *Service) backUpVolumes(ctx context.Context) error {
 	}
 	defer repositories.Tree.Close()
 	defer s.progress.Store(nil)
-	work, cancel := context.WithTimeoutCause(ctx, s.volumesTimeout(), fmt.Errorf("the volumes were not backed up within %v", s.volumesTimeout()))
+	timeout := s.volumesTimeout()
+	work, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the volumes were not backed up within %v", timeout))
 	defer cancel()
 	work, abort := context.WithCancelCause(work)
 	defer abort(nil)
@@ -93,7 +95,8 @@ func (s *Service) backUpVolumes(ctx context.Context) error {
 	// The second pass retries failures, and finds the volumes that were created or moved during the first.
 	for range 2 {
 		var view state.View
-		if view, err = s.latest(ctx); err == nil {
+		view, err = s.latest(ctx)
+		if err == nil {
 			err = r.pass(ctx, work, view)
 		}
 	}
@@ -113,19 +116,24 @@ func (r *volumeRun) pass(ctx, work context.Context, view state.View) error {
 		groups = append(groups, []volume{{name: registryTitle, handle: backup.RegistryHandle}})
 	}
 	slices.SortStableFunc(groups, func(a, b []volume) int {
-		return compareTurns(r.recordOf(view, a[0]).Volume, r.recordOf(view, b[0]).Volume)
+		return compareUrgency(r.recordOf(view, a[0]).Volume, r.recordOf(view, b[0]).Volume)
 	})
 	var hosts []string
 	byHost := map[string][][]volume{}
-	r.total, r.waiting = 0, 0
+	r.total = 0
+	r.waiting = 0
 	for _, g := range groups {
-		if r.total += len(g); slices.ContainsFunc(g, func(v volume) bool { return !r.done[v.handle] }) {
-			if byHost[g[0].host] == nil {
-				hosts = append(hosts, g[0].host)
-			}
-			byHost[g[0].host] = append(byHost[g[0].host], g)
-			r.waiting++
+		r.total += len(g)
+		unfinished := slices.ContainsFunc(g, func(v volume) bool { return !r.done[v.handle] })
+		if !unfinished {
+			continue
 		}
+		host := g[0].host
+		if byHost[host] == nil {
+			hosts = append(hosts, host)
+		}
+		byHost[host] = append(byHost[host], g)
+		r.waiting++
 	}
 	r.update(func() {})
 	if r.waiting == 0 {
@@ -137,7 +145,7 @@ func (r *volumeRun) pass(ctx, work context.Context, view state.View) error {
 		r.reclaim(work, view)
 		nodes.SetLimit(1)
 	}
-	r.repositories.Admit = r.leaveGranted(view)
+	r.repositories.Admit = r.reserveForVolumes(view)
 	for _, host := range hosts {
 		nodes.Go(func() error {
 			for _, g := range byHost[host] {
@@ -151,9 +159,9 @@ func (r *volumeRun) pass(ctx, work context.Context, view state.View) error {
 	return nodes.Wait()
 }
 
-// compareTurns orders volumes by their records. Those whose last backup succeeded go first, because they need the least
+// compareUrgency orders volumes by their records. Those whose last backup succeeded go first, because they need the least
 // time and space. Otherwise the oldest backup goes first.
-func compareTurns(a, b backup.Volume) int {
+func compareUrgency(a, b backup.Volume) int {
 	rank := func(v backup.Volume) int {
 		switch {
 		case v.Error != "":
@@ -171,7 +179,8 @@ func compareTurns(a, b backup.Volume) int {
 func (r *volumeRun) timeSlice(work context.Context) (context.Context, context.CancelFunc) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.waiting--; r.waiting == 0 {
+	r.waiting--
+	if r.waiting == 0 {
 		return context.WithCancel(work)
 	}
 	end, _ := work.Deadline()
@@ -182,9 +191,14 @@ func (r *volumeRun) timeSlice(work context.Context) (context.Context, context.Ca
 // recordOf returns a volume's record for this server's destination, or a new record.
 func (r *volumeRun) recordOf(view state.View, v volume) volumeRecord {
 	out := readVolume(view, backup.Volume{Place: r.own.Place, Handle: v.handle}.Key()).value
-	out.Place, out.Location, out.Handle, out.Repository = r.own.Place, r.own.Location, v.handle, r.repositories.Path(v.handle)
-	out.Namespace, out.Claim = v.namespace, v.claim
-	out.Node, out.HostPath = v.nodeName, v.hostPath
+	out.Place = r.own.Place
+	out.Location = r.own.Location
+	out.Handle = v.handle
+	out.Repository = r.repositories.Path(v.handle)
+	out.Namespace = v.namespace
+	out.Claim = v.claim
+	out.Node = v.nodeName
+	out.HostPath = v.hostPath
 	return out
 }
 

@@ -16,7 +16,8 @@ const registryTitle = "the built-in registry"
 
 // volumePlaces returns the destinations that receive volumes, or why there are none.
 func (s *Service) volumePlaces(view state.View) (places map[string]bool, inactive string) {
-	places, inactive = map[string]bool{}, "no backup destination is configured: set backup-to on the servers"
+	places = map[string]bool{}
+	inactive = "no backup destination is configured: set backup-to on the servers"
 	for _, known := range s.servers(view) {
 		if known.Volumes {
 			places[known.Place] = true
@@ -36,46 +37,70 @@ func (s *Service) volumePlaces(view state.View) (places map[string]bool, inactiv
 // describeVolumes returns the status of each volume.
 func (s *Service) describeVolumes(view state.View, volumes []volume) (out []*backupv1.Volume) {
 	places, inactive := s.volumePlaces(view)
-	newest, failures := map[string]backup.Volume{}, map[string]string{}
+	newest := map[string]backup.Volume{}
+	failures := map[string]string{}
 	for _, r := range backup.AllVolumes(view) {
 		if r.Taken.After(newest[r.Handle].Taken) {
 			newest[r.Handle] = r
 		}
-		if places[r.Place] && r.Error != "" {
-			if failures[r.Handle] = r.Error; len(places) > 1 {
-				failures[r.Handle] = r.Place + ": " + r.Error
-			}
+		if !places[r.Place] || r.Error == "" {
+			continue
+		}
+		failures[r.Handle] = r.Error
+		if len(places) > 1 {
+			failures[r.Handle] = r.Place + ": " + r.Error
 		}
 	}
 	for _, v := range volumes {
 		last := cmp.Or(v.awaited, newest[v.handle])
-		status := &backupv1.Volume{Name: v.name, Namespace: v.namespace, Claim: v.claim, Taken: stamp(last.Taken), Size: last.Size, Snapshot: last.Snapshot}
-		status.HostPath, status.Node, status.Workloads = v.hostPath, v.nodeName, v.workloads
-		if last.Snapshot != "" {
-			status.Repository = last.Location + "/" + last.Repository
-		}
-		switch {
-		case inactive != "" && v.handle != "" && v.name != "" && v.awaited.Snapshot == "":
-			status.State, status.Reason = backupv1.VolumeState_VOLUME_STATE_UNPROTECTED, inactive
-		case v.reason != "":
-			status.State, status.Reason = v.skipped, v.reason
-		case v.lost != "":
-			status.State, status.Reason = backupv1.VolumeState_VOLUME_STATE_FAILED, "node "+v.host+" has lost its data: "+v.lost
-		case failures[v.handle] != "":
-			status.State, status.Reason = backupv1.VolumeState_VOLUME_STATE_FAILED, failures[v.handle]
-		case v.unused && last.Snapshot == "":
-			status.State, status.Reason = backupv1.VolumeState_VOLUME_STATE_PENDING, "no pod has mounted the volume yet"
-		case !places[last.Place]:
-			status.State, status.Reason = backupv1.VolumeState_VOLUME_STATE_PENDING, "the next backup will include the volume"
-		default:
-			status.State = backupv1.VolumeState_VOLUME_STATE_PROTECTED
-		}
+		status := v.describe(last)
+		status.State, status.Reason = v.backupState(last, failures[v.handle], places, inactive)
 		if v.released && status.State == backupv1.VolumeState_VOLUME_STATE_FAILED {
 			status.Reason = "the retained PersistentVolume " + v.name + " of a former PVC: " + status.Reason
 		}
 		out = append(out, status)
 	}
 	return out
+}
+
+// describe returns a volume's status without its state. last is its newest backup, and may be zero.
+func (v volume) describe(last backup.Volume) *backupv1.Volume {
+	status := &backupv1.Volume{
+		Name:      v.name,
+		Namespace: v.namespace,
+		Claim:     v.claim,
+		HostPath:  v.hostPath,
+		Node:      v.nodeName,
+		Workloads: v.workloads,
+		Taken:     stamp(last.Taken),
+		Size:      last.Size,
+		Snapshot:  last.Snapshot,
+	}
+	if last.Snapshot != "" {
+		status.Repository = last.Location + "/" + last.Repository
+	}
+	return status
+}
+
+// backupState returns a volume's state, and the reason for it. places and inactive are the results of volumePlaces.
+func (v volume) backupState(last backup.Volume, failure string, places map[string]bool, inactive string) (backupv1.VolumeState, string) {
+	eligible := v.handle != "" && v.name != "" && v.awaited.Snapshot == ""
+	switch {
+	case inactive != "" && eligible:
+		return backupv1.VolumeState_VOLUME_STATE_UNPROTECTED, inactive
+	case v.reason != "":
+		return v.skipped, v.reason
+	case v.lost != "":
+		return backupv1.VolumeState_VOLUME_STATE_FAILED, "node " + v.host + " has lost its data: " + v.lost
+	case failure != "":
+		return backupv1.VolumeState_VOLUME_STATE_FAILED, failure
+	case v.unused && last.Snapshot == "":
+		return backupv1.VolumeState_VOLUME_STATE_PENDING, "no pod has mounted the volume yet"
+	case !places[last.Place]:
+		return backupv1.VolumeState_VOLUME_STATE_PENDING, "the next backup will include the volume"
+	default:
+		return backupv1.VolumeState_VOLUME_STATE_PROTECTED, ""
+	}
 }
 
 // volumeFailures summarizes the volumes that failed in a destination, and the local volumes that had to be skipped. It
