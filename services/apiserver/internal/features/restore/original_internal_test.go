@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
+	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -128,5 +129,18 @@ func TestCopyOfACopy(t *testing.T) {
 		w.expectRejected("second", "/srv/db", "/srv/logs", "/srv/copy")
 		w.restoreInto(w.view(), "copy", "shop")
 		w.expectRejected("shop", "/srv/copy")
+	})
+}
+
+func TestNoPathIsRecordedBelowLevel5(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		replica := objectstest.NewReplicaLevel1()
+		must(t, replica.Raise(4))
+		service, _ := objectstest.NewOver(t, replica)
+		w := &world{t: t}
+		w.Service = New(Config{Name: "s", Replica: replica, Objects: service, Nodes: w, Audit: w.audit})
+		w.addCronJob("default", "db", "/srv/db")
+		w.restoreInto(w.view(), "default", "copy")
+		w.expectRejected("copy")
 	})
 }
