@@ -48,7 +48,7 @@ func (h Host) sources(volumes []*volumev1.TransferVolume) (map[string]snapshot.H
 			err = h.checkWhole(path, resolved)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("volume %s: %w", v.GetHandle(), err)
+			return nil, &remote.VolumeError{Handle: v.GetHandle(), Err: fmt.Errorf("volume %s: %w", v.GetHandle(), err)}
 		}
 		dirs[v.GetHandle()] = snapshot.HostDir{Path: path, Resolved: resolved}
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -109,7 +108,7 @@ func statusOf(err error) error {
 	case errors.Is(err, restic.ErrDamaged):
 		code = codes.DataLoss
 	}
-	return status.Error(code, strings.ToValidUTF8(err.Error(), "?"))
+	return remote.Status(code, err)
 }
 
 func (s *Service) lost(handle string) bool {

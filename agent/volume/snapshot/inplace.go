@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/restic/remote"
 )
 
 // inPlace returns the volumes' own directories as trees, for a disk that has no space for copies. If a pod uses
@@ -22,7 +23,7 @@ func (m *Manager) inPlace(ctx context.Context, targets []*target, noSpace error)
 	for i, t := range targets {
 		version, err := versionOf(ctx, t.source)
 		if err != nil {
-			return nil, fmt.Errorf("read volume %s: %w", t.Handle, err)
+			return nil, &remote.VolumeError{Handle: t.Handle, Err: fmt.Errorf("read volume %s: %w", t.Handle, err)}
 		}
 		trees[i] = Tree{Handle: t.Handle, Dir: t.source, Version: version, inPlace: true}
 	}

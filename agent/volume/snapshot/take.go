@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/filetree"
 	"github.com/musterhq/muster/internal/process/budget"
+	"github.com/musterhq/muster/internal/restic/remote"
 )
 
 const (
@@ -33,7 +34,7 @@ func (m *Manager) take(ctx context.Context, targets []*target, request space.Req
 	roots := make([]fs.FileInfo, len(targets))
 	for i, t := range targets {
 		if roots[i], err = m.root(t); err != nil {
-			return nil, fmt.Errorf("volume %s: %w", t.Handle, err)
+			return nil, &remote.VolumeError{Handle: t.Handle, Err: fmt.Errorf("volume %s: %w", t.Handle, err)}
 		}
 		if err := os.MkdirAll(filepath.Dir(t.Dir), 0o700); err != nil {
 			return nil, err
@@ -94,7 +95,7 @@ func finishAll(ctx context.Context, targets []*target, roots []fs.FileInfo) erro
 			return fmt.Errorf("volume %s was deleted or replaced: %w", t.Handle, ErrNoData)
 		}
 		if err := t.finish(ctx); err != nil {
-			return fmt.Errorf("volume %s: %w", t.Handle, err)
+			return &remote.VolumeError{Handle: t.Handle, Err: fmt.Errorf("volume %s: %w", t.Handle, err)}
 		}
 	}
 	return nil
@@ -119,7 +120,7 @@ func (m *Manager) converge(ctx context.Context, targets []*target) error {
 		now = time.Now()
 		for _, t := range targets {
 			if err := t.advance(ctx); err != nil {
-				return fmt.Errorf("copy volume %s: %w", t.Handle, err)
+				return &remote.VolumeError{Handle: t.Handle, Err: fmt.Errorf("copy volume %s: %w", t.Handle, err)}
 			}
 		}
 		took := time.Since(now)
@@ -152,7 +153,7 @@ func cutAll(ctx context.Context, targets []*target) error {
 	for _, t := range targets {
 		t.Time, t.Pause = now, 0
 		if err := t.cut(ctx); err != nil {
-			return fmt.Errorf("copy volume %s: %w", t.Handle, err)
+			return &remote.VolumeError{Handle: t.Handle, Err: fmt.Errorf("copy volume %s: %w", t.Handle, err)}
 		}
 	}
 	return nil
