@@ -26,9 +26,9 @@ func (d *deployment) chooseNode(ctx context.Context, group []translate.Volume) (
 	first := slices.IndexFunc(group, func(v translate.Volume) bool { return d.fills[v.Claim] != nil })
 	copies := first >= 0
 	switch {
-	case copies && node == "" && len(d.nodes) == 0:
+	case copies && node == "" && !d.acceptsEveryNode(group):
 		if claim := claimIn(d.before, group[first].Claim); claim != nil && claim.Spec.VolumeName != "" {
-			return "", nil // An interrupted copy continues on its node, which the user cannot read.
+			return "", nil // An interrupted copy continues on its node.
 		}
 		return d.scheduledNode(ctx, group)
 	case copies:
@@ -84,6 +84,13 @@ func (d *deployment) allowedNode(group []translate.Volume) (name string, podsDis
 		return "", false
 	}
 	return allowed[untainted].Name, podsDisagree
+}
+
+// acceptsEveryNode reports whether the pods of a group of volumes are known to accept all nodes.
+func (d *deployment) acceptsEveryNode(group []translate.Volume) bool {
+	specs := d.podSpecsOf(group)
+	rejected := func(node *corev1.Node) bool { return countAccepting(specs, node) < len(specs) }
+	return len(d.nodes) > 0 && !slices.ContainsFunc(d.nodes, rejected)
 }
 
 // podSpecsOf returns the pods that mount a group of volumes, also those of the services that are not selected.
@@ -144,7 +151,7 @@ func requiredHost(requirements []corev1.NodeSelectorRequirement) string {
 	return required[0]
 }
 
-// scheduledNode has the scheduler find a node for the pods of a group of volumes, for a user who may not list nodes.
+// scheduledNode has the scheduler find a node for the pods of a group of volumes, if the listed nodes show none.
 // It returns "" if the pods accept every node.
 func (d *deployment) scheduledNode(ctx context.Context, group []translate.Volume) (string, error) {
 	requirements := nodeRequirements(d.podSpecsOf(group)...)
@@ -163,6 +170,6 @@ func (d *deployment) scheduledNode(ctx context.Context, group []translate.Volume
 		return i.node, nil
 	}
 	cause := cmp.Or(err, i.readErr, errors.New("the pod that reads the image has no node"))
-	return "", fmt.Errorf("volume %s is not copied, because no node is known to meet the placement constraints of its services: %w: "+
-		"correct the constraints, or name one node with node.hostname", group[0].Claim, cause)
+	return "", fmt.Errorf("volume %s is not copied, because no node is known to meet the platform and placement constraints of its services: %w: "+
+		"correct them, or name one node with node.hostname", group[0].Claim, cause)
 }

@@ -49,7 +49,7 @@ services:
 
 // The fake cluster cannot import, so the error shows the node that the import has requested.
 func TestCopyHonoursConstraintsWithoutListingNodes(t *testing.T) {
-	const rejected = "no node is known to meet the placement constraints"
+	const rejected = "no node is known to meet the platform and placement constraints"
 	for _, test := range []struct{ app, db, want string }{
 		{"", "node.hostname == N2", " on node n2: "},
 		{"node.hostname != n1", "node.hostname == n2", " on node n2: "},
@@ -73,5 +73,16 @@ func TestEmptySharedVolumeGoesToTheRequiredHost(t *testing.T) {
 		c.must(c.up(fmt.Sprintf(withConstraints, "", "node.hostname == n2"), options{}))
 		claim := list[*corev1.PersistentVolumeClaim](c.Context(), c)[0]
 		c.equal([]string{claim.Annotations[localvolume.AnnotationProvisionOn]}, "n2")
+	})
+}
+
+func TestNothingIsCopiedWhileNoListedNodeMeetsTheConstraints(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		node := &corev1.Node{}
+		node.Name = "unlabelled"
+		_, err := sdk.Create(c.Context(), c.api, node)
+		c.must(err)
+		c.writeRows("precious")
+		c.fails(c.up(fmt.Sprintf(withConstraints, "", "node.labels.disk == hdd"), options{}), "is not copied, because no node is known")
 	})
 }

@@ -104,6 +104,14 @@ func TestEmptyResultIsExplained(t *testing.T) {
 	}
 }
 
+func TestNoHintsKeepsOnlyWarnings(t *testing.T) {
+	s := &server{responses: []*logsv1.SearchResponse{response()}}
+	s.responses[0].Warnings = []string{"logs from node a are missing"}
+	if _, notices := s.print(t, &logsv1.Query{Pod: "web"}, podlogs.Format{NoHints: true}); notices != "Warning: logs from node a are missing\n" {
+		t.Errorf("got %q", notices)
+	}
+}
+
 func TestEmptyResultWithAMissingNodeDoesNotBlameTheName(t *testing.T) {
 	s := &server{responses: []*logsv1.SearchResponse{response()}}
 	s.responses[0].Warnings = []string{"logs from node a are missing"}
