@@ -70,6 +70,11 @@ func ofRejectedNode(reason string) finding.Args {
 	return finding.Args{Detail: reason}
 }
 
+// GangLacksFailedNode reports whether the reason why a gang of pods does not fit names the state of nodes.
+func GangLacksFailedNode(reason string) bool {
+	return strings.Contains(reason, "were not ready") || strings.Contains(reason, "{node.kubernetes.io/")
+}
+
 // Predicate rewrites a reason in Kubernetes' words, such as "node(s) had no matching device", so that it can follow
 // "1 node" or "2 nodes".
 func Predicate(reason string, nodes int) string {

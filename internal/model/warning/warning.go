@@ -5,6 +5,7 @@ package warning
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -51,6 +52,13 @@ func Active(events []*corev1.Event, uid types.UID) (out []*corev1.Event) {
 		later[e.Message] = true
 	}
 	return out
+}
+
+// Quotes reports whether an event repeats a message from a status, after a short prefix. It compares only as much of the
+// message as an event has space for.
+func Quotes(e *corev1.Event, message string) bool {
+	const maxPrefix = 100
+	return message != "" && strings.Contains(e.Message, clip.Bytes(message, maxMessage-maxPrefix))
 }
 
 // Time returns when an event last occurred.

@@ -36,13 +36,15 @@ func (s *podRules) imagePull(p *podGroup) *problem {
 }
 
 func (s *podRules) pullFinding(p *podGroup, image string) finding.Finding {
+	waiting := p.container.State.Waiting
+	pullFailed := waiting.Reason == "ErrImagePull" || waiting.Reason == "ImagePullBackOff"
 	attached := s.attached(p.pod, "Failed", func(_ *corev1.Event, f finding.Finding) bool {
-		return f.Code == finding.ImagePull && f.Args.Container == p.container.Name
+		return pullFailed && f.Code == finding.ImagePull && f.Args.Container == p.container.Name
 	})
 	if attached != nil {
 		return attached[0]
 	}
-	return cause.OfImagePull(image, p.container.State.Waiting.Message)
+	return cause.OfImagePull(image, waiting.Message)
 }
 
 // explainPull completes the problem of a failed pull.

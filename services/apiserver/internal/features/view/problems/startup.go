@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/internal/compat/cause"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/warning"
 )
 
 // starting explains why a scheduled pod's containers have not started.
@@ -100,14 +101,16 @@ func (s *podRules) config(p *podGroup) *problem {
 	return out
 }
 
+// configFinding uses only the event that reports the container's current error. Containers with the same error share it.
 func (s *podRules) configFinding(p *podGroup) finding.Finding {
-	attached := s.attached(p.pod, "Failed", func(_ *corev1.Event, f finding.Finding) bool {
-		return f.Code != finding.ImagePull && f.Args.Container == p.container.Name
+	current := p.container.State.Waiting.Message
+	attached := s.attached(p.pod, "Failed", func(e *corev1.Event, f finding.Finding) bool {
+		return f.Code != finding.ImagePull && warning.Quotes(e, current)
 	})
 	if attached != nil {
 		return attached[0]
 	}
-	return cause.OfContainerConfig(p.container.State.Waiting.Message)
+	return cause.OfContainerConfig(current)
 }
 
 // missingConfig returns the problem of a missing ConfigMap, Secret or key, or nil for any other finding. All workloads

@@ -134,14 +134,18 @@ func (s *workloadRules) autoscalers() {
 	for hpa := range each[autoscalingv2.HorizontalPodAutoscaler](s.scan, autoscalers, s.namespace) {
 		for _, c := range hpa.Status.Conditions {
 			preventsScaling := c.Type == autoscalingv2.AbleToScale || c.Type == autoscalingv2.ScalingActive
-			if preventsScaling && c.Status == corev1.ConditionFalse && c.Reason != "ScalingDisabled" {
-				s.cannotScale(hpa, c)
+			if !preventsScaling || c.Status != corev1.ConditionFalse || c.Reason == "ScalingDisabled" {
+				continue
+			}
+			if targetFails := s.cannotScale(hpa, c); targetFails {
+				break
 			}
 		}
 	}
 }
 
-func (s *workloadRules) cannotScale(hpa *autoscalingv2.HorizontalPodAutoscaler, c autoscalingv2.HorizontalPodAutoscalerCondition) {
+// cannotScale reports a false condition, or attributes it to the problem of the autoscaler's target.
+func (s *workloadRules) cannotScale(hpa *autoscalingv2.HorizontalPodAutoscaler, c autoscalingv2.HorizontalPodAutoscalerCondition) (targetFails bool) {
 	why := cause.OfAutoscaler(c.Message).Args
 	noRequest := why.Fault == finding.MissingRequest
 	period := 2 * grace
@@ -149,14 +153,14 @@ func (s *workloadRules) cannotScale(hpa *autoscalingv2.HorizontalPodAutoscaler, 
 		period = shortGrace
 	}
 	if !s.past(c.LastTransitionTime.Time, period) {
-		return
+		return false
 	}
 	r := autoscalers.of(hpa)
 	target := hpa.Spec.ScaleTargetRef
 	targetProblem := s.blamed[ref{kind{target.Kind, strings.ToLower(target.Kind) + "s.apps"}, hpa.Namespace, target.Name}]
 	if targetProblem != nil && targetProblem.health == failing && !noRequest { // Pods that do not run have no metrics.
 		s.blame(targetProblem, r)
-		return
+		return true
 	}
 	p := &problem{
 		cause:       finding.CannotScale,
@@ -171,4 +175,5 @@ func (s *workloadRules) cannotScale(hpa *autoscalingv2.HorizontalPodAutoscaler, 
 		p.next = "Set a request for that resource on every container, because utilization is relative to the request."
 	}
 	s.report(p)
+	return false
 }
