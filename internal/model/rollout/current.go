@@ -14,6 +14,8 @@ import (
 
 // Condition is the type of a workload's condition that summarizes its State: the reason is the Phase, and the
 // message is the Label. It serves readers that have only the workload.
+//
+// From feature level 5, the condition is False with the reason Succeeded if a pause has followed a complete rollout.
 const Condition = "muster.io/Rollout"
 
 // Label describes the state in a few words, such as "Canary 10%".

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/compat/rollouttext"
 )
 
 const (
@@ -61,8 +63,11 @@ type State struct {
 	Shifted metav1.Time `json:"shifted,omitzero"`
 	// Measured is when Results were stored.
 	Measured metav1.Time `json:"measured,omitzero"`
-	// Message is a sentence about the phase. After a failure, it gives the cause.
+	// Message is a sentence about the phase, followed by one about the Hold. After a failure, it gives the cause.
+	// Change it with SetMessage.
 	Message string `json:"message,omitempty"`
+	// Hold is set while the rollout or its rollback keeps pods that use a deleted PVC. It is stored from feature level 5.
+	Hold *Hold `json:"hold,omitempty"`
 	// Results are the latest results of the checks, and those of the verdict once there is one.
 	Results []Result `json:"results,omitempty"`
 
@@ -81,6 +86,41 @@ type State struct {
 	// Rejection is why the API server has rejected the set's pods since RejectedSince.
 	Rejection     string      `json:"rejection,omitempty"`
 	RejectedSince metav1.Time `json:"rejectedSince,omitzero"`
+	// RejectionCause classifies the Rejection. It is stored from feature level 5.
+	RejectionCause RejectionCause `json:"rejectionCause,omitempty"`
+}
+
+// Hold describes why pods are kept.
+type Hold struct {
+	// Reason names the deleted PVC.
+	Reason string `json:"reason"`
+	// PhaseMessage is what the state's Message becomes when the hold ends.
+	PhaseMessage string `json:"phaseMessage,omitempty"`
+}
+
+// Message returns the sentence about the hold. Release v0.4.0 parses it, so the wording must not change.
+func (h Hold) Message() string { return "The pods are not replaced, because " + h.Reason + "." }
+
+// RejectionCause is why the API server rejects new pods. It is empty for other errors, such as a timeout.
+type RejectionCause string
+
+// The causes of a rejection.
+const (
+	// QuotaExceeded is a lack of capacity, and no fault of the template.
+	QuotaExceeded RejectionCause = "QuotaExceeded"
+	// Denied means that admission or validation does not accept the pods.
+	Denied RejectionCause = "Denied"
+)
+
+// RejectionCauseOf classifies a rejection of which only the API server's message is known.
+func RejectionCauseOf(message string) RejectionCause {
+	switch {
+	case rollouttext.ExceedsQuota(message):
+		return QuotaExceeded
+	case rollouttext.Denied(message):
+		return Denied
+	}
+	return ""
 }
 
 // Failed reports whether the rollout was rolled back or has halted. The state may be nil.
@@ -89,11 +129,26 @@ func (s *State) Failed() bool { return s != nil && (s.Phase == RolledBack || s.P
 // Proven reports whether the rollout made its revision the stable revision. The state may be nil.
 func (s *State) Proven() bool { return s != nil && s.Phase == Succeeded && !s.Partial }
 
-// HoldPrefix begins the sentence of a Message that names the deleted PVC for which pods are kept.
-const HoldPrefix = "The pods are not replaced, because "
-
 // Held reports whether the rollout or its rollback keeps pods that use a deleted PVC. The state may be nil.
-func (s *State) Held() bool { return s != nil && strings.Contains(s.Message, HoldPrefix) }
+func (s *State) Held() bool { return s != nil && s.Hold != nil }
+
+// SetMessage replaces the Message, and ends the Hold.
+func (s *State) SetMessage(message string) {
+	s.Message = message
+	s.Hold = nil
+}
+
+// SetHold replaces the Hold and its sentence in the Message. An empty reason ends the Hold.
+func (s *State) SetHold(reason string) {
+	if s.Hold != nil {
+		s.SetMessage(s.Hold.PhaseMessage)
+	}
+	if reason == "" {
+		return
+	}
+	s.Hold = &Hold{Reason: reason, PhaseMessage: s.Message}
+	s.Message += " " + s.Hold.Message()
+}
 
 // Undivided is the weight of a revision without Traffic.
 const Undivided = -1
@@ -139,10 +194,44 @@ type Result struct {
 	Stable string `json:"stable,omitempty"`
 }
 
-// StateOf returns the state of a revision, or nil if it has none or an unreadable one.
+// StateOf returns the state of a revision, or nil if it has none or an unreadable one. It derives the fields of feature
+// level 5 from the messages if they are missing, so the result does not depend on the level.
+//
+// Those fields cannot be stale: release v0.4.0 ignores them, and drops them whenever it writes the state.
 func StateOf(revision metav1.Object) *State {
+	state := decode(revision)
+	if state == nil {
+		return nil
+	}
+	if state.Hold == nil {
+		if phaseMessage, reason, held := rollouttext.SplitHold(state.Message); held {
+			state.Hold = &Hold{Reason: reason, PhaseMessage: phaseMessage}
+		}
+	}
+	if state.RejectionCause == "" {
+		state.RejectionCause = RejectionCauseOf(state.Rejection)
+	}
+	return state
+}
+
+// ToLevel4 removes the fields of feature level 5 from a revision's state. It leaves any other state unchanged.
+func ToLevel4(revision metav1.Object) {
+	state := decode(revision)
+	if state == nil || (state.Hold == nil && state.RejectionCause == "") {
+		return
+	}
+	state.Hold = nil
+	state.RejectionCause = ""
+	revision.GetAnnotations()[StateAnnotation] = state.String()
+}
+
+func decode(revision metav1.Object) *State {
+	text := revision.GetAnnotations()[StateAnnotation]
+	if text == "" {
+		return nil
+	}
 	var state State
-	if text := revision.GetAnnotations()[StateAnnotation]; text == "" || json.Unmarshal([]byte(text), &state) != nil {
+	if err := json.Unmarshal([]byte(text), &state); err != nil {
 		return nil
 	}
 	return &state

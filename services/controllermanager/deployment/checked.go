@@ -188,7 +188,7 @@ func (c *checked) supersede(stable *appsv1.ReplicaSet) {
 		c.State.Traffic = nil
 		return
 	case !c.State.Phase.Final():
-		c.State.Message = "A newer template replaced this revision before its verdict."
+		c.State.SetMessage("A newer template replaced this revision before its verdict.")
 		c.Event(corev1.EventTypeNormal, "RolloutSuperseded", "The template changed before the verdict on replica set %s", c.latest.Name)
 	}
 	if c.State.Phase != model.RolledBack {
@@ -245,13 +245,19 @@ func (c *checked) dropState() {
 	c.State = nil
 }
 
-// save writes the states to their sets.
+// save writes the changed states to their sets. It compares decoded states, because below feature level 5 the stored
+// text lacks some fields.
 func (c *checked) save() {
 	for _, rs := range c.all() {
-		if state := c.states[rs]; state != nil {
-			metav1.SetMetaDataAnnotation(&rs.ObjectMeta, model.StateAnnotation, c.Throttle(model.StateOf(rs), state).String())
-		} else {
+		state := c.states[rs]
+		if state == nil {
 			delete(rs.Annotations, model.StateAnnotation)
+			continue
+		}
+		stored := model.StateOf(rs)
+		text := c.Throttle(stored, state).String()
+		if stored == nil || stored.String() != text {
+			metav1.SetMetaDataAnnotation(&rs.ObjectMeta, model.StateAnnotation, text)
 		}
 	}
 }

@@ -3,15 +3,12 @@ package deployment
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
-
-	model "github.com/musterhq/muster/internal/model/rollout"
 )
 
 // Reasons of the Progressing condition, as in Kubernetes.
@@ -25,10 +22,6 @@ const (
 	reasonResumed   = "DeploymentResumed"
 	reasonFailed    = "ReplicaSetCreateError"
 )
-
-// afterCompletion ends the message of a pause that overwrites reasonAvailable. A first revision has no rollout state, so
-// nothing else says that a checked rollout can roll back to it.
-const afterCompletion = " after a complete rollout"
 
 func (r *rollout) newCondition(kind appsv1.DeploymentConditionType, status corev1.ConditionStatus, reason, message string) appsv1.DeploymentCondition {
 	now := metav1.NewTime(r.now)
@@ -63,27 +56,6 @@ func setCondition(s *appsv1.DeploymentStatus, c appsv1.DeploymentCondition) {
 
 func removeCondition(s *appsv1.DeploymentStatus, kind appsv1.DeploymentConditionType) {
 	s.Conditions = slices.DeleteFunc(slices.Clone(s.Conditions), func(c appsv1.DeploymentCondition) bool { return c.Type == kind })
-}
-
-// markPaused keeps the deadline's clock from running while the deployment is paused.
-func (r *rollout) markPaused() {
-	suffix := ""
-	if r.d.Annotations[model.StrategyAnnotation] != "" && wasComplete(r.d.Status) {
-		suffix = afterCompletion
-	}
-	switch reason := progressReason(r.d.Status); {
-	case reason == reasonTimedOut:
-	case r.d.Spec.Paused:
-		r.setProgressing(&r.d.Status, corev1.ConditionUnknown, reasonPaused, "Deployment is paused"+suffix)
-	case reason == reasonPaused:
-		r.setProgressing(&r.d.Status, corev1.ConditionUnknown, reasonResumed, "Deployment is resumed"+suffix)
-	}
-}
-
-// wasComplete reports whether the last rollout finished, even if its pods are unavailable now.
-func wasComplete(s appsv1.DeploymentStatus) bool {
-	c := condition(s, appsv1.DeploymentProgressing)
-	return c != nil && (c.Reason == reasonAvailable || strings.HasSuffix(c.Message, afterCompletion))
 }
 
 // setProgressing sets the Progressing condition, which only a Deployment with a deadline has.

@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/internal/model/failover"
 	"github.com/musterhq/muster/internal/model/podstate"
 	model "github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
@@ -45,7 +46,11 @@ func (c *checked) judge() {
 		CanYield: s.Strategy != model.BlueGreen && !c.frozen(),
 	}
 	if failure := replicaFailure(c.latest); failure != nil {
-		f.Rejection, f.RejectedSince = fmt.Sprintf("%.300s", failure.Message), failure.LastTransitionTime
+		f.Rejection = phases.Rejection{
+			Cause:   model.RejectionCauseOf(failure.Message), // As in Kubernetes, the reason is FailedCreate for every cause.
+			Message: clip.Bytes(failure.Message, phases.MaxQuotedBytes),
+			Since:   failure.LastTransitionTime.Time,
+		}
 	}
 	if !waited && c.overdue() {
 		f.Overdue = fmt.Sprintf("it made no progress for %ds: %d of %d new pods are available",

@@ -26,7 +26,7 @@ func stalled(d *appsv1.Deployment) bool {
 // clearConditions removes the conditions of a rollout that is over.
 func (c *checked) clearConditions() {
 	if c.State == nil || c.State.Phase == model.Succeeded {
-		removeCondition(&c.d.Status, model.Condition)
+		removeRolloutCondition(&c.d.Status, corev1.ConditionTrue)
 	}
 	if stalled(c.d) && (!c.State.Failed() || c.postponed) {
 		c.restartDeadline()
@@ -76,7 +76,7 @@ func (c *checked) report() {
 	}
 	s := c.counts()
 	if c.State == nil || c.State.Phase == model.Succeeded {
-		removeCondition(&s, model.Condition)
+		removeRolloutCondition(&s, corev1.ConditionTrue)
 	} else {
 		setMessage(&s, c.newCondition(model.Condition, corev1.ConditionTrue, string(c.State.Phase), c.State.Label()))
 	}

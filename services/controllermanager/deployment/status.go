@@ -49,7 +49,13 @@ func terminating(sets []*appsv1.ReplicaSet) *int32 {
 	return &sum
 }
 
-func (r *rollout) status(s appsv1.DeploymentStatus) { r.plan.Status = &s }
+// status plans the status, without a completion condition that has outlived its pause.
+func (r *rollout) status(s appsv1.DeploymentStatus) {
+	if !hasCompletion(s) {
+		removeCompletion(&s)
+	}
+	r.plan.Status = &s
+}
 
 // rolloutStatus updates the rollout's conditions and schedules the next deadline check.
 func (r *rollout) rolloutStatus() { r.progressStatus(r.calculate()) }

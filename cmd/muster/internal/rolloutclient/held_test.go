@@ -8,7 +8,7 @@ import (
 )
 
 func TestHeldRollbackIsAnError(t *testing.T) {
-	for state, want := range map[*rollout.State]bool{{Message: "Aborted. " + rollout.HoldPrefix + "it is so."}: true, {}: false, nil: false} {
+	for state, want := range map[*rollout.State]bool{{Hold: &rollout.Hold{Reason: "it is so"}}: true, {}: false, nil: false} {
 		if err := (rolloutclient.Status{State: state}).Held(); (err != nil) != want {
 			t.Errorf("%+v: %v", state, err)
 		}

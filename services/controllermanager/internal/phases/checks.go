@@ -1,7 +1,6 @@
 package phases
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
 
@@ -61,12 +61,12 @@ func (m *Machine) blind() bool {
 
 // obstacle returns why new pods cannot run, or a zero result. It is Failing if the template is to blame.
 func obstacle(f Facts) (result rollout.Result, since time.Time) {
-	result = rollout.Result{Check: capacityCheck, Outcome: rollout.Unknown, New: f.Rejection}
-	says := func(text string) bool { return strings.Contains(f.Rejection, text) }
-	switch since = f.RejectedSince.Time; {
-	case says("exceeded quota"):
-	case says("is forbidden") || says("is invalid") || says("denied the request"):
-		return rollout.Result{Check: "Creation", Outcome: rollout.Failing, New: f.Rejection}, since
+	result = rollout.Result{Check: capacityCheck, Outcome: rollout.Unknown, New: f.Rejection.Message}
+	since = f.Rejection.Since
+	switch f.Rejection.Cause {
+	case rollout.QuotaExceeded:
+	case rollout.Denied:
+		return rollout.Result{Check: "Creation", Outcome: rollout.Failing, New: f.Rejection.Message}, since
 	default:
 		pending := slices.DeleteFunc(slices.Clone(f.New.Pods), func(pod *corev1.Pod) bool {
 			return podstate.FailureOf(pod).Cause != podstate.Unschedulable
@@ -75,7 +75,7 @@ func obstacle(f Facts) (result rollout.Result, since time.Time) {
 			return rollout.Result{}, since
 		}
 		pod := slices.MinFunc(pending, func(a, b *corev1.Pod) int { return strings.Compare(a.Name, b.Name) })
-		result.New = fmt.Sprintf("%s is unschedulable: %.300s", pod.Name, podstate.FailureOf(pod).Message)
+		result.New = pod.Name + " is unschedulable: " + clip.Bytes(podstate.FailureOf(pod).Message, MaxQuotedBytes)
 		since = podstate.Changed(pod, corev1.PodScheduled)
 	}
 	// A rollback can end an outage, as under Recreate, only if the stable pods ask for something else.

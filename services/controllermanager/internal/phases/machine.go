@@ -116,7 +116,8 @@ func (m *Machine) Obey() (restarted bool) {
 // Succeed ends the rollout.
 func (m *Machine) Succeed(message string) {
 	m.Enter(rollout.Succeeded)
-	m.State.Step, m.State.Message = m.State.Steps, message
+	m.State.Step = m.State.Steps
+	m.State.SetMessage(message)
 	if m.Checked() {
 		m.Event(corev1.EventTypeNormal, "RolloutSucceeded", "%s: %s %s", m.Name, message, describe(m.State.Results...))
 	}
@@ -125,14 +126,16 @@ func (m *Machine) Succeed(message string) {
 func (m *Machine) fail(halt bool, cause string) {
 	s := m.State
 	m.Enter(rollout.Halted)
-	s.Message = fmt.Sprintf("The rollout of %s was halted because %s.", m.Name, cause)
+	message := fmt.Sprintf("The rollout of %s was halted because %s.", m.Name, cause)
 	if m.StableDeleted {
-		s.Message += fmt.Sprintf(" It cannot be rolled back, because revision %s was deleted.", s.Stable)
+		message += fmt.Sprintf(" It cannot be rolled back, because revision %s was deleted.", s.Stable)
 	} else if !halt {
-		s.Phase, s.Touched = rollout.RolledBack, nil
-		s.Message = fmt.Sprintf("The rollout of %s was rolled back to %s because %s.", m.Name, s.Stable, cause)
+		s.Phase = rollout.RolledBack
+		s.Touched = nil
+		message = fmt.Sprintf("The rollout of %s was rolled back to %s because %s.", m.Name, s.Stable, cause)
 	}
-	m.Event(corev1.EventTypeWarning, "Rollout"+string(s.Phase), "%s", s.Message)
+	s.SetMessage(message)
+	m.Event(corev1.EventTypeWarning, "Rollout"+string(s.Phase), "%s", message)
 }
 
 // skipTo begins a step, or the promotion after the last step.

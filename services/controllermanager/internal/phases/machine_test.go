@@ -59,6 +59,26 @@ func TestHoldEndsWithItsReason(t *testing.T) {
 	}
 }
 
+func TestCauseOfARejectionDecides(t *testing.T) {
+	start := time.Unix(1e9, 0)
+	for cause, want := range map[rollout.RejectionCause]rollout.Phase{
+		rollout.Denied:        rollout.RolledBack,
+		rollout.QuotaExceeded: rollout.Starting,
+		"":                    rollout.Starting,
+	} {
+		m := phases.Machine{Output: new(phases.Output), Policy: &rollout.Policy{Steps: make([]rollout.Step, 1)}, Name: "v2", Now: start}
+		m.Begin("v1", nil)
+		m.Judge(phases.Facts{
+			Rejection: phases.Rejection{Cause: cause, Message: "any wording", Since: start},
+			Available: func() bool { return false },
+			Measure:   func() []rollout.Result { return nil },
+		})
+		if m.State.Phase != want {
+			t.Errorf("cause %q: %s", cause, m.State)
+		}
+	}
+}
+
 func TestOutageOfTheServersFailsNoRollout(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	stale := &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}}}

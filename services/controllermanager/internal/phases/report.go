@@ -39,12 +39,11 @@ func (o *Output) Event(kind, reason, format string, args ...any) {
 
 // Hold records why pods that use a deleted PVC are kept now. An empty reason means that none is. State may be nil.
 func (m *Machine) Hold(reason string) {
-	sentence, s := rollout.HoldPrefix+reason+".", cmp.Or(m.State, &rollout.State{})
-	if s.Message, _, _ = strings.Cut(s.Message, " "+rollout.HoldPrefix); reason == "" {
-		return
+	if m.State != nil {
+		m.State.SetHold(reason)
 	}
-	if s.Message += " " + sentence; !m.WasHeld {
-		m.Event(corev1.EventTypeWarning, "RolloutHeld", "%s", sentence)
+	if reason != "" && !m.WasHeld {
+		m.Event(corev1.EventTypeWarning, "RolloutHeld", "%s", rollout.Hold{Reason: reason}.Message())
 	}
 }
 

@@ -3,6 +3,7 @@ package phases
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,12 +18,21 @@ type Side struct {
 	Spec *corev1.PodSpec
 }
 
+// MaxQuotedBytes limits a text that the state quotes from another component, such as a webhook.
+const MaxQuotedBytes = 300
+
+// Rejection is why the API server rejects new pods.
+type Rejection struct {
+	Cause   rollout.RejectionCause
+	Message string
+	Since   time.Time
+}
+
 // Facts is what an adapter reports about its workload.
 type Facts struct {
 	New, Stable Side
-	// Rejection is why the API server has rejected new pods since RejectedSince, or empty.
-	Rejection     string
-	RejectedSince metav1.Time
+	// Rejection is zero unless the API server rejects new pods.
+	Rejection Rejection
 	// Available reports whether the new revision has the available pods that the current step needs.
 	Available func() bool
 	// Measure returns the results of the checks of traffic and of the query.
@@ -47,7 +57,7 @@ func (m *Machine) Judge(f Facts) {
 	case outcome == rollout.Failing:
 		m.fail(m.Policy.Halt, "a check failed: "+describe(deciding))
 	case m.Paused:
-		s.Message = "The Deployment is paused. The checks continue."
+		s.SetMessage("The Deployment is paused. The checks continue.")
 	case f.Overdue != "" && !Blocked(s) && !slices.ContainsFunc(f.New.Pods, verdict.Unreported) && !m.blind():
 		m.fail(m.Policy.Halt, f.Overdue)
 	default:
@@ -57,7 +67,7 @@ func (m *Machine) Judge(f Facts) {
 		if s.Phase == rollout.Promoting && m.complete(f, outcome) && !f.Held {
 			m.Succeed("The rollout succeeded.")
 		} else {
-			s.Message = m.waitingFor(f)
+			s.SetMessage(m.waitingFor(f))
 		}
 	}
 }

@@ -99,7 +99,7 @@ func (r *Rollout) judge() {
 	s, c := r.State, r.observed.Census
 	switch {
 	case !r.Checked():
-		s.Message = "The checks are skipped, because there is no other stable revision to roll back to."
+		s.SetMessage("The checks are skipped, because there is no other stable revision to roll back to.")
 		if c.Done >= c.Want {
 			r.Succeed(s.Message)
 		}
@@ -123,7 +123,7 @@ func (r *Rollout) facts() phases.Facts {
 	pods := slices.DeleteFunc(slices.Clone(c.Pods[r.Name]), r.Replaces) // They failed an earlier attempt.
 	f := phases.Facts{
 		New: phases.Side{Pods: pods, Spec: &r.current.Spec}, Stable: phases.Side{Pods: c.Pods[s.Stable]},
-		Rejection: s.Rejection, RejectedSince: s.RejectedSince,
+		Rejection: phases.Rejection{Cause: s.RejectionCause, Message: s.Rejection, Since: s.RejectedSince.Time},
 		Available: func() bool { return c.Done >= c.Want },
 		Measure: func() []rollout.Result {
 			if r.Policy.Checks.Query == "" || len(pods) == 0 {

@@ -1,6 +1,7 @@
 package setrollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,10 +14,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/history"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
+	"github.com/musterhq/muster/services/controllermanager/internal/phases"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
@@ -123,11 +126,27 @@ func (m *Manager) Acted(ctx context.Context, set sdk.Object, past *history.Plan,
 	if r == nil || !r.Checked() || r.State.Phase.Final() {
 		return acted
 	}
-	switch s := r.State; {
+	s := r.State
+	cause := rejectionCause(acted)
+	switch {
 	case acted == nil:
-		s.Rejection, s.RejectedSince = "", metav1.Time{}
-	case s.Rejection == "" && (apierrors.IsForbidden(acted) || apierrors.IsInvalid(acted) || apierrors.IsBadRequest(acted)):
-		s.Rejection, s.RejectedSince = fmt.Sprintf("%.300s", sdk.Reason(acted)), r.Stamp() // A webhook may have written it.
+		s.Rejection = ""
+		s.RejectionCause = ""
+		s.RejectedSince = metav1.Time{}
+	case s.Rejection == "" && cause != "":
+		s.Rejection = clip.Bytes(sdk.Reason(acted), phases.MaxQuotedBytes)
+		s.RejectionCause = cause
+		s.RejectedSince = r.Stamp()
 	}
 	return errors.Join(acted, m.Store(ctx, set, past, r))
+}
+
+// rejectionCause classifies an error, which may be nil. As in Kubernetes, only the message distinguishes an exceeded
+// quota from other Forbidden errors.
+func rejectionCause(err error) rollout.RejectionCause {
+	rejected := apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
+	if !rejected {
+		return ""
+	}
+	return cmp.Or(rollout.RejectionCauseOf(sdk.Reason(err)), rollout.Denied)
 }

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
@@ -32,7 +31,7 @@ func Deployment() *registry.Kind {
 		Template: func(obj *appsv1.Deployment) *corev1.PodTemplateSpec { return &obj.Spec.Template },
 
 		Default: defaultDeployment,
-		Level4:  func(obj *appsv1.Deployment) { delete(obj.Annotations, completion.Annotation) },
+		Level4:  deploymentToLevel4,
 		// The rolling update defaults would prevent a configuration from choosing Recreate. Other values
 		// belong to another manager and must not be dropped silently.
 		AfterApply: func(obj *appsv1.Deployment, names func(...string) bool) {

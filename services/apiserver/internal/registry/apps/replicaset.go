@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
@@ -26,6 +27,7 @@ func ReplicaSet() *registry.Kind {
 		Template: func(obj *appsv1.ReplicaSet) *corev1.PodTemplateSpec { return &obj.Spec.Template },
 
 		Default: defaultReplicaSet,
+		Level4:  func(obj *appsv1.ReplicaSet) { rollout.ToLevel4(obj) },
 
 		Validate:             validateReplicaSet,
 		ValidateUpdate:       validateReplicaSetUpdate,
