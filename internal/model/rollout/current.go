@@ -12,12 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Condition is the type of a workload's condition that summarizes its State: the reason is the Phase, and the
-// message is the Label. It serves readers that have only the workload.
-//
-// From feature level 5, the condition is False with the reason Succeeded if a pause has followed a complete rollout.
-const Condition = "muster.io/Rollout"
-
 // Label describes the state in a few words, such as "Canary 10%".
 func (s *State) Label() string {
 	switch {
@@ -40,6 +34,8 @@ const NumberAnnotation = "deployment.kubernetes.io/revision"
 type Revision struct {
 	Name   string
 	Number int64
+	// Hash is the value of the label controller-revision-hash of a DaemonSet's ControllerRevision and of its pods.
+	Hash string
 	// State is nil if the revision is rolled out without checks.
 	State *State
 }
@@ -56,7 +52,12 @@ func Current[T metav1.Object](workload metav1.Object, candidates []T) *Revision 
 	var current *Revision
 	for _, c := range candidates {
 		if number := NumberOf(c); metav1.IsControlledBy(c, workload) && (current == nil || number > current.Number) && Has(c, template) {
-			current = &Revision{Name: c.GetName(), Number: number, State: StateOf(c)}
+			current = &Revision{
+				Name:   c.GetName(),
+				Number: number,
+				Hash:   c.GetLabels()[appsv1.ControllerRevisionHashLabelKey],
+				State:  StateOf(c),
+			}
 		}
 	}
 	if current == nil || current.State == nil {

@@ -1,5 +1,5 @@
-// Package rollout defines the annotations that configure checked rollouts, and the state that controllers, proxies
-// and clients exchange about them.
+// Package rollout defines the annotations that configure checked rollouts, the state that controllers, proxies and
+// clients exchange about them, and when any rollout is finished (see Progress.Stage).
 package rollout
 
 import (

@@ -38,7 +38,10 @@ const (
 )
 
 // Final reports whether the rollout has a verdict.
-func (p Phase) Final() bool { return p == Succeeded || p == RolledBack || p == Halted }
+func (p Phase) Final() bool { return p == Succeeded || p.Failed() }
+
+// Failed reports whether the rollout was rolled back or has halted.
+func (p Phase) Failed() bool { return p == RolledBack || p == Halted }
 
 // State is the progress of the rollout of one revision.
 type State struct {
@@ -124,7 +127,7 @@ func RejectionCauseOf(message string) RejectionCause {
 }
 
 // Failed reports whether the rollout was rolled back or has halted. The state may be nil.
-func (s *State) Failed() bool { return s != nil && (s.Phase == RolledBack || s.Phase == Halted) }
+func (s *State) Failed() bool { return s != nil && s.Phase.Failed() }
 
 // Proven reports whether the rollout made its revision the stable revision. The state may be nil.
 func (s *State) Proven() bool { return s != nil && s.Phase == Succeeded && !s.Partial }

@@ -81,47 +81,71 @@ func evaluate(s snapshot, stored sdk.Object, of service, g goal) verdict {
 		return stalled("", briefly, keyOf(stored).String()+" was deleted by another client")
 	}
 	r := rolloutOf(s, w)
-	if len(r.old) > 0 && g == started { // Old pods make way only for pods that work.
+	if len(r.old) > 0 && g == started { // Old pods are replaced only by pods that work.
 		g = working
 	}
-	v, reached := verdict{}, 0
-	var best verdict
-	for _, pod := range r.current {
-		switch p := evaluatePod(pod, of, g); {
-		case p.done:
-			reached++
-			best.text, best.hold = p.text, max(best.hold, p.hold)
-		case v.fault == nil:
-			v = p
+	pods := evaluatePods(r.current, of, g)
+	stage := r.stage(pods.reached)
+	switch {
+	case stage == rollout.Failed:
+		return failing(0, "its update has failed: %s Change the service, or run `muster rollout retry %s -n %s`",
+			r.revision.State.Message, keyOf(w), w.GetNamespace())
+	case stage == rollout.Checking && g == working: // The conditions of depends_on do not include the checks.
+		return verdict{text: "checking the update"}
+	case stage == rollout.Checking || stage == rollout.Finished:
+		if slices.ContainsFunc(podsOf(s, w), terminating) {
+			pods.done.hold = max(pods.done.hold, withdrawal)
+		}
+		return pods.done
+	}
+	return explainDelay(s, w, r, pods.blocking)
+}
+
+// podVerdicts combines the verdicts on a service's pods.
+type podVerdicts struct {
+	// reached counts the pods that have reached the goal, and done is the service's verdict if they are enough.
+	reached int
+	done    verdict
+	// blocking is the verdict on a pod that has not reached the goal, preferably one with a fault, or nil.
+	blocking *verdict
+}
+
+func evaluatePods(pods []*corev1.Pod, of service, g goal) podVerdicts {
+	all := podVerdicts{done: verdict{done: true, text: "no replicas"}}
+	for _, pod := range pods {
+		v := evaluatePod(pod, of, g)
+		switch {
+		case v.done:
+			all.reached++
+			all.done.text = v.text
+			all.done.hold = max(all.done.hold, v.hold)
+		case all.blocking == nil || all.blocking.fault == nil:
+			all.blocking = &v
 		}
 	}
-	leaving := slices.IndexFunc(podsOf(s, w), terminating)
+	return all
+}
+
+// explainDelay returns the verdict on a workload whose rollout is unfinished. blocking may be nil.
+func explainDelay(s snapshot, w sdk.Object, r progress, blocking *verdict) verdict {
+	hasFault := blocking != nil && blocking.fault != nil
+	unschedulable := hasFault && blocking.fault.Cause == podstate.Unschedulable
+	pods := podsOf(s, w)
+	leaving := slices.IndexFunc(pods, terminating)
 	switch {
-	case r.state.Failed():
-		return failing(0, "its update has failed: %s Change the service, or run `muster rollout retry %s -n %s`",
-			r.state.Message, keyOf(w), w.GetNamespace())
-	case r.observed && reached >= r.desired && len(r.old) == 0 && !r.surplus:
-		if g == working && r.state != nil && !r.state.Phase.Final() {
-			return verdict{text: "checking the update"}
-		}
-		if leaving >= 0 {
-			best.hold = max(best.hold, withdrawal)
-		}
-		return verdict{done: true, hold: best.hold, text: cmp.Or(best.text, "no replicas")}
-	case r.failure != "" && v.fault != nil:
-		v.fault.patience = 0
-		return v
+	case r.failure != "" && hasFault:
+		blocking.fault.patience = 0
+		return *blocking
 	case r.failure != "":
 		return failing(0, "%s", r.failure)
-	case leaving >= 0 && (v.text == "" || v.fault != nil && v.fault.Cause == podstate.Unschedulable):
-		pod := podsOf(s, w)[leaving]
-		return stalled("stopping old pods", stopLimit(pod), stuck(pod))
-	case v.fault == nil && r.rejection != "":
+	case leaving >= 0 && (blocking == nil || unschedulable):
+		return stalled("stopping old pods", stopLimit(pods[leaving]), stuck(pods[leaving]))
+	case !hasFault && r.rejection != "":
 		return failing(briefly, "%s", r.rejection)
-	case v.text != "":
-		return v
+	case blocking != nil:
+		return *blocking
 	}
-	v = stalled("", atLength, fmt.Sprintf("%s makes no progress: run `muster status -n %s`", keyOf(w), w.GetNamespace()))
+	v := stalled("", atLength, fmt.Sprintf("%s makes no progress: run `muster status -n %s`", keyOf(w), w.GetNamespace()))
 	v.pending = w
 	return v
 }
@@ -138,59 +162,99 @@ func stuck(pod *corev1.Pod) string {
 
 // progress is the state of a workload's current template.
 type progress struct {
-	// observed is true once the controller has seen the template, and surplus while it has pods to remove.
-	observed, surplus bool
-	desired           int
-	current, old      []*corev1.Pod
+	// revision is nil until the controller has seen the template. A Job has an empty revision.
+	revision *rollout.Revision
+	desired  int
+	// active counts the current pods that have not terminated. It is 0 for a Job, which is never scaled down.
+	active       int
+	current, old []*corev1.Pod
 	// rejected has the pods of the current template that their nodes have failed, for example for a sysctl.
 	rejected []*corev1.Pod
-	// state is set during and after a checked rollout.
-	state *rollout.State
 	// failure is final, whereas the controller retries after a rejection.
 	failure, rejection string
 }
 
-func rolloutOf(s snapshot, w sdk.Object) (p progress) {
+// stage applies the definition of a finished rollout to the pods instead of the workload's status, because a pod
+// counts as available once its service has reached the goal.
+func (p progress) stage(reached int) rollout.Stage {
+	counts := rollout.Progress{
+		Desired:   int32(p.desired),
+		ToUpdate:  int32(p.desired),
+		Existing:  int32(p.active + len(p.old)),
+		Updated:   int32(len(p.current)),
+		Old:       int32(len(p.old)),
+		Available: int32(reached),
+	}
+	return counts.At(p.revision).Stage()
+}
+
+func rolloutOf(s snapshot, w sdk.Object) progress {
 	pods := slices.DeleteFunc(podsOf(s, w), terminating)
-	failed := func(pod *corev1.Pod) bool { return pod.Status.Phase == corev1.PodFailed }
-	var revision *rollout.Revision
-	var isCurrent func(*corev1.Pod) bool
 	switch w := w.(type) {
 	case *batchv1.Job:
-		for _, c := range w.Status.Conditions {
-			if (c.Type == batchv1.JobFailed || c.Type == batchv1.JobFailureTarget) && c.Status == corev1.ConditionTrue {
-				p.failure = c.Message
-			}
-		}
-		if p.failure == "" && slices.ContainsFunc(pods, podstate.Active) { // Another attempt is running.
-			pods = slices.DeleteFunc(pods, failed)
-		}
-		p.observed, p.current = true, pods
-		p.desired = int(min(ptr.Deref(w.Spec.Completions, 1), ptr.Deref(w.Spec.Parallelism, 1)))
-		return p
+		return jobProgress(w, pods)
 	case *appsv1.Deployment:
-		p.desired, revision = int(ptr.Deref(w.Spec.Replicas, 1)), rollout.Current(w, all[*appsv1.ReplicaSet](s))
-		isCurrent = func(pod *corev1.Pod) bool { return metav1.GetControllerOf(pod).Name == revision.Name }
-		for _, c := range w.Status.Conditions {
-			if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
-				p.rejection = c.Message
-			}
-		}
+		return deploymentProgress(s, w, pods)
 	case *appsv1.DaemonSet:
-		p.desired, revision = max(int(w.Status.DesiredNumberScheduled), 1), rollout.Current(w, all[*appsv1.ControllerRevision](s))
-		isCurrent = func(pod *corev1.Pod) bool {
-			return strings.HasSuffix(revision.Name, "-"+pod.Labels[appsv1.ControllerRevisionHashLabelKey])
-		}
-		if revision != nil && w.Status.DesiredNumberScheduled == 0 {
-			p.rejection = "no node satisfies its placement constraints"
+		return daemonSetProgress(s, w, pods)
+	}
+	return progress{}
+}
+
+func jobProgress(job *batchv1.Job, pods []*corev1.Pod) progress {
+	completions := ptr.Deref(job.Spec.Completions, 1)
+	parallelism := ptr.Deref(job.Spec.Parallelism, 1)
+	p := progress{revision: &rollout.Revision{}, desired: int(min(completions, parallelism)), current: pods}
+	for _, c := range job.Status.Conditions {
+		isFailure := c.Type == batchv1.JobFailed || c.Type == batchv1.JobFailureTarget
+		if isFailure && c.Status == corev1.ConditionTrue {
+			p.failure = c.Message
 		}
 	}
-	if revision == nil {
+	if p.failure == "" && slices.ContainsFunc(pods, podstate.Active) { // Another attempt is running.
+		p.current = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return pod.Status.Phase == corev1.PodFailed })
+	}
+	return p
+}
+
+func deploymentProgress(s snapshot, d *appsv1.Deployment, pods []*corev1.Pod) progress {
+	p := progress{
+		revision: rollout.Current(d, all[*appsv1.ReplicaSet](s)),
+		desired:  int(ptr.Deref(d.Spec.Replicas, 1)),
+	}
+	for _, c := range d.Status.Conditions {
+		if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
+			p.rejection = c.Message
+		}
+	}
+	if p.revision != nil {
+		p.sortPods(pods, func(pod *corev1.Pod) bool { return metav1.GetControllerOf(pod).Name == p.revision.Name })
+	}
+	return p
+}
+
+func daemonSetProgress(s snapshot, d *appsv1.DaemonSet, pods []*corev1.Pod) progress {
+	p := progress{
+		revision: rollout.Current(d, all[*appsv1.ControllerRevision](s)),
+		desired:  max(int(d.Status.DesiredNumberScheduled), 1), // A service that runs nowhere has not started.
+	}
+	if p.revision == nil {
 		return p
 	}
+	if d.Status.DesiredNumberScheduled == 0 {
+		p.rejection = "no node satisfies its placement constraints"
+	}
+	p.sortPods(pods, func(pod *corev1.Pod) bool {
+		return pod.Labels[appsv1.ControllerRevisionHashLabelKey] == p.revision.Hash
+	})
+	return p
+}
+
+// sortPods divides the pods into current, rejected and old pods.
+func (p *progress) sortPods(pods []*corev1.Pod, isCurrent func(*corev1.Pod) bool) {
 	for _, pod := range pods {
 		switch {
-		case isCurrent(pod) && !failed(pod):
+		case isCurrent(pod) && pod.Status.Phase != corev1.PodFailed:
 			p.current = append(p.current, pod)
 		case isCurrent(pod) && pod.Status.Reason != "":
 			p.rejected = append(p.rejected, pod)
@@ -198,17 +262,18 @@ func rolloutOf(s snapshot, w sdk.Object) (p progress) {
 			p.old = append(p.old, pod)
 		}
 	}
-	if n := len(p.rejected); n > 0 { // The controller replaces such pods forever, so only an accepted replacement is progress.
-		last := p.rejected[n-1]
-		replaces := func(pod *corev1.Pod) bool {
-			return len(podstate.Containers(pod)) > 0 && !pod.CreationTimestamp.Before(&last.CreationTimestamp)
-		}
-		if !slices.ContainsFunc(p.current, replaces) {
-			p.rejection = fmt.Sprintf("cannot run on node %s: %s", last.Spec.NodeName, cmp.Or(last.Status.Message, last.Status.Reason))
-		}
+	p.active = podstate.Count(p.current, podstate.Active)
+	if len(p.rejected) == 0 {
+		return
 	}
-	p.observed, p.state, p.surplus = true, revision.State, podstate.Count(p.current, podstate.Active) > p.desired
-	return p
+	// The controller replaces rejected pods forever, so only an accepted replacement is progress.
+	last := p.rejected[len(p.rejected)-1]
+	replaces := func(pod *corev1.Pod) bool {
+		return len(podstate.Containers(pod)) > 0 && !pod.CreationTimestamp.Before(&last.CreationTimestamp)
+	}
+	if !slices.ContainsFunc(p.current, replaces) {
+		p.rejection = fmt.Sprintf("cannot run on node %s: %s", last.Spec.NodeName, cmp.Or(last.Status.Message, last.Status.Reason))
+	}
 }
 
 func statusOf(pod *corev1.Pod, container string) *corev1.ContainerStatus {

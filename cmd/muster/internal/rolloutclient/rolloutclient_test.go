@@ -91,6 +91,16 @@ func TestVerdictBelongsToItsTemplate(t *testing.T) {
 	}
 }
 
+func TestSurplusPodsDelaySuccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, rollout.State{Phase: rollout.Succeeded})
+		w.change(func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32) })
+		if s := must(w.Status(t.Context())); s.Phase != rolloutclient.Updating {
+			t.Errorf("got %s, want %s", s.Phase, rolloutclient.Updating)
+		}
+	})
+}
+
 func TestStatusOfStatefulSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := rolloutclient.Client{API: sdktest.New(t).Client(t), Target: must(rolloutclient.ParseTarget([]string{"sts", "db"}))}

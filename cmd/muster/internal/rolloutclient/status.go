@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -105,63 +102,52 @@ func (s Status) Done() bool { return s.Phase.Final() || s.Phase == Stalled }
 
 // statusOf combines a workload with its current revision, which is nil until the controller has seen the template.
 func statusOf(t Target, workload metav1.Object, revision *rollout.Revision) Status {
-	p := progressOf(workload)
-	s := Status{Target: t, Pods: p.Pods}
-	if policy, errs := rollout.Parse(t.Kind, workload.GetAnnotations()); len(errs) > 0 {
-		s.unchecked = "its annotations are invalid: " + errs.ToAggregate().Error()
-	} else if policy == nil {
-		s.unchecked = "it lacks the annotation " + rollout.StrategyAnnotation
+	p := rollout.ProgressOf(workload).At(revision)
+	s := Status{
+		Target:    t,
+		Pods:      Pods{Desired: p.Desired, Updated: p.Updated, Available: p.Available},
+		unchecked: whyUnchecked(t.Kind, workload),
 	}
 	if revision != nil {
-		s.Revision, s.RevisionName, s.State = revision.Number, revision.Name, revision.State
+		s.Revision = revision.Number
+		s.RevisionName = revision.Name
+		s.State = revision.State
 	}
-	checking := s.State != nil && !s.State.Phase.Final()
-	switch {
-	case s.State != nil && s.State.Phase.Final() && s.State.Phase != rollout.Succeeded:
-		s.Phase, s.Message = s.State.Phase, s.State.Message
-	case p.paused && (revision == nil || checking || !p.complete):
-		s.Phase, s.Message = Paused, "To continue, run "+t.command("kubectl rollout resume")+"."
-	case revision == nil:
-		s.Phase, s.Message = Pending, "The controller has not seen the latest change yet."
-	case checking, s.State != nil && p.complete:
-		s.Phase, s.Message = s.State.Phase, s.State.Message
-	case p.complete:
-		s.Phase = rollout.Succeeded
-	case p.stalled != "":
-		s.Phase, s.Message = Stalled, p.stalled
-	case p.onDelete && p.Updated < p.Desired:
-		s.Phase, s.Message = Updating, "The update strategy is OnDelete, so a pod is updated only when you delete it."
-	default:
-		s.Phase = Updating
-	}
+	s.Phase, s.Message = s.summarize(p)
 	return s
 }
 
-// progress is what a workload's own status says, by the rules of kubectl rollout status.
-type progress struct {
-	Pods
-	complete, paused, onDelete bool
-	// stalled is the message of an exceeded progress deadline.
-	stalled string
+// whyUnchecked says why a workload has no checked rollouts, or returns "".
+func whyUnchecked(kind string, workload metav1.Object) string {
+	policy, errs := rollout.Parse(kind, workload.GetAnnotations())
+	switch {
+	case len(errs) > 0:
+		return "its annotations are invalid: " + errs.ToAggregate().Error()
+	case policy == nil:
+		return "it lacks the annotation " + rollout.StrategyAnnotation
+	}
+	return ""
 }
 
-func progressOf(workload metav1.Object) (p progress) {
-	switch w := workload.(type) {
-	case *appsv1.Deployment:
-		p.Pods, p.paused = Pods{ptr.Deref(w.Spec.Replicas, 1), w.Status.UpdatedReplicas, w.Status.AvailableReplicas}, w.Spec.Paused
-		p.complete = p.Updated >= p.Desired && w.Status.Replicas <= p.Updated && p.Available >= p.Updated
-		for _, c := range w.Status.Conditions {
-			if c.Type == appsv1.DeploymentProgressing && c.Status == corev1.ConditionFalse && c.Reason == "ProgressDeadlineExceeded" {
-				p.stalled = c.Message
-			}
-		}
-	case *appsv1.DaemonSet:
-		p.Pods = Pods{w.Status.DesiredNumberScheduled, w.Status.UpdatedNumberScheduled, w.Status.NumberAvailable}
-		p.complete, p.onDelete = p.Updated >= p.Desired && p.Available >= p.Desired, w.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType
-	case *appsv1.StatefulSet:
-		p.Pods = Pods{ptr.Deref(w.Spec.Replicas, 1), w.Status.UpdatedReplicas, w.Status.AvailableReplicas}
-		partition := ptr.Deref(ptr.Deref(w.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateStatefulSetStrategy{}).Partition, 0)
-		p.complete, p.onDelete = p.Updated >= p.Desired-partition && p.Available >= p.Desired, w.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
+// summarize returns the phase and the message.
+func (s Status) summarize(p rollout.Progress) (rollout.Phase, string) {
+	stage := p.Stage()
+	checking := s.State != nil && !s.State.Phase.Final()
+	switch {
+	case stage == rollout.Finished && s.State == nil:
+		return rollout.Succeeded, ""
+	case stage == rollout.Finished || stage == rollout.Failed:
+		return s.State.Phase, s.State.Message
+	case p.Paused:
+		return Paused, "To continue, run " + s.command("kubectl rollout resume") + "."
+	case stage == rollout.Unobserved:
+		return Pending, "The controller has not seen the latest change yet."
+	case checking: // The checks decide, even after the progress deadline.
+		return s.State.Phase, s.State.Message
+	case p.DeadlineExceeded != nil:
+		return Stalled, p.DeadlineExceeded.Message
+	case p.OnDelete && stage == rollout.Updating:
+		return Updating, "The update strategy is OnDelete, so a pod is updated only when you delete it."
 	}
-	return p
+	return Updating, ""
 }

@@ -22,6 +22,8 @@ type problem struct {
 	// key identifies the problem even if its text changes, as it does between image pull retries.
 	key  string
 	text string
+	// parentMissing is set if text names a missing GatewayClass, Gateway or ListenerSet, and adds advice.
+	parentMissing bool
 	// log names the container whose log may help. previous selects its previous run.
 	pod, log string
 	previous bool
@@ -40,7 +42,7 @@ func (w *Waiter) diagnose(ctx context.Context, u *unstructured.Unstructured) pro
 			continue
 		}
 		if t.text == "" {
-			t.text = cmp.Or(w.event(ctx, "Pod", pod), t.key)
+			t.text = cmp.Or(w.event(ctx, "Pod", pod).text, t.key)
 		}
 		t.pod = pod.Name
 		if u.GetKind() != "Pod" {
@@ -51,8 +53,8 @@ func (w *Waiter) diagnose(ctx context.Context, u *unstructured.Unstructured) pro
 	if c, ok := condition(u, "ReplicaFailure"); ok && c.Status == metav1.ConditionTrue {
 		return problem{key: c.Reason, text: c.Message}
 	}
-	if text := w.event(ctx, u.GetKind(), u); text != "" && len(pods) == 0 {
-		return problem{key: text, text: text}
+	if len(pods) == 0 {
+		return w.event(ctx, u.GetKind(), u)
 	}
 	return problem{}
 }
@@ -85,13 +87,18 @@ func (w *Waiter) pods(ctx context.Context, u *unstructured.Unstructured) []*core
 	return page.Items
 }
 
-// event returns the message of an object's latest active warning event.
-func (w *Waiter) event(ctx context.Context, kind string, obj metav1.Object) string {
-	standing, err := ingress.Warnings(ctx, w.Client, kind, obj)
-	if err != nil || len(standing) == 0 {
-		return ""
+// event returns the problem that an object's latest active warning event reports.
+func (w *Waiter) event(ctx context.Context, kind string, obj metav1.Object) problem {
+	active, err := ingress.Warnings(ctx, w.Client, kind, obj)
+	if err != nil || len(active) == 0 {
+		return problem{}
 	}
-	return standing[0].Message
+	latest := active[0]
+	return problem{
+		key:           latest.Message,
+		text:          latest.Message,
+		parentMissing: latest.Reason == "UnknownClass" || latest.Reason == "UnknownParent",
+	}
 }
 
 // podProblem returns what is wrong with a pod. If the text is empty, the caller uses the pod's events.

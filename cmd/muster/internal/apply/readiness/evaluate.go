@@ -22,10 +22,16 @@ const (
 type verdict struct {
 	state state
 	why   string // empty if ready
+	// parentMissing is set if why names a missing GatewayClass, Gateway or ListenerSet.
+	parentMissing bool
 }
 
-// evaluate computes an object's readiness with kstatus, as Helm and Flux do. overrides handles the kinds for
-// which kstatus reports ready too early or would wait forever. Custom resources may also report Available.
+func pending(why string) verdict { return verdict{state: waiting, why: why} }
+
+func failed(why string) verdict { return verdict{state: terminal, why: why} }
+
+// evaluate computes an object's readiness with kstatus, as Helm and Flux do. overrides handles workloads, and the
+// kinds for which kstatus reports ready too early or would wait forever. Custom resources may also report Available.
 func evaluate(u *unstructured.Unstructured) verdict {
 	if evaluate := overrides[u.GroupVersionKind().GroupKind()]; evaluate != nil {
 		if v, decided := evaluate(u); decided {
@@ -35,7 +41,7 @@ func evaluate(u *unstructured.Unstructured) verdict {
 	result, err := status.Compute(u)
 	switch {
 	case err != nil && u.GetKind() == "Pod": // the pod has an unknown phase
-		return verdict{waiting, err.Error()}
+		return pending(err.Error())
 	case err != nil: // A status that follows other conventions says nothing about readiness.
 		return verdict{state: ready}
 	}
@@ -51,11 +57,11 @@ func evaluate(u *unstructured.Unstructured) verdict {
 		if u.GetKind() == "Pod" {
 			break // keep waiting: an image may appear, or a node may join
 		}
-		return verdict{terminal, why}
+		return failed(why)
 	case status.TerminatingStatus:
-		return verdict{waiting, "being deleted"}
+		return pending("being deleted")
 	}
-	return verdict{waiting, why}
+	return pending(why)
 }
 
 // evaluateConditions checks a custom resource's Ready condition, or else its Available condition.
@@ -70,9 +76,9 @@ func evaluateConditions(u *unstructured.Unstructured) verdict {
 	switch {
 	case !ok:
 	case c.ObservedGeneration > 0 && c.ObservedGeneration < u.GetGeneration():
-		return verdict{waiting, "its operator has not observed the change yet"}
+		return pending("its operator has not observed the change yet")
 	case c.Status != metav1.ConditionTrue:
-		return verdict{waiting, cmp.Or(c.Message, c.Reason, "not available")}
+		return pending(cmp.Or(c.Message, c.Reason, "not available"))
 	}
 	return verdict{state: ready}
 }

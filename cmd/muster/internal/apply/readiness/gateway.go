@@ -39,12 +39,12 @@ func allTrue(u *unstructured.Unstructured, conditions []metav1.Condition, names 
 	for _, name := range names {
 		switch c := meta.FindStatusCondition(conditions, name); {
 		case c == nil || c.Status == metav1.ConditionUnknown && c.ObservedGeneration == 0:
-			return verdict{waiting, "no controller has accepted it yet"}
+			return pending("no controller has accepted it yet")
 		case c.ObservedGeneration > 0 && c.ObservedGeneration < u.GetGeneration():
-			return verdict{waiting, "its controller has not observed the change yet"}
+			return pending("its controller has not observed the change yet")
 		// With ListenersNotValid, the condition is true although some listeners are not served.
 		case c.Status != metav1.ConditionTrue || c.Reason == string(gatewayv1.GatewayReasonListenersNotValid):
-			return verdict{waiting, cmp.Or(c.Message, c.Reason)}
+			return pending(cmp.Or(c.Message, c.Reason))
 		}
 	}
 	return verdict{state: ready}
@@ -72,7 +72,7 @@ func evaluateRoute(u *unstructured.Unstructured) (verdict, bool) {
 	}
 	for _, ref := range o.Spec.ParentRefs {
 		if why := ingress.Mistyped(ref); why != "" {
-			return verdict{terminal, why}, ok
+			return failed(why), ok
 		}
 		if ref = withDefaults(ref); *ref.Group != gatewayv1.GroupName {
 			continue
@@ -82,11 +82,11 @@ func evaluateRoute(u *unstructured.Unstructured) (verdict, bool) {
 			conditions = o.Status.Parents[i].Conditions
 		}
 		if v := allTrue(u, conditions, "Accepted", "ResolvedRefs"); v.state != ready {
-			return verdict{waiting, fmt.Sprintf("%s %s: %s", *ref.Kind, ref.Name, v.why)}, ok
+			return pending(fmt.Sprintf("%s %s: %s", *ref.Kind, ref.Name, v.why)), ok
 		}
 		// The route was accepted, but some of its rules were dropped.
 		if c := meta.FindStatusCondition(conditions, "PartiallyInvalid"); c != nil && c.Status == metav1.ConditionTrue {
-			return verdict{waiting, fmt.Sprintf("%s %s: %s", *ref.Kind, ref.Name, c.Message)}, ok
+			return pending(fmt.Sprintf("%s %s: %s", *ref.Kind, ref.Name, c.Message)), ok
 		}
 	}
 	return verdict{state: ready}, ok

@@ -20,7 +20,7 @@ var ingressKind = schema.GroupKind{Group: networkingv1.GroupName, Kind: "Ingress
 // evaluateIngress requires an address, which Muster assigns once a proxy is ready.
 func evaluateIngress(u *unstructured.Unstructured) (verdict, bool) {
 	given, _, _ := unstructured.NestedSlice(u.Object, "status", "loadBalancer", "ingress")
-	return verdict{waiting, "no address yet"}, len(given) == 0
+	return pending("no address yet"), len(given) == 0
 }
 
 // skipsIngress reports whether to stop waiting for an Ingress, and prints why. Only Ingresses that Muster

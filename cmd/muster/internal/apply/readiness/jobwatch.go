@@ -62,7 +62,7 @@ func (f *jobWatch) next(events *sdk.Watcher[*unstructured.Unstructured]) bool {
 
 // evaluateDeleted evaluates a deleted object by its last known state.
 func (f *jobWatch) evaluateDeleted() verdict {
-	gone := verdict{terminal, "deleted by another client"}
+	gone := failed("deleted by another client")
 	if f == nil {
 		return gone
 	}
@@ -72,7 +72,7 @@ func (f *jobWatch) evaluateDeleted() verdict {
 		return gone
 	}
 	if !f.gone {
-		return verdict{waiting, "being deleted"} // The deletion event has not arrived yet.
+		return pending("being deleted") // The deletion event has not arrived yet.
 	}
 	if v := evaluate(f.last); v.state != waiting {
 		return v

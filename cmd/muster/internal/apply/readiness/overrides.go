@@ -20,9 +20,9 @@ var overrides = map[schema.GroupKind]func(*unstructured.Unstructured) (v verdict
 	{Kind: "Pod"}:                                  evaluatePod,
 	{Kind: "ReplicationController"}:                evaluateReplicationController,
 	{Kind: "Service"}:                              evaluateService,
-	{Group: appsv1.GroupName, Kind: "Deployment"}:  evaluateDeployment,
-	{Group: appsv1.GroupName, Kind: "DaemonSet"}:   evaluateDaemonSet,
-	{Group: appsv1.GroupName, Kind: "StatefulSet"}: evaluateStatefulSet,
+	{Group: appsv1.GroupName, Kind: "Deployment"}:  evaluateWorkload[appsv1.Deployment],
+	{Group: appsv1.GroupName, Kind: "DaemonSet"}:   evaluateWorkload[appsv1.DaemonSet],
+	{Group: appsv1.GroupName, Kind: "StatefulSet"}: evaluateWorkload[appsv1.StatefulSet],
 
 	ingressKind: evaluateIngress,
 
@@ -39,7 +39,7 @@ var overrides = map[schema.GroupKind]func(*unstructured.Unstructured) (v verdict
 // evaluateJob requires a Job to complete, not just to start.
 func evaluateJob(u *unstructured.Unstructured) (verdict, bool) {
 	if c, ok := condition(u, string(batchv1.JobFailed)); ok && c.Status == metav1.ConditionTrue {
-		return verdict{terminal, "the job has failed: " + c.Message}, true
+		return failed("the job has failed: " + c.Message), true
 	}
 	if c, ok := condition(u, string(batchv1.JobComplete)); ok && c.Status == metav1.ConditionTrue {
 		return verdict{state: ready}, true
@@ -49,12 +49,12 @@ func evaluateJob(u *unstructured.Unstructured) (verdict, bool) {
 	}
 	// Without spec.completions, all parallel pods must finish.
 	wanted := status.GetIntField(u.Object, ".spec.completions", status.GetIntField(u.Object, ".spec.parallelism", 1))
-	return verdict{waiting, fmt.Sprintf("Completed: %d/%d", status.GetIntField(u.Object, ".status.succeeded", 0), wanted)}, true
+	return pending(fmt.Sprintf("Completed: %d/%d", status.GetIntField(u.Object, ".status.succeeded", 0), wanted)), true
 }
 
 func evaluatePod(u *unstructured.Unstructured) (verdict, bool) {
-	failed := status.GetStringField(u.Object, ".status.phase", "") == string(corev1.PodFailed)
-	return verdict{terminal, "the pod has failed"}, failed
+	hasFailed := status.GetStringField(u.Object, ".status.phase", "") == string(corev1.PodFailed)
+	return failed("the pod has failed"), hasFailed
 }
 
 func evaluateReplicationController(u *unstructured.Unstructured) (verdict, bool) {
@@ -67,33 +67,7 @@ func evaluateService(u *unstructured.Unstructured) (verdict, bool) {
 	outside, _, _ := unstructured.NestedSlice(u.Object, "spec", "externalIPs")
 	given, _, _ := unstructured.NestedSlice(u.Object, "status", "loadBalancer", "ingress")
 	without := status.GetStringField(u.Object, ".spec.type", "") == string(corev1.ServiceTypeLoadBalancer) && len(outside)+len(given) == 0
-	return verdict{waiting, "the load balancer has no address yet"}, without
-}
-
-// evaluateDeployment treats a paused Deployment as ready, because nothing happens until it is resumed.
-func evaluateDeployment(u *unstructured.Unstructured) (verdict, bool) {
-	paused, _, _ := unstructured.NestedBool(u.Object, "spec", "paused")
-	return verdict{state: ready}, paused
-}
-
-func evaluateDaemonSet(u *unstructured.Unstructured) (verdict, bool) {
-	return onDeleteStrategy(u, countVerdict("Available", status.GetIntField(u.Object, ".status.numberAvailable", 0), status.GetIntField(u.Object, ".status.desiredNumberScheduled", 0)))
-}
-
-func evaluateStatefulSet(u *unstructured.Unstructured) (verdict, bool) {
-	return onDeleteStrategy(u, countVerdict("Ready", status.GetIntField(u.Object, ".status.readyReplicas", 0), status.GetIntField(u.Object, ".spec.replicas", 1)))
-}
-
-// onDeleteStrategy handles the OnDelete update strategy, which replaces pods only when a user deletes them. It
-// waits for running pods, not for updated ones.
-func onDeleteStrategy(u *unstructured.Unstructured, running verdict) (verdict, bool) {
-	if status.GetStringField(u.Object, ".spec.updateStrategy.type", "") != string(appsv1.OnDeleteDaemonSetStrategyType) {
-		return verdict{}, false
-	}
-	if int64(status.GetIntField(u.Object, ".status.observedGeneration", 0)) < u.GetGeneration() {
-		return verdict{waiting, "its controller has not observed the change yet"}, true
-	}
-	return running, true
+	return pending("the load balancer has no address yet"), without
 }
 
 // countVerdict is ready if current has reached wanted.
@@ -101,5 +75,5 @@ func countVerdict(what string, current, wanted int) verdict {
 	if current >= wanted {
 		return verdict{state: ready}
 	}
-	return verdict{waiting, fmt.Sprintf("%s: %d/%d", what, current, wanted)}
+	return pending(fmt.Sprintf("%s: %d/%d", what, current, wanted))
 }

@@ -1,7 +1,6 @@
 package readiness
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,10 +83,10 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 		left = append(left, &awaited{Object: o, since: time.Now(), text: "status unknown"})
 	}
 	defer w.watchJobs(ctx, left)()
-	failed := &UnreadyError{}
+	unready := &UnreadyError{}
 	fail := func(a *awaited) {
-		failed.Objects = append(failed.Objects, a.Object)
-		failed.text += fmt.Sprintf("\n%s: %s", a.Title, a.text)
+		unready.Objects = append(unready.Objects, a.Object)
+		unready.text += fmt.Sprintf("\n%s: %s", a.Title, a.text)
 	}
 	for {
 		var still []*awaited
@@ -109,13 +108,13 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 			}
 		}
 		if left = still; len(left) == 0 {
-			return failed.summary(len(objects), "will not become ready")
+			return unready.summary(len(objects), "will not become ready")
 		}
 		if !wait.Sleep(ctx, pollInterval) {
 			for _, a := range left {
 				fail(a)
 			}
-			return failed.summary(len(objects), "were not ready when the wait "+stopReason(ctx))
+			return unready.summary(len(objects), "were not ready when the wait "+stopReason(ctx))
 		}
 	}
 }
@@ -160,7 +159,7 @@ func (w *Waiter) check(ctx context.Context, a *awaited) state {
 	v := evaluate(u)
 	switch {
 	case v.state == ready && a.Fresh && u.Object["status"] == nil && time.Since(a.since) < statusGracePeriod && sdk.IsCustom(a.GroupVersionKind) && w.kindHasStatus(ctx, a.GroupVersionKind):
-		v = verdict{waiting, "no status yet"}
+		v = pending("no status yet")
 	case v.state == waiting && u.GetKind() == "PersistentVolumeClaim" && w.bindsLater(ctx, u):
 		return ready
 	case v.state == waiting && a.GroupKind() == ingressKind && w.skipsIngress(ctx, a, u):
@@ -169,9 +168,12 @@ func (w *Waiter) check(ctx context.Context, a *awaited) state {
 	case v.state == ready && a.GroupKind() == ingressKind:
 		w.warnAboutIngress(ctx, a, u)
 	case v.state == waiting && a.Group == gatewayv1.GroupName:
-		v.why = cmp.Or(ingress.Missing(ctx, w.Client, u), v.why)
+		if missing := ingress.Missing(ctx, w.Client, u); missing != "" {
+			v.why = missing
+			v.parentMissing = true
+		}
 	case v.state == ready && a.Ends && u.GetKind() == "Pod" && status.GetStringField(u.Object, ".status.phase", "") == string(corev1.PodRunning):
-		v = verdict{waiting, "not completed yet"}
+		v = pending("not completed yet")
 	}
 	if a.key == "" { // nothing has been reported yet
 		a.text = v.why
@@ -189,12 +191,8 @@ func (w *Waiter) report(ctx context.Context, a *awaited, v verdict, t problem) {
 	if key == a.key {
 		return
 	}
-	a.key, a.text = key, v.why
-	if strings.HasPrefix(t.text, v.why) { // the same text, plus advice
-		a.text = t.text
-	} else if t.text != "" {
-		a.text += "; " + t.text
-	}
+	a.key = key
+	a.text = explain(v, t)
 	if t.log != "" && w.Logs != nil {
 		for _, line := range w.Logs(ctx, a.Namespace, t.pod, t.log, t.previous) {
 			a.text += "\n    | " + strings.TrimRight(line, "\r")
@@ -203,6 +201,17 @@ func (w *Waiter) report(ctx context.Context, a *awaited, v verdict, t problem) {
 	if v.state == waiting {
 		_, _ = fmt.Fprintf(w.Err, "Waiting for %s: %s\n", a.Title, a.text)
 	}
+}
+
+// explain combines a verdict with its diagnosis, without stating a cause twice.
+func explain(v verdict, p problem) string {
+	switch {
+	case p.text == "" || p.text == v.why:
+		return v.why
+	case v.why == "" || (v.parentMissing && p.parentMissing):
+		return p.text
+	}
+	return v.why + "; " + p.text
 }
 
 // bindsLater reports whether a PVC is bound only when a pod uses it (WaitForFirstConsumer).

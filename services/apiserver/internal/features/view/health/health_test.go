@@ -46,6 +46,8 @@ func TestBuiltInKinds(t *testing.T) {
 			`{spec: {replicas: 0}}`: "inactive ScaledToZero",
 			checked(`type: muster.io/Rollout, reason: Observing, message: Canary 10%`):                                          "progressing Canary 10%",
 			checked(`type: Progressing, reason: RolloutAwaitingApproval`):                                                       "progressing Awaiting approval",
+			checked(`type: muster.io/Rollout, reason: Promoting, message: Other words`):                                         "progressing Promoting",
+			checked(`type: muster.io/Rollout, reason: Observing`):                                                               "progressing Observing",
 			checked(`type: Stalled, reason: RolledBack`):                                                                        "degraded RolledBack",
 			`{spec: {replicas: 2}, status: {replicas: 2, updatedReplicas: 2, readyReplicas: 2}}`:                                "healthy Ready",
 			`{spec: {replicas: 2}, status: {replicas: 2, updatedReplicas: 2, readyReplicas: 1}}`:                                "degraded Degraded",

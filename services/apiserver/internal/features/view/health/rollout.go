@@ -1,8 +1,6 @@
 package health
 
 import (
-	"strings"
-
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -12,61 +10,33 @@ import (
 
 // Rollout is a checked rollout that has not succeeded, as a workload's conditions show it.
 type Rollout struct {
-	// Label is the status word, such as "Canary 10%".
+	Phase rollout.Phase
+	// Label is the status word, such as "Canary 10%". It is only for display.
 	Label string
 	// Failure is the condition Stalled after the rollout was rolled back or has halted, and nil otherwise.
 	Failure *appsv1.DeploymentCondition
 }
 
-// RolloutOf returns a workload's checked rollout. The label is empty if there is none, and while the conditions may
-// describe an earlier template.
-func RolloutOf(workload registry.Object) (r Rollout) {
-	if workload.GetAnnotations()[rollout.StrategyAnnotation] == "" {
-		return r
-	}
-	for _, c := range observedConditions(workload) {
-		switch phase := rollout.Phase(strings.TrimPrefix(c.Reason, "Rollout")); {
-		case c.Status != "True":
-		case c.Type == "Stalled" && (phase == rollout.RolledBack || phase == rollout.Halted):
-			return Rollout{string(phase), &c}
-		case c.Type == rollout.Condition && !phase.Final():
-			r.Label = c.Message
-		case phase == rollout.AwaitingApproval:
-			r.Label = (&rollout.State{Phase: phase}).Label()
-		}
+// RolloutOf returns a workload's checked rollout. It is zero if there is none, and while the conditions may describe an
+// earlier template.
+func RolloutOf(workload registry.Object) Rollout {
+	phase, source := rollout.PhaseOf(workload)
+	state := rollout.State{Phase: phase}
+	r := Rollout{Phase: phase, Label: state.Label()}
+	inStep := phase == rollout.Starting || phase == rollout.Observing
+	switch {
+	case phase.Failed():
+		r.Failure = source
+	case inStep && source.Message != "":
+		r.Label = source.Message // It adds the step's weight, which no field of a Deployment has.
 	}
 	return r
 }
 
-// observedConditions returns the conditions of a workload whose controller has seen its spec.
-func observedConditions(workload registry.Object) (all []appsv1.DeploymentCondition) {
-	var observed int64
-	switch w := workload.(type) {
-	case *appsv1.Deployment:
-		observed, all = w.Status.ObservedGeneration, w.Status.Conditions
-	case *appsv1.StatefulSet:
-		observed = w.Status.ObservedGeneration
-		for _, c := range w.Status.Conditions {
-			all = append(all, appsv1.DeploymentCondition{Type: appsv1.DeploymentConditionType(c.Type), Status: c.Status,
-				Reason: c.Reason, Message: c.Message, LastTransitionTime: c.LastTransitionTime})
-		}
-	case *appsv1.DaemonSet:
-		observed = w.Status.ObservedGeneration
-		for _, c := range w.Status.Conditions {
-			all = append(all, appsv1.DeploymentCondition{Type: appsv1.DeploymentConditionType(c.Type), Status: c.Status,
-				Reason: c.Reason, Message: c.Message, LastTransitionTime: c.LastTransitionTime})
-		}
-	}
-	if observed < workload.GetGeneration() {
-		return nil
-	}
-	return all
-}
-
-// health requires a label.
+// health requires a phase.
 func (r Rollout) health(pods replicas) (viewv1.Health, string) {
 	switch {
-	case r.Failure == nil:
+	case !r.Phase.Failed():
 		return progressing, r.Label
 	case pods.ready == 0 && pods.desired > 0:
 		return failing, r.Label

@@ -7,6 +7,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/rollout"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -31,49 +32,61 @@ func (r replicas) health() (viewv1.Health, string) {
 	return healthy, "Ready"
 }
 
+func replicasOf(p rollout.Progress) replicas {
+	return replicas{desired: p.Desired, ready: p.Ready, updating: p.Stage() == rollout.Unobserved}
+}
+
+// replacesPods reports whether the controller is replacing pods. A rollout that waits for a user is not progressing,
+// and unavailable pods are a matter of health.
+func replacesPods(p rollout.Progress) bool {
+	return p.Stage() == rollout.Updating && !p.Paused && !p.OnDelete
+}
+
 func ofDeployment(d *appsv1.Deployment) (viewv1.Health, string) {
-	status, all := &d.Status, conditionsOf(d)
-	r := replicas{ptr.Deref(d.Spec.Replicas, 1), status.ReadyReplicas, status.ObservedGeneration < d.Generation}
-	if checked := RolloutOf(d); checked.Label != "" {
-		return checked.health(r)
+	p := rollout.ProgressOf(d)
+	r := replicasOf(p)
+	if p.Phase != "" {
+		return RolloutOf(d).health(r)
 	}
-	if !r.updating && r.desired > 0 && (all["Progressing"].status == "False" || all["ReplicaFailure"].status == "True") {
+	all := conditionsOf(d)
+	stalled := all["Progressing"].status == "False" || all["ReplicaFailure"].status == "True"
+	if stalled && p.Observed && r.desired > 0 {
 		if r.ready == 0 {
 			return failing, "Unavailable"
 		}
 		return degraded, "Stalled"
 	}
-	if !d.Spec.Paused && (status.UpdatedReplicas < r.desired || status.Replicas > status.UpdatedReplicas) {
+	if replacesPods(p) {
 		r.updating = true
 	}
 	h, word := r.health()
-	if h == healthy && d.Spec.Paused {
+	if h == healthy && p.Paused {
 		word = "Paused"
 	}
 	return h, word
 }
 
 func ofStatefulSet(s *appsv1.StatefulSet) (viewv1.Health, string) {
-	r := replicas{ptr.Deref(s.Spec.Replicas, 1), s.Status.ReadyReplicas, s.Status.ObservedGeneration < s.Generation}
-	if checked := RolloutOf(s); checked.Label != "" {
-		return checked.health(r)
+	p := rollout.ProgressOf(s)
+	r := replicasOf(p)
+	if p.Phase != "" {
+		return RolloutOf(s).health(r)
 	}
-	if strategy := s.Spec.UpdateStrategy; strategy.Type != appsv1.OnDeleteStatefulSetStrategyType {
-		updates := r.desired
-		if strategy.RollingUpdate != nil {
-			updates -= ptr.Deref(strategy.RollingUpdate.Partition, 0)
-		}
-		r.updating = r.updating || r.ready > 0 && s.Status.UpdatedReplicas < updates && s.Status.CurrentRevision != s.Status.UpdateRevision
+	// A set has no progress deadline, so an update must not hide an outage, or a missing pod of the only revision.
+	newRevision := s.Status.CurrentRevision != s.Status.UpdateRevision
+	if replacesPods(p) && r.ready > 0 && newRevision {
+		r.updating = true
 	}
 	return r.health()
 }
 
 func ofDaemonSet(d *appsv1.DaemonSet) (viewv1.Health, string) {
-	r := replicas{d.Status.DesiredNumberScheduled, d.Status.NumberReady, d.Status.ObservedGeneration < d.Generation}
-	if checked := RolloutOf(d); checked.Label != "" {
-		return checked.health(r)
+	p := rollout.ProgressOf(d)
+	r := replicasOf(p)
+	if p.Phase != "" {
+		return RolloutOf(d).health(r)
 	}
-	if d.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType && r.ready > 0 && d.Status.UpdatedNumberScheduled < r.desired {
+	if replacesPods(p) && r.ready > 0 { // A set has no progress deadline, so an update must not hide an outage.
 		r.updating = true
 	}
 	if r.desired == 0 && !r.updating {
