@@ -65,8 +65,10 @@ func (s *Side) Succeed(took time.Duration) {
 func (s *Side) Fail(now time.Time) {
 	s.Attempts++
 	s.Failures++
-	if s.run++; now.Sub(s.runBegan) > burstWindow {
-		s.runBegan, s.run = now, 0
+	s.run++
+	if now.Sub(s.runBegan) > burstWindow {
+		s.runBegan = now
+		s.run = 0
 	}
 	s.Burst = max(s.Burst, s.run)
 }

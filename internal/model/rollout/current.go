@@ -51,7 +51,9 @@ func Current[T metav1.Object](workload metav1.Object, candidates []T) *Revision 
 	}
 	var current *Revision
 	for _, c := range candidates {
-		if number := NumberOf(c); metav1.IsControlledBy(c, workload) && (current == nil || number > current.Number) && Has(c, template) {
+		number := NumberOf(c)
+		isNewer := current == nil || number > current.Number
+		if isNewer && metav1.IsControlledBy(c, workload) && Has(c, template) {
 			current = &Revision{
 				Name:   c.GetName(),
 				Number: number,
@@ -64,7 +66,9 @@ func Current[T metav1.Object](workload metav1.Object, candidates []T) *Revision 
 		return current
 	}
 	// The state may be from before the annotation was removed, or from an earlier use of the template.
-	if policy, _ := Parse(kind, workload.GetAnnotations()); policy == nil || current.State.Revision != 0 && current.State.Revision != current.Number {
+	policy, _ := Parse(kind, workload.GetAnnotations())
+	earlierUse := current.State.Revision != 0 && current.State.Revision != current.Number
+	if policy == nil || earlierUse {
 		current.State = nil
 	}
 	return current

@@ -32,30 +32,28 @@ type option struct {
 }
 
 func options() []option {
+	canary := []Strategy{Canary}
+	blueGreen := []Strategy{BlueGreen}
+	oneStep := []Strategy{Rolling, BlueGreen}
 	split := []Strategy{Canary, BlueGreen}
+	const (
+		stepsForm = `1 to 20 steps, such as "10% 1m, 50% manual": each has a weight from 1% to 99% ` +
+			`that is not below the previous weight, and a duration from 1s to 168h or "manual"`
+		latencyForm = `a percentile from p50 to p99.9 and a duration of at least 1ms, such as "p99 500ms"`
+		queryForm   = `a PromQL query of at most 4096 bytes that returns a series on failure, such as "rate(errors_total[1m]) > 1"`
+	)
 	return []option{
 		{OnFailureAnnotation, nil, `"rollback" or "halt"`, setOnFailure},
-		{StepsAnnotation, []Strategy{Canary}, `1 to 20 steps, such as "10% 1m, 50% manual": each has a weight from 1% to 99% ` +
-			`that is not below the previous weight, and a duration from 1s to 168h or "manual"`, setSteps},
-		{ObserveAnnotation, []Strategy{Rolling, BlueGreen}, `a duration from 0s to 168h, such as "30s", or "manual"`,
-			func(p *Policy, v string) (ok bool) { p.Steps[0], ok = parseWait(v, 0); return ok }},
-		{SwitchBackAnnotation, []Strategy{BlueGreen}, `a duration from 0s to 168h, such as "2m"`,
-			func(p *Policy, v string) (ok bool) { p.SwitchBack, ok = parseDuration(v, 0); return ok }},
-		{HeaderAnnotation, split, `a header's name and value, such as "Muster-Preview=4f1c9a7e"`,
-			func(p *Policy, v string) bool { p.Preview.Header = v; return previewPair().MatchString(v) }},
-		{CookieAnnotation, split, `a cookie's name and value, such as "preview=true"`,
-			func(p *Policy, v string) bool { p.Preview.Cookie = v; return previewPair().MatchString(v) }},
-		{HostAnnotation, split, `a lowercase hostname without a port, such as "preview.example.com"`,
-			func(p *Policy, v string) bool { p.Preview.Host = v; return len(validation.IsDNS1123Subdomain(v)) == 0 }},
+		{StepsAnnotation, canary, stepsForm, setSteps},
+		{ObserveAnnotation, oneStep, `a duration from 0s to 168h, such as "30s", or "manual"`, setObserve},
+		{SwitchBackAnnotation, blueGreen, `a duration from 0s to 168h, such as "2m"`, setSwitchBack},
+		{HeaderAnnotation, split, `a header's name and value, such as "Muster-Preview=4f1c9a7e"`, setHeader},
+		{CookieAnnotation, split, `a cookie's name and value, such as "preview=true"`, setCookie},
+		{HostAnnotation, split, `a lowercase hostname without a port, such as "preview.example.com"`, setHost},
 		{MaxRestartsAnnotation, nil, `a whole number that is not negative, such as "1"`, setMaxRestarts},
-		{ReadyTimeoutAnnotation, nil, `a duration from 1s to 168h, such as "2m"`,
-			func(p *Policy, v string) (ok bool) {
-				p.Checks.ReadyTimeout, ok = parseDuration(v, time.Second)
-				return ok
-			}},
-		{MaxLatencyAnnotation, split, `a percentile from p50 to p99.9 and a duration of at least 1ms, such as "p99 500ms"`, setMaxLatency},
-		{QueryAnnotation, nil, `a PromQL query of at most 4096 bytes that returns a series on failure, such as "rate(errors_total[1m]) > 1"`,
-			func(p *Policy, v string) bool { p.Checks.Query = v; return v != "" && len(v) <= maxQueryBytes }},
+		{ReadyTimeoutAnnotation, nil, `a duration from 1s to 168h, such as "2m"`, setReadyTimeout},
+		{MaxLatencyAnnotation, split, latencyForm, setMaxLatency},
+		{QueryAnnotation, nil, queryForm, setQuery},
 	}
 }
 
@@ -86,12 +84,16 @@ func Parse(kind string, annotations map[string]string) (*Policy, field.ErrorList
 	var errs field.ErrorList
 	for _, o := range options() {
 		value, found := annotations[o.key]
-		switch {
-		case !found:
-		case o.strategies != nil && !slices.Contains(o.strategies, policy.Strategy):
-			errs = append(errs, field.Forbidden(Path(o.key), fmt.Sprintf("applies only if %s is %s, not %q",
-				StrategyAnnotation, alternatives(o.strategies), name)))
-		case !o.set(policy, strings.TrimSpace(value)):
+		if !found {
+			continue
+		}
+		if o.strategies != nil && !slices.Contains(o.strategies, policy.Strategy) {
+			detail := fmt.Sprintf("applies only if %s is %s, not %q", StrategyAnnotation, alternatives(o.strategies), name)
+			errs = append(errs, field.Forbidden(Path(o.key), detail))
+			continue
+		}
+		valid := o.set(policy, strings.TrimSpace(value))
+		if !valid {
 			errs = append(errs, field.Invalid(Path(o.key), fmt.Sprintf("%.200s", value), "must be "+o.form))
 		}
 	}
@@ -153,10 +155,46 @@ func setSteps(p *Policy, value string) bool {
 		if err != nil || !ok || weight < previous || weight > 99 || len(p.Steps) == maxSteps {
 			return false
 		}
-		step.Weight, previous = weight, weight
+		step.Weight = weight
+		previous = weight
 		p.Steps = append(p.Steps, step)
 	}
 	return true
+}
+
+func setObserve(p *Policy, value string) (ok bool) {
+	p.Steps[0], ok = parseWait(value, 0)
+	return ok
+}
+
+func setSwitchBack(p *Policy, value string) (ok bool) {
+	p.SwitchBack, ok = parseDuration(value, 0)
+	return ok
+}
+
+func setHeader(p *Policy, value string) bool {
+	p.Preview.Header = value
+	return previewPair().MatchString(value)
+}
+
+func setCookie(p *Policy, value string) bool {
+	p.Preview.Cookie = value
+	return previewPair().MatchString(value)
+}
+
+func setHost(p *Policy, value string) bool {
+	p.Preview.Host = value
+	return len(validation.IsDNS1123Subdomain(value)) == 0
+}
+
+func setReadyTimeout(p *Policy, value string) (ok bool) {
+	p.Checks.ReadyTimeout, ok = parseDuration(value, time.Second)
+	return ok
+}
+
+func setQuery(p *Policy, value string) bool {
+	p.Checks.Query = value
+	return value != "" && len(value) <= maxQueryBytes
 }
 
 func setMaxRestarts(p *Policy, value string) bool {
@@ -170,7 +208,8 @@ func setMaxLatency(p *Policy, value string) bool {
 	number, prefixed := strings.CutPrefix(percentile, "p")
 	percent, err := strconv.ParseFloat(number, 64)
 	latency, ok := parseDuration(strings.TrimSpace(limit), time.Millisecond)
-	p.Checks.LatencyQuantile, p.Checks.MaxLatency = percent/100, latency
+	p.Checks.LatencyQuantile = percent / 100
+	p.Checks.MaxLatency = latency
 	return prefixed && err == nil && percent >= 50 && percent <= 99.9 && ok
 }
 

@@ -13,7 +13,8 @@ const (
 	// a controller of an earlier release removes.
 	TrafficAnnotation = "muster.io/rollout-traffic"
 
-	newSide, stableSide = "new", "stable"
+	newSide    = "new"
+	stableSide = "stable"
 	// maxTrafficBytes limits what a proxy parses and keeps for an EndpointSlice, which any tenant can write.
 	maxTrafficBytes = 16 << 10
 )
@@ -41,8 +42,12 @@ func SideOf(slice metav1.Object) SliceSide {
 	if label != newSide && label != stableSide {
 		return SliceSide{}
 	}
-	side, text := SliceSide{New: label == newSide}, slice.GetAnnotations()[TrafficAnnotation]
-	if len(text) > maxTrafficBytes || json.Unmarshal([]byte(text), &side) != nil || side.Revision == "" {
+	text := slice.GetAnnotations()[TrafficAnnotation]
+	if len(text) > maxTrafficBytes {
+		return SliceSide{}
+	}
+	side := SliceSide{New: label == newSide}
+	if err := json.Unmarshal([]byte(text), &side); err != nil || side.Revision == "" {
 		return SliceSide{}
 	}
 	return side

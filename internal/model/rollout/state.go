@@ -62,7 +62,7 @@ type State struct {
 	Until metav1.Time `json:"until,omitzero"`
 	// Traffic is set while requests are divided between the two revisions.
 	Traffic *Traffic `json:"traffic,omitempty"`
-	// Shifted is when a side was last withdrawn from Services or returned to them, or a failed pod made room.
+	// Shifted is when a side was last withdrawn from Services or returned to them, or a failed pod was removed to free capacity.
 	Shifted metav1.Time `json:"shifted,omitzero"`
 	// Measured is when Results were stored.
 	Measured metav1.Time `json:"measured,omitzero"`
@@ -181,7 +181,7 @@ type Outcome string
 const (
 	Passing Outcome = "Passing"
 	Failing Outcome = "Failing"
-	// NoData means that there is nothing to judge, such as no traffic. The step can pass.
+	// NoData means that there is nothing to evaluate, such as no traffic. The step can pass.
 	NoData Outcome = "NoData"
 	// Unknown means that the measurement failed, or is not yet conclusive. The step waits.
 	Unknown Outcome = "Unknown"
