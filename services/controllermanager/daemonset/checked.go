@@ -16,13 +16,16 @@ import (
 // census counts the pods for a checked rollout. It skips nodes that are not ready: their pods say nothing about
 // the template.
 func census(o Observed, past *history.Plan) setrollout.Census {
-	d, placement := &decision{Observed: o}, PlacementOf(o.Set)
+	d := &decision{Observed: o}
+	placement := PlacementOf(o.Set)
 	names := map[string]string{}
 	for _, revision := range past.Old {
 		names[revision.Labels[hashLabel]] = revision.Name
 	}
 	c := setrollout.Census{Pods: map[string][]*corev1.Pod{}}
-	up, wanted, done := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	up := map[string]bool{}
+	wanted := map[string]bool{}
+	done := map[string]bool{}
 	for _, node := range o.Nodes {
 		up[node.Name] = !slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
 			return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
@@ -32,7 +35,8 @@ func census(o Observed, past *history.Plan) setrollout.Census {
 		}
 	}
 	for _, pod := range o.Pods {
-		node, name := nodeOf(pod), names[pod.Labels[hashLabel]]
+		node := nodeOf(pod)
+		name := names[pod.Labels[hashLabel]]
 		if pod.DeletionTimestamp != nil || !up[node] {
 			continue
 		}
@@ -44,7 +48,8 @@ func census(o Observed, past *history.Plan) setrollout.Census {
 		}
 		c.Pods[name] = append(c.Pods[name], pod)
 	}
-	c.Want, c.Done = len(wanted), len(done)
+	c.Want = len(wanted)
+	c.Done = len(done)
 	return c
 }
 
@@ -53,7 +58,8 @@ func slotOf(node string) uint32 { return crc32.ChecksumIEEE([]byte(node)) }
 
 // touch records the nodes that have or get a pod of the current template.
 func touch(o Observed, plan Plan) {
-	d, spec := &decision{Observed: o}, &o.Set.Spec.Template.Spec
+	d := &decision{Observed: o}
+	spec := &o.Set.Spec.Template.Spec
 	for _, pod := range o.Pods {
 		if d.updated(pod) {
 			o.Rollout.Touch(slotOf(nodeOf(pod)), spec)
@@ -70,7 +76,8 @@ func touch(o Observed, plan Plan) {
 // template, so it must neither match pods nor label them.
 func stableSet(set *appsv1.DaemonSet, r *setrollout.Rollout) *appsv1.DaemonSet {
 	stable := *set
-	stable.Spec.Template, stable.Annotations = *r.Template, maps.Clone(set.Annotations)
+	stable.Spec.Template = *r.Template
+	stable.Annotations = maps.Clone(set.Annotations)
 	delete(stable.Annotations, appsv1.DeprecatedTemplateGeneration)
 	return &stable
 }
@@ -78,8 +85,10 @@ func stableSet(set *appsv1.DaemonSet, r *setrollout.Rollout) *appsv1.DaemonSet {
 // placer returns the function that places the set's pods. After a failure, a node follows the template that its
 // next pod would get. A halted rollout also leaves the pods that either template allows.
 func placer(o Observed) func(*corev1.Node) (run, stay bool) {
-	current, r := PlacementOf(o.Set), o.Rollout
-	if !r.RollsBack() && (!r.Halted() || r.Stable == nil) {
+	r := o.Rollout
+	current := PlacementOf(o.Set)
+	haltedWithStable := r.Halted() && r.Stable != nil
+	if !r.RollsBack() && !haltedWithStable {
 		return current.On
 	}
 	stable := PlacementOf(stableSet(o.Set, r))
@@ -98,13 +107,29 @@ func placer(o Observed) func(*corev1.Node) (run, stay bool) {
 
 // unsettled reports whether the set has a checked rollout that has not succeeded.
 func unsettled(set *appsv1.DaemonSet) bool {
-	return slices.ContainsFunc(set.Status.Conditions, func(c appsv1.DaemonSetCondition) bool { return setrollout.Unsettled(string(c.Type), c.Reason) })
+	return slices.ContainsFunc(set.Status.Conditions, func(c appsv1.DaemonSetCondition) bool {
+		return setrollout.Unsettled(string(c.Type), c.Reason)
+	})
 }
 
 func conditions(r *setrollout.Rollout, have []appsv1.DaemonSetCondition) []appsv1.DaemonSetCondition {
-	return setrollout.Conditions(r, have, func(c appsv1.DaemonSetCondition) metav1.Condition {
-		return metav1.Condition{Type: string(c.Type), Status: metav1.ConditionStatus(c.Status), LastTransitionTime: c.LastTransitionTime, Reason: c.Reason, Message: c.Message}
-	}, func(c metav1.Condition) appsv1.DaemonSetCondition {
-		return appsv1.DaemonSetCondition{Type: appsv1.DaemonSetConditionType(c.Type), Status: corev1.ConditionStatus(c.Status), LastTransitionTime: c.LastTransitionTime, Reason: c.Reason, Message: c.Message}
-	})
+	from := func(c appsv1.DaemonSetCondition) metav1.Condition {
+		return metav1.Condition{
+			Type:               string(c.Type),
+			Status:             metav1.ConditionStatus(c.Status),
+			LastTransitionTime: c.LastTransitionTime,
+			Reason:             c.Reason,
+			Message:            c.Message,
+		}
+	}
+	to := func(c metav1.Condition) appsv1.DaemonSetCondition {
+		return appsv1.DaemonSetCondition{
+			Type:               appsv1.DaemonSetConditionType(c.Type),
+			Status:             corev1.ConditionStatus(c.Status),
+			LastTransitionTime: c.LastTransitionTime,
+			Reason:             c.Reason,
+			Message:            c.Message,
+		}
+	}
+	return setrollout.Conditions(r, have, from, to)
 }

@@ -1,6 +1,7 @@
 package daemonset
 
 import (
+	"cmp"
 	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -107,9 +108,11 @@ func (d *decision) rollInPlace(nodes []nodePods, b budget) {
 func (d *decision) rollBySurge(nodes []nodePods, b budget) {
 	var candidates []string     // nodes whose old pod is available
 	var misplaced []*corev1.Pod // available pods on nodes that should have none
-	available, left := 0, b.surge
+	available := 0
+	left := b.surge
 	for _, p := range nodes {
-		serves := p.old != nil && d.available(p.old) || p.old == nil && p.new != nil && d.available(p.new)
+		pod := cmp.Or(p.old, p.new)
+		serves := pod != nil && d.available(pod)
 		if serves {
 			available++
 		}

@@ -20,9 +20,12 @@ type count struct {
 
 // newCount initializes the status fields that are not counters.
 func newCount(o Observed) *count {
-	return &count{minReady: o.Set.Spec.MinReadySeconds, now: o.Now, DaemonSetStatus: appsv1.DaemonSetStatus{
-		ObservedGeneration: o.Set.Generation, CollisionCount: o.Set.Status.CollisionCount, Conditions: o.Set.Status.Conditions,
-	}}
+	status := appsv1.DaemonSetStatus{
+		ObservedGeneration: o.Set.Generation,
+		CollisionCount:     o.Set.Status.CollisionCount,
+		Conditions:         o.Set.Status.Conditions,
+	}
+	return &count{DaemonSetStatus: status, minReady: o.Set.Spec.MinReadySeconds, now: o.Now}
 }
 
 // add counts a node. Its first pod represents it.

@@ -75,7 +75,8 @@ func annotateNew(d *appsv1.Deployment, rs *appsv1.ReplicaSet, revision int64) {
 	}
 	metav1.SetMetaDataAnnotation(&rs.ObjectMeta, revisionAnnotation, strconv.FormatInt(revision, 10))
 	if had {
-		rs.Annotations[revisionHistoryAnnotation] = appendHistory(rs.Annotations[revisionHistoryAnnotation], strconv.FormatInt(old, 10))
+		history := rs.Annotations[revisionHistoryAnnotation]
+		rs.Annotations[revisionHistoryAnnotation] = appendHistory(history, strconv.FormatInt(old, 10))
 	}
 }
 

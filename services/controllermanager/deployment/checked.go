@@ -37,18 +37,28 @@ func newChecked(r *rollout) *checked {
 		return nil
 	}
 	c := &checked{rollout: r, states: map[*appsv1.ReplicaSet]*model.State{}}
-	c.Machine = phases.Machine{Policy: policy, Request: model.RequestOf(r.d), Now: r.now, Paused: r.d.Spec.Paused, Output: &r.plan.Output}
-	c.Elected = r.observed.Elected
+	c.Machine = phases.Machine{
+		Policy:  policy,
+		Request: model.RequestOf(r.d),
+		Now:     r.now,
+		Elected: r.observed.Elected,
+		Paused:  r.d.Spec.Paused,
+		Output:  &r.plan.Output,
+	}
 	for _, rs := range r.all() {
 		if state := model.StateOf(rs); state != nil {
 			c.states[rs] = state
 		}
 	}
-	if c.latest = r.newSet; len(r.old) > 0 && (r.newSet == nil || model.NumberOf(r.newSet) < nextRevision(r.old)) {
+	c.latest = r.newSet
+	templateChanged := r.newSet == nil || model.NumberOf(r.newSet) < nextRevision(r.old)
+	if templateChanged && len(r.old) > 0 {
 		c.latest = slices.MaxFunc(r.old, compareRevision)
 	}
 	if c.latest != nil {
-		c.Name, c.State, c.WasHeld = c.latest.Name, c.states[c.latest], c.states[c.latest].Held()
+		c.Name = c.latest.Name
+		c.State = c.states[c.latest]
+		c.WasHeld = c.State.Held()
 	}
 	if policy != nil {
 		c.resolveConflict()
@@ -60,7 +70,7 @@ func newChecked(r *rollout) *checked {
 func (c *checked) resolveConflict() {
 	conflict := c.Policy.Strategy.Conflict(c.d.Spec.Strategy)
 	begun := c.latest == c.newSet && c.State != nil && !c.State.Phase.Final() && c.State.Strategy == c.Policy.Strategy
-	if conflict == "" || begun && rolling(c.d) {
+	if conflict == "" || (begun && rolling(c.d)) {
 		return
 	}
 	if c.d.Status.ObservedGeneration < c.d.Generation {
@@ -84,7 +94,7 @@ func (c *checked) step() (handled bool, err error) {
 			return false, err
 		}
 	}
-	c.forget()
+	c.pruneStates()
 	c.clearConditions()
 	switch {
 	case c.State != nil && c.State.Phase != model.Succeeded:
@@ -121,14 +131,16 @@ func (c *checked) changeTemplate() error {
 	if err := c.ensureNew(); err != nil {
 		return err
 	}
-	c.latest, c.Name, c.State = c.newSet, c.newSet.Name, c.states[c.newSet]
+	c.latest = c.newSet
+	c.Name = c.newSet.Name
+	c.State = c.states[c.newSet]
 	if c.Policy != nil && stable != nil && stable != c.newSet && desired(c.d) > 0 {
 		others := map[string]*model.State{}
 		for rs, state := range c.states {
 			others[rs.Name] = state
 		}
 		c.Begin(stable.Name, others)
-		c.began()
+		c.startAttempt()
 	} else if stable != c.newSet || !c.State.Proven() { // A stable set's state says which set was stable before it.
 		c.dropState()
 	}
@@ -139,10 +151,16 @@ func (c *checked) changeTemplate() error {
 // template must not hand the traffic back to the stable set, unless it is that set's template.
 func (c *checked) tookOver() bool {
 	s := c.State
-	if s == nil || c.Aborted() || c.newSet != nil && c.newSet.Name == s.Stable {
+	if s == nil || c.Aborted() {
 		return false
 	}
-	return s.Weight() == 100 || s.Phase == model.Promoting && s.Strategy != model.BlueGreen && reliablyAvailable(c.latest) > 0
+	if c.newSet != nil && c.newSet.Name == s.Stable {
+		return false
+	}
+	if s.Weight() == 100 {
+		return true
+	}
+	return s.Phase == model.Promoting && s.Strategy != model.BlueGreen && reliablyAvailable(c.latest) > 0
 }
 
 // findStable returns the set that the next rollout can roll back to, or nil.
@@ -182,7 +200,8 @@ func (c *checked) supersede(stable *appsv1.ReplicaSet) {
 		for _, rs := range c.all() {
 			if c.withdrawn(rs) && !drained(rs) {
 				c.states[rs] = cmp.Or(c.states[rs], &model.State{Strategy: c.State.Strategy, Phase: model.Succeeded})
-				c.states[rs].Traffic, c.states[rs].Shifted = &model.Traffic{}, c.State.Shifted
+				c.states[rs].Traffic = &model.Traffic{}
+				c.states[rs].Shifted = c.State.Shifted
 			}
 		}
 		c.State.Traffic = nil
@@ -195,20 +214,21 @@ func (c *checked) supersede(stable *appsv1.ReplicaSet) {
 		c.Enter(model.RolledBack)
 	}
 	if c.State.Traffic != nil {
-		if c.steer(0); stable == nil || c.State.Traffic.Weight > 0 {
-			c.shift(nil) // Its pods are needed until others replace them.
+		c.setWeight(0)
+		if stable == nil || c.State.Traffic.Weight > 0 {
+			c.setTraffic(nil) // Its pods are needed until others replace them.
 		}
 	}
 }
 
-// began follows the start of an attempt.
-func (c *checked) began() {
+// startAttempt registers the state of a new attempt, and restarts the progress deadline.
+func (c *checked) startAttempt() {
 	c.states[c.latest] = c.State
 	c.restartDeadline()
 }
 
-// forget removes the state that no longer has a purpose.
-func (c *checked) forget() {
+// pruneStates removes the state that no longer has a purpose.
+func (c *checked) pruneStates() {
 	if c.State != nil && c.State.Phase != model.Succeeded {
 		switch {
 		case c.Policy == nil:
@@ -218,7 +238,7 @@ func (c *checked) forget() {
 		}
 	}
 	for rs, state := range c.states {
-		if state.Traffic != nil && state.Phase.Final() && c.losersDrained(rs, state) {
+		if state.Traffic != nil && state.Phase.Final() && c.withdrawnSideDrained(rs, state) {
 			state.Traffic = nil
 		}
 		if c.Policy == nil && state.Traffic == nil && rs != c.latest {

@@ -23,11 +23,17 @@ const (
 	reasonFailed    = "ReplicaSetCreateError"
 )
 
-func (r *rollout) newCondition(kind appsv1.DeploymentConditionType, status corev1.ConditionStatus, reason, message string) appsv1.DeploymentCondition {
+func (r *rollout) newCondition(
+	kind appsv1.DeploymentConditionType, status corev1.ConditionStatus, reason, message string,
+) appsv1.DeploymentCondition {
 	now := metav1.NewTime(r.now)
 	return appsv1.DeploymentCondition{
-		Type: kind, Status: status, Reason: reason, Message: message,
-		LastUpdateTime: now, LastTransitionTime: now,
+		Type:               kind,
+		Status:             status,
+		Reason:             reason,
+		Message:            message,
+		LastUpdateTime:     now,
+		LastTransitionTime: now,
 	}
 }
 
@@ -96,5 +102,8 @@ func deadline(d *appsv1.Deployment, progressing *appsv1.DeploymentCondition) tim
 
 func timedOut(d *appsv1.Deployment, s *appsv1.DeploymentStatus, now time.Time) bool {
 	c := condition(*s, appsv1.DeploymentProgressing)
-	return hasDeadline(d) && c != nil && c.Reason != reasonAvailable && (c.Reason == reasonTimedOut || deadline(d, c).Before(now))
+	if !hasDeadline(d) || c == nil || c.Reason == reasonAvailable {
+		return false
+	}
+	return c.Reason == reasonTimedOut || deadline(d, c).Before(now)
 }

@@ -42,7 +42,8 @@ type Controller struct {
 // New creates the controller. Call it before the caches run.
 func New(client *sdk.Client, caches *controller.Caches, events podcontrol.Recorder) *Controller {
 	return &Controller{
-		client: client, events: events,
+		client:      client,
+		events:      events,
 		deployments: controller.Cache[*appsv1.Deployment](caches),
 		sets:        lookup.Owners[*appsv1.ReplicaSet](caches),
 		pods:        lookup.Owners[*corev1.Pod](caches),
@@ -91,9 +92,14 @@ func (c *Controller) ofPod(pod *corev1.Pod) []controller.Request {
 		return nil
 	}
 	state := model.StateOf(rs)
-	return slices.DeleteFunc(controller.ControlledBy[*appsv1.ReplicaSet](kind.GroupKind())(rs), func(req controller.Request) bool {
+	checking := state != nil && !state.Phase.Final()
+	owners := controller.ControlledBy[*appsv1.ReplicaSet](kind.GroupKind())(rs)
+	return slices.DeleteFunc(owners, func(req controller.Request) bool {
 		d, ok := c.deployments.Get(req.Namespace, req.Name)
-		return !ok || rolling(d) && (state == nil || state.Phase.Final()) && !completion.Applies(&pod.ObjectMeta)
+		if !ok {
+			return true
+		}
+		return rolling(d) && !checking && !completion.Applies(&pod.ObjectMeta)
 	})
 }
 
@@ -116,10 +122,16 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if err != nil {
 		return controller.Result{}, err
 	}
-	o := Observed{Deployment: d, Sets: sets.Owned, Budgets: c.budgets.In(d.Namespace), Now: now(), Hold: c.holds.Reason}
-	o.Elected = c.measurer.Began()
-	o.Measure = func(trial string, checks model.Checks) verdict.Measurement {
-		return c.measurer.Measure(d.Namespace, trial, checks)
+	o := Observed{
+		Deployment: d,
+		Sets:       sets.Owned,
+		Budgets:    c.budgets.In(d.Namespace),
+		Now:        now(),
+		Elected:    c.measurer.Began(),
+		Hold:       c.holds.Reason,
+		Measure: func(trial string, checks model.Checks) verdict.Measurement {
+			return c.measurer.Measure(d.Namespace, trial, checks)
+		},
 	}
 	for _, rs := range sets.Owned {
 		o.Pods = append(o.Pods, c.pods.Of(rs.UID)...)
@@ -190,7 +202,8 @@ func (c *Controller) handleFailure(ctx context.Context, d *appsv1.Deployment, pl
 		}
 		message := fmt.Sprintf("Failed to create new replica set %q: %s", plan.Create.Name, sdk.Reason(cause))
 		c.events.Event(d, corev1.EventTypeWarning, reasonFailed, "%s", message)
-		setCondition(&updated.Status, (&rollout{now: now()}).newCondition(appsv1.DeploymentProgressing, corev1.ConditionFalse, reasonFailed, message))
+		r := &rollout{now: now()}
+		setCondition(&updated.Status, r.newCondition(appsv1.DeploymentProgressing, corev1.ConditionFalse, reasonFailed, message))
 	}
 	_, err := sdk.UpdateStatus(ctx, c.client, updated)
 	return errors.Join(cause, err)

@@ -98,7 +98,8 @@ func (r *rollout) step() error {
 	r.markPaused()
 	if c := newChecked(r); c != nil {
 		r.checked = true
-		if handled, err := c.step(); handled || err != nil {
+		handled, err := c.step()
+		if handled || err != nil {
 			return err
 		}
 	}
@@ -117,19 +118,20 @@ func (r *rollout) step() error {
 	return r.recreate()
 }
 
-// collect turns what was changed into the plan. Decide changes only the size, minReadySeconds and annotations of a set.
+// collect adds the changed sets and the changed status to the plan.
 func (r *rollout) collect(o Observed, copies []*appsv1.ReplicaSet) {
 	var relied []*appsv1.ReplicaSet
 	for i, before := range o.Sets {
-		switch after := copies[i]; {
+		after := copies[i]
+		switch {
 		case slices.Contains(r.plan.Delete, after):
-		case size(before) != size(after) || before.Spec.MinReadySeconds != after.Spec.MinReadySeconds || !maps.Equal(before.Annotations, after.Annotations):
+		case modified(before, after):
 			r.plan.Update = append(r.plan.Update, after)
 		case r.checked && (size(after) > 0 || after == r.newSet):
 			relied = append(relied, after)
 		}
 	}
-	if r.checked && (len(r.plan.Update) > 0 || !equality.Semantic.DeepEqual(r.plan.Status.Conditions, o.Deployment.Status.Conditions)) {
+	if r.needsVerification() {
 		// The status is kept even if it is unchanged, so that a stale Deployment fails the transaction too.
 		r.plan.Verify = relied
 	} else if r.plan.Status != nil && equality.Semantic.DeepEqual(*r.plan.Status, o.Deployment.Status) {
@@ -138,6 +140,21 @@ func (r *rollout) collect(o Observed, copies []*appsv1.ReplicaSet) {
 	if r.plan.Revision == o.Deployment.Annotations[revisionAnnotation] {
 		r.plan.Revision = ""
 	}
+}
+
+// modified compares the fields of a set that Decide changes.
+func modified(before, after *appsv1.ReplicaSet) bool {
+	return size(before) != size(after) ||
+		before.Spec.MinReadySeconds != after.Spec.MinReadySeconds ||
+		!maps.Equal(before.Annotations, after.Annotations)
+}
+
+// needsVerification reports whether the plan changes a set or a condition of a Deployment with checked rollouts.
+func (r *rollout) needsVerification() bool {
+	if !r.checked {
+		return false
+	}
+	return len(r.plan.Update) > 0 || !equality.Semantic.DeepEqual(r.plan.Status.Conditions, r.observed.Deployment.Status.Conditions)
 }
 
 // all returns every set, the new one last.
@@ -191,7 +208,8 @@ func (r *rollout) ensureNew() error {
 	annotateNew(r.d, rs, nextRevision(r.old))
 	r.plan.Revision = rs.Annotations[revisionAnnotation]
 	annotateScale(r.d, rs)
-	r.newSet, r.plan.Create = rs, rs
+	r.newSet = rs
+	r.plan.Create = rs
 	r.setProgressing(&r.d.Status, corev1.ConditionTrue, reasonCreated, fmt.Sprintf("Created new replica set %q", rs.Name))
 	return nil
 }

@@ -7,9 +7,11 @@ import (
 // shrink resizes a set, and reports whether its size changed. A set whose pods hold a deleted PVC shrinks only as far
 // as a user has scaled the Deployment.
 func (c *checked) shrink(rs *appsv1.ReplicaSet, to int32) bool {
-	if least := min(size(rs), desired(c.d)); to < least && c.observed.Hold != nil {
+	least := min(size(rs), desired(c.d))
+	if to < least && c.observed.Hold != nil {
 		if reason := c.observed.Hold(c.podsOf(rs)); reason != "" {
-			c.held, to = reason, least
+			c.held = reason
+			to = least
 		}
 	}
 	return c.resize(rs, to)

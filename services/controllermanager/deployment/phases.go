@@ -18,32 +18,42 @@ import (
 
 // run performs one step of a checked rollout that has not succeeded.
 func (c *checked) run() {
-	if c.Obey() {
-		c.began()
+	restarted := c.ApplyRequest()
+	if restarted {
+		c.startAttempt()
 	}
 	if !c.State.Phase.Final() {
-		c.judge()
+		c.evaluate()
 	}
-	c.divide()
-	if c.State.Phase == model.RolledBack && size(c.latest) > 0 && c.starved() && c.shrink(c.latest, size(c.latest)-1) {
-		c.State.Shifted = c.Stamp() // A failed pod has made room for a stable pod.
+	c.splitTraffic()
+	if c.State.Phase == model.RolledBack && size(c.latest) > 0 && c.rollbackBlocked() {
+		removed := c.shrink(c.latest, size(c.latest)-1)
+		if removed {
+			c.State.Shifted = c.Stamp() // A failed pod has freed capacity for a stable pod.
+		}
 	}
 	c.move(c.limit(), c.targets()...)
 	c.Hold(c.held)
 	if c.State.Failed() {
-		c.plan.Delete = beyondHistoryLimit(c.d, slices.DeleteFunc(slices.Clone(c.old), func(rs *appsv1.ReplicaSet) bool {
+		prunable := slices.DeleteFunc(slices.Clone(c.old), func(rs *appsv1.ReplicaSet) bool {
 			return rs == c.stable || rs == c.latest
-		}))
+		})
+		c.plan.Delete = beyondHistoryLimit(c.d, prunable)
 	}
 }
 
-func (c *checked) judge() {
-	s, hold, waited := c.State, c.holdOfOthers(), phases.Blocked(c.State)
+func (c *checked) evaluate() {
+	s := c.State
+	hold := c.holdOfOthers()
+	wasBlocked := phases.Blocked(s)
 	f := phases.Facts{
-		New:       phases.Side{Pods: c.podsOf(c.latest), Spec: &c.latest.Spec.Template.Spec},
-		Stable:    phases.Side{Pods: c.podsOf(c.stable), Spec: &c.stable.Spec.Template.Spec},
-		Available: c.hasPods, Measure: c.measurements, Idle: desired(c.d) == 0, Held: hold != "",
-		CanYield: s.Strategy != model.BlueGreen && !c.frozen(),
+		New:          phases.Side{Pods: c.podsOf(c.latest), Spec: &c.latest.Spec.Template.Spec},
+		Stable:       phases.Side{Pods: c.podsOf(c.stable), Spec: &c.stable.Spec.Template.Spec},
+		Available:    c.hasPods,
+		Measure:      c.measurements,
+		Idle:         desired(c.d) == 0,
+		Held:         hold != "",
+		MayDropSurge: s.Strategy != model.BlueGreen && !c.frozen(),
 	}
 	if failure := replicaFailure(c.latest); failure != nil {
 		f.Rejection = phases.Rejection{
@@ -52,25 +62,27 @@ func (c *checked) judge() {
 			Since:   failure.LastTransitionTime.Time,
 		}
 	}
-	if !waited && c.overdue() {
+	if !wasBlocked && c.overdue() {
 		f.Overdue = fmt.Sprintf("it made no progress for %ds: %d of %d new pods are available",
 			*c.d.Spec.ProgressDeadlineSeconds, reliablyAvailable(c.latest), c.newTarget())
 	}
-	c.Judge(f)
+	c.Evaluate(f)
 	if s.Phase == model.Promoting && c.hasPods() {
 		c.held = hold
 	}
 	switch {
 	case phases.Blocked(s):
 		c.Requeue(budgetInterval)
-	case waited:
+	case wasBlocked:
 		c.restartDeadline() // The wait for capacity does not count against the revision.
 	}
 }
 
 func (c *checked) measurements() []model.Result {
-	trial, checks := c.trial(), c.Policy.Checks
-	if desired(c.d) == 0 || trial == "" && checks.Query == "" {
+	trial := c.trial()
+	checks := c.Policy.Checks
+	measured := trial != "" || checks.Query != ""
+	if !measured || desired(c.d) == 0 {
 		return nil
 	}
 	c.Requeue(verdict.Interval)

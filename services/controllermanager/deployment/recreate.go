@@ -15,7 +15,8 @@ func (r *rollout) recreate() error {
 	r.keepRevision()
 	shrunk := false
 	for _, rs := range active(r.old) {
-		shrunk = r.resize(rs, 0) || shrunk
+		changed := r.resize(rs, 0)
+		shrunk = shrunk || changed
 	}
 	if shrunk || r.otherPodsRun(r.newSet) {
 		r.rolloutStatus()

@@ -14,7 +14,7 @@ import (
 const (
 	// conditionStalled makes kstatus, and so Helm and Flux, report a failure. Its reason is the phase.
 	conditionStalled appsv1.DeploymentConditionType = "Stalled"
-	// reasonChecking is the reason of the Progressing condition while the progress deadline rests.
+	// reasonChecking is the reason of the Progressing condition while the progress deadline is suspended.
 	reasonChecking = "RolloutChecking"
 )
 
@@ -47,31 +47,36 @@ func (c *checked) restartDeadline() {
 // complete rollout, even if no stable pod is left, as with the Recreate strategy.
 func (c *checked) counts() appsv1.DeploymentStatus {
 	s := c.calculate()
-	if c.State != nil && !c.State.Phase.Final() && s.UpdatedReplicas == s.Replicas && s.Replicas >= desired(c.d) {
+	checking := c.State != nil && !c.State.Phase.Final()
+	if checking && s.UpdatedReplicas == s.Replicas && s.Replicas >= desired(c.d) {
 		s.UpdatedReplicas = max(0, desired(c.d)-1)
 	}
 	return s
 }
 
-// resting reports whether the progress deadline rests, because the rollout does not wait for the new set's pods, or waits
-// for a lost node. The set may be smaller than the step needs while other pods terminate or are held.
-func (c *checked) resting() bool {
+// deadlineSuspended reports whether the rollout does not wait for the new set's pods, or waits for a lost node.
+// The set may be smaller than the step needs while other pods terminate or are held.
+func (c *checked) deadlineSuspended() bool {
 	if c.State == nil || c.State.Phase.Final() {
 		return false
 	}
 	lost := func(pod *corev1.Pod) bool { return podstate.FailureOf(pod).Cause == podstate.NodeNotReady }
-	return reliablyAvailable(c.latest) >= min(size(c.latest), c.newTarget()) || slices.ContainsFunc(c.podsOf(c.latest), lost)
+	available := reliablyAvailable(c.latest) >= min(size(c.latest), c.newTarget())
+	return available || slices.ContainsFunc(c.podsOf(c.latest), lost)
 }
 
 // overdue reports whether the step's pods have missed the progress deadline.
 func (c *checked) overdue() bool {
+	if c.deadlineSuspended() || progressReason(c.d.Status) == reasonChecking {
+		return false
+	}
 	s := c.counts()
-	return !c.resting() && progressReason(c.d.Status) != reasonChecking && !progressing(&c.d.Status, &s) && timedOut(c.d, &c.d.Status, c.now)
+	return !progressing(&c.d.Status, &s) && timedOut(c.d, &c.d.Status, c.now)
 }
 
 // report sets the status.
 func (c *checked) report() {
-	if progressReason(c.d.Status) == reasonChecking && !c.resting() {
+	if progressReason(c.d.Status) == reasonChecking && !c.deadlineSuspended() {
 		c.restartDeadline()
 	}
 	s := c.counts()
@@ -86,7 +91,7 @@ func (c *checked) report() {
 		setMessage(&s, c.newCondition(appsv1.DeploymentProgressing, corev1.ConditionFalse, reasonTimedOut, c.State.Message))
 		setMessage(&s, c.newCondition(conditionStalled, corev1.ConditionTrue, string(c.State.Phase), c.State.Message))
 	case c.d.Spec.Paused:
-	case c.resting():
+	case c.deadlineSuspended():
 		setMessage(&s, c.newCondition(appsv1.DeploymentProgressing, corev1.ConditionTrue, reasonChecking, c.State.Message))
 	default:
 		c.progressStatus(s)
@@ -100,6 +105,7 @@ func (c *checked) report() {
 func setMessage(s *appsv1.DeploymentStatus, c appsv1.DeploymentCondition) {
 	setCondition(s, c)
 	if stored := condition(*s, c.Type); stored.Message != c.Message {
-		stored.Message, stored.LastUpdateTime = c.Message, c.LastUpdateTime
+		stored.Message = c.Message
+		stored.LastUpdateTime = c.LastUpdateTime
 	}
 }

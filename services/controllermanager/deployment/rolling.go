@@ -9,7 +9,11 @@ func (r *rollout) roll() error {
 	if err := r.ensureNew(); err != nil {
 		return err
 	}
-	if r.grow() || r.plan.Create != nil || r.shrinkOld() {
+	changed := r.grow() || r.plan.Create != nil
+	if !changed {
+		changed = r.shrinkOld()
+	}
+	if changed {
 		r.rolloutStatus()
 	} else {
 		r.finish()
@@ -19,18 +23,18 @@ func (r *rollout) roll() error {
 
 // grow moves the new set towards the desired size, within maxSurge.
 func (r *rollout) grow() bool {
-	room := max(0, desired(r.d)+maxSurge(r.d)-total(r.all(), size))
-	return r.resize(r.newSet, min(size(r.newSet)+room, desired(r.d)))
+	addable := max(0, desired(r.d)+maxSurge(r.d)-total(r.all(), size))
+	return r.resize(r.newSet, min(size(r.newSet)+addable, desired(r.d)))
 }
 
 // shrinkOld scales down the old sets within maxUnavailable, unhealthy pods first.
 func (r *rollout) shrinkOld() bool {
 	minAvailable := desired(r.d) - maxUnavailable(r.d)
-	room := total(r.old, size) + reliablyAvailable(r.newSet) - minAvailable
-	if room <= 0 || !current(r.all()...) {
+	excess := total(r.old, size) + reliablyAvailable(r.newSet) - minAvailable
+	if excess <= 0 || !current(r.all()...) {
 		return false
 	}
-	unhealthy := r.remove(room, func(rs *appsv1.ReplicaSet) int32 { return size(rs) - reliablyAvailable(rs) })
+	unhealthy := r.remove(excess, func(rs *appsv1.ReplicaSet) int32 { return size(rs) - reliablyAvailable(rs) })
 	healthy := r.remove(total(r.all(), reliablyAvailable)-minAvailable, size)
 	return unhealthy+healthy > 0
 }

@@ -42,7 +42,8 @@ func (r *rollout) scale() {
 // activeOrLatest returns the only set with replicas or, if there is none, the new or most recent set. It
 // returns nil if several sets have replicas.
 func (r *rollout) activeOrLatest() *appsv1.ReplicaSet {
-	switch running := active(r.all()); {
+	running := active(r.all())
+	switch {
 	case len(running) > 1:
 		return nil
 	case len(running) == 1:

@@ -53,7 +53,8 @@ func Limits(d *appsv1.Deployment) (surge, unavailable int32) {
 	if !rolling(d) {
 		return 0, 0
 	}
-	update, quarter := ptr.Deref(d.Spec.Strategy.RollingUpdate, appsv1.RollingUpdateDeployment{}), intstr.FromString("25%")
+	update := ptr.Deref(d.Spec.Strategy.RollingUpdate, appsv1.RollingUpdateDeployment{})
+	quarter := intstr.FromString("25%")
 	up, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(update.MaxSurge, &quarter), int(desired(d)), true)
 	down, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(update.MaxUnavailable, &quarter), int(desired(d)), false)
 	if up == 0 && down == 0 {
@@ -79,7 +80,8 @@ func proportion(d *appsv1.Deployment, rs *appsv1.ReplicaSet, change, given int32
 	if change == 0 || change == given {
 		return 0
 	}
-	part, left := fraction(d, rs), change-given
+	part := fraction(d, rs)
+	left := change - given
 	if change > 0 {
 		return min(part, left)
 	}

@@ -61,9 +61,10 @@ func (r *rollout) status(s appsv1.DeploymentStatus) {
 func (r *rollout) rolloutStatus() { r.progressStatus(r.calculate()) }
 
 func (r *rollout) progressStatus(s appsv1.DeploymentStatus) {
+	done := s.Replicas == s.UpdatedReplicas && progressReason(s) == reasonAvailable
 	if !hasDeadline(r.d) {
 		removeCondition(&s, appsv1.DeploymentProgressing)
-	} else if done := s.Replicas == s.UpdatedReplicas && progressReason(s) == reasonAvailable; !done {
+	} else if !done {
 		r.progress(&s)
 	}
 	r.setReplicaFailure(&s)
@@ -92,7 +93,8 @@ func (r *rollout) progress(s *appsv1.DeploymentStatus) {
 	case progressing(&r.d.Status, s):
 		r.setProgressing(s, corev1.ConditionTrue, reasonUpdated, subject+" is progressing.")
 		c := condition(*s, appsv1.DeploymentProgressing)
-		c.Message, c.LastUpdateTime = subject+" is progressing.", metav1.NewTime(r.now) // Each step restarts the deadline.
+		c.Message = subject + " is progressing."
+		c.LastUpdateTime = metav1.NewTime(r.now) // Each step restarts the deadline.
 	case timedOut(r.d, s, r.now):
 		r.setProgressing(s, corev1.ConditionFalse, reasonTimedOut, subject+" has timed out progressing.")
 	}
@@ -104,8 +106,12 @@ func replicaFailure(sets ...*appsv1.ReplicaSet) *appsv1.DeploymentCondition {
 		for _, c := range rs.Status.Conditions {
 			if c.Type == appsv1.ReplicaSetReplicaFailure && c.Status == corev1.ConditionTrue {
 				return &appsv1.DeploymentCondition{
-					Type: appsv1.DeploymentReplicaFailure, Status: c.Status, Reason: c.Reason, Message: c.Message,
-					LastUpdateTime: c.LastTransitionTime, LastTransitionTime: c.LastTransitionTime,
+					Type:               appsv1.DeploymentReplicaFailure,
+					Status:             c.Status,
+					Reason:             c.Reason,
+					Message:            c.Message,
+					LastUpdateTime:     c.LastTransitionTime,
+					LastTransitionTime: c.LastTransitionTime,
 				}
 			}
 		}

@@ -31,17 +31,18 @@ func (c *checked) minAvailable() int32 { return desired(c.d) - maxUnavailable(c.
 // frozen reports whether the rollout stays where it is.
 func (c *checked) frozen() bool { return c.State.Phase == model.Halted || c.d.Spec.Paused }
 
-// spare is maxUnavailable, within what the PodDisruptionBudgets allow. A rollback is exempt from the budgets.
-func (c *checked) spare() int32 {
+// allowedUnavailable is maxUnavailable, within what the PodDisruptionBudgets allow. A rollback is exempt from the budgets.
+func (c *checked) allowedUnavailable() int32 {
 	if c.State.Failed() {
 		return maxUnavailable(c.d)
 	}
-	return min(maxUnavailable(c.d), int32(phases.Tolerated(c.observed.Budgets, c.latest.Spec.Template.Labels, int(desired(c.d)))))
+	budget := phases.Tolerated(c.observed.Budgets, c.latest.Spec.Template.Labels, int(desired(c.d)))
+	return min(maxUnavailable(c.d), int32(budget))
 }
 
 // surge is maxSurge, or 0 if there is no capacity for it and the rollout can proceed without it.
 func (c *checked) surge() int32 {
-	if c.State != nil && !phases.Surges(c.State) && !c.State.Phase.Final() && c.spare() > 0 {
+	if c.State != nil && !phases.Surges(c.State) && !c.State.Phase.Final() && c.allowedUnavailable() > 0 {
 		return 0
 	}
 	return maxSurge(c.d)
@@ -51,11 +52,11 @@ func (c *checked) surge() int32 {
 func (c *checked) floor() int32 {
 	switch {
 	case c.surge() == 0:
-		return desired(c.d) - max(1, c.spare())
+		return desired(c.d) - max(1, c.allowedUnavailable())
 	case c.irreplaceable():
 		return desired(c.d)
 	}
-	return desired(c.d) - c.spare()
+	return desired(c.d) - c.allowedUnavailable()
 }
 
 // irreplaceable reports whether stable pods run with a configuration that has changed since. A rollback could not
@@ -75,7 +76,7 @@ func (c *checked) limit() int32 {
 	return desired(c.d) + c.surge()
 }
 
-// newTarget is the size of the new set in the current step. It leaves room for a part of the stable set, because
+// newTarget is the size of the new set in the current step. It leaves capacity for a part of the stable set, because
 // kubectl and Argo CD report success as soon as only new pods exist.
 func (c *checked) newTarget() int32 {
 	switch {
@@ -94,9 +95,10 @@ func (c *checked) stepWeight() int {
 	return max(1, c.Policy.Steps[c.State.Step].Weight)
 }
 
-// targets returns the sizes for the current phase. The first set has priority when there is little room.
+// targets returns the sizes for the current phase. The first set has priority if the limit does not allow all sizes.
 func (c *checked) targets() []target {
-	want, n := desired(c.d), c.newTarget()
+	want := desired(c.d)
+	n := c.newTarget()
 	var stable int32
 	switch {
 	case c.State.Phase == model.RolledBack:
@@ -104,7 +106,8 @@ func (c *checked) targets() []target {
 	case c.State.Phase == model.Succeeded || want == 0 || !rolling(c.d):
 		return []target{{c.latest, want}}
 	case c.State.Strategy == model.BlueGreen:
-		if stable = want; c.frozen() && c.State.Weight() != 100 {
+		stable = want
+		if c.frozen() && c.State.Weight() != 100 {
 			n = min(size(c.latest), want)
 		}
 	case c.frozen():
@@ -114,7 +117,7 @@ func (c *checked) targets() []target {
 	default:
 		stable = min(c.percent(max(1, 100-c.stepWeight())), c.limit()-n)
 		if c.limit() > want {
-			stable = max(stable, want-reliablyAvailable(c.latest)) // With room to surge, a canary costs no capacity.
+			stable = max(stable, want-reliablyAvailable(c.latest)) // If it may surge, a canary costs no capacity.
 		}
 		if c.irreplaceable() {
 			stable = max(stable, min(size(c.stable), want, c.limit()-n))
@@ -126,7 +129,8 @@ func (c *checked) targets() []target {
 // frozenSizes keeps the sizes unless the Deployment was scaled. Then only the stable set grows, and both shrink.
 func (c *checked) frozenSizes() (n, stable int32) {
 	want := desired(c.d)
-	n, stable = min(size(c.latest), want), min(size(c.stable), want)
+	n = min(size(c.latest), want)
+	stable = min(size(c.stable), want)
 	if sum := n + stable; sum > c.limit() {
 		n = max(1, int32(int64(n)*int64(c.limit())/int64(sum)))
 		stable = min(want, c.limit()-n)
@@ -148,12 +152,14 @@ func (c *checked) move(limit int32, targets ...target) {
 	if current(c.all()...) {
 		for _, t := range slices.Backward(targets) {
 			if size(t.set) > t.size {
-				c.shrink(t.set, min(size(t.set), max(t.size, c.needed(t.set))))
+				least := max(t.size, c.needed(t.set))
+				c.shrink(t.set, min(size(t.set), least))
 			}
 		}
 	}
 	for _, t := range targets {
-		if more := min(t.size-size(t.set), limit-total(c.all(), size)); more > 0 {
+		more := min(t.size-size(t.set), limit-total(c.all(), size))
+		if more > 0 {
 			c.resize(t.set, size(t.set)+more)
 		} else if size(t.set) > 0 {
 			annotateScale(c.d, t.set)
@@ -176,13 +182,15 @@ func (c *checked) needed(rs *appsv1.ReplicaSet) int32 {
 	return min(c.floor()-others, reliablyAvailable(rs))
 }
 
-// starved reports whether a rollback is stuck, because stable pods lack capacity or quota that the failed pods may
-// occupy. After one failed pod has made room, it is false until a stable pod has become ready in that pod's place.
-func (c *checked) starved() bool {
+// rollbackBlocked reports whether stable pods lack capacity or quota that the failed pods may occupy. After one
+// failed pod was removed, it is false until a stable pod has become ready in that pod's place.
+func (c *checked) rollbackBlocked() bool {
 	c.Requeue(budgetInterval)
-	progress, blocked := c.State.Since.Time, replicaFailure(c.stable) != nil
+	progress := c.State.Since.Time
+	blocked := replicaFailure(c.stable) != nil
 	for _, pod := range c.podsOf(c.stable) {
-		switch ready := podstate.Changed(pod, corev1.PodReady); {
+		ready := podstate.Changed(pod, corev1.PodReady)
+		switch {
 		case podstate.FailureOf(pod).Cause == podstate.Unschedulable:
 			blocked = true
 		case podstate.Active(pod) && !podstate.Ready(pod):
@@ -191,10 +199,13 @@ func (c *checked) starved() bool {
 			progress = ready
 		}
 	}
+	if !blocked || reliablyAvailable(c.stable) == 0 || c.State.Shifted.After(progress) {
+		return false
+	}
 	// A deleted pod occupies its capacity for the grace period, and the stable set's backoff can last as long again.
 	grace := ptr.Deref(c.latest.Spec.Template.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)
-	patience := 2*settleTime + time.Duration(2*grace+int64(c.d.Spec.MinReadySeconds))*time.Second
-	return blocked && reliablyAvailable(c.stable) > 0 && !c.State.Shifted.After(progress) && c.Passed(progress.Add(patience))
+	timeout := 2*settleTime + time.Duration(2*grace+int64(c.d.Spec.MinReadySeconds))*time.Second
+	return c.Passed(progress.Add(timeout))
 }
 
 // othersAvailable counts the available pods that receive traffic, apart from those of one set.
@@ -212,7 +223,8 @@ func (c *checked) replace(with *appsv1.ReplicaSet) {
 	shrunk := false
 	for _, rs := range active(c.all()) {
 		if rs != with {
-			shrunk = c.shrink(rs, 0) || shrunk
+			changed := c.shrink(rs, 0)
+			shrunk = shrunk || changed
 		}
 	}
 	busy := slices.ContainsFunc(c.all(), func(rs *appsv1.ReplicaSet) bool { return rs != with && !current(rs) })

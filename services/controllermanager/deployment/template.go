@@ -42,7 +42,8 @@ func newReplicaSet(d *appsv1.Deployment) (*appsv1.ReplicaSet, error) {
 	if err != nil {
 		return nil, err
 	}
-	template, selector := *d.Spec.Template.DeepCopy(), d.Spec.Selector.DeepCopy()
+	template := *d.Spec.Template.DeepCopy()
+	selector := d.Spec.Selector.DeepCopy()
 	metav1.SetMetaDataLabel(&template.ObjectMeta, hashLabel, hash)
 	selector.MatchLabels = labels.Merge(selector.MatchLabels, labels.Set{hashLabel: hash})
 	return &appsv1.ReplicaSet{

@@ -19,7 +19,8 @@ const settleTime = 5 * time.Second
 
 // withdrawn reports whether the set's pods are withdrawn from Services, as the EndpointSlice controller decides it.
 func (c *checked) withdrawn(rs *appsv1.ReplicaSet) bool {
-	return c.states[rs].Weight() == 0 || rs != c.latest && c.State.Weight() == 100
+	switchedAway := rs != c.latest && c.State.Weight() == 100
+	return switchedAway || c.states[rs].Weight() == 0
 }
 
 // trial names the period in which proxies count requests. The revision tells apart two sets of the same name.
@@ -30,30 +31,31 @@ func (c *checked) trial() string {
 	return fmt.Sprintf("%s.%d.%d.%d", c.d.UID, model.NumberOf(c.latest), c.State.Attempt, c.State.Step)
 }
 
-// divide sets the new set's share of the traffic.
-func (c *checked) divide() {
+// splitTraffic sets the new set's share of the traffic.
+func (c *checked) splitTraffic() {
 	s := c.State
+	failedUndivided := s.Failed() && s.Traffic == nil
 	switch {
 	case s.Phase == model.Succeeded && s.Strategy == model.BlueGreen:
-		c.steer(100)
-	case s.Phase == model.Succeeded || s.Strategy == model.Rolling || s.Failed() && s.Traffic == nil:
-		c.shift(nil)
+		c.setWeight(100)
+	case s.Phase == model.Succeeded || s.Strategy == model.Rolling || failedUndivided:
+		c.setTraffic(nil)
 	case s.Phase == model.RolledBack:
-		c.steer(0)
+		c.setWeight(0)
 	case s.Strategy == model.Canary && c.frozen():
-		c.steer(min(c.State.Weight(), share(size(c.latest), desired(c.d))))
+		c.setWeight(min(c.State.Weight(), share(size(c.latest), desired(c.d))))
 	case c.frozen():
-		c.steer(c.State.Weight())
+		c.setWeight(c.State.Weight())
 	case s.Strategy == model.Canary:
-		c.steer(c.canaryWeight())
-	case s.Phase == model.Promoting && (c.State.Weight() == 100 || c.hasPods() && current(c.latest)):
-		if c.State.Weight() != 100 {
-			c.Event(corev1.EventTypeNormal, "RolloutSwitched", "Switched the traffic to replica set %s; %s keeps running for %v",
-				c.latest.Name, s.Stable, c.Policy.SwitchBack)
-		}
-		c.steer(100)
+		c.setWeight(c.canaryWeight())
+	case s.Phase == model.Promoting && s.Weight() == 100:
+		c.setWeight(100)
+	case s.Phase == model.Promoting && c.hasPods() && current(c.latest):
+		c.Event(corev1.EventTypeNormal, "RolloutSwitched", "Switched the traffic to replica set %s; %s keeps running for %v",
+			c.latest.Name, s.Stable, c.Policy.SwitchBack)
+		c.setWeight(100)
 	default:
-		c.steer(0)
+		c.setWeight(0)
 	}
 }
 
@@ -75,10 +77,11 @@ func share(part, whole int32) int {
 	return int(min(max(100*int64(part)/int64(max(whole, 1)), 1), 99))
 }
 
-// steer sets the weight. It withdraws the new set only once the other sets have enough available pods. Until
+// setWeight sets the weight. It withdraws the new set only once the other sets have enough available pods. Until
 // then, the new set keeps the share that they cannot take.
-func (c *checked) steer(weight int) {
-	if was := c.State.Weight(); weight == 0 && was != 0 && reliablyAvailable(c.latest) > 0 {
+func (c *checked) setWeight(weight int) {
+	was := c.State.Weight()
+	if weight == 0 && was != 0 && reliablyAvailable(c.latest) > 0 {
 		missing := c.minAvailable()
 		for _, rs := range c.all() {
 			if rs != c.latest && c.states[rs].Weight() != 0 && current(rs) {
@@ -86,7 +89,8 @@ func (c *checked) steer(weight int) {
 			}
 		}
 		if missing > 0 {
-			if weight = share(missing, c.minAvailable()); was != model.Undivided {
+			weight = share(missing, c.minAvailable())
+			if was != model.Undivided {
 				weight = min(weight, was)
 			}
 		}
@@ -95,10 +99,10 @@ func (c *checked) steer(weight int) {
 	if c.Policy != nil && c.State.Phase != model.RolledBack && c.State.Phase != model.Succeeded {
 		traffic.Preview = c.preview()
 	}
-	c.shift(traffic)
+	c.setTraffic(traffic)
 }
 
-// preview returns the policy's preview. Blue-green defaults to a header that a stranger cannot guess, because previews
+// preview returns the policy's preview. Blue-green defaults to a header that no other client can guess, because previews
 // show an unreleased version and count for its verdict. It uses the Deployment's UID, because a planned set has none.
 func (c *checked) preview() model.Preview {
 	if c.State.Strategy != model.BlueGreen || c.Policy.Preview != (model.Preview{}) {
@@ -108,12 +112,14 @@ func (c *checked) preview() model.Preview {
 	return model.Preview{Header: fmt.Sprintf("Muster-Preview=%x", sum[:10])}
 }
 
-// shift replaces the Traffic, and records when that withdraws a side or returns it.
-func (c *checked) shift(traffic *model.Traffic) {
+// setTraffic replaces the Traffic, and records when that withdraws a side or returns it.
+func (c *checked) setTraffic(traffic *model.Traffic) {
 	was := c.State.Weight()
 	c.State.Traffic = traffic
 	is := c.State.Weight()
-	if (was == 100) != (is == 100) || (was == 0) != (is == 0) && c.latest.Status.ReadyReplicas > 0 {
+	stableSideChanged := (was == 100) != (is == 100)
+	newSideChanged := (was == 0) != (is == 0) && c.latest.Status.ReadyReplicas > 0
+	if stableSideChanged || newSideChanged {
 		c.State.Shifted = metav1.NewTime(c.now)
 	}
 }
@@ -129,8 +135,8 @@ func (c *checked) settled() bool {
 	return last.IsZero() || c.Passed(last.Add(settleTime))
 }
 
-// losersDrained reports whether the side that a finished rollout withdrew has no pods left.
-func (c *checked) losersDrained(rs *appsv1.ReplicaSet, state *model.State) bool {
+// withdrawnSideDrained reports whether the side that a finished rollout withdrew has no pods left.
+func (c *checked) withdrawnSideDrained(rs *appsv1.ReplicaSet, state *model.State) bool {
 	if rs != c.latest || state.Phase == model.RolledBack {
 		return drained(rs)
 	}

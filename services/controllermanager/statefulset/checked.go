@@ -17,7 +17,8 @@ func census(o Observed) setrollout.Census {
 	c := setrollout.Census{Pods: map[string][]*corev1.Pod{}, Want: end - from}
 	held := from - first
 	for _, pod := range o.Pods {
-		ordinal, revision := d.ordinal(pod), revisionOf(pod)
+		ordinal := d.ordinal(pod)
+		revision := revisionOf(pod)
 		if pod.DeletionTimestamp != nil || ordinal < first || ordinal >= end {
 			continue
 		}
@@ -61,9 +62,23 @@ func (d *decision) stable() Revision {
 func (d *decision) updates() bool { return rolls(d.Set) && !d.Rollout.KeepsPods() }
 
 func conditions(r *setrollout.Rollout, have []appsv1.StatefulSetCondition) []appsv1.StatefulSetCondition {
-	return setrollout.Conditions(r, have, func(c appsv1.StatefulSetCondition) metav1.Condition {
-		return metav1.Condition{Type: string(c.Type), Status: metav1.ConditionStatus(c.Status), LastTransitionTime: c.LastTransitionTime, Reason: c.Reason, Message: c.Message}
-	}, func(c metav1.Condition) appsv1.StatefulSetCondition {
-		return appsv1.StatefulSetCondition{Type: appsv1.StatefulSetConditionType(c.Type), Status: corev1.ConditionStatus(c.Status), LastTransitionTime: c.LastTransitionTime, Reason: c.Reason, Message: c.Message}
-	})
+	from := func(c appsv1.StatefulSetCondition) metav1.Condition {
+		return metav1.Condition{
+			Type:               string(c.Type),
+			Status:             metav1.ConditionStatus(c.Status),
+			LastTransitionTime: c.LastTransitionTime,
+			Reason:             c.Reason,
+			Message:            c.Message,
+		}
+	}
+	to := func(c metav1.Condition) appsv1.StatefulSetCondition {
+		return appsv1.StatefulSetCondition{
+			Type:               appsv1.StatefulSetConditionType(c.Type),
+			Status:             corev1.ConditionStatus(c.Status),
+			LastTransitionTime: c.LastTransitionTime,
+			Reason:             c.Reason,
+			Message:            c.Message,
+		}
+	}
+	return setrollout.Conditions(r, have, from, to)
 }

@@ -108,7 +108,13 @@ func (d *decision) outdated(ordinal int, pod *corev1.Pod, l limits) bool {
 // may be recovering or migrating its data, so only a pod that has never run is replaced, in its turn.
 // A rollback does not wait for the pods that it replaces.
 func (d *decision) replacesUnready(ordinal int, pod *corev1.Pod) bool {
-	return !podstate.Ready(pod) && (!d.ordered || d.Rollout.RollsBack() || cannotStart(pod) && d.reached(ordinal) && !d.holdsClaim(pod))
+	switch {
+	case podstate.Ready(pod):
+		return false
+	case !d.ordered || d.Rollout.RollsBack():
+		return true
+	}
+	return cannotStart(pod) && d.reached(ordinal) && !d.holdsClaim(pod)
 }
 
 // holdsClaim reports whether the pod keeps a deleted PVC. Kubernetes never replaces an unready pod of an ordered set,

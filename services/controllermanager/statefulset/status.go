@@ -20,8 +20,11 @@ func running(pod *corev1.Pod) bool { return pod.Status.Phase == corev1.PodRunnin
 // status counts the pods. Terminating pods count as replicas and may be ready, but belong to no revision.
 func (d *decision) status(l limits) appsv1.StatefulSetStatus {
 	s := appsv1.StatefulSetStatus{
-		ObservedGeneration: d.Set.Generation, CollisionCount: d.Set.Status.CollisionCount, Conditions: d.Set.Status.Conditions,
-		CurrentRevision: d.Current.Name, UpdateRevision: d.Update.Name,
+		ObservedGeneration: d.Set.Generation,
+		CollisionCount:     d.Set.Status.CollisionCount,
+		Conditions:         d.Set.Status.Conditions,
+		CurrentRevision:    d.Current.Name,
+		UpdateRevision:     d.Update.Name,
 	}
 	for _, pod := range d.Pods {
 		s.Replicas++
@@ -49,7 +52,8 @@ func (d *decision) status(l limits) appsv1.StatefulSetStatus {
 	}
 	// The update is complete when all pods are ready.
 	if n := ptr.Deref(d.Set.Spec.Replicas, 1); s.Replicas == n && s.UpdatedReplicas == n && s.ReadyReplicas == n {
-		s.CurrentRevision, s.CurrentReplicas = s.UpdateRevision, s.UpdatedReplicas
+		s.CurrentRevision = s.UpdateRevision
+		s.CurrentReplicas = s.UpdatedReplicas
 	}
 	return s
 }

@@ -20,8 +20,8 @@ import (
 
 const capacityCheck = "Capacity"
 
-// catchUp is how long agents need to report on their pods after an outage of the servers.
-const catchUp = 10 * time.Second
+// statusDelay is how long agents need to report on their pods after an outage of the servers.
+const statusDelay = 10 * time.Second
 
 // withoutSurge stays among the results until the attempt ends, because the stable pods would otherwise take the freed
 // capacity back.
@@ -34,18 +34,24 @@ func Surges(s *rollout.State) bool { return !slices.Contains(s.Results, withoutS
 
 func (m *Machine) check(f Facts) []rollout.Result {
 	results, recheck := verdict.Health(m.Policy.Checks, f.New.Pods, f.Stable.Pods, m.State.Started.Time, m.Now)
-	if m.Requeue(recheck); results[0].Outcome == rollout.Failing && m.blind() { // Readiness
-		results[0].Outcome = rollout.Unknown
+	m.Requeue(recheck)
+	readiness := &results[0]
+	if readiness.Outcome == rollout.Failing && m.statusMayBeStale() {
+		readiness.Outcome = rollout.Unknown
 	}
 	result, since := obstacle(f)
 	if result.Check != "" {
-		deadline := slices.MaxFunc([]time.Time{since, m.State.Started.Time}, time.Time.Compare).Add(m.Policy.Checks.ReadyTimeout)
+		if since.Before(m.State.Started.Time) {
+			since = m.State.Started.Time
+		}
+		deadline := since.Add(m.Policy.Checks.ReadyTimeout)
 		if result.Outcome == rollout.Failing && !m.Passed(deadline) {
 			result.Outcome = rollout.Unknown
 		}
 		results = append(results, result)
 	}
-	if !Surges(m.State) || f.CanYield && result.Check == capacityCheck {
+	dropsSurge := f.MayDropSurge && result.Check == capacityCheck
+	if dropsSurge || !Surges(m.State) {
 		results = append(results, withoutSurge())
 	}
 	if m.returning() {
@@ -54,12 +60,12 @@ func (m *Machine) check(f Facts) []rollout.Result {
 	return append(results, f.Measure()...)
 }
 
-// blind reports whether the pods' statuses may be stale, because the servers have been down during the attempt.
-func (m *Machine) blind() bool {
-	return m.Elected.After(m.State.Started.Add(time.Second)) && !m.Passed(m.Elected.Add(catchUp))
+// statusMayBeStale reports whether the pods' statuses may be stale, because the servers have been down during the attempt.
+func (m *Machine) statusMayBeStale() bool {
+	return m.Elected.After(m.State.Started.Add(time.Second)) && !m.Passed(m.Elected.Add(statusDelay))
 }
 
-// obstacle returns why new pods cannot run, or a zero result. It is Failing if the template is to blame.
+// obstacle returns why new pods cannot run, or a zero result. It is Failing if the template is the cause.
 func obstacle(f Facts) (result rollout.Result, since time.Time) {
 	result = rollout.Result{Check: capacityCheck, Outcome: rollout.Unknown, New: f.Rejection.Message}
 	since = f.Rejection.Since
@@ -78,16 +84,16 @@ func obstacle(f Facts) (result rollout.Result, since time.Time) {
 		result.New = pod.Name + " is unschedulable: " + clip.Bytes(podstate.FailureOf(pod).Message, MaxQuotedBytes)
 		since = podstate.Changed(pod, corev1.PodScheduled)
 	}
-	// A rollback can end an outage, as under Recreate, only if the stable pods ask for something else.
+	// A rollback can end an outage, as under Recreate, only if the stable pods have other requirements.
 	down := !slices.ContainsFunc(slices.Concat(f.New.Pods, f.Stable.Pods), podstate.Serving)
-	if down && f.Stable.Spec != nil && !equality.Semantic.DeepEqual(demands(f.New.Spec), demands(f.Stable.Spec)) {
+	if down && f.Stable.Spec != nil && !equality.Semantic.DeepEqual(requirements(f.New.Spec), requirements(f.Stable.Spec)) {
 		result.Outcome = rollout.Failing
 	}
 	return result, since
 }
 
-// demands returns the fields that most often decide whether a pod fits.
-func demands(spec *corev1.PodSpec) []any {
+// requirements returns the fields that most often decide whether a pod fits on a node.
+func requirements(spec *corev1.PodSpec) []any {
 	fields := []any{spec.NodeSelector, spec.Affinity, spec.Tolerations, spec.TopologySpreadConstraints, spec.Volumes, spec.Resources}
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		fields = append(fields, c.Resources, c.Ports)

@@ -42,15 +42,19 @@ type Machine struct {
 // revisions, by name. If they show that the revision was stable recently, the attempt skips the steps.
 func (m *Machine) Begin(stable string, others map[string]*rollout.State) {
 	attempt, _ := m.requestedAttempt() // The request may be for an attempt whose revision was pruned.
-	next := &rollout.State{Strategy: m.Policy.Strategy, Stable: stable, Steps: len(m.Policy.Steps), Started: m.Stamp()}
-	for name, s := range others {
-		recently := s.Proven() && s.Stable == m.Name && (name == stable || m.Now.Sub(s.Since.Time) < recentlyStable)
-		if recently && !m.State.Failed() {
-			next.Steps = 0
-		}
+	next := &rollout.State{
+		Strategy: m.Policy.Strategy,
+		Stable:   stable,
+		Steps:    len(m.Policy.Steps),
+		Started:  m.Stamp(),
+	}
+	if !m.State.Failed() && m.wasStableRecently(stable, others) {
+		next.Steps = 0
 	}
 	if last := m.State; last != nil {
-		attempt, next.Traffic, next.Shifted = max(attempt, last.Attempt), last.Traffic, last.Shifted
+		attempt = max(attempt, last.Attempt)
+		next.Traffic = last.Traffic
+		next.Shifted = last.Shifted
 	}
 	next.Attempt = attempt + 1
 	m.State = next
@@ -65,6 +69,19 @@ func (m *Machine) Begin(stable string, others map[string]*rollout.State) {
 		m.Event(corev1.EventTypeNormal, "RolloutStarted", "Started attempt %d of the %s rollout of %s; the stable revision is %s",
 			next.Attempt, next.Strategy, m.Name, stable)
 	}
+}
+
+// wasStableRecently reports whether the revision was replaced by the stable revision, or by any other within recentlyStable.
+func (m *Machine) wasStableRecently(stable string, others map[string]*rollout.State) bool {
+	for name, s := range others {
+		if !s.Proven() || s.Stable != m.Name {
+			continue
+		}
+		if name == stable || m.Now.Sub(s.Since.Time) < recentlyStable {
+			return true
+		}
+	}
+	return false
 }
 
 // Checked is false if there is no other revision to roll back to.
@@ -94,19 +111,23 @@ func (m *Machine) Aborted() bool {
 	return ok && m.Request.Action == rollout.Abort && attempt == m.State.Attempt
 }
 
-// Obey handles an abort, a retry and a change of the policy. It reports whether it began another attempt.
-func (m *Machine) Obey() (restarted bool) {
+// ApplyRequest handles an abort, a retry and a change of the policy. It reports whether it began another attempt.
+func (m *Machine) ApplyRequest() (restarted bool) {
 	s := m.State
 	inSteps := !s.Phase.Final() && s.Phase != rollout.Promoting
+	abortable := !s.Phase.Final() || (s.Phase == rollout.Halted && !m.StableDeleted)
+	retried := s.Failed() && m.requested(rollout.Retry)
+	strategyChanged := inSteps && s.Strategy != m.Policy.Strategy
 	switch {
-	case m.Aborted() && m.Checked() && (!s.Phase.Final() || s.Phase == rollout.Halted && !m.StableDeleted):
+	case m.Aborted() && m.Checked() && abortable:
 		m.fail(false, "a user aborted it")
-	case !m.Paused && (s.Failed() && m.requested(rollout.Retry) || inSteps && s.Strategy != m.Policy.Strategy):
+	case !m.Paused && (retried || strategyChanged):
 		m.Begin(s.Stable, nil)
 		return true
 	case inSteps:
 		// The last step is repeated if the policy has lost steps, so that an edit promotes nothing.
-		if s.Steps = len(m.Policy.Steps); s.Step >= s.Steps {
+		s.Steps = len(m.Policy.Steps)
+		if s.Step >= s.Steps {
 			m.skipTo(s.Steps - 1)
 		}
 	}
@@ -150,7 +171,9 @@ func (m *Machine) skipTo(step int) {
 
 // Enter begins a phase.
 func (m *Machine) Enter(phase rollout.Phase) {
-	m.State.Phase, m.State.Since, m.State.Until = phase, m.Stamp(), metav1.Time{}
+	m.State.Phase = phase
+	m.State.Since = m.Stamp()
+	m.State.Until = metav1.Time{}
 }
 
 // Stamp returns Now with the precision of a stored time, so that a new leader computes the same deadlines.

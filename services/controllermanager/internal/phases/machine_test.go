@@ -38,7 +38,7 @@ func TestOnlyARecentlyStableRevisionSkipsTheSteps(t *testing.T) {
 func TestReturnIgnoresTheMeasurementsOfTheFault(t *testing.T) {
 	m := phases.Machine{Output: new(phases.Output), Policy: &rollout.Policy{Steps: make([]rollout.Step, 1)}, Name: "v1"}
 	m.Begin("v2", map[string]*rollout.State{"v2": {Phase: rollout.Succeeded, Stable: "v1"}})
-	m.Judge(phases.Facts{
+	m.Evaluate(phases.Facts{
 		Available: func() bool { return true },
 		Measure:   func() []rollout.Result { return []rollout.Result{{Check: "Query", Outcome: rollout.Failing}} },
 	})
@@ -68,7 +68,7 @@ func TestCauseOfARejectionDecides(t *testing.T) {
 	} {
 		m := phases.Machine{Output: new(phases.Output), Policy: &rollout.Policy{Steps: make([]rollout.Step, 1)}, Name: "v2", Now: start}
 		m.Begin("v1", nil)
-		m.Judge(phases.Facts{
+		m.Evaluate(phases.Facts{
 			Rejection: phases.Rejection{Cause: cause, Message: "any wording", Since: start},
 			Available: func() bool { return false },
 			Measure:   func() []rollout.Result { return nil },
@@ -88,7 +88,7 @@ func TestOutageOfTheServersFailsNoRollout(t *testing.T) {
 		m.Begin("v1", nil)
 		m.Elected = start.Add(time.Hour)
 		m.Now = m.Elected.Add(sinceElection)
-		m.Judge(phases.Facts{
+		m.Evaluate(phases.Facts{
 			New: phases.Side{Pods: []*corev1.Pod{stale}}, Overdue: "it made no progress",
 			Available: func() bool { return false }, Measure: func() []rollout.Result { return nil },
 		})

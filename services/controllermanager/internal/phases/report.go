@@ -59,7 +59,8 @@ func (m *Machine) Throttle(stored, state *rollout.State) *rollout.State {
 		return a.Check == b.Check && a.Outcome == b.Outcome
 	})
 	interval := min(max(m.Now.Sub(state.Since.Time)/12, minResultsInterval), maxResultsInterval)
-	if sameOutcomes && unmeasured.String() == stored.String() && !m.Passed(stored.Measured.Add(interval)) {
+	onlyNumbersChanged := sameOutcomes && unmeasured.String() == stored.String()
+	if onlyNumbersChanged && !m.Passed(stored.Measured.Add(interval)) {
 		return stored
 	}
 	state.Measured = m.Stamp()

@@ -37,16 +37,18 @@ type Facts struct {
 	Available func() bool
 	// Measure returns the results of the checks of traffic and of the query.
 	Measure func() []rollout.Result
-	// Idle means that the workload has no replicas, and Held that it must keep pods of other revisions.
-	Idle, Held bool
-	// CanYield means that stable pods may make room for new pods that lack capacity.
-	CanYield bool
+	// Idle means that the workload has no replicas.
+	Idle bool
+	// Held means that the workload must keep pods of other revisions.
+	Held bool
+	// MayDropSurge means that stable pods may be removed first if the new pods lack capacity.
+	MayDropSurge bool
 	// Overdue describes a missed progress deadline, or is empty.
 	Overdue string
 }
 
-// Judge runs the checks, and then fails or advances a rollout that has no verdict.
-func (m *Machine) Judge(f Facts) {
+// Evaluate runs the checks, and then fails or advances a rollout that has no verdict.
+func (m *Machine) Evaluate(f Facts) {
 	s := m.State
 	if s.Phase.Final() {
 		return
@@ -58,7 +60,7 @@ func (m *Machine) Judge(f Facts) {
 		m.fail(m.Policy.Halt, "a check failed: "+describe(deciding))
 	case m.Paused:
 		s.SetMessage("The Deployment is paused. The checks continue.")
-	case f.Overdue != "" && !Blocked(s) && !slices.ContainsFunc(f.New.Pods, verdict.Unreported) && !m.blind():
+	case m.missedDeadline(f):
 		m.fail(m.Policy.Halt, f.Overdue)
 	default:
 		if s.Phase != rollout.Promoting {
@@ -72,9 +74,18 @@ func (m *Machine) Judge(f Facts) {
 	}
 }
 
+// missedDeadline reports whether the revision is the cause of a missed progress deadline.
+func (m *Machine) missedDeadline(f Facts) bool {
+	if f.Overdue == "" || Blocked(m.State) || slices.ContainsFunc(f.New.Pods, verdict.Unreported) {
+		return false
+	}
+	return !m.statusMayBeStale()
+}
+
 // advance moves through the phases of a step.
 func (m *Machine) advance(f Facts, outcome rollout.Outcome) {
-	s, step := m.State, m.Policy.Steps[m.State.Step]
+	s := m.State
+	step := m.Policy.Steps[s.Step]
 	switch {
 	case m.requested(rollout.PromoteFull):
 		m.endStep(s.Steps, "was promoted by a user, who skipped the remaining steps")
@@ -108,21 +119,36 @@ func (m *Machine) endStep(next int, how string) {
 // complete reports whether a promotion is over. Blue-green must have switched, and keeps the previous pods for a time,
 // but not while the new pods wait for the capacity that those pods occupy.
 func (m *Machine) complete(f Facts, outcome rollout.Outcome) bool {
-	s, promoted := m.State, m.requested(rollout.Promote, rollout.PromoteFull)
-	if s.Strategy != rollout.BlueGreen || s.Weight() != 100 {
-		return s.Strategy != rollout.BlueGreen && f.Available()
+	s := m.State
+	if s.Strategy != rollout.BlueGreen {
+		return f.Available()
+	}
+	if s.Weight() != 100 {
+		return false
 	}
 	if s.Until.IsZero() {
 		s.Until = metav1.NewTime(s.Shifted.Add(m.Policy.SwitchBack))
 	}
-	over := m.returning() || m.Passed(s.Until.Time)
-	return promoted || over && (Blocked(s) || f.Available() && (m.returning() || outcome != rollout.Unknown))
+	switchBackOver := m.returning() || m.Passed(s.Until.Time)
+	switch {
+	case m.requested(rollout.Promote, rollout.PromoteFull):
+		return true
+	case !switchBackOver:
+		return false
+	case Blocked(s):
+		return true
+	}
+	conclusive := m.returning() || outcome != rollout.Unknown
+	return f.Available() && conclusive
 }
 
 // waitingFor describes a rollout without a verdict. It has no measurements, because each change costs a write.
 func (m *Machine) waitingFor(f Facts) string {
-	s, what := m.State, "checking the new pods"
-	switch outcome, result := verdict.Overall(s.Results); {
+	s := m.State
+	outcome, result := verdict.Overall(s.Results)
+	timeIsUp := !s.Until.IsZero() && !m.Now.Before(s.Until.Time)
+	what := "checking the new pods"
+	switch {
 	case f.Idle:
 		what = "waiting for the Deployment to have replicas"
 	case Blocked(s):
@@ -131,7 +157,7 @@ func (m *Machine) waitingFor(f Facts) string {
 		what = "waiting for the new pods to become available"
 	case s.Phase == rollout.AwaitingApproval:
 		what = `awaiting approval with "muster rollout promote"`
-	case outcome == rollout.Unknown && !s.Until.IsZero() && !m.Now.Before(s.Until.Time):
+	case outcome == rollout.Unknown && timeIsUp:
 		what = "waiting for a result of the " + result.Check + " check"
 	case s.Weight() == 100:
 		what = "the new pods have the traffic, and the previous pods are kept for a switch back"

@@ -24,13 +24,18 @@ func reason(phase rollout.Phase) string {
 	return "RolloutStarted"
 }
 
-func ours(c metav1.Condition) bool {
-	return (c.Type == progressing || c.Type == stalled) && c.Reason == reason(rollout.Phase(strings.TrimPrefix(c.Reason, "Rollout")))
+// isRolloutCondition reports whether this package has written the condition.
+func isRolloutCondition(c metav1.Condition) bool {
+	if c.Type != progressing && c.Type != stalled {
+		return false
+	}
+	phase := rollout.Phase(strings.TrimPrefix(c.Reason, "Rollout"))
+	return c.Reason == reason(phase)
 }
 
 // Unsettled reports whether a condition shows a rollout that is running or has failed.
 func Unsettled(kind, why string) bool {
-	return ours(metav1.Condition{Type: kind, Reason: why}) && why != reason(rollout.Succeeded)
+	return isRolloutCondition(metav1.Condition{Type: kind, Reason: why}) && why != reason(rollout.Succeeded)
 }
 
 // Conditions returns a set's conditions with those of the rollout added, updated or removed. from and to convert
@@ -41,7 +46,9 @@ func Conditions[C any](r *Rollout, have []C, from func(C) metav1.Condition, to f
 		conditions = append(conditions, from(c))
 	}
 	want := r.conditions()
-	conditions = slices.DeleteFunc(conditions, func(c metav1.Condition) bool { return ours(c) && meta.FindStatusCondition(want, c.Type) == nil })
+	conditions = slices.DeleteFunc(conditions, func(c metav1.Condition) bool {
+		return isRolloutCondition(c) && meta.FindStatusCondition(want, c.Type) == nil
+	})
 	for _, c := range want {
 		meta.SetStatusCondition(&conditions, c)
 	}
@@ -56,12 +63,17 @@ func (r *Rollout) conditions() []metav1.Condition {
 	if r == nil {
 		return nil
 	}
-	s := r.State
-	c := metav1.Condition{Type: progressing, Status: metav1.ConditionTrue, Reason: reason(s.Phase), Message: s.Message, LastTransitionTime: s.Since}
-	if !r.State.Failed() {
-		return []metav1.Condition{c}
+	newCondition := func(kind string, status metav1.ConditionStatus) metav1.Condition {
+		return metav1.Condition{
+			Type:               kind,
+			Status:             status,
+			Reason:             reason(r.State.Phase),
+			Message:            r.State.Message,
+			LastTransitionTime: r.State.Since,
+		}
 	}
-	stall := c
-	stall.Type, c.Status = stalled, metav1.ConditionFalse
-	return []metav1.Condition{c, stall}
+	if !r.State.Failed() {
+		return []metav1.Condition{newCondition(progressing, metav1.ConditionTrue)}
+	}
+	return []metav1.Condition{newCondition(progressing, metav1.ConditionFalse), newCondition(stalled, metav1.ConditionTrue)}
 }

@@ -37,50 +37,97 @@ type Observed struct {
 	Query func() []rollout.Result
 	// Hold is why the pods must not be replaced, or empty.
 	Hold string
+	Now  time.Time
 	// Elected is when the controller became the leader.
-	Now, Elected time.Time
+	Elected time.Time
 }
 
 // Decide returns the next state of the current revision's rollout.
-func Decide(o Observed) (r *Rollout, err error) {
-	current, c := o.History.Current, o.Census
-	r = &Rollout{observed: o}
-	r.Machine = phases.Machine{Policy: o.Policy, Request: o.Request, Name: current.Name, Now: o.Now, Output: new(phases.Output)}
-	r.State, r.WasHeld, r.Elected = rollout.StateOf(current), stateOf(current).Held(), o.Elected
-	if s := stateOf(current); s == nil {
-		if stable, touched := o.predecessor(); stable == r.Name && r.State.Proven() {
-			r.State.Revision = current.Revision // The stable revision's state says which revision was stable before it.
-		} else {
-			r.begin(stable, touched)
-		}
-	} else if s.Phase == rollout.Succeeded && s.Partial && (c.Want > s.Pods || c.Want > 0 && !c.Partial) {
-		r.begin(s.Stable, s.Touched) // The rollout reaches more pods.
+func Decide(o Observed) (*Rollout, error) {
+	current := o.History.Current
+	stored := stateOf(current)
+	r := &Rollout{observed: o}
+	r.Machine = phases.Machine{
+		Policy:  o.Policy,
+		Request: o.Request,
+		Name:    current.Name,
+		State:   rollout.StateOf(current),
+		Now:     o.Now,
+		Elected: o.Elected,
+		WasHeld: stored.Held(),
+		Output:  new(phases.Output),
 	}
-	if r.current, err = history.Template(current); err != nil {
+	r.beginIfDue(stored)
+	if err := r.readTemplates(); err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(o.History.Old, func(old *appsv1.ControllerRevision) bool { return old.Name == r.State.Stable }); i >= 0 {
-		r.Stable = o.History.Old[i]
-		if r.Template, err = history.Template(r.Stable); err != nil {
-			return nil, err
-		}
-	}
-	r.StableDeleted = r.Stable == nil
-	if touched := r.State.Touched; r.Obey() {
-		r.State.Revision, r.State.Touched = current.Revision, touched
+	touched := r.State.Touched
+	restarted := r.ApplyRequest()
+	if restarted {
+		r.State.Revision = current.Revision
+		r.State.Touched = touched
 	}
 	r.findBroken()
 	if !r.State.Phase.Final() {
-		r.judge()
+		r.evaluate()
 	}
-	returning := r.State.Proven() && slices.ContainsFunc(o.History.Old, func(old *appsv1.ControllerRevision) bool { return len(c.Pods[old.Name]) > 0 })
-	if returning || !r.State.Phase.Final() && c.Done < c.Want || r.RollsBack() && len(c.Pods[r.Name]) > 0 {
+	if r.hasPodsToReplace() {
 		r.Hold(o.Hold)
 	} else {
 		r.Hold("")
 	}
-	r.State = r.Throttle(stateOf(current), r.State)
+	r.State = r.Throttle(stored, r.State)
 	return r, nil
+}
+
+// beginIfDue begins an attempt if the revision has no stored state, or if a partial rollout reaches more pods.
+func (r *Rollout) beginIfDue(stored *rollout.State) {
+	o := r.observed
+	if stored == nil {
+		stable, touched := o.predecessor()
+		if stable == r.Name && r.State.Proven() {
+			r.State.Revision = o.History.Current.Revision // The stable revision's state says which revision was stable before it.
+		} else {
+			r.begin(stable, touched)
+		}
+		return
+	}
+	reachesAll := o.Census.Want > 0 && !o.Census.Partial
+	reachesMore := o.Census.Want > stored.Pods || reachesAll
+	if stored.Phase == rollout.Succeeded && stored.Partial && reachesMore {
+		r.begin(stored.Stable, stored.Touched)
+	}
+}
+
+// readTemplates finds the stable revision, and decodes its template and that of the current revision.
+func (r *Rollout) readTemplates() (err error) {
+	past := r.observed.History
+	r.current, err = history.Template(past.Current)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(past.Old, func(old *appsv1.ControllerRevision) bool { return old.Name == r.State.Stable })
+	if i < 0 {
+		r.StableDeleted = true
+		return nil
+	}
+	r.Stable = past.Old[i]
+	r.Template, err = history.Template(r.Stable)
+	return err
+}
+
+// hasPodsToReplace reports whether the rollout, its rollback or a return to the stable revision still has to replace pods.
+func (r *Rollout) hasPodsToReplace() bool {
+	c := r.observed.Census
+	switch {
+	case r.State.Proven():
+		return slices.ContainsFunc(r.observed.History.Old, func(old *appsv1.ControllerRevision) bool {
+			return len(c.Pods[old.Name]) > 0
+		})
+	case r.RollsBack():
+		return len(c.Pods[r.Name]) > 0
+	}
+	return !r.State.Phase.Final() && c.Done < c.Want
 }
 
 func (r *Rollout) begin(stable string, touched []uint32) {
@@ -95,8 +142,9 @@ func (r *Rollout) begin(stable string, touched []uint32) {
 	}
 }
 
-func (r *Rollout) judge() {
-	s, c := r.State, r.observed.Census
+func (r *Rollout) evaluate() {
+	s := r.State
+	c := r.observed.Census
 	switch {
 	case !r.Checked():
 		s.SetMessage("The checks are skipped, because there is no other stable revision to roll back to.")
@@ -106,12 +154,13 @@ func (r *Rollout) judge() {
 	case c.Want == 0:
 		r.Succeed("There are no pods to update. The checks resume when there are.")
 	default:
-		r.Judge(r.facts())
+		r.Evaluate(r.facts())
 	}
 	if s.Phase != rollout.Succeeded {
 		return
 	}
-	if s.Partial = c.Partial || c.Want == 0; s.Partial {
+	s.Partial = c.Partial || c.Want == 0
+	if s.Partial {
 		s.Pods = c.Want
 	} else {
 		s.Touched = nil
@@ -119,10 +168,12 @@ func (r *Rollout) judge() {
 }
 
 func (r *Rollout) facts() phases.Facts {
-	s, c := r.State, r.observed.Census
+	s := r.State
+	c := r.observed.Census
 	pods := slices.DeleteFunc(slices.Clone(c.Pods[r.Name]), r.Replaces) // They failed an earlier attempt.
 	f := phases.Facts{
-		New: phases.Side{Pods: pods, Spec: &r.current.Spec}, Stable: phases.Side{Pods: c.Pods[s.Stable]},
+		New:       phases.Side{Pods: pods, Spec: &r.current.Spec},
+		Stable:    phases.Side{Pods: c.Pods[s.Stable]},
 		Rejection: phases.Rejection{Cause: s.RejectionCause, Message: s.Rejection, Since: s.RejectedSince.Time},
 		Available: func() bool { return c.Done >= c.Want },
 		Measure: func() []rollout.Result {

@@ -40,7 +40,13 @@ type Manager struct {
 // NewManager returns the Manager of a kind. Call it before the caches run.
 func NewManager(kind string, client *sdk.Client, caches *controller.Caches, events podcontrol.Recorder) Manager {
 	budgets := lookup.Namespaces[*policyv1.PodDisruptionBudget](caches)
-	return Manager{Kind: kind, Client: client, Events: events, Hold: volumes.NewHolds(caches).Reason, budgets: budgets}
+	return Manager{
+		Kind:    kind,
+		Client:  client,
+		Events:  events,
+		Hold:    volumes.NewHolds(caches).Reason,
+		budgets: budgets,
+	}
 }
 
 // Begin returns the set's rollout, or nil if the set has no valid annotation. Only a set that has one pays for
@@ -59,8 +65,14 @@ func (m *Manager) Begin(
 		return nil, err
 	}
 	return Decide(Observed{
-		Policy: policy, Request: rollout.RequestOf(set), History: past, Census: census(), Hold: m.Hold(pods), Now: now,
-		Budgets: m.budgets.In(set.GetNamespace()), Elected: m.Measurer.Began(),
+		Policy:  policy,
+		Request: rollout.RequestOf(set),
+		History: past,
+		Census:  census(),
+		Hold:    m.Hold(pods),
+		Now:     now,
+		Budgets: m.budgets.In(set.GetNamespace()),
+		Elected: m.Measurer.Began(),
 		Query: func() []rollout.Result {
 			return verdict.Query(policy.Checks, m.Measurer.Measure(set.GetNamespace(), "", policy.Checks))
 		},
@@ -77,7 +89,8 @@ func (m *Manager) refresh(ctx context.Context, past *history.Plan) error {
 	if err != nil {
 		return err
 	}
-	if past.Current = current; stateOf(current) != nil || len(past.Old) == 0 {
+	past.Current = current
+	if stateOf(current) != nil || len(past.Old) == 0 {
 		return nil
 	}
 	// A new rollout takes its stable revision from the previous rollout.
@@ -99,11 +112,12 @@ func (m *Manager) read(ctx context.Context, cached *appsv1.ControllerRevision) (
 // otherwise take effect again when the annotation returns.
 func (m *Manager) Store(ctx context.Context, set sdk.Object, past *history.Plan, r *Rollout) error {
 	current := past.Current
-	if s := rollout.StateOf(current); r == nil && (s == nil || s.Proven()) || r != nil && s != nil && r.State.String() == s.String() {
+	if isStored(r, rollout.StateOf(current)) {
 		return nil
 	}
 	next := current.DeepCopy()
-	if delete(next.Annotations, rollout.StateAnnotation); r != nil {
+	delete(next.Annotations, rollout.StateAnnotation)
+	if r != nil {
 		metav1.SetMetaDataAnnotation(&next.ObjectMeta, rollout.StateAnnotation, r.State.String())
 	}
 	stored, err := sdk.Update(ctx, m.Client, next)
@@ -118,6 +132,14 @@ func (m *Manager) Store(ctx context.Context, set sdk.Object, past *history.Plan,
 		r.Events = nil
 	}
 	return nil
+}
+
+// isStored reports whether Store has nothing to write. Both arguments may be nil.
+func isStored(r *Rollout, stored *rollout.State) bool {
+	if r == nil {
+		return stored == nil || stored.Proven()
+	}
+	return stored != nil && stored.String() == r.State.String()
 }
 
 // Acted records whether the API server rejected the changes to the set's pods, and returns acted, their error.

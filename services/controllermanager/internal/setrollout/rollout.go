@@ -72,17 +72,23 @@ func (r *Rollout) Reverts(slot uint32) bool {
 // Touch records that a slot has, or is about to get, a pod of the current revision. The pod may be gone by the time
 // that the rollout halts.
 func (r *Rollout) Touch(slot uint32, pod *corev1.PodSpec) {
-	if r == nil || !r.Checked() || r.State.Proven() || r.RollsBack() || !r.Policy.Halt && !r.Halted() {
+	if r == nil || !r.Checked() || r.State.Proven() || r.RollsBack() {
 		return
 	}
-	if at, found := slices.BinarySearch(r.State.Touched, slot); !found && slices.ContainsFunc(pod.Volumes, persistent) {
+	if !r.Policy.Halt && !r.Halted() {
+		return
+	}
+	at, found := slices.BinarySearch(r.State.Touched, slot)
+	if !found && slices.ContainsFunc(pod.Volumes, persistent) {
 		r.State.Touched = slices.Insert(r.State.Touched, at, slot)
 	}
 }
 
 // persistent reports whether a volume may keep what a pod writes after the pod is gone.
 func persistent(v corev1.Volume) bool {
-	return v.EmptyDir == nil && v.Ephemeral == nil && v.ConfigMap == nil && v.Secret == nil && v.Projected == nil && v.DownwardAPI == nil && v.Image == nil
+	temporary := v.EmptyDir != nil || v.Ephemeral != nil
+	readOnly := v.ConfigMap != nil || v.Secret != nil || v.Projected != nil || v.DownwardAPI != nil || v.Image != nil
+	return !temporary && !readOnly
 }
 
 // Replaces reports whether an unready pod is left over from a failed or abandoned attempt. Waiting for such a pod
@@ -104,17 +110,20 @@ func (r *Rollout) findBroken() {
 	o := r.observed
 	r.broken = map[types.UID]bool{}
 	for _, revision := range append(slices.Clone(o.History.Old), o.History.Current) {
-		last, current := stateOf(revision), revision.Name == r.Name
-		if revision.Name == r.State.Stable || current && (r.State.Phase.Final() || r.State.Attempt == 1) {
+		current := revision.Name == r.Name
+		retrying := !r.State.Phase.Final() && r.State.Attempt != 1
+		if revision.Name == r.State.Stable || (current && !retrying) {
 			continue
 		}
+		failedEarlier := !current && stateOf(revision).Failed()
 		for _, pod := range o.Census.Pods[revision.Name] {
-			if podstate.ReadyReplica(pod) || current && !pod.CreationTimestamp.Before(&r.State.Started) {
+			ofThisAttempt := current && !pod.CreationTimestamp.Before(&r.State.Started)
+			if ofThisAttempt || podstate.ReadyReplica(pod) {
 				continue
 			}
 			results, recheck := verdict.Health(o.Policy.Checks, []*corev1.Pod{pod}, nil, time.Time{}, o.Now)
 			outcome, _ := verdict.Overall(results)
-			r.broken[pod.UID] = outcome == rollout.Failing || !current && last.Failed()
+			r.broken[pod.UID] = outcome == rollout.Failing || failedEarlier
 			r.Requeue(recheck)
 		}
 	}

@@ -23,15 +23,18 @@ func (o Observed) predecessor() (stable string, touched []uint32) {
 	var last *rollout.State
 	for _, revision := range slices.Backward(o.History.Old) {
 		// A revision without a state and without pods was replaced before its rollout began.
-		if last, stable = stateOf(revision), revision.Name; last != nil || len(o.Census.Pods[stable]) > 0 {
+		last = stateOf(revision)
+		stable = revision.Name
+		if last != nil || len(o.Census.Pods[stable]) > 0 {
 			break
 		}
 	}
 	earlier := rollout.StateOf(o.History.Current) // of an earlier rollout of the same template
+	onlyCurrentPods := len(o.Census.Pods) == 1 && len(o.Census.Pods[o.History.Current.Name]) > 0
 	switch {
 	case last != nil && !last.Proven() && last.Stable != "":
 		return last.Stable, last.Touched
-	case len(o.Census.Pods) == 1 && len(o.Census.Pods[o.History.Current.Name]) > 0 && (earlier == nil || earlier.Proven()):
+	case onlyCurrentPods && (earlier == nil || earlier.Proven()):
 		return "", nil // The revision was rolled out before the annotation was added.
 	case last.Proven():
 		return stable, nil
@@ -46,7 +49,8 @@ func (o Observed) mostReady() (name string) {
 	for _, revision := range o.History.Old {
 		ready := podstate.Count(o.Census.Pods[revision.Name], podstate.ReadyReplica)
 		if ready > most && !rollout.StateOf(revision).Failed() {
-			name, most = revision.Name, ready
+			name = revision.Name
+			most = ready
 		}
 	}
 	return name

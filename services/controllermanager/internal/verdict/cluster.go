@@ -56,7 +56,8 @@ func (c *Cluster) proxies() []*corev1.Pod {
 
 // counts reads one proxy through the API server's pod proxy.
 func (c *Cluster) counts(ctx context.Context, proxy, namespace, trial string) (counts rollout.Counts, err error) {
-	path := fmt.Sprintf("/api/v1/namespaces/%s/pods/%s:%d/proxy%s", ingressconfig.Namespace, proxy, ingressconfig.StatusPort, rollout.CountsPath)
+	path := fmt.Sprintf("/api/v1/namespaces/%s/pods/%s:%d/proxy%s",
+		ingressconfig.Namespace, proxy, ingressconfig.StatusPort, rollout.CountsPath)
 	err = c.get(ctx, countTimeout, path, url.Values{"namespace": {namespace}, "trial": {trial}}, &counts)
 	return counts, err
 }
@@ -70,7 +71,8 @@ func (c *Cluster) query(ctx context.Context, namespace, query string) (string, e
 			Result     json.RawMessage
 		}
 	}
-	err := c.get(ctx, queryTimeout, "/prometheus/namespaces/"+namespace+"/api/v1/query", url.Values{"query": {query}, "limit": {"1"}}, &response)
+	path := "/prometheus/namespaces/" + namespace + "/api/v1/query"
+	err := c.get(ctx, queryTimeout, path, url.Values{"query": {query}, "limit": {"1"}}, &response)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "", fmt.Errorf("no result within the limit of %s: select fewer series or a shorter range", queryTimeout)
 	}
@@ -93,7 +95,8 @@ func (c *Cluster) get(ctx context.Context, timeout time.Duration, path string, p
 		return errors.New("no API server is known")
 	}
 	failures := c.failures.Load()
-	at := url.URL{Scheme: "https", Host: servers[failures%uint32(len(servers))], Path: path, RawQuery: parameters.Encode()}
+	server := servers[failures%uint32(len(servers))]
+	at := url.URL{Scheme: "https", Host: server, Path: path, RawQuery: parameters.Encode()}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)

@@ -22,20 +22,32 @@ const crashWindow = time.Minute
 //
 // Terminating, terminated and Unreported pods are ignored, except for a new pod that has completed while stable pods
 // serve. A check is Unknown instead of Failing while the stable pods have the same problem.
-func Health(checks rollout.Checks, newPods, stablePods []*corev1.Pod, since, now time.Time) (results []rollout.Result, recheck time.Duration) {
-	h := &health{Checks: checks, fresh: relevant(newPods), stable: relevant(stablePods), since: since, now: now}
+func Health(
+	checks rollout.Checks, newPods, stablePods []*corev1.Pod, since, now time.Time,
+) (results []rollout.Result, recheck time.Duration) {
+	h := &health{
+		Checks: checks,
+		fresh:  relevant(newPods),
+		stable: relevant(stablePods),
+		since:  since,
+		now:    now,
+	}
 	results = []rollout.Result{h.readiness(), h.restarts()}
+	readiness := &results[0]
 	if len(h.fresh) == 0 {
 		for i := range results {
-			results[i].Outcome, results[i].New = rollout.NoData, "no pods"
+			results[i].Outcome = rollout.NoData
+			results[i].New = "no pods"
 		}
 		if slices.ContainsFunc(newPods, podstate.Active) {
-			results[0].Outcome, results[0].New = rollout.Unknown, "no node has reported on its pods"
+			readiness.Outcome = rollout.Unknown
+			readiness.New = "no node has reported on its pods"
 		}
 	}
 	// A completed pod counts as available, and would replace a server.
 	if slices.ContainsFunc(newPods, podstate.KeptCompleted) && slices.ContainsFunc(h.stable, podstate.Ready) {
-		results[0].Outcome, results[0].New = rollout.Failing, "a pod exited with code 0, while the stable pods keep running"
+		readiness.Outcome = rollout.Failing
+		readiness.New = "a pod exited with code 0, while the stable pods keep running"
 	}
 	return results, h.recheck
 }
@@ -57,7 +69,8 @@ func relevant(pods []*corev1.Pod) []*corev1.Pod {
 // Unreported reports whether an active pod is not scheduled, or its node is lost or has never reported on it.
 func Unreported(pod *corev1.Pod) bool {
 	silent := podstate.Condition(pod, corev1.PodReady) == nil && len(podstate.Containers(pod)) == 0
-	return podstate.Active(pod) && (silent || podstate.NodeLost(pod) || podstate.FailureOf(pod).Cause == podstate.Unschedulable)
+	unschedulable := podstate.FailureOf(pod).Cause == podstate.Unschedulable
+	return podstate.Active(pod) && (silent || unschedulable || podstate.NodeLost(pod))
 }
 
 // before reports whether the deadline is in the future, and if so, requests a recheck.
@@ -66,9 +79,9 @@ func (h *health) before(deadline time.Time) bool {
 	return h.now.Before(deadline)
 }
 
-// blame returns the outcome if bad new pods exceed a limit. The problem is shared if its rate among the stable pods
+// compareWithStable returns the outcome if bad new pods exceed a limit. The problem is shared if its rate among the stable pods
 // is at least half of its rate among the new pods.
-func (h *health) blame(bad, affectedStable int) rollout.Outcome {
+func (h *health) compareWithStable(bad, affectedStable int) rollout.Outcome {
 	if affectedStable > 0 && 2*affectedStable*len(h.fresh) >= bad*len(h.stable) {
 		return rollout.Unknown
 	}
@@ -87,16 +100,7 @@ func (h *health) readiness() rollout.Result {
 		looping := slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
 			return c.RestartCount > h.MaxRestarts && podstate.BackingOff(&c)
 		})
-		start := latest(h.since, pod.CreationTimestamp.Time, podstate.Changed(pod, corev1.PodScheduled),
-			podstate.Changed(pod, corev1.PodReady), podstate.Changed(pod, corev1.PodReadyToStartContainers))
-		for _, c := range podstate.Containers(pod) {
-			if running := c.State.Running; podstate.Rebooted(&c) && running != nil { // The pod has been unready since the reboot began.
-				start = latest(start, running.StartedAt.Time)
-			} else if podstate.Rebooted(&c) {
-				start = h.now
-			}
-		}
-		if !looping && !h.before(start.Add(h.ReadyTimeout)) {
+		if !looping && !h.before(h.unreadySince(pod).Add(h.ReadyTimeout)) {
 			late = append(late, pod)
 		}
 	}
@@ -104,14 +108,38 @@ func (h *health) readiness() rollout.Result {
 		return result
 	}
 	affected := podstate.Count(h.stable, func(pod *corev1.Pod) bool {
+		if !podstate.Ready(pod) {
+			return true
+		}
 		// After an outage, the new pods get the whole timeout to recover.
-		recovered := podstate.Changed(pod, corev1.PodReady)
-		return !podstate.Ready(pod) ||
-			pod.CreationTimestamp.Time.Before(h.since) && recovered.After(h.since) && h.before(recovered.Add(h.ReadyTimeout))
+		readySince := podstate.Changed(pod, corev1.PodReady)
+		recovered := pod.CreationTimestamp.Time.Before(h.since) && readySince.After(h.since)
+		return recovered && h.before(readySince.Add(h.ReadyTimeout))
 	})
-	result.Outcome = h.blame(len(late), affected)
+	result.Outcome = h.compareWithStable(len(late), affected)
 	result.New += fmt.Sprintf("; %s was not ready within %s%s", late[0].Name, h.ReadyTimeout, whyUnready(late[0]))
 	return result
+}
+
+// unreadySince returns when the ready timeout of an unready pod began.
+func (h *health) unreadySince(pod *corev1.Pod) time.Time {
+	start := latest(
+		h.since,
+		pod.CreationTimestamp.Time,
+		podstate.Changed(pod, corev1.PodScheduled),
+		podstate.Changed(pod, corev1.PodReady),
+		podstate.Changed(pod, corev1.PodReadyToStartContainers),
+	)
+	for _, c := range podstate.Containers(pod) {
+		switch {
+		case !podstate.Rebooted(&c):
+		case c.State.Running != nil: // The pod has been unready since the reboot began.
+			start = latest(start, c.State.Running.StartedAt.Time)
+		default:
+			start = h.now
+		}
+	}
+	return start
 }
 
 func (h *health) restarts() rollout.Result {
@@ -128,7 +156,8 @@ func (h *health) restarts() rollout.Result {
 				return false
 			}
 			if at.After(last) {
-				last, example = at, fmt.Sprintf("; container %s of %s exceeded the limit of %d%s", c.Name, pod.Name, h.MaxRestarts, whyCrashed(&c))
+				last = at
+				example = fmt.Sprintf("; container %s of %s exceeded the limit of %d%s", c.Name, pod.Name, h.MaxRestarts, whyCrashed(&c))
 			}
 			return true
 		})
@@ -138,10 +167,11 @@ func (h *health) restarts() rollout.Result {
 	}
 	affected := podstate.Count(h.stable, func(pod *corev1.Pod) bool {
 		return slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
-			return c.RestartCount > 0 && (podstate.BackingOff(&c) || h.restarted(pod, &c).After(last.Add(-crashWindow)))
+			recently := podstate.BackingOff(&c) || h.restarted(pod, &c).After(last.Add(-crashWindow))
+			return c.RestartCount > 0 && recently
 		})
 	})
-	result.Outcome = h.blame(crashing, affected)
+	result.Outcome = h.compareWithStable(crashing, affected)
 	result.New += example
 	return result
 }

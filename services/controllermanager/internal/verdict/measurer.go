@@ -25,8 +25,10 @@ const (
 	idleTimeout = 10 * time.Second
 	// proxyGrace is how long a proxy that is ready but unreadable holds a step, if other proxies can be read.
 	proxyGrace = 30 * time.Second
-	// maxReads limits the concurrent requests to proxies. spareReads are for namespaces that have none in progress.
-	maxReads, spareReads = 64, 16
+	// maxReads limits the concurrent requests to proxies.
+	maxReads = 64
+	// spareReads are for namespaces that have no request in progress.
+	spareReads = 16
 )
 
 // Measurer reads the ingress proxies' counts and evaluates queries, only while Measure is being called. It is safe
@@ -75,7 +77,8 @@ func NewMeasurer(cluster *Cluster) *Measurer {
 // Run returns when ctx has ended and all reads have stopped. It may then be called again.
 func (m *Measurer) Run(ctx context.Context) error {
 	m.mu.Lock()
-	m.ctx, m.began = ctx, time.Now()
+	m.ctx = ctx
+	m.began = time.Now()
 	m.mu.Unlock()
 	<-ctx.Done()
 	m.mu.Lock()
@@ -103,7 +106,7 @@ func (m *Measurer) Began() time.Time {
 // empty for a workload whose traffic is not divided; then only checks.Query is evaluated. A nil Measurer sees no
 // traffic.
 func (m *Measurer) Measure(namespace, trial string, checks rollout.Checks) Measurement {
-	if m == nil || trial == "" && checks.Query == "" {
+	if m == nil || (trial == "" && checks.Query == "") {
 		return Measurement{Counted: true}
 	}
 	of := subject{namespace, trial, checks.Query}
@@ -125,17 +128,18 @@ func (m *Measurer) Measure(namespace, trial string, checks rollout.Checks) Measu
 }
 
 func (m *Measurer) follow(ctx context.Context, of subject, w *watch) {
-	for wanted := true; wanted; {
-		if !wait.Sleep(ctx, countPeriod) {
-			return
-		}
+	for wait.Sleep(ctx, countPeriod) {
 		m.mu.Lock()
-		if wanted = time.Since(w.wanted) < idleTimeout; wanted {
+		wanted := time.Since(w.wanted) < idleTimeout
+		if wanted {
 			m.refresh(ctx, of, w)
 		} else {
 			delete(m.watches, of)
 		}
 		m.mu.Unlock()
+		if !wanted {
+			return
+		}
 	}
 }
 
@@ -147,7 +151,8 @@ func (m *Measurer) refresh(ctx context.Context, of subject, w *watch) {
 	if of.trial == "" {
 		return
 	}
-	pods, previous := m.cluster.proxies(), w.proxies
+	pods := m.cluster.proxies()
+	previous := w.proxies
 	w.proxies = make(map[string]*source[rollout.Counts], len(pods))
 	w.period = max(countPeriod, time.Duration(len(pods))*perProxy)
 	for _, pod := range pods {
@@ -172,7 +177,8 @@ func (s *source[T]) start(m *Measurer, period time.Duration, read func() (T, err
 	if s.busy || time.Since(s.last) < period {
 		return
 	}
-	s.busy, s.last = true, time.Now()
+	s.busy = true
+	s.last = time.Now()
 	if s.first.IsZero() {
 		s.first = s.last
 	}
@@ -180,8 +186,11 @@ func (s *source[T]) start(m *Measurer, period time.Duration, read func() (T, err
 		value, err := read()
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if s.busy, s.err = false, err; err == nil {
-			s.value, s.read = value, time.Now()
+		s.busy = false
+		s.err = err
+		if err == nil {
+			s.value = value
+			s.read = time.Now()
 		}
 	})
 }
@@ -191,7 +200,7 @@ func (w *watch) measurement() Measurement {
 	if w.query.err != nil {
 		out.QueryError = "the query failed: " + printable(w.query.err.Error())
 	}
-	current, awaited := 0, 0
+	var current, awaited int
 	for _, name := range slices.Sorted(maps.Keys(w.proxies)) {
 		s := w.proxies[name]
 		out.New.Add(&s.value.New)
@@ -207,6 +216,7 @@ func (w *watch) measurement() Measurement {
 			out.CountError = fmt.Sprintf("the ingress proxy %s could not be read: %s", name, printable(s.err.Error()))
 		}
 	}
-	out.Counted = w.proxies != nil && awaited == 0 && (current > 0 || len(w.proxies) == 0)
+	anyReadable := current > 0 || len(w.proxies) == 0
+	out.Counted = w.proxies != nil && awaited == 0 && anyReadable
 	return out
 }

@@ -39,7 +39,8 @@ func whyUnready(pod *corev1.Pod) string {
 
 // whyCrashed returns a reason in parentheses, if the status has one.
 func whyCrashed(c *corev1.ContainerStatus) string {
-	switch t := podstate.LastExit(c); {
+	t := podstate.LastExit(c)
+	switch {
 	case t == nil:
 		return ""
 	case podstate.CauseOfExit(t) == podstate.OutOfMemory:

@@ -14,8 +14,10 @@ const (
 	minBad = 5
 	// oddsRatio is how much worse than the stable side the new side may be, in addition to a test's tolerance.
 	oddsRatio = 1.5
-	// The stable side is no baseline if it has less than one in aloneRatio requests, after at least minAlone.
-	aloneRatio, minAlone = 200, 50
+	// The stable side is no baseline if it has less than one in baselineRatio requests.
+	baselineRatio = 200
+	// minWithoutBaseline is the fewest requests that are tested against the fixed limit.
+	minWithoutBaseline = 50
 )
 
 // sample is the number of bad requests among all requests of one side.
@@ -38,8 +40,8 @@ func (s sample) evidence(p float64) (sum float64) {
 type test struct {
 	// tolerance is the rate that the new side may add to that of the stable side.
 	tolerance float64
-	// alone is the limit if the stable side has no traffic, as after a blue-green switch.
-	alone float64
+	// fixedLimit is the limit if the stable side has no traffic, as after a blue-green switch.
+	fixedLimit float64
 }
 
 // compare returns Failing if the new side is significantly worse, and Unknown while it only appears so.
@@ -48,9 +50,9 @@ func (t test) compare(fresh, stable sample) rollout.Outcome {
 	limit := t.tolerance + oddsRatio*p/(1+(oddsRatio-1)*p)
 	pooled := sample{fresh.bad + stable.bad, fresh.all + stable.all}.rate()
 	evidence := min(fresh.evidence(pooled)+stable.evidence(pooled), fresh.evidence(t.tolerance))
-	if isAlone(fresh, stable) {
-		limit = t.alone
-		if fresh.all >= minAlone {
+	if lacksBaseline(fresh, stable) {
+		limit = t.fixedLimit
+		if fresh.all >= minWithoutBaseline {
 			evidence = fresh.evidence(limit)
 		}
 	}
@@ -63,4 +65,4 @@ func (t test) compare(fresh, stable sample) rollout.Outcome {
 	return rollout.Unknown
 }
 
-func isAlone(fresh, stable sample) bool { return stable.all*aloneRatio < fresh.all }
+func lacksBaseline(fresh, stable sample) bool { return stable.all*baselineRatio < fresh.all }

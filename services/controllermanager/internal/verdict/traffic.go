@@ -8,8 +8,10 @@ import (
 )
 
 const (
-	// errorTolerance is the error rate that never fails a revision, and errorLimit applies without a baseline.
-	errorTolerance, errorLimit = 0.01, 0.1
+	// errorTolerance is the error rate that never fails a revision.
+	errorTolerance = 0.01
+	// errorLimit is the limit on the error rate without a baseline.
+	errorLimit = 0.1
 	// outageRate is the error rate at which a step waits even if the stable side is no better.
 	outageRate = 0.5
 	notYet     = "not measured yet"
@@ -58,7 +60,8 @@ func (m *Measurement) qualify(r rollout.Result) rollout.Result {
 	case !m.Counted:
 		return rollout.Result{Check: r.Check, Outcome: rollout.Unknown, New: cmp.Or(m.CountError, notYet)}
 	case m.New.Attempts == 0:
-		r.Outcome, r.New = rollout.NoData, "no requests through the ingress, so the pods' health decides"
+		r.Outcome = rollout.NoData
+		r.New = "no requests through the ingress, so the pods' health decides"
 	}
 	return r
 }
@@ -67,13 +70,13 @@ func (m *Measurement) errors() rollout.Result {
 	fresh := sample{float64(m.New.Failures), float64(m.New.Attempts)}
 	stable := sample{float64(m.Stable.Failures), float64(m.Stable.Attempts)}
 	r := describe("Errors", "failed", fresh, stable)
-	if fresh.bad > 0 && isAlone(fresh, stable) {
+	if fresh.bad > 0 && lacksBaseline(fresh, stable) {
 		r.Stable = fmt.Sprintf("too few requests to compare, so the limit is %g%%", 100*errorLimit)
 	}
 	// Failures in a burst are not independent, so the longest burst counts as one failure.
 	fresh.bad -= float64(m.New.Burst)
 	fresh.all -= float64(m.New.Burst)
-	r.Outcome = test{errorTolerance, errorLimit}.compare(fresh, stable)
+	r.Outcome = test{tolerance: errorTolerance, fixedLimit: errorLimit}.compare(fresh, stable)
 	if r.Outcome == rollout.Passing && fresh.bad > 1 && fresh.rate() > outageRate {
 		r.Outcome = rollout.Unknown
 	}
@@ -86,7 +89,8 @@ func (m *Measurement) latency(checks rollout.Checks) rollout.Result {
 	fresh := sample{float64(slow), float64(m.New.Attempts - m.New.Failures)}
 	stable := sample{float64(slowStable), float64(m.Stable.Attempts - m.Stable.Failures)}
 	r := describe("Latency", "took over "+limit.String(), fresh, stable)
-	r.Outcome = test{1 - checks.LatencyQuantile, 1 - checks.LatencyQuantile}.compare(fresh, stable)
+	slowRate := 1 - checks.LatencyQuantile
+	r.Outcome = test{tolerance: slowRate, fixedLimit: slowRate}.compare(fresh, stable)
 	return r
 }
 
