@@ -33,14 +33,18 @@ const (
 )
 
 const (
-	// briefly is the patience with a problem that a controller may be about to resolve, and atLength with silence.
-	briefly, atLength = 10 * time.Second, time.Minute
-	// crashPatience lets a service that is meant to be restarted try again after its first backoff.
-	crashPatience = 15 * time.Second
-	// A new container without a health check must keep running for this long, as with Docker Compose.
-	firstRun, laterRun = 500 * time.Millisecond, 2 * time.Second
-	// withdrawal lets the nodes remove a terminating pod from its Services, so that it gets no request after the command.
-	withdrawal = 500 * time.Millisecond
+	// briefly is the timeout for a problem that a controller may be about to resolve.
+	briefly = 10 * time.Second
+	// atLength is the timeout for a lack of progress without a known cause.
+	atLength = time.Minute
+	// crashTimeout lets a service that is meant to be restarted try again after its first backoff.
+	crashTimeout = 15 * time.Second
+	// minFirstRun is how long a new container without a health check must keep running, as with Docker Compose.
+	minFirstRun = 500 * time.Millisecond
+	// minLaterRun is minFirstRun for a container that has restarted.
+	minLaterRun = 2 * time.Second
+	// endpointDelay lets the nodes remove a terminating pod from its Services, so that it gets no request after the command.
+	endpointDelay = 500 * time.Millisecond
 )
 
 // verdict is how far a service is from a goal.
@@ -94,7 +98,7 @@ func evaluate(s snapshot, stored sdk.Object, of service, g goal) verdict {
 		return verdict{text: "checking the update"}
 	case stage == rollout.Checking || stage == rollout.Finished:
 		if slices.ContainsFunc(podsOf(s, w), terminating) {
-			pods.done.hold = max(pods.done.hold, withdrawal)
+			pods.done.hold = max(pods.done.hold, endpointDelay)
 		}
 		return pods.done
 	}
@@ -286,7 +290,8 @@ func statusOf(pod *corev1.Pod, container string) *corev1.ContainerStatus {
 }
 
 func evaluatePod(pod *corev1.Pod, of service, g goal) verdict {
-	c, health := statusOf(pod, of.Container), podstate.Condition(pod, dockercompat.Healthy)
+	c := statusOf(pod, of.Container)
+	health := podstate.Condition(pod, dockercompat.Healthy)
 	if f := podstate.FailureOf(pod); f.Cause != "" {
 		v := podFault(pod, f, of.Retries)
 		v.done = g == started && ran(podstate.LastExit(c))
@@ -303,20 +308,26 @@ func evaluatePod(pod *corev1.Pod, of service, g goal) verdict {
 	case g == started || g == completed:
 		return verdict{done: g == started, text: "started"}
 	case health != nil && health.Status == corev1.ConditionFalse:
-		v = failing(0, "unhealthy: %s", strings.TrimSuffix(strings.TrimSpace(health.Message), ":"))
-	case !c.Ready || health != nil && health.Status != corev1.ConditionTrue:
+		v = failing(0, "unhealthy: %s", withoutTrailingColon(health.Message))
+	case !c.Ready || (health != nil && health.Status != corev1.ConditionTrue):
 		return verdict{text: "started"}
 	case health != nil:
 		return verdict{done: true, text: "healthy"}
 	case g == healthy:
 		return failing(0, "has no health check, but another service waits for service_healthy: add a healthcheck, or use service_started")
 	case c.RestartCount > 0:
-		return verdict{done: true, text: "started", hold: laterRun}
+		return verdict{done: true, text: "started", hold: minLaterRun}
 	default:
-		return verdict{done: true, text: "started", hold: firstRun}
+		return verdict{done: true, text: "started", hold: minFirstRun}
 	}
-	v.fault.pod, v.fault.container = pod.Name, of.Container
+	v.fault.pod = pod.Name
+	v.fault.container = of.Container
 	return v
+}
+
+// withoutTrailingColon tidies the message of a health check that has printed nothing.
+func withoutTrailingColon(message string) string {
+	return strings.TrimSuffix(strings.TrimSpace(message), ":")
 }
 
 // ran reports whether a container that has terminated had started its command.
@@ -339,13 +350,16 @@ func podFault(pod *corev1.Pod, f podstate.Failure, retries bool) (v verdict) {
 	default:
 		v = failing(0, "exited with code %d", f.Exit.ExitCode)
 	}
-	if v.fault.Failure = f; ran(f.Exit) {
-		v.fault.pod, v.fault.container = pod.Name, f.Container.Name
-		if retries && pod.Spec.RestartPolicy == corev1.RestartPolicyNever { // A Job backs off for longer than a node does.
-			v.fault.patience = atLength
-		} else if retries {
-			v.fault.patience = crashPatience
-		}
+	v.fault.Failure = f
+	if !ran(f.Exit) {
+		return v
+	}
+	v.fault.pod = pod.Name
+	v.fault.container = f.Container.Name
+	if retries && pod.Spec.RestartPolicy == corev1.RestartPolicyNever { // A Job backs off for longer than a node does.
+		v.fault.patience = atLength
+	} else if retries {
+		v.fault.patience = crashTimeout
 	}
 	return v
 }

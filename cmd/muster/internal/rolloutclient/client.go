@@ -45,7 +45,8 @@ func read[R, W sdk.Object](ctx context.Context, c Client, selectorOf func(W) *me
 		return Status{}, fmt.Errorf("read the selector of %s: %w", c.Target, err)
 	}
 	var revisions []R
-	for revision, err := range sdk.All[R](ctx, c.API, sdk.ListOptions{Namespace: c.Target.Namespace, LabelSelector: selector.String()}) {
+	options := sdk.ListOptions{Namespace: c.Target.Namespace, LabelSelector: selector.String()}
+	for revision, err := range sdk.All[R](ctx, c.API, options) {
 		if err != nil {
 			return Status{}, err
 		}
@@ -54,14 +55,15 @@ func read[R, W sdk.Object](ctx context.Context, c Client, selectorOf func(W) *me
 	return statusOf(c.Target, workload, rollout.Current(workload, revisions)), nil
 }
 
-// Follow passes the status to visit, again and again, until visit returns true or an error.
+// Follow polls the status and passes it to visit, until visit returns true or an error.
 func (c Client) Follow(ctx context.Context, visit func(Status) (stop bool, err error)) error {
 	for {
 		s, err := c.Status(ctx)
 		if err != nil {
 			return err
 		}
-		if stop, err := visit(s); stop || err != nil {
+		stop, err := visit(s)
+		if stop || err != nil {
 			return err
 		}
 		if !wait.Sleep(ctx, interval) {
@@ -96,11 +98,12 @@ func (c Client) Act(ctx context.Context, action rollout.Action) (after Status, e
 			}
 		}
 		// A request is for one step, so it is repeated if the step ends before the controller reads it.
-		if request := (rollout.Request{Action: action, Position: s.State.Position(s.RevisionName)}); request != sent {
-			sent = request
-			return false, c.send(ctx, request)
+		request := rollout.Request{Action: action, Position: s.State.Position(s.RevisionName)}
+		if request == sent {
+			return false, nil
 		}
-		return false, nil
+		sent = request
+		return false, c.send(ctx, request)
 	})
 	return after, err
 }
@@ -115,12 +118,14 @@ func applicable(action rollout.Action, s Status) error {
 	case s.State == nil, s.State.Stable == "", s.State.Stable == s.RevisionName:
 		return fmt.Errorf("%s has no checked rollout: the first revision and a return to the stable revision skip the steps", s.Target)
 	}
-	switch phase := s.State.Phase; {
+	phase := s.State.Phase
+	switch {
 	case phase == rollout.Succeeded:
 		return fmt.Errorf("the rollout of revision %d of %s has already succeeded; to restore the previous template, run %s",
 			s.Revision, s.Target, s.command("kubectl rollout undo"))
 	case action == rollout.Retry && !phase.Final():
-		return fmt.Errorf("the rollout of %s has not failed, so there is nothing to retry: follow it with %s", s.Target, s.command("muster rollout status"))
+		return fmt.Errorf("the rollout of %s has not failed, so there is nothing to retry: follow it with %s",
+			s.Target, s.command("muster rollout status"))
 	case action == rollout.Retry, action == rollout.Abort && phase != rollout.RolledBack:
 		return nil
 	case phase == rollout.Promoting && s.State.Weight() != 100: // Only the time to switch back can be ended.
@@ -132,7 +137,8 @@ func applicable(action rollout.Action, s Status) error {
 }
 
 func acted(action rollout.Action, before, now *rollout.State) bool {
-	promoted := now.Phase == rollout.Promoting && before.Phase != rollout.Promoting || now.Phase == rollout.Succeeded
+	beganPromotion := now.Phase == rollout.Promoting && before.Phase != rollout.Promoting
+	promoted := beganPromotion || now.Phase == rollout.Succeeded
 	switch action {
 	case rollout.Abort:
 		return now.Phase == rollout.RolledBack
@@ -145,8 +151,10 @@ func acted(action rollout.Action, before, now *rollout.State) bool {
 }
 
 func (c Client) send(ctx context.Context, request rollout.Request) (err error) {
-	patch := map[string]any{"metadata": map[string]any{"annotations": map[string]string{rollout.RequestAnnotation: request.String()}}}
-	t, manager := c.Target, sdk.FieldManager("muster-rollout")
+	annotations := map[string]string{rollout.RequestAnnotation: request.String()}
+	patch := map[string]any{"metadata": map[string]any{"annotations": annotations}}
+	manager := sdk.FieldManager("muster-rollout")
+	t := c.Target
 	switch t.Kind {
 	case "DaemonSet":
 		_, err = sdk.MergePatch[*appsv1.DaemonSet](ctx, c.API, t.Namespace, t.Name, "", patch, manager)

@@ -33,7 +33,8 @@ type Printer struct {
 // Print reports what has changed since the previous call.
 func (p *Printer) Print(s Status, now time.Time) error {
 	var text strings.Builder
-	title, phase := titleOf(s), phaseOf(s)
+	title := titleOf(s)
+	phase := phaseOf(s)
 	retitled := title != p.title && (s.Phase != Pending || p.title == "")
 	changed := retitled || phase != p.phase
 	if changed {
@@ -42,7 +43,9 @@ func (p *Printer) Print(s Status, now time.Time) error {
 			p.title = title
 			text.WriteString(objectdiff.Printable(title) + "\n")
 		}
-		p.phase, p.shown, p.rows = phase, nil, 0
+		p.phase = phase
+		p.shown = nil
+		p.rows = 0
 		text.WriteString(now.Format(time.TimeOnly) + "  " + objectdiff.Printable(phase) + "\n")
 	}
 	p.latest = numbersOf(s)
@@ -61,7 +64,9 @@ func (p *Printer) flush(text *strings.Builder, now time.Time) {
 	if p.rows > 0 {
 		fmt.Fprintf(text, "\r\x1b[%dA\x1b[J", p.rows)
 	}
-	p.shown, p.shownAt, p.rows = p.latest, now, 0
+	p.shown = p.latest
+	p.shownAt = now
+	p.rows = 0
 	for _, line := range p.latest {
 		line = "          " + strings.TrimRight(line, " ")
 		text.WriteString(line + "\n")
@@ -116,26 +121,37 @@ func numbersOf(s Status) (lines []string) {
 	}
 	lines = append(lines, fmt.Sprintf("Pods: %d desired, %d updated, %d available", s.Pods.Desired, s.Pods.Updated, s.Pods.Available))
 	if s.State != nil && len(s.State.Results) > 0 {
-		var table strings.Builder
-		w := tabwriter.NewWriter(&table, 0, 0, 3, ' ', 0)
-		fmt.Fprint(w, "CHECK\tOUTCOME\tNEW\tSTABLE")
-		for _, r := range s.State.Results {
-			fmt.Fprintf(w, "\n%s\t%s\t%s\t%s", cell(r.Check), cell(string(r.Outcome)), cell(r.New), cell(r.Stable))
-		}
-		_ = w.Flush() // A Builder does not fail.
-		lines = append(lines, strings.Split(table.String(), "\n")...)
+		lines = append(lines, resultLines(s.State.Results)...)
 	}
 	if s.State != nil && s.State.Traffic != nil {
-		p := s.State.Traffic.Preview
-		for _, selector := range [][2]string{{"header", strings.Replace(p.Header, "=", ": ", 1)}, {"cookie", p.Cookie}, {"host", p.Host}} {
-			if selector[1] != "" {
-				lines = append(lines, "Preview "+selector[0]+": "+objectdiff.Printable(selector[1]))
-			}
-		}
+		lines = append(lines, previewLines(s.State.Traffic.Preview)...)
 	}
 	if s.Phase == rollout.AwaitingApproval {
 		lines = append(lines, "To continue, run "+s.command("muster rollout promote")+".")
 	}
+	return lines
+}
+
+func resultLines(results []rollout.Result) []string {
+	var table strings.Builder
+	w := tabwriter.NewWriter(&table, 0, 0, 3, ' ', 0)
+	fmt.Fprint(w, "CHECK\tOUTCOME\tNEW\tSTABLE")
+	for _, r := range results {
+		fmt.Fprintf(w, "\n%s\t%s\t%s\t%s", cell(r.Check), cell(string(r.Outcome)), cell(r.New), cell(r.Stable))
+	}
+	_ = w.Flush() // A Builder does not fail.
+	return strings.Split(table.String(), "\n")
+}
+
+func previewLines(p rollout.Preview) (lines []string) {
+	add := func(kind, value string) {
+		if value != "" {
+			lines = append(lines, "Preview "+kind+": "+objectdiff.Printable(value))
+		}
+	}
+	add("header", strings.Replace(p.Header, "=", ": ", 1))
+	add("cookie", p.Cookie)
+	add("host", p.Host)
 	return lines
 }
 

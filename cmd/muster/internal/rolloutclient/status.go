@@ -79,7 +79,8 @@ type Pods struct {
 func (s Status) Err() error {
 	switch s.Phase {
 	case rollout.RolledBack:
-		return fmt.Errorf("revision %d of %s was rolled back: change the pod template, or run %s", s.Revision, s.Target, s.command("muster rollout retry"))
+		return fmt.Errorf("revision %d of %s was rolled back: change the pod template, or run %s",
+			s.Revision, s.Target, s.command("muster rollout retry"))
 	case rollout.Halted:
 		return fmt.Errorf("the rollout of revision %d of %s has halted: change the pod template, continue with %s, or roll back with %s",
 			s.Revision, s.Target, s.command("muster rollout retry"), s.command("muster rollout abort"))

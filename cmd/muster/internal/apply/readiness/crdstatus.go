@@ -5,6 +5,7 @@ import (
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/sdk"
 )
@@ -43,8 +44,7 @@ func hasStatus(definition *apiextensionsv1.CustomResourceDefinition, version str
 			continue
 		}
 		_, has := v.Schema.OpenAPIV3Schema.Properties["status"]
-		anything := v.Schema.OpenAPIV3Schema.XPreserveUnknownFields
-		return has || anything != nil && *anything
+		return has || ptr.Deref(v.Schema.OpenAPIV3Schema.XPreserveUnknownFields, false)
 	}
 	return true
 }

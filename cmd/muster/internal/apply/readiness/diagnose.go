@@ -63,7 +63,7 @@ func (w *Waiter) diagnose(ctx context.Context, u *unstructured.Unstructured) pro
 func (w *Waiter) pods(ctx context.Context, u *unstructured.Unstructured) []*corev1.Pod {
 	if u.GroupVersionKind() == corev1.SchemeGroupVersion.WithKind("Pod") {
 		pod := &corev1.Pod{}
-		if runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, pod) != nil {
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, pod); err != nil {
 			return nil
 		}
 		return []*corev1.Pod{pod}
@@ -72,8 +72,11 @@ func (w *Waiter) pods(ctx context.Context, u *unstructured.Unstructured) []*core
 		return nil
 	}
 	raw, _, _ := unstructured.NestedMap(u.Object, "spec", "selector")
+	if raw == nil {
+		return nil
+	}
 	wanted := &metav1.LabelSelector{}
-	if raw == nil || runtime.DefaultUnstructuredConverter.FromUnstructured(raw, wanted) != nil {
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(raw, wanted); err != nil {
 		return nil
 	}
 	selector, err := metav1.LabelSelectorAsSelector(wanted)
@@ -122,7 +125,9 @@ func podProblem(pod *corev1.Pod) problem {
 }
 
 func problemOf(f podstate.Failure) problem {
-	c, ended, previous := f.Container, f.Exit, f.Persistent()
+	c := f.Container
+	ended := f.Exit
+	previous := f.Persistent()
 	switch {
 	case f.Cause == podstate.Unschedulable:
 		return problem{key: "unschedulable", text: "unschedulable: " + f.Message}

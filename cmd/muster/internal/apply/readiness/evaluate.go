@@ -93,7 +93,10 @@ func condition(u *unstructured.Unstructured, name string) (metav1.Condition, boo
 		}
 		text := func(field string) string { return status.GetStringField(fields, field, "") }
 		return metav1.Condition{
-			Type: name, Status: metav1.ConditionStatus(text("status")), Reason: text("reason"), Message: text("message"),
+			Type:               name,
+			Status:             metav1.ConditionStatus(text("status")),
+			Reason:             text("reason"),
+			Message:            text("message"),
 			ObservedGeneration: int64(status.GetIntField(fields, "observedGeneration", 0)),
 		}, true
 	}

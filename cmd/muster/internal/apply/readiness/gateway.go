@@ -37,8 +37,9 @@ func readGatewayObject(u *unstructured.Unstructured) (o gatewayObject, ok bool) 
 // allTrue requires the named conditions to be true for the object's current generation.
 func allTrue(u *unstructured.Unstructured, conditions []metav1.Condition, names ...string) verdict {
 	for _, name := range names {
-		switch c := meta.FindStatusCondition(conditions, name); {
-		case c == nil || c.Status == metav1.ConditionUnknown && c.ObservedGeneration == 0:
+		c := meta.FindStatusCondition(conditions, name)
+		switch {
+		case c == nil || (c.Status == metav1.ConditionUnknown && c.ObservedGeneration == 0):
 			return pending("no controller has accepted it yet")
 		case c.ObservedGeneration > 0 && c.ObservedGeneration < u.GetGeneration():
 			return pending("its controller has not observed the change yet")
@@ -66,7 +67,8 @@ func evaluateGateway(u *unstructured.Unstructured) (verdict, bool) {
 func evaluateRoute(u *unstructured.Unstructured) (verdict, bool) {
 	o, ok := readGatewayObject(u)
 	withDefaults := func(r gatewayv1.ParentReference) gatewayv1.ParentReference {
-		r.Group, r.Kind = new(ptr.Deref(r.Group, gatewayv1.GroupName)), new(ptr.Deref(r.Kind, "Gateway"))
+		r.Group = new(ptr.Deref(r.Group, gatewayv1.GroupName))
+		r.Kind = new(ptr.Deref(r.Kind, "Gateway"))
 		r.Namespace = new(ptr.Deref(r.Namespace, gatewayv1.Namespace(u.GetNamespace())))
 		return r
 	}
@@ -74,11 +76,13 @@ func evaluateRoute(u *unstructured.Unstructured) (verdict, bool) {
 		if why := ingress.Mistyped(ref); why != "" {
 			return failed(why), ok
 		}
-		if ref = withDefaults(ref); *ref.Group != gatewayv1.GroupName {
+		ref = withDefaults(ref)
+		if *ref.Group != gatewayv1.GroupName {
 			continue
 		}
 		var conditions []metav1.Condition
-		if i := slices.IndexFunc(o.Status.Parents, func(p gatewayv1.RouteParentStatus) bool { return reflect.DeepEqual(withDefaults(p.ParentRef), ref) }); i >= 0 {
+		isOfRef := func(p gatewayv1.RouteParentStatus) bool { return reflect.DeepEqual(withDefaults(p.ParentRef), ref) }
+		if i := slices.IndexFunc(o.Status.Parents, isOfRef); i >= 0 {
 			conditions = o.Status.Parents[i].Conditions
 		}
 		if v := allTrue(u, conditions, "Accepted", "ResolvedRefs"); v.state != ready {

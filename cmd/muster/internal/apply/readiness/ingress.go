@@ -19,20 +19,22 @@ var ingressKind = schema.GroupKind{Group: networkingv1.GroupName, Kind: "Ingress
 
 // evaluateIngress requires an address, which Muster assigns once a proxy is ready.
 func evaluateIngress(u *unstructured.Unstructured) (verdict, bool) {
-	given, _, _ := unstructured.NestedSlice(u.Object, "status", "loadBalancer", "ingress")
-	return pending("no address yet"), len(given) == 0
+	addresses, _, _ := unstructured.NestedSlice(u.Object, "status", "loadBalancer", "ingress")
+	return pending("no address yet"), len(addresses) == 0
 }
 
 // skipsIngress reports whether to stop waiting for an Ingress, and prints why. Only Ingresses that Muster
 // serves are certain to get an address.
 func (w *Waiter) skipsIngress(ctx context.Context, a *awaited, u *unstructured.Unstructured) bool {
 	ing := &networkingv1.Ingress{}
-	if runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, ing) != nil {
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, ing); err != nil {
 		return false
 	}
-	// In a new cluster, Muster's IngressClass and the address may still be on their way.
-	early, why := time.Since(a.since) < statusGracePeriod, ""
-	switch classes, err := sdk.List[*networkingv1.IngressClass](ctx, w.Client, sdk.ListOptions{}); {
+	// In a new cluster, Muster's IngressClass and the address may not exist yet.
+	early := time.Since(a.since) < statusGracePeriod
+	classes, err := sdk.List[*networkingv1.IngressClass](ctx, w.Client, sdk.ListOptions{})
+	var why string
+	switch {
 	case apierrors.IsForbidden(err) && !early:
 		why = "no address yet, and you cannot list IngressClasses to see which controller should assign one"
 	case err == nil:
@@ -50,7 +52,7 @@ func (w *Waiter) skipsIngress(ctx context.Context, a *awaited, u *unstructured.U
 // missing object may come in a later wave or from another client.
 func (w *Waiter) warnAboutIngress(ctx context.Context, a *awaited, u *unstructured.Unstructured) {
 	ing := &networkingv1.Ingress{}
-	if runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, ing) != nil {
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, ing); err != nil {
 		return
 	}
 	for _, fault := range ingress.Faults(ctx, w.Client, ing) {

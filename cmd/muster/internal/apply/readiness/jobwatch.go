@@ -30,11 +30,18 @@ func (w *Waiter) watchJobs(ctx context.Context, objects []*awaited) (stop func()
 		f := &jobWatch{}
 		a.jobWatch = f
 		events := sdk.DynamicOf(w.Client, a.GroupVersionKind).Watch(ctx, sdk.WatchOptions{
-			Namespace: a.Namespace, FieldSelector: fields.OneTermEqualSelector("metadata.name", a.Name).String(), SendInitialEvents: true,
+			Namespace:         a.Namespace,
+			FieldSelector:     fields.OneTermEqualSelector("metadata.name", a.Name).String(),
+			SendInitialEvents: true,
 		})
 		watches.Go(func() {
 			defer events.Stop()
-			for f.next(events) {
+			for {
+				batch, err := events.Next()
+				if err != nil {
+					return // Polling continues regardless.
+				}
+				f.record(batch)
 			}
 		})
 	}
@@ -44,20 +51,16 @@ func (w *Waiter) watchJobs(ctx context.Context, objects []*awaited) (stop func()
 	}
 }
 
-// next records the next events. It returns false when the watch has ended.
-func (f *jobWatch) next(events *sdk.Watcher[*unstructured.Unstructured]) bool {
-	some, err := events.Next()
-	if err != nil {
-		return false // Polling continues regardless.
-	}
+// record keeps the state of the last event.
+func (f *jobWatch) record(events []sdk.Event[*unstructured.Unstructured]) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, e := range some {
+	for _, e := range events {
 		if e.Type != sdk.Bookmark {
-			f.last, f.gone = e.Object, e.Type == sdk.Deleted
+			f.last = e.Object
+			f.gone = e.Type == sdk.Deleted
 		}
 	}
-	return true
 }
 
 // evaluateDeleted evaluates a deleted object by its last known state.

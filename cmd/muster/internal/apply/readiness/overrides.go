@@ -48,8 +48,10 @@ func evaluateJob(u *unstructured.Unstructured) (verdict, bool) {
 		return verdict{state: ready}, true // suspended on purpose
 	}
 	// Without spec.completions, all parallel pods must finish.
-	wanted := status.GetIntField(u.Object, ".spec.completions", status.GetIntField(u.Object, ".spec.parallelism", 1))
-	return pending(fmt.Sprintf("Completed: %d/%d", status.GetIntField(u.Object, ".status.succeeded", 0), wanted)), true
+	parallelism := status.GetIntField(u.Object, ".spec.parallelism", 1)
+	wanted := status.GetIntField(u.Object, ".spec.completions", parallelism)
+	succeeded := status.GetIntField(u.Object, ".status.succeeded", 0)
+	return pending(fmt.Sprintf("Completed: %d/%d", succeeded, wanted)), true
 }
 
 func evaluatePod(u *unstructured.Unstructured) (verdict, bool) {
@@ -58,22 +60,16 @@ func evaluatePod(u *unstructured.Unstructured) (verdict, bool) {
 }
 
 func evaluateReplicationController(u *unstructured.Unstructured) (verdict, bool) {
-	v := countVerdict("Ready", status.GetIntField(u.Object, ".status.readyReplicas", 0), status.GetIntField(u.Object, ".spec.replicas", 1))
-	return v, v.state != ready
+	readyReplicas := status.GetIntField(u.Object, ".status.readyReplicas", 0)
+	wanted := status.GetIntField(u.Object, ".spec.replicas", 1)
+	return pending(fmt.Sprintf("Ready: %d/%d", readyReplicas, wanted)), readyReplicas < wanted
 }
 
 // evaluateService requires a load balancer to have an address, as Argo CD does.
 func evaluateService(u *unstructured.Unstructured) (verdict, bool) {
-	outside, _, _ := unstructured.NestedSlice(u.Object, "spec", "externalIPs")
-	given, _, _ := unstructured.NestedSlice(u.Object, "status", "loadBalancer", "ingress")
-	without := status.GetStringField(u.Object, ".spec.type", "") == string(corev1.ServiceTypeLoadBalancer) && len(outside)+len(given) == 0
-	return pending("the load balancer has no address yet"), without
-}
-
-// countVerdict is ready if current has reached wanted.
-func countVerdict(what string, current, wanted int) verdict {
-	if current >= wanted {
-		return verdict{state: ready}
-	}
-	return pending(fmt.Sprintf("%s: %d/%d", what, current, wanted))
+	externalIPs, _, _ := unstructured.NestedSlice(u.Object, "spec", "externalIPs")
+	assigned, _, _ := unstructured.NestedSlice(u.Object, "status", "loadBalancer", "ingress")
+	isLoadBalancer := status.GetStringField(u.Object, ".spec.type", "") == string(corev1.ServiceTypeLoadBalancer)
+	lacksAddress := isLoadBalancer && len(externalIPs)+len(assigned) == 0
+	return pending("the load balancer has no address yet"), lacksAddress
 }

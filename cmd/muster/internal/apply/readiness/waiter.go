@@ -82,7 +82,8 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 	for _, o := range objects {
 		left = append(left, &awaited{Object: o, since: time.Now(), text: "status unknown"})
 	}
-	defer w.watchJobs(ctx, left)()
+	stopWatches := w.watchJobs(ctx, left)
+	defer stopWatches()
 	unready := &UnreadyError{}
 	fail := func(a *awaited) {
 		unready.Objects = append(unready.Objects, a.Object)
@@ -91,7 +92,8 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 	for {
 		var still []*awaited
 		for _, a := range left {
-			switch state := w.check(ctx, a); {
+			state := w.check(ctx, a)
+			switch {
 			case ctx.Err() != nil:
 				still = append(still, a)
 			case state == ready && !a.seen: // ready from the start, as most reapplied objects are
@@ -107,7 +109,8 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 				still = append(still, a)
 			}
 		}
-		if left = still; len(left) == 0 {
+		left = still
+		if len(left) == 0 {
 			return unready.summary(len(objects), "will not become ready")
 		}
 		if !wait.Sleep(ctx, pollInterval) {
@@ -156,15 +159,33 @@ func (w *Waiter) check(ctx context.Context, a *awaited) state {
 		}
 		return terminal
 	}
-	v := evaluate(u)
+	v := w.refine(ctx, a, u, evaluate(u))
+	if a.key == "" { // nothing has been reported yet
+		a.text = v.why
+	}
+	reportIsDue := time.Since(a.since) > reportInterval && time.Since(a.diagnosed) > reportInterval
+	if v.state == terminal || (v.state == waiting && reportIsDue) {
+		a.diagnosed = time.Now()
+		w.report(ctx, a, v, w.diagnose(ctx, u))
+	}
+	return v.state
+}
+
+// refine adjusts the verdict on an object's status to what other objects and the caller say. It prints the warnings
+// about an Ingress.
+func (w *Waiter) refine(ctx context.Context, a *awaited, u *unstructured.Unstructured, v verdict) verdict {
+	isRunningPod := u.GetKind() == "Pod" && status.GetStringField(u.Object, ".status.phase", "") == string(corev1.PodRunning)
 	switch {
-	case v.state == ready && a.Fresh && u.Object["status"] == nil && time.Since(a.since) < statusGracePeriod && sdk.IsCustom(a.GroupVersionKind) && w.kindHasStatus(ctx, a.GroupVersionKind):
+	case v.state == ready && w.expectsStatus(ctx, a, u):
 		v = pending("no status yet")
 	case v.state == waiting && u.GetKind() == "PersistentVolumeClaim" && w.bindsLater(ctx, u):
-		return ready
-	case v.state == waiting && a.GroupKind() == ingressKind && w.skipsIngress(ctx, a, u):
-		a.seen = false // Do not print it as ready.
-		return ready
+		v = verdict{state: ready}
+	case v.state == waiting && a.GroupKind() == ingressKind:
+		skipped := w.skipsIngress(ctx, a, u)
+		if skipped {
+			a.seen = false // Do not print it as ready.
+			v = verdict{state: ready}
+		}
 	case v.state == ready && a.GroupKind() == ingressKind:
 		w.warnAboutIngress(ctx, a, u)
 	case v.state == waiting && a.Group == gatewayv1.GroupName:
@@ -172,17 +193,18 @@ func (w *Waiter) check(ctx context.Context, a *awaited) state {
 			v.why = missing
 			v.parentMissing = true
 		}
-	case v.state == ready && a.Ends && u.GetKind() == "Pod" && status.GetStringField(u.Object, ".status.phase", "") == string(corev1.PodRunning):
+	case v.state == ready && a.Ends && isRunningPod:
 		v = pending("not completed yet")
 	}
-	if a.key == "" { // nothing has been reported yet
-		a.text = v.why
+	return v
+}
+
+// expectsStatus reports whether the operator of a fresh custom resource may still write its first status.
+func (w *Waiter) expectsStatus(ctx context.Context, a *awaited, u *unstructured.Unstructured) bool {
+	if !a.Fresh || u.Object["status"] != nil || time.Since(a.since) >= statusGracePeriod {
+		return false
 	}
-	if v.state == terminal || v.state == waiting && time.Since(a.since) > reportInterval && time.Since(a.diagnosed) > reportInterval {
-		a.diagnosed = time.Now()
-		w.report(ctx, a, v, w.diagnose(ctx, u))
-	}
-	return v.state
+	return sdk.IsCustom(a.GroupVersionKind) && w.kindHasStatus(ctx, a.GroupVersionKind)
 }
 
 // report prints what is blocking an object, unless that is unchanged.

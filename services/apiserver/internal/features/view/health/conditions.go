@@ -26,7 +26,10 @@ func conditionsOf(obj registry.Object) conditions {
 	}
 	all := conditions{}
 	for _, c := range list.Seq2() {
-		all[c.FieldByName("Type").String()] = condition{c.FieldByName("Status").String(), c.FieldByName("Reason").String()}
+		all[c.FieldByName("Type").String()] = condition{
+			status: c.FieldByName("Status").String(),
+			reason: c.FieldByName("Reason").String(),
+		}
 	}
 	return all
 }
@@ -35,7 +38,10 @@ func conditionsOf(obj registry.Object) conditions {
 func conditionsIn(part any) conditions {
 	all := conditions{}
 	for _, c := range customresource.Field[[]any](part, "conditions") {
-		all[customresource.Field[string](c, "type")] = condition{customresource.Field[string](c, "status"), customresource.Field[string](c, "reason")}
+		all[customresource.Field[string](c, "type")] = condition{
+			status: customresource.Field[string](c, "status"),
+			reason: customresource.Field[string](c, "reason"),
+		}
 	}
 	return all
 }
@@ -43,7 +49,8 @@ func conditionsIn(part any) conditions {
 // ofConditions uses the first of the conditions that conventionally summarize an object.
 func ofConditions(all conditions) (viewv1.Health, string) {
 	for _, summary := range []string{"Ready", "Available", "Programmed", "Established", "Accepted"} {
-		switch c, ok := all[summary]; {
+		c, ok := all[summary]
+		switch {
 		case !ok:
 		case c.status == "True":
 			return healthy, summary
@@ -70,7 +77,8 @@ func ofCustom(obj registry.Unstructured) (viewv1.Health, string) {
 
 // ofRoute combines the conditions that each of its parents gives a route of the Gateway API.
 func ofRoute(parents []any) (viewv1.Health, string) {
-	accepted, reason := 0, ""
+	var accepted int
+	var reason string
 	for _, parent := range parents {
 		all := conditionsIn(parent)
 		if c := all["Accepted"]; c.status != "True" {

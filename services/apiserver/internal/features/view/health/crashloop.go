@@ -37,11 +37,15 @@ func Recovered(exit *corev1.ContainerStateTerminated, started, now time.Time) bo
 // CrashLoops reports whether a container keeps exiting. That includes a container that runs again and has not recovered,
 // so that a crash loop does not look healthy between crashes.
 func CrashLoops(pod *corev1.Pod, c *corev1.ContainerStatus, now time.Time) bool {
-	exit, exits := podstate.LastExit(c), c.RestartCount
+	exit := podstate.LastExit(c)
+	exits := c.RestartCount
 	if c.State.Running == nil && !c.Ready {
 		exits++
 	}
-	if exit == nil || exits < 2 || RunTime(exit) > longRun || podstate.Rebooted(c) || exit.ExitCode == 0 && mayComplete(pod, c.Name) {
+	if exit == nil || exits < 2 || RunTime(exit) > longRun || podstate.Rebooted(c) {
+		return false
+	}
+	if exit.ExitCode == 0 && mayComplete(pod, c.Name) {
 		return false
 	}
 	if c.Ready && podstate.SleptSince(pod, exit.FinishedAt.Time) {

@@ -7,7 +7,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	"k8s.io/utils/ptr"
 
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -42,7 +41,7 @@ func Of(obj registry.Object) (viewv1.Health, string) {
 	case *appsv1.DaemonSet:
 		return ofDaemonSet(o)
 	case *appsv1.ReplicaSet:
-		return replicas{ptr.Deref(o.Spec.Replicas, 1), o.Status.ReadyReplicas, o.Status.ObservedGeneration < o.Generation}.health()
+		return ofReplicaSet(o)
 	case *batchv1.Job:
 		return ofJob(o)
 	case *batchv1.CronJob:
@@ -68,13 +67,18 @@ func Of(obj registry.Object) (viewv1.Health, string) {
 
 func ofNode(node *corev1.Node) (viewv1.Health, string) {
 	all := conditionsOf(node)
-	switch ready, ok := all["Ready"]; {
+	ready, ok := all["Ready"]
+	switch {
 	case !ok:
 		return progressing, "Joining"
 	case ready.status != "True":
 		return failing, "NotReady"
 	}
-	for _, bad := range []string{"NetworkUnavailable", "DiskPressure", "MemoryPressure", "PIDPressure", "PodNetworkProblem", "HostProblem", "AgentFailed"} {
+	problems := []string{
+		"NetworkUnavailable", "DiskPressure", "MemoryPressure", "PIDPressure",
+		"PodNetworkProblem", "HostProblem", "AgentFailed",
+	}
+	for _, bad := range problems {
 		if all[bad].status == "True" {
 			return degraded, bad
 		}

@@ -95,8 +95,18 @@ func ofDaemonSet(d *appsv1.DaemonSet) (viewv1.Health, string) {
 	return r.health()
 }
 
+func ofReplicaSet(rs *appsv1.ReplicaSet) (viewv1.Health, string) {
+	r := replicas{
+		desired:  ptr.Deref(rs.Spec.Replicas, 1),
+		ready:    rs.Status.ReadyReplicas,
+		updating: rs.Status.ObservedGeneration < rs.Generation,
+	}
+	return r.health()
+}
+
 func ofJob(job *batchv1.Job) (viewv1.Health, string) {
-	switch all := conditionsOf(job); {
+	all := conditionsOf(job)
+	switch {
 	case all["Complete"].status == "True":
 		return inactive, "Complete"
 	case all["Failed"].status == "True":
@@ -110,12 +120,14 @@ func ofJob(job *batchv1.Job) (viewv1.Health, string) {
 }
 
 func ofCronJob(job *batchv1.CronJob) (viewv1.Health, string) {
-	switch status := &job.Status; {
+	status := &job.Status
+	lastRunSucceeded := status.LastSuccessfulTime != nil && !status.LastSuccessfulTime.Before(status.LastScheduleTime)
+	switch {
 	case len(status.Active) > 0:
 		return healthy, "Running"
 	case ptr.Deref(job.Spec.Suspend, false):
 		return inactive, "Suspended"
-	case status.LastScheduleTime != nil && (status.LastSuccessfulTime == nil || status.LastSuccessfulTime.Before(status.LastScheduleTime)):
+	case status.LastScheduleTime != nil && !lastRunSucceeded:
 		return degraded, "LastRunFailed"
 	}
 	return healthy, "Scheduled"
