@@ -16,7 +16,7 @@ func (s *workloadRules) failedRollout(k kind, workload registry.Object, ready in
 	p := &problem{cause: finding.RolloutRolledBack, subject: r, health: severity(ready), since: failed.Failure.LastTransitionTime.Time,
 		title: "The rollout of " + r.name + " was rolled back", explanation: sentence(failed.Failure.Message), command: r.needs("get", r.command("muster rollout status")),
 		next: "The spec still has the failed pod template. Correct or revert the template, or try it again with `muster rollout retry`."}
-	if failed.Label == string(rollout.Halted) {
+	if failed.Phase == rollout.Halted {
 		const next = "Correct the pod template, roll back with `muster rollout abort`, or continue with `muster rollout retry`."
 		if cause := s.blamed[r]; cause != nil && cause.subject == r { // The failing pods still run, and explain more.
 			cause.explanation += " The rollout has halted."
