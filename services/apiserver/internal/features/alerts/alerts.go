@@ -19,7 +19,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/receiver"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/rules"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -48,7 +48,7 @@ type Replica interface {
 
 // Search finds the problems of the whole cluster. One goroutine uses it, and Find may block for a few seconds.
 type Search interface {
-	Find(context.Context) problems.Report
+	Find(context.Context) diagnosis.Report
 	Close()
 }
 

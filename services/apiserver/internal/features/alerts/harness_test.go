@@ -27,8 +27,8 @@ import (
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/promapi"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica"
@@ -110,7 +110,7 @@ func (c *cluster) Apply(ctx context.Context, tx *storev1.Transaction) (*storev1.
 	return c.Replica.Apply(ctx, tx)
 }
 
-func (c *cluster) Find(context.Context) (report problems.Report) {
+func (c *cluster) Find(context.Context) (report diagnosis.Report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.searches++
@@ -119,14 +119,14 @@ func (c *cluster) Find(context.Context) (report problems.Report) {
 		namespace, name, _ := strings.Cut(id, "/")
 		p := &viewv1.Problem{Id: id, Cause: name, Title: name, Explanation: time.Now().String(),
 			Subject: &viewv1.Reference{Namespace: namespace}}
-		found := problems.Found{Problem: p, Namespaces: []string{namespace}}
+		found := diagnosis.Found{Problem: p, Namespaces: []string{namespace}}
 		if namespace == "" {
 			found.Namespaces = []string{"shop"}
 		}
 		report.Problems = append(report.Problems, found)
 	}
 	for _, p := range c.service.Problems() {
-		report.Problems = append(report.Problems, problems.Found{Problem: p})
+		report.Problems = append(report.Problems, diagnosis.Found{Problem: p})
 	}
 	return report
 }

@@ -13,7 +13,7 @@ import (
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/receiver"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 )
 
 const (
@@ -33,7 +33,7 @@ const (
 	maxTitle, maxText = 256, 1024
 )
 
-func observeProblems(alerts alert.Set, report problems.Report, now time.Time) {
+func observeProblems(alerts alert.Set, report diagnosis.Report, now time.Time) {
 	dormant := map[string]bool{}
 	for _, id := range report.Dormant {
 		dormant[alert.ID(alert.Problems, id)] = true
@@ -55,7 +55,7 @@ func observeProblems(alerts alert.Set, report problems.Report, now time.Time) {
 }
 
 // describe omits a problem's log lines, which may contain secrets.
-func describe(p problems.Found, id string) alert.Description {
+func describe(p diagnosis.Found, id string) alert.Description {
 	subject := p.GetSubject()
 	d := alert.Description{
 		Name: p.GetCause(), Severity: alert.Warning, Namespaces: p.Namespaces, Path: pathOf(subject),
@@ -85,7 +85,7 @@ func describe(p problems.Found, id string) alert.Description {
 	return d
 }
 
-func affected(p problems.Found) string {
+func affected(p diagnosis.Found) string {
 	var names []string
 	for _, r := range p.GetAffected()[:min(len(p.GetAffected()), 3)] {
 		name := strings.ToLower(r.GetKind()) + "/" + r.GetName()

@@ -6,7 +6,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/workload"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
 )
 
 // condition is the health and the status word of an item at a time.

@@ -13,8 +13,8 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/evidence"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/evidence"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -24,7 +24,7 @@ const maxFetches = 2
 // seeker is the state that the repeated searches of one caller share.
 type seeker struct {
 	service   *Service
-	finder    problems.Finder
+	finder    diagnosis.Finder
 	collector *evidence.Collector
 	// decoded has the objects that the last scan has read by name.
 	decoded map[*state.Entry]metav1.Object
@@ -33,12 +33,12 @@ type seeker struct {
 
 func (s *Service) newSeeker(namespace string) (_ *seeker, release func()) {
 	collector, _, release := s.evidence.hold("")
-	return &seeker{service: s, finder: problems.Finder{Namespace: namespace}, collector: collector}, release
+	return &seeker{service: s, finder: diagnosis.Finder{Namespace: namespace}, collector: collector}, release
 }
 
 // scan runs find on a snapshot. If that lacked evidence, its result is to be discarded, and scan returns a function
 // that waits for the evidence. The next scan then finds it.
-func (s *seeker) scan(snap *snapshot, find func(problems.Source)) (fetch func(context.Context)) {
+func (s *seeker) scan(snap *snapshot, find func(diagnosis.Source)) (fetch func(context.Context)) {
 	reader := s.collector.Reader(s.service.nodeStates(snap), snap.now)
 	source := problemSource{Evidence: reader, snap: snap, others: s.service.config.OtherProblems,
 		previous: s.decoded, decoded: map[*state.Entry]metav1.Object{}}
@@ -99,7 +99,7 @@ type Search struct {
 
 // NewSearch returns a Search, which keeps the summaries of objects in memory until it is closed.
 func (s *Service) NewSearch() *Search {
-	caches, releaseCaches := s.holdCaches(problems.Resources())
+	caches, releaseCaches := s.holdCaches(diagnosis.Resources())
 	seeker, releaseSeeker := s.newSeeker("")
 	return &Search{seeker, caches, []func(){releaseCaches, releaseSeeker}}
 }
@@ -112,12 +112,12 @@ func (s *Search) Close() {
 }
 
 // Find returns the current problems. It may wait a few seconds for nodes and other servers.
-func (s *Search) Find(ctx context.Context) (report problems.Report) {
+func (s *Search) Find(ctx context.Context) (report diagnosis.Report) {
 	admin := access.User{Name: "system:apiserver", Groups: []string{pki.GroupAdmins}}
 	controlPlane, err := s.service.controlPlane(access.WithUser(ctx, admin))
 	for {
 		snap := s.service.newSnapshot(admin, s.caches)
-		fetch := s.scan(snap, func(source problems.Source) { report = s.finder.Report(source, controlPlane, snap.now) })
+		fetch := s.scan(snap, func(source diagnosis.Source) { report = s.finder.Report(source, controlPlane, snap.now) })
 		if fetch == nil {
 			break
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/text/clip"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"

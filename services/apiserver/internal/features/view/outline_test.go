@@ -11,8 +11,8 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 	"sigs.k8s.io/randfill"
 
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/kindtest"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )

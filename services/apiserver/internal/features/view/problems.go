@@ -15,8 +15,8 @@ import (
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/problems"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -50,14 +50,14 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 	}
 	poll()
 	return s.watch(ctx, call{
-		method: viewv1.ViewService_WatchProblems_FullMethodName, namespace: namespace, resources: problems.Resources(),
+		method: viewv1.ViewService_WatchProblems_FullMethodName, namespace: namespace, resources: diagnosis.Resources(),
 		interval: time.Second, idle: problemsTick,
 	}, func(snap *snapshot) error {
-		if err := snap.require(namespace, slices.Concat([]string{"pods"}, problems.Resources())...); err != nil {
+		if err := snap.require(namespace, slices.Concat([]string{"pods"}, diagnosis.Resources())...); err != nil {
 			return err
 		}
 		var response *viewv1.WatchProblemsResponse
-		if fetch := seeker.scan(snap, func(source problems.Source) { response = seeker.finder.Find(source, controlPlane, snap.now) }); fetch != nil {
+		if fetch := seeker.scan(snap, func(source diagnosis.Source) { response = seeker.finder.Find(source, controlPlane, snap.now) }); fetch != nil {
 			snap.prepare = fetch
 			return nil
 		}
@@ -94,10 +94,10 @@ func (s *Service) controlPlane(ctx context.Context) (*viewv1.GetControlPlaneResp
 	return s.config.ControlPlane(ctx)
 }
 
-// problemSource adapts a snapshot to problems.Source. It reads events, ReplicaSets and Secrets by name, because
+// problemSource adapts a snapshot to diagnosis.Source. It reads events, ReplicaSets and Secrets by name, because
 // they are too many to summarize.
 type problemSource struct {
-	problems.Evidence
+	diagnosis.Evidence
 	snap   *snapshot
 	others func() []*viewv1.Problem
 	// decoded has the objects that this refresh has read by name, and previous those of the last refresh.
@@ -125,8 +125,8 @@ func (p problemSource) Others() []*viewv1.Problem {
 	return p.others()
 }
 
-func (p problemSource) Items(resource, namespace string) iter.Seq[problems.Item] {
-	return func(yield func(problems.Item) bool) {
+func (p problemSource) Items(resource, namespace string) iter.Seq[diagnosis.Item] {
+	return func(yield func(diagnosis.Item) bool) {
 		for it := range p.snap.items(resource, namespace) {
 			if !yield(problemItem{it}) {
 				return
@@ -177,13 +177,13 @@ func (p problemSource) decode(e *state.Entry) metav1.Object {
 	return obj
 }
 
-// problemItem adapts an item to problems.Item.
+// problemItem adapts an item to diagnosis.Item.
 type problemItem struct{ it *item }
 
 func (p problemItem) Object() metav1.Object { return p.it.object() }
 
-func (p problemItem) Summary() problems.Summary {
-	return problems.Summary{Namespace: p.it.namespace, Name: p.it.name, Health: p.it.health, Labels: p.it.labels,
+func (p problemItem) Summary() diagnosis.Summary {
+	return diagnosis.Summary{Namespace: p.it.namespace, Name: p.it.name, Health: p.it.health, Labels: p.it.labels,
 		OwnerKind: p.it.ownerKind, OwnerName: p.it.ownerName, Node: p.it.node, Created: p.it.created,
 		Restarted: p.it.restarted, HidesVolume: p.it.hidesVolume, Level: p.it.level}
 }

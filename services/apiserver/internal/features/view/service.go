@@ -26,7 +26,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/evidence"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/evidence"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )

@@ -16,7 +16,7 @@ import (
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
-	"github.com/musterhq/muster/services/apiserver/internal/features/view/health"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )

@@ -1,0 +1,133 @@
+package evidence
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/prometheus/storage"
+	"google.golang.org/grpc"
+
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
+)
+
+func TestLastLines(t *testing.T) {
+	trace := strings.Repeat("\tat frame\n", 30)
+	for text, want := range map[string]string{
+		"\x1b[31mred\x1b[0m\r\n\n\xffa\x07b\u202e":       "red|?a b",
+		"starting\npanic: no URL\n" + trace:              "panic: no URL|…" + strings.Repeat("| at frame", 8),
+		"Error: old\n" + trace + "TypeError: new\nexits": strings.Repeat(" at frame|", 8) + "TypeError: new|exits",
+		strings.Repeat("é", 5000):                        strings.Repeat("é", 148) + "…",
+	} {
+		if got := strings.Join(lastLines(text), "|"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestRisesOfCounters(t *testing.T) {
+	from := time.Unix(0, 0)
+	for want, c := range map[string]struct {
+		first  time.Duration
+		values []float64
+	}{
+		"[2]":     {interval, []float64{7, 7, 9}},
+		"[7 2]":   {time.Minute, []float64{7, 7, 9}},
+		"[1 3 1]": {0, []float64{7, 8, 3, 4}},
+	} {
+		var samples []sample
+		for i, v := range c.values {
+			samples = append(samples, sample{from.Add(c.first + time.Duration(i)*interval), v})
+		}
+		var got []float64
+		node := tally{sampled: map[time.Time]bool{}}
+		for i := range 8 {
+			node.sampled[from.Add(time.Duration(i)*interval)] = true
+		}
+		for _, rise := range node.rises(samples) {
+			got = append(got, rise.value)
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("%v: got %v, want %s", c.values, got, want)
+		}
+	}
+}
+
+func TestFailedNodeIsCalledOnceAnInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Collector
+		calls := 0
+		for range 20 {
+			r := c.Reader(map[string]NodeState{"silent": Up, "down": Down, "gone": Gone}, time.Now())
+			if _, silent := r.Measurements(); !slices.Equal(silent, []string{"down", "silent"}) {
+				t.Fatalf("silent nodes: %v", silent)
+			}
+			c.Fetch(t.Context(), r, func(string) (*grpc.ClientConn, error) {
+				calls++
+				return nil, errors.New("no route")
+			})
+			time.Sleep(time.Second)
+		}
+		if calls != 2 {
+			t.Errorf("%d calls in 20 seconds", calls)
+		}
+	})
+}
+
+func TestServerErrorsWithoutAFaultAreTheBackends(t *testing.T) {
+	got := reconcile(diagnosis.Interval{Faults: map[string]int{serverErrors: 10, "timeout": 3}}).Faults
+	if fmt.Sprint(got) != "map[backend:7 timeout:3]" {
+		t.Error(got)
+	}
+}
+
+var end = time.Unix(3600, 0)
+
+// series has one value for each interval, up to the end.
+func series(values []float64, name string, pairs ...string) storage.Series {
+	var times []int64
+	for i := range values {
+		times = append(times, end.Add(time.Duration(i+1-len(values))*interval).UnixMilli())
+	}
+	return storage.MockSeries(nil, times, values, append(pairs, "__name__", name))
+}
+
+func TestOldKillIsNotNewAfterAGap(t *testing.T) {
+	kill := series([]float64{1, 1}, killsMetric)
+	if kills := reduce([]storage.Series{kill, series([]float64{0, 0}, pulseMetric)}, "n1", end).Kills; len(kills) != 1 || !kills[0].Undated {
+		t.Errorf("after the agent's restart: %v", kills)
+	}
+	if kills := reduce([]storage.Series{kill, series([]float64{0, 0, 0, 0}, pulseMetric)}, "n1", end).Kills; len(kills) != 1 || kills[0].Undated {
+		t.Errorf("in a new container: %v", kills)
+	}
+}
+
+func TestRateLimitIsNoFailure(t *testing.T) {
+	for service, want := range map[string]int{"": 0, "web": 9} {
+		got := reduce([]storage.Series{series([]float64{0, 9}, requestsMetric, "code", "5xx", "service", service)}, "n1", end)
+		if faults := got.Routes[0].Intervals[0].Faults; faults[diagnosis.FaultBackend] != want {
+			t.Errorf("Service %q: %v", service, faults)
+		}
+	}
+}
+
+func TestMissingSeriesIsNoFullVolume(t *testing.T) {
+	got := reduce([]storage.Series{series([]float64{100}, volumePrefix+"capacity_bytes")}, "n1", end)
+	if v := got.Volumes[0]; v.Available < v.Capacity || v.InodesFree == 0 {
+		t.Errorf("%+v", v)
+	}
+}
+
+func TestNodeThatNeverRespondsLosesNothing(t *testing.T) {
+	var c Collector
+	for _, after := range []time.Duration{0, 2 * Window} {
+		got, silent := c.Reader(map[string]NodeState{"n1": Up}, time.Now().Add(after)).Measurements()
+		if len(silent) != 1 || got.Lost != (after == 0) {
+			t.Errorf("after %s: %v are silent, and Lost is %v", after, silent, got.Lost)
+		}
+	}
+}

@@ -1,0 +1,122 @@
+// Package diagnosis finds what is wrong in a cluster, and groups it by root cause. It has no clock and does no
+// I/O.
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+)
+
+// The limits of a response.
+const (
+	maxProblems = 100
+	maxAffected = 10
+)
+
+// A condition becomes a problem only after a grace period.
+const (
+	// shortGrace is for errors that the rest of the same `kubectl apply` may fix.
+	shortGrace = 20 * time.Second
+	// grace is for work that usually takes seconds.
+	grace = time.Minute
+	// startGrace is for an application that starts slowly.
+	startGrace = 90 * time.Second
+	// longGrace is for work that may take minutes and reports no error.
+	longGrace = 5 * time.Minute
+	// recently is how long a past failure, such as an eviction, remains a problem.
+	recently = 10 * time.Minute
+)
+
+const (
+	inactive = viewv1.Health_HEALTH_INACTIVE
+	healthy  = viewv1.Health_HEALTH_HEALTHY
+	degraded = viewv1.Health_HEALTH_DEGRADED
+	failing  = viewv1.Health_HEALTH_FAILING
+)
+
+// Finder finds the problems for one stream. It remembers when each problem began, because the evidence moves:
+// a crashing container's status has only its last exit.
+type Finder struct {
+	// Namespace limits the result to the problems that affect one namespace.
+	Namespace string
+
+	since   map[string]time.Time
+	outages map[routeBackend]outage
+}
+
+// Find returns the first problems. controlPlane is nil if the caller may not read it.
+func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) *viewv1.WatchProblemsResponse {
+	s, all := f.search(source, controlPlane, now)
+	out := &viewv1.WatchProblemsResponse{Total: uint32(len(all))}
+	s.logsRead = 0
+	for _, p := range all[:min(len(all), maxProblems)] {
+		message := s.message(p)
+		s.addLog(message, p.log)
+		out.Problems = append(out.Problems, message)
+	}
+	out.Incomplete = s.gaps.Incomplete
+	return out
+}
+
+// Report is Find without a limit and without log lines, and with the problems' namespaces.
+func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) Report {
+	s, all := f.search(source, controlPlane, now)
+	report := Report{Gaps: s.gaps}
+	for _, p := range all {
+		report.Problems = append(report.Problems, Found{s.message(p), p.namespaces(), p.tentative})
+	}
+	for _, o := range s.outages {
+		if s.found[o.id] == nil {
+			report.Dormant = append(report.Dormant, o.id)
+		}
+	}
+	return report
+}
+
+// search returns the problems in the order of a Report.
+func (f *Finder) search(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) (*scan, []*problem) {
+	s := &scan{source: source, namespace: f.Namespace, now: now, found: map[string]*problem{}, blamed: map[ref]*problem{}, spaces: map[string]*space{}}
+	if f.outages == nil {
+		f.outages = map[routeBackend]outage{}
+	}
+	s.outages = f.outages
+	runRules(s, controlPlane)
+	all, since := make([]*problem, 0, len(s.found)), make(map[string]time.Time, len(s.found))
+	for id, p := range s.found {
+		if f.Namespace == "" || p.subject.kind != nodes || len(p.affected) > 0 {
+			p.since = earliest(p.since, f.since[id])
+			all, since[id] = append(all, p), p.since
+		}
+	}
+	f.since = since
+	slices.SortFunc(all, func(a, b *problem) int {
+		return cmp.Or(cmp.Compare(b.health, a.health), b.since.Compare(a.since), cmp.Compare(a.id, b.id))
+	})
+	return s, all
+}
+
+// runRules runs causes before their effects, so that a rule can attribute a symptom to an earlier problem.
+func runRules(s *scan, controlPlane *viewv1.GetControlPlaneResponse) {
+	node := &nodeRules{scan: s, troubled: map[string]*problem{}}
+	volume := &volumeRules{scan: s, nodes: node}
+	service := &serviceRules{scan: s, backends: map[ref]*problem{}, ports: map[servicePort]*problem{}}
+	policy := &policyRules{scan: s, denials: map[ref]string{}}
+
+	node.run()
+	volume.causes()
+	(&podRules{s, node}).run()
+	(&workloadRules{s}).run()
+	service.run()
+	policy.run()
+	(&routeRules{scan: s, nodes: node, services: service, policies: policy, causes: map[routeBackend]*problem{}}).run()
+	service.apiServices()
+	volume.deletedVolumes()
+	(&terminationRules{s}).run()
+	volume.risks()
+	(&serverRules{s, node}).run(controlPlane)
+	(&versionRules{s}).run(controlPlane.GetRaft())
+	reportOthers(s)
+}

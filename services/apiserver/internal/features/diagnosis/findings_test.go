@@ -1,0 +1,100 @@
+package diagnosis_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
+)
+
+// reworded is a message that no parser knows.
+const reworded = "a new wording"
+
+// eventWith returns a reworded event with findings.
+func eventWith(kind, name, reason string, findings ...finding.Finding) string {
+	annotation := (&finding.Error{Findings: findings}).EventAnnotations()[finding.Annotation]
+	return event(kind, name, reason, reworded) + fmt.Sprintf(", meta: {annotations: {%s: %q}}", finding.Annotation, annotation)
+}
+
+func TestFindingsNeedNoWording(t *testing.T) {
+	podEvent := func(reason string, code finding.Code, args finding.Args) string {
+		return eventWith("Pod", "web-1", reason, finding.Finding{Code: code, Args: args})
+	}
+	secret := finding.Finding{Code: finding.MissingSecret, Subject: finding.Subject{Kind: "Secret", Name: "db"}, Args: finding.Args{Container: "app"}}
+	pulling := pod("web-1", "", onNode, waiting("ImagePullBackOff", reworded))
+	cordoned := podEvent("FailedScheduling", finding.Unschedulable, finding.Args{Fault: finding.Cordoned, Nodes: 2})
+	rules{
+		"image": {
+			list{pulling, podEvent("Failed", finding.ImagePull, finding.Args{Fault: finding.ImageNotFound, Container: "app"})},
+			list{"FAILING ImagePull … does not exist in its registry"}},
+		"image of another container": {
+			list{pulling, podEvent("Failed", finding.ImagePull, finding.Args{Fault: finding.ImageNotFound, Container: "side"})},
+			list{"FAILING ImagePull … failed: a new wording"}},
+		"variable": {
+			list{pod("web-1", "", onNode, waiting("CreateContainerConfigError", reworded)), eventWith("Pod", "web-1", "Failed", secret)},
+			list{"FAILING MissingSecret … Secret db is missing"}},
+		"variable has a newer error": {
+			list{pod("web-1", "", onNode, waiting("CreateContainerConfigError", `secret "api" not found`)), eventWith("Pod", "web-1", "Failed", secret)},
+			list{"FAILING MissingSecret … Secret api is missing"}},
+		"volume": {
+			list{pod("web-1", "", onNode, waiting("ContainerCreating", "")), eventWith("Pod", "web-1", "FailedMount", secret)},
+			list{"FAILING MissingSecret … Secret db is missing"}},
+		"probe": {
+			list{
+				pod("web-1", "", onNode, crashed("exitCode: 137")),
+				podEvent("Killing", finding.ProbeFailed, finding.Args{Fault: finding.ContainerStopped, Container: "app", Probe: "Liveness"}),
+				podEvent("Unhealthy", finding.ProbeFailed, finding.Args{Fault: finding.BadStatus, Probe: "Liveness", Status: 500}),
+			},
+			list{"FAILING ProbeFailed … liveness probe … responds with status 500."}},
+		"scheduling": {
+			list{pod("web-1", "", "", unschedulable(reworded)), cordoned},
+			list{"FAILING Unschedulable … 2 nodes are cordoned"}},
+		"scheduling has a newer cause": {
+			list{pod("web-1", "", "", unschedulable("0/1 nodes are available: 1 Too many pods.")), cordoned},
+			list{"FAILING Unschedulable … 1 node has reached the limit of pods"}},
+		"route": {
+			list{pod("web-1", "", onNode, ready), service("web", "app: web"), ingress("web", 80),
+				eventWith("Ingress", "site", "InvalidAnnotation", finding.Finding{Code: finding.RouteRejected, Severity: finding.Failing})},
+			list{"FAILING RouteRejected … A new wording."}},
+		"harmless warning of a route": {
+			list{pod("web-1", "", onNode, ready), service("web", "app: web"), ingress("web", 80), eventWith("Ingress", "site", "HostTaken")},
+			nil},
+	}.run(t)
+}
+
+// Anyone who can create events can write findings.
+func TestIncompleteFindings(t *testing.T) {
+	denial := finding.Finding{Code: finding.NetworkPolicyDenies, Args: finding.Args{Connection: &finding.Connection{}}}
+	c := parse(t, pod("web-1", "", onNode, ready), "networking.k8s.io/v1 NetworkPolicy shop/all spec: {}",
+		eventWith("Pod", "web-1", "NetworkPolicy", denial))
+	expect(t, new(diagnosis.Finder).Find(c, nil, now))
+}
+
+func TestOwnersComeFromReferences(t *testing.T) {
+	crashing := pod("web-1", "", onNode, crashed("exitCode: 1"))
+	namesake := strings.Replace(pod("web-2", "", onNode, ready), "kind: ReplicaSet, name: web-h", "kind: StatefulSet, name: web", 1)
+	const adopted = `apps/v1 ReplicaSet shop/web-h meta: {ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: front, controller: true}]}`
+	rules{
+		"another kind with the same name": {list{crashing, namesake}, list{"FAILING CrashLoop deployments.apps/web [Pod/web-1]"}},
+		"adopted ReplicaSet":              {list{crashing, adopted}, list{"FAILING CrashLoop deployments.apps/front"}},
+		"orphaned ReplicaSet":             {list{crashing, "apps/v1 ReplicaSet shop/web-h spec: {}"}, list{"FAILING CrashLoop replicasets.apps/web-h"}},
+	}.run(t)
+}
+
+// A restore skips the Job of a finished Compose service, and keeps its Service.
+func TestGeneratedSelectorIsNoTypo(t *testing.T) {
+	const seed = `v1 Service shop/web2 spec: {selector: {app: web2}}`
+	running := pod("web-1", "", onNode, ready)
+	rules{
+		"written by a user":    {list{running, seed}, list{"DEGRADED NoMatchingPods"}},
+		"generated by Compose": {list{running, seed + `, meta: {annotations: {muster.io/all-ports: "true"}}`}, nil},
+	}.run(t)
+}
+
+func TestGangWaitsForFailedNode(t *testing.T) {
+	const message = "0/1 nodes are available: the 3 pods that must start together do not all fit: node(s) were not ready."
+	c := parse(t, node("n1", nodeDown), pod("web-1", "", "", unschedulable(message)))
+	expect(t, new(diagnosis.Finder).Find(c, nil, now), "FAILING NodeNotReady nodes/n1 [Deployment/web Pod/web-1]")
+}

@@ -1,0 +1,92 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	apimeta "k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/musterhq/muster/internal/model/finding"
+)
+
+// unmet returns the first of the named conditions that has been false for a grace period.
+func (s *routeRules) unmet(conditions []metav1.Condition, period time.Duration, names ...string) *metav1.Condition {
+	for _, name := range names {
+		if c := apimeta.FindStatusCondition(conditions, name); c != nil && c.Status == metav1.ConditionFalse && s.past(c.LastTransitionTime.Time, period) {
+			return c
+		}
+	}
+	return nil
+}
+
+func (s *routeRules) rejected(r ref, c *metav1.Condition, prefix string) {
+	s.report(&problem{cause: finding.RouteRejected, subject: r, health: failing, since: c.LastTransitionTime.Time, title: r.kind.name + " " + r.name + " is misconfigured",
+		explanation: prefix + sentence(cmp.Or(c.Message, c.Reason)), next: "Correct the " + r.kind.name + ", or what it refers to.", command: r.explain()})
+}
+
+func (s *routeRules) gateways() {
+	for gateway := range each[gatewayv1.Gateway](s.scan, gateways, s.namespace) {
+		r := gateways.of(gateway)
+		var names []string
+		for _, l := range gateway.Spec.Listeners {
+			for _, c := range ptr.Deref(l.TLS, gatewayv1.ListenerTLSConfig{}).CertificateRefs {
+				if c.Namespace == nil || string(*c.Namespace) == r.namespace {
+					names = append(names, string(c.Name))
+				}
+			}
+		}
+		s.tlsSecrets(r, names)
+		if s.routeWarnings(gateways, gateway); s.blamed[r] != nil {
+			continue
+		}
+		for _, l := range gateway.Status.Listeners {
+			if c := s.unmet(l.Conditions, grace, "Accepted", "ResolvedRefs"); c != nil {
+				s.rejected(r, c, "Listener "+string(l.Name)+" is invalid. ")
+			}
+		}
+		if c := s.unmet(gateway.Status.Conditions, grace, "Accepted", "Programmed"); c != nil {
+			s.rejected(r, c, "")
+		}
+	}
+}
+
+func (s *routeRules) httpRoutes() {
+	for route := range each[gatewayv1.HTTPRoute](s.scan, httpRoutes, s.namespace) {
+		if route.DeletionTimestamp != nil || !s.past(route.CreationTimestamp.Time, shortGrace) {
+			continue
+		}
+		r, conditions := httpRoutes.of(route), []string{"Accepted", "ResolvedRefs"}
+		for _, rule := range route.Spec.Rules {
+			for _, b := range rule.BackendRefs {
+				// A backend in another namespace is left to the conditions, which respect ReferenceGrants.
+				local := ptr.Deref(b.Group, "") == "" && ptr.Deref(b.Kind, "Service") == "Service" && (b.Namespace == nil || string(*b.Namespace) == r.namespace)
+				if local && b.Port != nil && ptr.Deref(b.Weight, 1) > 0 && s.backend(httpRoutes, route, string(b.Name), networkingv1.ServiceBackendPort{Number: *b.Port}) {
+					conditions = conditions[:1]
+				}
+			}
+		}
+		s.routeWarnings(httpRoutes, route)
+		for _, parent := range route.Status.Parents {
+			cause := s.blamed[ref{gateways, string(ptr.Deref(parent.ParentRef.Namespace, gatewayv1.Namespace(r.namespace))), string(parent.ParentRef.Name)}]
+			if c := s.unmet(parent.Conditions, shortGrace, conditions...); c != nil && c.Type == "Accepted" && cause != nil && cause.cause == finding.RouteRejected {
+				s.blame(cause, r)
+			} else if c != nil {
+				s.rejected(r, c, "")
+			}
+		}
+	}
+}
+
+// servedByMuster reports whether Muster's controller has written the status of an HTTPRoute.
+func servedByMuster(obj metav1.Object) bool {
+	route, ok := obj.(*gatewayv1.HTTPRoute)
+	return ok && slices.ContainsFunc(route.Status.Parents, func(p gatewayv1.RouteParentStatus) bool {
+		return strings.HasPrefix(string(p.ControllerName), "muster.io/")
+	})
+}

@@ -1,0 +1,127 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/text/clip"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+)
+
+// Report is the result of a search.
+type Report struct {
+	// Problems are all problems: failing before degraded, and then newest first.
+	Problems []Found
+	// Dormant has the IDs of earlier problems that have neither a recent symptom nor a sign of a repair.
+	Dormant []string
+	Gaps
+}
+
+// Found is a problem, with the sorted namespaces of its subject and of all affected objects.
+type Found struct {
+	*viewv1.Problem
+	Namespaces []string
+	// Tentative is set if the problem may be over already, and only time can show that.
+	Tentative bool
+}
+
+// Gaps are the parts of a search that have failed.
+type Gaps struct {
+	// Incomplete says what could not be checked.
+	Incomplete []string
+
+	// causes may have been missed. The empty cause stands for all.
+	causes []finding.Code
+}
+
+// Miss records a part of a search that has failed, and the causes that it would find. No cause means any.
+func (g *Gaps) Miss(sentence string, causes ...finding.Code) {
+	if slices.Contains(g.Incomplete, sentence) {
+		return
+	}
+	if len(causes) == 0 {
+		causes = []finding.Code{""}
+	}
+	g.Incomplete, g.causes = append(g.Incomplete, sentence), append(g.causes, causes...)
+}
+
+// Unsure reports whether the search may have missed a problem with a cause.
+func (g Gaps) Unsure(cause string) bool {
+	return slices.Contains(g.causes, finding.Code(cause)) || slices.Contains(g.causes, "")
+}
+
+// reportOthers reports the problems of other features that the caller may see.
+func reportOthers(s *scan) {
+	for _, other := range s.source.Others() {
+		about := other.GetSubject()
+		subject := ref{kind{about.GetKind(), about.GetResource()}, about.GetNamespace(), about.GetName()}
+		visible := s.source.May("get", "controlplane.muster.io", "", "")
+		if about != nil {
+			visible = s.source.MayList(subject.kind.resource, subject.namespace)
+		}
+		if !visible || s.namespace != "" && subject.namespace != s.namespace {
+			continue
+		}
+		p := &problem{id: other.GetId(), health: other.GetHealth(), cause: finding.Code(other.GetCause()), subject: subject, title: other.GetTitle(),
+			explanation: other.GetExplanation(), next: other.GetNextStep(), command: forAdmin(other.GetCommand())}
+		if strings.HasPrefix(other.GetCommand(), "kubectl ") && about != nil {
+			p.command = subject.needs("update", other.GetCommand())
+		}
+		if other.GetSince() != nil {
+			p.since = other.GetSince().AsTime()
+		}
+		s.report(p)
+	}
+}
+
+// message returns a problem as the caller sees it.
+func (s *scan) message(p *problem) *viewv1.Problem {
+	next, command := s.advice(p)
+	out := &viewv1.Problem{
+		Id: clip.Ellipsis(p.id, maxText), Health: p.health, Cause: string(p.cause), Title: clip.Ellipsis(p.heading(), maxQuote),
+		Explanation: clip.Ellipsis(p.explanation, maxText), NextStep: clip.Ellipsis(next, maxText), Command: command,
+		AffectedTotal: uint32(len(p.affected)),
+	}
+	if !p.since.IsZero() && timestamppb.New(p.since).IsValid() {
+		out.Since = timestamppb.New(p.since)
+	}
+	if p.subject.name != "" {
+		out.Subject = p.subject.message()
+	}
+	// Pods come last, so that they do not displace the routes and workloads.
+	rank := map[kind]int{ingresses: -2, httpRoutes: -2, services: -1, pods: 1}
+	affected := slices.SortedFunc(maps.Keys(p.affected), func(a, b ref) int {
+		if a.kind != b.kind {
+			return cmp.Or(cmp.Compare(rank[a.kind], rank[b.kind]), cmp.Compare(a.kind.resource, b.kind.resource), cmp.Compare(a.kind.name, b.kind.name))
+		}
+		return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.name, b.name))
+	})
+	for _, r := range affected[:min(len(affected), maxAffected)] {
+		out.Affected = append(out.Affected, r.message())
+	}
+	return out
+}
+
+// heading returns the title, which counts the workloads that cannot do the same for the same reason.
+func (p *problem) heading() string {
+	switch {
+	case len(p.peers) == 0:
+		return p.title
+	case p.unable != "":
+		return fmt.Sprintf("%s and %s cannot %s", p.subject.name, count(len(p.peers), "other workload"), p.unable)
+	}
+	return cmp.Or(p.plural, p.title)
+}
+
+func (r ref) message() *viewv1.Reference {
+	// The API does not limit the fields of an owner reference.
+	return &viewv1.Reference{
+		Resource: clip.Ellipsis(r.kind.resource, maxQuote), Kind: clip.Ellipsis(r.kind.name, maxQuote), Namespace: r.namespace, Name: clip.Ellipsis(r.name, maxQuote),
+	}
+}

@@ -1,0 +1,104 @@
+package diagnosis
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/security/access"
+)
+
+var storageCapacities = kind{"CSIStorageCapacity", "csistoragecapacities.storage.k8s.io"}
+
+// restores reports the PVCs whose pods wait for a restore that fails or is blocked.
+func (s *volumeRules) restores() {
+	for claim := range each[corev1.PersistentVolumeClaim](s.scan, claims, s.namespace) {
+		if claim.DeletionTimestamp != nil || !s.mayAwaitData(claim) {
+			continue
+		}
+		if p := s.restoreProblem(claim); p != nil {
+			p.subject, p.command = claims.of(claim), claims.of(claim).describe()
+			s.report(p)
+		}
+	}
+}
+
+// mayAwaitData is also true if the caller cannot read the volume, because the restore of a cluster does not mark the PVCs.
+func (s *volumeRules) mayAwaitData(claim *corev1.PersistentVolumeClaim) bool {
+	if claim.Spec.VolumeName == "" {
+		return false // The restore begins when a pod is scheduled.
+	}
+	volume, missing := get[corev1.PersistentVolume](s.scan, ref{kind: volumes, name: claim.Spec.VolumeName})
+	if volume == nil {
+		return !missing
+	}
+	source, _ := localvolume.SourceOf(volume)
+	return source.Backup
+}
+
+func (s *volumeRules) restoreProblem(claim *corev1.PersistentVolumeClaim) *problem {
+	const (
+		failed, waiting = "RestoreFailed", "RestoreWaiting"
+		guide           = `See "Troubleshoot a restore" in the manual. Check ` + "`muster volume list`" + ` before you delete the PVC.`
+	)
+	// Each attempt begins with the event Restoring, so that event ends a wait, but not a failure.
+	last := s.lastEvent(claims, claim, failed, waiting, "RestoreIncomplete", "Restored", "RestoreSkipped", "RestoreCancelled")
+	switch {
+	case last == nil:
+		return nil
+	case last.Reason == failed:
+		return &problem{cause: failed, health: failing, since: s.began(claims, claim, last), next: "The server keeps trying. " + guide,
+			title:       "The restore of " + claim.Name + " fails",
+			explanation: "The last attempt to restore the volume's data failed: " + sentence(last.Message)}
+	case last.Reason != waiting || s.lastEvent(claims, claim, waiting, "Restoring").Reason != waiting:
+		return nil
+	}
+	// The first wait is for the volume itself, and ends when a pod is scheduled.
+	since := latest(s.began(claims, claim, last), modified(claim))
+	if !s.past(since, grace) {
+		return nil
+	}
+	return &problem{cause: waiting, since: since, next: guide, title: "The restore of " + claim.Name + " is blocked",
+		explanation: "The restore of the volume's data is waiting: " + sentence(last.Message)}
+}
+
+// secondCopies reports the volumes of which another node has a directory that is not a standby. That happens if a volume
+// was restored from a backup before the node with its data rejoined.
+func (s *volumeRules) secondCopies() {
+	for node := range each[corev1.Node](s.scan, nodes, "") {
+		record := ref{storageCapacities, metav1.NamespaceSystem, volumebinding.CapacityName(node.Name)}
+		capacity := lookUp(s.scan, record)
+		var orphans localvolume.OrphanList
+		if capacity == nil || json.Unmarshal([]byte(capacity.GetAnnotations()[localvolume.AnnotationOrphans]), &orphans) != nil {
+			continue
+		}
+		for _, handle := range orphans.Handles {
+			s.secondCopy(node, localvolume.Orphan{Dir: orphans.Dir, Handle: handle})
+		}
+	}
+}
+
+func (s *volumeRules) secondCopy(node *corev1.Node, orphan localvolume.Orphan) {
+	pv, _ := get[corev1.PersistentVolume](s.scan, ref{kind: volumes, name: orphan.Handle})
+	if pv == nil || pv.Status.Phase != corev1.VolumeBound || pv.Spec.ClaimRef == nil {
+		return
+	}
+	to, host, other := pv.Spec.ClaimRef, volumebinding.LocalHost(pv), access.HostLabel(node.Name)
+	_, searching := localvolume.SourceOf(pv)
+	retiring := slices.ContainsFunc(localvolume.PlacementOf(pv).Former, func(f localvolume.Former) bool { return f.Node == other })
+	if host == "" || host == other || searching || retiring || s.namespace != "" && to.Namespace != s.namespace {
+		return
+	}
+	s.report(&problem{cause: finding.VolumeHasSecondCopy, subject: ref{claims, to.Namespace, to.Name},
+		title: to.Name + " may have newer data on node " + node.Name,
+		explanation: fmt.Sprintf("Pods use the volume on node %s, but node %s has another copy in %s/%s. "+
+			"If the cluster was restored from a backup, that copy may be newer. Muster does not delete it.",
+			host, node.Name, orphan.Dir, orphan.Handle),
+		next: "To compare the copies, follow " + localvolume.SecondCopyGuide + ".", command: forAdmin("muster volume trash list")})
+}

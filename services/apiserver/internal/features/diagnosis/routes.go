@@ -1,0 +1,215 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/ingressclass"
+	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/routecheck"
+)
+
+// routeRules finds the problems of Ingresses, Gateways and their routes.
+type routeRules struct {
+	*scan
+	nodes    *nodeRules
+	services *serviceRules
+	policies *policyRules
+	// traffic has the intervals of the backends with failed requests. It is built on demand.
+	traffic map[routeBackend][]Interval
+	// causes has the problem that keeps requests from a route's backend Service.
+	causes map[routeBackend]*problem
+}
+
+type routeBackend struct {
+	route   ref
+	service string
+}
+
+func (s *routeRules) run() {
+	s.certificates()
+	s.ingresses()
+	s.gateways()
+	s.httpRoutes()
+	s.requestErrors()
+	s.endOutages()
+}
+
+// maxBackends limits the backends that are checked for one Ingress.
+const maxBackends = 100
+
+// backend checks a route's reference to a port of a Service in its namespace. It reports whether the reference
+// is invalid.
+func (s *routeRules) backend(k kind, route metav1.Object, name string, named networkingv1.ServiceBackendPort) (invalid bool) {
+	r, target := k.of(route), ref{services, route.GetNamespace(), name}
+	ing, _ := route.(*networkingv1.Ingress)
+	code := http.StatusServiceUnavailable
+	if k == httpRoutes { // The Gateway API requires this code for an invalid backend.
+		code = http.StatusInternalServerError
+	}
+	responds, key := fmt.Sprintf("%s %s responds with %d", k.name, r.name, code), routeBackend{r, name}
+	service, missing := get[corev1.Service](s.scan, target)
+	if missing {
+		s.causes[key] = s.report(&problem{id: identify(finding.MissingService, r.namespace, name), cause: finding.MissingService, subject: r,
+			health: failing, since: modified(route), title: "Service " + name + " is missing",
+			explanation: fmt.Sprintf("%s, because its backend, Service %s, does not exist.", responds, name),
+			next:        "Create the Service, or correct the backend's name.", command: services.in(r.namespace).list()})
+		return true
+	}
+	if service == nil || service.Spec.Type == corev1.ServiceTypeExternalName {
+		return false
+	}
+	port, found := routecheck.ServicePort(service, named, ing != nil && ingressclass.Of(ing) == ingressclass.Nginx)
+	if !found {
+		text := routecheck.PortText(named)
+		s.causes[key] = s.report(&problem{id: identify(finding.WrongPort, r.namespace, name, text), cause: finding.WrongPort, subject: r, health: failing,
+			since: latest(modified(route), modified(service)), title: r.name + " routes to a port that does not exist",
+			explanation: fmt.Sprintf("%s, because Service %s has no port %s. It has %s.", responds, name, text, portsOf(service)),
+			next:        "Use a TCP port of the Service in the backend, not the container's port.", command: r.edit()})
+		return true
+	}
+	served := ing != nil && len(ing.Status.LoadBalancer.Ingress) > 0 && !ingressclass.AddressedByAnother(ing) || servedByMuster(route)
+	if p := s.unreachable(r, service, port, served); p != nil {
+		s.causes[key] = p
+		s.blame(p, r)
+	}
+	return false
+}
+
+// unreachable returns the problem that keeps a route's requests from the pods behind a valid port. served is set if
+// Muster's proxies serve the route.
+func (s *routeRules) unreachable(r ref, service *corev1.Service, port corev1.ServicePort, served bool) *problem {
+	route := r.kind.name + " " + r.name
+	if p := s.services.backends[services.of(service)]; p != nil {
+		p = s.report(p)
+		p.health = failing
+		p.note("route", route+" responds with 503.")
+		return p
+	}
+	if p := s.services.targetPort(service, port, true); p != nil {
+		switch {
+		case p.suspected:
+			p.note("route", "If nothing listens on the target port, "+route+" responds with 502.")
+		case p.health == failing:
+			p.note("route", route+" cannot reach the pods.")
+		}
+		return p
+	}
+	if !served {
+		return nil
+	}
+	return s.policies.blocksProxies(r, service, port, s.failing(r, service.Name))
+}
+
+func portsOf(service *corev1.Service) string {
+	var offered []string
+	for _, p := range service.Spec.Ports[:min(len(service.Spec.Ports), maxSamples)] {
+		text := portText(p.Name, p.Port)
+		if !routecheck.IsTCP(p) {
+			text += " for " + string(p.Protocol)
+		}
+		offered = append(offered, text)
+	}
+	return cmp.Or(enumerate(offered), "no ports")
+}
+
+func (s *routeRules) ingresses() {
+	for ing := range each[networkingv1.Ingress](s.scan, ingresses, s.namespace) {
+		if ing.DeletionTimestamp != nil || !s.past(ing.CreationTimestamp.Time, shortGrace) {
+			continue
+		}
+		backends := []*networkingv1.IngressBackend{ing.Spec.DefaultBackend}
+		for _, rule := range ing.Spec.Rules {
+			for _, path := range ptr.Deref(rule.HTTP, networkingv1.HTTPIngressRuleValue{}).Paths {
+				backends = append(backends, &path.Backend)
+			}
+		}
+		checked := map[networkingv1.IngressServiceBackend]bool{}
+		for _, b := range backends {
+			// The port use-annotation marks an action of the AWS load balancer controller.
+			if b != nil && b.Service != nil && b.Service.Port.Name != "use-annotation" && !checked[*b.Service] && len(checked) < maxBackends {
+				checked[*b.Service] = true
+				s.backend(ingresses, ing, b.Service.Name, b.Service.Port)
+			}
+		}
+		var names []string
+		for _, t := range ing.Spec.TLS {
+			names = append(names, t.SecretName)
+		}
+		s.tlsSecrets(ingresses.of(ing), names)
+		s.routeWarnings(ingresses, ing)
+	}
+}
+
+// routeWarnings reports the warnings of the ingress controllers that affect requests.
+func (s *routeRules) routeWarnings(k kind, obj metav1.Object) {
+	r := k.of(obj)
+	for _, e := range s.warnings(k, obj) {
+		found := cause.OfEvent(e)
+		p := &problem{
+			cause:       finding.RouteRejected,
+			subject:     r,
+			health:      failing,
+			since:       s.began(k, obj, e),
+			title:       k.name + " " + r.name + " is misconfigured",
+			explanation: sentence(e.Message),
+			next:        "Correct the " + k.name + ".",
+			command:     r.explain(),
+		}
+		switch {
+		case found.Code == finding.CertificateFailed:
+			s.failedCertificate(p, ref{secrets, r.namespace, found.Subject.Name})
+		case found.Code == finding.RoutePending:
+			s.unserved(p)
+		case found.Severity != finding.Failing:
+		case e.Reason == "UnknownClass" || e.Reason == "UnknownParent": // Routes may share the missing object.
+			p.id = identify(p.cause, r.namespace, e.Message)
+			s.report(p)
+		default:
+			s.report(p)
+		}
+	}
+}
+
+// failedCertificate reports a route without a valid certificate. The Secret has no name if it is unknown.
+func (s *routeRules) failedCertificate(p *problem, secret ref) {
+	if known := s.blamed[secret]; known != nil {
+		s.blame(known, p.subject)
+		return
+	}
+	if !s.past(p.since, grace) {
+		return
+	}
+	p.cause = finding.CertificateFailed
+	p.health = degraded
+	p.title = p.subject.name + " has a certificate problem"
+	p.next = "Check the TLS Secret. For ACME with HTTP-01, check that the host's DNS record points to the cluster, and that port 80 is open."
+	if secret.name != "" { // Routes may share the Secret.
+		p.id = secret.id(p.cause)
+	}
+	s.report(p)
+}
+
+// unserved reports a route without an address. The proxies, which all routes share, are the likely cause.
+func (s *routeRules) unserved(p *problem) {
+	if !s.past(p.since, grace) {
+		return
+	}
+	if known := s.blamed[ref{daemonSets, ingressconfig.Namespace, "proxy"}]; known != nil {
+		s.blame(known, p.subject)
+		return
+	}
+	p.cause = finding.RoutePending
+	p.id = identify(p.cause, p.explanation)
+	p.title = p.subject.name + " has no address"
+	p.next = "Check the ingress proxies and their load balancer."
+	s.report(p)
+}

@@ -1,0 +1,146 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/musterhq/muster/internal/model/finding"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+)
+
+// serverRules finds the problems of the control plane.
+type serverRules struct {
+	*scan
+	nodes *nodeRules
+}
+
+func (s *serverRules) run(c *viewv1.GetControlPlaneResponse) {
+	if s.namespace != "" {
+		return
+	}
+	s.servers(c.GetServer(), c.GetRaft().GetMembers())
+	s.manifests(c.GetRaft().GetMembers())
+	for _, place := range c.GetBackups().GetPlaces() {
+		if place.GetProblem() != "" {
+			p := s.report(&problem{id: identify(finding.BackupFailing, place.GetName()), cause: finding.BackupFailing, title: "Backups to " + place.GetName() + " are failing",
+				explanation: sentence(place.GetProblem()), next: "Check the destination, and then run `muster backup now`.", command: forAdmin("muster backup status")})
+			s.blameVolumes(p, place, c.GetBackups())
+		}
+	}
+	for _, cert := range c.GetCertificates() {
+		if cert.GetNotAfter() == nil {
+			continue
+		}
+		if p := expiry(s.now, "The certificate \""+cert.GetName()+"\"", cert.GetNotBefore().AsTime(), cert.GetNotAfter().AsTime(), 30*24*time.Hour); p != nil {
+			p.id, p.next, p.command = identify(p.cause, cert.GetName()), "Rotate the CA with `muster rotate ca`.", forAdmin("muster certificate list")
+			if cert.GetRenews() {
+				p.next = "The automatic renewal has not succeeded. Check the server's log, and run `muster certificate renew` on it."
+			}
+			s.report(p)
+		}
+	}
+	if u := c.GetUpgrade(); strings.EqualFold(u.GetPhase(), "Paused") || strings.EqualFold(u.GetPhase(), "Stopped") {
+		s.report(&problem{id: "UpgradePaused", cause: finding.UpgradePaused, title: "The upgrade to " + u.GetVersion() + " is paused", explanation: sentence(u.GetMessage()),
+			next: "Fix the cause and run `muster upgrade resume`, or run `muster upgrade rollback`.", command: forAdmin("muster upgrade status")})
+	}
+}
+
+// servers reports the Raft members, as the server self sees them.
+func (s *serverRules) servers(self string, members []*clusterv1.Member) {
+	var silent []string
+	var since time.Time
+	voters, up := 0, 0
+	for _, m := range members {
+		if !m.GetVoter() {
+			continue
+		}
+		voters++
+		switch m.GetState() {
+		case clusterv1.MemberState_MEMBER_STATE_HEALTHY, clusterv1.MemberState_MEMBER_STATE_CATCHING_UP:
+			up++
+		case clusterv1.MemberState_MEMBER_STATE_UNREACHABLE:
+			silent = append(silent, m.GetId())
+		case clusterv1.MemberState_MEMBER_STATE_LEADERLESS:
+			since = latest(since, s.lastContact(m))
+		}
+	}
+	quorum := voters/2 + 1
+	if len(silent) > 0 && voters-len(silent) < quorum {
+		s.report(&problem{id: "QuorumLost", cause: finding.QuorumLost, health: failing, since: since, title: "The servers have lost quorum",
+			explanation: fmt.Sprintf("Server %s cannot reach %s, and a quorum is %d of %s. Reads and writes fail, and this list may be out of date. Pods keep running.",
+				self, enumerate(silent), quorum, count(voters, "voting server")),
+			next: "Start the servers, or repair their network. Only if they are gone permanently, use `muster server recover`.", command: forAdmin("muster member list")})
+		return
+	}
+	electing := !slices.ContainsFunc(members, func(m *clusterv1.Member) bool {
+		return m.GetLeader() && m.GetState() != clusterv1.MemberState_MEMBER_STATE_UNREACHABLE
+	})
+	for _, m := range members {
+		// Only a leader knows for how long a member has been unreachable.
+		if !electing || m.GetState() != clusterv1.MemberState_MEMBER_STATE_UNREACHABLE {
+			s.member(m, up, voters)
+		}
+	}
+}
+
+// lastContact returns when a member last had contact with the leader, or zero if that is unknown.
+func (s *serverRules) lastContact(m *clusterv1.Member) time.Time {
+	if m.GetLastContact() == nil {
+		return time.Time{}
+	}
+	return s.now.Add(-m.GetLastContact().AsDuration()).Truncate(time.Second)
+}
+
+func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
+	p := &problem{id: identify("Server", m.GetId()), since: s.lastContact(m), command: forAdmin("muster member list")}
+	switch m.GetState() {
+	case clusterv1.MemberState_MEMBER_STATE_DISK_FULL:
+		p.cause = finding.ServerDiskFull
+		p.health = failing
+		p.since = time.Time{}
+		p.title = "Server " + m.GetId() + " is out of disk space"
+		p.explanation = "The server has too little free disk space to store writes."
+		p.next = "Free space on the filesystem of the server's data directory, by default /var/lib/muster. " +
+			"Do not restart the server first: writes resume automatically."
+	case clusterv1.MemberState_MEMBER_STATE_UNREACHABLE, clusterv1.MemberState_MEMBER_STATE_LEADERLESS:
+		if !s.past(p.since, restartGrace) {
+			return
+		}
+		p.cause = finding.ServerUnreachable
+		p.title = "Server " + m.GetId() + " has no contact with the leader"
+		if m.GetState() == clusterv1.MemberState_MEMBER_STATE_UNREACHABLE {
+			p.title = "Server " + m.GetId() + " is unreachable"
+		}
+		p.explanation = fmt.Sprintf("%d of %s are available, and writes need a quorum of %d.", up, count(voters, "voting server"), voters/2+1)
+		p.next = "Check the machine and its network. If the machine is gone permanently, use `muster member replace`."
+		if up <= voters/2 {
+			p.health = failing
+		}
+		if node := s.nodes.troubled[m.GetId()]; node != nil && node.cause == finding.NodeNotReady { // One machine has failed.
+			node.explanation += " The machine is also a server: " + p.explanation
+			node.next += " A permanently lost server also needs `muster member replace`."
+			return
+		}
+	default:
+		return
+	}
+	s.report(p)
+}
+
+// blameVolumes adds the PVCs whose backup has failed to the problem of a destination.
+func (s *serverRules) blameVolumes(p *problem, place *backupv1.Place, status *backupv1.GetStatusResponse) {
+	for _, v := range status.GetVolumes() {
+		// With several destinations, the reason begins with the name of the one that failed.
+		elsewhere := slices.ContainsFunc(status.GetPlaces(), func(other *backupv1.Place) bool {
+			return other != place && strings.HasPrefix(v.GetReason(), other.GetName()+": ")
+		})
+		if v.GetState() == backupv1.VolumeState_VOLUME_STATE_FAILED && !elsewhere && v.GetClaim() != "" && s.source.MayList(claims.resource, v.GetNamespace()) {
+			s.blame(p, ref{claims, v.GetNamespace(), v.GetClaim()})
+			p.next, p.command = "Check the destination and the nodes of the volumes, and then run `muster backup now`.", forAdmin("muster volume list")
+		}
+	}
+}
