@@ -71,6 +71,16 @@ func damagedFile(name, format string, args ...any) error {
 	return &DamageError{Message: ErrDamaged.Error() + ": " + fmt.Sprintf(format, args...), File: name}
 }
 
+// LoadError names a file that the Backend could not load.
+type LoadError struct {
+	File string
+	Err  error
+}
+
+func (e *LoadError) Error() string { return "load " + e.File + ": " + e.Err.Error() }
+
+func (e *LoadError) Unwrap() error { return e.Err }
+
 // InFile returns the error of a Backend's Load, as a DamageError if it matches ErrDamaged.
 func InFile(name string, err error) error {
 	if !errors.Is(err, ErrDamaged) {

@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 
@@ -50,7 +49,7 @@ func (r *reader) loadRange(ctx context.Context, p *pack, start, end int64) ([]by
 	name := FileName(dataDir, p.ID)
 	data, err := r.repo.backend.Load(ctx, name, start, end-start)
 	if err != nil {
-		return nil, fmt.Errorf("load %s: %w", name, InFile(name, err))
+		return nil, &LoadError{File: name, Err: InFile(name, err)}
 	}
 	if int64(len(data)) != end-start {
 		return nil, damagedFile(name, "%s is truncated", name)

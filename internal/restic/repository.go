@@ -175,7 +175,7 @@ func (r *Repository) load(ctx context.Context, dir string, id ID) ([]byte, error
 	name := FileName(dir, id)
 	data, err := r.backend.Load(ctx, name, 0, 0)
 	if err != nil {
-		return nil, fmt.Errorf("load %s: %w", name, InFile(name, err))
+		return nil, &LoadError{File: name, Err: InFile(name, err)}
 	}
 	if sha256.Sum256(data) != id {
 		return nil, damagedFile(name, "%s does not match its checksum", name)

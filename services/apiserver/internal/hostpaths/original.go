@@ -41,21 +41,34 @@ func (p OwnedPath) String() string {
 	return "the host path " + p.Path
 }
 
-// ReachedBy reports whether a writer of a location can change the path's files. A system directory does not include
-// its subdirectories, or a workload that mounts / would leave a copy no path at all.
+// ReachedBy reports whether a writer of a location is meant to change the path's files. A log collector or a debugging
+// pod that mounts a system directory, such as /, is not.
 func (p OwnedPath) ReachedBy(l poddata.Location) bool {
-	if !p.Location().Overlaps(l) {
-		return false
-	}
-	system := p.Server == "" && poddata.IsSystem(p.Path)
-	return !system || poddata.Within(p.Path, l.Path)
+	return !isSystem(l) && !isSystem(p.Location()) && p.Location().Overlaps(l)
 }
+
+func isSystem(l poddata.Location) bool { return l.Kind == poddata.HostPath && poddata.IsSystem(l.Path) }
 
 // OriginalPaths returns the value of a Namespace's AnnotationOriginal.
 func OriginalPaths(namespace metav1.Object) []OwnedPath {
 	var paths []OwnedPath
 	if value := namespace.GetAnnotations()[AnnotationOriginal]; value != "" {
 		_ = json.Unmarshal([]byte(value), &paths) // An invalid value has the effect of a removed one.
+	}
+	return paths
+}
+
+// maxOriginalBytes is a quarter of the limit on an object's annotations.
+const maxOriginalBytes = 64 << 10
+
+// FitOriginalPaths returns the first paths, as many as AnnotationOriginal can hold.
+func FitOriginalPaths(paths []OwnedPath) []OwnedPath {
+	size := 0
+	for i, p := range paths {
+		size += len(EncodeOriginalPaths([]OwnedPath{p}))
+		if size > maxOriginalBytes {
+			return paths[:i]
+		}
 	}
 	return paths
 }
@@ -67,7 +80,7 @@ func EncodeOriginalPaths(paths []OwnedPath) string {
 }
 
 // OwnedBy returns the paths that a namespace's workloads and PersistentVolumes can write to, whether they run or not.
-// It omits the paths that the namespace's AnnotationOriginal denies them.
+// It omits system directories, and the paths that the namespace's AnnotationOriginal denies them.
 func OwnedBy(view state.View, name string) []OwnedPath {
 	entry, ok := view.Get(state.Key{Resource: "namespaces", Name: name})
 	var namespace corev1.Namespace
@@ -79,7 +92,7 @@ func OwnedBy(view state.View, name string) []OwnedPath {
 	for _, l := range append(workloadLocations(view, name), volumeLocations(view, name)...) {
 		p := OwnedPath{Namespace: name, Server: l.Name, Path: l.Path}
 		isDenied := slices.ContainsFunc(denied, func(d OwnedPath) bool { return d.ReachedBy(l) })
-		if !isDenied && !slices.Contains(owned, p) {
+		if !isDenied && !isSystem(l) && !slices.Contains(owned, p) {
 			owned = append(owned, p)
 		}
 	}

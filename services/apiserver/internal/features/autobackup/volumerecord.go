@@ -33,7 +33,11 @@ func damageOf(cause error) *damage {
 	if known, ok := errors.AsType[*restic.DamageError](cause); ok {
 		return &damage{Message: oneLine(known), File: known.File}
 	}
-	return &damage{Message: restic.ErrDamaged.Error() + ": " + oneLine(cause)}
+	found := &damage{Message: restic.ErrDamaged.Error() + ": " + oneLine(cause)}
+	if missing, ok := errors.AsType[*restic.LoadError](cause); ok {
+		found.File = missing.File
+	}
+	return found
 }
 
 func readVolume(view state.View, key state.Key) record[volumeRecord] {

@@ -23,19 +23,20 @@ func (n *namespace) copiesNamespace() bool {
 // created. It changes the plan's step for a new Namespace, and patches a Namespace that exists.
 func (n *namespace) protectOriginal(ctx context.Context, p *plan.Plan) error {
 	view := n.replica.Store().View()
-	if n.into == n.saved.Namespace || view.Level() < hostpaths.Level {
+	isCopy := n.into != n.saved.Namespace || n.savedIsCopy()
+	if !isCopy || view.Level() < hostpaths.Level {
 		return nil
 	}
 	key := plan.Key{Kind: "Namespace", Name: n.into}
 	paths := n.originalPaths(view)
 	for _, step := range p.Steps {
 		if plan.KeyOf(step.Object()) == key {
-			setOriginalPaths(step.After, paths)
+			setOriginalPaths(step.After, fitPaths(p, key, paths))
 			return nil
 		}
 	}
 	live := get[corev1.Namespace](view, "namespaces", "", n.into)
-	if live == nil || !n.copiesNamespace() {
+	if live == nil || !n.bringsOtherWorkloads(live) {
 		return nil
 	}
 	recorded := hostpaths.OriginalPaths(live)
@@ -54,7 +55,30 @@ func (n *namespace) protectOriginal(ctx context.Context, p *plan.Plan) error {
 	if len(added) == 0 || n.dryRun {
 		return nil
 	}
-	return n.patchOriginalPaths(ctx, view, live, append(recorded, added...))
+	return n.patchOriginalPaths(ctx, view, live, fitPaths(p, key, append(recorded, added...)))
+}
+
+// savedIsCopy reports whether the namespace in the backup is itself a restored copy.
+func (n *namespace) savedIsCopy() bool {
+	base := n.saved.Base()
+	return base >= 0 && len(hostpaths.OriginalPaths(n.saved.Backups[base].Namespace)) > 0
+}
+
+// bringsOtherWorkloads reports whether the backup is of another namespace than the live one, even if their names are equal.
+func (n *namespace) bringsOtherWorkloads(live *corev1.Namespace) bool {
+	saved := n.saved.Backups[n.saved.Base()].Namespace
+	return n.saved.Claim == "" && (n.into != n.saved.Namespace || saved.GetUID() != live.UID)
+}
+
+// fitPaths returns the paths that the annotation can hold, and reports the others.
+func fitPaths(p *plan.Plan, namespace plan.Key, paths []hostpaths.OwnedPath) []hostpaths.OwnedPath {
+	kept := hostpaths.FitOriginalPaths(paths)
+	if len(kept) < len(paths) {
+		message := fmt.Sprintf("The original has too many paths. Pods that write to %d of them, such as %s, are not rejected.",
+			len(paths)-len(kept), paths[len(kept)])
+		p.Notes = append(p.Notes, plan.Note{Key: namespace, Message: message})
+	}
+	return kept
 }
 
 // originalPaths returns the paths that the original could write to in the backup, and those that it can write to now.

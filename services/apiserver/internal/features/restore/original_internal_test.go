@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -129,6 +130,44 @@ func TestCopyOfACopy(t *testing.T) {
 		w.expectRejected("second", "/srv/db", "/srv/logs", "/srv/copy")
 		w.restoreInto(w.view(), "copy", "shop")
 		w.expectRejected("shop", "/srv/copy")
+	})
+}
+
+func TestSystemDirectoriesAreNoOnesData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newShop(t)
+		w.addCronJob("shop", "collector", "/var/log")
+		w.addNamespace("staging")
+		w.addCronJob("staging", "debugger", "/")
+		w.restoreInto(w.view(), "shop", "staging")
+		w.expectRejected("staging", "/srv/db", "/srv/logs")
+		if paths := hostpaths.OriginalPaths(get[corev1.Namespace](w.view(), "namespaces", "", "staging")); len(paths) != 2 {
+			t.Errorf("recorded %v, want only the two paths with data", paths)
+		}
+	})
+}
+
+func TestTooManyPathsDoNotFailTheRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newShop(t)
+		for i := range 80 {
+			w.addCronJob("shop", fmt.Sprint("tenant", i), fmt.Sprint("/data", strings.Repeat("/directory", 400), i))
+		}
+		if message := w.restoreInto(w.view(), "shop", "copy"); !strings.Contains(message, "too many paths") {
+			t.Errorf("the report does not mention the omitted paths: %.200q", message)
+		}
+		w.expectRejected("copy", "/srv/db")
+	})
+}
+
+func TestCopyRestoredIntoItsRecreatedNamespace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newShop(t)
+		w.restoreInto(w.view(), "shop", "copy")
+		later := newWorld(t)
+		later.addNamespace("copy")
+		later.restoreInto(w.view(), "copy", "copy")
+		later.expectRejected("copy", "/srv/db", "/srv/logs")
 	})
 }
 
