@@ -150,7 +150,7 @@ func dialError(ctx context.Context, address string) string {
 	}
 	var number syscall.Errno
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
-		return "no answer" // `muster explain service` compares this text, across versions.
+		return "no answer" // cause.OfDial compares this text, across versions.
 	}
 	if errors.As(err, &number) {
 		return number.Error()

@@ -113,6 +113,10 @@ func (d detector) isFixed(e ast.Expr) bool {
 		return d.isFixed(e.X) || d.isFixed(e.Y)
 	case *ast.CallExpr:
 		return lastName(e.Fun) == "Error" && sentinel.MatchString(receiver(e.Fun))
+	case *ast.SelectorExpr:
+		if _, isField := e.X.(*ast.SelectorExpr); isField {
+			return false
+		}
 	}
 	return textOf(e) != "" || d.constants[constantKey(d.dir, lastName(e))]
 }

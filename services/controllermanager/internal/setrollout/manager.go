@@ -1,7 +1,6 @@
 package setrollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -170,5 +169,5 @@ func rejectionCause(err error) rollout.RejectionCause {
 	if !rejected {
 		return ""
 	}
-	return cmp.Or(rollout.RejectionCauseOf(sdk.Reason(err)), rollout.Denied)
+	return rollout.RejectionCauseOf(sdk.Reason(err))
 }

@@ -9,13 +9,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
-)
-
-// The errors that agents of every version report for an endpoint that did not respond, and for one that does not listen.
-const (
-	unanswered = "no answer"
-	closedPort = "connection refused"
 )
 
 // policiesFor names the NetworkPolicies that restrict ingress to any of the pods.
@@ -34,10 +30,11 @@ func (f *Facts) policiesFor(pods ...*corev1.Pod) (names []string) {
 // on another node does not count if a NetworkPolicy selects the pod, because few policies allow nodes. The pods of an
 // all-ports Service need not listen on the listed ports.
 func (f *Facts) refuses(e *agentv1.RouteEndpoint) bool {
-	if e.GetError() == closedPort && allPorts(f.Service) {
+	fault := cause.OfDial(e.GetError())
+	if fault == finding.ConnectionRefused && allPorts(f.Service) {
 		return false
 	}
-	if e.GetError() != unanswered {
+	if fault != finding.NoResponse {
 		return e.GetError() != ""
 	}
 	host, _, _ := net.SplitHostPort(e.GetAddress())

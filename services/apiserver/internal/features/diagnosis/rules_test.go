@@ -87,7 +87,7 @@ func TestContainers(t *testing.T) {
 func TestRollouts(t *testing.T) {
 	const revision = "annotations: {deployment.kubernetes.io/revision: "
 	set := func(hash, meta, image string) string {
-		return `apps/v1 ReplicaSet shop/web-` + hash + ` meta: {ownerReferences: [{uid: d, controller: true}], ` + meta + `},
+		return `apps/v1 ReplicaSet shop/web-` + hash + ` meta: {ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: web, uid: d, controller: true}], ` + meta + `},
 			spec: {template: {metadata: {labels: {pod-template-hash: ` + hash + `}}, spec: {containers: [{name: app, image: ` + image + `}]}}}`
 	}
 	rollout := func(meta, image string, more ...string) list {
