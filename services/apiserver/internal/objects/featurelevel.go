@@ -27,6 +27,11 @@ func (p *plan) toLevel(k *registry.Kind, obj registry.Object) {
 	if k.Level2 != nil && p.View.Level() <= 2 {
 		k.Level2(obj)
 	}
+	p.toLevel4(k, obj)
+}
+
+// toLevel4 is the part of toLevel that also applies to a terminating object, whose status a controller may still write.
+func (p *plan) toLevel4(k *registry.Kind, obj registry.Object) {
 	if k.Level4 != nil && p.View.Level() <= 4 {
 		k.Level4(obj)
 	}

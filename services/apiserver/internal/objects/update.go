@@ -258,6 +258,8 @@ func (p *plan) find(ctx context.Context, t Target) (Stored, error) {
 func (p *plan) store(ctx context.Context, t Target, was Stored, old, obj registry.Object) (Outcome, error) {
 	if obj.GetDeletionTimestamp() == nil {
 		p.toLevel(t.Kind, obj)
+	} else {
+		p.toLevel4(t.Kind, obj)
 	}
 	value, err := t.encodeLimited(obj)
 	if err != nil {
