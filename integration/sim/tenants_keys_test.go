@@ -56,7 +56,9 @@ func TestNoKeyReachesAnothersObjects(t *testing.T) {
 			writers := map[string]bool{}
 			for _, kind := range key.On {
 				for who := range c.intruders {
-					if c.sets(t, who, key, kinds[kind], "victim") {
+					// As in Kubernetes, a node can write any event, and so can say in its message whatever a finding can say.
+					writesAllEvents := kind == "Event" && who != "editor"
+					if !writesAllEvents && c.sets(t, who, key, kinds[kind], "victim") {
 						t.Errorf("%s may set %s on the victim's %s", who, key.Name, kind)
 					}
 					if who != "twin" && c.sets(t, who, key, kinds[kind], "own") {

@@ -90,6 +90,9 @@ func (d detector) isMessage(e ast.Expr) bool {
 	case *ast.BinaryExpr:
 		return e.Op == token.ADD && (d.isMessage(e.X) || d.isMessage(e.Y))
 	case *ast.CallExpr:
+		if receiver(e.Fun) == "cause" && strings.HasPrefix(lastName(e.Fun), "Of") { // These return findings.
+			return false
+		}
 		if len(e.Args) > 0 { // Assume that a function or conversion returns a part of its arguments.
 			return slices.ContainsFunc(e.Args, d.isMessage)
 		}
