@@ -103,8 +103,7 @@ func (s Stored) ResourceVersion() string {
 	return strconv.FormatUint(s.Revision, 10)
 }
 
-// Protobuf returns the encoding with its resourceVersion. Protobuf merges a
-// message field that occurs twice, so the version is appended and nothing is decoded.
+// Protobuf returns the encoding with its resourceVersion. It decodes the object only to convert it.
 func (s Stored) Protobuf() []byte {
 	if s.seenAs == nil && s.Revision == 0 {
 		return s.value()
@@ -116,26 +115,18 @@ func (s Stored) Protobuf() []byte {
 func (s Stored) Sized() (size int, ok bool) { return s.protobufSize(), s.seenAs == nil }
 
 func (s Stored) protobufSize() int {
-	size := len(s.Value)
-	if s.Value == nil && s.entry != nil {
-		size = s.entry.Size()
+	switch {
+	case s.Revision == 0:
+		return len(s.value())
+	case s.Value == nil && s.entry != nil:
+		return s.entry.Layout().Size(s.Revision)
 	}
-	if s.Revision == 0 {
-		return size
-	}
-	return size + 4 + digits(s.Revision)
-}
-
-func digits(n uint64) int {
-	d := 1
-	for ; n >= 10; n /= 10 {
-		d++
-	}
-	return d
+	return wire.LayoutOf(s.Value).Size(s.Revision)
 }
 
 // AppendProtobuf appends the result of Protobuf to a buffer.
 func (s Stored) AppendProtobuf(to []byte) []byte {
+	start := len(to)
 	switch {
 	case s.seenAs != nil:
 		return append(to, s.encodeProtobuf()...)
@@ -144,19 +135,10 @@ func (s Stored) AppendProtobuf(to []byte) []byte {
 	default:
 		to = append(to, s.Value...)
 	}
-	return s.appendResourceVersion(to)
-}
-
-func (s Stored) appendResourceVersion(to []byte) []byte {
 	if s.Revision == 0 {
 		return to
 	}
-	length := digits(s.Revision)
-	to = protowire.AppendTag(to, wire.Metadata, protowire.BytesType)
-	to = protowire.AppendVarint(to, uint64(length+2))
-	to = protowire.AppendTag(to, wire.ResourceVersion, protowire.BytesType)
-	to = protowire.AppendVarint(to, uint64(length))
-	return strconv.AppendUint(to, s.Revision, 10)
+	return wire.SetResourceVersion(to, start, s.Revision)
 }
 
 // Metadata returns the encoding of the metadata alone, with its resourceVersion, as
@@ -173,10 +155,7 @@ func (s Stored) Metadata() []byte {
 func (s Stored) AppendMetadata(to []byte) []byte {
 	start := len(to)
 	to = s.AppendProtobuf(to)
-	if to = to[:start+len(metadataPrefix(to[start:]))]; s.seenAs != nil {
-		return to
-	}
-	return s.appendResourceVersion(to)
+	return to[:start+len(metadataPrefix(to[start:]))]
 }
 
 // metadataPrefix returns the first field of an encoded object. The encoder writes the metadata first, and

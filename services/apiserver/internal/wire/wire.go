@@ -1,4 +1,4 @@
-// Package wire reads and removes the fields of protobuf-encoded objects without decoding the objects.
+// Package wire reads and changes the fields of protobuf-encoded objects without decoding the objects.
 package wire
 
 import (

@@ -85,5 +85,6 @@ func protobufList(out *body, t objects.Target, items []objects.Stored, meta meta
 			return err
 		}
 	}
+	out.buffer = append(out.buffer, envelopeEnd...)
 	return nil
 }

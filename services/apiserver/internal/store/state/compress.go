@@ -1,9 +1,12 @@
 package state
 
 import (
+	"encoding/binary"
 	"fmt"
 
 	"github.com/klauspost/compress/s2"
+
+	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
 
 const (
@@ -50,8 +53,8 @@ func (p *packer) keep(e *Entry, value []byte) {
 	e.hold(e.Key.Name, data)
 }
 
-// pack returns the compressed value and its dictionary, valid until the next call, or the original value and
-// nil.
+// pack returns the value's layout followed by the compressed value, valid until the next call, and the dictionary.
+// It returns the original value and nil if the value stays uncompressed.
 func (p *packer) pack(s *Space, value []byte) ([]byte, *s2.Dict) {
 	if len(value) < minPackSize || len(value) > maxPackSize {
 		return value, nil
@@ -69,10 +72,13 @@ func (p *packer) pack(s *Space, value []byte) ([]byte, *s2.Dict) {
 	if v.dict == nil {
 		return value, nil
 	}
-	if most := s2.MaxEncodedLen(len(value)); len(p.buffer) < most {
+	if most := 2*binary.MaxVarintLen32 + s2.MaxEncodedLen(len(value)); len(p.buffer) < most {
 		p.buffer = make([]byte, most)
 	}
-	packed := v.dict.Encode(p.buffer, value)
+	layout := wire.LayoutOf(value)
+	size := binary.PutUvarint(p.buffer, uint64(layout.Metadata))
+	size += binary.PutUvarint(p.buffer[size:], uint64(layout.Rest))
+	packed := append(p.buffer[:size], v.dict.Encode(p.buffer[size:], value)...)
 	if len(packed) > len(value)*7/8 {
 		v.failed = min(2*v.failed+1, maxSkip)
 		v.pass = v.failed
@@ -110,7 +116,8 @@ func (e *Entry) AppendValue(to []byte) []byte {
 	}
 	at, size := len(to), e.Size()
 	to = append(to, make([]byte, size)...)
-	if _, err := e.Key.dict.Decode(to[at:], e.data()); err != nil {
+	_, compressed := e.packed()
+	if _, err := e.Key.dict.Decode(to[at:], compressed); err != nil {
 		panic(fmt.Sprintf("unpack %s: %v", e.Key, err)) // memory corruption
 	}
 	return to
@@ -121,9 +128,28 @@ func (e *Entry) Size() int {
 	if e.Key.dict == nil {
 		return int(e.size)
 	}
-	size, err := s2.DecodedLen(e.data())
+	_, compressed := e.packed()
+	size, err := s2.DecodedLen(compressed)
 	if err != nil {
 		panic(fmt.Sprintf("unpack %s: %v", e.Key, err)) // memory corruption
 	}
 	return size
+}
+
+// Layout measures the value as an encoded object, without decompressing it. A protobuf list needs the sizes of all its
+// objects before it can send the first.
+func (e *Entry) Layout() wire.Layout {
+	if e.Key.dict == nil {
+		return wire.LayoutOf(e.data())
+	}
+	layout, _ := e.packed()
+	return layout
+}
+
+// packed splits the result of pack.
+func (e *Entry) packed() (wire.Layout, []byte) {
+	data := e.data()
+	metadata, n := binary.Uvarint(data)
+	rest, m := binary.Uvarint(data[n:])
+	return wire.Layout{Metadata: int(metadata), Rest: int(rest)}, data[n+m:]
 }
