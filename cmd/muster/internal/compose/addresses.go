@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -20,10 +19,12 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/exposure"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/model/podstate"
-	"github.com/musterhq/muster/internal/model/ports"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -39,67 +40,6 @@ const (
 	ingressTimeout = 5 * time.Minute
 )
 
-// Publisher is a published port. Its fields are those of Docker Compose: URL is only an address.
-type Publisher struct {
-	URL                       string
-	TargetPort, PublishedPort int32
-	Protocol                  corev1.Protocol
-}
-
-func (p Publisher) address() string {
-	return net.JoinHostPort(p.URL, strconv.Itoa(int(p.PublishedPort)))
-}
-
-// publishers returns the ports through which clients outside the cluster reach a pod.
-func publishers(s snapshot, pod *corev1.Pod) []Publisher {
-	return publishersAt(s, pod, pod.Status.HostIP)
-}
-
-// balancerAddress chooses among a load balancer's addresses. That of the pod's node preserves the client's address.
-func balancerAddress(service *corev1.Service, nodeIP string) string {
-	addresses := service.Status.LoadBalancer.Ingress
-	isOfNode := func(a corev1.LoadBalancerIngress) bool { return a.IP != "" && a.IP == nodeIP }
-	if dockercompat.IsPublished(service) && slices.ContainsFunc(addresses, isOfNode) {
-		return nodeIP
-	}
-	return cmp.Or(addresses[0].IP, addresses[0].Hostname)
-}
-
-// publishersAt is publishers with the address that load balancers list for the pod's node.
-func publishersAt(s snapshot, pod *corev1.Pod, nodeIP string) (published []Publisher) {
-	for _, svc := range all[*corev1.Service](s) {
-		if !selects(svc, pod) {
-			continue
-		}
-		for _, p := range svc.Spec.Ports {
-			publisher := Publisher{TargetPort: p.TargetPort.IntVal, Protocol: p.Protocol}
-			switch {
-			case len(svc.Status.LoadBalancer.Ingress) > 0:
-				publisher.URL = balancerAddress(svc, nodeIP)
-				publisher.PublishedPort = p.Port
-			case svc.Spec.Type == corev1.ServiceTypeNodePort:
-				publisher.URL = pod.Status.HostIP
-				publisher.PublishedPort = p.NodePort
-			default:
-				continue
-			}
-			published = append(published, publisher)
-		}
-	}
-	for _, p := range ports.OfPod(pod) {
-		if ip := net.ParseIP(p.HostIP); ip == nil || ip.IsUnspecified() {
-			p.HostIP = pod.Status.HostIP
-		}
-		published = append(published, Publisher{
-			URL:           p.HostIP,
-			TargetPort:    p.ContainerPort,
-			PublishedPort: p.HostPort,
-			Protocol:      p.Protocol,
-		})
-	}
-	return published
-}
-
 // The well-known ports of HTTPS, and of the protocols that are not HTTP.
 var (
 	httpsPorts = []int32{443, 8443, 9443}
@@ -107,7 +47,7 @@ var (
 )
 
 // schemeOf guesses the protocol of a port, so that a terminal can open the URL.
-func schemeOf(p Publisher) string {
+func schemeOf(p exposure.Publisher) string {
 	switch {
 	case p.Protocol == corev1.ProtocolUDP:
 		return "udp"
@@ -135,7 +75,7 @@ func (d *deployment) printAddresses(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := d.printEndpoints(ctx, d.endpoints(d.view.now(), exposed)); err != nil {
+	if err := d.printEndpoints(ctx, d.endpoints(d.view.Now(), exposed)); err != nil {
 		return err
 	}
 	d.reportExposure(ctx, exposed)
@@ -173,30 +113,30 @@ func (d *deployment) printEndpoints(ctx context.Context, endpoints []*endpoint) 
 }
 
 func (d *deployment) awaitAddresses(ctx context.Context) error {
-	var timer faultTimer
-	return d.view.until(ctx, func(s snapshot) (bool, error) {
+	var timer verdict.Timer
+	return d.view.Until(ctx, func(s watched.Snapshot) (bool, error) {
 		for _, m := range d.objects {
-			var v verdict
+			var v verdict.Verdict
 			explain := fmt.Sprintf("has no address: run `muster explain %s %s -n %s`",
-				strings.ToLower(m.key().kind), m.key().name, d.Namespace)
+				strings.ToLower(m.key().Kind), m.key().Name, d.Namespace)
 			switch o := s[m.key()].(type) {
 			case *corev1.Service:
 				if problem := apimeta.FindStatusCondition(o.Status.Conditions, lbpool.Served); problem != nil {
-					v = stalled("", conflictTimeout, "is not served: "+problem.Message)
+					v = verdict.Stalled("", conflictTimeout, "is not served: "+problem.Message)
 				} else if o.Spec.Type == corev1.ServiceTypeLoadBalancer && len(o.Status.LoadBalancer.Ingress) == 0 {
-					v = stalled("", progressTimeout, explain)
+					v = verdict.Stalled("", verdict.ProgressTimeout, explain)
 				}
 			case *networkingv1.Ingress:
 				if len(o.Status.LoadBalancer.Ingress) == 0 {
-					v = stalled("waiting for the ingress", ingressTimeout, explain)
+					v = verdict.Stalled("waiting for the ingress", ingressTimeout, explain)
 				}
 			}
-			if v.fault == nil {
+			if v.Fault == nil {
 				continue
 			}
-			d.report(serviceLabel(m.typed), v.text)
-			if timer.expired(v.fault, time.Now()) {
-				return false, fmt.Errorf("the services have started, but %s %s", m.key(), v.fault.text)
+			d.report(workload.ServiceLabel(m.typed), v.Text)
+			if timer.Expired(v.Fault, time.Now()) {
+				return false, fmt.Errorf("the services have started, but %s %s", m.key(), v.Fault.Text)
 			}
 			return false, nil
 		}
@@ -204,9 +144,9 @@ func (d *deployment) awaitAddresses(ctx context.Context) error {
 	})
 }
 
-func (d *deployment) endpoints(s snapshot, exposed exposure) (endpoints []*endpoint) {
+func (d *deployment) endpoints(s watched.Snapshot, exposed exposure.Exposure) (endpoints []*endpoint) {
 	for _, u := range d.units {
-		pods := podsOf(s, u.workload)
+		pods := workload.Pods(s, u.workload)
 		i := slices.IndexFunc(pods, podstate.Active)
 		if i < 0 {
 			continue
@@ -218,13 +158,13 @@ func (d *deployment) endpoints(s snapshot, exposed exposure) (endpoints []*endpo
 				}
 			}
 		}
-		nodeIP := cmp.Or(exposed.externalIP(pods[i].Spec.NodeName), pods[i].Status.HostIP)
-		for _, p := range publishersAt(s, pods[i], nodeIP) {
-			e := &endpoint{service: u.name(), url: schemeOf(p) + "://" + p.address()}
+		nodeIP := cmp.Or(exposed.ExternalIP(pods[i].Spec.NodeName), pods[i].Status.HostIP)
+		for _, p := range exposure.PublishersAt(s, pods[i], nodeIP) {
+			e := &endpoint{service: u.name(), url: schemeOf(p) + "://" + p.Address()}
 			if net.ParseIP(p.URL).IsLoopback() {
 				e.note = "(only on node " + pods[i].Spec.NodeName + ")"
 			} else if p.Protocol == corev1.ProtocolTCP {
-				e.check = func(ctx context.Context) error { return connects(ctx, p.address()) }
+				e.check = func(ctx context.Context) error { return connects(ctx, p.Address()) }
 			}
 			endpoints = append(endpoints, e)
 		}
@@ -241,10 +181,10 @@ func connects(ctx context.Context, address string) error {
 }
 
 // ingressEndpoint checks a URL at the address of the ingress, because its DNS record may not exist yet.
-func (d *deployment) ingressEndpoint(s snapshot, service, address string) *endpoint {
+func (d *deployment) ingressEndpoint(s watched.Snapshot, service, address string) *endpoint {
 	e := &endpoint{service: service, url: address}
 	var ip string
-	for _, ing := range all[*networkingv1.Ingress](s) {
+	for _, ing := range watched.All[*networkingv1.Ingress](s) {
 		if given := ing.Status.LoadBalancer.Ingress; d.owns(ing) && len(given) > 0 {
 			ip = cmp.Or(given[0].IP, given[0].Hostname)
 		}

@@ -10,6 +10,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/podexec"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
@@ -74,7 +77,7 @@ func (d *deployment) monitored() []string {
 // attach follows the started services until they have exited, and returns a podexec.ExitStatus unless that is 0. When
 // interrupt ends, it stops the services, as Docker Compose does.
 func (d *deployment) attach(interrupt context.Context) error {
-	return d.watch(context.WithoutCancel(interrupt), runningKinds, func(ctx context.Context, v *view) error {
+	return d.watch(context.WithoutCancel(interrupt), watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
 		finishLogs := d.followLogs(ctx, v)
 		status, err := d.supervise(ctx, interrupt, v)
 		if logErr := finishLogs(); logErr != nil {
@@ -87,10 +90,10 @@ func (d *deployment) attach(interrupt context.Context) error {
 	})
 }
 
-func (d *deployment) supervise(ctx, interrupt context.Context, v *view) (status int32, err error) {
+func (d *deployment) supervise(ctx, interrupt context.Context, v *watched.View) (status int32, err error) {
 	monitored := d.monitored()
 	var exits []exit
-	err = v.until(ctx, func(s snapshot) (bool, error) {
+	err = v.Until(ctx, func(s watched.Snapshot) (bool, error) {
 		exits = d.addExits(exits, s, monitored)
 		return interrupt.Err() != nil || slices.ContainsFunc(exits, d.aborts) || d.allEnded(s, monitored), nil
 	})
@@ -110,7 +113,7 @@ func (d *deployment) supervise(ctx, interrupt context.Context, v *view) (status 
 	if err != nil || d.Attach.ExitCodeFrom == "" {
 		return status, err
 	}
-	for _, e := range d.addExits(exits, v.now(), monitored) {
+	for _, e := range d.addExits(exits, v.Now(), monitored) {
 		if e.service == d.Attach.ExitCodeFrom {
 			return e.ExitCode, nil
 		}
@@ -119,17 +122,17 @@ func (d *deployment) supervise(ctx, interrupt context.Context, v *view) (status 
 }
 
 // stopAttached leaves the dependencies of named services running.
-func (d *deployment) stopAttached(ctx context.Context, v *view, monitored []string) error {
+func (d *deployment) stopAttached(ctx context.Context, v *watched.View, monitored []string) error {
 	if len(d.Services) > 0 {
 		return d.stopAll(ctx, v, monitored)
 	}
 	return d.stopAll(ctx, v, d.targets)
 }
 
-func (d *deployment) allEnded(s snapshot, names []string) bool {
+func (d *deployment) allEnded(s watched.Snapshot, names []string) bool {
 	return !slices.ContainsFunc(d.unitsOf(s, names), func(u *unit) bool {
 		u.services, _ = u.divide(names)
-		return !isScheduled(u.workload) && !u.isIdle(s)
+		return !workload.IsScheduled(u.workload) && !u.isIdle(s)
 	})
 }
 
@@ -141,7 +144,7 @@ type exit struct {
 
 // addExits appends the new exits of the services since the command began, oldest first. Times have only seconds, so
 // a failure precedes a success of the same second.
-func (d *deployment) addExits(known []exit, s snapshot, names []string) []exit {
+func (d *deployment) addExits(known []exit, s watched.Snapshot, names []string) []exit {
 	earlier := slices.Concat(known, d.exitsIn(d.before, names))
 	added := slices.DeleteFunc(d.exitsIn(s, names), func(e exit) bool { return slices.ContainsFunc(earlier, e.is) })
 	slices.SortStableFunc(added, func(a, b exit) int {
@@ -154,15 +157,15 @@ func (e exit) is(other exit) bool {
 	return e.service == other.service && e.ContainerID == other.ContainerID && e.FinishedAt.Equal(&other.FinishedAt)
 }
 
-func (d *deployment) exitsIn(s snapshot, names []string) (exits []exit) {
+func (d *deployment) exitsIn(s watched.Snapshot, names []string) (exits []exit) {
 	for _, u := range d.unitsOf(s, names) {
-		if isScheduled(u.workload) {
+		if workload.IsScheduled(u.workload) {
 			continue
 		}
 		targets, _ := u.divide(names)
-		for _, pod := range slices.Concat(rolloutOf(s, u.workload).current, stoppedPods(s, u.workload)) {
+		for _, pod := range slices.Concat(workload.ProgressOf(s, u.workload).Current, stoppedPods(s, u.workload)) {
 			for _, svc := range targets {
-				if last := podstate.LastExit(statusOf(pod, svc.Container)); last != nil {
+				if last := podstate.LastExit(workload.Status(pod, svc.Container)); last != nil {
 					exits = append(exits, exit{*last, svc.Name})
 				}
 			}
@@ -178,7 +181,7 @@ func (d *deployment) aborts(e exit) bool {
 		return d.Attach.AbortOnExit || d.Attach.AbortOnFailure
 	}
 	isAwaited := slices.ContainsFunc(d.targets, func(name string) bool {
-		return goal(d.file.Services[name].DependsOn[e.service].Condition) == completed
+		return verdict.Goal(d.file.Services[name].DependsOn[e.service].Condition) == verdict.Completed
 	})
 	return d.Attach.AbortOnExit && (!isAwaited || e.service == d.Attach.ExitCodeFrom)
 }

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/podlogs"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )
 
 // followLogs prints the logs of the attached services in the background. finish prints the lines that are still missing.
-func (d *deployment) followLogs(ctx context.Context, v *view) (finish func() error) {
+func (d *deployment) followLogs(ctx context.Context, v *watched.View) (finish func() error) {
 	p := &logPrinter{
 		Client:   d.Client,
 		view:     v,
@@ -25,7 +26,7 @@ func (d *deployment) followLogs(ctx context.Context, v *view) (finish func() err
 	lines := &onceLabeler{Labeler: p, printed: map[containerID]position{}}
 	since := d.began
 	for _, c := range p.refresh() {
-		if d.before[key{"Pod", c.Name}] != nil {
+		if d.before[watched.Key{Kind: "Pod", Name: c.Name}] != nil {
 			lines.printed[containerID{c.ID, c.container}] = position{at: d.began}
 		} else if c.created.Before(since) {
 			since = c.created

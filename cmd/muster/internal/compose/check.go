@@ -15,6 +15,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/compat/cause"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
@@ -33,23 +35,23 @@ const (
 
 // checkOwners reports the objects that have the name of a planned object, but belong to something else.
 func (d *deployment) checkOwners() error {
-	keys := []key{d.recordKey()}
+	keys := []watched.Key{d.recordKey()}
 	for _, m := range d.objects {
 		keys = append(keys, m.key())
 	}
 	for _, u := range d.units {
-		keys = append(keys, keyOf(u.workload))
+		keys = append(keys, watched.KeyOf(u.workload))
 	}
 	var errs []error
 	for _, k := range keys {
 		live := d.before[k]
 		switch {
 		case live == nil:
-		case live.GetDeletionTimestamp() != nil && k.kind == claimKind:
+		case live.GetDeletionTimestamp() != nil && k.Kind == claimKind:
 			errs = append(errs, fmt.Errorf("%s is being deleted: to keep its data, follow %s", k, volumebinding.RescueGuide))
-		case live.GetDeletionTimestamp() != nil && templateOf(live) == nil:
+		case live.GetDeletionTimestamp() != nil && workload.Template(live) == nil:
 			errs = append(errs, fmt.Errorf("%s is being deleted: wait until it is gone", k))
-		case d.owns(live), k.kind == claimKind && wasImported(live):
+		case d.owns(live), k.Kind == claimKind && wasImported(live):
 		case live.GetLabels()[translate.LabelManagedBy] == translate.Manager:
 			errs = append(errs,
 				fmt.Errorf("%s belongs to project %s: choose another --namespace", k, live.GetLabels()[translate.LabelProject]))
@@ -70,7 +72,7 @@ func (d *deployment) publishedPorts() map[string]manifest {
 			for _, p := range s.Spec.Ports {
 				wanted[portName(p.Port, p.Protocol)] = m
 			}
-		} else if m.key().kind == "Ingress" {
+		} else if m.key().Kind == "Ingress" {
 			wanted[portName(80, "")] = m
 			wanted[portName(443, "")] = m
 		}
@@ -85,7 +87,7 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 	if len(wanted) == 0 {
 		return nil
 	}
-	services := all[*corev1.Service](d.before)
+	services := watched.All[*corev1.Service](d.before)
 	if page, err := sdk.List[*corev1.Service](ctx, d.API, sdk.ListOptions{}); err == nil {
 		services = page.Items
 	} else if !apierrors.IsForbidden(err) {
@@ -96,7 +98,7 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 	}
 	var errs []error
 	for _, s := range services {
-		isUpdated := s.Namespace == d.Namespace && d.owns(s) && d.updates(serviceLabel(s))
+		isUpdated := s.Namespace == d.Namespace && d.owns(s) && d.updates(workload.ServiceLabel(s))
 		if len(s.Status.LoadBalancer.Ingress) == 0 || isUpdated {
 			continue
 		}
@@ -105,15 +107,15 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 			port := portName(p.Port, p.Protocol)
 			m, conflicts := wanted[port]
 			switch {
-			case !conflicts, p.Error != nil, isIngress && m.key().kind == "Ingress":
-			case m.key().kind == "Ingress":
+			case !conflicts, p.Error != nil, isIngress && m.key().Kind == "Ingress":
+			case m.key().Kind == "Ingress":
 				errs = append(errs,
 					fmt.Errorf("service %s: the ingress needs port %s, which belongs to %s: publish that Service on another port",
-						serviceLabel(m.typed), port, ingressconfig.Holder(s)))
+						workload.ServiceLabel(m.typed), port, ingressconfig.Holder(s)))
 			default:
 				errs = append(errs,
 					fmt.Errorf("service %s: port %s of the nodes belongs to %s: publish another port, or route a hostname with --domain",
-						serviceLabel(m.typed), port, ingressconfig.Holder(s)))
+						workload.ServiceLabel(m.typed), port, ingressconfig.Holder(s)))
 			}
 		}
 	}
@@ -126,7 +128,7 @@ func portName(port int32, protocol corev1.Protocol) string {
 
 // updates reports whether the objects with a service label will be updated or pruned.
 func (d *deployment) updates(label string) bool {
-	has := func(u *unit) bool { return serviceLabel(u.workload) == label }
+	has := func(u *unit) bool { return workload.ServiceLabel(u.workload) == label }
 	return slices.ContainsFunc(slices.Concat(d.units, d.orphans), has) || !slices.ContainsFunc(d.deployed(d.before), has)
 }
 
@@ -146,7 +148,7 @@ func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 	}
 	var pods, exempt []step
 	for _, u := range d.units {
-		steps = append(steps, d.manifests[keyOf(u.workload)].step())
+		steps = append(steps, d.manifests[watched.KeyOf(u.workload)].step())
 		s := d.samplePods(u)
 		if s.mayExceedQuota {
 			exempt = append(exempt, s)
@@ -157,7 +159,7 @@ func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 	for i, s := range steps {
 		if s.applied.typed != nil && d.objectToReplace(s.applied) != nil { // A transaction cannot delete and create one object.
 			placeholder := manifest{s.applied.fields.DeepCopy(), s.applied.typed}
-			placeholder.fields.SetName(s.applied.key().name + placeholderSuffix)
+			placeholder.fields.SetName(s.applied.key().Name + placeholderSuffix)
 			steps[i].ops = []sdk.Operation{placeholder.apply()}
 			steps[i].mayExceedQuota = true
 		}
@@ -213,15 +215,15 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []ste
 // samplePods creates the pods that a unit adds. A pod that replaces others, or that will terminate, may exceed a quota.
 func (d *deployment) samplePods(u *unit) step {
 	count := 1
-	template := templateOf(u.workload)
+	template := workload.Template(u.workload)
 	if w, ok := u.workload.(*appsv1.Deployment); ok {
 		count = int(ptr.Deref(w.Spec.Replicas, 1))
 	}
-	if live := d.before[keyOf(u.workload)]; live != nil {
-		count -= podstate.Count(podsOf(d.before, live), podstate.Active)
+	if live := d.before[watched.KeyOf(u.workload)]; live != nil {
+		count -= podstate.Count(workload.Pods(d.before, live), podstate.Active)
 	}
 	s := step{subject: "service " + u.name()}
-	s.mayExceedQuota = count <= 0 || keyOf(u.workload).kind == "Job" || len(d.orphans)+len(u.predecessors) > 0
+	s.mayExceedQuota = count <= 0 || watched.KeyOf(u.workload).Kind == "Job" || len(d.orphans)+len(u.predecessors) > 0
 	for range min(max(count, 1), maxSamplePods) {
 		pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: template.Spec}
 		pod.Namespace = d.Namespace

@@ -19,6 +19,8 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/dirimage"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/internal/model/objectdiff"
@@ -52,7 +54,7 @@ func (c *Client) Locate(ctx context.Context) error {
 	defer cancel()
 	chosen := c.Namespace != ""
 	c.Namespace = cmp.Or(c.Namespace, translate.Name(c.Project))
-	_, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.recordKey().name)
+	_, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.recordKey().Name)
 	contextHasNamespace := c.Access.Namespace != "" && c.Access.Namespace != metav1.NamespaceDefault
 	switch {
 	case err == nil, chosen && apierrors.IsNotFound(err):
@@ -67,7 +69,7 @@ func (c *Client) Locate(ctx context.Context) error {
 	}
 	records, err := sdk.List[*corev1.ConfigMap](ctx, c.API, sdk.ListOptions{
 		LabelSelector: c.labels().String(),
-		FieldSelector: "metadata.name=" + c.recordKey().name,
+		FieldSelector: "metadata.name=" + c.recordKey().Name,
 	})
 	if err != nil || len(records.Items) == 0 {
 		return ignore(err, apierrors.IsForbidden)
@@ -81,6 +83,10 @@ func (c *Client) Locate(ctx context.Context) error {
 	// Any user can create such a record, so it must not decide where secrets go.
 	return fmt.Errorf("project %s is in namespace %s: add --namespace %[2]s, or --namespace %s for a separate copy",
 		c.Project, records.Items[0].Namespace, c.Namespace)
+}
+
+func (c *Client) watch(ctx context.Context, kinds []watched.Kind, do func(context.Context, *watched.View) error) error {
+	return watched.Run(ctx, c.API, c.Namespace, kinds, do)
 }
 
 func (c *Client) labels() labels.Set {
@@ -108,7 +114,7 @@ func (c *Client) report(service, text string) {
 	}
 }
 
-func (c *Client) reportAll(services []service, text string) {
+func (c *Client) reportAll(services []workload.Service, text string) {
 	for _, svc := range services {
 		c.report(svc.Name, text)
 	}

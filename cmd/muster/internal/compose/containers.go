@@ -14,7 +14,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/exposure"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -40,7 +43,7 @@ type Container struct {
 	State, Health, Status string
 	ExitCode              int32
 	Ports                 string
-	Publishers            []Publisher
+	Publishers            []exposure.Publisher
 	Node                  string
 
 	container string
@@ -54,8 +57,8 @@ type Container struct {
 // Ps returns the containers of the selected services. Only with all does it include those that have exited or were never
 // started, and those of one-off commands.
 func (c *Client) Ps(ctx context.Context, sel Selection, all bool) (containers []Container, err error) {
-	err = c.watch(ctx, runningKinds, func(_ context.Context, v *view) error {
-		s := v.now()
+	err = c.watch(ctx, watched.RunningKinds, func(_ context.Context, v *watched.View) error {
+		s := v.Now()
 		names, err := c.selected(s, sel)
 		units := c.deployed(s)
 		if all {
@@ -70,20 +73,20 @@ func (c *Client) Ps(ctx context.Context, sel Selection, all bool) (containers []
 	return containers, err
 }
 
-func (c *Client) containers(s snapshot, names []string) []Container {
+func (c *Client) containers(s watched.Snapshot, names []string) []Container {
 	return slices.DeleteFunc(c.containersOf(s, c.deployed(s)), func(one Container) bool {
 		isRequested := len(names) == 0 || slices.Contains(names, one.Service)
 		return !isRequested || one.ID == ""
 	})
 }
 
-func (c *Client) containersOf(s snapshot, units []*unit) []Container {
+func (c *Client) containersOf(s watched.Snapshot, units []*unit) []Container {
 	containers := []Container{}
 	for _, u := range units {
-		pods := latestPods(s, u.workload)
+		pods := workload.LatestPods(s, u.workload)
 		pods = append(pods, stoppedPods(s, u.workload)...)
-		leaving := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !terminating(pod) })
-		pods = append(slices.DeleteFunc(pods, terminating), leaving...)
+		leaving := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !workload.Terminating(pod) })
+		pods = append(slices.DeleteFunc(pods, workload.Terminating), leaving...)
 		for _, svc := range u.services {
 			for i, pod := range pods {
 				containers = append(containers, c.describe(s, pod, svc, i+1))
@@ -94,7 +97,7 @@ func (c *Client) containersOf(s snapshot, units []*unit) []Container {
 }
 
 // stoppedPods returns the pods that a stop has deleted. For a workload that has never started, they have no UID.
-func stoppedPods(s snapshot, w sdk.Object) (pods []*corev1.Pod) {
+func stoppedPods(s watched.Snapshot, w sdk.Object) (pods []*corev1.Pod) {
 	r := stopped.Of(w)
 	if r == nil {
 		return nil
@@ -103,21 +106,21 @@ func stoppedPods(s snapshot, w sdk.Object) (pods []*corev1.Pod) {
 		r.Pods = append(r.Pods, stopped.Pod{Name: fmt.Sprintf("%s-%d", w.GetName(), i+1), Created: w.GetCreationTimestamp()})
 	}
 	for _, p := range r.Pods {
-		if s[key{"Pod", p.Name}] == nil {
-			pods = append(pods, p.Expand(templateOf(w)))
+		if s[watched.Key{Kind: "Pod", Name: p.Name}] == nil {
+			pods = append(pods, p.Expand(workload.Template(w)))
 		}
 	}
 	return pods
 }
 
-func (c *Client) describe(s snapshot, pod *corev1.Pod, svc service, index int) Container {
+func (c *Client) describe(s watched.Snapshot, pod *corev1.Pod, svc workload.Service, index int) Container {
 	out := Container{
 		ID:         string(pod.UID),
 		Name:       pod.Name,
 		Project:    c.Project,
 		Service:    svc.Name,
 		Node:       pod.Spec.NodeName,
-		Publishers: []Publisher{},
+		Publishers: []exposure.Publisher{},
 		container:  svc.Container,
 		index:      index,
 		created:    pod.CreationTimestamp.Time,
@@ -128,12 +131,12 @@ func (c *Client) describe(s snapshot, pod *corev1.Pod, svc service, index int) C
 		}
 	}
 	if !hasEnded(pod, svc) {
-		out.Publishers = append(out.Publishers, publishers(s, pod)...)
+		out.Publishers = append(out.Publishers, exposure.Publishers(s, pod)...)
 	}
 	var ports []string
 	for i, p := range out.Publishers {
 		out.Publishers[i].Protocol = corev1.Protocol(strings.ToLower(string(p.Protocol)))
-		ports = append(ports, fmt.Sprintf("%s->%d/%s", p.address(), p.TargetPort, out.Publishers[i].Protocol))
+		ports = append(ports, fmt.Sprintf("%s->%d/%s", p.Address(), p.TargetPort, out.Publishers[i].Protocol))
 	}
 	out.Ports = strings.Join(ports, ", ")
 	out.setState(pod)
@@ -142,11 +145,11 @@ func (c *Client) describe(s snapshot, pod *corev1.Pod, svc service, index int) C
 
 // setState sets the fields that describe the container's state.
 func (c *Container) setState(pod *corev1.Pod) {
-	status := statusOf(pod, c.container)
-	failure := failureOf(pod, c.container)
+	status := workload.Status(pod, c.container)
+	failure := workload.Failure(pod, c.container)
 	exit := podstate.LastExit(status)
 	switch {
-	case terminating(pod):
+	case workload.Terminating(pod):
 		c.State = Removing
 		c.Status = "Stopping"
 	case status.State.Terminated != nil:
@@ -176,7 +179,7 @@ func (c *Container) setState(pod *corev1.Pod) {
 	default:
 		c.State = Running
 		c.Status = "Up " + duration.HumanDuration(time.Since(status.State.Running.StartedAt.Time))
-		if health := healthOf(pod, c.container); health != nil {
+		if health := workload.Health(pod, c.container); health != nil {
 			words := map[corev1.ConditionStatus]string{corev1.ConditionTrue: "healthy", corev1.ConditionFalse: "unhealthy"}
 			c.Health = cmp.Or(words[health.Status], "starting")
 			c.Status += " (" + cmp.Or(words[health.Status], "health: starting") + ")"

@@ -12,6 +12,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/podexec"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/imagevolume"
@@ -35,12 +38,12 @@ func (c *Client) Copy(ctx context.Context, target CopyTarget, transfer func([]po
 	if notRunning == nil {
 		return transfer(containers)
 	}
-	return c.watch(ctx, runningKinds, func(ctx context.Context, v *view) error {
-		units := c.unitsOf(v.now(), []string{target.Service})
+	return c.watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
+		units := c.unitsOf(v.Now(), []string{target.Service})
 		if len(units) != 1 || target.Index > int(max(stopped.Replicas(units[0].workload), 1)) {
 			return notRunning
 		}
-		if keyOf(units[0].workload).kind == "DaemonSet" { // Each node has other files.
+		if watched.KeyOf(units[0].workload).Kind == "DaemonSet" { // Each node has other files.
 			return notRunning
 		}
 		pod := c.copyPod(units[0], target.Service)
@@ -64,9 +67,9 @@ func (c *Client) Copy(ctx context.Context, target CopyTarget, transfer func([]po
 
 // copyPod returns a pod with the image, user, mounts and placement of a service. It runs only a shell, and no Service selects it.
 func (c *Client) copyPod(u *unit, name string) *corev1.Pod {
-	template := stopped.Template(templateOf(u.workload)).DeepCopy()
+	template := stopped.Template(workload.Template(u.workload)).DeepCopy()
 	svc, _ := u.service(name)
-	original := containerIn(&template.Spec, svc.Container)
+	original := workload.Container(&template.Spec, svc.Container)
 	all := dockercompat.OptionsOf(template.Annotations, svc.Container)
 	options := map[string]dockercompat.Options{svc.Container: {User: all.User, Groups: all.Groups, FillVolumes: all.FillVolumes}}
 	pod := &corev1.Pod{
@@ -97,22 +100,22 @@ func (c *Client) copyPod(u *unit, name string) *corev1.Pod {
 	return pod
 }
 
-func (c *Client) awaitCopyPod(ctx context.Context, v *view, created *corev1.Pod) error {
-	var timer faultTimer
-	return v.until(ctx, func(s snapshot) (bool, error) {
-		pod, exists := s[keyOf(created)].(*corev1.Pod)
+func (c *Client) awaitCopyPod(ctx context.Context, v *watched.View, created *corev1.Pod) error {
+	var timer verdict.Timer
+	return v.Until(ctx, func(s watched.Snapshot) (bool, error) {
+		pod, exists := s[watched.KeyOf(created)].(*corev1.Pod)
 		if !exists {
 			pod = created
 		}
-		if statusOf(pod, pod.Spec.Containers[0].Name).State.Running != nil {
+		if workload.Status(pod, pod.Spec.Containers[0].Name).State.Running != nil {
 			return true, nil
 		}
-		state := failing(progressTimeout, "has not started")
+		state := verdict.Failing(verdict.ProgressTimeout, "has not started")
 		if f := podstate.FailureOf(pod); f.Cause != "" {
-			state = podFault(pod, f, false)
+			state = verdict.OfFailure(pod, f, false)
 		}
-		if timer.expired(state.fault, time.Now()) {
-			return false, errors.New(state.fault.text)
+		if timer.Expired(state.Fault, time.Now()) {
+			return false, errors.New(state.Fault.Text)
 		}
 		return false, nil
 	})

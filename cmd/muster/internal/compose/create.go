@@ -6,6 +6,8 @@ import (
 	"maps"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -21,10 +23,10 @@ func (d *deployment) createUnits(ctx context.Context) error {
 
 // create never stops a service. Docker would replace a changed container with one that does not run.
 func (d *deployment) create(ctx context.Context, u *unit) error {
-	m := d.manifests[keyOf(u.workload)]
+	m := d.manifests[watched.KeyOf(u.workload)]
 	r := stopped.Record{Replicas: stopped.Replicas(m.typed)}
 	obsolete := u.predecessors
-	if live := d.view.now()[m.key()]; live != nil {
+	if live := d.view.Now()[m.key()]; live != nil {
 		changed, err := d.changes(ctx, u, live)
 		if err != nil || d.NoRecreate {
 			return err
@@ -39,7 +41,7 @@ func (d *deployment) create(ctx context.Context, u *unit) error {
 		}
 	}
 	for _, old := range obsolete {
-		if anyRuns(podsOf(d.view.now(), old.workload), old.services) {
+		if anyRuns(workload.Pods(d.view.Now(), old.workload), old.services) {
 			d.warn("service %s keeps running without your changes: apply them with `muster compose up`", u.name())
 			return nil
 		}
@@ -55,8 +57,8 @@ func (d *deployment) create(ctx context.Context, u *unit) error {
 }
 
 // withoutUnstarted omits the workloads that were only created. Their services may still run in Docker.
-func withoutUnstarted(s snapshot) snapshot {
+func withoutUnstarted(s watched.Snapshot) watched.Snapshot {
 	rest := maps.Clone(s)
-	maps.DeleteFunc(rest, func(_ key, o sdk.Object) bool { return stopped.NeverStarted(o) })
+	maps.DeleteFunc(rest, func(_ watched.Key, o sdk.Object) bool { return stopped.NeverStarted(o) })
 	return rest
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/drift"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 )
 
@@ -68,7 +70,7 @@ func (d *deployment) describeResult(out *strings.Builder, r result, mask *string
 		show("update "+k.String(), before, stored.Object)
 		editors := strings.Join(drift.Managers(stored), ", ")
 		show(fmt.Sprintf("keep changes to %s that are not in the Compose file (by %s)", k, editors), drift.Without(stored), stored.Object)
-	case k.kind == "Job" && !jobChanged(live, r.typed):
+	case k.Kind == "Job" && !jobChanged(live, r.typed):
 		fmt.Fprintf(out, "Would run %s again\n", k)
 	default:
 		asLive := strings.NewReplacer(stored.GetName(), live.GetName(), string(stored.GetUID()), string(live.GetUID()))
@@ -78,13 +80,13 @@ func (d *deployment) describeResult(out *strings.Builder, r result, mask *string
 }
 
 // wouldStart reports whether `up` would start a deployed service that is stopped or has exited. A Job is replaced instead.
-func (d *deployment) wouldStart(u *unit, svc service) bool {
-	live := d.before[keyOf(u.workload)]
-	if live == nil || d.NoStart || keyOf(live).kind == "Job" || !slices.Contains(d.targets, svc.Name) {
+func (d *deployment) wouldStart(u *unit, svc workload.Service) bool {
+	live := d.before[watched.KeyOf(u.workload)]
+	if live == nil || d.NoStart || watched.KeyOf(live).Kind == "Job" || !slices.Contains(d.targets, svc.Name) {
 		return false
 	}
-	alone := unit{workload: live, services: []service{svc}}
-	hasReplicas := stopped.Replicas(u.workload) > 0 || isScheduled(live)
+	alone := unit{workload: live, services: []workload.Service{svc}}
+	hasReplicas := stopped.Replicas(u.workload) > 0 || workload.IsScheduled(live)
 	return hasReplicas && alone.isIdle(d.before)
 }
 
@@ -95,9 +97,9 @@ func (d *deployment) describeActions(out *strings.Builder) {
 	var updated []string
 	for _, u := range d.units {
 		removed = append(removed, u.predecessors...)
-		updated = append(updated, serviceLabel(u.workload))
-		if d.recreates(u) && d.before[keyOf(u.workload)] != nil {
-			fmt.Fprintf(out, "Would restart %s\n", keyOf(u.workload))
+		updated = append(updated, workload.ServiceLabel(u.workload))
+		if d.recreates(u) && d.before[watched.KeyOf(u.workload)] != nil {
+			fmt.Fprintf(out, "Would restart %s\n", watched.KeyOf(u.workload))
 		}
 		for _, s := range u.services {
 			if d.wouldStart(u, s) {
@@ -110,26 +112,26 @@ func (d *deployment) describeActions(out *strings.Builder) {
 	}
 	d.describeMounts(out)
 	for _, claim := range slices.Sorted(maps.Keys(d.fills)) {
-		fmt.Fprintf(out, "Would copy %s into %s\n", d.fills[claim], key{claimKind, claim})
+		fmt.Fprintf(out, "Would copy %s into %s\n", d.fills[claim], watched.Key{Kind: claimKind, Name: claim})
 	}
 	for _, u := range removed {
-		delete(remaining, keyOf(u.workload))
-		fmt.Fprintf(out, "Would delete %s\n", keyOf(u.workload))
+		delete(remaining, watched.KeyOf(u.workload))
+		fmt.Fprintf(out, "Would delete %s\n", watched.KeyOf(u.workload))
 	}
 	for _, o := range d.outdated(remaining, updated) {
-		fmt.Fprintf(out, "Would delete %s\n", keyOf(o))
+		fmt.Fprintf(out, "Would delete %s\n", watched.KeyOf(o))
 	}
 }
 
 // visible returns a copy of an object without its type and without secret values.
-func visible(o objectdiff.Object, k key, mask *strings.Replacer) objectdiff.Object {
+func visible(o objectdiff.Object, k watched.Key, mask *strings.Replacer) objectdiff.Object {
 	if o == nil {
 		return nil
 	}
 	o = masked(o, mask.Replace).(objectdiff.Object)
 	delete(o, "apiVersion")
 	delete(o, "kind")
-	if k.kind == "Secret" {
+	if k.Kind == "Secret" {
 		unstructured.RemoveNestedField(o, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
 		for _, field := range []string{"data", "stringData"} {
 			if o[field] != nil {
@@ -172,14 +174,14 @@ func (d *deployment) masker() *strings.Replacer {
 	for name, value := range d.file.Environment {
 		add(name, value)
 	}
-	secrets := all[*corev1.Secret](d.before)
+	secrets := watched.All[*corev1.Secret](d.before)
 	for _, m := range d.objects {
 		if s, ok := m.typed.(*corev1.Secret); ok {
 			secrets = append(secrets, s)
 		}
 	}
 	for _, u := range d.deployed(d.before) { // kubectl set env puts values into the template.
-		for _, container := range templateOf(u.workload).Spec.Containers {
+		for _, container := range workload.Template(u.workload).Spec.Containers {
 			for _, variable := range container.Env {
 				add(variable.Name, variable.Value)
 			}

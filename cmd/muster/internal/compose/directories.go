@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/internal/text/shell"
 	"github.com/musterhq/muster/sdk"
 )
@@ -62,7 +63,7 @@ func (d *deployment) planDirectories(ctx context.Context) error {
 }
 
 func (d *deployment) isBind(claim string) bool {
-	m, planned := d.manifests[key{claimKind, claim}]
+	m, planned := d.manifests[watched.Key{Kind: claimKind, Name: claim}]
 	return planned && m.typed.GetAnnotations()[translate.AnnotationMount] == translate.MountBind
 }
 

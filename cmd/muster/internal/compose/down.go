@@ -12,7 +12,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 )
@@ -36,10 +40,10 @@ type removal struct {
 	names  []string
 }
 
-func newRemoval(s snapshot, units []*unit, names []string) removal {
+func newRemoval(s watched.Snapshot, units []*unit, names []string) removal {
 	r := removal{names: names}
 	for _, u := range units {
-		if _, others := u.divide(names); !slices.Contains(names, u.name()) && anyRuns(podsOf(s, u.workload), others) {
+		if _, others := u.divide(names); !slices.Contains(names, u.name()) && anyRuns(workload.Pods(s, u.workload), others) {
 			r.shared = append(r.shared, u)
 		} else {
 			r.units = append(r.units, u)
@@ -51,8 +55,8 @@ func newRemoval(s snapshot, units []*unit, names []string) removal {
 // Down removes a project's workloads, and the objects that only they need. With a file, it leaves the services and
 // volumes that the file does not enable, as Docker Compose does.
 func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
-	return c.watch(ctx, allKinds, func(ctx context.Context, v *view) error {
-		s := v.now()
+	return c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+		s := v.Now()
 		if err := c.checkName(s); err != nil {
 			return err
 		}
@@ -77,13 +81,13 @@ func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
 		if err := c.tearDown(ctx, v, r, o.Confirm); err != nil {
 			return err
 		}
-		c.collectImages(ctx, v.now(), o.Volumes, "")
+		c.collectImages(ctx, v.Now(), o.Volumes, "")
 		return nil
 	})
 }
 
-func (c *Client) tearDown(ctx context.Context, v *view, r removal, confirm Confirm) error {
-	before := v.now()
+func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confirm Confirm) error {
+	before := v.Now()
 	r.claims = c.withoutNeighboursVolumes(r)
 	if err := unchanged(c.checkHeld(ctx, before, r.units, r.claims...)); err != nil {
 		return err
@@ -100,13 +104,13 @@ func (c *Client) tearDown(ctx context.Context, v *view, r removal, confirm Confi
 	if err := c.stop(ctx, v, r.units, c.Grace, r.claims...); err != nil {
 		return err
 	}
-	objects := c.unneeded(v.now(), nil, func(sdk.Object) bool { return false })
+	objects := c.unneeded(v.Now(), nil, func(sdk.Object) bool { return false })
 	objects = append(objects, r.claims...)
-	isEmpty := len(c.deployed(v.now())) == 0 && len(c.claims(before)) == len(r.claims)
+	isEmpty := len(c.deployed(v.Now())) == 0 && len(c.claims(before)) == len(r.claims)
 	if stored := c.disposableRecord(before); stored != nil && isEmpty {
 		objects = append(objects, stored)
 	}
-	if err := c.prune(ctx, objects); err != nil {
+	if err := prune.Delete(ctx, c.API, objects); err != nil {
 		return err
 	}
 	if len(objects) == 0 {
@@ -134,7 +138,7 @@ func (c *Client) warnOfRemovedNeighbours(r removal) {
 }
 
 // disposableRecord returns the ConfigMap of the project's record, or nil if the record has flags to remember.
-func (c *Client) disposableRecord(s snapshot) sdk.Object {
+func (c *Client) disposableRecord(s watched.Snapshot) sdk.Object {
 	stored := s[c.recordKey()]
 	if stored == nil || !c.owns(stored) {
 		return nil
@@ -151,7 +155,7 @@ func (c *Client) disposableRecord(s snapshot) sdk.Object {
 	return stored
 }
 
-func (c *Client) warnOfRemaining(s snapshot, file *File, removed []string) {
+func (c *Client) warnOfRemaining(s watched.Snapshot, file *File, removed []string) {
 	for _, u := range c.deployed(s) {
 		switch {
 		case u.hasAny(removed):
@@ -163,14 +167,14 @@ func (c *Client) warnOfRemaining(s snapshot, file *File, removed []string) {
 	}
 }
 
-func (c *Client) claims(s snapshot) []*corev1.PersistentVolumeClaim {
-	return slices.DeleteFunc(all[*corev1.PersistentVolumeClaim](s), func(claim *corev1.PersistentVolumeClaim) bool {
+func (c *Client) claims(s watched.Snapshot) []*corev1.PersistentVolumeClaim {
+	return slices.DeleteFunc(watched.All[*corev1.PersistentVolumeClaim](s), func(claim *corev1.PersistentVolumeClaim) bool {
 		return !c.owns(claim)
 	})
 }
 
 // claimsToDelete needs no translation, which fails for a project that runs only with --skip.
-func (c *Client) claimsToDelete(s snapshot, file *File, removed []*unit, o DownOptions) (claims []sdk.Object) {
+func (c *Client) claimsToDelete(s watched.Snapshot, file *File, removed []*unit, o DownOptions) (claims []sdk.Object) {
 	declared := map[string]types.VolumeConfig{}
 	enabled := map[string]bool{}
 	if file != nil {
@@ -204,26 +208,26 @@ func (c *Client) claimsToDelete(s snapshot, file *File, removed []*unit, o DownO
 }
 
 // usersOf reports whether one of the removed units uses a PVC, and names another workload or pod that does.
-func usersOf(s snapshot, claim string, removed []*unit) (usedByRemoved bool, otherUser string) {
-	leaving := map[key]bool{}
+func usersOf(s watched.Snapshot, claim string, removed []*unit) (usedByRemoved bool, otherUser string) {
+	leaving := map[watched.Key]bool{}
 	for _, u := range removed {
-		leaving[keyOf(u.workload)] = true
-		for _, pod := range podsOf(s, u.workload) {
-			leaving[keyOf(pod)] = true
+		leaving[watched.KeyOf(u.workload)] = true
+		for _, pod := range workload.Pods(s, u.workload) {
+			leaving[watched.KeyOf(pod)] = true
 		}
 	}
-	for _, o := range all[sdk.Object](s) {
+	for _, o := range watched.All[sdk.Object](s) {
 		pod, _ := o.(*corev1.Pod)
-		if template := templateOf(o); template != nil && metav1.GetControllerOf(o) == nil {
+		if template := workload.Template(o); template != nil && metav1.GetControllerOf(o) == nil {
 			pod = &corev1.Pod{Spec: template.Spec}
 		}
 		if pod == nil || !slices.Contains(volumebinding.ClaimNames(pod), claim) {
 			continue
 		}
-		if leaving[keyOf(o)] {
+		if leaving[watched.KeyOf(o)] {
 			usedByRemoved = true
 		} else {
-			otherUser = keyOf(o).String()
+			otherUser = watched.KeyOf(o).String()
 		}
 	}
 	return usedByRemoved, otherUser
@@ -240,14 +244,14 @@ func (c *Client) describeDown(units []*unit, claims []sdk.Object) string {
 	return strings.Join(lines, "\n")
 }
 
-func (c *Client) awaitClaims(ctx context.Context, v *view, claims []sdk.Object) error {
+func (c *Client) awaitClaims(ctx context.Context, v *watched.View, claims []sdk.Object) error {
 	for _, claim := range claims {
-		gone, err := v.within(ctx, progressTimeout, func(s snapshot) bool { return s[keyOf(claim)] == nil })
+		gone, err := v.Within(ctx, verdict.ProgressTimeout, func(s watched.Snapshot) bool { return s[watched.KeyOf(claim)] == nil })
 		if err != nil {
 			return err
 		}
 		if !gone {
-			return fmt.Errorf("%s is still being deleted: run `kubectl describe -n %s %[1]s`", keyOf(claim), c.Namespace)
+			return fmt.Errorf("%s is still being deleted: run `kubectl describe -n %s %[1]s`", watched.KeyOf(claim), c.Namespace)
 		}
 		c.report("volume "+claim.GetName(), "deleted")
 	}
@@ -255,9 +259,9 @@ func (c *Client) awaitClaims(ctx context.Context, v *view, claims []sdk.Object) 
 }
 
 // stop removes each unit after those that depend on it. discarded are the PVCs that the user deletes too.
-func (c *Client) stop(ctx context.Context, v *view, units []*unit, grace *int64, discarded ...sdk.Object) error {
+func (c *Client) stop(ctx context.Context, v *watched.View, units []*unit, grace *int64, discarded ...sdk.Object) error {
 	return inReverseOrder(ctx, units, func(ctx context.Context, u *unit) error {
-		if !u.isIdle(v.now()) {
+		if !u.isIdle(v.Now()) {
 			c.report(u.title(), "stopping")
 		}
 		if err := c.remove(ctx, v, u, grace, discarded...); err != nil {
@@ -270,8 +274,8 @@ func (c *Client) stop(ctx context.Context, v *view, units []*unit, grace *int64,
 
 // remove deletes a workload, and waits for its pods. The workload outlasts them, so that an interrupted command cannot
 // lead to a second pod on the same volume.
-func (c *Client) remove(ctx context.Context, v *view, u *unit, grace *int64, discarded ...sdk.Object) error {
-	if err := c.checkHeld(ctx, v.now(), []*unit{u}, discarded...); err != nil {
+func (c *Client) remove(ctx context.Context, v *watched.View, u *unit, grace *int64, discarded ...sdk.Object) error {
+	if err := c.checkHeld(ctx, v.Now(), []*unit{u}, discarded...); err != nil {
 		return err
 	}
 	if grace != nil {
@@ -280,17 +284,19 @@ func (c *Client) remove(ctx context.Context, v *view, u *unit, grace *int64, dis
 		}
 	}
 	w := u.workload
-	_, err := c.API.Transact(ctx, deletion(w, sdk.DeleteOptions{Propagation: metav1.DeletePropagationForeground}))
+	_, err := c.API.Transact(ctx, prune.DeleteOp(w, sdk.DeleteOptions{Propagation: metav1.DeletePropagationForeground}))
 	if ignore(err, apierrors.IsNotFound) != nil {
 		return errors.New(sdk.Reason(err))
 	}
-	if err := c.awaitPods(ctx, v, grace, func(s snapshot) []*corev1.Pod { return podsOf(s, w) }); err != nil {
+	if err := c.awaitPods(ctx, v, grace, func(s watched.Snapshot) []*corev1.Pod { return workload.Pods(s, w) }); err != nil {
 		return err
 	}
 	remains := func(o sdk.Object) bool { return o.GetUID() == w.GetUID() || metav1.IsControlledBy(o, w) }
-	gone, err := v.within(ctx, progressTimeout, func(s snapshot) bool { return !slices.ContainsFunc(all[sdk.Object](s), remains) })
+	gone, err := v.Within(ctx, verdict.ProgressTimeout, func(s watched.Snapshot) bool {
+		return !slices.ContainsFunc(watched.All[sdk.Object](s), remains)
+	})
 	if err == nil && !gone {
-		return fmt.Errorf("%s is still being deleted: check its finalizers, and run `muster status`", keyOf(w))
+		return fmt.Errorf("%s is still being deleted: check its finalizers, and run `muster status`", watched.KeyOf(w))
 	}
 	return err
 }

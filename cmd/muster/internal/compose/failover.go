@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
 )
 
@@ -24,9 +26,9 @@ type FailoverOptions struct {
 
 // Failover promotes the standbys of a project's volumes, and waits until their services have started.
 func (c *Client) Failover(ctx context.Context, o FailoverOptions) error {
-	kinds := slices.Concat(runningKinds, []source{follow[*corev1.PersistentVolumeClaim]})
-	return c.watch(ctx, kinds, func(ctx context.Context, v *view) error {
-		before := v.now()
+	kinds := slices.Concat(watched.RunningKinds, []watched.Kind{watched.Follow[*corev1.PersistentVolumeClaim]})
+	return c.watch(ctx, kinds, func(ctx context.Context, v *watched.View) error {
+		before := v.Now()
 		volumes, err := c.localVolumes(ctx, before)
 		if err != nil {
 			return err
@@ -43,19 +45,19 @@ func (c *Client) Failover(ctx context.Context, o FailoverOptions) error {
 }
 
 // awaitDeployments also waits for the services without volumes, which a host path can tie to the failed node.
-func (c *Client) awaitDeployments(ctx context.Context, v *view) error {
+func (c *Client) awaitDeployments(ctx context.Context, v *watched.View) error {
 	var errs []error
-	for _, u := range c.deployed(v.now()) {
+	for _, u := range c.deployed(v.Now()) {
 		if w, ok := u.workload.(*appsv1.Deployment); ok && ptr.Deref(w.Spec.Replicas, 1) > 0 {
-			errs = append(errs, c.awaitAll(ctx, v, u, started, false))
+			errs = append(errs, c.awaitAll(ctx, v, u, verdict.Started, false))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // localVolumes returns the local volumes that a project owns or mounts.
-func (c *Client) localVolumes(ctx context.Context, s snapshot) (volumes []*corev1.PersistentVolume, _ error) {
-	for _, claim := range all[*corev1.PersistentVolumeClaim](s) {
+func (c *Client) localVolumes(ctx context.Context, s watched.Snapshot) (volumes []*corev1.PersistentVolume, _ error) {
+	for _, claim := range watched.All[*corev1.PersistentVolumeClaim](s) {
 		mounted, _ := usersOf(s, claim.Name, c.deployed(s))
 		if claim.Spec.VolumeName == "" || (!mounted && !c.owns(claim)) {
 			continue

@@ -11,6 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -39,7 +42,7 @@ func (d *deployment) planHandovers() (handovers []handover) {
 		h := handover{unit: u, pod: pods[0]}
 		replaces := false
 		for _, svc := range u.services {
-			for _, target := range imagevolume.Temporary(statusOf(h.pod, svc.Container)) {
+			for _, target := range imagevolume.Temporary(workload.Status(h.pod, svc.Container)) {
 				persisted := d.planMove(&h, svc, target)
 				replaces = replaces || persisted
 			}
@@ -48,7 +51,7 @@ func (d *deployment) planHandovers() (handovers []handover) {
 			handovers = append(handovers, h)
 			d.placeOnNodeOf(h)
 		}
-		if live := d.view.now()[keyOf(u.workload)]; replaces && live != nil {
+		if live := d.view.Now()[watched.KeyOf(u.workload)]; replaces && live != nil {
 			u.predecessors = append(u.predecessors, &unit{workload: live, services: u.services})
 		}
 	}
@@ -58,18 +61,18 @@ func (d *deployment) planHandovers() (handovers []handover) {
 // stopBeforeScaling removes a Deployment first if its new replicas cannot keep a VOLUME's PVC. A rolling update would
 // scale the old template up, and start a second instance on that PVC.
 func (d *deployment) stopBeforeScaling(u *unit) {
-	live, _ := d.view.now()[keyOf(u.workload)].(*appsv1.Deployment)
+	live, _ := d.view.Now()[watched.KeyOf(u.workload)].(*appsv1.Deployment)
 	config := d.file.Services[u.name()]
 	if live == nil || config.GetScale() <= 1 {
 		return
 	}
-	persists := func(spec *corev1.PodSpec, svc service, target string) bool {
-		_, ok := imagevolume.Locate(spec, containerIn(spec, svc.Container), target)
+	persists := func(spec *corev1.PodSpec, svc workload.Service, target string) bool {
+		_, ok := imagevolume.Locate(spec, workload.Container(spec, svc.Container), target)
 		return ok
 	}
 	for _, svc := range u.services {
 		for _, target := range d.knownVolumes(svc.Name) {
-			if persists(&live.Spec.Template.Spec, svc, target) && !persists(&templateOf(u.workload).Spec, svc, target) {
+			if persists(&live.Spec.Template.Spec, svc, target) && !persists(&workload.Template(u.workload).Spec, svc, target) {
 				u.predecessors = append(u.predecessors, &unit{workload: live, services: u.services})
 				return
 			}
@@ -78,9 +81,9 @@ func (d *deployment) stopBeforeScaling(u *unit) {
 }
 
 // planMove reports whether the files of a VOLUME move to a persistent mount when the pod stops.
-func (d *deployment) planMove(h *handover, svc service, target string) bool {
-	planned := &templateOf(h.unit.workload).Spec
-	to, persists := imagevolume.Locate(planned, containerIn(planned, svc.Container), target)
+func (d *deployment) planMove(h *handover, svc workload.Service, target string) bool {
+	planned := &workload.Template(h.unit.workload).Spec
+	to, persists := imagevolume.Locate(planned, workload.Container(planned, svc.Container), target)
 	if !persists {
 		return false
 	}
@@ -90,7 +93,7 @@ func (d *deployment) planMove(h *handover, svc service, target string) bool {
 		Claim:     to.Name,
 		SubPath:   path.Join(to.Mount.SubPath, to.Below),
 	}
-	from, hides := imagevolume.Locate(&h.pod.Spec, containerIn(&h.pod.Spec, svc.Container), target)
+	from, hides := imagevolume.Locate(&h.pod.Spec, workload.Container(&h.pod.Spec, svc.Container), target)
 	requested, _ := imagevolume.Handovers(h.pod) // An interrupted `up` may have provisioned the PVC.
 	staysEmpty := !hasData(claimIn(d.before, to.Name)) && d.fills[to.Name] == nil
 	isNew := staysEmpty || slices.Contains(requested, move)
@@ -111,11 +114,11 @@ func (d *deployment) planMove(h *handover, svc service, target string) bool {
 
 // warnOfMovedMounts reports the VOLUMEs that get another directory, because a mount above them has changed.
 func (d *deployment) warnOfMovedMounts(u *unit) {
-	planned := &templateOf(u.workload).Spec
+	planned := &workload.Template(u.workload).Spec
 	for _, svc := range u.services {
 		for _, target := range d.knownVolumes(svc.Name) {
 			from, persisted := d.livePlace(u, svc, target)
-			to, persists := imagevolume.Locate(planned, containerIn(planned, svc.Container), target)
+			to, persists := imagevolume.Locate(planned, workload.Container(planned, svc.Container), target)
 			if persisted && persists && from.Below != to.Below && !sameDirectory(from, to) {
 				d.warnOfFormerMount(svc, target, from)
 			}
@@ -123,7 +126,7 @@ func (d *deployment) warnOfMovedMounts(u *unit) {
 	}
 }
 
-func (d *deployment) warnOfFormerMount(svc service, target string, from imagevolume.Place) {
+func (d *deployment) warnOfFormerMount(svc workload.Service, target string, from imagevolume.Place) {
 	d.warn("service %s: the files at %s stay in directory %q of the former mount, and the new mount does not have them at that path: "+
 		"restore the former mount, or move the files", svc.Name, target, path.Clean(from.Below))
 }
@@ -151,7 +154,7 @@ func (d *deployment) requestHandovers(ctx context.Context, handovers []handover)
 	for _, h := range handovers {
 		patch := metadataPatch("annotations", map[string]any{imagevolume.HandoverAnnotation: toJSON(h.moves)})
 		op := sdk.PatchOp[*corev1.Pod](d.Namespace, h.pod.Name, "", types.MergePatchType, patch)
-		steps = append(steps, step{subject: keyOf(h.pod).String(), ops: []sdk.Operation{op}})
+		steps = append(steps, step{subject: watched.KeyOf(h.pod).String(), ops: []sdk.Operation{op}})
 	}
 	return d.commit(ctx, steps)
 }
@@ -188,7 +191,7 @@ func (d *deployment) provisionOn(ctx context.Context, name, host string) (bool, 
 		}
 	}
 	local := volumebinding.LocalName(claim.UID)
-	bound, err := d.view.within(ctx, transientTimeout, func(s snapshot) bool {
+	bound, err := d.view.Within(ctx, verdict.TransientTimeout, func(s watched.Snapshot) bool {
 		current := claimIn(s, name)
 		if current == nil || current.Spec.VolumeName != local {
 			return false
@@ -203,17 +206,17 @@ func (d *deployment) provisionOn(ctx context.Context, name, host string) (bool, 
 }
 
 // checkTemporaryVolumes rejects the replacement of a pod whose files only `up` can move into a volume.
-func checkTemporaryVolumes(s snapshot, units []*unit) error {
+func checkTemporaryVolumes(s watched.Snapshot, units []*unit) error {
 	for _, u := range units {
-		pods := slices.DeleteFunc(podsOf(s, u.workload), func(pod *corev1.Pod) bool { return !podstate.Active(pod) })
+		pods := slices.DeleteFunc(workload.Pods(s, u.workload), func(pod *corev1.Pod) bool { return !podstate.Active(pod) })
 		_, isDeployment := u.workload.(*appsv1.Deployment)
 		if !isDeployment || len(pods) != 1 { // Replicas get no volume.
 			continue
 		}
 		spec := &pods[0].Spec
 		for _, svc := range u.services {
-			for _, target := range imagevolume.Temporary(statusOf(pods[0], svc.Container)) {
-				if _, persists := imagevolume.Locate(spec, containerIn(spec, svc.Container), target); !persists {
+			for _, target := range imagevolume.Temporary(workload.Status(pods[0], svc.Container)) {
+				if _, persists := imagevolume.Locate(spec, workload.Container(spec, svc.Container), target); !persists {
 					return fmt.Errorf("service %s has the files at %s only in its pod: run `muster compose up`, which moves them into a volume",
 						svc.Name, target)
 				}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/image"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -42,7 +43,7 @@ func (d *deployment) provideImages(ctx context.Context) error {
 	return nil
 }
 
-func (s *imageProvider) provide(ctx context.Context, svc service) error {
+func (s *imageProvider) provide(ctx context.Context, svc workload.Service) error {
 	config := s.file.Services[svc.Name]
 	isBuilt := s.isBuilt(config)
 	wantsPull := s.Pull || config.PullPolicy == types.PullPolicyAlways
@@ -113,9 +114,9 @@ func (s *imageProvider) pull(ctx context.Context, config types.ServiceConfig) er
 // runsOnly reports whether the project's services run a tag, and all with one digest.
 func (s *imageProvider) runsOnly(tag, digest string) (runs bool) {
 	for _, u := range s.deployed(s.before) {
-		for _, pod := range podsOf(s.before, u.workload) {
+		for _, pod := range workload.Pods(s.before, u.workload) {
 			for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-				if c.Image == tag && !strings.HasSuffix(statusOf(pod, c.Name).ImageID, digest) {
+				if c.Image == tag && !strings.HasSuffix(workload.Status(pod, c.Name).ImageID, digest) {
 					return false
 				}
 				runs = runs || c.Image == tag

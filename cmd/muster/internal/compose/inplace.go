@@ -15,6 +15,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/compose/localnode"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/text/shell"
@@ -77,8 +79,8 @@ func (d *deployment) checkSamePlace(machine localnode.Machine) error {
 // checkNoWriters rejects the return to copies while a workload can write to a local path. Of a project's host paths, only
 // those in place have a type.
 func (d *deployment) checkNoWriters() error {
-	for _, o := range all[sdk.Object](d.before) {
-		template := templateOf(o)
+	for _, o := range watched.All[sdk.Object](d.before) {
+		template := workload.Template(o)
 		if template == nil || !d.owns(o) {
 			continue
 		}
@@ -88,7 +90,7 @@ func (d *deployment) checkNoWriters() error {
 			})
 			if isInPlace && l.Writable {
 				return fmt.Errorf("service %s can write to %s, so a copy could be incomplete: first run `%s`",
-					serviceLabel(o), d.shortPath(l.Path), d.downCommand())
+					workload.ServiceLabel(o), d.shortPath(l.Path), d.downCommand())
 			}
 		}
 	}

@@ -15,6 +15,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/security/access"
@@ -47,7 +51,7 @@ const slowPull = 2 * time.Second
 
 func newInspection(u *unit) *inspection {
 	i := &inspection{unit: u}
-	spec := &templateOf(u.workload).Spec
+	spec := &workload.Template(u.workload).Spec
 	add := func(image string, policy corev1.PullPolicy) {
 		if !slices.ContainsFunc(i.images, func(c corev1.Container) bool { return c.Image == image }) {
 			name := "image-" + strconv.Itoa(len(i.images))
@@ -103,7 +107,7 @@ func (d *deployment) inspectOn(ctx context.Context, i *inspection, host string) 
 		corev1.ResourceCPU:    resource.MustParse("10m"),
 		corev1.ResourceMemory: resource.MustParse("16Mi"),
 	}
-	own := templateOf(i.unit.workload).Spec.Containers[0].Resources
+	own := workload.Template(i.unit.workload).Spec.Containers[0].Resources
 	pod, err := sdk.Create(ctx, d.API, d.inspectionPod(i, host, corev1.ResourceRequirements{Limits: small}))
 	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
 		pod, err = sdk.Create(ctx, d.API, d.inspectionPod(i, host, own))
@@ -122,7 +126,7 @@ func (d *deployment) inspectOn(ctx context.Context, i *inspection, host string) 
 // inspectionPod returns a pod with the unit's placement that every Pod Security level allows. It gets the unit's pull
 // secrets from their common ServiceAccount. No Service selects it.
 func (d *deployment) inspectionPod(i *inspection, host string, resources corev1.ResourceRequirements) *corev1.Pod {
-	planned := &templateOf(i.unit.workload).Spec
+	planned := &workload.Template(i.unit.workload).Spec
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace:    d.Namespace,
@@ -164,20 +168,20 @@ func (d *deployment) inspectionPod(i *inspection, host string, resources corev1.
 
 // deleteTemporaryPod deletes the pod of an inspection or a copy, also after an interruption. If that fails, the next `up` or `down` prunes the pod.
 func (c *Client) deleteTemporaryPod(ctx context.Context, pod *corev1.Pod) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), transientTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), verdict.TransientTimeout)
 	defer cancel()
-	_, _ = c.API.Transact(ctx, deletion(pod, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}))
+	_, _ = c.API.Transact(ctx, prune.DeleteOp(pod, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}))
 }
 
 // awaitInspection waits for as long as a node pulls.
 func (d *deployment) awaitInspection(ctx context.Context, i *inspection, created *corev1.Pod) error {
 	start := time.Now()
 	lastRead := start
-	return d.view.until(ctx, func(s snapshot) (done bool, err error) {
-		pod, _ := s[keyOf(created)].(*corev1.Pod)
+	return d.view.Until(ctx, func(s watched.Snapshot) (done bool, err error) {
+		pod, _ := s[watched.KeyOf(created)].(*corev1.Pod)
 		if pod == nil || !hasStatus(pod) {
 			i.readErr = errors.New("no node has started the pod that reads the image")
-			return time.Since(start) >= progressTimeout, nil
+			return time.Since(start) >= verdict.ProgressTimeout, nil
 		}
 		if done, err := i.evaluate(pod); done {
 			return true, err
@@ -214,11 +218,11 @@ func (i *inspection) evaluate(pod *corev1.Pod) (done bool, err error) {
 	volumes := map[string][]string{}
 	waiting := false
 	for _, c := range i.images {
-		status := statusOf(pod, c.Name)
+		status := workload.Status(pod, c.Name)
 		f := podstate.ContainerFailure(status)
 		switch {
 		case f.Cause == podstate.ImagePull:
-			return true, &serviceError{service: i.userOf(c.Image), fault: podFault(pod, f, false).fault}
+			return true, &serviceError{service: i.userOf(c.Image), fault: verdict.OfFailure(pod, f, false).Fault}
 		case f.Reason == imagevolume.ReasonInspected:
 			volumes[c.Image] = imagevolume.Temporary(status)
 		case f.Cause != "" || status.State.Running != nil || status.State.Terminated != nil:
@@ -229,26 +233,18 @@ func (i *inspection) evaluate(pod *corev1.Pod) (done bool, err error) {
 	}
 	if !waiting && i.readErr == nil {
 		i.volumes = volumes
-		i.imageID = statusOf(pod, i.images[0].Name).ImageID
+		i.imageID = workload.Status(pod, i.images[0].Name).ImageID
 	}
 	return !waiting, nil
 }
 
 // imageOf returns the image of one of the unit's services.
-func (i *inspection) imageOf(svc service) string {
-	return containerIn(&templateOf(i.unit.workload).Spec, svc.Container).Image
+func (i *inspection) imageOf(svc workload.Service) string {
+	return workload.Container(&workload.Template(i.unit.workload).Spec, svc.Container).Image
 }
 
 // userOf returns the service that runs an image, or else the unit's name.
 func (i *inspection) userOf(image string) string {
-	index := slices.IndexFunc(i.unit.services, func(s service) bool { return i.imageOf(s) == image })
+	index := slices.IndexFunc(i.unit.services, func(s workload.Service) bool { return i.imageOf(s) == image })
 	return i.unit.services[max(index, 0)].Name
-}
-
-// containerIn returns an empty container if the pod has none with the name.
-func containerIn(spec *corev1.PodSpec, name string) *corev1.Container {
-	if i := slices.IndexFunc(spec.Containers, func(c corev1.Container) bool { return c.Name == name }); i >= 0 {
-		return &spec.Containers[i]
-	}
-	return &corev1.Container{}
 }

@@ -7,6 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -20,7 +22,7 @@ func (c *Client) withoutNeighboursVolumes(r removal) (claims []sdk.Object) {
 			continue
 		}
 		for _, svc := range neighbours {
-			for _, m := range containerIn(&templateOf(u.workload).Spec, svc.Container).VolumeMounts {
+			for _, m := range workload.Container(&workload.Template(u.workload).Spec, svc.Container).VolumeMounts {
 				users[m.Name] = svc.Name // A PVC's volume has the PVC's name.
 			}
 		}
@@ -37,12 +39,12 @@ func (c *Client) withoutNeighboursVolumes(r removal) (claims []sdk.Object) {
 
 // checkAgentsKeepVolumes rejects a stop on a node before feature level 5. Its agent neither reports an image's VOLUMEs nor
 // has a trash, so their files would end with the pod.
-func (c *Client) checkAgentsKeepVolumes(ctx context.Context, s snapshot, units []*unit) error {
+func (c *Client) checkAgentsKeepVolumes(ctx context.Context, s watched.Snapshot, units []*unit) error {
 	for _, u := range units {
-		if !isLegacy(u) || keyOf(u.workload).kind != "Deployment" {
+		if !isLegacy(u) || watched.KeyOf(u.workload).Kind != "Deployment" {
 			continue
 		}
-		pods := slices.DeleteFunc(podsOf(s, u.workload), func(pod *corev1.Pod) bool { return !reachable(pod) })
+		pods := slices.DeleteFunc(workload.Pods(s, u.workload), func(pod *corev1.Pod) bool { return !reachable(pod) })
 		for _, pod := range pods {
 			if c.mayBeOutdated(ctx, s, pod.Spec.NodeName) {
 				return fmt.Errorf("service %s would lose the files of any VOLUME that only its image declares: finish the upgrade of "+

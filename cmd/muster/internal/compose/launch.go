@@ -15,6 +15,9 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
@@ -24,8 +27,8 @@ import (
 func (d *deployment) startUnits(ctx context.Context) (updated []string, err error) {
 	err = d.startWithin(ctx, d.view, d.units, goalOf(d.Wait), d.WaitTimeout, d.launch)
 	for _, u := range d.units {
-		if u.launched() && !u.kept && evaluate(d.view.now(), u.workload, u.services[0], started).done {
-			updated = append(updated, serviceLabel(u.workload))
+		if u.launched() && !u.kept && verdict.Of(d.view.Now(), u.workload, u.services[0], verdict.Started).Done {
+			updated = append(updated, workload.ServiceLabel(u.workload))
 		}
 	}
 	if name := pullFailure(err); name != "" {
@@ -56,7 +59,7 @@ func jobChanged(live, planned sdk.Object) bool {
 
 // recreates reports whether a unit needs new pods even if its template is unchanged.
 func (d *deployment) recreates(u *unit) bool {
-	if isScheduled(u.workload) {
+	if workload.IsScheduled(u.workload) {
 		return false
 	}
 	named := len(d.Services) == 0 || u.hasAny(d.Services)
@@ -69,11 +72,11 @@ func (d *deployment) recreates(u *unit) bool {
 
 // changes reports whether `up` would replace the pods of a unit's existing workload.
 func (d *deployment) changes(ctx context.Context, u *unit, live sdk.Object) (bool, error) {
-	m := d.manifests[keyOf(live)]
+	m := d.manifests[watched.KeyOf(live)]
 	if d.recreates(u) {
 		return true, nil
 	}
-	if m.key().kind == "Job" {
+	if m.key().Kind == "Job" {
 		return jobChanged(live, m.typed), nil
 	}
 	done, err := new(sdk.Transaction).Add(m.apply()).DryRun(ctx, d.API)
@@ -89,13 +92,13 @@ func (d *deployment) changes(ctx context.Context, u *unit, live sdk.Object) (boo
 }
 
 func templateChanged(before, after sdk.Object) bool {
-	return !equality.Semantic.DeepEqual(stopped.Template(templateOf(before)), stopped.Template(templateOf(after)))
+	return !equality.Semantic.DeepEqual(stopped.Template(workload.Template(before)), stopped.Template(workload.Template(after)))
 }
 
 // launch creates or updates a unit's workload, and starts its services.
 func (d *deployment) launch(ctx context.Context, u *unit) error {
-	m := d.manifests[keyOf(u.workload)]
-	live := d.view.now()[m.key()]
+	m := d.manifests[watched.KeyOf(u.workload)]
+	live := d.view.Now()[m.key()]
 	recreate := d.recreates(u)
 	u.followed = d.Attach != nil && u.hasAny(d.attached())
 	if live != nil && live.GetDeletionTimestamp() == nil && d.NoRecreate {
@@ -103,12 +106,12 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 	}
 	d.warnOfNeighbours(u, live, d.targets)
 	obsolete := u.predecessors
-	replacesJob := m.key().kind == "Job" && (recreate || d.objectToReplace(m) != nil)
+	replacesJob := m.key().Kind == "Job" && (recreate || d.objectToReplace(m) != nil)
 	if live != nil && (live.GetDeletionTimestamp() != nil || replacesJob) {
 		obsolete = append(obsolete, &unit{workload: live, services: u.services})
 		job, isJob := live.(*batchv1.Job)
 		onlyScaled := isJob && translate.OnlyScaled(job, m.typed.(*batchv1.Job))
-		if onlyScaled && !recreate && !jobHasEnded(d.view.now(), job) {
+		if onlyScaled && !recreate && !jobHasEnded(d.view.Now(), job) {
 			d.warn("all replicas of service %s are replaced, because a Job cannot be scaled", u.name())
 		}
 		u.replaced = recreate || (jobChanged(live, m.typed) && !onlyScaled)
@@ -135,7 +138,7 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 	isNew := live == nil || u.replaced
 	u.startedPods = isNew || stopped.Is(live)
 	// An update can return to a template that has completed before.
-	if isNew && !completion.Finished(u.workload, templateOf(u.workload)) {
+	if isNew && !completion.Finished(u.workload, workload.Template(u.workload)) {
 		return nil
 	}
 	return d.retryPods(ctx, d.view, u, cmp.Or(live, u.workload), d.targets)
@@ -144,9 +147,9 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 // update commits the operations that apply a workload. A changed Deployment gets additional replicas only after its rollout,
 // because its controller would first add pods of the old template.
 func (d *deployment) update(ctx context.Context, u *unit, live sdk.Object, ops []sdk.Operation) error {
-	m := d.manifests[keyOf(u.workload)]
+	m := d.manifests[watched.KeyOf(u.workload)]
 	present := stopped.Replicas(live)
-	if live == nil || m.key().kind != "Deployment" || present == 0 || stopped.Replicas(m.typed) <= present {
+	if live == nil || m.key().Kind != "Deployment" || present == 0 || stopped.Replicas(m.typed) <= present {
 		return d.write(ctx, d.view, u, ops...)
 	}
 	ops = append(ops, patchOp(live, stopped.StartPatch(live, present)))
@@ -154,7 +157,7 @@ func (d *deployment) update(ctx context.Context, u *unit, live sdk.Object, ops [
 		return err
 	}
 	if templateChanged(live, u.workload) {
-		if err := d.awaitAll(ctx, d.view, u, started, false); err != nil {
+		if err := d.awaitAll(ctx, d.view, u, verdict.Started, false); err != nil {
 			return err
 		}
 	}
@@ -172,7 +175,7 @@ func (d *deployment) launchKept(ctx context.Context, u *unit, live sdk.Object) e
 	u.kept = true
 	switch {
 	case wanted == present:
-	case keyOf(live).kind != "Deployment" || len(u.predecessors) > 0:
+	case watched.KeyOf(live).Kind != "Deployment" || len(u.predecessors) > 0:
 		d.warn("service %s is not scaled, because that would replace its pods: omit --no-recreate", u.name())
 	default:
 		u.startedPods = true
@@ -185,7 +188,7 @@ func (d *deployment) launchKept(ctx context.Context, u *unit, live sdk.Object) e
 }
 
 func (d *deployment) removeObsolete(ctx context.Context, obsolete []*unit) error {
-	if err := d.checkHeld(ctx, d.view.now(), obsolete); err != nil {
+	if err := d.checkHeld(ctx, d.view.Now(), obsolete); err != nil {
 		return err
 	}
 	for _, old := range obsolete {
@@ -199,12 +202,12 @@ func (d *deployment) removeObsolete(ctx context.Context, obsolete []*unit) error
 // stopBeforeUpdate stops a changed workload whose old pods need not serve until the new pods work: they have exited, or
 // the command waits for the new pods to exit. It returns the stored workload, which is nil if live is.
 func (d *deployment) stopBeforeUpdate(ctx context.Context, u *unit, live sdk.Object) (sdk.Object, error) {
-	if live == nil || isScheduled(live) || len(u.predecessors) > 0 {
+	if live == nil || workload.IsScheduled(live) || len(u.predecessors) > 0 {
 		return live, nil
 	}
 	old := &unit{workload: live, services: u.services}
-	hasPods := slices.ContainsFunc(podsOf(d.view.now(), live), podstate.Active)
-	keepsServing := !old.isIdle(d.view.now()) && d.Attach == nil
+	hasPods := slices.ContainsFunc(workload.Pods(d.view.Now(), live), podstate.Active)
+	keepsServing := !old.isIdle(d.view.Now()) && d.Attach == nil
 	if !hasPods || keepsServing {
 		return live, nil
 	}
@@ -217,7 +220,7 @@ func (d *deployment) stopBeforeUpdate(ctx context.Context, u *unit, live sdk.Obj
 }
 
 // write commits operations on a unit's workload, and sets the workload once the view has the result.
-func (c *Client) write(ctx context.Context, v *view, u *unit, ops ...sdk.Operation) error {
+func (c *Client) write(ctx context.Context, v *watched.View, u *unit, ops ...sdk.Operation) error {
 	done, err := new(sdk.Transaction).Add(ops...).Commit(ctx, c.API)
 	if err != nil {
 		return errors.New(sdk.Reason(err))
@@ -226,8 +229,8 @@ func (c *Client) write(ctx context.Context, v *view, u *unit, ops ...sdk.Operati
 	if err != nil {
 		return err
 	}
-	seen, err := v.within(ctx, progressTimeout, func(s snapshot) bool {
-		w := s[keyOf(u.workload)]
+	seen, err := v.Within(ctx, verdict.ProgressTimeout, func(s watched.Snapshot) bool {
+		w := s[watched.KeyOf(u.workload)]
 		if w == nil || w.GetUID() != written.UID || w.GetGeneration() < written.Generation {
 			return false
 		}
@@ -235,7 +238,7 @@ func (c *Client) write(ctx context.Context, v *view, u *unit, ops ...sdk.Operati
 		return true
 	})
 	if err == nil && !seen {
-		return fmt.Errorf("%s was deleted by another client", keyOf(u.workload))
+		return fmt.Errorf("%s was deleted by another client", watched.KeyOf(u.workload))
 	}
 	return err
 }

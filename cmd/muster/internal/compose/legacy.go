@@ -11,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/sdk"
 )
@@ -19,7 +21,9 @@ import (
 type translation = func(translate.Options) (*translate.Plan, error)
 
 // isLegacy reports whether a deployed unit has a pod template of v0.4.0. Every later template has options of level 5.
-func isLegacy(u *unit) bool { return !dockercompat.NeedsLevel5(templateOf(u.workload).Annotations) }
+func isLegacy(u *unit) bool {
+	return !dockercompat.NeedsLevel5(workload.Template(u.workload).Annotations)
+}
 
 // keepingTemplates returns a translation that suits the cluster's feature level, and keeps the pod templates of v0.4.0 for
 // unchanged services. A new template would restart databases and rerun finished tasks.
@@ -75,7 +79,7 @@ func (d *deployment) unchangedServices(ctx context.Context, plain translation, o
 		if err != nil {
 			continue
 		}
-		i := slices.IndexFunc(units, func(u *unit) bool { return keyOf(u.workload) == m.key() })
+		i := slices.IndexFunc(units, func(u *unit) bool { return watched.KeyOf(u.workload) == m.key() })
 		if i >= 0 && !d.changesTemplate(ctx, units[i].workload, m) {
 			names = append(names, s.Name)
 		}
@@ -102,5 +106,5 @@ func (c *Client) changesTemplate(ctx context.Context, live sdk.Object, m manifes
 	default: // A CronJob's template applies only to later runs.
 		return true
 	}
-	return err == nil && !equality.Semantic.DeepEqual(templateOf(live), templateOf(stored))
+	return err == nil && !equality.Semantic.DeepEqual(workload.Template(live), workload.Template(stored))
 }

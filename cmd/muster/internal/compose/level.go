@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/sdk"
@@ -37,13 +38,13 @@ func (d *deployment) level5Remedy(ctx context.Context) string {
 	return ""
 }
 
-func (c *Client) usesLevel5(s snapshot) bool {
+func (c *Client) usesLevel5(s watched.Snapshot) bool {
 	return slices.ContainsFunc(c.deployed(s), func(u *unit) bool { return !isLegacy(u) })
 }
 
 // belowLevel5 reports whether the servers reject the options of level 5. It uses a dry run, because a tenant may not query the
 // feature level. Any other error is left to the caller's own writes.
-func (c *Client) belowLevel5(ctx context.Context, s snapshot, prerequisites ...sdk.Operation) bool {
+func (c *Client) belowLevel5(ctx context.Context, s watched.Snapshot, prerequisites ...sdk.Operation) bool {
 	if c.usesLevel5(s) {
 		return false
 	}
@@ -72,7 +73,7 @@ func (c *Client) levelProbe() *appsv1.Deployment {
 }
 
 // mayBeOutdated uses the cluster's feature level if the user cannot read the Node.
-func (c *Client) mayBeOutdated(ctx context.Context, s snapshot, name string) bool {
+func (c *Client) mayBeOutdated(ctx context.Context, s watched.Snapshot, name string) bool {
 	node, err := sdk.Get[*corev1.Node](ctx, c.API, "", name)
 	if err != nil {
 		return c.belowLevel5(ctx, s)

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/sdk"
 )
@@ -33,7 +34,7 @@ func (c *Client) Projects(ctx context.Context, all bool) ([]ListedProject, error
 		var r record
 		_ = json.Unmarshal([]byte(stored.Data[recordField]), &r) // The label also names the project.
 		one := &Client{API: c.API, Project: cmp.Or(r.Project, stored.Labels[translate.LabelProject]), Namespace: stored.Namespace}
-		if keyOf(stored) != one.recordKey() {
+		if watched.KeyOf(stored) != one.recordKey() {
 			continue
 		}
 		containers, err := one.Ps(ctx, Selection{}, all)

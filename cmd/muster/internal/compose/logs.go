@@ -11,6 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/podlogs"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )
@@ -37,7 +39,7 @@ type containerID struct{ podUID, name string }
 type logPrinter struct {
 	*Client
 	LogOptions
-	view *view
+	view *watched.View
 	// known has the selected containers, and seen the time of the last line that a tail has covered.
 	known map[containerID]Container
 	seen  map[containerID]time.Time
@@ -50,8 +52,8 @@ type logPrinter struct {
 
 // Logs prints the logs of the services' current pods.
 func (c *Client) Logs(ctx context.Context, o LogOptions) error {
-	return c.watch(ctx, runningKinds, func(watching context.Context, v *view) error {
-		names, err := c.selected(v.now(), o.Selection)
+	return c.watch(ctx, watched.RunningKinds, func(watching context.Context, v *watched.View) error {
+		names, err := c.selected(v.Now(), o.Selection)
 		if err != nil {
 			return err
 		}
@@ -78,7 +80,7 @@ func (c *Client) Logs(ctx context.Context, o LogOptions) error {
 }
 
 func (p *logPrinter) refresh() []Container {
-	containers := slices.DeleteFunc(p.containers(p.view.now(), p.Services), func(c Container) bool {
+	containers := slices.DeleteFunc(p.containers(p.view.Now(), p.Services), func(c Container) bool {
 		return p.Index > 0 && c.index != p.Index
 	})
 	for _, c := range containers {
@@ -119,9 +121,9 @@ func (p *logPrinter) print(ctx context.Context) error {
 	}
 	query.Follow = p.Follow
 	query.LabelSelector = translate.LabelProject + "=" + translate.Name(p.Project)
-	units, _ := p.named(p.view.now(), p.Services)
+	units, _ := p.named(p.view.Now(), p.Services)
 	if len(p.Services) > 0 && len(units) == 1 {
-		query.LabelSelector += "," + translate.LabelService + "=" + serviceLabel(units[0].workload)
+		query.LabelSelector += "," + translate.LabelService + "=" + workload.ServiceLabel(units[0].workload)
 	}
 	return p.search(ctx, query)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/builtin"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -33,7 +34,7 @@ func newManifest(u *unstructured.Unstructured) (manifest, error) {
 	return manifest{u.DeepCopy(), typed.(sdk.Object)}, nil
 }
 
-func (m manifest) key() key { return keyOf(m.typed) }
+func (m manifest) key() watched.Key { return watched.KeyOf(m.typed) }
 
 // annotate sets an annotation, or removes it if the value is empty.
 func (m manifest) annotate(name, value string) {
@@ -68,11 +69,6 @@ func (m manifest) step() step {
 		bytes:   len(toJSON(m.fields)),
 		applied: m,
 	}
-}
-
-func deletion(o sdk.Object, how sdk.DeleteOptions) sdk.Operation {
-	how.UID = o.GetUID()
-	return sdk.MetadataOf(nil, sdk.TypeName(o)).DeleteOp(o.GetNamespace(), o.GetName(), how)
 }
 
 // batch returns a transaction with as many of the steps as fit but at least the minimum, and the step of each operation.

@@ -10,6 +10,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/dirimage"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 )
 
 // mountState has the decisions of one `up` about the client's files.
@@ -66,10 +67,10 @@ func (d *deployment) describeMounts(out io.Writer) {
 	}
 	_, claims := d.renewal()
 	for _, claim := range claims {
-		_, _ = fmt.Fprintf(out, "Would replace %s, and move its data to the trash\n", keyOf(claim))
+		_, _ = fmt.Fprintf(out, "Would replace %s, and move its data to the trash\n", watched.KeyOf(claim))
 	}
 	for _, claim := range d.mounts.standbys {
-		_, _ = fmt.Fprintf(out, "Would apply the standby settings of %s\n", key{claimKind, claim})
+		_, _ = fmt.Fprintf(out, "Would apply the standby settings of %s\n", watched.Key{Kind: claimKind, Name: claim})
 	}
 }
 
@@ -86,6 +87,6 @@ func (d *deployment) completeMounts(ctx context.Context) error {
 
 // finishMounts follows the start of the services, whose first pods bind the volumes.
 func (d *deployment) finishMounts(ctx context.Context) error {
-	d.collectImages(ctx, d.view.now(), false, toJSON(d.mounts.options.Images))
+	d.collectImages(ctx, d.view.Now(), false, toJSON(d.mounts.options.Images))
 	return d.applyStandbys(ctx)
 }

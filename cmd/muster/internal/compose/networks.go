@@ -9,13 +9,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/exposure"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/sharednet"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 )
 
 // joinedByOthers returns the project's networks that another project's `up` has shared.
 func (d *deployment) joinedByOthers() []string {
-	return sharednet.Shared(all[*corev1.ConfigMap](d.before))
+	return sharednet.Shared(watched.All[*corev1.ConfigMap](d.before))
 }
 
 // joinNetworks connects the selected services to the other projects on their networks, or reports why it cannot.
@@ -23,7 +25,7 @@ func (d *deployment) joinNetworks(ctx context.Context) error {
 	mustExist := map[string]bool{}
 	for _, m := range d.objects {
 		if service, ok := m.typed.(*corev1.Service); ok {
-			for _, network := range sharedNetworks(service) {
+			for _, network := range exposure.SharedNetworks(service) {
 				mustExist[network] = true
 			}
 		}

@@ -13,6 +13,8 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 )
@@ -97,8 +99,8 @@ func (d *deployment) acceptsEveryNode(group []translate.Volume) bool {
 func (d *deployment) podSpecsOf(group []translate.Volume) (specs []*corev1.PodSpec) {
 	for _, s := range d.plan.Services {
 		if slices.ContainsFunc(group, func(v translate.Volume) bool { return slices.Contains(v.Services, s.Name) }) {
-			m := d.manifests[key{s.Workload.GetKind(), s.Workload.GetName()}]
-			specs = append(specs, &templateOf(m.typed).Spec)
+			m := d.manifests[watched.Key{Kind: s.Workload.GetKind(), Name: s.Workload.GetName()}]
+			specs = append(specs, &workload.Template(m.typed).Spec)
 		}
 	}
 	return specs
@@ -159,12 +161,12 @@ func (d *deployment) scheduledNode(ctx context.Context, group []translate.Volume
 		return "", nil
 	}
 	user := d.units[slices.IndexFunc(d.units, func(u *unit) bool { return u.hasAny(group[0].Services) })]
-	workload := user.workload.DeepCopyObject().(sdk.Object)
+	sample := user.workload.DeepCopyObject().(sdk.Object)
 	selector := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: requirements}}}
-	templateOf(workload).Spec.Affinity = &corev1.Affinity{
+	workload.Template(sample).Spec.Affinity = &corev1.Affinity{
 		NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: selector},
 	}
-	i := newInspection(&unit{workload: workload, services: user.services})
+	i := newInspection(&unit{workload: sample, services: user.services})
 	err := d.inspectOn(ctx, i, "")
 	if i.node != "" {
 		return i.node, nil

@@ -11,6 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -132,7 +134,7 @@ func (d *deployment) translate() (err error) {
 	if d.plan.Pinned {
 		d.remembered.Node = d.Node
 	}
-	d.manifests = map[key]manifest{}
+	d.manifests = map[watched.Key]manifest{}
 	d.objects = nil
 	d.units = nil
 	d.orphans = nil
@@ -160,13 +162,13 @@ func (d *deployment) selectUnits() error {
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(d.units, func(u *unit) bool { return keyOf(u.workload) == m.key() })
+		i := slices.IndexFunc(d.units, func(u *unit) bool { return watched.KeyOf(u.workload) == m.key() })
 		if i < 0 {
 			i = len(d.units)
 			d.units = append(d.units, &unit{workload: m.typed})
 		}
 		u := d.units[i]
-		u.services = append(u.services, service{
+		u.services = append(u.services, workload.Service{
 			Name:      s.Name,
 			Container: s.Container,
 			DependsOn: s.DependsOn,
@@ -202,11 +204,11 @@ func restartsOnFailure(config types.ServiceConfig) bool {
 
 // selects reports whether the selected services need an object.
 func (d *deployment) selects(m manifest) bool {
-	if m.key().kind == claimKind {
-		return slices.ContainsFunc(d.volumes(), func(v translate.Volume) bool { return v.Claim == m.key().name })
+	if m.key().Kind == claimKind {
+		return slices.ContainsFunc(d.volumes(), func(v translate.Volume) bool { return v.Claim == m.key().Name })
 	}
-	label := serviceLabel(m.typed)
-	return label == "" || slices.ContainsFunc(d.units, func(u *unit) bool { return serviceLabel(u.workload) == label })
+	label := workload.ServiceLabel(m.typed)
+	return label == "" || slices.ContainsFunc(d.units, func(u *unit) bool { return workload.ServiceLabel(u.workload) == label })
 }
 
 // findOrphans looks for workloads whose services have left the file, or now run in another service's pod.
@@ -218,7 +220,7 @@ func (d *deployment) findOrphans() {
 	}
 	for _, u := range d.deployed(d.before) {
 		successor := slices.IndexFunc(d.units, func(next *unit) bool { return next.hasAny([]string{u.name()}) })
-		_, planned := d.manifests[keyOf(u.workload)]
+		_, planned := d.manifests[watched.KeyOf(u.workload)]
 		declared := d.file.Declares(u.name())
 		switch {
 		case d.isUnscheduled(u):

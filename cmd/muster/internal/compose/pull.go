@@ -16,6 +16,8 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 )
 
@@ -61,8 +63,8 @@ func (c *Client) pinImages(ctx context.Context, sel Selection, options UpOptions
 	if err != nil {
 		return err
 	}
-	return c.watch(ctx, allKinds, func(ctx context.Context, v *view) error {
-		d := &deployment{Client: c, UpOptions: options, file: *sel.File, view: v, before: v.now(), plan: &translate.Plan{}}
+	return c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+		d := &deployment{Client: c, UpOptions: options, file: *sel.File, view: v, before: v.Now(), plan: &translate.Plan{}}
 		if err := errors.Join(d.readCluster(ctx), d.checkOwners()); err != nil {
 			return err
 		}
@@ -85,7 +87,7 @@ func (c *Client) pinImages(ctx context.Context, sel Selection, options UpOptions
 
 // storeImages adds the remembered images to the current record, which an `up` may have changed during a long build.
 func (d *deployment) storeImages(ctx context.Context) error {
-	current, err := d.record(d.view.now())
+	current, err := d.record(d.view.Now())
 	if err != nil || len(d.remembered.Images) == 0 {
 		return err
 	}
@@ -123,7 +125,7 @@ func (s *imageProvider) pullService(ctx context.Context, config types.ServiceCon
 func (s *imageProvider) resolveOnNode(ctx context.Context, config types.ServiceConfig) (string, error) {
 	i, err := s.pullOnNode(ctx, config.Name, config.Image, corev1.PullAlways)
 	if failed, ok := errors.AsType[*serviceError](err); ok {
-		return "", errors.New(objectdiff.Printable(failed.fault.text))
+		return "", errors.New(objectdiff.Printable(failed.fault.Text))
 	}
 	if err != nil {
 		return "", err
@@ -145,7 +147,7 @@ func (s *imageProvider) pullOnNode(ctx context.Context, name, image string, poli
 	w := &appsv1.Deployment{}
 	w.Name = translate.Name(name)
 	w.Spec.Template.Spec.Containers = []corev1.Container{{Image: image, ImagePullPolicy: policy}}
-	i := newInspection(&unit{workload: w, services: []service{{Name: name}}, predecessors: s.unitsOf(s.before, []string{name})})
+	i := newInspection(&unit{workload: w, services: []workload.Service{{Name: name}}, predecessors: s.unitsOf(s.before, []string{name})})
 	return i, s.inspect(ctx, i)
 }
 

@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
@@ -65,12 +67,12 @@ func (d *deployment) readImages(ctx context.Context) error {
 }
 
 func templateHash(u *unit) string {
-	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(toJSON(templateOf(u.workload)))))
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(toJSON(workload.Template(u.workload)))))
 }
 
 // needsInspection reports whether a unit gets other pods than were checked before, or runs an image with unknown VOLUMEs.
 func (d *deployment) needsInspection(u *unit) bool {
-	live := d.before[keyOf(u.workload)]
+	live := d.before[watched.KeyOf(u.workload)]
 	config := d.file.Services[u.name()]
 	isKept := live != nil && d.NoRecreate
 	if config.GetScale() == 0 || isKept {
@@ -82,7 +84,7 @@ func (d *deployment) needsInspection(u *unit) bool {
 	for _, pod := range d.livePods(u) {
 		for _, svc := range u.services {
 			unknown := func(path string) bool { return !slices.Contains(d.knownVolumes(svc.Name), path) }
-			if slices.ContainsFunc(imagevolume.Temporary(statusOf(pod, svc.Container)), unknown) {
+			if slices.ContainsFunc(imagevolume.Temporary(workload.Status(pod, svc.Container)), unknown) {
 				return true
 			}
 		}
@@ -93,17 +95,17 @@ func (d *deployment) needsInspection(u *unit) bool {
 // livePods returns the pods that run a unit's services now, oldest first. Pods that have ended count only if no other
 // pod exists, because an evicted pod stays alongside the pod that has the current data.
 func (d *deployment) livePods(u *unit) (pods []*corev1.Pod) {
-	s := d.view.now()
-	if live := s[keyOf(u.workload)]; live != nil {
-		pods = podsOf(s, live)
+	s := d.view.Now()
+	if live := s[watched.KeyOf(u.workload)]; live != nil {
+		pods = workload.Pods(s, live)
 	}
 	for _, old := range u.predecessors {
-		pods = append(pods, podsOf(s, old.workload)...)
+		pods = append(pods, workload.Pods(s, old.workload)...)
 	}
 	if slices.ContainsFunc(pods, podstate.Active) {
 		return slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return !podstate.Active(pod) })
 	}
-	return slices.DeleteFunc(pods, terminating)
+	return slices.DeleteFunc(pods, workload.Terminating)
 }
 
 func (d *deployment) inspectAll(parent context.Context, inspections []*inspection) error {
@@ -138,7 +140,7 @@ func (d *deployment) rememberVolumes(i *inspection) {
 		if i.volumes == nil {
 			paths = slices.Clone(d.knownVolumes(svc.Name))
 			for _, pod := range d.livePods(i.unit) {
-				paths = append(paths, imagevolume.Temporary(statusOf(pod, svc.Container))...)
+				paths = append(paths, imagevolume.Temporary(workload.Status(pod, svc.Container))...)
 			}
 			slices.Sort(paths)
 		}
@@ -157,7 +159,7 @@ func (d *deployment) rememberVolumes(i *inspection) {
 }
 
 // isInMount reports whether a service has the files of a VOLUME in the mount above it.
-func (d *deployment) isInMount(u *unit, svc service, path string) bool {
+func (d *deployment) isInMount(u *unit, svc workload.Service, path string) bool {
 	if len(d.livePods(u)) > 0 {
 		place, _ := d.livePlace(u, svc, path)
 		return place.Below != ""
@@ -167,12 +169,12 @@ func (d *deployment) isInMount(u *unit, svc service, path string) bool {
 }
 
 // livePlace returns where a service's pod has the files of a VOLUME, unless they are in a temporary directory.
-func (d *deployment) livePlace(u *unit, svc service, path string) (imagevolume.Place, bool) {
+func (d *deployment) livePlace(u *unit, svc workload.Service, path string) (imagevolume.Place, bool) {
 	pods := d.livePods(u)
-	if len(pods) == 0 || slices.Contains(imagevolume.Temporary(statusOf(pods[0], svc.Container)), path) {
+	if len(pods) == 0 || slices.Contains(imagevolume.Temporary(workload.Status(pods[0], svc.Container)), path) {
 		return imagevolume.Place{}, false
 	}
-	return imagevolume.Locate(&pods[0].Spec, containerIn(&pods[0].Spec, svc.Container), path)
+	return imagevolume.Locate(&pods[0].Spec, workload.Container(&pods[0].Spec, svc.Container), path)
 }
 
 func (d *deployment) indexOfVolumes(service string) int {
@@ -189,10 +191,10 @@ func (d *deployment) knownVolumes(service string) []string {
 // warnOfUnimportedImageVolumes reports the data that an import of a named volume omits.
 func (d *deployment) warnOfUnimportedImageVolumes() {
 	for _, u := range d.units {
-		spec := &templateOf(u.workload).Spec
+		spec := &workload.Template(u.workload).Spec
 		for _, svc := range u.services {
 			for _, path := range d.knownVolumes(svc.Name) {
-				place, _ := imagevolume.Locate(spec, containerIn(spec, svc.Container), path)
+				place, _ := imagevolume.Locate(spec, workload.Container(spec, svc.Container), path)
 				f := d.fills[place.Name]
 				if f != nil && f.tool != "" && place.Below != "" {
 					d.warn("service %s: the files at %s are not copied, because Docker has them in an anonymous volume and not in %s: "+

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 )
 
 const (
@@ -42,9 +43,11 @@ type pinnedImage struct {
 	Created   time.Time `json:"created,omitzero"`
 }
 
-func (c *Client) recordKey() key { return key{"ConfigMap", "compose-" + translate.Name(c.Project)} }
+func (c *Client) recordKey() watched.Key {
+	return watched.Key{Kind: "ConfigMap", Name: "compose-" + translate.Name(c.Project)}
+}
 
-func (c *Client) record(s snapshot) (record, error) {
+func (c *Client) record(s watched.Snapshot) (record, error) {
 	r := record{Images: map[string]pinnedImage{}, Checked: map[string]string{}}
 	stored, ok := s[c.recordKey()].(*corev1.ConfigMap)
 	if !ok || !c.owns(stored) {
@@ -57,7 +60,7 @@ func (c *Client) record(s snapshot) (record, error) {
 }
 
 // checkName rejects a project such as my_app, if my-app already has its labels and would share its volumes.
-func (c *Client) checkName(s snapshot) error {
+func (c *Client) checkName(s watched.Snapshot) error {
 	r, _ := c.record(s) // Only `up` needs a readable record.
 	if r.Project != "" && r.Project != c.Project {
 		return fmt.Errorf("namespace %s has the project %s, whose objects have the same names as those of %s: "+
@@ -74,7 +77,7 @@ func (c *Client) recordManifest(r record) *unstructured.Unstructured {
 		"data":       map[string]any{recordField: toJSON(r)},
 	}}
 	u.SetNamespace(c.Namespace)
-	u.SetName(c.recordKey().name)
+	u.SetName(c.recordKey().Name)
 	u.SetLabels(c.labels())
 	return u
 }

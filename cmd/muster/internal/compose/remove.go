@@ -6,6 +6,8 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -19,8 +21,8 @@ type RemoveOptions struct {
 
 // Remove is Down for the services that do not run.
 func (c *Client) Remove(ctx context.Context, o RemoveOptions) error {
-	return c.watch(ctx, allKinds, func(ctx context.Context, v *view) error {
-		s := v.now()
+	return c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+		s := v.Now()
 		if err := c.checkName(s); err != nil {
 			return err
 		}
@@ -42,17 +44,17 @@ func (c *Client) Remove(ctx context.Context, o RemoveOptions) error {
 }
 
 // isIdle reports whether none of a unit's services will run until a command starts it.
-func (u *unit) isIdle(s snapshot) bool {
-	if stopped.Is(u.workload) || isScheduled(u.workload) {
+func (u *unit) isIdle(s watched.Snapshot) bool {
+	if stopped.Is(u.workload) || workload.IsScheduled(u.workload) {
 		return stopped.Is(u.workload)
 	}
-	pods := slices.DeleteFunc(replicasOf(s, u.workload), terminating)
+	pods := slices.DeleteFunc(workload.Replicas(s, u.workload), workload.Terminating)
 	isSettled := len(pods) > 0 || succeeded(u.workload, pods) || stopped.Replicas(u.workload) == 0
 	return isSettled && !anyRuns(pods, u.services)
 }
 
 // anonymousClaims returns the anonymous volumes that only the units use.
-func (c *Client) anonymousClaims(s snapshot, units []*unit) (claims []sdk.Object) {
+func (c *Client) anonymousClaims(s watched.Snapshot, units []*unit) (claims []sdk.Object) {
 	for _, claim := range c.claims(s) {
 		used, otherUser := usersOf(s, claim.Name, units)
 		if used && otherUser == "" && claim.Annotations[translate.AnnotationMount] == translate.MountAnonymous {

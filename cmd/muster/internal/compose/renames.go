@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/poddata"
 )
 
@@ -18,11 +20,11 @@ import (
 func (d *deployment) checkRenames() error {
 	var errs []error
 	for _, u := range d.units {
-		written := writableMounts(&templateOf(u.workload).Spec)
+		written := writableMounts(&workload.Template(u.workload).Spec)
 		conflicts := func(m writableMount) bool { return slices.Contains(written, m) }
 		for _, old := range d.keptOrphans {
-			isNew := d.before[keyOf(u.workload)] == nil
-			if isNew && slices.ContainsFunc(writableMounts(&templateOf(old.workload).Spec), conflicts) {
+			isNew := d.before[watched.KeyOf(u.workload)] == nil
+			if isNew && slices.ContainsFunc(writableMounts(&workload.Template(old.workload).Spec), conflicts) {
 				errs = append(errs, fmt.Errorf("service %s would run the same image on the same volume as service %s: "+
 					"add --remove-orphans, or run `muster compose down %[2]s`", u.name(), old.name()))
 			}
@@ -59,7 +61,7 @@ func writableMounts(pod *corev1.PodSpec) (list []writableMount) {
 // the last service stops mounting a PVC, or when a new PVC may be taking its place.
 func (d *deployment) warnOfAbandonedVolumes() {
 	addsVolume := slices.ContainsFunc(d.volumes(), func(v translate.Volume) bool { return claimIn(d.before, v.Claim) == nil })
-	changing := slices.DeleteFunc(d.deployed(d.before), func(u *unit) bool { return !d.updates(serviceLabel(u.workload)) })
+	changing := slices.DeleteFunc(d.deployed(d.before), func(u *unit) bool { return !d.updates(workload.ServiceLabel(u.workload)) })
 	for _, claim := range d.claims(d.before) {
 		planned := slices.ContainsFunc(d.plan.Volumes, func(v translate.Volume) bool { return v.Claim == claim.Name })
 		usedByRemoved, otherUser := usersOf(d.before, claim.Name, changing)

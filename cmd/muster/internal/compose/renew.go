@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/sdk"
 )
@@ -68,7 +71,7 @@ func (d *deployment) renewVolumes(ctx context.Context) error {
 	if err := d.stop(ctx, d.view, stopping, nil); err != nil {
 		return err
 	}
-	if err := d.prune(ctx, claims); err != nil {
+	if err := prune.Delete(ctx, d.API, claims); err != nil {
 		return err
 	}
 	if err := d.awaitClaims(ctx, d.view, claims); err != nil {
@@ -76,7 +79,7 @@ func (d *deployment) renewVolumes(ctx context.Context) error {
 	}
 	d.before = maps.Clone(d.before)
 	for _, claim := range claims {
-		delete(d.before, keyOf(claim))
+		delete(d.before, watched.KeyOf(claim))
 	}
 	for _, u := range d.units {
 		u.replaced = slices.ContainsFunc(stopping, func(old *unit) bool { return old.name() == u.name() })
@@ -92,10 +95,10 @@ func (d *deployment) renewVolumes(ctx context.Context) error {
 // warnOfUnrenewed reports the VOLUMEs that Docker has in an anonymous volume, and Muster in the mount above them.
 func (d *deployment) warnOfUnrenewed() {
 	for _, u := range d.units {
-		spec := &templateOf(u.workload).Spec
+		spec := &workload.Template(u.workload).Spec
 		for _, svc := range u.services {
 			for _, target := range d.knownVolumes(svc.Name) {
-				place, persists := imagevolume.Locate(spec, containerIn(spec, svc.Container), target)
+				place, persists := imagevolume.Locate(spec, workload.Container(spec, svc.Container), target)
 				if d.renews(u) && persists && place.Below != "" {
 					d.warn("service %s: the image's VOLUME %s is not renewed, because its files are in the mount at %s",
 						svc.Name, target, place.Mount.MountPath)

@@ -9,13 +9,15 @@ import (
 	"github.com/distribution/reference"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/podexec"
 )
 
 // running returns at least one running container of a service. An index other than 0 selects one replica.
 func (c *Client) running(ctx context.Context, name string, index int, withOneOffs bool) (containers []Container, err error) {
-	err = c.watch(ctx, runningKinds, func(_ context.Context, v *view) error {
-		s := v.now()
+	err = c.watch(ctx, watched.RunningKinds, func(_ context.Context, v *watched.View) error {
+		s := v.Now()
 		units := c.deployed(s)
 		if withOneOffs && index == 0 {
 			units = append(units, c.oneOffUnits(s)...)
@@ -60,7 +62,7 @@ func (c *Client) Port(ctx context.Context, name string, index int, port string) 
 	}
 	for _, p := range containers[0].Publishers {
 		if strings.EqualFold(portName(p.TargetPort, p.Protocol), port) {
-			return p.address(), nil
+			return p.Address(), nil
 		}
 	}
 	return "", fmt.Errorf("service %s does not publish port %s: `muster compose ps` lists its ports", name, port)
@@ -72,8 +74,8 @@ type ContainerImage struct{ ID, ContainerName, Repository, Tag string }
 // Images returns the images of the selected services' containers.
 func (c *Client) Images(ctx context.Context, sel Selection) ([]ContainerImage, error) {
 	images := []ContainerImage{}
-	err := c.watch(ctx, runningKinds, func(_ context.Context, v *view) error {
-		s := v.now()
+	err := c.watch(ctx, watched.RunningKinds, func(_ context.Context, v *watched.View) error {
+		s := v.Now()
 		names, err := c.selected(s, sel)
 		for _, one := range c.containersOf(s, slices.Concat(c.deployed(s), c.oneOffUnits(s))) {
 			if slices.Contains(names, one.Service) && one.State != Removing {
@@ -85,7 +87,7 @@ func (c *Client) Images(ctx context.Context, sel Selection) ([]ContainerImage, e
 	return images, err
 }
 
-func imageOf(s snapshot, c Container) ContainerImage {
+func imageOf(s watched.Snapshot, c Container) ContainerImage {
 	image := ContainerImage{ContainerName: c.Name}
 	image.Repository, image.ID, _ = strings.Cut(c.Image, "@")
 	named, _ := reference.ParseDockerRef(image.Repository) // An invalid name is printed as it is.
@@ -93,8 +95,8 @@ func imageOf(s snapshot, c Container) ContainerImage {
 		image.Repository = reference.FamiliarName(named)
 		image.Tag = tagged.Tag()
 	}
-	if pod, ok := s[key{"Pod", c.Name}].(*corev1.Pod); ok && image.ID == "" {
-		id := statusOf(pod, c.container).ImageID
+	if pod, ok := s[watched.Key{Kind: "Pod", Name: c.Name}].(*corev1.Pod); ok && image.ID == "" {
+		id := workload.Status(pod, c.container).ImageID
 		image.ID = id[strings.Index(id, "@")+1:]
 	}
 	return image

@@ -12,6 +12,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
@@ -34,12 +37,12 @@ func reachable(pod *corev1.Pod) bool {
 
 // request has the agents act on the services' containers without replacing the pods, and waits for the result. It returns
 // errNoRequests if the cluster cannot do that.
-func (c *Client) request(ctx context.Context, v *view, pods []*corev1.Pod, services []service, r dockercompat.Request) error {
+func (c *Client) request(ctx context.Context, v *watched.View, pods []*corev1.Pod, services []workload.Service, r dockercompat.Request) error {
 	pods = slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !podstate.Active(pod) })
 	if len(pods) == 0 || len(services) == 0 {
 		return nil
 	}
-	if c.belowLevel5(ctx, v.now()) {
+	if c.belowLevel5(ctx, v.Now()) {
 		return errNoRequests
 	}
 	group, ctx := errgroup.WithContext(ctx)
@@ -56,7 +59,7 @@ func (c *Client) request(ctx context.Context, v *view, pods []*corev1.Pod, servi
 }
 
 // sendRequest returns the pod with the request.
-func (c *Client) sendRequest(ctx context.Context, name string, services []service, r dockercompat.Request) (*corev1.Pod, error) {
+func (c *Client) sendRequest(ctx context.Context, name string, services []workload.Service, r dockercompat.Request) (*corev1.Pod, error) {
 	for {
 		pod, err := sdk.Get[*corev1.Pod](ctx, c.API, c.Namespace, name)
 		if err != nil {
@@ -74,11 +77,11 @@ func (c *Client) sendRequest(ctx context.Context, name string, services []servic
 	}
 }
 
-func (c *Client) awaitRequest(ctx context.Context, v *view, sent *corev1.Pod, svc service, r dockercompat.Request) error {
+func (c *Client) awaitRequest(ctx context.Context, v *watched.View, sent *corev1.Pod, svc workload.Service, r dockercompat.Request) error {
 	idIn := func(pod *corev1.Pod) int64 { return dockercompat.Requests(pod.Annotations)[svc.Container].ID }
-	deadline := time.Now().Add(stopLimit(sent) + time.Duration(ptr.Deref(r.TimeoutSeconds, 0))*time.Second)
-	return v.until(ctx, func(s snapshot) (bool, error) {
-		pod, exists := s[keyOf(sent)].(*corev1.Pod)
+	deadline := time.Now().Add(verdict.StopLimit(sent) + time.Duration(ptr.Deref(r.TimeoutSeconds, 0))*time.Second)
+	return v.Until(ctx, func(s watched.Snapshot) (bool, error) {
+		pod, exists := s[watched.KeyOf(sent)].(*corev1.Pod)
 		switch {
 		case !exists || !podstate.Active(pod) || pod.Spec.NodeName == "":
 			return true, nil
@@ -91,9 +94,9 @@ func (c *Client) awaitRequest(ctx context.Context, v *view, sent *corev1.Pod, sv
 
 // stopInPlace stops a unit's running containers before their pods are deleted, if the cluster can. A deletion could only
 // shorten the grace period, and would first wait for the Services to withdraw the pods.
-func (c *Client) stopInPlace(ctx context.Context, v *view, u *unit, grace *int64) error {
-	pods := slices.DeleteFunc(podsOf(v.now(), u.workload), func(pod *corev1.Pod) bool {
-		runs := slices.ContainsFunc(u.services, func(svc service) bool { return statusOf(pod, svc.Container).State.Running != nil })
+func (c *Client) stopInPlace(ctx context.Context, v *watched.View, u *unit, grace *int64) error {
+	pods := slices.DeleteFunc(workload.Pods(v.Now(), u.workload), func(pod *corev1.Pod) bool {
+		runs := slices.ContainsFunc(u.services, func(svc workload.Service) bool { return workload.Status(pod, svc.Container).State.Running != nil })
 		return !runs || !reachable(pod)
 	})
 	err := c.request(ctx, v, pods, u.services, dockercompat.Request{Action: dockercompat.Stop, TimeoutSeconds: grace})

@@ -9,6 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -23,8 +26,8 @@ func (c *Client) Restart(ctx context.Context, file *File, named []string, depend
 	if dependents {
 		sel.With = RestartingDependents
 	}
-	return c.watch(ctx, runningKinds, func(ctx context.Context, v *view) error {
-		s := v.now()
+	return c.watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
+		s := v.Now()
 		names, err := c.selected(s, sel)
 		if err != nil {
 			return err
@@ -45,16 +48,16 @@ func (c *Client) Restart(ctx context.Context, file *File, named []string, depend
 		if err := unchanged(c.checkHeld(ctx, s, units), checkTemporaryVolumes(s, units)); err != nil {
 			return err
 		}
-		return c.start(ctx, v, units, started, func(ctx context.Context, u *unit) error {
+		return c.start(ctx, v, units, verdict.Started, func(ctx context.Context, u *unit) error {
 			return c.restart(ctx, v, u, names, reruns)
 		})
 	})
 }
 
 // restart restarts a unit's services among names. The services in reruns may repeat finished work.
-func (c *Client) restart(ctx context.Context, v *view, u *unit, names, reruns []string) error {
-	s := v.now()
-	if isScheduled(u.workload) || u.isIdle(s) {
+func (c *Client) restart(ctx context.Context, v *watched.View, u *unit, names, reruns []string) error {
+	s := v.Now()
+	if workload.IsScheduled(u.workload) || u.isIdle(s) {
 		return c.resume(ctx, v, u, names)
 	}
 	targets, others := u.divide(slices.DeleteFunc(slices.Clone(names), func(name string) bool {
@@ -67,7 +70,7 @@ func (c *Client) restart(ctx context.Context, v *view, u *unit, names, reruns []
 		c.noteLostFiles()
 	}
 	if inPlace {
-		err := c.request(ctx, v, podsOf(s, u.workload), targets, dockercompat.Request{Action: dockercompat.Restart, TimeoutSeconds: c.Grace})
+		err := c.request(ctx, v, workload.Pods(s, u.workload), targets, dockercompat.Request{Action: dockercompat.Restart, TimeoutSeconds: c.Grace})
 		if !isUnavailable(err) {
 			return err
 		}
@@ -82,34 +85,34 @@ func (c *Client) restart(ctx context.Context, v *view, u *unit, names, reruns []
 
 // keepsFiles reports whether the unit's containers keep their own files when they restart within their pods.
 func (u *unit) keepsFiles() bool {
-	return dockercompat.OptionsOf(templateOf(u.workload).Annotations, u.services[0].Container).Restart != nil
+	return dockercompat.OptionsOf(workload.Template(u.workload).Annotations, u.services[0].Container).Restart != nil
 }
 
 // gainsNothingFromNewPods reports whether a unit has one running pod, whose replacement would cause downtime too.
-func (u *unit) gainsNothingFromNewPods(s snapshot) bool {
-	pods := replicasOf(s, u.workload)
+func (u *unit) gainsNothingFromNewPods(s watched.Snapshot) bool {
+	pods := workload.Replicas(s, u.workload)
 	if !u.keepsFiles() || len(pods) != 1 || !reachable(pods[0]) || pods[0].Status.Phase != corev1.PodRunning {
 		return false
 	}
 	if d, isDeployment := u.workload.(*appsv1.Deployment); isDeployment {
 		return d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType
 	}
-	return keyOf(u.workload).kind == "Job"
+	return watched.KeyOf(u.workload).Kind == "Job"
 }
 
 // finished reports whether a workload has ended without being stopped, and would not run again automatically. Pods complete
 // before the controller records it.
-func finished(s snapshot, w sdk.Object) bool {
-	pods := podsOf(s, w)
+func finished(s watched.Snapshot, w sdk.Object) bool {
+	pods := workload.Pods(s, w)
 	if _, isJob := w.(*batchv1.Job); isJob && !stopped.Is(w) {
 		return !slices.ContainsFunc(pods, podstate.Active)
 	}
-	return completion.Finished(w, stopped.Template(templateOf(w))) || succeeded(w, pods)
+	return completion.Finished(w, stopped.Template(workload.Template(w))) || succeeded(w, pods)
 }
 
 // hasFinishedContainer reports whether one of the services has finished in a pod whose other services keep running.
 func (u *unit) hasFinishedContainer(names []string) bool {
-	for _, run := range completion.Of(u.workload).For(templateOf(u.workload)) {
+	for _, run := range completion.Of(u.workload).For(workload.Template(u.workload)) {
 		for _, s := range u.services {
 			if slices.Contains(names, s.Name) && slices.Contains(run.Containers, s.Container) {
 				return true

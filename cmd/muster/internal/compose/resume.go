@@ -15,6 +15,9 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
@@ -29,22 +32,22 @@ type StartOptions struct {
 
 // Start starts the deployed services that do not run, after their dependencies. The file may be nil.
 func (c *Client) Start(ctx context.Context, file *File, o StartOptions) error {
-	return c.watch(ctx, runningKinds, func(ctx context.Context, v *view) error {
-		names, err := c.selected(v.now(), Selection{File: file, Services: o.Services, With: Dependencies})
+	return c.watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
+		names, err := c.selected(v.Now(), Selection{File: file, Services: o.Services, With: Dependencies})
 		if err != nil {
 			return err
 		}
-		if err := c.checkDeployed(v.now(), names); err != nil {
+		if err := c.checkDeployed(v.Now(), names); err != nil {
 			return err
 		}
 		launch := func(ctx context.Context, u *unit) error { return c.resume(ctx, v, u, names) }
-		return c.startWithin(ctx, v, c.unitsOf(v.now(), names), goalOf(o.Wait), o.WaitTimeout, launch)
+		return c.startWithin(ctx, v, c.unitsOf(v.Now(), names), goalOf(o.Wait), o.WaitTimeout, launch)
 	})
 }
 
 // checkDeployed reports the services that `start` cannot start. As in Docker, that is an error only if the project has no
 // services, or if a service would wait for a missing service.
-func (c *Client) checkDeployed(s snapshot, names []string) error {
+func (c *Client) checkDeployed(s watched.Snapshot, names []string) error {
 	deployed := graphOf(c.deployed(s))
 	if len(deployed) == 0 {
 		return fmt.Errorf("project %s has no services in namespace %s: create them with `muster compose up`", c.Project, c.Namespace)
@@ -52,7 +55,7 @@ func (c *Client) checkDeployed(s snapshot, names []string) error {
 	missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return deployed[name] != nil })
 	for _, u := range c.unitsOf(s, names) {
 		for _, d := range u.services[0].DependsOn {
-			if d.Required && goal(d.Condition) != started && slices.Contains(missing, d.Service) {
+			if d.Required && verdict.Goal(d.Condition) != verdict.Started && slices.Contains(missing, d.Service) {
 				return fmt.Errorf("service %s depends on %s, which is not deployed: run `muster compose up %[1]s`", u.name(), d.Service)
 			}
 		}
@@ -64,14 +67,14 @@ func (c *Client) checkDeployed(s snapshot, names []string) error {
 }
 
 // resume starts a unit's services among names that are stopped, have exited or wait for a restart.
-func (c *Client) resume(ctx context.Context, v *view, u *unit, names []string) error {
+func (c *Client) resume(ctx context.Context, v *watched.View, u *unit, names []string) error {
 	observed := u.workload
 	if observed.GetDeletionTimestamp() != nil {
-		return fmt.Errorf("%s is being deleted: run `muster compose up`", keyOf(observed))
+		return fmt.Errorf("%s is being deleted: run `muster compose up`", watched.KeyOf(observed))
 	}
 	c.warnOfNeighbours(u, observed, names)
 	r := stopped.Of(observed)
-	if job, isJob := observed.(*batchv1.Job); isJob && jobHasEnded(v.now(), job) {
+	if job, isJob := observed.(*batchv1.Job); isJob && jobHasEnded(v.Now(), job) {
 		return c.rerunJob(ctx, v, u, job)
 	}
 	if r != nil {
@@ -95,10 +98,12 @@ func (c *Client) warnOfNeighbours(u *unit, live sdk.Object, names []string) {
 }
 
 // jobHasEnded reports whether only a new Job would run the service again.
-func jobHasEnded(s snapshot, job *batchv1.Job) bool { return stopped.Is(job) || finished(s, job) }
+func jobHasEnded(s watched.Snapshot, job *batchv1.Job) bool {
+	return stopped.Is(job) || finished(s, job)
+}
 
 // rerunJob replaces a Job with a copy that lacks what the server and `stop` have added.
-func (c *Client) rerunJob(ctx context.Context, v *view, u *unit, job *batchv1.Job) error {
+func (c *Client) rerunJob(ctx context.Context, v *watched.View, u *unit, job *batchv1.Job) error {
 	next := &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace:   job.Namespace,
@@ -122,9 +127,9 @@ func (c *Client) rerunJob(ctx context.Context, v *view, u *unit, job *batchv1.Jo
 // retryPods runs the services among names again if they have exited, were rejected or wait in a backoff. Otherwise a
 // command would report a failure whose cause the user has just removed. observed is the workload before the command's
 // update, because a version that its controller has not seen has no current pods.
-func (c *Client) retryPods(ctx context.Context, v *view, u *unit, observed sdk.Object, names []string) error {
-	now := v.now()
-	isJob := keyOf(u.workload).kind == "Job"
+func (c *Client) retryPods(ctx context.Context, v *watched.View, u *unit, observed sdk.Object, names []string) error {
+	now := v.Now()
+	isJob := watched.KeyOf(u.workload).Kind == "Job"
 	targets, _ := u.divide(names)
 	inheritsExit := stopped.Is(observed) && u.hasFinishedContainer(names)
 	if !isJob && (finished(now, u.workload) || inheritsExit) {
@@ -134,8 +139,8 @@ func (c *Client) retryPods(ctx context.Context, v *view, u *unit, observed sdk.O
 		u.startedPods = true
 		return c.write(ctx, v, u, restartOp(u.workload, true))
 	}
-	r := rolloutOf(now, observed)
-	for _, pod := range slices.Concat(r.current, r.rejected) {
+	r := workload.ProgressOf(now, observed)
+	for _, pod := range slices.Concat(r.Current, r.Rejected) {
 		inPlace, err := c.startInPlace(ctx, v, u, pod, targets)
 		if err != nil {
 			return err
@@ -152,9 +157,9 @@ func (c *Client) retryPods(ctx context.Context, v *view, u *unit, observed sdk.O
 
 // startInPlace starts the containers that have ended in a running pod, and reports whether it did. It ends a backoff
 // only in a shared pod, whose replacement would restart other services.
-func (c *Client) startInPlace(ctx context.Context, v *view, u *unit, pod *corev1.Pod, targets []service) (bool, error) {
-	idle := slices.DeleteFunc(slices.Clone(targets), func(svc service) bool {
-		backsOff := len(u.services) > 1 && podstate.BackingOff(statusOf(pod, svc.Container))
+func (c *Client) startInPlace(ctx context.Context, v *watched.View, u *unit, pod *corev1.Pod, targets []workload.Service) (bool, error) {
+	idle := slices.DeleteFunc(slices.Clone(targets), func(svc workload.Service) bool {
+		backsOff := len(u.services) > 1 && podstate.BackingOff(workload.Status(pod, svc.Container))
 		return !hasEnded(pod, svc) && !backsOff
 	})
 	if len(idle) == 0 || !reachable(pod) {
@@ -168,14 +173,14 @@ func (c *Client) startInPlace(ctx context.Context, v *view, u *unit, pod *corev1
 	return true, err
 }
 
-func needsNewPod(pod *corev1.Pod, targets []service) bool {
-	return podstate.Terminal(pod) || slices.ContainsFunc(targets, func(svc service) bool {
-		return failureOf(pod, svc.Container).Persistent()
+func needsNewPod(pod *corev1.Pod, targets []workload.Service) bool {
+	return podstate.Terminal(pod) || slices.ContainsFunc(targets, func(svc workload.Service) bool {
+		return workload.Failure(pod, svc.Container).Persistent()
 	})
 }
 
-func (c *Client) replacePod(ctx context.Context, v *view, u *unit, pod *corev1.Pod) error {
-	if err := c.checkHeld(ctx, v.now(), []*unit{u}); err != nil {
+func (c *Client) replacePod(ctx context.Context, v *watched.View, u *unit, pod *corev1.Pod) error {
+	if err := c.checkHeld(ctx, v.Now(), []*unit{u}); err != nil {
 		return err
 	}
 	u.startedPods = true
@@ -183,8 +188,8 @@ func (c *Client) replacePod(ctx context.Context, v *view, u *unit, pod *corev1.P
 	if ignore(err, apierrors.IsNotFound) != nil {
 		return err
 	}
-	_, err = v.within(ctx, transientTimeout, func(s snapshot) bool {
-		return s[keyOf(pod)] == nil || s[keyOf(pod)].GetDeletionTimestamp() != nil
+	_, err = v.Within(ctx, verdict.TransientTimeout, func(s watched.Snapshot) bool {
+		return s[watched.KeyOf(pod)] == nil || s[watched.KeyOf(pod)].GetDeletionTimestamp() != nil
 	})
 	return err
 }

@@ -13,6 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/sdk"
 )
@@ -42,7 +45,7 @@ func (c *Client) Run(ctx context.Context, file File, o RunOptions) error {
 	o.Name = translate.Name(cmp.Or(o.Name, name+"-run-"+rand.String(6)))
 	o.Up.Services = []string{name}
 	// The view outlasts an interruption, which the container's command may handle.
-	return c.watch(context.WithoutCancel(ctx), allKinds, func(watching context.Context, v *view) error {
+	return c.watch(context.WithoutCancel(ctx), watched.AllKinds, func(watching context.Context, v *watched.View) error {
 		starting, cancel := context.WithCancel(watching)
 		defer cancel()
 		stop := context.AfterFunc(ctx, cancel)
@@ -59,11 +62,11 @@ func (c *Client) Run(ctx context.Context, file File, o RunOptions) error {
 	})
 }
 
-func (c *Client) createOneOff(ctx context.Context, v *view, file File, o RunOptions) (*batchv1.Job, error) {
+func (c *Client) createOneOff(ctx context.Context, v *watched.View, file File, o RunOptions) (*batchv1.Job, error) {
 	d, err := c.planOneOff(ctx, v, file, o)
 	if err != nil {
 		// The project may have been deployed with --skip, for a service that this run does not need.
-		o.Up.Skip = slices.Concat(o.Up.Skip, c.bystanders(v.now(), file, o))
+		o.Up.Skip = slices.Concat(o.Up.Skip, c.bystanders(v.Now(), file, o))
 		d, err = c.planOneOff(ctx, v, file, o)
 	}
 	if err != nil {
@@ -86,8 +89,8 @@ func (c *Client) createOneOff(ctx context.Context, v *view, file File, o RunOpti
 }
 
 // planOneOff returns a deployment whose only unit is the one-off container.
-func (c *Client) planOneOff(ctx context.Context, v *view, file File, o RunOptions) (*deployment, error) {
-	d := &deployment{Client: c, UpOptions: o.Up, file: file, view: v, before: v.now()}
+func (c *Client) planOneOff(ctx context.Context, v *watched.View, file File, o RunOptions) (*deployment, error) {
+	d := &deployment{Client: c, UpOptions: o.Up, file: file, view: v, before: v.Now()}
 	isTaken := hasObjectsOf(d.before, o.Name)
 	for name := range file.AllServices() {
 		isTaken = isTaken || translate.Name(name) == o.Name
@@ -104,7 +107,7 @@ func (c *Client) planOneOff(ctx context.Context, v *view, file File, o RunOption
 }
 
 // bystanders returns the services that are neither deployed nor needed for a run.
-func (c *Client) bystanders(s snapshot, file File, o RunOptions) []string {
+func (c *Client) bystanders(s watched.Snapshot, file File, o RunOptions) []string {
 	needed, _ := Selection{File: &file, Services: o.Up.Services, With: Dependencies}.Names() // The service exists.
 	return slices.DeleteFunc(file.ServiceNames(), func(name string) bool {
 		return slices.Contains(needed, name) || len(c.unitsOf(s, []string{name})) > 0
@@ -112,7 +115,7 @@ func (c *Client) bystanders(s snapshot, file File, o RunOptions) []string {
 }
 
 // startDependencies brings the dependencies up, and waits for their conditions.
-func (c *Client) startDependencies(ctx context.Context, v *view, file File, o RunOptions, needed []translate.Dependency) error {
+func (c *Client) startDependencies(ctx context.Context, v *watched.View, file File, o RunOptions, needed []translate.Dependency) error {
 	if o.Up.NoDeps || len(needed) == 0 {
 		return nil
 	}
@@ -121,7 +124,7 @@ func (c *Client) startDependencies(ctx context.Context, v *view, file File, o Ru
 	for _, n := range needed {
 		up.Services = append(up.Services, n.Service)
 	}
-	if len(c.unitsOf(v.now(), up.Services)) > 0 { // An earlier command has printed the project's warnings.
+	if len(c.unitsOf(v.Now(), up.Services)) > 0 { // An earlier command has printed the project's warnings.
 		file = withoutWarnings(file)
 	}
 	out := c.Out
@@ -130,9 +133,9 @@ func (c *Client) startDependencies(ctx context.Context, v *view, file File, o Ru
 	if err := c.Up(ctx, file, up); err != nil {
 		return err
 	}
-	return c.watch(ctx, runningKinds, func(ctx context.Context, v *view) error { // The run's view may lag behind that of `up`.
-		waiting := &unit{services: []service{{Name: o.Config.Name, DependsOn: needed}}}
-		units := c.unitsOf(v.now(), up.Services)
+	return c.watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error { // The run's view may lag behind that of `up`.
+		waiting := &unit{services: []workload.Service{{Name: o.Config.Name, DependsOn: needed}}}
+		units := c.unitsOf(v.Now(), up.Services)
 		link(append(units, waiting))
 		for _, u := range units {
 			close(u.done)
@@ -181,7 +184,7 @@ func (d *deployment) provideForOneOff(ctx context.Context) error {
 
 // createJob creates the Job, and makes it the owner of its other objects. Until then, `up` and `down` prune those.
 func (d *deployment) createJob(ctx context.Context, o RunOptions) (*batchv1.Job, error) {
-	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
+	ctx, cancel := context.WithTimeout(ctx, verdict.ProgressTimeout)
 	defer cancel()
 	job := d.units[0].workload.(*batchv1.Job).DeepCopy()
 	for _, meta := range []*metav1.ObjectMeta{&job.ObjectMeta, &job.Spec.Template.ObjectMeta} {
@@ -199,7 +202,7 @@ func (d *deployment) createJob(ctx context.Context, o RunOptions) (*batchv1.Job,
 	}
 	var steps []step
 	for _, m := range d.objects {
-		if serviceLabel(m.typed) == o.Name {
+		if workload.ServiceLabel(m.typed) == o.Name {
 			m.fields.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: job.Name, UID: job.UID}})
 			steps = append(steps, m.step())
 		}

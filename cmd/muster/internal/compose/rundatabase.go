@@ -8,6 +8,8 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
@@ -44,12 +46,12 @@ func (d *deployment) protectDatabase(o RunOptions, template *corev1.PodTemplateS
 
 // dataInUse returns what a service can write to now, or as soon as its pod has been replaced.
 func (d *deployment) dataInUse(name string) (data []poddata.Location) {
-	s := d.view.now()
+	s := d.view.Now()
 	for _, u := range d.unitsOf(s, []string{name}) {
-		pods := podsOf(s, u.workload)
-		awaitsPod := len(pods) == 0 && keyOf(u.workload).kind == "Deployment" && stopped.Of(u.workload) == nil
+		pods := workload.Pods(s, u.workload)
+		awaitsPod := len(pods) == 0 && watched.KeyOf(u.workload).Kind == "Deployment" && stopped.Of(u.workload) == nil
 		if awaitsPod || podstate.Count(pods, podstate.Terminal) < len(pods) {
-			data = append(data, poddata.Of(&templateOf(u.workload).Spec)...)
+			data = append(data, poddata.Of(&workload.Template(u.workload).Spec)...)
 		}
 	}
 	if pod := d.databaseWriter(s, name); pod != nil {
@@ -59,8 +61,8 @@ func (d *deployment) dataInUse(name string) (data []poddata.Location) {
 }
 
 // databaseWriter returns the pod of a one-off container that can write to a service's database files, or nil.
-func (c *Client) databaseWriter(s snapshot, name string) *corev1.Pod {
-	for _, pod := range all[*corev1.Pod](s) {
+func (c *Client) databaseWriter(s watched.Snapshot, name string) *corev1.Pod {
+	for _, pod := range watched.All[*corev1.Pod](s) {
 		isOfService := pod.Labels[translate.LabelProject] == translate.Name(c.Project) && pod.Annotations[oneOffAnnotation] == name
 		if isOfService && pod.Annotations[databaseAnnotation] != "" && !podstate.Terminal(pod) {
 			return pod
@@ -70,7 +72,7 @@ func (c *Client) databaseWriter(s snapshot, name string) *corev1.Pod {
 }
 
 // checkDatabaseWriters rejects the start of a database whose files a one-off container may have open.
-func (c *Client) checkDatabaseWriters(s snapshot, u *unit) error {
+func (c *Client) checkDatabaseWriters(s watched.Snapshot, u *unit) error {
 	for _, svc := range u.services {
 		if pod := c.databaseWriter(s, svc.Name); pod != nil {
 			return fmt.Errorf("service %s: a one-off container can write to its database: wait until the container exits, "+

@@ -16,6 +16,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/podexec"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -41,7 +45,7 @@ type Session struct {
 type oneOffRun struct {
 	*Client
 	RunOptions
-	view *view
+	view *watched.View
 	job  *batchv1.Job
 }
 
@@ -78,13 +82,13 @@ func (r *oneOffRun) follow(parent context.Context) error {
 }
 
 // pod returns the Job's only pod, or nil.
-func (r *oneOffRun) pod() *corev1.Pod { return cmp.Or(podsOf(r.view.now(), r.job)...) }
+func (r *oneOffRun) pod() *corev1.Pod { return cmp.Or(workload.Pods(r.view.Now(), r.job)...) }
 
 func (r *oneOffRun) awaitStart(ctx context.Context) error {
-	svc := service{Name: r.Config.Name, Container: r.Name}
+	svc := workload.Service{Name: r.Config.Name, Container: r.Name}
 	// Progress would mix with the command's output.
 	silent := &Client{API: r.API, Project: r.Project, Namespace: r.Namespace, LastLines: r.LastLines, Err: io.Discard}
-	return silent.await(ctx, r.view, &unit{workload: r.job, services: []service{svc}}, svc, started, false)
+	return silent.await(ctx, r.view, &unit{workload: r.job, services: []workload.Service{svc}}, svc, verdict.Started, false)
 }
 
 // stream attaches as soon as the node has created the container, which starts only then.
@@ -103,7 +107,7 @@ func (r *oneOffRun) stream(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return nil
-		case !isRefused, ran(statusOf(pod, r.Name).State.Terminated):
+		case !isRefused, workload.Ran(workload.Status(pod, r.Name).State.Terminated):
 			return r.connectionLost(pod, err)
 		case refusal.Denied:
 			return err
@@ -122,7 +126,7 @@ func (r *oneOffRun) awaitExit(ctx context.Context, streamed <-chan struct{}) (ha
 	var exit *corev1.ContainerStateTerminated
 	var isEvicted bool
 	lastStreaming := time.Now()
-	err = r.view.until(ctx, func(snapshot) (bool, error) {
+	err = r.view.Until(ctx, func(watched.Snapshot) (bool, error) {
 		pod := r.pod()
 		if pod == nil || podstate.MarkedLost(pod) {
 			return false, errors.New("the container's pod was deleted or its node has failed: the command is not repeated")
@@ -132,9 +136,9 @@ func (r *oneOffRun) awaitExit(ctx context.Context, streamed <-chan struct{}) (ha
 		default:
 			lastStreaming = time.Now()
 		}
-		exit = statusOf(pod, r.Name).State.Terminated
+		exit = workload.Status(pod, r.Name).State.Terminated
 		isEvicted = podstate.Condition(pod, corev1.DisruptionTarget) != nil
-		if exit == nil && time.Since(lastStreaming) > transientTimeout {
+		if exit == nil && time.Since(lastStreaming) > verdict.TransientTimeout {
 			return false, r.connectionLost(pod, io.ErrUnexpectedEOF)
 		}
 		return exit != nil, nil
@@ -164,13 +168,13 @@ func (r *oneOffRun) forwardSignals(ctx context.Context) error {
 			name = "SIGTERM"
 		}
 	}
-	_, _ = r.view.within(ctx, patience, func(snapshot) bool { return r.isRunning() }) // The output precedes the status.
+	_, _ = r.view.Within(ctx, patience, func(watched.Snapshot) bool { return r.isRunning() }) // The output precedes the status.
 	pod := r.pod()
 	if pod == nil || !r.isRunning() {
 		return errInterrupted
 	}
 	request := dockercompat.Request{Action: dockercompat.Signal, Signal: name}
-	if _, err := r.sendRequest(ctx, pod.Name, []service{{Container: r.Name}}, request); err != nil {
+	if _, err := r.sendRequest(ctx, pod.Name, []workload.Service{{Container: r.Name}}, request); err != nil {
 		return errInterrupted
 	}
 	select {
@@ -185,23 +189,23 @@ func (r *oneOffRun) forwardSignals(ctx context.Context) error {
 
 func (r *oneOffRun) isRunning() bool {
 	pod := r.pod()
-	return pod != nil && statusOf(pod, r.Name).State.Running != nil
+	return pod != nil && workload.Status(pod, r.Name).State.Running != nil
 }
 
 // discard deletes the Job, and waits briefly for its objects, so that the next command can use their names and volumes.
 func (r *oneOffRun) discard(ctx context.Context) {
-	_, err := r.API.Transact(ctx, deletion(r.job, sdk.DeleteOptions{Propagation: metav1.DeletePropagationBackground}))
+	_, err := r.API.Transact(ctx, prune.DeleteOp(r.job, sdk.DeleteOptions{Propagation: metav1.DeletePropagationBackground}))
 	if ignore(err, apierrors.IsNotFound) != nil {
 		r.warn("removing the container failed: %s: run `kubectl delete job -n %s %s`", sdk.Reason(err), r.Namespace, r.Name)
 		return
 	}
-	_, _ = r.view.within(ctx, patience, func(s snapshot) bool { return !hasObjectsOf(s, r.Name) })
+	_, _ = r.view.Within(ctx, patience, func(s watched.Snapshot) bool { return !hasObjectsOf(s, r.Name) })
 }
 
 // hasObjectsOf reports whether any object has a service label.
-func hasObjectsOf(s snapshot, label string) bool {
+func hasObjectsOf(s watched.Snapshot, label string) bool {
 	for _, o := range s {
-		if serviceLabel(o) == label {
+		if workload.ServiceLabel(o) == label {
 			return true
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 )
 
 // Relation is what a command adds to the services that the user names.
@@ -54,7 +56,7 @@ func listServices(names []string) string { return cmp.Or(strings.Join(names, ", 
 
 // selected returns the selected services, sorted. A service of the file need not be deployed, and a deployed service
 // can be named although it has left the file.
-func (c *Client) selected(s snapshot, sel Selection) ([]string, error) {
+func (c *Client) selected(s watched.Snapshot, sel Selection) ([]string, error) {
 	deployed := graphOf(slices.Concat(c.oneOffUnits(s), c.deployed(s)))
 	for _, name := range sel.Services {
 		switch {
@@ -80,7 +82,7 @@ func (c *Client) selected(s snapshot, sel Selection) ([]string, error) {
 }
 
 // unitsOf returns the deployed units that have any of the services.
-func (c *Client) unitsOf(s snapshot, names []string) []*unit {
+func (c *Client) unitsOf(s watched.Snapshot, names []string) []*unit {
 	return slices.DeleteFunc(c.deployed(s), func(u *unit) bool { return !u.hasAny(names) })
 }
 

@@ -11,6 +11,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/explain/causes"
 	"github.com/musterhq/muster/cmd/muster/internal/explain/ingress"
 	"github.com/musterhq/muster/internal/model/objectdiff"
@@ -28,12 +31,12 @@ const (
 // serviceError is the failure of a service.
 type serviceError struct {
 	service string
-	fault   *fault
+	fault   *verdict.Fault
 	logs    []string
 }
 
 func (e *serviceError) Error() string {
-	text := objectdiff.Printable("service " + e.service + ": " + e.fault.text)
+	text := objectdiff.Printable("service " + e.service + ": " + e.fault.Text)
 	for _, line := range e.logs {
 		text += "\n    | " + objectdiff.Printable(strings.TrimSuffix(line, "\r"))
 	}
@@ -44,15 +47,15 @@ func (e *serviceError) Error() string {
 type launcher func(context.Context, *unit) error
 
 // goalOf returns the goal of a command with or without --wait.
-func goalOf(wait bool) goal {
+func goalOf(wait bool) verdict.Goal {
 	if wait {
-		return working
+		return verdict.Working
 	}
-	return started
+	return verdict.Started
 }
 
 // startWithin is start with a time limit, unless that is 0.
-func (c *Client) startWithin(ctx context.Context, v *view, units []*unit, g goal, limit time.Duration, launch launcher) error {
+func (c *Client) startWithin(ctx context.Context, v *watched.View, units []*unit, g verdict.Goal, limit time.Duration, launch launcher) error {
 	if limit == 0 {
 		return c.start(ctx, v, units, g, launch)
 	}
@@ -65,7 +68,7 @@ func (c *Client) startWithin(ctx context.Context, v *view, units []*unit, g goal
 	var late []error
 	for _, u := range units {
 		if u.launched() {
-			late = append(late, c.explainDelay(ctx, v.now(), u))
+			late = append(late, c.explainDelay(ctx, v.Now(), u))
 		}
 	}
 	late = append(late, notLaunched(units))
@@ -73,7 +76,7 @@ func (c *Client) startWithin(ctx context.Context, v *view, units []*unit, g goal
 }
 
 // start launches each unit as soon as its dependencies allow, and waits until all have reached the goal.
-func (c *Client) start(ctx context.Context, v *view, units []*unit, g goal, launch launcher) error {
+func (c *Client) start(ctx context.Context, v *watched.View, units []*unit, g verdict.Goal, launch launcher) error {
 	link(units)
 	group, running := errgroup.WithContext(ctx)
 	for _, u := range units {
@@ -81,7 +84,7 @@ func (c *Client) start(ctx context.Context, v *view, units []*unit, g goal, laun
 			if err := c.awaitDependencies(running, v, u); err != nil {
 				return err
 			}
-			if err := c.checkDatabaseWriters(v.now(), u); err != nil {
+			if err := c.checkDatabaseWriters(v.Now(), u); err != nil {
 				return err
 			}
 			err := launch(running, u)
@@ -99,8 +102,8 @@ func (c *Client) start(ctx context.Context, v *view, units []*unit, g goal, laun
 		return errors.Join(err, notLaunched(units))
 	}
 	for _, u := range units { // A service may have failed while others were starting.
-		if g == started {
-			c.warnOfFailure(ctx, v.now(), u)
+		if g == verdict.Started {
+			c.warnOfFailure(ctx, v.Now(), u)
 		} else if err := c.awaitAll(ctx, v, u, g, false); err != nil {
 			return err
 		}
@@ -138,7 +141,7 @@ func notLaunched(units []*unit) error {
 }
 
 // awaitDependencies waits for all dependencies concurrently, so that a slow dependency does not hide the failure of another.
-func (c *Client) awaitDependencies(ctx context.Context, v *view, u *unit) error {
+func (c *Client) awaitDependencies(ctx context.Context, v *watched.View, u *unit) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, n := range u.dependencies {
 		group.Go(func() error {
@@ -146,7 +149,7 @@ func (c *Client) awaitDependencies(ctx context.Context, v *view, u *unit) error 
 				return err
 			}
 			awaited, _ := n.unit.service(n.Service)
-			err := c.await(ctx, v, n.unit, awaited, goal(n.Condition), false)
+			err := c.await(ctx, v, n.unit, awaited, verdict.Goal(n.Condition), false)
 			if err != nil && !n.Required && ctx.Err() == nil {
 				c.warn("%s starts without an optional dependency: %v", u.name(), err)
 				return nil
@@ -157,7 +160,7 @@ func (c *Client) awaitDependencies(ctx context.Context, v *view, u *unit) error 
 	return group.Wait()
 }
 
-func (c *Client) awaitAll(ctx context.Context, v *view, u *unit, g goal, hold bool) error {
+func (c *Client) awaitAll(ctx context.Context, v *watched.View, u *unit, g verdict.Goal, hold bool) error {
 	for _, s := range u.services {
 		if err := c.await(ctx, v, u, s, g, hold); err != nil {
 			return err
@@ -167,64 +170,41 @@ func (c *Client) awaitAll(ctx context.Context, v *view, u *unit, g goal, hold bo
 }
 
 // await waits until a service has reached a goal, or has a fault that outlasts its timeout.
-func (c *Client) await(ctx context.Context, v *view, u *unit, svc service, g goal, hold bool) error {
-	var timer faultTimer
+func (c *Client) await(ctx context.Context, v *watched.View, u *unit, svc workload.Service, g verdict.Goal, hold bool) error {
+	var timer verdict.Timer
 	var event string
 	lastIncomplete := time.Now()
 	lastRead := time.Now()
-	return v.until(ctx, func(s snapshot) (bool, error) {
-		if err := c.shorten(ctx, podsOf(s, u.workload), c.Grace); err != nil {
+	return v.Until(ctx, func(s watched.Snapshot) (bool, error) {
+		if err := c.shorten(ctx, workload.Pods(s, u.workload), c.Grace); err != nil {
 			return false, err
 		}
-		state := evaluate(s, u.workload, svc, g)
-		if state.pending == nil {
+		state := verdict.Of(s, u.workload, svc, g)
+		if state.Pending == nil {
 			event = ""
 			lastRead = time.Now()
 		} else if time.Since(lastRead) >= eventInterval {
-			event = c.warning(ctx, state.pending)
+			event = c.warning(ctx, state.Pending)
 			lastRead = time.Now()
 		}
 		if event != "" {
-			state = failing(eventTimeout, "cannot start: %s", event)
+			state = verdict.Failing(eventTimeout, "cannot start: %s", event)
 		}
-		if !state.done {
+		if !state.Done {
 			lastIncomplete = time.Now()
-			if timer.expired(state.fault, lastIncomplete) {
-				return false, errors.Join(c.failure(ctx, svc, state.fault), c.diagnosis(ctx, u, state.fault))
+			if timer.Expired(state.Fault, lastIncomplete) {
+				return false, errors.Join(c.failure(ctx, svc, state.Fault), c.diagnosis(ctx, u, state.Fault))
 			}
 		}
-		c.report(svc.Name, state.text)
-		hasHeld := !hold || time.Since(lastIncomplete) >= state.hold
-		return state.done && hasHeld, nil
+		c.report(svc.Name, state.Text)
+		hasHeld := !hold || time.Since(lastIncomplete) >= state.Hold
+		return state.Done && hasHeld, nil
 	})
-}
-
-// faultTimer measures how long a service has had faults of one kind.
-type faultTimer struct {
-	timeout           time.Duration
-	since, firstCrash time.Time
-}
-
-func (c *faultTimer) expired(f *fault, now time.Time) bool {
-	switch {
-	case f == nil:
-		c.since = time.Time{}
-		return false
-	case f.Exit != nil: // A crash loop alternates with running.
-		if c.firstCrash.IsZero() {
-			c.firstCrash = now
-		}
-		return now.Sub(c.firstCrash) >= f.timeout
-	case c.since.IsZero() || f.timeout != c.timeout:
-		c.since = now
-		c.timeout = f.timeout
-	}
-	return now.Sub(c.since) >= f.timeout
 }
 
 // warning returns an object's latest active warning event, or "". The pod's status covers scheduling.
 func (c *Client) warning(ctx context.Context, o sdk.Object) string {
-	events, _ := ingress.Warnings(ctx, c.API, keyOf(o).kind, o) // The events only add detail.
+	events, _ := ingress.Warnings(ctx, c.API, watched.KeyOf(o).Kind, o) // The events only add detail.
 	for _, e := range events {
 		if e.Reason != "FailedScheduling" {
 			return e.Message
@@ -233,13 +213,13 @@ func (c *Client) warning(ctx context.Context, o sdk.Object) string {
 	return ""
 }
 
-func (c *Client) failure(ctx context.Context, svc service, f *fault) error {
+func (c *Client) failure(ctx context.Context, svc workload.Service, f *verdict.Fault) error {
 	err := &serviceError{service: svc.Name, fault: f}
-	if f.pod != "" {
+	if f.Pod != "" {
 		// The container may have been restarted since its status was written.
 		for _, previous := range []bool{f.Persistent(), !f.Persistent()} {
 			if len(err.logs) == 0 {
-				err.logs = c.LastLines(ctx, c.Namespace, f.pod, f.container, previous)
+				err.logs = c.LastLines(ctx, c.Namespace, f.Pod, f.Container, previous)
 			}
 		}
 	}
@@ -247,12 +227,12 @@ func (c *Client) failure(ctx context.Context, svc service, f *fault) error {
 }
 
 // diagnosis returns the root causes that `muster status` shows for a unit, or nil. A fault with a log needs none.
-func (c *Client) diagnosis(ctx context.Context, u *unit, f *fault) error {
-	if f.pod != "" {
+func (c *Client) diagnosis(ctx context.Context, u *unit, f *verdict.Fault) error {
+	if f.Pod != "" {
 		return nil
 	}
 	var found causes.List
-	found.AddReported(ctx, c.API, keyOf(u.workload).kind, c.Namespace, u.workload.GetName())
+	found.AddReported(ctx, c.API, watched.KeyOf(u.workload).Kind, c.Namespace, u.workload.GetName())
 	var errs []error
 	for _, cause := range found.Causes {
 		errs = append(errs, errors.New("    "+objectdiff.Printable(cause.String())))
@@ -261,28 +241,28 @@ func (c *Client) diagnosis(ctx context.Context, u *unit, f *fault) error {
 }
 
 // warnOfFailure reports a service that has started and then failed, which is not an error without --wait.
-func (c *Client) warnOfFailure(ctx context.Context, s snapshot, u *unit) {
+func (c *Client) warnOfFailure(ctx context.Context, s watched.Snapshot, u *unit) {
 	if u.followed {
 		return
 	}
 	for _, svc := range u.services {
-		if f := evaluate(s, u.workload, svc, working).fault; f != nil && f.pod != "" {
+		if f := verdict.Of(s, u.workload, svc, verdict.Working).Fault; f != nil && f.Pod != "" {
 			c.warn("%v", c.failure(ctx, svc, f))
 		}
 	}
 }
 
 // explainDelay describes the services of a unit that do not work yet.
-func (c *Client) explainDelay(ctx context.Context, s snapshot, u *unit) error {
+func (c *Client) explainDelay(ctx context.Context, s watched.Snapshot, u *unit) error {
 	var errs []error
 	for _, svc := range u.services {
-		state := evaluate(s, u.workload, svc, working)
-		f := cmp.Or(state.fault, &fault{text: state.text})
-		pods := rolloutOf(s, cmp.Or(s[keyOf(u.workload)], u.workload)).current
-		if state.fault == nil && len(pods) > 0 && statusOf(pods[0], svc.Container).State.Running != nil {
-			f = &fault{text: "is running, but not healthy yet", pod: pods[0].Name, container: svc.Container}
+		state := verdict.Of(s, u.workload, svc, verdict.Working)
+		f := cmp.Or(state.Fault, &verdict.Fault{Text: state.Text})
+		pods := workload.ProgressOf(s, cmp.Or(s[watched.KeyOf(u.workload)], u.workload)).Current
+		if state.Fault == nil && len(pods) > 0 && workload.Status(pods[0], svc.Container).State.Running != nil {
+			f = &verdict.Fault{Text: "is running, but not healthy yet", Pod: pods[0].Name, Container: svc.Container}
 		}
-		if !state.done {
+		if !state.Done {
 			errs = append(errs, c.failure(ctx, svc, f), c.diagnosis(ctx, u, f))
 		}
 	}

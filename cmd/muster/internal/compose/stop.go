@@ -13,6 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
@@ -20,8 +23,8 @@ import (
 
 // Stop stops services, each after the services that depend on it. They keep their addresses and volumes.
 func (c *Client) Stop(ctx context.Context, sel Selection) error {
-	return c.watch(ctx, runningKinds, func(ctx context.Context, v *view) error {
-		names, err := c.selected(v.now(), sel)
+	return c.watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
+		names, err := c.selected(v.Now(), sel)
 		if err != nil {
 			return err
 		}
@@ -29,10 +32,10 @@ func (c *Client) Stop(ctx context.Context, sel Selection) error {
 	})
 }
 
-func (c *Client) stopAll(ctx context.Context, v *view, names []string) error {
-	units := c.unitsOf(v.now(), names)
+func (c *Client) stopAll(ctx context.Context, v *watched.View, names []string) error {
+	units := c.unitsOf(v.Now(), names)
 	c.warnIfNone(units, "stop")
-	if err := c.checkStoppable(ctx, v.now(), units); err != nil {
+	if err := c.checkStoppable(ctx, v.Now(), units); err != nil {
 		return err
 	}
 	return inReverseOrder(ctx, units, func(ctx context.Context, u *unit) error { return c.stopServices(ctx, v, u, names, c.Grace) })
@@ -45,7 +48,7 @@ func (c *Client) warnIfNone(units []*unit, verb string) {
 }
 
 // checkStoppable returns an error if data would end with the units' pods.
-func (c *Client) checkStoppable(ctx context.Context, s snapshot, units []*unit) error {
+func (c *Client) checkStoppable(ctx context.Context, s watched.Snapshot, units []*unit) error {
 	return unchanged(c.checkHeld(ctx, s, units), checkTemporaryVolumes(s, units), c.checkAgentsKeepVolumes(ctx, s, units))
 }
 
@@ -74,8 +77,8 @@ func inReverseOrder(ctx context.Context, units []*unit, do func(context.Context,
 }
 
 // stopServices stops a unit's services among names. The pods stay only if they run other services.
-func (c *Client) stopServices(ctx context.Context, v *view, u *unit, names []string, grace *int64) (err error) {
-	pods := podsOf(v.now(), u.workload)
+func (c *Client) stopServices(ctx context.Context, v *watched.View, u *unit, names []string, grace *int64) (err error) {
+	pods := workload.Pods(v.Now(), u.workload)
 	targets, others := u.divide(names)
 	if succeeded(u.workload, pods) {
 		c.reportAll(targets, "completed")
@@ -117,23 +120,23 @@ func succeeded(w sdk.Object, pods []*corev1.Pod) bool {
 }
 
 // anyRuns reports whether a container of the services runs, or will start without a command.
-func anyRuns(pods []*corev1.Pod, services []service) bool {
+func anyRuns(pods []*corev1.Pod, services []workload.Service) bool {
 	return slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
-		return podstate.Active(pod) && slices.ContainsFunc(services, func(svc service) bool { return !hasEnded(pod, svc) })
+		return podstate.Active(pod) && slices.ContainsFunc(services, func(svc workload.Service) bool { return !hasEnded(pod, svc) })
 	})
 }
 
-func hasEnded(pod *corev1.Pod, svc service) bool {
-	status := statusOf(pod, svc.Container)
+func hasEnded(pod *corev1.Pod, svc workload.Service) bool {
+	status := workload.Status(pod, svc.Container)
 	return status.State.Terminated != nil || podstate.StoppedOnRequest(status)
 }
 
 // suspend stops a workload, waits for its pods, and records their exit codes. A repeated call completes an interrupted call.
-func (c *Client) suspend(ctx context.Context, v *view, u *unit, grace *int64) error {
+func (c *Client) suspend(ctx context.Context, v *watched.View, u *unit, grace *int64) error {
 	if err := c.stopInPlace(ctx, v, u, grace); err != nil {
 		return err
 	}
-	lastStates := v.track(replicasOf(v.now(), u.workload))
+	lastStates := v.Track(workload.Replicas(v.Now(), u.workload))
 	r := stopped.Of(u.workload)
 	if r == nil {
 		r = &stopped.Record{Replicas: stopped.Replicas(u.workload), Pods: stopped.Summarize(lastStates(), metav1.Now())}
@@ -144,8 +147,8 @@ func (c *Client) suspend(ctx context.Context, v *view, u *unit, grace *int64) er
 	if err := c.cancelRuns(ctx, v, u); err != nil {
 		return err
 	}
-	isOver := func(pod *corev1.Pod) bool { return podstate.Terminal(pod) && !terminating(pod) }
-	remaining := func(s snapshot) []*corev1.Pod { return slices.DeleteFunc(podsOf(s, u.workload), isOver) }
+	isOver := func(pod *corev1.Pod) bool { return podstate.Terminal(pod) && !workload.Terminating(pod) }
+	remaining := func(s watched.Snapshot) []*corev1.Pod { return slices.DeleteFunc(workload.Pods(s, u.workload), isOver) }
 	if err := c.awaitPods(ctx, v, grace, remaining); err != nil {
 		return err
 	}
@@ -158,9 +161,9 @@ func (c *Client) suspend(ctx context.Context, v *view, u *unit, grace *int64) er
 }
 
 // cancelRuns removes the running Jobs of a CronJob.
-func (c *Client) cancelRuns(ctx context.Context, v *view, u *unit) error {
-	s := v.now()
-	for _, job := range all[*batchv1.Job](s) {
+func (c *Client) cancelRuns(ctx context.Context, v *watched.View, u *unit) error {
+	s := v.Now()
+	for _, job := range watched.All[*batchv1.Job](s) {
 		if !metav1.IsControlledBy(job, u.workload) || finished(s, job) {
 			continue
 		}
@@ -172,13 +175,13 @@ func (c *Client) cancelRuns(ctx context.Context, v *view, u *unit) error {
 }
 
 // awaitPods waits until no pods remain.
-func (c *Client) awaitPods(ctx context.Context, v *view, grace *int64, remaining func(snapshot) []*corev1.Pod) error {
+func (c *Client) awaitPods(ctx context.Context, v *watched.View, grace *int64, remaining func(watched.Snapshot) []*corev1.Pod) error {
 	start := time.Now()
-	return v.until(ctx, func(s snapshot) (bool, error) {
+	return v.Until(ctx, func(s watched.Snapshot) (bool, error) {
 		pods := remaining(s)
 		for _, pod := range pods {
-			if time.Since(start) > stopLimit(pod) {
-				return false, errors.New(stuck(pod))
+			if time.Since(start) > verdict.StopLimit(pod) {
+				return false, errors.New(verdict.Stuck(pod))
 			}
 		}
 		return len(pods) == 0, c.shorten(ctx, pods, grace)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
@@ -15,10 +17,10 @@ import (
 
 // checkHeld returns an error if removing the units' pods would complete the deletion of a PVC and delete its data,
 // unless the user discards that PVC. The server rejects updates for this reason, but cannot tell what a deletion is for.
-func (c *Client) checkHeld(ctx context.Context, s snapshot, units []*unit, discarded ...sdk.Object) error {
+func (c *Client) checkHeld(ctx context.Context, s watched.Snapshot, units []*unit, discarded ...sdk.Object) error {
 	var errs []error
 	for _, u := range units {
-		held, err := volumeclient.HeldBy(ctx, c.API, podsOf(s, u.workload)...)
+		held, err := volumeclient.HeldBy(ctx, c.API, workload.Pods(s, u.workload)...)
 		if err != nil {
 			return err
 		}

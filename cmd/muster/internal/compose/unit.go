@@ -4,14 +4,11 @@ import (
 	"encoding/json"
 	"slices"
 
-	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
-	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -21,20 +18,11 @@ const servicesAnnotation = "muster-compose/services"
 // oneOffAnnotation marks the Job and the pod of `run` with the name of its service, whose container comes first.
 const oneOffAnnotation = "muster-compose/one-off"
 
-// service is one service of a workload.
-type service struct {
-	Name      string                 `json:"name"`
-	Container string                 `json:"container"`
-	DependsOn []translate.Dependency `json:"dependsOn,omitempty"`
-	// Retries is true if Docker would restart the service after a failure.
-	Retries bool `json:"retries,omitempty"`
-}
-
 // unit is a workload with its services. It has several if they share a pod.
 type unit struct {
 	// workload is the planned object until the unit is launched, and then the stored object.
 	workload     sdk.Object
-	services     []service
+	services     []workload.Service
 	dependencies []dependency
 	// predecessors ran the unit's services as workloads of another kind or name.
 	predecessors []*unit
@@ -56,18 +44,18 @@ type dependency struct {
 
 func (u *unit) name() string { return u.services[0].Name }
 
-func (u *unit) service(name string) (service, bool) {
-	i := slices.IndexFunc(u.services, func(s service) bool { return s.Name == name })
+func (u *unit) service(name string) (workload.Service, bool) {
+	i := slices.IndexFunc(u.services, func(s workload.Service) bool { return s.Name == name })
 	return u.services[max(i, 0)], i >= 0
 }
 
 // hasAny reports whether the unit has one of the services.
 func (u *unit) hasAny(names []string) bool {
-	return slices.ContainsFunc(u.services, func(s service) bool { return slices.Contains(names, s.Name) })
+	return slices.ContainsFunc(u.services, func(s workload.Service) bool { return slices.Contains(names, s.Name) })
 }
 
 // divide returns the unit's services that are among names, and its other services.
-func (u *unit) divide(names []string) (targets, others []service) {
+func (u *unit) divide(names []string) (targets, others []workload.Service) {
 	for _, svc := range u.services {
 		if slices.Contains(names, svc.Name) {
 			targets = append(targets, svc)
@@ -114,9 +102,9 @@ func link(units []*unit) {
 }
 
 // deployed returns the project's workloads.
-func (c *Client) deployed(s snapshot) (units []*unit) {
-	for _, o := range all[sdk.Object](s) {
-		template := templateOf(o)
+func (c *Client) deployed(s watched.Snapshot) (units []*unit) {
+	for _, o := range watched.All[sdk.Object](s) {
+		template := workload.Template(o)
 		if template == nil || !c.owns(o) {
 			continue
 		}
@@ -125,7 +113,7 @@ func (c *Client) deployed(s snapshot) (units []*unit) {
 		if err != nil || len(u.services) == 0 {
 			u.services = nil // The workload is from `muster compose convert`.
 			for _, container := range template.Spec.Containers {
-				u.services = append(u.services, service{Name: container.Name, Container: container.Name})
+				u.services = append(u.services, workload.Service{Name: container.Name, Container: container.Name})
 			}
 		}
 		units = append(units, u)
@@ -134,17 +122,17 @@ func (c *Client) deployed(s snapshot) (units []*unit) {
 }
 
 // named returns the deployed units that have the services, or all units if there are no names.
-func (c *Client) named(s snapshot, names []string) ([]*unit, error) {
+func (c *Client) named(s watched.Snapshot, names []string) ([]*unit, error) {
 	selected, err := c.selected(s, Selection{Services: names})
 	return c.unitsOf(s, selected), err
 }
 
 // oneOffUnits returns the Jobs of `run`.
-func (c *Client) oneOffUnits(s snapshot) (units []*unit) {
-	for _, job := range all[*batchv1.Job](s) {
-		svc := service{Name: job.Annotations[oneOffAnnotation], Container: job.Spec.Template.Spec.Containers[0].Name}
+func (c *Client) oneOffUnits(s watched.Snapshot) (units []*unit) {
+	for _, job := range watched.All[*batchv1.Job](s) {
+		svc := workload.Service{Name: job.Annotations[oneOffAnnotation], Container: job.Spec.Template.Spec.Containers[0].Name}
 		if svc.Name != "" && job.Spec.Template.Labels[translate.LabelProject] == translate.Name(c.Project) {
-			units = append(units, &unit{workload: job, services: []service{svc}})
+			units = append(units, &unit{workload: job, services: []workload.Service{svc}})
 		}
 	}
 	return units
@@ -159,67 +147,3 @@ func (u *unit) title() string {
 	}
 	return u.name()
 }
-
-// templateOf returns nil for an object that is not a workload.
-func templateOf(o sdk.Object) *corev1.PodTemplateSpec {
-	switch w := o.(type) {
-	case *appsv1.Deployment:
-		return &w.Spec.Template
-	case *appsv1.DaemonSet:
-		return &w.Spec.Template
-	case *batchv1.Job:
-		return &w.Spec.Template
-	case *batchv1.CronJob:
-		return &w.Spec.JobTemplate.Spec.Template
-	}
-	return nil
-}
-
-func isScheduled(w sdk.Object) bool { return keyOf(w).kind == "CronJob" }
-
-// podsOf returns a workload's pods, oldest first.
-func podsOf(s snapshot, w sdk.Object) []*corev1.Pod {
-	pods := slices.DeleteFunc(all[*corev1.Pod](s), func(pod *corev1.Pod) bool { return !controls(s, w, pod) })
-	slices.SortStableFunc(pods, func(a, b *corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
-	return pods
-}
-
-// latestPods is podsOf without the completed pods of earlier runs, which stay while the present run fails.
-func latestPods(s snapshot, w sdk.Object) []*corev1.Pod {
-	current := rolloutOf(s, w).current
-	return slices.DeleteFunc(podsOf(s, w), func(pod *corev1.Pod) bool {
-		return len(current) > 0 && podstate.KeptCompleted(pod) && !slices.Contains(current, pod)
-	})
-}
-
-// replicasOf is latestPods without the pods that others have replaced.
-func replicasOf(s snapshot, w sdk.Object) []*corev1.Pod {
-	pods := latestPods(s, w)
-	if keyOf(w).kind == "Job" || !slices.ContainsFunc(pods, podstate.Replica) {
-		return pods
-	}
-	return slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return !podstate.Replica(pod) })
-}
-
-// controls reports whether a workload controls a pod, directly or through a ReplicaSet or a Job.
-func controls(s snapshot, w sdk.Object, pod *corev1.Pod) bool {
-	owner := metav1.GetControllerOfNoCopy(pod)
-	if owner == nil || owner.UID == w.GetUID() {
-		return owner != nil
-	}
-	if parent := s[key{owner.Kind, owner.Name}]; parent != nil && parent.GetUID() == owner.UID {
-		return metav1.IsControlledBy(parent, w)
-	}
-	deployment, isDeployment := w.(*appsv1.Deployment)
-	if !isDeployment || owner.Kind != "ReplicaSet" {
-		return false
-	}
-	// Each kind has a separate watch, so a snapshot can have a pod without its ReplicaSet.
-	selector, err := metav1.LabelSelectorAsSelector(deployment.Spec.Selector)
-	return err == nil && selector.Matches(labels.Set(pod.Labels))
-}
-
-func terminating(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil }
-
-// serviceLabel returns the label that a service's objects share, or "" for an object of the whole project.
-func serviceLabel(o metav1.Object) string { return o.GetLabels()[translate.LabelService] }

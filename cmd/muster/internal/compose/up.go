@@ -12,8 +12,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -56,9 +58,9 @@ type deployment struct {
 	*Client
 	UpOptions
 	file File
-	view *view
+	view *watched.View
 	// before is the namespace at the start.
-	before snapshot
+	before watched.Snapshot
 	began  time.Time
 	// nodes is nil if the user may not list them.
 	nodes []*corev1.Node
@@ -68,7 +70,7 @@ type deployment struct {
 
 	plan *translate.Plan
 	// manifests has all objects of the plan. objects and units are those of the selected services.
-	manifests map[key]manifest
+	manifests map[watched.Key]manifest
 	objects   []manifest
 	units     []*unit
 	// targets are the selected services.
@@ -86,9 +88,9 @@ type deployment struct {
 // Up creates or updates a project. It is safe to interrupt at any point, and to run again.
 func (c *Client) Up(ctx context.Context, file File, options UpOptions) error {
 	d := &deployment{Client: c, UpOptions: options, file: file, began: time.Now()}
-	err := c.watch(ctx, allKinds, func(ctx context.Context, v *view) error {
+	err := c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
 		d.view = v
-		d.before = v.now()
+		d.before = v.Now()
 		return d.run(ctx)
 	})
 	if err != nil && ctx.Err() != nil {
@@ -145,7 +147,7 @@ func (d *deployment) run(ctx context.Context) error {
 		return d.createUnits(ctx)
 	}
 	updated, startErr := d.startUnits(ctx)
-	pruneErr := d.prune(ctx, d.outdated(d.view.now(), updated))
+	pruneErr := prune.Delete(ctx, d.API, d.outdated(d.view.Now(), updated))
 	mountErr := d.finishMounts(ctx)
 	if err := errors.Join(startErr, pruneErr, mountErr); err != nil {
 		return err
@@ -179,7 +181,7 @@ func (d *deployment) objectSteps() ([]step, error) {
 	}
 	steps := []step{record.step()}
 	for _, m := range d.objects {
-		if m.key().kind == claimKind {
+		if m.key().Kind == claimKind {
 			d.completeClaim(m)
 		}
 		steps = append(steps, m.step())
@@ -214,7 +216,7 @@ func (d *deployment) applyObjects(ctx context.Context) error {
 			replaced = append(replaced, o)
 		}
 	}
-	if err := d.prune(ctx, replaced); err != nil {
+	if err := prune.Delete(ctx, d.API, replaced); err != nil {
 		return err
 	}
 	steps, err := d.objectSteps()

@@ -10,9 +10,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/dirimage"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/image"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
@@ -23,7 +25,7 @@ type upload struct {
 	tree *dirimage.Tree
 }
 
-func (c *Client) imageStore(ctx context.Context, s snapshot) *dirimage.Store {
+func (c *Client) imageStore(ctx context.Context, s watched.Snapshot) *dirimage.Store {
 	connect := func() (dirimage.Registry, error) {
 		if c.Registry != nil {
 			return c.Registry, nil
@@ -35,7 +37,7 @@ func (c *Client) imageStore(ctx context.Context, s snapshot) *dirimage.Store {
 		API:       c.API,
 		Namespace: c.Namespace,
 		Project:   translate.Name(c.Project),
-		Secrets:   all[*corev1.Secret](s),
+		Secrets:   watched.All[*corev1.Secret](s),
 		Connect:   sync.OnceValues(connect),
 	}
 }
@@ -78,7 +80,7 @@ func (d *deployment) dropOutdatedCopies(ctx context.Context) error {
 func (d *deployment) selectedSpecs() string {
 	var specs strings.Builder
 	for _, u := range d.units {
-		specs.WriteString(referencesOf(u.workload))
+		specs.WriteString(prune.References(u.workload))
 	}
 	for _, m := range d.objects {
 		specs.WriteString(toJSON(m.fields.Object["spec"]))
@@ -181,11 +183,11 @@ func (d *deployment) uploadDirectories(ctx context.Context) error {
 }
 
 // collectImages removes the images of directories that neither the text planned nor a pod, workload or revision names.
-func (c *Client) collectImages(ctx context.Context, s snapshot, immediately bool, planned string) {
+func (c *Client) collectImages(ctx context.Context, s watched.Snapshot, immediately bool, planned string) {
 	references := sync.OnceValue(func() string {
 		var text strings.Builder
 		for _, o := range s {
-			text.WriteString(referencesOf(o))
+			text.WriteString(prune.References(o))
 		}
 		return text.String() + planned
 	})

@@ -16,6 +16,8 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
@@ -42,8 +44,8 @@ func (d *deployment) volumes() []translate.Volume {
 	})
 }
 
-func claimIn(s snapshot, name string) *corev1.PersistentVolumeClaim {
-	claim, _ := s[key{claimKind, name}].(*corev1.PersistentVolumeClaim)
+func claimIn(s watched.Snapshot, name string) *corev1.PersistentVolumeClaim {
+	claim, _ := s[watched.Key{Kind: claimKind, Name: name}].(*corev1.PersistentVolumeClaim)
 	return claim
 }
 
@@ -141,7 +143,7 @@ func (d *deployment) warnOfUnimported(local map[string]builder.Tool) {
 
 // completeClaim gives a PVC's manifest its annotations, and a size for the data that it has or will get.
 func (d *deployment) completeClaim(m manifest) {
-	name := m.key().name
+	name := m.key().Name
 	size := volumebinding.Size(m.typed.(*corev1.PersistentVolumeClaim).Spec.Resources.Requests)
 	digest := d.digests[name]
 	if live := claimIn(d.before, name); live != nil {
@@ -175,7 +177,7 @@ func (d *deployment) releaseExternal() (steps []step) {
 
 func (d *deployment) patchClaim(name, field string, values map[string]any) step {
 	op := sdk.PatchOp[*corev1.PersistentVolumeClaim](d.Namespace, name, "", types.MergePatchType, metadataPatch(field, values))
-	return step{subject: key{claimKind, name}.String(), ops: []sdk.Operation{op}}
+	return step{subject: watched.Key{Kind: claimKind, Name: name}.String(), ops: []sdk.Operation{op}}
 }
 
 // requestVolume asks for an unbound PVC's local volume on the node with a hostname label.
@@ -203,7 +205,7 @@ func (d *deployment) fillVolumes(ctx context.Context) error {
 }
 
 func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) error {
-	unbound := func(s snapshot, v translate.Volume) bool {
+	unbound := func(s watched.Snapshot, v translate.Volume) bool {
 		claim := claimIn(s, v.Claim)
 		return claim == nil || claim.Spec.VolumeName == ""
 	}
@@ -225,7 +227,7 @@ func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) er
 			if err != nil {
 				return fmt.Errorf("copy %s into volume %s: %w", f, target, err)
 			}
-			if m, planned := d.manifests[key{claimKind, v.Claim}]; planned {
+			if m, planned := d.manifests[watched.Key{Kind: claimKind, Name: v.Claim}]; planned {
 				d.completeClaim(m)
 				updates = append(updates, m.step())
 			}
@@ -244,7 +246,7 @@ func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) er
 		return err
 	}
 	// If a PVC stays unbound, its pod reports why.
-	_, err = d.view.within(ctx, transientTimeout, func(s snapshot) bool {
+	_, err = d.view.Within(ctx, verdict.TransientTimeout, func(s watched.Snapshot) bool {
 		return !slices.ContainsFunc(empty, func(v translate.Volume) bool { return unbound(s, v) })
 	})
 	return err
@@ -252,6 +254,6 @@ func (d *deployment) fillGroup(ctx context.Context, group []translate.Volume) er
 
 // isLocal reports whether a planned PVC leaves the choice of its volume to the default StorageClass, or names the local one.
 func (d *deployment) isLocal(claim string) bool {
-	planned, ok := d.manifests[key{claimKind, claim}].typed.(*corev1.PersistentVolumeClaim)
+	planned, ok := d.manifests[watched.Key{Kind: claimKind, Name: claim}].typed.(*corev1.PersistentVolumeClaim)
 	return ok && (planned.Spec.StorageClassName == nil || *planned.Spec.StorageClassName == volumebinding.LocalClass)
 }

@@ -1,4 +1,4 @@
-package compose
+package workload
 
 import (
 	"testing"
@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
@@ -32,12 +33,12 @@ func TestPodsOfFollowsOwnerReferences(t *testing.T) {
 		set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Name: test.set, UID: "set"}}
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "pod", OwnerReferences: ownedBy(set, "ReplicaSet")}}
 		pod.Labels = map[string]string{"app": test.app, appsv1.DefaultDeploymentUniqueLabelKey: "1"}
-		s := snapshot{keyOf(pod): pod}
+		s := watched.Snapshot{watched.KeyOf(pod): pod}
 		if test.owner != nil {
 			set.OwnerReferences = ownedBy(test.owner, "Deployment")
-			s[keyOf(set)] = set
+			s[watched.KeyOf(set)] = set
 		}
-		if got := len(podsOf(s, web)) == 1; got != test.want {
+		if got := len(Pods(s, web)) == 1; got != test.want {
 			t.Errorf("%s: the Deployment has the pod: %t, want %t", name, got, test.want)
 		}
 	}
@@ -46,7 +47,7 @@ func TestPodsOfFollowsOwnerReferences(t *testing.T) {
 func TestLatestPodsOmitsTheSuccessOfAnEarlierRun(t *testing.T) {
 	task := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "task", UID: "task"}}
 	task.Spec.Template.Spec.Hostname = "new"
-	s := snapshot{}
+	s := watched.Snapshot{}
 	for _, run := range []string{"old", "new"} {
 		set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Name: run, UID: types.UID(run)}}
 		set.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(task, appsv1.SchemeGroupVersion.WithKind("Deployment"))}
@@ -54,9 +55,9 @@ func TestLatestPodsOmitsTheSuccessOfAnEarlierRun(t *testing.T) {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: run, Annotations: map[string]string{dockercompat.KeepCompleted: "true"}}}
 		pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))}
 		pod.Status.Phase = corev1.PodSucceeded
-		s[keyOf(set)] = set
-		s[keyOf(pod)] = pod
-		if got := latestPods(s, task); len(got) != 1 || got[0] != pod {
+		s[watched.KeyOf(set)] = set
+		s[watched.KeyOf(pod)] = pod
+		if got := LatestPods(s, task); len(got) != 1 || got[0] != pod {
 			t.Errorf("after the %s run: got %d pods, want only its pod", run, len(got))
 		}
 	}

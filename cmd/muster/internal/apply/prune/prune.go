@@ -1,0 +1,88 @@
+// Package prune deletes the objects that a deployment no longer has, and keeps those that a pod or a rollback needs.
+package prune
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/musterhq/muster/sdk"
+)
+
+// Select returns the obsolete objects of a namespace, except for the Secrets and ConfigMaps that another object names.
+// It never returns a PVC, or an object that its owner manages.
+func Select(namespace []sdk.Object, isObsolete func(sdk.Object) bool) []sdk.Object {
+	var selected []sdk.Object
+	var references strings.Builder
+	for _, o := range namespace {
+		_, hasData := o.(*corev1.PersistentVolumeClaim)
+		if !hasData && len(o.GetOwnerReferences()) == 0 && isObsolete(o) {
+			selected = append(selected, o)
+		} else {
+			references.WriteString(References(o))
+		}
+	}
+	return slices.DeleteFunc(selected, func(o sdk.Object) bool {
+		switch o.(type) {
+		case *corev1.Secret, *corev1.ConfigMap:
+			return strings.Contains(references.String(), o.GetName()+`"`)
+		}
+		return false
+	})
+}
+
+// References returns the JSON of the fields in which an object can name a Secret, a ConfigMap or an image. A search of
+// the text needs no list of such fields, and a false match only keeps an object.
+func References(o sdk.Object) string {
+	var fields any
+	switch o := o.(type) {
+	case *corev1.Pod:
+		fields = o.Spec
+	case *appsv1.ReplicaSet:
+		fields = o.Spec.Template
+	case *appsv1.Deployment:
+		fields = o.Spec.Template
+	case *appsv1.DaemonSet:
+		fields = o.Spec.Template
+	case *batchv1.Job:
+		fields = o.Spec.Template
+	case *batchv1.CronJob:
+		fields = o.Spec.JobTemplate.Spec.Template
+	case *appsv1.ControllerRevision:
+		return string(o.Data.Raw)
+	case *networkingv1.Ingress:
+		fields = []any{o.Annotations, o.Spec}
+	}
+	text, _ := json.Marshal(fields) // API types can always be encoded.
+	return string(text)
+}
+
+// DeleteOp deletes an object, and fails with a conflict if another object has taken its name.
+func DeleteOp(o sdk.Object, options sdk.DeleteOptions) sdk.Operation {
+	options.UID = o.GetUID()
+	return sdk.MetadataOf(nil, sdk.TypeName(o)).DeleteOp(o.GetNamespace(), o.GetName(), options)
+}
+
+// Delete deletes objects, except those that are gone or have been replaced.
+func Delete(ctx context.Context, api *sdk.Client, objects []sdk.Object) error {
+	var ops []sdk.Operation
+	for _, o := range objects {
+		ops = append(ops, DeleteOp(o, sdk.DeleteOptions{}))
+	}
+	for i, err := range api.TransactEach(ctx, ops...) {
+		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+			kind := strings.ToLower(reflect.TypeOf(objects[i]).Elem().Name())
+			return fmt.Errorf("delete %s/%s: %s", kind, objects[i].GetName(), sdk.Reason(err))
+		}
+	}
+	return nil
+}
