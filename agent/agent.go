@@ -143,7 +143,10 @@ func New(cfg Config) (*Agent, error) {
 }
 
 func (c *Config) clientConfig() sdk.Config {
-	return sdk.Config{Servers: c.Servers, TLS: c.KeyPair.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-agent", Dialer: c.Dialer, Logger: c.Logger}
+	return sdk.Config{
+		Servers: c.Servers, TLS: c.KeyPair.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-agent", Dialer: c.Dialer, Logger: c.Logger,
+		FirstConnectTimeout: -1,
+	}
 }
 
 func (a *Agent) newNetwork() *network.Manager {

@@ -30,7 +30,7 @@ func (c *Client) AsController(account string) *Client {
 	if known, ok := c.controllers[account]; ok {
 		return known
 	}
-	derived := &Client{parent: c, account: account, conn: c.conn, report: c.report, probe: c.probe, links: c.links, timeout: c.timeout, shared: c.shared, observed: c.observed, log: c.log}
+	derived := &Client{parent: c, account: account, conn: c.conn, report: c.report, probe: c.probe, links: c.links, reach: c.reach, timeout: c.timeout, shared: c.shared, observed: c.observed, log: c.log}
 	derived.objects = apiv1.NewObjectServiceClient(derived.Conn())
 	derived.calls = exchange.NewCaller(derived.objects)
 	if c.controllers == nil {

@@ -101,12 +101,16 @@ func (c *Client) perform(ctx context.Context, op Operation) (exchange.Object, er
 		return exchange.Object{}, err
 	}
 	end := time.Now().Add(c.timeout)
+	if err := c.reach.awaitFirst(ctx); err != nil {
+		return exchange.Object{}, err
+	}
 	o, err := c.attempt(ctx, op)
 	if err == nil || !op.shouldRetry(ctx, err) {
-		return o, err
+		return o, c.reach.explain(err)
 	}
 	same := op // Copy, so that op escapes to the heap only on a retry.
-	return retryUntil(ctx, end, same.shouldRetry, err, func(ctx context.Context) (exchange.Object, error) { return c.attempt(ctx, same) })
+	o, err = retryUntil(ctx, end, same.shouldRetry, err, func(ctx context.Context) (exchange.Object, error) { return c.attempt(ctx, same) })
+	return o, c.reach.explain(err)
 }
 
 func (c *Client) attempt(ctx context.Context, op Operation) (exchange.Object, error) {

@@ -59,6 +59,11 @@ type Config struct {
 	Dialer func(ctx context.Context, address string) (net.Conn, error)
 	// CallTimeout limits calls whose context has no deadline. The default is 30 s.
 	CallTimeout time.Duration
+	// FirstConnectTimeout is how long a call or watch whose context has no deadline waits for the client's first
+	// connection, before it fails with [ErrUnreachable]. It does not apply once the client has been connected, or to
+	// calls on [Client.Conn]. The default is CallTimeout if you set that, and otherwise 5 s. A negative value
+	// disables the limit, for a program that may start before the servers.
+	FirstConnectTimeout time.Duration
 	// ProbeInterval is how long the current server may be silent while a call is pending before the client
 	// probes its health. An idle client waits four times as long. With only one known server, the factors are 4 and 20.
 	// The default is 250 ms; a negative value disables probes.
@@ -89,6 +94,7 @@ type Client struct {
 	report  answeredFunc
 	probe   *probe
 	links   *links
+	reach   *reachability
 	timeout time.Duration
 	shared  *Shared
 	log     *slog.Logger
@@ -106,13 +112,14 @@ type Client struct {
 	done sync.WaitGroup
 }
 
-// Dial creates a client without blocking. The first call connects, and waits for a server until its context
-// ends.
+// Dial creates a client without blocking. The first call connects, and waits for a server until its context's
+// deadline, or else for Config.FirstConnectTimeout.
 func Dial(cfg Config) (*Client, error) {
 	if len(cfg.Servers) == 0 {
 		return nil, errors.New("dial: no servers configured")
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.FirstConnectTimeout = cmp.Or(cfg.FirstConnectTimeout, cfg.CallTimeout, 5*time.Second)
 	cfg.CallTimeout = cmp.Or(cfg.CallTimeout, 30*time.Second)
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Client{timeout: cfg.CallTimeout, report: cfg.Answered, shared: cfg.Shared, observed: cfg.StatsHandler != nil, log: cfg.Logger.With("component", "sdk"), stop: stop}
@@ -133,6 +140,8 @@ func Dial(cfg Config) (*Client, error) {
 	c.conn, c.objects = conn, apiv1.NewObjectServiceClient(conn)
 	c.calls = exchange.NewCaller(c.objects)
 	c.done.Go(func() { c.discover(ctx, cfg.Servers) })
+	c.reach = &reachability{conn: conn, links: c.links, timeout: cfg.FirstConnectTimeout, reached: make(chan struct{})}
+	c.done.Go(func() { c.reach.run(ctx) })
 	c.probe.conn = conn
 	c.done.Go(func() { c.probe.run(ctx) })
 	return c, nil

@@ -122,7 +122,7 @@ func OutcomeUnknown(err error) bool {
 	if err == nil || isAPIStatus(err) {
 		return apierrors.IsTimeout(err) || apierrors.IsServerTimeout(err)
 	}
-	if errors.Is(err, ErrAnswerTooLarge) {
+	if errors.Is(err, ErrAnswerTooLarge) || isUnsent(err) {
 		return false
 	}
 	if tooLarge(err) {
@@ -154,7 +154,7 @@ func IsRetryable(err error) bool {
 	case codes.Unavailable, codes.ResourceExhausted, codes.Aborted, codes.Internal:
 		return !tooLarge(err)
 	}
-	return false
+	return isUnsent(err)
 }
 
 // IsExpired reports whether a watch or list requested a revision that has been compacted. The caller must

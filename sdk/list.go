@@ -129,6 +129,9 @@ func All[T AnyObject](ctx context.Context, c *Client, opts ListOptions) iter.Seq
 // some objects may have been deleted; after [ErrAnswerTooLarge], all have. It ignores Limit, Continue and
 // ResourceVersion in which, and UID and ResourceVersion in how.
 func DeleteCollection[T AnyObject](ctx context.Context, c *Client, which ListOptions, how DeleteOptions) ([]T, error) {
+	if err := c.reach.awaitFirst(ctx); err != nil {
+		return nil, wrap(err, "delete all", TypeNameOf[T](), which.Namespace, "")
+	}
 	ctx, cancel := c.withDefaultTimeout(ctx)
 	defer cancel()
 	resp, err := c.objects.DeleteCollection(ctx, &apiv1.DeleteCollectionRequest{
@@ -136,7 +139,7 @@ func DeleteCollection[T AnyObject](ctx context.Context, c *Client, which ListOpt
 		GracePeriodSeconds: how.GracePeriodSeconds, PropagationPolicy: string(how.Propagation), DryRun: how.DryRun,
 	})
 	if err != nil {
-		return nil, wrap(fromGRPC(ctx, err), "delete all", TypeNameOf[T](), which.Namespace, "")
+		return nil, wrap(c.reach.explain(fromGRPC(ctx, err)), "delete all", TypeNameOf[T](), which.Namespace, "")
 	}
 	return decodeAll[T](resp.GetObjects())
 }

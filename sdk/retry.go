@@ -21,11 +21,15 @@ const (
 // no deadline, after Config.CallTimeout. call must apply that timeout to the first attempt itself.
 func withRetry[R any](ctx context.Context, c *Client, shouldRetry func(context.Context, error) bool, call func(context.Context) (R, error)) (R, error) {
 	end := time.Now().Add(c.timeout)
-	r, err := call(ctx)
-	if err == nil || !shouldRetry(ctx, err) {
-		return r, err
+	if err := c.reach.awaitFirst(ctx); err != nil {
+		var none R
+		return none, err
 	}
-	return retryUntil(ctx, end, shouldRetry, err, call)
+	r, err := call(ctx)
+	if err != nil && shouldRetry(ctx, err) {
+		r, err = retryUntil(ctx, end, shouldRetry, err, call)
+	}
+	return r, c.reach.explain(err)
 }
 
 // retryUntil retries a call that failed with err. If ctx has no deadline, it stops at end.

@@ -93,7 +93,8 @@ func (w *Watcher[T]) Stop() { w.stream.cancel() }
 //
 // [IsExpired] is true for the error if that event's revision has been compacted. If the stream breaks
 // during the initial events, Next returns the transport error; start a new watch, because objects already
-// received may have been deleted. When the watch's context ends, Next returns its error.
+// received may have been deleted. When the watch's context ends, Next returns its error. After
+// [ErrUnreachable], you can call Next again.
 func (w *Watcher[T]) Next() ([]Event[T], error) {
 	events, err := w.stream.next()
 	if err != nil {

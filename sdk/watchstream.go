@@ -46,6 +46,9 @@ func newWatchStream(ctx context.Context, c *Client, opts WatchOptions, typ strin
 }
 
 func (w *watchStream) next() ([]Event[AnyObject], error) {
+	if err := w.client.reach.awaitFirst(w.ctx); err != nil {
+		return nil, wrap(err, "watch", w.typ, w.opts.Namespace, "")
+	}
 	for {
 		events, err := w.receive()
 		if err == nil {

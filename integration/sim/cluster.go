@@ -230,7 +230,7 @@ func (c *Cluster) newAdmin() *sdk.Client {
 }
 
 func (c *Cluster) clientConfig(host string, config *tls.Config, servers []*Server) sdk.Config {
-	return sdk.Config{Servers: apiAddresses(servers), TLS: config, Dialer: c.Net.Dialer(host), Logger: c.log}
+	return sdk.Config{Servers: apiAddresses(servers), TLS: config, Dialer: c.Net.Dialer(host), Logger: c.log, FirstConnectTimeout: -1}
 }
 
 func apiAddresses(servers []*Server) []string {

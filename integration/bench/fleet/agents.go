@@ -93,7 +93,7 @@ func (a *Agents) Start(ctx context.Context) error {
 		return (&net.Dialer{Timeout: 2 * time.Second}).DialContext(ctx, "tcp", address)
 	}
 	for i, pair := range a.pairs {
-		client, err := sdk.Dial(sdk.Config{Servers: a.servers, TLS: pair.PeerTLS(pki.IsServer, "h2"), Dialer: dial, UserAgent: "muster-agent"})
+		client, err := sdk.Dial(sdk.Config{Servers: a.servers, TLS: pair.PeerTLS(pki.IsServer, "h2"), Dialer: dial, UserAgent: "muster-agent", FirstConnectTimeout: -1})
 		if err != nil {
 			return err
 		}

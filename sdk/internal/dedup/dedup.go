@@ -74,7 +74,7 @@ func (d *Decoder) Node(raw []byte) (*corev1.Node, error) {
 	)
 }
 
-// split returns an object's three fields, which are valid until the next call. A server appends the resourceVersion as
+// split returns an object's three fields, which are valid until the next call. A v0.4.0 server appends the resourceVersion as
 // a second metadata field, and concatenating the occurrences of a message merges them.
 func (d *Decoder) split(raw []byte) (metadata, spec, status []byte, err error) {
 	for i := range d.parts {

@@ -98,6 +98,7 @@ func serveIngress(c *cobra.Command, config ingress.Config) error {
 		return fmt.Errorf("%w: create an Ingress, and the cluster starts the proxy automatically", err)
 	}
 	cluster.UserAgent, cluster.Logger = "muster-ingress", config.Logger
+	cluster.FirstConnectTimeout = -1
 	if config.Client, err = sdk.Dial(cluster); err != nil {
 		return err
 	}

@@ -145,7 +145,7 @@ func (r Role) run(ctx context.Context, i Instance) (err error) {
 	i.metrics = metrics.New()
 	client, err := sdk.Dial(sdk.Config{
 		Servers: i.Servers, TLS: i.Own.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-" + r.Name, Answered: metrics.Calls(i.metrics),
-		Shared: i.Shared, Logger: i.Logger,
+		Shared: i.Shared, Logger: i.Logger, FirstConnectTimeout: -1,
 	})
 	if err != nil {
 		return err

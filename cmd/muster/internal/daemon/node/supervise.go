@@ -75,7 +75,7 @@ func (c *Config) reportFailure(ctx context.Context, ip netip.Addr, cause error) 
 	if c.BesideServer && ip.IsValid() {
 		m.APIAddresses = withOwn(m.APIAddresses, ip)
 	}
-	client, err := sdk.Dial(sdk.Config{Servers: m.APIAddresses, TLS: pair.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-agent", ProbeInterval: -1})
+	client, err := sdk.Dial(sdk.Config{Servers: m.APIAddresses, TLS: pair.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-agent", ProbeInterval: -1, FirstConnectTimeout: -1})
 	if err != nil {
 		return err
 	}

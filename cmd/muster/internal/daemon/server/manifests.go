@@ -20,7 +20,7 @@ func (s *controlPlane) applyManifests(ctx context.Context) error {
 			if err != nil {
 				return nil, err
 			}
-			return sdk.Dial(sdk.Config{Servers: s.apiAddresses(), TLS: pair.PeerTLS(pki.IsServer, "h2"), UserAgent: manifestdir.FieldManager})
+			return sdk.Dial(sdk.Config{Servers: s.apiAddresses(), TLS: pair.PeerTLS(pki.IsServer, "h2"), UserAgent: manifestdir.FieldManager, FirstConnectTimeout: -1})
 		},
 	})
 }

@@ -28,6 +28,7 @@ func (s *controlPlane) relay(ctx context.Context) (err error) {
 	logger := s.config.Logger.With("component", "relay")
 	client, err := sdk.Dial(sdk.Config{
 		Servers: s.apiAddresses(), TLS: s.pairs[provision.SchedulerPair].PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-relay", Logger: logger,
+		FirstConnectTimeout: -1,
 	})
 	if err != nil {
 		return err

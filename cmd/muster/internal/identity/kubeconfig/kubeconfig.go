@@ -56,12 +56,13 @@ func (a Access) Client() sdk.Config {
 	if a.ByToken != nil {
 		config := *a.ByToken
 		config.UserAgent = "muster"
+		config.FirstConnectTimeout = -1
 		return config
 	}
 	// The address may be a load balancer or tunnel that forwards to port 6443.
 	return sdk.Config{
 		Servers: a.GRPC, TLS: a.KeyPair.PeerTLS(pki.IsServer, sdk.ALPN, "h2"), UserAgent: "muster",
-		Dialer: a.Dial, Impersonate: a.Impersonate,
+		Dialer: a.Dial, Impersonate: a.Impersonate, FirstConnectTimeout: -1,
 	}
 }
 
