@@ -199,6 +199,9 @@ func TestTaintsKeepTimeAddedAndUnmanagedTaints(t *testing.T) {
 	n := withReady(corev1.ConditionUnknown)
 	n.Spec.Taints = []corev1.Taint{{Key: "mine", Effect: corev1.TaintEffectNoExecute}, {Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoExecute}}
 	first := node.Taints(n, now)
+	if first[1].TimeAdded == nil {
+		t.Errorf("%s has no timeAdded", first[1].ToString())
+	}
 	if len(first) != 3 || first[0].Key != "mine" || first[2].Key != corev1.TaintNodeUnreachable || !first[2].TimeAdded.Time.Equal(now) {
 		t.Fatalf("%+v", first)
 	}

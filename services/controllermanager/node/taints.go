@@ -37,9 +37,7 @@ func Taints(n *corev1.Node, now time.Time) []corev1.Taint {
 			out = append(out, n.Spec.Taints[i])
 			continue
 		}
-		if want.Effect == corev1.TaintEffectNoExecute {
-			want.TimeAdded = new(metav1.NewTime(now))
-		}
+		want.TimeAdded = new(metav1.NewTime(now))
 		out = append(out, want)
 	}
 	return out

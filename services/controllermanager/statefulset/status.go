@@ -26,6 +26,10 @@ func (d *decision) status(l limits) appsv1.StatefulSetStatus {
 		CurrentRevision:    d.Current.Name,
 		UpdateRevision:     d.Update.Name,
 	}
+	// Kubernetes reports 0 too. Waiting for a new generation keeps an upgrade from writing to every StatefulSet.
+	if s.CollisionCount == nil && d.Set.Status.ObservedGeneration != d.Set.Generation {
+		s.CollisionCount = new(int32)
+	}
 	for _, pod := range d.Pods {
 		s.Replicas++
 		if running(pod) && podstate.Ready(pod) {

@@ -111,6 +111,10 @@ func TestSameTemplateEncodedDifferently(t *testing.T) {
 func TestCollisionsGiveAnotherName(t *testing.T) {
 	_, set := setOf("v1")
 	before := decide(t, set).Current.Name
+	set.Collisions = ptr.To(int32(0))
+	if after := decide(t, set).Current.Name; after != before {
+		t.Errorf("%s without a collision, want %s", after, before)
+	}
 	set.Collisions = ptr.To(int32(1))
 	if after := decide(t, set).Current.Name; after == before {
 		t.Errorf("still %s", after)

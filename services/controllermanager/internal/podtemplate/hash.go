@@ -19,7 +19,7 @@ func Hash(template *corev1.PodTemplateSpec, collisions *int32) (string, error) {
 	}
 	h := fnv.New32a()
 	h.Write(encoded)
-	if collisions != nil {
+	if collisions != nil && *collisions > 0 {
 		fmt.Fprintf(h, "%d", *collisions)
 	}
 	return rand.SafeEncodeString(fmt.Sprint(h.Sum32())), nil
