@@ -16,6 +16,9 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
+// ErrDefinitionChanged ends a watch of custom resources whose CRD was changed or deleted.
+var ErrDefinitionChanged = apierrors.NewResourceExpired("the CustomResourceDefinition was changed or deleted")
+
 // WatchOptions are the parameters of a watch.
 type WatchOptions struct {
 	LabelSelector, FieldSelector string
@@ -98,6 +101,13 @@ func (s *Service) Watch(ctx context.Context, t Target, o WatchOptions) (*Watcher
 	if err != nil {
 		return nil, w.failed(err, from)
 	}
+	if t.Kind.DefinedBy != "" {
+		view, key := s.replica.Store().View(), state.Key{Resource: definitions.String(), Name: t.Kind.DefinedBy}
+		if _, ok := view.Get(key); !ok {
+			return nil, ErrDefinitionChanged
+		}
+		w.cursor.EndWith(key, view.Revision())
+	}
 	switch user, _ := access.UserFrom(ctx); user.Role() {
 	case accessv1.Role_ROLE_SERVER, accessv1.Role_ROLE_SCHEDULER, accessv1.Role_ROLE_CONTROLLER_MANAGER:
 		w.cursor.Urgent = true // Their decisions must not wait for the deliveries to all agents.
@@ -122,8 +132,8 @@ func (w *Watcher) Next(ctx context.Context) ([]Event, error) {
 			w.scheduleMark(ctx)
 			return []Event{{Type: watch.Bookmark, Revision: w.cursor.Progress()}}, nil
 		}
-		if k := w.target.Kind; k.DefinedBy != "" && outdated(k, w.kinds()) { // The client must relist with the new schema.
-			return nil, apierrors.NewResourceExpired("the CustomResourceDefinition " + k.DefinedBy + " has changed")
+		if k := w.target.Kind; k.DefinedBy != "" && outdated(k, w.kinds()) {
+			return nil, ErrDefinitionChanged
 		}
 		filter := w.filter
 		if w.keySelector != nil {
@@ -149,6 +159,8 @@ func (w *Watcher) wait(ctx context.Context) ([]state.Event, error) {
 	switch {
 	case err == nil:
 		return events, nil
+	case errors.Is(err, state.ErrOwnerDeleted):
+		return nil, ErrDefinitionChanged
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case waiting.Err() != nil:

@@ -97,7 +97,6 @@ func (s *watchStream) begin() error {
 		contentType = typeProtobuf + ";stream=watch"
 	}
 	s.w.Header().Set("Content-Type", contentType)
-	s.w.Header().Set("Cache-Control", "no-cache, private")
 	s.w.WriteHeader(http.StatusOK)
 	return s.control.Flush()
 }
@@ -185,9 +184,9 @@ func (s *watchStream) bookmark(e objects.Event) (objects.Stored, error) {
 	return objects.Unstored(s.target.Kind, value, e.Revision), nil
 }
 
-// fail sends the error as the last event.
+// fail sends the error as the last event. As in Kubernetes, a watch ends without an error when its CRD changes.
 func (s *watchStream) fail(err error) error {
-	if errors.Is(err, context.Canceled) {
+	if errors.Is(err, context.Canceled) || errors.Is(err, objects.ErrDefinitionChanged) {
 		return nil
 	}
 	status := s.handler.statusOf(s.request, err)

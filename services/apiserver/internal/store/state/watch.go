@@ -29,6 +29,7 @@ type Watcher struct {
 	cursor  uint64
 	crowded bool      // at the last wait
 	due     time.Time // of the next batch
+	owner   *owner    // may be nil
 }
 
 // Watch returns a watcher of a resource's changes after a revision, optionally restricted to a namespace and
@@ -122,30 +123,49 @@ func (w *Watcher) advance() {
 	w.cursor = max(w.cursor, w.history.revision)
 }
 
-// wait releases the lock until the topic changes.
+// wait releases the lock until the topic or the owner's resource changes.
 func (w *Watcher) wait(ctx context.Context) error {
-	h := w.history
-	t := h.topic(w.key)
-	t.waiters++
-	if t.wake == nil {
-		t.wake = make(chan struct{})
+	var ownerChanged chan struct{}
+	if w.owner != nil {
+		if err := w.owner.check(); err != nil {
+			return err
+		}
+		t := w.owner.changes.join()
+		defer w.owner.changes.leave(t)
+		ownerChanged = t.wake
 	}
-	wake, crowded := t.wake, t.waiters > maxUnpaced && !w.Urgent
-	w.crowded = crowded
+	h, t := w.history, w.join()
+	defer w.leave(t)
+	wake := t.wake
+	w.crowded = t.waiters > maxUnpaced && !w.Urgent
 	h.mu.Unlock()
-	defer func() {
-		h.mu.Lock()
-		w.advance() // Only the topic proves that no event was missed.
-		t.waiters--
-		h.drop(w.key, t)
-	}()
+	defer h.mu.Lock()
 	select {
 	case <-wake:
-		if crowded {
+		if w.crowded {
 			return h.crowds.Wait(ctx)
 		}
+		return nil
+	case <-ownerChanged:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// join adds the watcher to the waiters of its topic.
+func (w *Watcher) join() *topic {
+	t := w.history.topic(w.key)
+	t.waiters++
+	if t.wake == nil {
+		t.wake = make(chan struct{})
+	}
+	return t
+}
+
+// leave undoes join.
+func (w *Watcher) leave(t *topic) {
+	w.advance() // Only the topic proves that no event was missed.
+	t.waiters--
+	w.history.drop(w.key, t)
 }
