@@ -13,6 +13,9 @@ import (
 
 // actStep plans a create on a subresource that acts on its parent object, such as a binding.
 func (s *Service) actStep(ctx context.Context, t Target, action registry.Object) (step, error) {
+	if err := matchNamespace(&t, action); err != nil {
+		return nil, err
+	}
 	sub, ok := t.Kind.Subresource(t.Subresource)
 	if ok && sub.Deletes != nil {
 		return s.evictStep(ctx, t, sub, action)
@@ -23,6 +26,9 @@ func (s *Service) actStep(ctx context.Context, t Target, action registry.Object)
 	if err := s.authorize(ctx, "create", t, nil); err != nil {
 		return nil, err
 	}
+	if name := action.GetName(); name != "" && name != t.Name {
+		return nil, otherName(sub)
+	}
 	ctx = withMemory(ctx)
 	return seenAs(ctx, t.Kind, func(p *plan) (Outcome, error) {
 		was, obj, err := p.load(ctx, t)
@@ -32,10 +38,14 @@ func (s *Service) actStep(ctx context.Context, t Target, action registry.Object)
 		if uid := action.GetUID(); uid != "" && uid != obj.GetUID() {
 			return Outcome{}, conflict(t, fmt.Errorf(uidMismatch, uid, obj.GetUID()))
 		}
+		if version := action.GetResourceVersion(); version != "" && version != obj.GetResourceVersion() {
+			return Outcome{}, conflict(t, errModified)
+		}
 		if err := s.authorizeChange(ctx, "create", t, obj, action); err != nil {
 			return Outcome{}, err
 		}
 		action := action.DeepCopyObject().(registry.Object) // Admission may change it.
+		action.SetName(t.Name)
 		request := s.request(ctx, p, admission.Create, t, action, nil)
 		request.Parent = obj
 		if err := s.admission.For(t.Kind, t.Subresource).Admit(request); err != nil {
@@ -49,6 +59,10 @@ func (s *Service) actStep(ctx context.Context, t Target, action registry.Object)
 		}
 		return p.store(ctx, t, was, nil, obj)
 	}), nil
+}
+
+func otherName(sub *registry.Subresource) error {
+	return apierrors.NewBadRequest(fmt.Sprintf("name in URL does not match name in %s object", sub.GVK.Kind))
 }
 
 // actionError returns an API error unchanged, and turns any other error into a conflict.

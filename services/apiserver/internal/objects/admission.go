@@ -44,11 +44,16 @@ func (s *Service) admit(ctx context.Context, p *plan, op admission.Operation, t 
 			return a, err
 		}
 	}
+	fields := obj.GetManagedFields()
 	changed, err := a.mutate(ctx)
-	if changed && err == nil && viaSubresource {
-		err = sub.Apply(obj, a.seen.Object)
+	if !changed || err != nil {
+		return a, err
 	}
-	return a, err
+	if viaSubresource {
+		return a, sub.Apply(obj, a.seen.Object)
+	}
+	repairManagedFields(ctx, obj, fields)
+	return a, nil
 }
 
 // useSubresourceObjects shows hooks the subresource's objects instead of the parent's.
@@ -157,13 +162,14 @@ func (s *Service) request(ctx context.Context, p *plan, op admission.Operation, 
 		Kinds: p.kinds, RequestKind: t.seen, DryRun: p.dryRun, CallCache: memoryOf(ctx),
 	}
 	if len(s.hooks) > 0 {
-		r.Options = optionsOf(op, managerOf(ctx), p.dryRun)
+		o, _ := ctx.Value(optionsKey{}).(writeOptions)
+		r.Options = optionsOf(op, o.sent, p.dryRun)
 	}
 	return r
 }
 
 // optionsOf returns the request options that admission sees for an operation.
-func optionsOf(op admission.Operation, manager string, dryRun bool) runtime.Object {
+func optionsOf(op admission.Operation, sent SentOptions, dryRun bool) runtime.Object {
 	var dry []string
 	if dryRun {
 		dry = []string{metav1.DryRunAll}
@@ -173,9 +179,9 @@ func optionsOf(op admission.Operation, manager string, dryRun bool) runtime.Obje
 	}
 	switch op {
 	case admission.Create:
-		return &metav1.CreateOptions{TypeMeta: typed("CreateOptions"), DryRun: dry, FieldManager: manager}
+		return &metav1.CreateOptions{TypeMeta: typed("CreateOptions"), DryRun: dry, FieldManager: sent.FieldManager, FieldValidation: sent.FieldValidation}
 	case admission.Update:
-		return &metav1.UpdateOptions{TypeMeta: typed("UpdateOptions"), DryRun: dry, FieldManager: manager}
+		return &metav1.UpdateOptions{TypeMeta: typed("UpdateOptions"), DryRun: dry, FieldManager: sent.FieldManager, FieldValidation: sent.FieldValidation}
 	}
 	return nil
 }

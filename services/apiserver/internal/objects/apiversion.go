@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -18,6 +19,9 @@ func (t Target) stored() Target {
 	}
 	return t
 }
+
+// requested returns the kind in the client's version.
+func (t Target) requested() *registry.Kind { return cmp.Or(t.seen, t.Kind) }
 
 // hasOwnObject reports whether the target is a subresource with its own object type, such as scale.
 func (t Target) hasOwnObject() bool {

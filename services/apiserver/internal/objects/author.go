@@ -28,9 +28,9 @@ func Attribute(ctx context.Context, d *transaction.Draft) {
 		return
 	}
 	user, _ := access.UserFrom(ctx)
-	manager, _ := ctx.Value(managerKey{}).(string)
+	options, _ := ctx.Value(optionsKey{}).(writeOptions)
 	author := d.Attribute()
-	author.User, author.Client = authorName(user.Presented().Name), authorName(manager)
+	author.User, author.Client = authorName(user.Presented().Name), authorName(options.manager)
 	if user.By != nil { // An impersonator cannot pass for a component, whose changes are hidden by default.
 		author.Impersonator = authorName(user.By.Name)
 	} else if isComponent(user) {
@@ -38,7 +38,7 @@ func Attribute(ctx context.Context, d *transaction.Draft) {
 		return
 	}
 	client := clientinfo.From(ctx)
-	author.Client = authorName(cmp.Or(manager, client.Name))
+	author.Client = authorName(cmp.Or(options.manager, client.Name))
 	if client.Undo {
 		author.Client = clientinfo.UndoName
 	}

@@ -82,7 +82,7 @@ func (s *Service) Each(ctx context.Context, changes []Change, report BatchResult
 	for i, c := range changes {
 		if handler, ok := s.virtualHandlerFor(c); ok {
 			pending.Go(func() {
-				o, err := s.createVirtual(ctx, c.Target, c.Create, handler)
+				o, err := s.createVirtual(ctx, c.Target, c.Create, handler, c.DryRun)
 				report(BatchResult{Change: i, Outcome: Outcome{Object: o}, Err: err})
 			})
 			continue

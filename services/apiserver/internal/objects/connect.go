@@ -17,27 +17,26 @@ func (s *Service) Authorize(ctx context.Context, verb string, t Target) error {
 // Connect runs admission for a stream that the caller is authorized to open. options are the subresource's
 // options.
 func (s *Service) Connect(ctx context.Context, t Target, options runtime.Object) error {
-	return s.admitUnstored(ctx, func(p *plan) *admission.Request {
+	ctx = withMemory(ctx)
+	return s.admitUnstored(ctx, false, func(p *plan, hooks []admission.Hook) error {
 		r := s.request(ctx, p, admission.Connect, t.stored(), nil, nil)
 		r.Stream = options
-		return r
+		return runHooks(ctx, hooks, r)
 	})
 }
 
-// admitUnstored runs the hooks for a request that stores nothing.
-func (s *Service) admitUnstored(ctx context.Context, request func(p *plan) *admission.Request) error {
+// admitUnstored calls run with the active hooks, if there are any, for a request that stores nothing. It calls run again
+// after each external call.
+func (s *Service) admitUnstored(ctx context.Context, dryRun bool, run func(*plan, []admission.Hook) error) error {
 	if len(s.hooks) == 0 {
 		return nil
 	}
-	memory := &admission.CallCache{}
-	_, err := s.commit(ctx, false, func(p *plan) (Outcome, error) {
+	_, err := s.commit(ctx, dryRun, func(p *plan) (Outcome, error) {
 		hooks := s.activeHooks(p)
 		if len(hooks) == 0 {
 			return Outcome{operation: -1}, nil
 		}
-		r := request(p)
-		r.CallCache = memory
-		return Outcome{operation: -1}, runHooks(ctx, hooks, r)
+		return Outcome{operation: -1}, run(p, hooks)
 	})
 	return err
 }

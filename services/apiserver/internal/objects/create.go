@@ -25,7 +25,7 @@ const (
 // obj is not modified.
 func (s *Service) Create(ctx context.Context, t Target, obj registry.Object, dryRun bool) (Stored, error) {
 	if handler, ok := s.virtualHandler(t); ok {
-		return s.createVirtual(ctx, t, obj, handler)
+		return s.createVirtual(ctx, t, obj, handler, dryRun)
 	}
 	st, err := s.createStep(ctx, t, obj, nil)
 	if err != nil {
@@ -79,6 +79,7 @@ func (s *Service) planNew(ctx context.Context, p *plan, from *requestObject, see
 	t := from.target.stored()
 	t.Name = fresh.GetName()
 	prepareNew(t.Kind, fresh)
+	dropDuplicateOwners(ctx, fresh, "")
 	if err := s.updateManagedFields(ctx, p, seen, "", nil, fresh); err != nil {
 		return Outcome{}, err
 	}
@@ -109,6 +110,7 @@ func (s *Service) planCreate(ctx context.Context, p *plan, t Target, obj registr
 	if obj.GetNamespace() != t.Namespace { // A mutating policy may have changed it.
 		return Outcome{}, apierrors.NewBadRequest(otherNamespace)
 	}
+	dropDuplicateOwners(ctx, obj, afterAdmission)
 	setSystemFields(obj, uid, now)
 	p.chooseName(&t, obj)
 	if err := t.checkNew(obj); err != nil {
@@ -144,7 +146,7 @@ func (s *Service) planCreate(ctx context.Context, p *plan, t Target, obj registr
 		return Outcome{}, err
 	}
 	if _, exists := p.Get(t.key()); exists && !p.provided.Has(t.key()) {
-		return Outcome{}, apierrors.NewAlreadyExists(k.GroupResource(), t.Name)
+		return Outcome{}, apierrors.NewAlreadyExists(t.requested().GroupResource(), t.Name)
 	}
 	if err := p.claim(t, obj, nil); err != nil {
 		return Outcome{}, err

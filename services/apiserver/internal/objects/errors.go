@@ -48,7 +48,7 @@ func invalid(k *registry.Kind, name string, errs field.ErrorList) error {
 }
 
 func conflict(t Target, err error) error {
-	return apierrors.NewConflict(t.Kind.GroupResource(), t.Name, err)
+	return apierrors.NewConflict(t.requested().GroupResource(), t.Name, err)
 }
 
 // insufficientStorage is the error for a write when no quorum has enough disk space. It is not
@@ -60,5 +60,5 @@ func insufficientStorage(err error) error {
 }
 
 func notFound(t Target) error {
-	return apierrors.NewNotFound(t.Kind.GroupResource(), t.Name)
+	return apierrors.NewNotFound(t.requested().GroupResource(), t.Name)
 }

@@ -2,9 +2,7 @@ package objects
 
 import (
 	"context"
-	"fmt"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"time"
 
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -21,7 +19,7 @@ func (s *Service) evictStep(ctx context.Context, t Target, sub *registry.Subreso
 		return nil, err
 	}
 	if action.GetName() != t.Name {
-		return nil, apierrors.NewBadRequest(fmt.Sprintf("name in URL does not match name in %s object", sub.GVK.Kind))
+		return nil, otherName(sub)
 	}
 	if err := validateDelete(o); err != nil {
 		return nil, err
@@ -36,6 +34,8 @@ func (s *Service) evictStep(ctx context.Context, t Target, sub *registry.Subreso
 		if err := s.authorizeChange(ctx, "create", t, obj, nil); err != nil {
 			return Outcome{}, err
 		}
+		action := action.DeepCopyObject().(registry.Object) // Admission may change it.
+		setSystemFields(action, "", time.Time{})
 		if err := s.admitOperation(ctx, p, admission.Create, t, action, nil, nil); err != nil {
 			return Outcome{}, err
 		}

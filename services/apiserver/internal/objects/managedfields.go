@@ -20,17 +20,30 @@ import (
 // ownManager is the field manager of the server's own writes.
 const ownManager = "muster-apiserver"
 
-type managerKey struct{}
+// SentOptions are the parameters of a write as the client sent them, which is how hooks see them.
+type SentOptions struct{ FieldManager, FieldValidation string }
+
+type writeOptions struct {
+	manager string
+	sent    SentOptions
+}
+
+type optionsKey struct{}
 
 // WithManager returns a context whose writes are attributed to a field manager: the fieldManager parameter,
 // or else the client's user agent.
 func WithManager(ctx context.Context, name string) context.Context {
-	return context.WithValue(ctx, managerKey{}, name)
+	return WithOptions(ctx, name, SentOptions{FieldManager: name})
+}
+
+// WithOptions is WithManager for a request whose parameters are known.
+func WithOptions(ctx context.Context, manager string, sent SentOptions) context.Context {
+	return context.WithValue(ctx, optionsKey{}, writeOptions{manager, sent})
 }
 
 func managerOf(ctx context.Context) string {
-	if name, ok := ctx.Value(managerKey{}).(string); ok {
-		return name
+	if o, ok := ctx.Value(optionsKey{}).(writeOptions); ok {
+		return o.manager
 	}
 	return ownManager
 }

@@ -104,6 +104,7 @@ func (s *Service) prepareUpdate(ctx context.Context, p *plan, t Target, obj, old
 	if err != nil {
 		return err
 	}
+	dropDuplicateOwners(ctx, obj, afterAdmission)
 	if err := t.checkChanged(obj, old); err != nil {
 		return err
 	}

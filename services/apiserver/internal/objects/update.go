@@ -95,6 +95,7 @@ func (t Target) reported(ctx context.Context) bool {
 // keepMetadata discards the metadata that an agent sends with a status. It comes from the agent's cache, and
 // may be older than users' changes.
 func keepMetadata(obj, old registry.Object) {
+	obj.SetGenerateName(old.GetGenerateName())
 	obj.SetLabels(maps.Clone(old.GetLabels()))
 	obj.SetAnnotations(maps.Clone(old.GetAnnotations()))
 	obj.SetFinalizers(slices.Clone(old.GetFinalizers()))
@@ -162,6 +163,9 @@ func (s *Service) planUpdate(ctx context.Context, p *plan, t Target, c change) (
 	registry.KeepServerFields(obj, old)
 	if err := s.authorizeChange(ctx, c.verb, t, old, obj); err != nil {
 		return Outcome{}, err
+	}
+	if c.verb == "update" && t.Subresource == "" {
+		dropDuplicateOwners(ctx, obj, "")
 	}
 	if t.Kind.Default != nil {
 		t.Kind.Default(obj)

@@ -6,7 +6,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/musterhq/muster/internal/process/panics"
-	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -37,9 +36,9 @@ func (s *Service) virtualHandlerFor(c Change) (VirtualHandler, bool) {
 }
 
 // createVirtual is Create for kinds that are not stored.
-func (s *Service) createVirtual(ctx context.Context, t Target, obj registry.Object, handler VirtualHandler) (o Stored, err error) {
+func (s *Service) createVirtual(ctx context.Context, t Target, obj registry.Object, handler VirtualHandler, dryRun bool) (o Stored, err error) {
 	defer panics.Recover(s.log, "handling a request for "+t.Kind.Resource, &err)
-	if t.Kind.Namespaced && t.Subresource == "" {
+	if t.Kind.Namespaced {
 		if err := matchNamespace(&t, obj); err != nil {
 			return Stored{}, err
 		}
@@ -51,25 +50,16 @@ func (s *Service) createVirtual(ctx context.Context, t Target, obj registry.Obje
 	if err := s.authorizeChange(ctx, "create", t, nil, obj); err != nil {
 		return Stored{}, err
 	}
-	k := t.Kind
-	if t.Subresource == "" {
-		if err := s.prepareVirtual(k, obj); err != nil {
-			return Stored{}, err
-		}
-	}
 	if t.Subresource != "" { // Hooks do not see reviews.
-		if err := s.admitUnstored(ctx, func(p *plan) *admission.Request {
-			return s.request(ctx, p, admission.Create, t.stored(), obj, nil)
-		}); err != nil {
-			return Stored{}, err
-		}
+		return s.createVirtualSubresource(ctx, t, obj, handler, dryRun)
+	}
+	k := t.Kind
+	if err := s.prepareVirtual(k, obj); err != nil {
+		return Stored{}, err
 	}
 	obj, err = handler(ctx, t, obj)
 	if err != nil {
 		return Stored{}, err
-	}
-	if sub, ok := k.Subresource(t.Subresource); ok {
-		return encodeSubresource(sub, obj, 0)
 	}
 	value, err := encode(k, obj)
 	return storedValue(k, value, 0), err

@@ -290,6 +290,8 @@ type Subresource struct {
 	Direct bool
 	// Stream marks a streaming subresource ("log", "exec"). Only the REST API serves it.
 	Stream bool
+	// PrepareCreate defaults the object of a subresource that stores nothing, and clears its status ("token").
+	PrepareCreate func(sub Object)
 	// PrepareUpdate and ValidateUpdate replace the kind's functions when the whole object is updated through
 	// the subresource ("ephemeralcontainers").
 	PrepareUpdate  func(obj, old Object)

@@ -25,7 +25,7 @@ func KeepServerFields(obj, old Object) {
 	obj.SetDeletionTimestamp(old.GetDeletionTimestamp())
 	obj.SetDeletionGracePeriodSeconds(old.GetDeletionGracePeriodSeconds())
 	obj.SetGeneration(old.GetGeneration())
-	obj.SetGenerateName(old.GetGenerateName())
+	obj.SetGenerateName(cmp.Or(obj.GetGenerateName(), old.GetGenerateName()))
 	obj.SetResourceVersion(old.GetResourceVersion()) // An update without one is unconditional.
 	obj.SetSelfLink("")
 }

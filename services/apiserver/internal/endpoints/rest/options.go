@@ -25,6 +25,8 @@ type writeOptions struct {
 	// Manager owns the fields that are written. The default is the name in the
 	// request's User-Agent.
 	Manager string
+	// Sent has the parameters without their defaults.
+	Sent objects.SentOptions
 	// Force is set for patches only.
 	Force *bool
 }
@@ -64,16 +66,17 @@ func readPatchOptions(r *http.Request, patch types.PatchType) (writeOptions, err
 }
 
 func newWriteOptions(r *http.Request, dryRun []string, manager, fieldValidation string) (writeOptions, error) {
+	sent := objects.SentOptions{FieldManager: manager, FieldValidation: fieldValidation}
 	if manager == "" {
 		manager = fieldmanager.NameOf(r.UserAgent())
 	}
 	v, err := codec.ParseValidation(fieldValidation)
-	return writeOptions{DryRun: len(dryRun) > 0, Validation: v, Manager: manager}, err
+	return writeOptions{DryRun: len(dryRun) > 0, Validation: v, Manager: manager, Sent: sent}, err
 }
 
 // context returns a context whose writes are attributed to the field manager.
 func (o writeOptions) context(ctx context.Context) context.Context {
-	return objects.WithManager(ctx, o.Manager)
+	return objects.WithOptions(ctx, o.Manager, o.Sent)
 }
 
 func invalidOptions(kind string, errs field.ErrorList) error {

@@ -70,6 +70,7 @@ func protectedNamespace(name string) string {
 }
 
 func defaultNamespace(obj *corev1.Namespace) {
+	registry.OrValue(&obj.Status.Phase, corev1.NamespaceActive)
 	if obj.Name == "" {
 		return
 	}

@@ -17,9 +17,16 @@ func ServiceAccount() *registry.Kind {
 
 		Subresources: []registry.Subresource{{
 			Name: "token", GVK: authenticationv1.SchemeGroupVersion.WithKind("TokenRequest"), Verbs: registry.CreateOnlyVerbs,
-			NewObject: func() registry.Object { return &authenticationv1.TokenRequest{} },
+			NewObject:     func() registry.Object { return &authenticationv1.TokenRequest{} },
+			PrepareCreate: prepareTokenRequest,
 		}},
 	})
+}
+
+func prepareTokenRequest(obj registry.Object) {
+	request := obj.(*authenticationv1.TokenRequest)
+	registry.OrDefault(&request.Spec.ExpirationSeconds, 60*60)
+	request.Status = authenticationv1.TokenRequestStatus{}
 }
 
 // keepSecretNames reduces the references to Secrets to their names, as Kubernetes does.

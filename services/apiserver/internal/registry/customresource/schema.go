@@ -51,6 +51,7 @@ func (s source) properties() (*apiextensions.JSONSchemaProps, error) {
 	if err := defined.Unmarshal(plain); err != nil {
 		return nil, err
 	}
+	NormalizeSchema(&defined) // Release v0.4.0 stored schemas as they were sent.
 	return out, apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(&defined, out, nil)
 }
 

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
+	"github.com/musterhq/muster/services/apiserver/internal/registry/customresource"
 )
 
 // namesTable holds the claims on kind and resource names, each of which belongs to one CRD.
@@ -38,13 +39,7 @@ func CustomResourceDefinition() *registry.Kind {
 		ShortNames: []string{"crd", "crds"}, Categories: []string{"api-extensions"},
 		Status: true, Generation: true, RequireResourceVersion: true,
 
-		Default: func(obj *apiextensionsv1.CustomResourceDefinition) {
-			apiextensionsv1.SetDefaults_CustomResourceDefinition(obj)
-			apiextensionsv1.SetDefaults_CustomResourceDefinitionSpec(&obj.Spec)
-			if c := obj.Spec.Conversion; c.Webhook != nil && c.Webhook.ClientConfig != nil && c.Webhook.ClientConfig.Service != nil {
-				apiextensionsv1.SetDefaults_ServiceReference(c.Webhook.ClientConfig.Service)
-			}
-		},
+		Default:             defaultDefinition,
 		PrepareCreate:       establish,
 		PrepareUpdate:       func(obj, _ *apiextensionsv1.CustomResourceDefinition) { establish(obj) },
 		PrepareStatusUpdate: func(obj, _ *apiextensionsv1.CustomResourceDefinition) { establish(obj) },
@@ -82,6 +77,15 @@ func CustomResourceDefinition() *registry.Kind {
 			}),
 		},
 	})
+}
+
+func defaultDefinition(obj *apiextensionsv1.CustomResourceDefinition) {
+	apiextensionsv1.SetObjectDefaults_CustomResourceDefinition(obj)
+	for _, v := range obj.Spec.Versions {
+		if v.Schema != nil {
+			customresource.NormalizeSchema(v.Schema.OpenAPIV3Schema)
+		}
+	}
 }
 
 // validateGroup rejects CRDs in reserved groups.

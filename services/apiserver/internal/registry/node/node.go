@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
+	"github.com/musterhq/muster/services/apiserver/internal/registry/resourcelist"
 )
 
 // Node defines the Node kind.
@@ -42,6 +43,8 @@ func defaultNode(obj *corev1.Node) {
 	if obj.Status.Allocatable == nil && obj.Status.Capacity != nil {
 		obj.Status.Allocatable = obj.Status.Capacity.DeepCopy()
 	}
+	resourcelist.Round(obj.Status.Capacity)
+	resourcelist.Round(obj.Status.Allocatable)
 	// podCIDR is the first of podCIDRs; clients may write either, and podCIDR wins.
 	switch {
 	case obj.Spec.PodCIDR == "" && len(obj.Spec.PodCIDRs) > 0:

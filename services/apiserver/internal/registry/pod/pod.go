@@ -34,7 +34,7 @@ func Pod() *registry.Kind {
 		Admission: []string{"LimitRanger", "ServiceAccount", "PodSecurity", "Priority", "DashboardPort",
 			"DefaultTolerationSeconds", "RuntimeClass", "PodTopologyLabels", "NodeDeclaredFeatureValidator", "WorkloadAnnotations", "RestoredCopy"},
 
-		Default:             podspec.DefaultPod,
+		Default:             defaultPod,
 		PrepareCreate:       prepare,
 		PrepareUpdate:       keepResources,
 		PrepareStatusUpdate: updateStatus,
@@ -112,7 +112,6 @@ func updateStatus(obj, old *corev1.Pod) {
 	registry.OrValue(&obj.Status.QOSClass, old.Status.QOSClass)
 	keepObserved(&obj.Status, &old.Status)
 	keepClaimStatus(&obj.Status, &old.Status)
-	syncAddresses(&obj.Status)
 }
 
 // keepObserved keeps the observedGeneration fields when an older client, which omits them, writes the status.
@@ -125,16 +124,6 @@ func keepObserved(s, old *corev1.PodStatus) {
 				c.ObservedGeneration = before.ObservedGeneration
 			}
 		}
-	}
-}
-
-// syncAddresses keeps podIP and podIPs in agreement; podIP wins.
-func syncAddresses(s *corev1.PodStatus) {
-	switch {
-	case s.PodIP == "" && len(s.PodIPs) > 0:
-		s.PodIP = s.PodIPs[0].IP
-	case s.PodIP != "" && (len(s.PodIPs) == 0 || s.PodIPs[0].IP != s.PodIP):
-		s.PodIPs = []corev1.PodIP{{IP: s.PodIP}}
 	}
 }
 

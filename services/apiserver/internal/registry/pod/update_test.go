@@ -61,6 +61,7 @@ func TestPodStatusUpdate(t *testing.T) {
 	obj := old.DeepCopy()
 	obj.Spec.Hostname = "other"
 	obj.Status = corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "10.244.0.2", HostIP: "192.0.2.1", HostIPs: []corev1.HostIP{{IP: "192.0.2.1"}}}
+	k.Default(obj)
 	k.PrepareStatusUpdate(obj, old)
 	kindtest.WantErrors(t, k.ValidateStatusUpdate(obj, old))
 	s := obj.Status

@@ -20,7 +20,7 @@ import (
 func PersistentVolume(o registry.Options) *registry.Kind {
 	return registry.Define(corev1.SchemeGroupVersion, &corev1.PersistentVolumeList{}, registry.Definition[*corev1.PersistentVolume]{
 		ShortNames: []string{"pv"},
-		Status:     true,
+		Status:     true, Finalizers: protection(o, volumebinding.VolumeProtection),
 
 		Default: defaultPersistentVolume,
 		Level1: func(obj *corev1.PersistentVolume) {

@@ -20,7 +20,7 @@ import (
 func PersistentVolumeClaim(o registry.Options) *registry.Kind {
 	return registry.Define(corev1.SchemeGroupVersion, &corev1.PersistentVolumeClaimList{}, registry.Definition[*corev1.PersistentVolumeClaim]{
 		ShortNames: []string{"pvc"}, Namespaced: true,
-		Status:    true,
+		Status: true, Finalizers: protection(o, volumebinding.ClaimProtection),
 		Admission: []string{"LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize"},
 
 		Default:       DefaultClaim,

@@ -14,6 +14,14 @@ func protect(o registry.Options, obj registry.Object, finalizer string) {
 	}
 }
 
+// protection returns the finalizer as one that mutating webhooks see. protect restores it if they remove it.
+func protection(o registry.Options, finalizer string) []string {
+	if o.NoStorageProtection {
+		return nil
+	}
+	return []string{finalizer}
+}
+
 // unprotect removes the finalizer, for clusters whose controllers may be too old to do so.
 func unprotect(obj registry.Object, finalizer string) {
 	obj.SetFinalizers(slices.DeleteFunc(obj.GetFinalizers(), func(f string) bool { return f == finalizer }))
