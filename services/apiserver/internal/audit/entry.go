@@ -27,14 +27,6 @@ type Entry struct {
 	annotations map[string]string
 }
 
-// ID returns the request's audit ID, or "" for a nil Entry.
-func (e *Entry) ID() string {
-	if e == nil {
-		return ""
-	}
-	return string(e.event.AuditID)
-}
-
 // Annotate adds an audit annotation from admission. The first value of a key wins.
 func (e *Entry) Annotate(key, value string) {
 	if e == nil || strings.HasPrefix(key, PatchPrefix) && !e.WantsRequest() {

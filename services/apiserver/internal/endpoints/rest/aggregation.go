@@ -42,6 +42,10 @@ var longRunningSubresources = []string{"attach", "exec", "log", "portforward", p
 // proxyAggregated proxies a request to an aggregated API server. The caller is authorized here, and again by
 // that server.
 func (h *Handler) proxyAggregated(w *responseWriter, r *http.Request, api *aggregation.API) error {
+	if to, ok := parseRoute(r.URL.Path); ok && to.emptyNamespace && to.readsCollection(r) {
+		r = r.Clone(r.Context())
+		r.URL.Path = strings.Replace(r.URL.Path, "/namespaces//", "/", 1)
+	}
 	if at := r.URL.Path; path.Clean(at) != strings.TrimSuffix(at, "/") {
 		return notFound() // The other server might resolve it to a path that was not authorized.
 	}

@@ -202,6 +202,7 @@ func TestAggregatedAPIsAreProxied(t *testing.T) {
 		{things + "/hang?timeout=50ms", "", 504, "did not complete within the allotted timeout"},
 		{things + "/a", "X-User: somebody", 403, `cannot get resource \"things\" in API group \"a.example\" in the namespace \"default\"`},
 		{"/apis/a.example/v1/namespaces/other/../default/things/a", "", 404, "could not find the requested resource"},
+		{"/apis/a.example/v1/namespaces//things", "X-User: somebody", 403, "at the cluster scope"},
 		{"/apis/a.example/v1", "", 200, `"singularName": "thing"`},
 		{"/openapi/v3/apis/a.example/v1", "", 200, `"of": "things"`},
 	} {

@@ -54,7 +54,7 @@ func (h *Handler) audit(w *responseWriter, r *http.Request, user access.User) {
 	if h.auditLog == nil {
 		return
 	}
-	call := audit.Call{ID: r.Header.Get("Audit-ID"), URI: r.URL.RequestURI(), UserAgent: r.UserAgent(), SourceIPs: audit.SourceIPs(r.Header.Get("X-Forwarded-For"), r.RemoteAddr)}
+	call := audit.Call{ID: w.Header().Get(auditIDHeader), URI: r.URL.RequestURI(), UserAgent: r.UserAgent(), SourceIPs: audit.SourceIPs(r.Header.Get("X-Forwarded-For"), r.RemoteAddr)}
 	call.Request = pathRequest(r)
 	if route, ok := parseRoute(r.URL.Path); ok && route.resource != "" {
 		call.Request, call.Version = requestOf(r, route), route.gv.Version
@@ -64,7 +64,6 @@ func (h *Handler) audit(w *responseWriter, r *http.Request, user access.User) {
 	if entry == nil {
 		return
 	}
-	w.Header().Set("Audit-Id", entry.ID())
 	w.record = &record{entry: entry, longRunning: call.Verb == "watch" || streamFuncs[call.Subresource] != nil}
 	// Every level records the name of a created object, which only the body has.
 	if (entry.WantsRequest() || call.Verb == "create" && call.Name == "") && r.Body != nil {

@@ -208,7 +208,7 @@ func (r route) path() string {
 	if r.watch {
 		parts = append(parts, "watch")
 	}
-	if r.namespace != "" {
+	if r.namespace != "" || r.emptyNamespace {
 		parts = append(parts, "namespaces", r.namespace)
 	}
 	for _, part := range []string{r.resource, r.name, r.sub} {

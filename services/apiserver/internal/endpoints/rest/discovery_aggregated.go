@@ -1,6 +1,9 @@
 package rest
 
 import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
 	"net/http"
 
 	apidiscoveryv2 "k8s.io/api/apidiscovery/v2"
@@ -47,8 +50,26 @@ func (h *Handler) aggregated(w http.ResponseWriter, r *http.Request, core bool) 
 			ObjectMeta: metav1.ObjectMeta{Name: gv.Group}, Versions: []apidiscoveryv2.APIVersionDiscovery{version},
 		})
 	}
+	return writeAggregated(w, r, &list)
+}
+
+// writeAggregated sends a discovery document, unless the client has cached it.
+func writeAggregated(w http.ResponseWriter, r *http.Request, list *apidiscoveryv2.APIGroupDiscoveryList) error {
+	body, err := json.Marshal(list)
+	if err != nil {
+		return fmt.Errorf("encode discovery document: %w", err)
+	}
+	tag := fmt.Sprintf(`"%X"`, sha256.Sum256(body))
+	w.Header().Set("Etag", tag)
+	w.Header().Set("Cache-Control", "public")
 	w.Header().Set("Vary", "Accept")
-	return writeJSONAs(w, http.StatusOK, aggregatedType, list)
+	if r.Header.Get("If-None-Match") == tag {
+		w.WriteHeader(http.StatusNotModified)
+		return nil
+	}
+	w.Header().Set("Content-Type", aggregatedType)
+	_, err = w.Write(append(body, '\n'))
+	return err
 }
 
 func (h *Handler) discoverVersion(gv schema.GroupVersion) apidiscoveryv2.APIVersionDiscovery {

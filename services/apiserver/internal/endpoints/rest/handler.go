@@ -151,6 +151,7 @@ func (h *Handler) openAPICache() *openapi.Cache {
 
 // ServeHTTP serves one request, and recovers from panics.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	setAuditID(w, r)
 	sent := newResponseWriter(w, h.stall)
 	defer h.recordMetrics(sent, r, time.Now())
 	defer sent.releaseSeat()
@@ -234,7 +235,7 @@ func (h *Handler) serveCaller(w *responseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	if document, ok := h.documents[r.URL.Path]; ok {
+	if document, ok := h.documents[strings.TrimSuffix(r.URL.Path, "/")]; ok {
 		document.ServeHTTP(w, r)
 		return nil
 	}
@@ -269,6 +270,9 @@ func (h *Handler) serveObjects(w *responseWriter, r *http.Request) error {
 		if r, err = route.asWatch(r); err != nil {
 			return err
 		}
+	}
+	if err := h.checkEmptyNamespace(r, route); err != nil {
+		return err
 	}
 	target, ok := h.target(route)
 	if !ok {
@@ -365,10 +369,7 @@ func (h *Handler) fail(w *responseWriter, r *http.Request, err error) {
 	if status.Details != nil && status.Details.RetryAfterSeconds > 0 {
 		w.Header().Set("Retry-After", fmt.Sprint(status.Details.RetryAfterSeconds))
 	}
-	if r.Method == http.MethodHead {
-		w.WriteHeader(int(status.Code))
-		return
-	}
+	w.Header().Set("X-Content-Type-Options", "nosniff")
 	if err := writeStatus(w, r, int(status.Code), &status); err != nil {
 		h.logger.Debug("error response could not be written", "path", r.URL.Path, "cause", err)
 	}

@@ -32,8 +32,18 @@ func (h *Handler) writeList(w http.ResponseWriter, r *http.Request, f form, t ob
 	return err
 }
 
+// customListMeta is the metadata of a list of custom resources, in which Kubernetes sends an empty continue token too.
+type customListMeta struct {
+	Continue string `json:"continue"`
+	metav1.ListMeta
+}
+
 func jsonList(out *body, t objects.Target, items []objects.Stored, meta metav1.ListMeta) error {
-	head, err := json.Marshal(meta)
+	var metadata any = meta
+	if t.Kind.DefinedBy != "" {
+		metadata = customListMeta{meta.Continue, meta}
+	}
+	head, err := json.Marshal(metadata)
 	if err != nil {
 		return fmt.Errorf("encode list: %w", err)
 	}

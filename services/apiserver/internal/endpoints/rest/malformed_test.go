@@ -238,7 +238,7 @@ func TestMalformedRequests(t *testing.T) {
 		{"too long a path", "GET", a + "/b/c/d", "", nil, 404, notFound, noSuchPath},
 		{"escaped slash", "GET", cms + "/a%2Fb", "", nil, 404, notFound, ""},
 		{"double slash", "GET", "/api/v1//configmaps", "", nil, 404, notFound, noSuchPath},
-		{"no namespace between slashes", "GET", "/api/v1/namespaces//configmaps", "", nil, 404, notFound, noSuchPath},
+		{"no name between slashes", "GET", "/api/v1/namespaces/default/pods//status", "", nil, 404, notFound, noSuchPath},
 		{"no version above a proxy", "GET", "/api//namespaces/default/pods/a/proxy/x", "", nil, 404, notFound, noSuchPath},
 		{"no group above a proxy", "GET", "/apis//v1/namespaces/default/pods/a/proxy", "", nil, 404, notFound, noSuchPath},
 		{"dots", "GET", cms + "/../configmaps/a", "", nil, 404, notFound, noSuchPath},

@@ -187,6 +187,7 @@ func requireJSON(r *http.Request, t objects.Target) error {
 func notAcceptable(message string) error {
 	return &apierrors.StatusError{ErrStatus: metav1.Status{
 		Status: metav1.StatusFailure, Code: http.StatusNotAcceptable, Reason: metav1.StatusReasonNotAcceptable, Message: message,
+		Details: &metav1.StatusDetails{},
 	}}
 }
 

@@ -142,15 +142,11 @@ func writeStatus(w http.ResponseWriter, r *http.Request, code int, status *metav
 }
 
 func writeJSON(w http.ResponseWriter, code int, value any) error {
-	return writeJSONAs(w, code, typeJSON, value)
-}
-
-func writeJSONAs(w http.ResponseWriter, code int, contentType string, value any) error {
 	body, err := json.Marshal(value)
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
-	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("Content-Type", typeJSON)
 	w.WriteHeader(code)
 	_, err = w.Write(append(body, '\n'))
 	return err

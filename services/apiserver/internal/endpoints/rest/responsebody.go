@@ -112,7 +112,6 @@ func (b *body) begin(large bool) {
 	b.begun = true
 	header := b.w.Header()
 	header.Set("Content-Type", b.form.media)
-	header.Set("Cache-Control", "no-cache, private")
 	if large && strings.Contains(b.r.Header.Get("Accept-Encoding"), "gzip") {
 		header.Set("Content-Encoding", "gzip")
 		header.Add("Vary", "Accept-Encoding")

@@ -57,6 +57,7 @@ func (t *responseWriter) Unwrap() http.ResponseWriter { return t.ResponseWriter 
 func (t *responseWriter) start() {
 	if !t.started {
 		t.started = true
+		defaultCacheControl(t.Header())
 		t.warnings.flush(t.Header())
 	}
 }

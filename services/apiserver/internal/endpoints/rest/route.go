@@ -20,17 +20,18 @@ type route struct {
 	name      string
 	sub       string
 	watch     bool // below /watch/, which is how old clients ask to watch
+	// emptyNamespace is set below /namespaces//, which generated clients send for all namespaces.
+	emptyNamespace bool
 }
 
 // parseRoute reads the path of an API group version and what is below it.
 func parseRoute(path string) (route, bool) {
-	parts := strings.Split(strings.TrimPrefix(strings.TrimSuffix(path, "/"), "/"), "/")
-	all := parts
+	parts := strings.Split(strings.TrimPrefix(strings.TrimRight(path, "/"), "/"), "/")
 	var r route
 	switch {
 	case parts[0] == "api" && len(parts) >= 2:
 		r.gv.Version, parts = parts[1], parts[2:]
-	case parts[0] == "apis" && len(parts) >= 3:
+	case parts[0] == "apis" && len(parts) >= 3 && parts[1] != "":
 		r.gv.Group, r.gv.Version, parts = parts[1], parts[2], parts[3:]
 	default:
 		return r, false
@@ -40,12 +41,12 @@ func parseRoute(path string) (route, bool) {
 	}
 	if len(parts) > 2 && parts[0] == "namespaces" && !isNamespaceSubresource(parts) {
 		r.namespace, parts = parts[1], parts[2:]
+		r.emptyNamespace = r.namespace == ""
 	}
 	if len(parts) > 2 && parts[2] == proxySubresource {
-		all = all[:len(all)-len(parts)+3] // The rest of the path belongs to the backend.
-		parts = parts[:3]
+		parts = parts[:3] // The rest of the path belongs to the backend.
 	}
-	if len(parts) > 3 || slices.Contains(all, "") {
+	if len(parts) > 3 || r.gv.Version == "" || slices.Contains(parts, "") {
 		return r, false
 	}
 	for i, into := range []*string{&r.resource, &r.name, &r.sub} {
@@ -81,10 +82,32 @@ func isNamespaceSubresource(parts []string) bool {
 	return len(parts) == 3 && (parts[2] == "status" || parts[2] == "finalize")
 }
 
+// checkEmptyNamespace rejects an empty namespace for namespaced objects, except in a list or a watch.
+func (h *Handler) checkEmptyNamespace(r *http.Request, to route) error {
+	if !to.emptyNamespace {
+		return nil
+	}
+	k, ok := h.objects.Kinds().ByResource(to.gv.WithResource(to.resource))
+	if !ok || !k.Namespaced || to.readsCollection(r) {
+		return nil
+	}
+	if err := h.authorizeAbsent(r, to); err != nil {
+		return err
+	}
+	return apierrors.NewBadRequest("Namespace parameter required.")
+}
+
+func (r *route) readsCollection(request *http.Request) bool {
+	return request.Method == http.MethodGet && r.name == ""
+}
+
 // target finds the kind that the route names.
 func (h *Handler) target(r route) (objects.Target, bool) {
 	k, ok := h.objects.Kinds().ByResource(r.gv.WithResource(r.resource))
 	if !ok || (r.namespace != "" && !k.Namespaced) {
+		return objects.Target{}, false
+	}
+	if r.emptyNamespace && !k.Namespaced && k.DefinedBy == "" { // Kubernetes accepts the path for custom resources.
 		return objects.Target{}, false
 	}
 	if k.Namespaced && r.namespace == "" && r.name != "" {
