@@ -15,7 +15,7 @@ import (
 // difference is one way in which Muster's response differs from that of Kubernetes.
 type difference struct {
 	// kind is "rejected" or "accepted" for what only Muster does so, "status" for another status
-	// code or reason, "value" or "warning".
+	// code or reason, "value", "warning", "header", "error" for the keys of a Status, or "review" for what a webhook receives.
 	kind string
 	// field is a path without list indexes. For a rejection, it is one that the error names,
 	// or "code" if the error names none. It is "code" for a status and "Warning" for a warning.
@@ -29,8 +29,8 @@ func (d difference) String() string {
 
 var listIndex = regexp.MustCompile(`\[\d+\]`)
 
-// compare returns nothing if status code, reason, object and warnings are the same. It does not
-// compare the texts of errors.
+// compare returns nothing if status code, reason, headers, object, warnings and admission reviews are the same.
+// It does not compare the texts of errors.
 func compare(want, got response) []difference {
 	var found []difference
 	if want.code != got.code || !want.ok() && text(want.body, "reason") != text(got.body, "reason") {
@@ -51,13 +51,37 @@ func compare(want, got response) []difference {
 		}
 		return found
 	}
+	found = as("header", withoutAdditions(diff("", want.headers, got.headers)))
 	if !want.ok() {
-		return nil
+		return append(found, as("error", withoutAdditions(diff("", keysOf(want.body), keysOf(got.body))))...)
 	}
+	found = append(found, as("review", diff("", normalize("", want.reviews), normalize("", got.reviews)))...)
 	if !slices.Equal(want.warnings, got.warnings) {
-		found = []difference{{"warning", "Warning", want.warnings, got.warnings}}
+		found = append(found, difference{"warning", "Warning", want.warnings, got.warnings})
 	}
 	return append(found, diff("", normalize("", want.body), normalize("", got.body))...)
+}
+
+func as(kind string, found []difference) []difference {
+	for i := range found {
+		found[i].kind = kind
+	}
+	return found
+}
+
+const missing = "MISSING"
+
+// withoutAdditions drops the keys that only Muster sends.
+func withoutAdditions(found []difference) []difference {
+	return slices.DeleteFunc(found, func(d difference) bool { return d.want == missing })
+}
+
+// member distinguishes a missing key from null, as a program that indexes a dictionary does.
+func member(o object, key string) any {
+	if value, ok := o[key]; ok {
+		return value
+	}
+	return missing
 }
 
 func diff(path string, want, got any) []difference {
@@ -68,7 +92,7 @@ func diff(path string, want, got any) []difference {
 			keys := slices.AppendSeq(slices.Collect(maps.Keys(w)), maps.Keys(g))
 			slices.Sort(keys)
 			for _, key := range slices.Compact(keys) {
-				found = append(found, diff(path+"."+key, w[key], g[key])...)
+				found = append(found, diff(path+"."+key, member(w, key), member(g, key))...)
 			}
 			return found
 		}
@@ -117,6 +141,9 @@ func normalize(field string, v any) any {
 		out := object{}
 		for key, value := range v {
 			out[mask(key)] = normalize(key, value)
+		}
+		if out["managedFields"] == nil { // It has only controllers.
+			delete(out, "managedFields")
 		}
 		return out
 	case []any:

@@ -35,7 +35,8 @@ func TestDifferential(t *testing.T) {
 		name string
 		run  func(*pair)
 	}{
-		{"manifests", manifests}, {"create", create}, {"fields", fields}, {"update", update}, {"verbs", verbs}, {"controllers", controllers},
+		{"manifests", manifests}, {"create", create}, {"fields", fields}, {"update", update}, {"verbs", verbs},
+		{"protocol", protocol}, {"admission", admission}, {"controllers", controllers},
 	} {
 		p := &pair{clusters: clusters, exceptions: exceptions}
 		finished := false

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/runtime"
+
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -32,6 +34,13 @@ var verbHeaders = map[string]struct{ method, header, value string }{
 	"METADATA":  {http.MethodGet, "Accept", "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io"},
 	"HTML":      {http.MethodGet, "Accept", "text/html"},
 	"GET-AS":    {http.MethodGet, "Impersonate-User", "system:serviceaccount:seeds:default"},
+
+	"METADATA-LIST": {http.MethodGet, "Accept", "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"},
+	"DISCOVERY":     {http.MethodGet, "Accept", "application/json;as=APIGroupDiscoveryList;v=v2;g=apidiscovery.k8s.io"},
+	"PROTOBUF":      {http.MethodGet, "Accept", runtime.ContentTypeProtobuf},
+	"YAML":          {http.MethodGet, "Accept", "application/yaml"},
+	"CHARSET":       {http.MethodGet, "Accept", "application/json; charset=utf-8"},
+	"STREAM":        {http.MethodGet, "Accept", "application/json;stream=watch"},
 }
 
 // object is a JSON object.
@@ -46,6 +55,8 @@ type response struct {
 	code     int // It is 0 if the server closed the connection.
 	body     any // It is JSON, the list of a watch's events, or text.
 	warnings []string
+	headers  object
+	reviews  object // what the webhooks received, by phase
 }
 
 func (r response) ok() bool { return r.code >= 200 && r.code < 300 }
@@ -61,6 +72,7 @@ type cluster struct {
 	host    string
 	client  *http.Client
 	renewed time.Time // when the simulated nodes last renewed their Leases
+	webhook webhook
 }
 
 func (c *cluster) get(path string) response { return c.do(request{verb: http.MethodGet, path: path}) }
@@ -90,14 +102,27 @@ func (c *cluster) do(r request) response {
 	if err != nil {
 		return response{body: err.Error()}
 	}
-	if resp.StatusCode == http.StatusOK && strings.Contains(r.path, "watch=") {
+	return response{
+		code: resp.StatusCode, body: decodeBody(resp, data), headers: headersOf(resp.Header), reviews: c.webhook.take(),
+		warnings: slices.Sorted(slices.Values(resp.Header.Values("Warning"))),
+	}
+}
+
+func decodeBody(resp *http.Response, data []byte) any {
+	switch resp.Header.Get("Content-Type") {
+	case runtime.ContentTypeProtobuf:
+		return decodeProtobuf(data)
+	case runtime.ContentTypeProtobuf + ";stream=watch":
+		return decodeFrames(data)
+	}
+	if resp.StatusCode == http.StatusOK && resp.Request.URL.Query().Has("watch") {
 		data = fmt.Appendf(nil, "[%s]", bytes.ReplaceAll(bytes.TrimSpace(data), []byte("\n"), []byte(",")))
 	}
-	out := response{code: resp.StatusCode, warnings: slices.Sorted(slices.Values(resp.Header.Values("Warning")))}
-	if json.Unmarshal(data, &out.body) != nil {
-		out.body = string(data)
+	var body any
+	if json.Unmarshal(data, &body) != nil {
+		return string(data)
 	}
-	return out
+	return body
 }
 
 func encode(v any) string {

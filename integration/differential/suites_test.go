@@ -123,6 +123,10 @@ func verbs(p *pair) {
 		for _, r := range []request{
 			{"TABLE", s.path() + "?includeObject=None", nil},
 			{"METADATA", s.path(), nil},
+			{"PROTOBUF", s.path(), nil},
+			{"PROTOBUF", s.collection + "?" + byName, nil},
+			{http.MethodGet, s.path(), nil},
+			{"MERGE", s.path() + "/status" + dryRun, `{"status": null}`},
 			{http.MethodGet, s.path() + "/status", nil},
 			{http.MethodGet, s.path() + "/scale", nil},
 			{http.MethodGet, s.collection + "/absent", nil},

@@ -1,7 +1,8 @@
 # Known differences between Kubernetes and Muster. The first entry that matches applies, and an
 # entry that never applies fails the test.
 #
-#   difference  rejected or accepted (only by Muster), status (another code or reason), value, warning
+#   difference  rejected or accepted (only by Muster), status (another code or reason), value, warning,
+#               header, error (a key of a Status), review (what a webhook receives)
 #   field       a regular expression for the whole path, as the test prints it
 #   request     optional: a regular expression for a part of the request's label
 #   reason      why the two differ
@@ -15,7 +16,7 @@
   reason: Autoscalers have a generation.
   version: The feature gate HPAGeneration is on.
 - difference: value
-  field: status
+  field: status|protobuf.object
   request: ^CSINode/
   reason: CSINodes have a status.
   version: CSINode in k8s.io/api/storage/v1
@@ -153,10 +154,6 @@
   reason: Kubernetes generates a name only for this kind.
   documented: A LimitRange without a name
 - difference: rejected
-  field: metadata.ownerReferences
-  reason: Muster validates before it removes duplicates.
-  documented: Duplicate `ownerReferences`
-- difference: rejected
   field: spec.(configSource|externalID|strategy|preferredHolder)
   request: ^(Node|Lease)/
   reason: The fields would have no effect.
@@ -231,20 +228,15 @@
   reason: The list item has no key.
   documented: Kubernetes clears them
 - difference: value
-  field: metadata.(creationTimestamp|uid|managedFields)
+  field: metadata.managedFields
   request: /token|/subjectaccessreviews
   reason: These kinds are not stored.
-  documented: TokenRequests and access reviews have no
+  documented: TokenRequests and reviews have no
 - difference: value
   field: metadata.annotations
   request: ^(DaemonSet|HorizontalPodAutoscaler)/.* METADATA
   reason: Kubernetes adds these annotations when it converts the whole object.
   documented: '`PartialObjectMetadata` has the same annotations'
-- difference: value
-  field: metadata.continue
-  request: /apis/example.com/
-  reason: Kubernetes encodes an empty token only for custom resources.
-  documented: omits an empty `continue`
 - difference: accepted
   field: code
   request: replicasets\?fieldSelector=status.replicas
@@ -261,11 +253,85 @@
   reason: Kubernetes uses its default table.
   documented: CSIStorageCapacities show their class and capacity
 
+# Paths, headers and documents.
+- difference: status
+  field: code
+  request: '^paths: GET (/unknown|/apis/unknown|/apis/example.com/v1/unknown|/\$C|//|/apis//)'
+  reason: Kubernetes responds with plain text where no API server has the path.
+  documented: An unknown path always gets a Status
+- difference: status
+  field: code
+  request: '^paths: (GET.*(//a\?|//status|//log|//caches/a)|(POST|DELETE) .*namespaces//)'
+  reason: Both reject the request, at different stages.
+  documented: Other empty path segments
+- difference: error
+  field: details.(group|kind)
+  request: '^paths: GET .*//a\?'
+  reason: Both reject the request, at different stages.
+  documented: Other empty path segments
+- difference: rejected
+  field: code
+  request: '^paths: HEAD \$CACHES'
+  reason: Kubernetes serves HEAD only for custom resources.
+  documented: '`HEAD` is not allowed for custom resources'
+- difference: accepted
+  field: code
+  request: '^paths: GET /openid/v1/jwks'
+  reason: A key set is JSON.
+  documented: '`/openid/v1/jwks` ignores `Accept`'
+- difference: header
+  field: X-Kubernetes-Pf-.*
+  request: '^paths: GET /(healthz|livez|readyz)'
+  reason: Health checks must work under overload.
+  documented: Health checks bypass API Priority and Fairness
+- difference: header
+  field: Accept-Ranges|Last-Modified|Vary|Content-Type
+  request: '^paths: GET /openapi/'
+  reason: The documents are kept compressed. Kubernetes sends their index as text/plain.
+  documented: OpenAPI documents are cached by `ETag` alone
+- difference: value
+  field: components.securitySchemes
+  request: '^paths: GET /openapi/'
+  reason: Kubernetes has them only for built-in groups, and only with token authentication.
+  documented: declare no security schemes
+- difference: value
+  field: apiVersion
+  request: '^paths: GET /api(/v1)?/?$'
+  reason: Kubernetes omits the key for clients older than 1.1.
+  documented: '`/api` and `/api/v1` have an `apiVersion`'
+- difference: value
+  field: items
+  request: '^paths: METADATA-LIST .*=absent'
+  reason: A program can iterate over an empty list, but not over null.
+  documented: has `[]` as its `items`
+
+# Admission.
+- difference: review
+  field: mutating.object.metadata.(uid|creationTimestamp|resourceVersion)
+  request: '^reviews: PUT'
+  reason: Muster completes an update before it authorizes the change.
+  documented: even if an update omits them
+- difference: review
+  field: '[a-z]+.(name|options.preconditions)'
+  request: '^reviews: DELETE .*fieldSelector'
+  reason: A collection is deleted object by object.
+  documented: the name and a UID precondition
+- difference: review
+  field: validating.(namespace|object.status.phase)
+  request: '^reviews: POST .*/(namespaces|persistentvolumeclaims)\?'
+  reason: Validating admission sees what is stored.
+  documented: the phase of a new PVC
+- difference: review
+  field: '[a-z]+.(object|oldObject).(metadata.managedFields|status.replicas)'
+  request: '^reviews: .*/(binding|token|scale)'
+  reason: These objects are not stored.
+  documented: A Binding or Scale has no `managedFields`
+
 # Controllers.
 - difference: value
   field: metadata.annotations(.node.alpha.kubernetes.io/ttl)?|spec.taints|metadata.managedFields.*f:annotations.*
   request: ^Node/
-  reason: Muster has no TTL controller, and taints a silent node sooner and without timeAdded.
+  reason: Muster has no TTL controller, and taints a silent node sooner.
   documented: '`node.alpha.kubernetes.io/ttl`'
 - difference: value
   field: metadata.annotations
@@ -277,11 +343,6 @@
   request: endpointslices/manual
   reason: Muster derives the name instead of generating a random one.
   documented: Mirrored EndpointSlices have a hash
-- difference: value
-  field: status.collisionCount
-  request: statefulsets/
-  reason: The count is an input of the revision hash, so setting it would rename revisions.
-  documented: omits `collisionCount`
 - difference: value
   field: status.conditions.PodScheduled.message
   request: '^scheduling:'
