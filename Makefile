@@ -49,13 +49,13 @@ help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 setup: ## Install Go and the Debian packages for all of CI; other targets install only what they need
-	@scripts/setup @cluster @volumes @machines @clients
+	@scripts/setup @cluster @volumes @machines @clients @lint
 	@echo 'setup: all dependencies are installed'
 
 setup-go:
 	@scripts/setup --go
 
-setup-cluster setup-volumes setup-machines setup-clients setup-vm: setup-%: setup-go
+setup-cluster setup-volumes setup-machines setup-clients setup-lint setup-vm: setup-%: setup-go
 	@scripts/setup @$*
 
 build: muster kubectl ## Build bin/muster (static, version stamped) and bin/kubectl; BUILD=release optimizes fully
@@ -118,6 +118,9 @@ test-unit-quick test-unit-slow: test-unit-%: setup-go
 test-dashboard: ## The unit tests of the dashboard
 	@scripts/dashboard test
 
+test-grpc-examples: grpc-examples muster ## Run the Python and TypeScript programs of sdk/examples on a test cluster
+	@scripts/go-test $@ long integration/thirdparty/grpcexamples -- -tags long -count 1 $(ARGS)
+
 test-quickstart: images ## The README's quick start on a real cluster; needs root
 	@scripts/go-test $@ e2e integration/e2e/quickstart -- -tags e2e -count 1 $(ARGS)
 
@@ -160,8 +163,11 @@ race: setup-go ## The concurrent packages with the race detector
 	@command -v gcc >/dev/null || scripts/setup gcc libc6-dev
 	@CGO_ENABLED=1 scripts/go-test $@ - $(CONCURRENT) -- -race -count 1 -timeout 30m $(ARGS)
 
-lint: setup-go ## Lint and type-check every Go and TypeScript file, the protos and the workflow
+lint: setup-go lint-clients ## Lint and type-check every Go, TypeScript and Python file, the protos and the workflow
 	@scripts/lint
+
+lint-clients: setup-lint grpc-examples
+	@scripts/lint-clients
 
 check-compatibility: setup-go ## Fail if the SDK, protos, commands or flags break programs written for the release
 	@scripts/check-compatibility
@@ -171,6 +177,18 @@ check-size: muster ## Fail if bin/muster exceeds its budget in scripts/budgets.t
 
 proto: setup-go ## Regenerate the protobuf code, the OpenAPI markers, the command reference and the dashboard's assets
 	$(GENERATE)
+
+export-protos: OUT = build/protos
+export-protos: setup-go ## Copy the protos, with the Kubernetes types that they carry, into OUT=build/protos
+	@scripts/kubernetes-protos '$(OUT)'
+	@(cd proto && tar -c muster/*/*/*.proto) | tar -x -C '$(OUT)'
+	@echo 'export-protos: wrote $(OUT)'
+
+grpc-examples: setup-clients ## Generate and compile the Python and TypeScript programs of sdk/examples
+	@$(MAKE) export-protos OUT=build/protos
+	@sdk/examples/python/generate build/protos
+	@scripts/npm sdk/examples/typescript run generate -- '$(CURDIR)/build/protos'
+	@scripts/npm sdk/examples/typescript run build
 
 check-generated: setup-go ## Fail if a generated file is out of date
 	@before=$$($(GENERATED) | xargs sha256sum); \

@@ -80,6 +80,10 @@ test-docker-compose: debian-docker-sid images ## Run the same Compose projects w
 test-envtest: setup-cluster build ## Run other projects' envtest suites on Muster and on Kubernetes, and compare results, time and memory; ONLY=jobset; needs root and micromamba
 	go test -tags long -count 1 -parallel 3 -v -bench Start -benchtime 9x -timeout 120m ./integration/thirdparty/envtest $(ARGS)
 
+test-clients: images ## Run the Python and JavaScript clients and kopf on Muster and on Kubernetes, and compare; CLIENTS_BIN=DIR has their python3 and node; needs root and micromamba
+	@scripts/npm integration/thirdparty/clients/testdata/javascript
+	@PATH=$${CLIENTS_BIN:+$$CLIENTS_BIN:}$$PATH FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/clients -- -tags long -count 1 -timeout 30m $(ARGS)
+
 test-promql: setup-go ## Run Prometheus' PromQL test suite against the metrics history store
 	GOWORK=off go -C integration/conformance/promql test -count 1 . $(ARGS)
 

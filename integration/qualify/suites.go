@@ -73,6 +73,7 @@ func Suites() []Suite {
 		target("conformance-ipvs", "The conformance sample and Service specs with IPVS", printedSpecs),
 		target("conformance-wan", "The conformance sample behind NAT", printedSpecs),
 
+		goTests("test-clients", "The Python and JavaScript clients and kopf, compared with Kubernetes"),
 		goTests("test-databases", "PostgreSQL, Patroni and Redis"),
 		goTests("test-docker-compose", "The same projects with Docker Compose"),
 		goTests("test-compose-sequences", "Random sequences with Docker Compose"),

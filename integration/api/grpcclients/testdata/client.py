@@ -1,9 +1,13 @@
 """A client of the gRPC door in Python, by what protoc makes of the protos."""
 
 import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import TypeVar
 
 import grpc
 from google.protobuf import any_pb2
+from google.protobuf.message import Message
 from google.rpc import status_pb2
 
 from k8s.io.api.core.v1 import generated_pb2 as core
@@ -15,30 +19,32 @@ CONFIG_MAP = "k8s.io.api.core.v1.ConfigMap"
 PREFIX = "type.googleapis.com/"
 SECONDS = 20
 
+M = TypeVar("M", bound=Message)
 
-def pack(obj):
+
+def pack(obj: Message) -> any_pb2.Any:
     return any_pb2.Any(type_url=PREFIX + obj.DESCRIPTOR.full_name, value=obj.SerializeToString())
 
 
-def unpack(packed, message):
+def unpack(packed: any_pb2.Any, message: type[M]) -> M:
     assert packed.type_url == PREFIX + message.DESCRIPTOR.full_name, packed.type_url
-    out = message()
+    out: M = message()
     out.ParseFromString(packed.value)
     return out
 
 
-def config_map(name, **data):
+def config_map(name: str, **data: str) -> core.ConfigMap:
     obj = core.ConfigMap(data=data)
     obj.metadata.namespace = "default"
     obj.metadata.name = name
     return obj
 
 
-def key(name):
+def key(name: str) -> api.ObjectKey:
     return api.ObjectKey(type=CONFIG_MAP, namespace="default", name=name)
 
 
-def refusal(call, *args):
+def refusal(call: Callable[..., object], *args: Message) -> tuple[grpc.StatusCode, meta.Status, list[any_pb2.Any]]:
     """Returns the Kubernetes status of a call that must fail, and the other details."""
     try:
         call(*args, timeout=SECONDS)
@@ -49,15 +55,14 @@ def refusal(call, *args):
     raise AssertionError("the call was not refused")
 
 
-def next_event(watch):
+def next_event(watch: Iterator[api.WatchResponse]) -> Iterator[api.WatchEvent]:
     while True:
         for event in next(watch).events:
             yield event
 
 
-def main(address, ca, cert, private_key):
-    read = lambda path: open(path, "rb").read()
-    tls = grpc.ssl_channel_credentials(read(ca), read(private_key), read(cert))
+def main(address: str, ca: str, cert: str, private_key: str) -> None:
+    tls = grpc.ssl_channel_credentials(*(Path(path).read_bytes() for path in (ca, private_key, cert)))
     objects = object_pb2_grpc.ObjectServiceStub(grpc.secure_channel(address, tls))
 
     namespaces = objects.List(api.ListRequest(type="k8s.io.api.core.v1.Namespace"), timeout=SECONDS)
