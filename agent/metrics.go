@@ -16,6 +16,7 @@ var (
 	nodeName          = prometheus.NewDesc("kubelet_node_name", "The node's name. The count is always 1.", []string{"node"}, nil)
 	runningPods       = prometheus.NewDesc("kubelet_running_pods", "Number of pods that have a running pod sandbox", nil, nil)
 	runningContainers = prometheus.NewDesc("kubelet_running_containers", "Number of containers currently running", []string{"container_state"}, nil)
+	totalVolumes      = prometheus.NewDesc("volume_manager_total_volumes", "Number of volume mounts of pods", []string{"plugin_name", "state"}, nil)
 	// A node has one certificate for both.
 	clientTTL      = prometheus.NewDesc("kubelet_certificate_manager_client_ttl_seconds", "Gauge of the TTL (time-to-live) of the Kubelet's client certificate.", nil, nil)
 	serverTTL      = prometheus.NewDesc("kubelet_certificate_manager_server_ttl_seconds", "Gauge of the shortest TTL (time-to-live) of the Kubelet's serving certificate.", nil, nil)
@@ -57,6 +58,14 @@ func (a collector) Collect(out chan<- prometheus.Metric) {
 	for _, desc := range []*prometheus.Desc{clientFailures, serverFailures} {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, float64(a.cfg.KeyPair.FailedRenewals()))
 	}
+	volumes := a.volumes.Load()
+	if volumes != nil {
+		desired, actual := volumes.Count()
+		for plugin, count := range desired {
+			gauge(totalVolumes, float64(count), plugin, "desired_state_of_world")
+			gauge(totalVolumes, float64(actual[plugin]), plugin, "actual_state_of_world")
+		}
+	}
 	pods, containers := 0, map[string]int{"running": 0, "exited": 0}
 	claims := map[[2]string]bool{} // Several pods may use one PVC.
 	for _, p := range a.pods.List() {
@@ -72,7 +81,6 @@ func (a collector) Collect(out chan<- prometheus.Metric) {
 		if containers["running"] += running; running > 0 {
 			pods++
 		}
-		volumes := a.volumes.Load()
 		if volumes == nil {
 			continue
 		}

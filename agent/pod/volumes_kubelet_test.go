@@ -24,6 +24,7 @@ func TestEmptyDirIsExposedBeforeCSIVolumesAreMounted(t *testing.T) {
 				{Name: "bucket", VolumeSource: corev1.VolumeSource{CSI: &corev1.CSIVolumeSource{Driver: "missing"}}},
 				{Name: "sockets", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			}
+			p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "bucket", MountPath: "/data"}}
 		}))
 		if r.cluster.countEvents("FailedExposeVolumes") == 0 {
 			t.Errorf("the emptyDir waits for the CSI volume: %v", r.cluster.events)

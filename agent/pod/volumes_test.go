@@ -52,6 +52,8 @@ func (d disks) Annotate(_ context.Context, name string, annotations map[string]s
 	return nil
 }
 
+func (disks) UpdateClaimStatus(context.Context, *corev1.PersistentVolumeClaim) error { return nil }
+
 func disk(name string, modes ...corev1.PersistentVolumeAccessMode) *corev1.PersistentVolume {
 	return &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
 		AccessModes: modes, Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
@@ -132,6 +134,7 @@ func TestVolumesMountedInTheBackground(t *testing.T) {
 			r.apply(with(simple(name), func(p *corev1.Pod) {
 				source := corev1.VolumeSource{CSI: &corev1.CSIVolumeSource{Driver: name}}
 				p.Spec.Volumes = []corev1.Volume{{Name: "a", VolumeSource: source}, {Name: "b", VolumeSource: source}}
+				p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "a", MountPath: "/a"}, {Name: "b", MountPath: "/b"}}
 			}))
 		}
 		r.after(7 * time.Second)
@@ -184,6 +187,28 @@ func TestPVCKeepsItsDataAfterThePodIsDeleted(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(r.dir, "mounts", "uid-b", "data", "file"))
 		if err != nil || string(text) != "kept" {
 			t.Errorf("the next pod finds %q, %v", text, err)
+		}
+	})
+}
+
+func TestUnusedPVCIsMountedOnlyForAnEphemeralContainer(t *testing.T) {
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		r.cluster.disks["disk"] = disk("disk", corev1.ReadWriteOnce)
+		pod := claiming("a", "disk")
+		debug := corev1.EphemeralContainerCommon(pod.Spec.Containers[0])
+		debug.Name = "debug"
+		pod.Spec.Containers[0].VolumeMounts = nil
+		r.apply(pod)
+		mounted := filepath.Join(r.dir, "mounts", "uid-a", "data")
+		if _, err := os.Stat(mounted); err == nil || !r.main("a").Ready {
+			t.Fatalf("the volume is mounted, or the pod does not run: %v", r.cluster.events)
+		}
+		pod = r.pod("a")
+		pod.Generation++
+		pod.Spec.EphemeralContainers = []corev1.EphemeralContainer{{EphemeralContainerCommon: debug}}
+		r.apply(pod)
+		if _, err := os.Stat(mounted); err != nil {
+			t.Errorf("%v: %v", err, r.cluster.events)
 		}
 	})
 }
@@ -297,6 +322,7 @@ func TestPodWaitsForVolumesThatCannotBeMounted(t *testing.T) {
 		r.apply(claiming("late", "leaving"))
 		r.apply(with(simple("csi"), func(p *corev1.Pod) {
 			p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{CSI: &corev1.CSIVolumeSource{Driver: "example.com"}}}}
+			p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/data"}}
 		}))
 		for _, want := range []string{
 			`volume "data" : error processing PVC default/none: failed to fetch PVC from API server: persistentvolumeclaims "none" not found`,

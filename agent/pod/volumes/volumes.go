@@ -65,6 +65,7 @@ func (s *Set) Path(name string) (string, bool) {
 
 // SetUp sets up or refreshes all volumes, and passes any error to failed. It returns the error only if a volume is unusable.
 func (s *Set) SetUp(ctx context.Context, pod *corev1.Pod, failed func(error)) error {
+	pod = withoutUnused(pod)
 	if !s.Ready() {
 		if err := volume.CheckExpected(pod); err != nil {
 			s.Event(pod, corev1.EventTypeWarning, "FailedMount", "%v", err)

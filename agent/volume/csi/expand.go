@@ -58,6 +58,12 @@ func planExpansion(claim *corev1.PersistentVolumeClaim, pv *corev1.PersistentVol
 	return noExpansion, resource.Quantity{}
 }
 
+// PendingSize returns the size to which a node must expand a single-node volume, and whether an expansion is due.
+func PendingSize(claim *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume) (resource.Quantity, bool) {
+	kind, size := planExpansion(claim, pv, 0)
+	return size, kind != noExpansion
+}
+
 // expandOnline expands a volume that a running pod uses.
 func (m *Manager) expandOnline(ctx context.Context, j *job) error {
 	if j.volume.expansion.offlineOnly {

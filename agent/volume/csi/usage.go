@@ -26,6 +26,17 @@ func (m *Manager) Usage(podUID string) []driver.Measurement {
 	return out
 }
 
+// EachMount calls visit for each pod's use of a volume. visit must not call the Manager.
+func (m *Manager) EachMount(visit func(driverName string, ready bool)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, v := range m.volumes {
+		for _, p := range v.Publications {
+			visit(v.Driver, p.Ready)
+		}
+	}
+}
+
 // measure measures a volume until ctx ends. It has its own goroutine, so that a slow measurement delays no
 // mount.
 func (m *Manager) measure(ctx context.Context, v *volume) {

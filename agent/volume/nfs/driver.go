@@ -8,14 +8,12 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 
-	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/agent/volume/mounted"
 )
 
 // The attributes of a volume.
@@ -32,10 +30,6 @@ func Volume(host, path string, readOnly bool) driver.Volume {
 	return driver.Volume{Handle: host + ":" + path, Attributes: map[string]string{server: host, share: path}, ReadOnly: readOnly}
 }
 
-// versions are tried in this order. Version 3 is used only if the mount options request it, because its
-// locking needs a daemon on the node.
-var versions = []string{"4.2", "4.1", "4.0"}
-
 // Driver mounts a volume separately for each pod; the kernel shares the connection.
 type Driver struct{}
 
@@ -48,9 +42,11 @@ func (d Driver) Publish(ctx context.Context, v driver.Volume, _, target string) 
 	if v.ReadOnly {
 		flags |= unix.MS_RDONLY
 	}
-	if there, err := mounted(target); err != nil {
+	existing, err := mounted.At(target)
+	if err != nil {
 		return err
-	} else if there {
+	}
+	if existing != nil {
 		return restrict(target, flags)
 	}
 	addresses, err := net.DefaultResolver.LookupHost(ctx, strings.Trim(v.Attributes[server], "[]"))
@@ -61,19 +57,9 @@ func (d Driver) Publish(ctx context.Context, v driver.Volume, _, target string) 
 		return err
 	}
 	options = append(options, "addr="+addresses[0])
-	tries := [][]string{options}
-	if !choosesVersion(options) {
-		tries = nil
-		for _, version := range versions {
-			tries = append(tries, append(slices.Clone(options), "vers="+version))
-		}
-	}
-	for _, options := range tries {
-		err = mount(ctx, v.Handle, target, flags&^unix.MS_RDONLY, strings.Join(options, ","))
-		if !errors.Is(err, unix.EPROTONOSUPPORT) && !errors.Is(err, unix.EINVAL) {
-			break
-		}
-	}
+	err = negotiate(options, hasRPCBind(), func(options []string) error {
+		return mount(ctx, v.Handle, target, flags&^unix.MS_RDONLY, strings.Join(options, ","))
+	})
 	if err == nil {
 		err = restrict(target, flags)
 	}
@@ -98,16 +84,11 @@ func advice(err error) string {
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
 		return " (does the server export the directory to this node?)"
 	case errors.Is(err, unix.EPROTONOSUPPORT):
-		return " (the server does not support NFSv4; use the mount options nfsvers=3 and nolock)"
+		return " (the server does not support this NFS version)"
+	case errors.Is(err, unix.ECONNREFUSED):
+		return " (is the server running? NFSv3 also needs rpcbind on the node, or the mount option nolock)"
 	}
 	return ""
-}
-
-func choosesVersion(options []string) bool {
-	return slices.ContainsFunc(options, func(o string) bool {
-		name, _, _ := strings.Cut(o, "=")
-		return name == "vers" || name == "nfsvers" || name == "minorversion" || name == "v3"
-	})
 }
 
 // flagOf has the options that the kernel takes as flags.
@@ -146,16 +127,6 @@ func mount(ctx context.Context, source, target string, flags uintptr, options st
 	}
 }
 
-// mounted checks the mount table, because the share itself may be unresponsive.
-func mounted(target string) (bool, error) {
-	dir, err := filepath.EvalSymlinks(filepath.Dir(target))
-	if err != nil {
-		return false, err
-	}
-	found, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(filepath.Join(dir, filepath.Base(target))))
-	return len(found) > 0, err
-}
-
 // Unpublish implements driver.Driver. It does not contact the server, which may be gone.
 func (Driver) Unpublish(_ context.Context, _ driver.Volume, target string) error {
 	for {
@@ -178,14 +149,7 @@ func (Driver) Unstage(context.Context, driver.Volume, string) error { return nil
 
 // Measure implements driver.Driver. It reports the usage of the server's whole file system.
 func (Driver) Measure(_ context.Context, _ driver.Volume, target string) (driver.Usage, error) {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(target, &fs); err != nil {
-		return driver.Usage{}, err
-	}
-	return driver.Usage{
-		Capacity: int64(fs.Blocks) * fs.Bsize, Available: int64(fs.Bavail) * fs.Bsize, Used: int64(fs.Blocks-fs.Bfree) * fs.Bsize,
-		Files: int64(fs.Files), FilesFree: int64(fs.Ffree), FilesUsed: int64(fs.Files - fs.Ffree),
-	}, nil
+	return mounted.Usage(target)
 }
 
 // Grow implements driver.Driver. The size is managed on the server.

@@ -17,6 +17,11 @@ func (a clusterAPI) Claim(ctx context.Context, namespace, name string) (*corev1.
 	return sdk.Get[*corev1.PersistentVolumeClaim](ctx, a.client, namespace, name)
 }
 
+func (a clusterAPI) UpdateClaimStatus(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
+	_, err := sdk.UpdateStatus(ctx, a.client, claim)
+	return err
+}
+
 func (a clusterAPI) Volume(ctx context.Context, name string) (*corev1.PersistentVolume, error) {
 	return sdk.Get[*corev1.PersistentVolume](ctx, a.client, "", name)
 }

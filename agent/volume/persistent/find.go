@@ -47,13 +47,14 @@ func (s *Volumes) find(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) (
 	if pv.Spec.CSI != nil && pv.Spec.CSI.Driver != volumebinding.LocalDriver {
 		return source{external: new(csi.Persistent(pv, claim.Name, onlyReads(pod, claim.Name)))}, nil
 	}
-	if block {
-		return source{}, fmt.Errorf("volume %s has volumeMode Block, which needs a CSI driver", v.Name)
+	if block && pv.Spec.Local == nil {
+		return source{}, fmt.Errorf("volume %s has volumeMode Block, which needs a CSI driver or a PersistentVolume with a local device", v.Name)
 	}
 	if err := podvolume.CheckHostPaths(poddata.ExpectedBy(pv), pod.Spec.NodeName); err != nil {
 		return source{}, err
 	}
-	src, err := persistent(pv, readOnly)
+	src, err := persistent(pv, readOnly, block)
+	src.namespace = pod.Namespace
 	src.Claim, src.claim, src.deleting = claim.Name, claim, claim.DeletionTimestamp != nil
 	return src, err
 }

@@ -31,6 +31,10 @@ func (b boundVolume) Volume(context.Context, string) (*corev1.PersistentVolume, 
 
 func (boundVolume) Annotate(context.Context, string, map[string]string) error { return nil }
 
+func (boundVolume) UpdateClaimStatus(context.Context, *corev1.PersistentVolumeClaim) error {
+	return nil
+}
+
 func localPV() *corev1.PersistentVolume {
 	return &corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{
 		ClaimRef:               &corev1.ObjectReference{Name: "data"},
@@ -108,7 +112,7 @@ func TestUsersOfAHostDirectory(t *testing.T) {
 		"static": {Local: &corev1.LocalVolumeSource{Path: "/srv/db"}},
 		"other":  {Local: &corev1.LocalVolumeSource{Path: "/srv/web"}},
 	} {
-		src, err := persistent(&corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: from}}, false)
+		src, err := persistent(&corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: from}}, false, false)
 		if err != nil {
 			t.Fatal(err)
 		}

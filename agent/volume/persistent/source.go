@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/csi"
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/agent/volume/localdisk"
 	"github.com/musterhq/muster/agent/volume/nfs"
 	"github.com/musterhq/muster/internal/model/csimigration"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -42,6 +43,8 @@ type source struct {
 	// GID is the value of the PersistentVolume's csi.GIDAnnotation.
 	GID string `json:"gid,omitempty"`
 
+	// namespace is that of the PVC.
+	namespace string
 	// deleting is true if the PVC is being deleted.
 	deleting bool
 	// claim is the PVC of a volume that is being mounted.
@@ -78,7 +81,7 @@ func unknownDriver(name string) error {
 }
 
 // persistent returns the source of a PersistentVolume with a built-in driver.
-func persistent(pv *corev1.PersistentVolume, readOnly bool) (source, error) {
+func persistent(pv *corev1.PersistentVolume, readOnly, block bool) (source, error) {
 	modes := pv.Spec.AccessModes
 	s := source{
 		Name: pv.Name, GID: pv.Annotations[csi.GIDAnnotation], Exclusive: len(modes) == 1 && modes[0] == corev1.ReadWriteOncePod,
@@ -92,8 +95,8 @@ func persistent(pv *corev1.PersistentVolume, readOnly bool) (source, error) {
 			s.Volume.Attributes = map[string]string{directory.Made: "true"}
 		}
 	case from.Local != nil:
-		s.Driver, s.SupportsFSGroup = localDriver, true
-		s.Volume.Handle = from.Local.Path
+		s.Driver, s.SupportsFSGroup = localDriver, !block
+		s.Volume = localdisk.Volume(from.Local, block)
 	case from.HostPath != nil:
 		s.Driver = hostPathDriver
 		s.Volume.Handle = from.HostPath.Path

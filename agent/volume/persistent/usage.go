@@ -44,11 +44,16 @@ func (s *Volumes) Size(podUID, volume string) int64 {
 	return 0
 }
 
-// Run manages CSI volumes and measures the other volumes, until ctx ends.
+// Run manages CSI volumes, and measures and expands the other volumes, until ctx ends.
 func (s *Volumes) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.cfg.CSI.Run(ctx) })
+	wg.Go(func() {
+		for wait.Sleep(ctx, measureInterval) {
+			s.expandDisks(ctx)
+		}
+	})
 	for delay := time.Duration(0); ; {
 		if !wait.Sleep(ctx, delay) {
 			return ctx.Err()

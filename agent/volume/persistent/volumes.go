@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/csi"
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/agent/volume/localdisk"
 	"github.com/musterhq/muster/agent/volume/nfs"
 	"github.com/musterhq/muster/internal/linux/safedir"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -32,6 +33,8 @@ type API interface {
 	Volume(ctx context.Context, name string) (*corev1.PersistentVolume, error)
 	// Annotate adds annotations to a PersistentVolume.
 	Annotate(ctx context.Context, volume string, annotations map[string]string) error
+	// UpdateClaimStatus writes the status of a PVC.
+	UpdateClaimStatus(ctx context.Context, claim *corev1.PersistentVolumeClaim) error
 }
 
 // Events records pod events.
@@ -85,7 +88,7 @@ func New(cfg Config) (*Volumes, error) {
 	return &Volumes{
 		cfg: cfg, records: records, statfs: unix.Statfs,
 		drivers: map[string]driver.Driver{
-			volumebinding.LocalDriver: cfg.Local, localDriver: directory.Existing{}, hostPathDriver: hostPath{}, nfsDriver: nfs.Driver{},
+			volumebinding.LocalDriver: cfg.Local, localDriver: localdisk.Driver{}, hostPathDriver: hostPath{}, nfsDriver: nfs.Driver{},
 			imageDriver: image{images: cfg.Images},
 		},
 	}, nil

@@ -1,6 +1,6 @@
 //go:build root
 
-package nfs
+package mounted
 
 import (
 	"errors"
@@ -22,8 +22,8 @@ func TestMounted(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = unix.Unmount(filepath.Join(dir, "a b"), unix.MNT_DETACH) })
 	for name, want := range map[string]bool{"a b": true, "other": false, "missing": false} {
-		if got, err := mounted(filepath.Join(link, name)); got != want || err != nil {
-			t.Errorf("%s: %t, %v", name, got, err)
+		if got, err := At(filepath.Join(link, name)); (got != nil) != want || err != nil {
+			t.Errorf("%s: %v, %v", name, got, err)
 		}
 	}
 }
