@@ -71,6 +71,9 @@ func options() (conformance.Options, []conformance.Skip, error) {
 	policies := flag.Bool("networkpolicies", false, "run the NetworkPolicy specs instead of the conformance specs")
 	network := flag.Bool("network", false, "run the additional Service and network specs instead of the conformance specs")
 	plugins := flag.Bool("plugins", false, "run the mock CSI, device plugin and DRA specs instead of the conformance specs")
+	local := flag.Bool("local", false, "run the local PersistentVolume specs instead of the conformance specs")
+	hostpath := flag.Bool("hostpath", false, "run the hostpath CSI driver specs instead of the conformance specs")
+	nfs := flag.Bool("nfs", false, "run the NFS specs instead of the conformance specs")
 	all := flag.Bool("all", false, "also run the specs that the skips-*.txt files list; conformance specs are never skipped")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -102,6 +105,12 @@ func options() (conformance.Options, []conformance.Skip, error) {
 		o.Choice = conformance.Network
 	case *plugins:
 		o.Choice = conformance.Plugins
+	case *local:
+		o.Choice = conformance.Local
+	case *hostpath:
+		o.Choice = conformance.HostPath
+	case *nfs:
+		o.Choice = conformance.NFS
 	}
 	if !*all {
 		o.Skips, err = o.Choice.Skips()

@@ -15,6 +15,8 @@ type Choice struct {
 	has func(labels []string) bool
 	// files, if set, is a regular expression for the source files of the specs.
 	files string
+	// names, if set, is a regular expression for the names of the specs.
+	names string
 }
 
 // conformanceLabel is that of the specs which distributions are certified with.
@@ -56,7 +58,18 @@ var (
 		has:    func(labels []string) bool { return !slices.Contains(labels, conformanceLabel) },
 		files:  "/e2e/(storage/csimock|dra)/",
 	}
+	// Local are the stable specs for PersistentVolumes on a node's directories and block devices.
+	Local = ofStorage(`\[Driver: local\]|PersistentVolumes-local|loopback local block volume`)
+	// HostPath are the stable specs that use the hostpath CSI driver.
+	HostPath = ofStorage(`\[Driver: csi-hostpath\]|Volume metrics (Ephemeral|PVC) should`)
+	// NFS are the stable specs for NFSv3 and NFSv4.
+	NFS = ofStorage(`\[Driver: nfs3?\]|PersistentVolumes NFS`)
 )
+
+// ofStorage selects stable specs by name, because all storage drivers share their labels and source files.
+func ofStorage(names string) Choice {
+	return Choice{filter: Stable.filter, has: Stable.has, skips: storageTable, names: names}
+}
 
 // ofFeature are the specs that need a feature of the cluster.
 func ofFeature(name, skips string) Choice {

@@ -28,7 +28,7 @@ func TestParseSkips(t *testing.T) {
 	if _, err := conformance.ParseSkips("\tno reason\n"); err == nil || !strings.Contains(err.Error(), "line 1") {
 		t.Errorf("a spec without a reason: %v", err)
 	}
-	for _, choice := range []conformance.Choice{conformance.Stable, conformance.NetworkPolicies, conformance.Network, conformance.Plugins} {
+	for _, choice := range []conformance.Choice{conformance.Stable, conformance.NetworkPolicies, conformance.Network, conformance.Plugins, conformance.NFS} {
 		if skips, err := choice.Skips(); err != nil || len(skips) == 0 {
 			t.Errorf("the table itself: %v, %d rows", err, len(skips))
 		}
@@ -110,6 +110,16 @@ func TestPluginSpecsAreChosenByFile(t *testing.T) {
 		{"[sig-storage] Pods attaches", conformance.Passed, "", 2 * time.Second},
 		{"[sig-storage] Pods claims", conformance.Passed, "", 2 * time.Second},
 	}
+	if err != nil || !cmp.Equal(got, want) {
+		t.Fatalf("%v: %s", err, cmp.Diff(want, got))
+	}
+}
+
+func TestStorageSpecsAreChosenByName(t *testing.T) {
+	input := report(t, spec("passed", "sig-storage", "[Driver: nfs3] mounts"), spec("passed", "sig-storage", "[Driver: local] mounts"),
+		spec("passed", "sig-storage", "[Driver: nfs] takes long", "Slow"))
+	got, err := conformance.Read(input, conformance.NFS, nil, regexp.MustCompile(""))
+	want := []conformance.Spec{{"[sig-storage] Pods [Driver: nfs3] mounts", conformance.Passed, "", 2 * time.Second}}
 	if err != nil || !cmp.Equal(got, want) {
 		t.Fatalf("%v: %s", err, cmp.Diff(want, got))
 	}

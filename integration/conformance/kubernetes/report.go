@@ -67,10 +67,12 @@ func Read(r io.Reader, choice Choice, skips []Skip, focus *regexp.Regexp) ([]Spe
 	}
 	var specs []Spec
 	files := regexp.MustCompile(choice.files)
+	names := regexp.MustCompile(choice.names)
 	for _, suite := range suites {
 		for _, report := range suite.SpecReports {
 			labels := slices.Concat(append(report.ContainerHierarchyLabels, report.LeafNodeLabels)...)
-			if report.LeafNodeType == "It" && choice.has(labels) && files.MatchString(report.LeafNodeLocation.FileName) {
+			chosen := choice.has(labels) && files.MatchString(report.LeafNodeLocation.FileName) && names.MatchString(report.name())
+			if report.LeafNodeType == "It" && chosen {
 				specs = append(specs, report.spec(skips, focus))
 			}
 			if report.LeafNodeType != "It" && report.Failure.Message != "" { // The suite's setup or cleanup failed.
@@ -82,8 +84,12 @@ func Read(r io.Reader, choice Choice, skips []Skip, focus *regexp.Regexp) ([]Spe
 	return specs, nil
 }
 
+func (r specReport) name() string {
+	return strings.Join(append(slices.Clone(r.ContainerHierarchyTexts), r.LeafNodeText), " ")
+}
+
 func (r specReport) spec(skips []Skip, focus *regexp.Regexp) Spec {
-	s := Spec{Name: strings.Join(append(slices.Clone(r.ContainerHierarchyTexts), r.LeafNodeText), " "), Took: r.RunTime}
+	s := Spec{Name: r.name(), Took: r.RunTime}
 	why, left := reason(skips, s.Name)
 	switch {
 	case !focus.MatchString(s.Name):

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,29 @@ func Run(ctx context.Context, o Options) ([]Spec, error) {
 			return nil, err
 		}
 	}
+	procs := "--procs=" + strconv.Itoa(o.Procs)
+	if o.Choice.names == "" || o.Focus.String() == "" {
+		return o.results(ctx, procs, "--focus="+cmp.Or(o.Choice.names, o.Focus.String()))
+	}
+	// Ginkgo cannot intersect two expressions, so a dry run lists the specs that match both.
+	listed, err := o.results(ctx, "--dry-run", "--focus="+o.Choice.names)
+	if err != nil {
+		return nil, err
+	}
+	var both []Skip
+	for _, s := range listed {
+		if s.State == Passed {
+			both = append(both, Skip{Part: s.Name})
+		}
+	}
+	if len(both) == 0 {
+		return listed, nil
+	}
+	return o.results(ctx, procs, "--focus="+Expression(both))
+}
+
+// results runs ginkgo with additional flags, and reads its report.
+func (o Options) results(ctx context.Context, flags ...string) ([]Spec, error) {
 	log, err := os.Create(filepath.Join(o.Dir, "suite.log"))
 	if err != nil {
 		return nil, err
@@ -52,7 +76,7 @@ func Run(ctx context.Context, o Options) ([]Spec, error) {
 	if err := os.RemoveAll(report); err != nil {
 		return nil, err
 	}
-	if err := o.run(ctx, log, report); err != nil {
+	if err := o.run(ctx, log, append(flags, o.arguments(report)...)); err != nil {
 		return nil, fmt.Errorf("run the suite (log: %s): %w", log.Name(), err)
 	}
 	file, err := os.Open(report)
@@ -63,8 +87,8 @@ func Run(ctx context.Context, o Options) ([]Spec, error) {
 	return Read(file, o.Choice, o.Skips, o.Focus)
 }
 
-func (o Options) run(ctx context.Context, log io.Writer, report string) error {
-	cmd := exec.CommandContext(ctx, o.Ginkgo, o.arguments(report)...)
+func (o Options) run(ctx context.Context, log io.Writer, args []string) error {
+	cmd := exec.CommandContext(ctx, o.Ginkgo, args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGINT) }
 	cmd.WaitDelay = grace
@@ -79,8 +103,7 @@ func (o Options) run(ctx context.Context, log io.Writer, report string) error {
 // pods that could be waited for, and who has no cloud is the provider "skeleton".
 func (o Options) arguments(report string) []string {
 	args := []string{
-		"--procs=" + strconv.Itoa(o.Procs), "--label-filter=" + o.Choice.filter, "--focus=" + o.Focus.String(),
-		"--timeout=" + o.Timeout.String(), "--json-report=" + report, "--no-color", "-v",
+		"--label-filter=" + o.Choice.filter, "--timeout=" + o.Timeout.String(), "--json-report=" + report, "--no-color", "-v",
 	}
 	if o.Choice.files != "" {
 		args = append(args, "--focus-file="+o.Choice.files)

@@ -22,6 +22,9 @@ var networkPoliciesTable string
 //go:embed skips-network.txt
 var networkTable string
 
+//go:embed skips-storage.txt
+var storageTable string
+
 //go:embed sample.txt
 var sampled string
 
