@@ -104,6 +104,8 @@ type Config struct {
 	// UnsafeSysctls are names and patterns (net.core.*) of sysctls that pods may set
 	// besides the safe ones.
 	UnsafeSysctls []string
+	// NoSeccompDefault reports whether containers without a seccomp profile run unconfined; nil means false.
+	NoSeccompDefault func() bool
 	// ClusterDomain, ClusterDNS, ServiceCIDR and ClusterCIDR (the pod CIDR) default to
 	// clusternetwork.Default.
 	ClusterDomain            string

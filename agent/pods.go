@@ -91,7 +91,7 @@ func (a *Agent) newPodConfig(net pod.Network, registrar *node.Registrar) (pod.Co
 		AwaitResume: a.snapshots.AwaitResume, KubeletPods: exposed, Images: &image.Builtin{Importer: a.cfg.Runtime, Write: a.cfg.OwnImage},
 		API: pod.NewAPI(a.client), Services: a.services, Events: a.recorder, Probes: probe.NewMetrics(a.probes), Metrics: pod.NewMetrics(a.cfg.Metrics),
 		Logger: a.cfg.Logger.With("component", "pod"), Credentials: a.credentialProviders(), Archives: a.imageDirectory(pulled),
-		Listens: sleep.Listens, Trash: a.imageVolumeTrash(),
+		Listens: sleep.Listens, Trash: a.imageVolumeTrash(), NoSeccompDefault: a.cfg.NoSeccompDefault,
 	}, nil
 }
 

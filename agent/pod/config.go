@@ -101,6 +101,8 @@ type Config struct {
 	AppArmor bool
 	// SeccompDir holds the files that seccomp profiles of type Localhost name.
 	SeccompDir string
+	// NoSeccompDefault reports whether containers without a seccomp profile run unconfined; nil means false.
+	NoSeccompDefault func() bool
 	// UnsafeSysctls are names and patterns that pods may set in addition to the safe sysctls.
 	UnsafeSysctls []string
 	// RuntimeName prefixes container IDs: "containerd".

@@ -95,6 +95,7 @@ func newWorker(m *Manager, uid, name string) *worker {
 		Env:      env.Sources{Scope: scope, Downward: downward, Objects: w.objects, Services: cfg.Services, VolumePath: w.volumes.Path},
 		Node:     etcfiles.Node{Name: cfg.NodeName, ClusterDomain: cfg.ClusterDomain, ClusterDNS: cfg.ClusterDNS},
 		Capacity: cfg.Capacity, CgroupParent: cfg.CgroupParent, BindDir: cfg.BindDir, SeccompDir: cfg.SeccompDir, SELinux: cfg.SELinux,
+		NoSeccompDefault: cfg.NoSeccompDefault,
 	}
 	w.lifecycle = &lifecycle.Runner{Scope: scope, State: state, Runtime: cfg.Runtime, MaySleep: w.maySleep}
 	w.containers = &containers{

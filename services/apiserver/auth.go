@@ -25,12 +25,20 @@ func (s *Server) wireAccess() (err error) {
 	}
 	config := auth.AuthenticatorConfig{Tokens: s.tokens, Verify: s.config.KeyPair.Verify, Authorizer: s.authorizer, Expires: s.clientCertificateObserver()}
 	config.Revoked, config.CaughtUp, s.catchingUp = s.checkEnrollment, s.waitCaughtUp, make(chan struct{})
+	config.NoAnonymous = s.config.TestCluster.NoAnonymous
+	config.TokenFile, err = auth.ReadTokenFile(s.config.TestCluster.TokenFile)
+	if err != nil {
+		return err
+	}
 	if len(s.config.ServiceAccountKeyPEM) > 0 {
 		keys, err := serviceaccount.ParseKeys(s.config.ServiceAccountKeyPEM)
 		if err != nil {
 			return err
 		}
-		if s.accounts, err = serviceaccount.New(serviceaccount.Config{Replica: s.replica, Keys: keys, Issuer: s.config.issuer(), Now: s.config.Now}); err != nil {
+		s.accounts, err = serviceaccount.New(serviceaccount.Config{
+			Replica: s.replica, Keys: keys, BuiltIn: s.config.Networking.Issuer(), Options: s.config.ServiceAccounts, Now: s.config.Now,
+		})
+		if err != nil {
 			return err
 		}
 		config.ServiceAccounts = s.accounts
@@ -68,6 +76,20 @@ func (s *Server) fillSecrets(ctx context.Context) error {
 		return err
 	}
 	return filler.Run(ctx)
+}
+
+// warnOfPendingIssuer logs that the configured issuer and audiences do not apply yet.
+func (s *Server) warnOfPendingIssuer(ctx context.Context) error {
+	options := s.config.ServiceAccounts
+	if len(options.Issuers) == 0 && len(options.Audiences) == 0 {
+		return nil
+	}
+	err := s.waitCaughtUp(ctx)
+	if err == nil && s.replica.Store().View().Level() < serviceaccount.Level {
+		s.logger.Warn("--service-account-issuer and --api-audiences do not apply yet; upgrade all servers, then run `muster member raise-level`",
+			"requiredLevel", serviceaccount.Level)
+	}
+	return nil
 }
 
 // documents returns the OIDC discovery handlers for ServiceAccount tokens, by path.

@@ -24,6 +24,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/csrsigner"
+	"github.com/musterhq/muster/services/apiserver/internal/auth/serviceaccount"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/keyring"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -51,6 +52,9 @@ type KeyFiles = keyring.Files
 
 // DefaultTolerations holds the default toleration seconds of pods on NotReady and unreachable nodes.
 type DefaultTolerations = admission.DefaultTolerations
+
+// ServiceAccountOptions set the issuer, audiences and lifetime of new ServiceAccount tokens.
+type ServiceAccountOptions = serviceaccount.Options
 
 // Config configures a server.
 type Config struct {
@@ -98,6 +102,10 @@ type Config struct {
 	Level uint32
 	// ServiceAccountKeyPEM signs ServiceAccount tokens; joining servers get it.
 	ServiceAccountKeyPEM []byte
+	// ServiceAccounts configures new ServiceAccount tokens.
+	ServiceAccounts ServiceAccountOptions
+	// NoSeccompDefault makes all nodes run containers without a seccomp profile unconfined.
+	NoSeccompDefault bool
 	// GossipKey encrypts gossip, and GossipListen is its host:port; empty disables gossip. GossipSeeds are
 	// tried in addition to the servers in the state. GossipTransport replaces the network in tests.
 	GossipKey       []byte
@@ -166,6 +174,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if err := c.checkDashboard(); err != nil {
 		return c, err
+	}
+	if c.TestCluster.Issuer != "" {
+		c.ServiceAccounts.Issuers = []string{c.TestCluster.Issuer}
 	}
 	c.Networking = c.Networking.OrDefault()
 	if c.Metrics == nil {

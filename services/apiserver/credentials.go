@@ -17,7 +17,8 @@ func (s *Server) wireOIDC(to *auth.AuthenticatorConfig) (err error) {
 	if s.config.AuthenticationFile == "" {
 		return nil
 	}
-	s.issuers, err = oidc.Open(oidc.Config{File: s.config.AuthenticationFile, SecretsFile: s.config.DashboardSecretsFile, Own: s.config.issuer(), Logger: s.config.Logger})
+	own := append([]string{s.config.Networking.Issuer()}, s.config.ServiceAccounts.Issuers...)
+	s.issuers, err = oidc.Open(oidc.Config{File: s.config.AuthenticationFile, SecretsFile: s.config.DashboardSecretsFile, Own: own, Logger: s.config.Logger})
 	if err != nil {
 		return err
 	}

@@ -53,6 +53,7 @@ func (s *Server) wireGRPC() error {
 		user, err := s.authn.AuthenticateRPC(ctx)
 		return user, rpc.Refused(err)
 	})
+	guard.IsClusterAdmin = s.authorizer.IsClusterAdmin
 	guard.Declare([]accessv1.Role{accessv1.Role_ROLE_ANONYMOUS}, healthMethods...)
 	guard.Declare(allRoles, reflectionMethods...)
 	tlsConfig := s.config.KeyPair.ServerTLS(tls.VerifyClientCertIfGiven, "h2", tunnel.ALPN)

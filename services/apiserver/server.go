@@ -163,7 +163,7 @@ func (s *Server) coreLoops() []loop {
 	compact := func(ctx context.Context) error { return expiry.CompactHistory(ctx, s.replica.Store()) }
 	return []loop{
 		s.cluster.Run, s.catchUp, s.reportHealth,
-		s.rotate, s.disconnectOldCA, s.disconnectRevoked, s.updateEnrollments, s.fillSecrets, s.followIssuers,
+		s.rotate, s.disconnectOldCA, s.disconnectRevoked, s.updateEnrollments, s.fillSecrets, s.followIssuers, s.warnOfPendingIssuer,
 		s.bootstrap.Run, s.roles.Run, s.types.Run, s.flows.Run, s.signer.Run, s.aggregator.Run,
 		s.sweeper.Run, compact,
 	}

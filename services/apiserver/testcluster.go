@@ -1,7 +1,6 @@
 package apiserver
 
 import (
-	"cmp"
 	"crypto/tls"
 	"slices"
 	"time"
@@ -15,6 +14,10 @@ type TestCluster struct {
 	Certificate *tls.Certificate
 	// Issuer, if not empty, is the issuer of ServiceAccount tokens.
 	Issuer string
+	// TokenFile, if not empty, is the path of a CSV file with static tokens.
+	TokenFile string
+	// NoAnonymous rejects REST requests without credentials.
+	NoAnonymous bool
 	// DisabledPlugins names admission plugins; see AdmissionPlugins.
 	DisabledPlugins []string
 	// EmptyNamespaces creates namespaces without the default ServiceAccount and kube-root-ca.crt.
@@ -31,5 +34,3 @@ type TestCluster struct {
 func AdmissionPlugins() (optional, fixed []string) { return admission.Names() }
 
 func (t TestCluster) disables(plugin string) bool { return slices.Contains(t.DisabledPlugins, plugin) }
-
-func (c Config) issuer() string { return cmp.Or(c.TestCluster.Issuer, c.Networking.Issuer()) }

@@ -172,7 +172,7 @@ func (s *Server) wireCluster() (err error) {
 			REST: s.config.advertised(s.config.RESTListener), Gossip: s.gossipAddress(), Version: version.Version,
 			ExternalIP: s.config.ExternalIP,
 		},
-		Networking: s.config.Networking, Founder: s.config.Bootstrap,
+		Networking: s.config.Networking, Founder: s.config.Bootstrap, NoSeccompDefault: s.config.NoSeccompDefault,
 		SigningKeys: s.signingKeys, GossipKeyring: s.config.GossipKeyring, Members: s.members, Bearers: s.tokens, HasTunnel: s.tunnels.IsConnected,
 		Agents:    nodeAgents{s.objects, s.agents},
 		GossipKey: s.config.GossipKey, GossipListen: s.config.GossipListen, GossipAdvertise: advertise,

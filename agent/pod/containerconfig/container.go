@@ -51,6 +51,7 @@ type Builder struct {
 	Capacity                          corev1.ResourceList
 	CgroupParent, BindDir, SeccompDir string
 	SELinux                           bool
+	NoSeccompDefault                  func() bool
 
 	// temporary has the directories of the VOLUMEs of each container's latest instance, by container and path.
 	temporary map[string]map[string]string

@@ -60,6 +60,8 @@ func (b *Builder) applySecurityContext(pod *corev1.Pod, c *corev1.Container, img
 // seccomp converts a profile to the runtime's format.
 func (b *Builder) seccomp(p *corev1.SeccompProfile) (string, error) {
 	switch {
+	case p == nil && b.NoSeccompDefault != nil && b.NoSeccompDefault():
+		return runtime.SeccompUnconfined, nil
 	case p == nil, p.Type == corev1.SeccompProfileTypeRuntimeDefault:
 		return "", nil
 	case p.Type == corev1.SeccompProfileTypeUnconfined:

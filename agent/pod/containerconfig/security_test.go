@@ -76,3 +76,12 @@ func TestRequestsSELinuxLabel(t *testing.T) {
 		}
 	}
 }
+
+func TestSeccompDefaultOff(t *testing.T) {
+	b := &Builder{NoSeccompDefault: func() bool { return true }}
+	for want, profile := range map[string]*corev1.SeccompProfile{runtime.SeccompUnconfined: nil, "": {Type: corev1.SeccompProfileTypeRuntimeDefault}} {
+		if got, err := b.seccomp(profile); got != want || err != nil {
+			t.Errorf("%v: got %q, %v, want %q", profile, got, err, want)
+		}
+	}
+}

@@ -253,6 +253,7 @@ export declare namespace cluster {
     hashIndex: string
     networking?: cluster.Networking
     refreshSeconds: number
+    noSeccompDefault: boolean
   }
   type Member = {
     id: string

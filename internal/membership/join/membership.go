@@ -62,6 +62,8 @@ type Membership struct {
 	// Networking is the cluster's network configuration. The default is omitted, as in the files of versions
 	// that had no other.
 	Networking clusternetwork.Plan `json:"networking,omitzero"`
+	// NoSeccompDefault is true if the servers have turned off the default seccomp profile.
+	NoSeccompDefault bool `json:"noSeccompDefault,omitempty"`
 }
 
 // Continues reports whether m's cluster is old's cluster, was restored from a backup of it, or was

@@ -51,9 +51,14 @@ func KeepServers(ctx context.Context, logger *slog.Logger, dataDir, own string, 
 				}
 				return err
 			}
+			if next.NoSeccompDefault != m.NoSeccompDefault {
+				logger.Info("default seccomp profile changed", "enabled", !next.NoSeccompDefault)
+			}
+			if !slices.Equal(next.APIAddresses, m.APIAddresses) {
+				backoff.Reset()
+				logger.Info("server list changed", "servers", next.APIAddresses)
+			}
 			m, written = next, false
-			backoff.Reset()
-			logger.Info("server list changed", "servers", m.APIAddresses)
 			changed(m)
 		}
 		if !written {
@@ -83,8 +88,8 @@ func restartDelay(own string, servers []string) time.Duration {
 	return time.Duration(max(at, 0)) * restartInterval
 }
 
-// refreshed returns the membership with the current servers and network configuration, and whether they
-// changed.
+// refreshed returns the membership with the current servers, network configuration and seccomp default, and
+// whether they changed.
 func (m Membership) refreshed(ctx context.Context, lister Lister) (Membership, bool) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
@@ -97,7 +102,9 @@ func (m Membership) refreshed(ctx context.Context, lister Lister) (Membership, b
 		m.Networking = plan
 		return m, true
 	}
-	return m.withServers(response.GetMembers())
+	next, moved := m.withServers(response.GetMembers())
+	next.NoSeccompDefault = response.GetNoSeccompDefault()
+	return next, moved || next.NoSeccompDefault != m.NoSeccompDefault
 }
 
 // withServers returns the membership with the servers' addresses, and whether they changed.

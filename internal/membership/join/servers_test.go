@@ -23,11 +23,13 @@ import (
 type servers struct {
 	calls      int
 	networking *clusterv1.Networking
+	unconfined bool
 }
 
 func (s *servers) ListMembers(context.Context, *clusterv1.ListMembersRequest, ...grpc.CallOption) (*clusterv1.ListMembersResponse, error) {
 	s.calls++
 	out := &clusterv1.ListMembersResponse{ClusterId: "c", Networking: s.networking, Members: []*clusterv1.Member{{ApiAddress: "10.0.0.1:6442"}}}
+	out.NoSeccompDefault = s.unconfined
 	switch {
 	case s.calls == 2:
 		return nil, errors.New("no server answers")
@@ -152,4 +154,21 @@ func TestKeepServersWhileOneIsSilent(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestSeccompDefaultIsFollowedAndSaved(t *testing.T) {
+	for _, want := range []bool{true, false} {
+		dir := t.TempDir()
+		m := join.Membership{Name: "n1", ClusterID: "c", GossipKey: make([]byte, 32), APIAddresses: []string{"10.0.0.1:6442"}, NoSeccompDefault: !want}
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel() // The first refresh still runs.
+		err := join.KeepServers(ctx, slog.New(slog.DiscardHandler), dir, "", m, &servers{unconfined: want}, func(next join.Membership) { m = next })
+		if err != nil {
+			t.Fatal(err)
+		}
+		saved, err := join.LoadMembership(dir)
+		if err != nil || saved.NoSeccompDefault != want || m.NoSeccompDefault != want {
+			t.Errorf("saved %v and reported %v, want %v: %v", saved.NoSeccompDefault, m.NoSeccompDefault, want, err)
+		}
+	}
 }

@@ -19,6 +19,9 @@ import (
 
 // Guard admits a call if the method's `roles` option lists the caller's role.
 type Guard struct {
+	// IsClusterAdmin, if set before the server starts, admits additional users to the methods of administrators.
+	IsClusterAdmin func(User) bool
+
 	authn func(ctx context.Context) (User, error)
 	roles sync.Map // full method name → []accessv1.Role
 }
@@ -83,12 +86,14 @@ func (g *Guard) admit(ctx context.Context, fullMethod string) (context.Context, 
 		return nil, status.Error(codes.Unauthenticated, err.Error())
 	}
 	role := user.Role()
-	// A method that allows anonymous callers allows everyone.
-	if !slices.Contains(allowed, role) && !slices.Contains(allowed, accessv1.Role_ROLE_ANONYMOUS) {
-		if role == accessv1.Role_ROLE_ANONYMOUS {
-			return nil, status.Errorf(codes.Unauthenticated, "%s needs a client certificate or a token", fullMethod)
-		}
+	switch {
+	case slices.Contains(allowed, role), slices.Contains(allowed, accessv1.Role_ROLE_ANONYMOUS): // The latter allows everyone.
+	case role == accessv1.Role_ROLE_ANONYMOUS:
+		return nil, status.Errorf(codes.Unauthenticated, "%s needs a client certificate or a token", fullMethod)
+	case role != accessv1.Role_ROLE_USER, g.IsClusterAdmin == nil, !slices.Contains(allowed, accessv1.Role_ROLE_ADMIN):
 		return nil, status.Errorf(codes.PermissionDenied, "user %q may not call %s", user.Name, fullMethod)
+	case !g.IsClusterAdmin(user):
+		return nil, status.Errorf(codes.PermissionDenied, "user %q may not call %s: it requires the ClusterRole cluster-admin", user.Name, fullMethod)
 	}
 	return WithUser(ctx, user), nil
 }

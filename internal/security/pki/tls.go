@@ -134,6 +134,9 @@ func CheckPin(caPEM []byte, pin string) error {
 // Verify checks that a client certificate was signed by a trusted CA and is currently valid.
 func (k *KeyPair) Verify(leaf *x509.Certificate) error { return verify(leaf, k.Pool()) }
 
+// Verify is like KeyPair.Verify, for a client that has only the CAs.
+func (b Bundle) Verify(leaf *x509.Certificate) error { return verify(leaf, newTrusted(b, nil).pool) }
+
 // verify requires the client auth usage, which every member's certificate has. A certificate that was
 // requested only for serving must not authenticate a client.
 func verify(leaf *x509.Certificate, roots *x509.CertPool) error {

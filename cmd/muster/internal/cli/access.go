@@ -55,7 +55,8 @@ func (f *accessFlags) members() (*memberclient.Client, io.Closer, error) {
 type fetchFunc[T any] = func(context.Context, kubeconfig.Access, *sdk.Client) (T, error)
 
 // showCommand completes a command that reads a value from the cluster, and prints it as a table, JSON or YAML.
-func showCommand[T any](c *cobra.Command, flags cmdline.AccessFlags, fetch fetchFunc[T], table func(io.Writer, T) error) *cobra.Command {
+func showCommand[T any](c *cobra.Command, fetch fetchFunc[T], table func(io.Writer, T) error) *cobra.Command {
+	var flags cmdline.AccessFlags
 	var output cmdline.OutputFlag
 	c.Args = cmdline.NoArgs
 	c.RunE = func(c *cobra.Command, _ []string) error {

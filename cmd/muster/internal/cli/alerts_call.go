@@ -23,7 +23,6 @@ const quorumAttempts = 3
 type alertsFlags struct{ access accessFlags }
 
 func (f *alertsFlags) add(c *cobra.Command) {
-	f.access.AllowTokens = true
 	f.access.Add(c)
 }
 

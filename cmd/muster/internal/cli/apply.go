@@ -81,7 +81,6 @@ namespace are applied to --namespace.`,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	f.access.Add(c)
-	f.access.AllowTokens = true
 	c.Flags().StringArrayVarP(&f.source.Paths, "filename", "f", nil, "`PATH` of a manifest file or directory, a URL, or - for standard input (repeatable)")
 	c.Flags().BoolVarP(&f.source.Recursive, "recursive", "R", false, "read the directories in --filename recursively")
 	cmdline.AddNamespaceFlag(c, &f.namespace)

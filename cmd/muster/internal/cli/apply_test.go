@@ -208,8 +208,8 @@ func TestApplyWithBearerToken(t *testing.T) {
 		t.Fatal(errs)
 	}
 	applied(t, "namespace/a created\n", "--kubeconfig", path, "-f", manifests(t, "{apiVersion: v1, kind: Namespace, metadata: {name: a}}"))
-	if code, _, errs := run("members", "--kubeconfig", path); code != 1 || !strings.Contains(errs, "has a bearer token, but this command needs a client certificate") {
-		t.Errorf("members: code %d, %s", code, errs)
+	if code, _, errs := run("kubeconfig", "--output", "-", "--kubeconfig", path); code != 1 || !strings.Contains(errs, "has a bearer token, but this command needs a client certificate") {
+		t.Errorf("kubeconfig: code %d, %s", code, errs)
 	}
 }
 

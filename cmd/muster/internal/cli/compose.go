@@ -90,7 +90,6 @@ func (f *composeFlags) addProject(c *cobra.Command) {
 
 func (f *composeFlags) add(c *cobra.Command) {
 	f.addProject(c)
-	f.access.AllowTokens = true
 	f.access.Add(c)
 }
 

@@ -58,7 +58,7 @@ type crdBundle struct {
 
 // command makes c install or print the CRDs.
 func (b crdBundle) command(c *cobra.Command) *cobra.Command {
-	access := accessFlags{cmdline.AccessFlags{AllowTokens: true}}
+	var access accessFlags
 	var printOnly bool
 	c.Long += "\n\nThe CRDs are by the Kubernetes Authors, under the Apache License, Version 2.0."
 	c.Args = cmdline.NoArgs

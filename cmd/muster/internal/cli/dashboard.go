@@ -20,7 +20,7 @@ import (
 )
 
 func newDashboard() *cobra.Command {
-	flags := accessFlags{cmdline.AccessFlags{AllowTokens: true}}
+	var flags accessFlags
 	var noBrowser, direct bool
 	c := &cobra.Command{
 		Use:        "dashboard",

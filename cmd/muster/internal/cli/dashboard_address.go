@@ -64,12 +64,8 @@ func dashboardCandidates(apiURL string, own *url.URL) []string {
 // dashboardFingerprint verifies that a server of the cluster listens at an address, and returns its
 // certificate's fingerprint as browsers show it.
 func dashboardFingerprint(ctx context.Context, access kubeconfig.Access, address string) (string, error) {
-	ca := access.CA
-	if access.KeyPair != nil {
-		ca = access.KeyPair.CAPEM()
-	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca)
+	roots.AppendCertsFromPEM(access.CAPEM())
 	ctx, cancel := context.WithTimeout(ctx, dashboardProbeTimeout)
 	defer cancel()
 	// Every server's certificate has this name.

@@ -69,7 +69,7 @@ WRAPPED BY is the server's --encryption-key-file.`,
 	fetch := func(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) (*encryptionv1.ListDisksResponse, error) {
 		return listDisks(ctx, encryptionv1.NewEncryptionServiceClient(client.Conn()))
 	}
-	return showCommand(c, cmdline.AccessFlags{}, fetch, printDisks)
+	return showCommand(c, fetch, printDisks)
 }
 
 func listDisks(ctx context.Context, service encryptionv1.EncryptionServiceClient) (*encryptionv1.ListDisksResponse, error) {

@@ -26,7 +26,7 @@ func newExplain() *cobra.Command {
 }
 
 func newExplainPod() *cobra.Command {
-	flags := accessFlags{cmdline.AccessFlags{AllowTokens: true}}
+	var flags accessFlags
 	var namespace string
 	var output cmdline.OutputFlag
 	c := &cobra.Command{

@@ -37,7 +37,7 @@ func newExplainRoutingKinds() (out []*cobra.Command) {
 }
 
 func newExplainRoutingKind(kind routingKind) *cobra.Command {
-	flags := accessFlags{cmdline.AccessFlags{AllowTokens: true}}
+	var flags accessFlags
 	var namespace string
 	var output cmdline.OutputFlag
 	word := strings.ToLower(kind.name)

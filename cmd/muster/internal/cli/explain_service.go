@@ -16,7 +16,7 @@ import (
 )
 
 func newExplainService() *cobra.Command {
-	flags := accessFlags{cmdline.AccessFlags{AllowTokens: true}}
+	var flags accessFlags
 	var namespace, node string
 	var output cmdline.OutputFlag
 	c := &cobra.Command{

@@ -26,7 +26,6 @@ type historyScope struct {
 
 func (f *historyScope) add(c *cobra.Command) {
 	f.access.Add(c)
-	f.access.AllowTokens = true
 	cmdline.AddNamespaceFlag(c, &f.namespace)
 }
 

@@ -43,7 +43,7 @@ progress for a minute is skipped.`,
 				return err
 			}
 			defer client.Close()
-			targets, err := image.Targets(c.Context(), clusterv1.NewClusterServiceClient(client.Conn()), access)
+			targets, err := image.UserTargets(c.Context(), clusterv1.NewClusterServiceClient(client.Conn()), access)
 			if err != nil {
 				return err
 			}

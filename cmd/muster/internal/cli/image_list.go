@@ -18,7 +18,7 @@ import (
 
 func newImageList() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List the images in the built-in registry"}
-	return showCommand(c, cmdline.AccessFlags{}, listImages, printImages)
+	return showCommand(c, listImages, printImages)
 }
 
 func listImages(ctx context.Context, access kubeconfig.Access, client *sdk.Client) ([]image.ListedImage, error) {

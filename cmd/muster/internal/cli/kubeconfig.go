@@ -20,7 +20,7 @@ import (
 )
 
 func newKubeconfig() *cobra.Command {
-	var flags accessFlags
+	flags := accessFlags{cmdline.AccessFlags{NeedsCertificate: true}}
 	var address, output, serverDir string
 	c := &cobra.Command{
 		Use:        "kubeconfig",

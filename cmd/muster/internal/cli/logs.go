@@ -56,7 +56,6 @@ escaped, and color codes are removed.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              f.run,
 	}
-	f.access.AllowTokens = true
 	f.access.Add(c)
 	cmdline.AddNamespaceFlag(c, &f.query.Namespace)
 	flags := c.Flags()

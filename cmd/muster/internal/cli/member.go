@@ -44,7 +44,7 @@ For feature levels, see ` + "`muster member raise-level --help`" + `.`,
 	fetch := func(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) (*clusterv1.ListMembersResponse, error) {
 		return memberclient.List(ctx, clusterv1.NewClusterServiceClient(client.Conn()), true)
 	}
-	return showCommand(c, cmdline.AccessFlags{}, fetch, printMembers)
+	return showCommand(c, fetch, printMembers)
 }
 
 // printMembers prints the servers, followed by warnings about quorum and consistency.

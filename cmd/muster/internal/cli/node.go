@@ -36,7 +36,7 @@ type listedNode struct {
 
 func newNodeList() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List the nodes with their status, address and version"}
-	return showCommand(c, cmdline.AccessFlags{AllowTokens: true}, listNodes, printNodes)
+	return showCommand(c, listNodes, printNodes)
 }
 
 func listNodes(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) ([]listedNode, error) {

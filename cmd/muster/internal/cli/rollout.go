@@ -128,7 +128,6 @@ type rolloutFlags struct {
 
 func (f *rolloutFlags) add(c *cobra.Command, timeout time.Duration, timeoutHelp string) {
 	c.Args = cmdline.MinArgs(1)
-	f.access.AllowTokens = true
 	f.access.Add(c)
 	f.output.Add(c)
 	cmdline.AddNamespaceFlag(c, &f.namespace)

@@ -56,7 +56,7 @@ and recovery keys, see ` + "`muster encryption status` and `muster backup status
 	fetch := func(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) (*rotationv1.StatusResponse, error) {
 		return rotationStatus(ctx, rotationv1.NewRotationServiceClient(client.Conn()))
 	}
-	return showCommand(c, cmdline.AccessFlags{}, fetch, func(out io.Writer, s *rotationv1.StatusResponse) error {
+	return showCommand(c, fetch, func(out io.Writer, s *rotationv1.StatusResponse) error {
 		rotate.Describe(out, s)
 		return nil
 	})
@@ -86,7 +86,7 @@ const detachUsage = "return immediately while the rotation continues in the back
 
 func newRotateKey(key rotate.Key) *cobra.Command {
 	var flags accessFlags
-	var skip []string
+	request := &rotationv1.BeginRequest{Key: key.ID}
 	var detach bool
 	c := &cobra.Command{
 		Use:   key.Command,
@@ -95,7 +95,7 @@ func newRotateKey(key rotate.Key) *cobra.Command {
 		Args:  cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return flags.rotation(func(cluster rotationv1.RotationServiceClient, _ *sdk.Client) error {
-				if err := beginRotation(c.Context(), cluster, key, skip); err != nil {
+				if err := beginRotation(c.Context(), cluster, key, request); err != nil {
 					return err
 				}
 				return followRotation(c, cluster, key, detach)
@@ -103,22 +103,29 @@ func newRotateKey(key rotate.Key) *cobra.Command {
 		},
 	}
 	flags.Add(c)
-	c.Flags().StringSliceVar(&skip, "skip", nil, "`MEMBER` not to wait for, such as node/NAME; see muster rotate skip --help")
+	c.Flags().StringSliceVar(&request.Skip, "skip", nil, "`MEMBER` not to wait for, such as node/NAME; see muster rotate skip --help")
 	c.Flags().BoolVar(&detach, "detach", false, detachUsage)
+	if key.ID == rotationv1.Key_KEY_SIGNING {
+		addSigningFlags(c, request)
+	}
 	return c
 }
 
-func beginRotation(ctx context.Context, cluster rotationv1.RotationServiceClient, key rotate.Key, skip []string) error {
+func beginRotation(ctx context.Context, cluster rotationv1.RotationServiceClient, key rotate.Key, request *rotationv1.BeginRequest) error {
 	s, err := rotationStatus(ctx, cluster)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if s.GetKey() != key.ID {
-		_, err = cluster.Begin(ctx, &rotationv1.BeginRequest{Key: key.ID, Skip: skip})
-	} else if len(skip) > 0 {
-		_, err = cluster.Skip(ctx, &rotationv1.SkipRequest{Members: skip})
+	hasOptions := request.GetAlgorithm() != "" || request.DelaySeconds != nil
+	switch {
+	case hasOptions && s.GetSigningAlgorithm() == "":
+		return errors.New("the server runs a version of muster without --algorithm and --delay: upgrade all machines first")
+	case hasOptions || s.GetKey() != key.ID:
+		_, err = cluster.Begin(ctx, request)
+	case len(request.GetSkip()) > 0:
+		_, err = cluster.Skip(ctx, &rotationv1.SkipRequest{Members: request.GetSkip()})
 	}
 	if err != nil {
 		return grpccall.Wrap("rotate "+key.Name, err)
@@ -221,7 +228,7 @@ after you have finished a CA rotation, it must rejoin with a new token.`,
 }
 
 func newRotateKubeconfig() *cobra.Command {
-	flags := accessFlags{cmdline.AccessFlags{AllowTokens: true}}
+	var flags accessFlags
 	c := &cobra.Command{
 		Use:   "kubeconfig",
 		Short: "Update your kubeconfig with the new CA and a new client certificate",

@@ -52,7 +52,6 @@ problems. The command exits with status 1 if it finds a problem.`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
-	f.access.AllowTokens = true
 	f.access.Add(c)
 	f.output.Add(c)
 	c.Flags().StringVarP(&f.namespace, "namespace", "n", "", "show only problems that affect this `NAMESPACE` (default: all namespaces and the cluster)")

@@ -32,7 +32,7 @@ var tokenSignature = durable.Signature{Type: "join token", Text: join.TokenPrefi
 
 func newToken() *cobra.Command {
 	c := &cobra.Command{Use: "token", Short: "Create, list and revoke join tokens and user tokens"}
-	c.AddCommand(newTokenCreate(), newTokenUser(), newTokenList(), newTokenRevoke())
+	c.AddCommand(newTokenCreate(), newTokenUser(), newTokenList(), newTokenRevoke(), newTokenExportDiscovery())
 	return c
 }
 

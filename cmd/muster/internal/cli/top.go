@@ -27,7 +27,7 @@ type topFlags struct {
 }
 
 func newTop() *cobra.Command {
-	flags := topFlags{access: cmdline.AccessFlags{AllowTokens: true}}
+	var flags topFlags
 	c := &cobra.Command{
 		Use:   "top [TYPE[/NAME]]",
 		Short: "Show the history of CPU, memory and traffic",

@@ -90,6 +90,7 @@ func (f *upgradeFlags) addAll(c *cobra.Command) {
 }
 
 func (f *upgradeFlags) run(c *cobra.Command, do func(context.Context, *upgradeclient.Client) error) error {
+	f.NeedsCertificate = true // The certificate signs the order.
 	access, client, err := f.Connect()
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 )
 
 func newUpgradeStatus() *cobra.Command {
-	var flags upgradeFlags
+	var flags accessFlags
 	var output cmdline.OutputFlag
 	c := &cobra.Command{
 		Use:   "status",
@@ -25,14 +25,17 @@ and what the machine is waiting for or why it failed.`,
 		Example: "  muster upgrade status\n  muster upgrade status -o json",
 		Args:    cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return flags.run(c, func(ctx context.Context, u *upgradeclient.Client) error {
-				v, err := u.Status(ctx)
-				if err != nil {
-					return err
-				}
-				return output.Print(c.OutOrStdout(), map[string]any{"version": v.Order.Version, "rollback": v.Order.Back,
-					"progress": v.Board.Progress, "level": v.Level, "machines": v.Machines}, func(out io.Writer) error { return printUpgrade(out, v) })
-			})
+			access, client, err := flags.Connect()
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			v, err := upgradeclient.New(access, client, c.OutOrStdout()).Status(c.Context())
+			if err != nil {
+				return fmt.Errorf("upgrade: %w", err)
+			}
+			return output.Print(c.OutOrStdout(), map[string]any{"version": v.Order.Version, "rollback": v.Order.Back,
+				"progress": v.Board.Progress, "level": v.Level, "machines": v.Machines}, func(out io.Writer) error { return printUpgrade(out, v) })
 		},
 	}
 	flags.Add(c)

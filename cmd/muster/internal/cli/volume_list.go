@@ -40,7 +40,6 @@ pod mounts the volume.`,
 		Args: cmdline.NoArgs,
 		RunE: f.run,
 	}
-	f.access.AllowTokens = true
 	f.access.Add(c)
 	f.output.Add(c)
 	c.Flags().StringVarP(&f.namespace, "namespace", "n", "", "list only the volumes of this `NAMESPACE` (default: all namespaces, or the kubeconfig context's namespace if you cannot list all)")

@@ -23,7 +23,6 @@ type volumeRequestFlags struct {
 }
 
 func (f *volumeRequestFlags) add(c *cobra.Command, noun string) {
-	f.access.AllowTokens = true
 	f.access.Add(c)
 	cmdline.AddNamespaceFlag(c, &f.namespace)
 	c.Flags().BoolVar(&f.cancel, "cancel", false, "cancel a "+noun+" that has not finished")

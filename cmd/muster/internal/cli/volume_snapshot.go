@@ -44,7 +44,6 @@ This command needs the CRDs that muster volume snapshot-api installs.`,
 		Args: cmdline.ExactArgs(1),
 		RunE: f.run,
 	}
-	f.access.AllowTokens = true
 	f.access.Add(c)
 	f.output.Add(c)
 	cmdline.AddNamespaceFlag(c, &f.namespace)

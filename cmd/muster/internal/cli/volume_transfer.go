@@ -26,7 +26,7 @@ type transferFlags struct {
 }
 
 func (f *transferFlags) add(c *cobra.Command) {
-	f.access.AllowTokens, f.access.KeepServer = true, true
+	f.access.KeepServer = true
 	f.access.Add(c)
 	f.output.Add(c)
 	cmdline.AddNamespaceFlag(c, &f.namespace)

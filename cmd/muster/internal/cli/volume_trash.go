@@ -46,7 +46,6 @@ type trashFlags struct {
 }
 
 func (f *trashFlags) add(c *cobra.Command) {
-	f.access.AllowTokens = true
 	f.access.Add(c)
 	f.output.Add(c)
 }

@@ -2,7 +2,6 @@ package image
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/http"
 	"strings"
@@ -37,14 +36,11 @@ func Targets(ctx context.Context, cluster clusterv1.ClusterServiceClient, access
 	return out, nil
 }
 
-// OpenRegistry returns a client for the first of Targets.
+// OpenRegistry returns a client for the first of UserTargets.
 func OpenRegistry(ctx context.Context, cluster clusterv1.ClusterServiceClient, access kubeconfig.Access) (Registry, error) {
-	targets, err := Targets(ctx, cluster, access)
+	targets, err := UserTargets(ctx, cluster, access)
 	if err != nil {
 		return Registry{}, err
-	}
-	if len(targets) == 0 {
-		return Registry{}, errors.New("no server has announced its registry yet: try again in a moment")
 	}
 	return NewRegistry(ctx, strings.TrimPrefix(targets[0].URL, "https://"), targets[0].Client.Transport), nil
 }

@@ -1512,8 +1512,10 @@ type ListMembersResponse struct {
 	// refresh_seconds is the least time after which a client should refresh this list. It grows with
 	// the number of nodes, and is 0 in a small cluster.
 	RefreshSeconds uint32 `protobuf:"varint,7,opt,name=refresh_seconds,json=refreshSeconds,proto3" json:"refresh_seconds,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// no_seccomp_default is true if containers without a seccomp profile run unconfined.
+	NoSeccompDefault bool `protobuf:"varint,8,opt,name=no_seccomp_default,json=noSeccompDefault,proto3" json:"no_seccomp_default,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ListMembersResponse) Reset() {
@@ -1593,6 +1595,13 @@ func (x *ListMembersResponse) GetRefreshSeconds() uint32 {
 		return x.RefreshSeconds
 	}
 	return 0
+}
+
+func (x *ListMembersResponse) GetNoSeccompDefault() bool {
+	if x != nil {
+		return x.NoSeccompDefault
+	}
+	return false
 }
 
 // Member is a Raft member.
@@ -2171,7 +2180,7 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05level\x18\x01 \x01(\rR\x05level\"3\n" +
 	"\x12ListMembersRequest\x12\x1d\n" +
 	"\n" +
-	"with_state\x18\x01 \x01(\bR\twithState\"\x9c\x02\n" +
+	"with_state\x18\x01 \x01(\bR\twithState\"\xca\x02\n" +
 	"\x13ListMembersResponse\x123\n" +
 	"\amembers\x18\x01 \x03(\v2\x19.muster.cluster.v1.MemberR\amembers\x12\x1d\n" +
 	"\n" +
@@ -2183,7 +2192,8 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"networking\x18\x06 \x01(\v2\x1d.muster.cluster.v1.NetworkingR\n" +
 	"networking\x12'\n" +
-	"\x0frefresh_seconds\x18\a \x01(\rR\x0erefreshSeconds\"\xc6\x03\n" +
+	"\x0frefresh_seconds\x18\a \x01(\rR\x0erefreshSeconds\x12,\n" +
+	"\x12no_seccomp_default\x18\b \x01(\bR\x10noSeccompDefault\"\xc6\x03\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fraft_address\x18\x02 \x01(\tR\vraftAddress\x12\x16\n" +

@@ -158,7 +158,13 @@ type BeginRequest struct {
 	// key is the key to rotate.
 	Key Key `protobuf:"varint,1,opt,name=key,proto3,enum=muster.rotation.v1.Key" json:"key,omitempty"`
 	// skip lists members that the rotation does not wait for.
-	Skip          []string `protobuf:"bytes,2,rep,name=skip,proto3" json:"skip,omitempty"`
+	Skip []string `protobuf:"bytes,2,rep,name=skip,proto3" json:"skip,omitempty"`
+	// algorithm is "ES256" or "RS256", for KEY_SIGNING only. Empty keeps the current algorithm. It
+	// requires feature level 5.
+	Algorithm string `protobuf:"bytes,3,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
+	// delay_seconds is the least time for which the new key is published before it signs, for
+	// KEY_SIGNING only. During PHASE_TRUST, it changes the running rotation. It requires feature level 5.
+	DelaySeconds  *uint32 `protobuf:"varint,4,opt,name=delay_seconds,json=delaySeconds,proto3,oneof" json:"delay_seconds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -205,6 +211,20 @@ func (x *BeginRequest) GetSkip() []string {
 		return x.Skip
 	}
 	return nil
+}
+
+func (x *BeginRequest) GetAlgorithm() string {
+	if x != nil {
+		return x.Algorithm
+	}
+	return ""
+}
+
+func (x *BeginRequest) GetDelaySeconds() uint32 {
+	if x != nil && x.DelaySeconds != nil {
+		return *x.DelaySeconds
+	}
+	return 0
 }
 
 // BeginResponse is empty.
@@ -465,9 +485,12 @@ type StatusResponse struct {
 	// behind lists the members and objects that have not confirmed the phase.
 	Behind []*Straggler `protobuf:"bytes,7,rep,name=behind,proto3" json:"behind,omitempty"`
 	// replaced has an entry for each key that has ever been rotated.
-	Replaced      []*Replacement `protobuf:"bytes,8,rep,name=replaced,proto3" json:"replaced,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Replaced []*Replacement `protobuf:"bytes,8,rep,name=replaced,proto3" json:"replaced,omitempty"`
+	// signing_algorithm is the algorithm of the newest signing key. It is empty if the server does not
+	// support the algorithm and delay_seconds of BeginRequest.
+	SigningAlgorithm string `protobuf:"bytes,9,opt,name=signing_algorithm,json=signingAlgorithm,proto3" json:"signing_algorithm,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -554,6 +577,13 @@ func (x *StatusResponse) GetReplaced() []*Replacement {
 		return x.Replaced
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetSigningAlgorithm() string {
+	if x != nil {
+		return x.SigningAlgorithm
+	}
+	return ""
 }
 
 // Straggler is a member, or a kind of objects, that has not reached a phase.
@@ -947,10 +977,13 @@ var File_muster_rotation_v1_rotation_proto protoreflect.FileDescriptor
 
 const file_muster_rotation_v1_rotation_proto_rawDesc = "" +
 	"\n" +
-	"!muster/rotation/v1/rotation.proto\x12\x12muster.rotation.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"M\n" +
+	"!muster/rotation/v1/rotation.proto\x12\x12muster.rotation.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\xa7\x01\n" +
 	"\fBeginRequest\x12)\n" +
 	"\x03key\x18\x01 \x01(\x0e2\x17.muster.rotation.v1.KeyR\x03key\x12\x12\n" +
-	"\x04skip\x18\x02 \x03(\tR\x04skip\"\x0f\n" +
+	"\x04skip\x18\x02 \x03(\tR\x04skip\x12\x1c\n" +
+	"\talgorithm\x18\x03 \x01(\tR\talgorithm\x12(\n" +
+	"\rdelay_seconds\x18\x04 \x01(\rH\x00R\fdelaySeconds\x88\x01\x01B\x10\n" +
+	"\x0e_delay_seconds\"\x0f\n" +
 	"\rBeginResponse\"'\n" +
 	"\vSkipRequest\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\"\x0e\n" +
@@ -958,7 +991,7 @@ const file_muster_rotation_v1_rotation_proto_rawDesc = "" +
 	"\rFinishRequest\x12)\n" +
 	"\x03key\x18\x01 \x01(\x0e2\x17.muster.rotation.v1.KeyR\x03key\"\x10\n" +
 	"\x0eFinishResponse\"\x0f\n" +
-	"\rStatusRequest\"\x9e\x03\n" +
+	"\rStatusRequest\"\xcb\x03\n" +
 	"\x0eStatusResponse\x12)\n" +
 	"\x03key\x18\x01 \x01(\x0e2\x17.muster.rotation.v1.KeyR\x03key\x12/\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x19.muster.rotation.v1.PhaseR\x05phase\x121\n" +
@@ -968,7 +1001,8 @@ const file_muster_rotation_v1_rotation_proto_rawDesc = "" +
 	"\n" +
 	"not_before\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x125\n" +
 	"\x06behind\x18\a \x03(\v2\x1d.muster.rotation.v1.StragglerR\x06behind\x12;\n" +
-	"\breplaced\x18\b \x03(\v2\x1f.muster.rotation.v1.ReplacementR\breplaced\"S\n" +
+	"\breplaced\x18\b \x03(\v2\x1f.muster.rotation.v1.ReplacementR\breplaced\x12+\n" +
+	"\x11signing_algorithm\x18\t \x01(\tR\x10signingAlgorithm\"S\n" +
 	"\tStraggler\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x18\n" +
@@ -1087,6 +1121,7 @@ func file_muster_rotation_v1_rotation_proto_init() {
 	if File_muster_rotation_v1_rotation_proto != nil {
 		return
 	}
+	file_muster_rotation_v1_rotation_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

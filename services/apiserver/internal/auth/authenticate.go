@@ -29,7 +29,7 @@ const certificateCacheSize = 1024
 type ServiceAccounts interface {
 	// Recognizes reports whether the token may be a service account token. It does not block.
 	Recognizes(token string) bool
-	// Verify returns the token's user, and the audiences for which the token is valid.
+	// Verify returns the token's user, and the audiences for which the token is valid. No audiences stand for this API.
 	Verify(ctx context.Context, token string, audiences []string) (access.User, []string, error)
 	// Audiences returns the audiences of this API.
 	Audiences() []string
@@ -60,6 +60,10 @@ type AuthenticatorConfig struct {
 	ServiceAccounts ServiceAccounts
 	// Issuers verifies OIDC tokens; nil accepts none.
 	Issuers Issuers
+	// TokenFile has static tokens.
+	TokenFile TokenFile
+	// NoAnonymous rejects all HTTP requests without credentials.
+	NoAnonymous bool
 	// Authorizer authorizes impersonation; nil denies it.
 	Authorizer *Authorizer
 	// Expires, if set, receives the remaining lifetime of the certificate of each request that authenticates
@@ -119,7 +123,7 @@ func (a *Authenticator) caller(r *http.Request) (access.User, error) {
 
 // Anonymous reports whether a path allows anonymous requests.
 func (a *Authenticator) Anonymous(path string) bool {
-	return a.config.Issuers == nil || a.config.Issuers.Anonymous(path)
+	return !a.config.NoAnonymous && (a.config.Issuers == nil || a.config.Issuers.Anonymous(path))
 }
 
 // check verifies a certificate's signature once, and its validity period on every call.
@@ -197,11 +201,11 @@ func (a *Authenticator) Review(ctx context.Context, secret string, audiences []s
 		user, err := a.verifyUserToken(ctx, secret)
 		return authenticated(user), audiences, err
 	}
-	if len(audiences) == 0 {
-		audiences = accounts.Audiences()
-	}
 	if accounts.Recognizes(secret) {
 		return accounts.Verify(ctx, secret, audiences)
+	}
+	if len(audiences) == 0 {
+		audiences = accounts.Audiences()
 	}
 	matched := slices.DeleteFunc(slices.Clone(audiences), func(s string) bool { return !slices.Contains(accounts.Audiences(), s) })
 	if len(matched) == 0 {
@@ -213,6 +217,9 @@ func (a *Authenticator) Review(ctx context.Context, secret string, audiences []s
 
 // verifyUserToken returns the user of a token that is not a service account token.
 func (a *Authenticator) verifyUserToken(ctx context.Context, secret string) (access.User, error) {
+	if user, ok := a.config.TokenFile.user(ctx, secret); ok {
+		return user, nil
+	}
 	if a.config.Issuers != nil {
 		if user, ours, err := a.config.Issuers.Verify(ctx, secret); ours {
 			return user, err

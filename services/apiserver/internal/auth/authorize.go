@@ -86,6 +86,13 @@ func (a *Authorizer) Decide(r Request) (allowed bool, reason string) {
 	return false, reason
 }
 
+// IsClusterAdmin reports whether the user may use every verb on every resource, as with the role cluster-admin. That
+// includes impersonating system:masters, so treating the user as an administrator grants nothing new.
+func (a *Authorizer) IsClusterAdmin(user access.User) bool {
+	allowed, _ := a.Decide(Request{User: user, Verb: "*", Resource: schema.GroupResource{Group: "*", Resource: "*"}})
+	return allowed
+}
+
 // HasBuiltInRules reports whether the user is a Muster component, which has permissions in addition to those
 // from RBAC.
 func HasBuiltInRules(user access.User) bool {

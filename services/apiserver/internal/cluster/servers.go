@@ -107,8 +107,9 @@ func (s *Service) ListMembers(ctx context.Context, r *clusterv1.ListMembersReque
 	servers := s.servers(s.config.Replica.Store().View())
 	out := &clusterv1.ListMembersResponse{
 		ClusterId: s.config.ClusterID, Epoch: s.config.Replica.Epoch(), Level: s.config.Replica.Store().View().Level(),
-		Networking:     s.plan().Message(),
-		RefreshSeconds: join.RefreshSeconds(s.config.Replica.Store().View().Count("nodes", "")),
+		Networking:       s.plan().Message(),
+		NoSeccompDefault: s.config.NoSeccompDefault,
+		RefreshSeconds:   join.RefreshSeconds(s.config.Replica.Store().View().Count("nodes", "")),
 	}
 	if r.GetWithState() {
 		out.Members, out.HashIndex = s.config.Replica.MemberStatuses(ctx)

@@ -110,7 +110,9 @@ type Config struct {
 	// RaiseLevelAfter is how long all servers must have supported a higher feature
 	// level before the cluster is raised to it; 0 waits for an administrator.
 	RaiseLevelAfter time.Duration
-	Logger          *slog.Logger
+	// NoSeccompDefault is passed on to the nodes.
+	NoSeccompDefault bool
+	Logger           *slog.Logger
 }
 
 // Bearers issues bearer tokens, which package auth verifies.

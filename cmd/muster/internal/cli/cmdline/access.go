@@ -21,7 +21,7 @@ import (
 type AccessFlags struct {
 	Kubeconfig, Context string
 	command             *cobra.Command // the command that the flags were added to
-	AllowTokens         bool           // accept a bearer token in place of a client certificate
+	NeedsCertificate    bool           // reject a bearer token
 	// KeepServer disables the failover from a slow server, which would end a stream that cannot be resumed.
 	KeepServer bool
 }
@@ -29,7 +29,7 @@ type AccessFlags struct {
 // Add adds the flags to c.
 func (f *AccessFlags) Add(c *cobra.Command) {
 	f.command = c
-	c.Flags().StringVar(&f.Kubeconfig, "kubeconfig", "", "path to the kubeconfig `FILE` (default: $KUBECONFIG, then ~/.kube/config, then the kubeconfig of a server on this machine)")
+	c.Flags().StringVar(&f.Kubeconfig, "kubeconfig", "", "path to the kubeconfig `FILE` (default: $KUBECONFIG, then ~/.kube/config, then the kubeconfig of a server on this machine, then the pod's service account)")
 	c.Flags().StringVar(&f.Context, "context", "", "`NAME` of the kubeconfig context to use (default: the current context)")
 }
 
@@ -55,15 +55,15 @@ func (f *AccessFlags) Load() (kubeconfig.Access, error) {
 			return access, nil
 		}
 	}
-	if f.AllowTokens {
-		return kubeconfig.LoadUser(f.Kubeconfig, f.Context)
+	if f.NeedsCertificate {
+		return kubeconfig.LoadContext(f.Kubeconfig, f.Context)
 	}
-	return kubeconfig.LoadContext(f.Kubeconfig, f.Context)
+	return kubeconfig.LoadUser(f.Kubeconfig, f.Context)
 }
 
 // AddNamespaceFlag adds --namespace. As with kubectl, it defaults to the kubeconfig's namespace.
 func AddNamespaceFlag(c *cobra.Command, to *string) {
-	c.Flags().StringVarP(to, "namespace", "n", "", "`NAMESPACE` to work in (default: the kubeconfig context's namespace, or \"default\")")
+	c.Flags().StringVarP(to, "namespace", "n", "", "`NAMESPACE` to work in (default: the namespace of the kubeconfig context or of the pod, or \"default\")")
 }
 
 // Connect returns a gRPC client for the kubeconfig's user. It warns about an expiring certificate or a slow

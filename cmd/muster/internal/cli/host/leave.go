@@ -27,7 +27,7 @@ type leaveFlags struct {
 }
 
 func newLeave() *cobra.Command {
-	f := &leaveFlags{access: cmdline.AccessFlags{AllowTokens: true}}
+	f := &leaveFlags{}
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Drain this machine and remove it from its cluster",

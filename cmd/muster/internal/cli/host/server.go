@@ -78,7 +78,10 @@ func runServer(c *cobra.Command, roles []component.Role) {
 	c.Args = cmdline.NoArgs
 	c.Annotations = map[string]string{cmdline.RunsServerAnnotation: "yes"}
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		var err error
+		err := checkServiceAccounts(config.ServiceAccounts)
+		if err != nil {
+			return err
+		}
 		if config.Logger, err = logs.logger(c); err != nil {
 			return err
 		}
@@ -110,6 +113,8 @@ func addServerFlags(c *cobra.Command, config *server.Config) {
 	addPool(c, &config.LoadBalancerPool)
 	addTerminatedPodThreshold(c, &config.TerminatedPodThreshold)
 	addTolerationFlags(c, &config.DefaultTolerations)
+	addServiceAccountFlags(c, &config.ServiceAccounts)
+	addSeccompFlag(c, &config.NoSeccompDefault)
 	addBackupFlags(c, &config.Backups)
 	addJournalFlags(c, &config.History)
 	addAuditFlags(c, &config.Audit)

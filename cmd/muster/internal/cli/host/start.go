@@ -52,7 +52,10 @@ run either one alone on its subdirectory of the data directory (DIR/server, DIR/
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		node.SetUmask()
-		var err error
+		err := checkServiceAccounts(config.Server.ServiceAccounts)
+		if err != nil {
+			return err
+		}
 		if config.Logger, err = logs.logger(c); err != nil {
 			return err
 		}

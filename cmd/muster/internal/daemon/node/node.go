@@ -209,7 +209,8 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 		ProxyMode:  config.ProxyMode, Overlay: config.Overlay, CNIDir: config.CNIDir, CgroupParent: config.CgroupParent, UnsafeSysctls: config.UnsafeSysctls, Labels: config.Labels, Taints: config.Taints, Cloud: config.Cloud, Eviction: config.Eviction,
 		ClusterDomain: m.Networking.Domain, ClusterDNS: m.Networking.DNSAddress(), ServiceCIDR: m.Networking.ServiceCIDR, ClusterCIDR: m.Networking.PodCIDR,
 		Plan: m.Networking, PodsMax: m.Networking.PodsPerNode(), MaxPods: config.MaxPods, Reserved: config.Reserved, Logger: config.Logger,
-		CheckHost: n.checkHost, PodsKeepRunning: func(ctx context.Context) bool { return !isShuttingDown(ctx) },
+		NoSeccompDefault: func() bool { return n.member.Load().NoSeccompDefault },
+		CheckHost:        n.checkHost, PodsKeepRunning: func(ctx context.Context) bool { return !isShuttingDown(ctx) },
 	})
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/lbpool"
@@ -48,6 +49,10 @@ type Config struct {
 	RaiseLevelAfter time.Duration
 	// DefaultTolerations configures how long pods tolerate a failed node.
 	DefaultTolerations apiserver.DefaultTolerations
+	// ServiceAccounts configures new ServiceAccount tokens.
+	ServiceAccounts apiserver.ServiceAccountOptions
+	// NoSeccompDefault makes all nodes run containers without a seccomp profile unconfined.
+	NoSeccompDefault bool
 	// MetricsHistoryMiB limits the disk space of the server's metrics history; 0 disables and deletes it.
 	MetricsHistoryMiB uint32
 	// DashboardPort is the port of the dashboard; 0 disables it.
@@ -157,6 +162,9 @@ func (s *controlPlane) load() error {
 		return err
 	}
 	s.updateKubeconfigServers(s.membership.APIAddresses)
+	if err := kubeconfig.ConvertKeys(s.config.Kubeconfig()); err != nil {
+		s.logger.Warn("converting the key of the admin kubeconfig failed; some Java clients cannot load the key", "error", err)
+	}
 	serviceAccountKey, err := provision.ServiceAccountKey(s.config.DataDir)
 	if err != nil {
 		return s.identityError(err)
@@ -178,6 +186,8 @@ func (s *controlPlane) load() error {
 		NonVoter: s.membership.NonVoter, Epoch: s.membership.Epoch, RemoveDeadAfter: s.config.RemoveDeadAfter,
 		RaiseLevelAfter:    s.config.RaiseLevelAfter,
 		DefaultTolerations: s.config.DefaultTolerations,
+		ServiceAccounts:    s.config.ServiceAccounts,
+		NoSeccompDefault:   s.config.NoSeccompDefault,
 		Audit:              s.config.Audit,
 		Gatherers:          &s.gatherers,
 		Metrics:            s.metrics,

@@ -152,7 +152,7 @@ func (a reportClient) fetch(ctx context.Context, m member) (*supportv1.ReportRes
 	defer cancel()
 	answer, err := a.server.Relay(relayed, request)
 	_, tunnelled := nodelink.TunnelledNode(m.address) // Only a server can reach such a node.
-	if err != nil && status.Code(err) != codes.FailedPrecondition && !tunnelled {
+	if err != nil && status.Code(err) != codes.FailedPrecondition && !tunnelled && a.direct.KeyPair != nil {
 		answer, err = a.direct.Relay(ctx, request)
 	}
 	if err != nil && ctx.Err() != nil {

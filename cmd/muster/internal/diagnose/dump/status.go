@@ -128,7 +128,7 @@ func (c connection) upgrade(ctx context.Context) (_ any, notes []string, _ error
 	// Omit the signature, which would let anyone replay the order.
 	var ordered order.Order
 	if b.Order != "" {
-		if ordered, err = order.Open(b.Order, c.access.KeyPair); err != nil {
+		if ordered, err = order.Open(b.Order, c.access); err != nil {
 			notes = append(notes, err.Error())
 		}
 	}

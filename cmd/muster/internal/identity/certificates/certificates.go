@@ -213,10 +213,7 @@ func ofAdmin(m datadir.Member) (out []Certificate) {
 
 // OfAccess returns a kubeconfig's CAs and its client certificate, if any.
 func OfAccess(access kubeconfig.Access) ([]Certificate, error) {
-	ca := access.CA
-	if access.KeyPair != nil {
-		ca = access.KeyPair.CAPEM()
-	}
+	ca := access.CAPEM()
 	authorities, err := pki.ParseBundle(ca)
 	if err != nil && len(ca) > 0 { // Without a CA, the system roots apply.
 		return nil, fmt.Errorf("read the CA of %s: %w", access.File, err)

@@ -52,6 +52,8 @@ func Certificates(ctx context.Context, access kubeconfig.Access, addresses []str
 			return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 		}
 	}
+	config := access.Client().TLS.Clone()
+	config.ServerName = anyServer
 	found := make([]*x509.Certificate, len(addresses))
 	var asking sync.WaitGroup
 	for i, address := range addresses {
@@ -61,7 +63,7 @@ func Certificates(ctx context.Context, access kubeconfig.Access, addresses []str
 				return
 			}
 			defer conn.Close()
-			server := tls.Client(conn, access.KeyPair.PeerTLS(pki.IsServer, "h2"))
+			server := tls.Client(conn, config)
 			if server.HandshakeContext(ctx) == nil {
 				found[i] = server.ConnectionState().PeerCertificates[0]
 			}

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 )
 
@@ -35,9 +37,41 @@ func (a Access) RESTConfig(ctx context.Context) (*rest.Config, error) {
 		config.CAData, config.CertData, config.KeyData = a.KeyPair.CAPEM(), a.KeyPair.CertificatePEM(), a.KeyPair.KeyPEM()
 		return config, nil
 	}
-	var err error
-	if config.BearerToken, err = a.ByToken.Token(ctx); err != nil {
+	if _, err := a.ByToken.Token(ctx); err != nil {
 		return nil, fmt.Errorf("log in: %w", err)
 	}
+	server, err := url.Parse(a.Server)
+	if err != nil {
+		return nil, err
+	}
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return bearer{next, server, a.ByToken.Token} })
 	return config, nil
 }
+
+// bearer gets the token for each request, because a pod's token is rotated while a command runs.
+type bearer struct {
+	next   http.RoundTripper
+	server *url.URL
+	token  func(context.Context) (string, error)
+}
+
+// RoundTrip implements http.RoundTripper.
+func (b bearer) RoundTrip(request *http.Request) (*http.Response, error) {
+	// The registry's client also tries unencrypted HTTP at a private address.
+	if request.URL.Scheme != b.server.Scheme || request.URL.Hostname() != b.server.Hostname() {
+		return b.next.RoundTrip(request)
+	}
+	token, err := b.token(request.Context())
+	if err != nil {
+		if request.Body != nil {
+			_ = request.Body.Close()
+		}
+		return nil, fmt.Errorf("log in: %w", err)
+	}
+	request = request.Clone(request.Context())
+	request.Header.Set("Authorization", "Bearer "+token)
+	return b.next.RoundTrip(request)
+}
+
+// CloseIdleConnections is called by http.Client.
+func (b bearer) CloseIdleConnections() { utilnet.CloseIdleConnectionsFor(b.next) }

@@ -3,6 +3,7 @@ package kubeconfig
 
 import (
 	"cmp"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -64,6 +65,23 @@ func (a Access) Client() sdk.Config {
 		Servers: a.GRPC, TLS: a.KeyPair.PeerTLS(pki.IsServer, sdk.ALPN, "h2"), UserAgent: "muster",
 		Dialer: a.Dial, Impersonate: a.Impersonate, FirstConnectTimeout: -1,
 	}
+}
+
+// CAPEM returns the cluster's CA certificates.
+func (a Access) CAPEM() []byte {
+	if a.KeyPair != nil {
+		return a.KeyPair.CAPEM()
+	}
+	return a.CA
+}
+
+// Verify checks that the cluster's CA issued a certificate to a user or a member.
+func (a Access) Verify(leaf *x509.Certificate) error {
+	bundle, err := pki.ParseBundle(a.CAPEM())
+	if err != nil {
+		return fmt.Errorf("read the CA of %s: %w", a.File, err)
+	}
+	return bundle.Verify(leaf)
 }
 
 // newFileRemedy is the remedy for a kubeconfig whose certificate is unusable.
@@ -140,7 +158,7 @@ func (a Access) cluster() (*clientcmdapi.Cluster, error) {
 		return nil, err
 	}
 	return &clientcmdapi.Cluster{
-		Server: a.Server, TLSServerName: a.ServerName, CertificateAuthorityData: a.KeyPair.CAPEM(),
+		Server: a.Server, TLSServerName: a.ServerName, CertificateAuthorityData: a.CAPEM(),
 		Extensions: map[string]runtime.Object{sdkconfig.Extension: &runtime.Unknown{Raw: raw, ContentType: runtime.ContentTypeJSON}},
 	}, nil
 }
@@ -153,7 +171,7 @@ func (a Access) config() (*clientcmdapi.Config, error) {
 	}
 	config := clientcmdapi.NewConfig()
 	config.Clusters[a.Cluster] = cluster
-	config.AuthInfos[a.user()] = &clientcmdapi.AuthInfo{ClientCertificateData: a.KeyPair.CertificatePEM(), ClientKeyData: a.KeyPair.KeyPEM()}
+	config.AuthInfos[a.user()] = &clientcmdapi.AuthInfo{ClientCertificateData: a.KeyPair.CertificatePEM(), ClientKeyData: portableKey(a.KeyPair.KeyPEM())}
 	config.Contexts[a.Cluster] = &clientcmdapi.Context{Cluster: a.Cluster, AuthInfo: a.user()}
 	config.CurrentContext = a.Cluster
 	return config, nil
@@ -170,16 +188,20 @@ func Load(path string) (Access, error) { return LoadContext(path, "") }
 func LoadContext(path, name string) (Access, error) {
 	a, err := load(path, name, serverFile)
 	if err == nil && a.KeyPair == nil {
-		return Access{}, errors.New("the kubeconfig's user has a bearer token, but this command needs a client certificate: use a kubeconfig from `muster kubeconfig` or from a server")
+		return Access{}, errors.New("your user has a bearer token, but this command needs a client certificate: use a kubeconfig from `muster kubeconfig` or from a server")
 	}
 	return a, err
 }
 
-// LoadUser is like LoadContext, but also accepts a user with a bearer token.
+// LoadUser is like LoadContext, but also accepts a user with a bearer token. Without a kubeconfig, it uses the
+// pod's service account.
 func LoadUser(path, name string) (Access, error) { return load(path, name, serverFile) }
 
 func load(path, name, serverFile string) (Access, error) {
 	config, files, err := loadFiles(path, serverFile)
+	if errors.Is(err, ErrNoFile) && usesServiceAccount(path, name) {
+		return inCluster(serviceAccountDir, sdkconfig.InCluster)
+	}
 	if err != nil {
 		return Access{}, err
 	}

@@ -43,7 +43,7 @@ func (r Renewal) Apply(path, name string) ([]string, error) {
 		changes[user.LocationOfOrigin] = append(changes[user.LocationOfOrigin], func(c *clientcmdapi.Config) {
 			if user := c.AuthInfos[context.AuthInfo]; user != nil {
 				user.ClientCertificate, user.ClientCertificateData = "", r.Certificate
-				user.ClientKey, user.ClientKeyData = "", r.Key
+				user.ClientKey, user.ClientKeyData = "", portableKey(r.Key)
 			}
 		})
 	}

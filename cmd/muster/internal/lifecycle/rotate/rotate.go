@@ -43,7 +43,10 @@ locked out: a machine that was down fetches the new key when it returns.`,
 }, {
 	ID: rotationv1.Key_KEY_SIGNING, Command: "signing-key", Name: "the signing key", What: "the key that signs service account tokens",
 	Help: `Create a new key for service account tokens, and reissue the tokens in pods and in
-Secrets. Old tokens stay valid until muster rotate finish.`,
+Secrets. Old tokens stay valid until muster rotate finish.
+
+If external services verify the tokens, use --delay, and update the files of
+muster token export-discovery during the delay.`,
 	next: `Pods and Secrets have new tokens, and the old ones still work. To continue:
   1. replace tokens that were copied out of the cluster
   2. muster rotate finish`,
@@ -109,6 +112,10 @@ func waiting(s *rotationv1.StatusResponse) string {
 	if lines := behind(s, false); len(lines) > 0 && !awaitsOperator(s) {
 		return "Waiting for:\n" + indented(lines) + "`muster rotate skip MEMBER` continues without a member that is down.\n"
 	}
+	if s.GetPhase() == rotationv1.Phase_PHASE_TRUST && s.GetNotBefore() != nil {
+		return fmt.Sprintf("The new key is published, and signs from %s. `muster rotate signing-key --delay 0` ends the delay.\n",
+			s.GetNotBefore().AsTime().Local().Format(time.DateTime))
+	}
 	if s.GetFinishing() && s.GetNotBefore() != nil {
 		return fmt.Sprintf("Waiting until %s, so that pods have time to reload their files.\n", s.GetNotBefore().AsTime().Local().Format(time.TimeOnly))
 	}
@@ -131,6 +138,9 @@ func Describe(out io.Writer, s *rotationv1.StatusResponse) {
 		if awaitsOperator(s) {
 			text += key.next + "\n"
 		}
+	}
+	if s.GetSigningAlgorithm() != "" {
+		text += "The newest signing key uses " + s.GetSigningAlgorithm() + ".\n"
 	}
 	text += fmt.Sprintf("\n%-13s%s\n", "KEY", "LAST ROTATED")
 	for _, key := range Keys {

@@ -54,16 +54,21 @@ func (o Order) Sign(pair *pki.KeyPair) (string, error) {
 	return string(text), err
 }
 
+// Verifier checks that the cluster's CA issued a certificate. It does not block.
+type Verifier interface {
+	Verify(*x509.Certificate) error
+}
+
 // Open returns the order if an administrator of the pair's cluster has signed it.
-func Open(text string, pair *pki.KeyPair) (Order, error) {
-	o, err := open(text, pair)
+func Open(text string, ca Verifier) (Order, error) {
+	o, err := open(text, ca)
 	if err != nil {
 		return Order{}, fmt.Errorf("the upgrade order is not signed by an administrator of this cluster: %w", err)
 	}
 	return o, nil
 }
 
-func open(text string, pair *pki.KeyPair) (o Order, err error) {
+func open(text string, ca Verifier) (o Order, err error) {
 	var e envelope
 	if err := json.Unmarshal([]byte(text), &e); err != nil {
 		return o, err
@@ -72,7 +77,7 @@ func open(text string, pair *pki.KeyPair) (o Order, err error) {
 	if err != nil {
 		return o, err
 	}
-	if err := pair.Verify(signer); err != nil {
+	if err := ca.Verify(signer); err != nil {
 		return o, err
 	}
 	if err := MaySign(signer); err != nil {

@@ -55,7 +55,7 @@ func (u *Client) Status(ctx context.Context) (v Status, err error) {
 		return v, err
 	}
 	if v.Board.Order != "" {
-		v.Order, v.unsigned = order.Open(v.Board.Order, u.access.KeyPair)
+		v.Order, v.unsigned = order.Open(v.Board.Order, u.access)
 	}
 	v.Machines, err = v.Board.Survey(ctx, u.client, v.members.GetMembers())
 	return v, err

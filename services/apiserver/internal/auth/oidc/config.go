@@ -27,8 +27,8 @@ func reserved(name string) bool {
 	return strings.HasPrefix(name, "system:") || strings.HasPrefix(name, "muster:")
 }
 
-// parse decodes and validates the file as Kubernetes does. own is the issuer of service account tokens.
-func parse(content []byte, name string, compiler cel.Compiler, own string) (*api.AuthenticationConfiguration, error) {
+// parse decodes and validates the file as Kubernetes does. own are the issuers of service account tokens.
+func parse(content []byte, name string, compiler cel.Compiler, own []string) (*api.AuthenticationConfiguration, error) {
 	if len(bytes.TrimSpace(content)) == 0 {
 		return nil, errors.New("the file is empty")
 	}
@@ -45,7 +45,7 @@ func parse(content []byte, name string, compiler cel.Compiler, own string) (*api
 	if !ok {
 		return nil, errKind
 	}
-	errs := validation.ValidateAuthenticationConfiguration(compiler, config, []string{own})
+	errs := validation.ValidateAuthenticationConfiguration(compiler, config, own)
 	return config, append(errs, unsupported(config)...).ToAggregate()
 }
 

@@ -31,8 +31,8 @@ type Config struct {
 	File string
 	// SecretsFile, if not empty, maps issuer URLs to the client secrets for logins, in YAML.
 	SecretsFile string
-	// Own is the issuer of service account tokens, which the file must not name.
-	Own    string
+	// Own are the issuers of service account tokens, which the file must not name.
+	Own    []string
 	Logger *slog.Logger
 }
 

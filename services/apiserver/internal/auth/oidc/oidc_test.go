@@ -32,7 +32,7 @@ type fixture struct {
 func open(t *testing.T, content string) (fixture, error) {
 	file := filepath.Join(t.TempDir(), "login.yaml")
 	oidctest.Write(t, file, content)
-	issuers, err := oidc.Open(oidc.Config{File: file, Own: own, Logger: slog.New(slog.DiscardHandler)})
+	issuers, err := oidc.Open(oidc.Config{File: file, Own: []string{own}, Logger: slog.New(slog.DiscardHandler)})
 	return fixture{issuers, t, file}, err
 }
 

@@ -15,7 +15,14 @@ import (
 // claims are a token's claims, with Kubernetes' names.
 type claims struct {
 	jwt.Claims
-	Kubernetes bound `json:"kubernetes.io"`
+	Kubernetes bound    `json:"kubernetes.io"`
+	Muster     *purpose `json:"muster.io,omitempty"`
+}
+
+// purpose records what a token's audiences meant when the token was issued.
+type purpose struct {
+	// API is true if a configured audience of the API was among them. The built-in audience needs no record.
+	API bool `json:"api"`
 }
 
 // bound are the objects that must exist for a token to be valid.

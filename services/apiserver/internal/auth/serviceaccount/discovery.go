@@ -1,6 +1,7 @@
 package serviceaccount
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -24,6 +25,9 @@ type configuration struct {
 
 // Documents returns the handlers by path. address is the API's host:port. The caller must authorize access.
 func (t *Tokens) Documents(address string) map[string]http.Handler {
+	if !t.config.Discoverable() {
+		return map[string]http.Handler{}
+	}
 	return map[string]http.Handler{
 		ConfigurationPath: document("application/json", func() any { return t.configuration(address) }),
 		KeysPath:          document("application/jwk-set+json", func() any { return t.Keys().public }),
@@ -35,8 +39,9 @@ func (t *Tokens) configuration(address string) configuration {
 	for _, key := range t.Keys().public.Keys {
 		used[key.Algorithm] = true
 	}
+	issuer, _ := t.defaults(t.config.Replica.Store().View())
 	return configuration{
-		Issuer: t.config.Issuer, KeysURI: "https://" + address + KeysPath,
+		Issuer: issuer, KeysURI: cmp.Or(t.config.KeysURI, "https://"+address+KeysPath),
 		ResponseTypes: []string{"id_token"}, SubjectTypes: []string{"public"}, Algorithms: slices.Sorted(maps.Keys(used)),
 	}
 }

@@ -34,10 +34,9 @@ type Replica interface {
 type Config struct {
 	Replica Replica
 	Keys    *Keys
-	// Issuer is the tokens' issuer URL. It defaults to that of clusternetwork.Default.
-	Issuer string
-	// Audiences are the API's audiences, and the default for new tokens. They default to the issuer.
-	Audiences []string
+	// BuiltIn is the default issuer, and always an audience of the API. It defaults to that of clusternetwork.Default.
+	BuiltIn string
+	Options
 	// Now is the clock for expiry; nil means time.Now.
 	Now func() time.Time
 }
@@ -55,11 +54,17 @@ func New(config Config) (*Tokens, error) {
 	if config.Replica == nil || config.Keys == nil {
 		return nil, errors.New("new service account tokens: replica and keys are required")
 	}
-	if config.Issuer == "" {
-		config.Issuer = clusternetwork.Default().Issuer()
+	if err := config.Validate(); err != nil {
+		return nil, err
+	}
+	if config.BuiltIn == "" {
+		config.BuiltIn = clusternetwork.Default().Issuer()
+	}
+	if len(config.Issuers) == 0 {
+		config.Issuers = []string{config.BuiltIn}
 	}
 	if len(config.Audiences) == 0 {
-		config.Audiences = []string{config.Issuer}
+		config.Audiences = config.Issuers
 	}
 	if config.Now == nil {
 		config.Now = time.Now
@@ -74,9 +79,6 @@ func (t *Tokens) Keys() *Keys { return t.keys.Load() }
 
 // SetKeys replaces the keys. Tokens that none of the new keys signed are rejected immediately.
 func (t *Tokens) SetKeys(keys *Keys) { t.keys.Store(keys) }
-
-// Audiences returns the API's audiences. A token needs one of them to authenticate here.
-func (t *Tokens) Audiences() []string { return t.config.Audiences }
 
 // The default and the limits of a token's requested lifetime.
 const (
@@ -122,17 +124,24 @@ func (t *Tokens) Issue(ctx context.Context, namespace, name string, request *aut
 	if err := find(view, "serviceaccounts", namespace, name, account); err != nil {
 		return err
 	}
+	issuer, audiences := t.defaults(view)
 	if len(request.Spec.Audiences) == 0 {
-		request.Spec.Audiences = t.config.Audiences
+		request.Spec.Audiences = audiences
+	}
+	if t.config.MaxLifetime > 0 {
+		*request.Spec.ExpirationSeconds = min(*request.Spec.ExpirationSeconds, int64(t.config.MaxLifetime/time.Second))
 	}
 	now, life := t.config.Now(), time.Duration(*request.Spec.ExpirationSeconds)*time.Second
-	c := newClaims(t.config.Issuer, account, request.Spec.Audiences, now, life)
+	c := newClaims(issuer, account, request.Spec.Audiences, now, life)
+	if !c.Audience.Contains(t.config.BuiltIn) && slices.ContainsFunc(c.Audience, t.isAPIAudience) {
+		c.Muster = &purpose{API: true}
+	}
 	if ref := request.Spec.BoundObjectRef; ref != nil {
 		if err := c.bind(view, account, ref); err != nil {
 			return err
 		}
 	}
-	if c.Kubernetes.Pod != nil && life == projectedLifetime && t.onlyAPIAudiences(request.Spec.Audiences) {
+	if c.Kubernetes.Pod != nil && life == projectedLifetime && !t.config.NoExtension && t.onlyAPIAudiences(request.Spec.Audiences) {
 		c.Kubernetes.WarnAfter = c.Expiry
 		c.Expiry = jwt.NewNumericDate(now.Add(extendedLifetime))
 	}
@@ -157,7 +166,7 @@ func (t *Tokens) sign(c any) (string, error) {
 }
 
 func (t *Tokens) onlyAPIAudiences(audiences []string) bool {
-	return !slices.ContainsFunc(audiences, func(a string) bool { return !slices.Contains(t.config.Audiences, a) })
+	return !slices.ContainsFunc(audiences, func(a string) bool { return !t.isAPIAudience(a) })
 }
 
 // matches rejects a request that names a different service account than its URL.

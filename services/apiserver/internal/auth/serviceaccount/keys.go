@@ -5,6 +5,7 @@ package serviceaccount
 import (
 	"crypto"
 	"crypto/ecdsa"
+	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
@@ -14,6 +15,8 @@ import (
 	"fmt"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/musterhq/muster/internal/security/pki"
 )
 
 // Keys sign and verify tokens.
@@ -57,6 +60,27 @@ func (k *Keys) PEM() []byte { return k.text }
 // SignerID returns the signing key's ID, as it appears in token headers.
 func (k *Keys) SignerID() string { return k.signerID }
 
+// Algorithm returns the signing key's algorithm, such as ES256.
+func (k *Keys) Algorithm() string { return k.byID[k.signerID].Algorithm }
+
+// The algorithms of generated keys.
+const (
+	ES256 = string(jose.ES256)
+	RS256 = string(jose.RS256)
+)
+
+// NewKey generates a signing key in PEM: an RSA key for RS256, and otherwise a P-256 key.
+func NewKey(algorithm string) ([]byte, error) {
+	if algorithm != RS256 {
+		return pki.NewKey()
+	}
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	if err != nil {
+		return nil, fmt.Errorf("generate key: %w", err)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), nil
+}
+
 // parseKey returns nil for a block that is not a key, such as the parameters that openssl writes first.
 func parseKey(block *pem.Block) (any, error) {
 	switch block.Type {
@@ -68,6 +92,14 @@ func parseKey(block *pem.Block) (any, error) {
 		return x509.ParsePKCS8PrivateKey(block.Bytes)
 	case "PUBLIC KEY":
 		return x509.ParsePKIXPublicKey(block.Bytes)
+	case "RSA PUBLIC KEY":
+		return x509.ParsePKCS1PublicKey(block.Bytes)
+	case "CERTIFICATE":
+		certificate, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, err
+		}
+		return certificate.PublicKey, nil
 	}
 	return nil, nil
 }

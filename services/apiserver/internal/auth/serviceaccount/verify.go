@@ -22,7 +22,8 @@ const leeway = time.Minute
 
 var errInvalidated = errors.New("service account token has been invalidated")
 
-// Recognizes reports whether a bearer token may be a service account token: a JWT with this cluster's issuer.
+// Recognizes reports whether a bearer token may be a service account token: a JWT that names a key or an issuer of
+// this cluster. The key identifies the tokens of a former issuer.
 func (t *Tokens) Recognizes(token string) bool {
 	if t.known.tokens.Contains(token) {
 		return true
@@ -31,18 +32,27 @@ func (t *Tokens) Recognizes(token string) bool {
 	if len(parts) != 3 {
 		return false
 	}
-	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
-	if err != nil {
-		return false
+	var header struct {
+		KeyID string `json:"kid"`
 	}
-	var unverified struct {
+	var payload struct {
 		Issuer string `json:"iss"`
 	}
-	return json.Unmarshal(payload, &unverified) == nil && (unverified.Issuer == t.config.Issuer || unverified.Issuer == legacyIssuer)
+	if !decodePart(parts[0], &header) || !decodePart(parts[1], &payload) {
+		return false
+	}
+	_, ownKey := t.Keys().byID[header.KeyID]
+	return ownKey || payload.Issuer == legacyIssuer || payload.Issuer == t.config.BuiltIn || slices.Contains(t.config.Issuers, payload.Issuer)
+}
+
+// decodePart decodes the header or the payload of a JWT without verifying it.
+func decodePart(part string, into any) bool {
+	text, err := base64.RawURLEncoding.DecodeString(part)
+	return err == nil && json.Unmarshal(text, into) == nil
 }
 
 // Verify returns the token's user, and the audiences for which the token is valid, of which there must be at
-// least one. If a bound object is missing locally, it retries with a linearizable read.
+// least one. No audiences stand for the API. If a bound object is missing locally, it retries with a linearizable read.
 func (t *Tokens) Verify(ctx context.Context, token string, audiences []string) (access.User, []string, error) {
 	c, err := t.read(token)
 	if err != nil {
@@ -52,14 +62,31 @@ func (t *Tokens) Verify(ctx context.Context, token string, audiences []string) (
 	if err := c.checkExpiry(now); err != nil {
 		return access.User{}, nil, err
 	}
-	matched := slices.DeleteFunc(slices.Clone(c.audiences(t.config.Audiences)), func(a string) bool { return !slices.Contains(audiences, a) })
-	if len(matched) == 0 {
-		return access.User{}, nil, fmt.Errorf("token audiences %q is invalid for the target audiences %q", c.Audience, audiences)
+	matched, err := t.matchAudiences(c, audiences)
+	if err != nil {
+		return access.User{}, nil, err
 	}
 	if err := t.checkBoundObjects(ctx, c, token, now); err != nil {
 		return access.User{}, nil, err
 	}
 	return c.user, matched, nil
+}
+
+// matchAudiences returns the wanted audiences that the token has. A token that was issued for the API stays valid for
+// the API when the API's audiences change, but never becomes valid for an audience that a caller names.
+func (t *Tokens) matchAudiences(c *verified, wanted []string) ([]string, error) {
+	forAPI := len(wanted) == 0
+	if forAPI {
+		wanted = t.Audiences()
+	}
+	matched := slices.DeleteFunc(slices.Clone(c.audiences(t.Audiences())), func(a string) bool { return !slices.Contains(wanted, a) })
+	switch {
+	case len(matched) > 0:
+		return matched, nil
+	case forAPI && c.Audience.Contains(t.config.BuiltIn), forAPI && c.Muster != nil && c.Muster.API:
+		return wanted, nil
+	}
+	return nil, fmt.Errorf("token audiences %q is invalid for the target audiences %q", c.Audience, wanted)
 }
 
 // Signed reports whether this cluster signed a token, regardless of its bound objects.
@@ -88,12 +115,8 @@ func (t *Tokens) read(token string) (*verified, error) {
 	if err := keys.open(parsed, c); err != nil {
 		return nil, err
 	}
-	switch c.Issuer {
-	case legacyIssuer:
+	if c.Issuer == legacyIssuer { // The signature proves that any other issuer is, or was, this cluster.
 		c.Kubernetes = c.Legacy.bound()
-	case t.config.Issuer:
-	default:
-		return nil, fmt.Errorf("service account token was issued by %q, not by %q", c.Issuer, t.config.Issuer)
 	}
 	if c.Subject != username(c.Kubernetes.Namespace, c.Kubernetes.Account.Name) {
 		return nil, fmt.Errorf("sub claim %q does not match its service account", c.Subject)

@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -50,6 +51,12 @@ func (s *Service) Begin(ctx context.Context, request *rotationv1.BeginRequest) (
 		if view.Level() < level {
 			return status.Error(codes.FailedPrecondition, "key rotation requires feature level 2: upgrade all machines, then run `muster member raise-level`")
 		}
+		if err := checkSigningOptions(view, request); err != nil {
+			return err
+		}
+		if r.phaseOf(signing) != idle && (request.GetAlgorithm() != "" || request.DelaySeconds != nil) {
+			return s.amend(view, r, request)
+		}
 		if r.Phase != idle {
 			return status.Errorf(codes.FailedPrecondition, "only one key can be rotated at a time, and `muster rotate %s` has not finished: `muster rotate status` shows what it is waiting for", names[r.Key])
 		}
@@ -63,7 +70,8 @@ func (s *Service) Begin(ctx context.Context, request *rotationv1.BeginRequest) (
 			return err
 		}
 		r.Step, r.Key, r.Phase, r.Since = r.Step+1, key, trust, time.Now().UTC()
-		return s.addSuccessor(r)
+		r.delay(request)
+		return s.addSuccessor(r, request.GetAlgorithm())
 	})
 	if err != nil {
 		return nil, err
@@ -82,13 +90,13 @@ func (s *Service) checkUpgrade(view state.View) error {
 }
 
 // addSuccessor generates the new key and adds it to the record.
-func (s *Service) addSuccessor(r *record) error {
+func (s *Service) addSuccessor(r *record, algorithm string) error {
 	held := s.config.Held()
 	opened, err := r.open(held.Authority)
 	if err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
-	made, err := generate(r.Key, held)
+	made, err := generate(r.Key, held, cmp.Or(algorithm, s.signingAlgorithm(*r)))
 	if err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
@@ -187,7 +195,7 @@ func (s *Service) Status(ctx context.Context, _ *rotationv1.StatusRequest) (*rot
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	out := &rotationv1.StatusResponse{Key: r.Key, Phase: r.Phase, Phases: phases[r.Key], Finishing: r.Finishing}
+	out := &rotationv1.StatusResponse{Key: r.Key, Phase: r.Phase, Phases: phases[r.Key], Finishing: r.Finishing, SigningAlgorithm: s.signingAlgorithm(r)}
 	for _, key := range slices.Sorted(maps.Keys(r.Replaced)) {
 		out.Replaced = append(out.Replaced, &rotationv1.Replacement{Key: key, Time: timestamppb.New(r.Replaced[key])})
 	}

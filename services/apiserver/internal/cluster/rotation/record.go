@@ -67,6 +67,8 @@ type record struct {
 	Key   rotationv1.Key   `json:"key,omitempty"`
 	Phase rotationv1.Phase `json:"phase,omitempty"`
 	Since time.Time        `json:"since,omitzero"`
+	// UseAfter is the earliest end of the trust phase. It requires feature level 5.
+	UseAfter time.Time `json:"useAfter,omitzero"`
 	// Finishing is set once an administrator has allowed dropping the old key.
 	Finishing bool     `json:"finishing,omitempty"`
 	Skipped   []string `json:"skipped,omitempty"`
@@ -113,15 +115,20 @@ func (r record) phaseOf(key rotationv1.Key) rotationv1.Phase {
 
 // notBefore returns the earliest end of the phase, or zero if it has no minimum duration.
 func (r record) notBefore() time.Time {
-	if r.Phase != ready {
-		return time.Time{}
+	switch r.Phase {
+	case trust:
+		return r.UseAfter
+	case ready:
+		return r.Since.Add(settleTime)
 	}
-	return r.Since.Add(settleTime)
+	return time.Time{}
 }
 
-// waiting reports whether the next step needs an administrator. That may take days, so members then poll at
-// the idle rate.
-func (r record) waiting() bool { return r.Phase == idle || r.Phase == ready && !r.Finishing }
+// waiting reports whether the next step needs an administrator, or the end of a delay. That may take days, so members
+// then poll at the idle rate.
+func (r record) waiting() bool {
+	return r.Phase == idle || (r.Phase == ready && !r.Finishing) || (r.Phase == trust && time.Now().Before(r.UseAfter))
+}
 
 // due reports whether the phase is complete.
 func (r record) due(behind []*rotationv1.Straggler, now time.Time) bool {

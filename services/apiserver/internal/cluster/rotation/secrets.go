@@ -8,6 +8,7 @@ import (
 
 	"github.com/musterhq/muster/internal/security/pki"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/auth/serviceaccount"
 )
 
 // Keys are the keys that a server uses at one step. A key that was never rotated is empty.
@@ -73,15 +74,15 @@ func (s secrets) keys(r record) (k Keys, err error) {
 // renews reports whether every server signs with the new key in a phase.
 func renews(phase rotationv1.Phase) bool { return phase != trust && phase != use }
 
-// generate creates the successor of one of the server's keys.
-func generate(key rotationv1.Key, held Keys) (s secret, err error) {
+// generate creates the successor of one of the server's keys. Only the signing key has an algorithm.
+func generate(key rotationv1.Key, held Keys, algorithm string) (s secret, err error) {
 	switch key {
 	case gossip:
 		s = secret{Old: held.Gossip[0], New: make([]byte, 32)}
 		_, _ = rand.Read(s.New) // never fails
 	case signing:
 		s.Old = append(slices.Clone(held.Signing), '\n') // The file may have been edited.
-		s.New, err = pki.NewKey()
+		s.New, err = serviceaccount.NewKey(algorithm)
 	default:
 		// Keep the name, which servers send to clients as the acceptable issuer.
 		next, err := pki.NewCA(held.Authority.ClusterName())

@@ -1,0 +1,82 @@
+package serviceaccount
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+// Level is the feature level from which Options.Issuers and Options.Audiences apply. Older servers accept only the
+// built-in issuer and audience.
+const Level = 5
+
+// Options are kube-apiserver's settings for new tokens. Whether a token authenticates at the API does not depend on
+// the options that it was issued with, so servers may have different options, and need not remember earlier options.
+type Options struct {
+	// Issuers default to the built-in issuer. The first is the issuer of new tokens.
+	Issuers []string
+	// Audiences are the API's audiences, and the default for new tokens. They default to the issuers.
+	Audiences []string
+	// KeysURI is the jwks_uri of the discovery document. It defaults to the server's address.
+	KeysURI string
+	// MaxLifetime shortens a longer requested lifetime; 0 is no limit.
+	MaxLifetime time.Duration
+	// NoExtension makes pods' automatically mounted tokens expire when requested, and not after a year.
+	NoExtension bool
+}
+
+// Validate returns an error that names the flag of an invalid option.
+func (o Options) Validate() error {
+	for i, issuer := range o.Issuers {
+		_, err := url.Parse(issuer)
+		if issuer == "" || issuer == legacyIssuer || (strings.Contains(issuer, ":") && err != nil) {
+			return fmt.Errorf("--service-account-issuer %q: use a URL such as https://id.example.com", issuer)
+		}
+		if slices.Contains(o.Issuers[:i], issuer) {
+			return fmt.Errorf("--service-account-issuer %q is repeated: specify each issuer once", issuer)
+		}
+	}
+	if slices.Contains(o.Audiences, "") {
+		return errors.New("--api-audiences: an audience is empty: remove it")
+	}
+	if o.KeysURI != "" && !isHTTPS(o.KeysURI) {
+		return fmt.Errorf("--service-account-jwks-uri %q: use a URL such as https://id.example.com%s", o.KeysURI, KeysPath)
+	}
+	if o.MaxLifetime != 0 && (o.MaxLifetime < time.Hour || o.MaxLifetime > maxSeconds*time.Second) {
+		return errors.New("--service-account-max-token-expiration: use a duration between 1 hour and 2^32 seconds")
+	}
+	return nil
+}
+
+// Discoverable reports whether OpenID Connect Discovery allows the issuer: an HTTPS URL without a query or fragment.
+func (o Options) Discoverable() bool {
+	return len(o.Issuers) == 0 || (isHTTPS(o.Issuers[0]) && !strings.ContainsAny(o.Issuers[0], "?#"))
+}
+
+func isHTTPS(address string) bool {
+	parsed, err := url.Parse(address)
+	return err == nil && parsed.Scheme == "https" && parsed.Host != ""
+}
+
+// defaults returns the issuer and the default audiences of new tokens.
+func (t *Tokens) defaults(view state.View) (issuer string, audiences []string) {
+	if view.Level() < Level {
+		return t.config.BuiltIn, []string{t.config.BuiltIn}
+	}
+	return t.config.Issuers[0], t.config.Audiences
+}
+
+// Audiences returns the API's audiences.
+func (t *Tokens) Audiences() []string {
+	_, audiences := t.defaults(t.config.Replica.Store().View())
+	return audiences
+}
+
+func (t *Tokens) isAPIAudience(audience string) bool {
+	return audience == t.config.BuiltIn || slices.Contains(t.Audiences(), audience)
+}
