@@ -87,7 +87,7 @@ func (s *Server) warnOfPendingIssuer(ctx context.Context) error {
 	err := s.waitCaughtUp(ctx)
 	if err == nil && s.replica.Store().View().Level() < serviceaccount.Level {
 		s.logger.Warn("--service-account-issuer and --api-audiences do not apply yet; upgrade all servers, then run `muster member raise-level`",
-			"requiredLevel", serviceaccount.Level)
+			"server", s.config.Name, "requiredLevel", serviceaccount.Level)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func KeepServers(ctx context.Context, logger *slog.Logger, dataDir, own string, 
 				return err
 			}
 			if next.NoSeccompDefault != m.NoSeccompDefault {
-				logger.Info("default seccomp profile changed", "enabled", !next.NoSeccompDefault)
+				logger.Info("default seccomp profile changed", "member", m.Name, "enabled", !next.NoSeccompDefault)
 			}
 			if !slices.Equal(next.APIAddresses, m.APIAddresses) {
 				backoff.Reset()

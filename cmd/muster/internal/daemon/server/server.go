@@ -163,7 +163,7 @@ func (s *controlPlane) load() error {
 	}
 	s.updateKubeconfigServers(s.membership.APIAddresses)
 	if err := kubeconfig.ConvertKeys(s.config.Kubeconfig()); err != nil {
-		s.logger.Warn("converting the key of the admin kubeconfig failed; some Java clients cannot load the key", "error", err)
+		s.logger.Warn("converting the key of the admin kubeconfig failed; some Java clients cannot load the key", "file", s.config.Kubeconfig(), "error", err)
 	}
 	serviceAccountKey, err := provision.ServiceAccountKey(s.config.DataDir)
 	if err != nil {
