@@ -15,8 +15,11 @@ import (
 
 // explainerBinding lets the user of `muster explain` read all objects. That user must not be an administrator, for whom
 // the nodes would test DNS through real sockets, outside the simulated network.
-const explainerBinding = `{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: explainer},
- roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: User, name: explainer}]}`
+const explainerBinding = `{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: explainer},
+ rules: [{apiGroups: ["*"], resources: ["*"], verbs: [get, list, watch]}, {nonResourceURLs: ["*"], verbs: [get]}]}
+---
+{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: explainer},
+ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: explainer}, subjects: [{kind: User, name: explainer}]}`
 
 // expectAgreement checks that `muster status`, the alert and `muster explain` name a breakage's cause, and no other. It
 // explains the Ingress, and each Service that the problem concerns.
