@@ -39,7 +39,7 @@ func testWrongInput(t *testing.T, c *cluster) {
 		{Args: "get deployments.v2.apps", Fails: true, Want: `^error: the server doesn't have a resource type "deployments" in group "v2.apps"\n$`, Old: `^error: the server doesn't have a resource type "deployments"\n$`},
 		{Args: "get pods", Want: `^No resources found in $NS namespace.\n$`},
 		{Args: "get pods -n no-such-namespace", Want: `^No resources found in no-such-namespace namespace.\n$`},
-		{Args: "get pods -l a=b=c", Fails: true, Want: `unable to parse requirement: found '=', expected: ',' or 'end of string'`, Old: `found '=', expected: ',' or 'end of string'`},
+		{Args: "get pods -l a=b=c", Fails: true, Want: `found '=', expected: ',' or 'end of string'`},
 		{Args: "get pods --field-selector spec.nothing=1", Fails: true, Want: `^Error from server \(BadRequest\): Unable to find "/v1, Resource=pods" that match label selector "", field selector "spec.nothing=1": field label not supported: spec.nothing\n$`},
 		{Args: "get configmaps --field-selector data.a=1", Fails: true, Want: `^Error from server \(BadRequest\): Unable to find "/v1, Resource=configmaps" that match label selector "", field selector "data.a=1": "data.a" is not a known field selector: only "metadata.name", "metadata.namespace"\n$`},
 		{Args: "get pods nobody --subresource=scale", New: true, Fails: true, Want: `^Error from server \(NotFound\): the server could not find the requested resource\n$`},

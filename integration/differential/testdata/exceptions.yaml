@@ -61,7 +61,7 @@
   reason: PVCs have the condition Unused.
   version: The feature gate PersistentVolumeClaimUnusedSinceTime is on.
 - difference: value
-  field: metadata.managedFields.*f:spec.f:devices
+  field: spec.devices|metadata.managedFields.*f:spec.f:devices
   request: ^ResourceSlice/
   reason: An empty list of devices is omitted.
   version: ResourceSliceSpec in k8s.io/api/resource/v1
@@ -274,6 +274,11 @@
   request: '^paths: HEAD \$CACHES'
   reason: Kubernetes serves HEAD only for custom resources.
   documented: '`HEAD` is not allowed for custom resources'
+- difference: error
+  field: details.(group|kind)
+  request: '^paths: OPTIONS \$CACHES'
+  reason: Kubernetes names the resource only if it is a custom resource.
+  documented: an unsupported method does not name the resource
 - difference: accepted
   field: code
   request: '^paths: GET /openid/v1/jwks'

@@ -94,6 +94,8 @@ func TestHooksSeeTokenRequestsWithoutTheToken(t *testing.T) {
 	wantParts(t, hook.validating, `"name":"a","namespace":"default","uid":"`, `"creationTimestamp":"`, `"token":""`)
 	if _, err := s.Create(admin, to, &authenticationv1.TokenRequest{ObjectMeta: metav1.ObjectMeta{UID: "x"}}, false); !apierrors.IsConflict(err) {
 		t.Errorf("another UID: %v", err)
+	} else {
+		wantParts(t, err.Error(), "TokenRequest.authentication.k8s.io")
 	}
 	hook.verdict = errors.New("denied")
 	issued, err = s.Create(admin, to, &authenticationv1.TokenRequest{}, false)

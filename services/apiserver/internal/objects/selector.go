@@ -33,7 +33,7 @@ type selector struct {
 func parseSelector(k *registry.Kind, labelText, fieldText string) (*selector, error) {
 	l, err := labels.Parse(labelText)
 	if err != nil {
-		return nil, apierrors.NewBadRequest(fmt.Sprintf("unable to parse requirement: %v", err))
+		return nil, apierrors.NewBadRequest(err.Error())
 	}
 	f, err := fields.ParseSelector(fieldText)
 	if err != nil {

@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
@@ -32,7 +35,7 @@ func (s *Service) createVirtualSubresource(ctx context.Context, t Target, sent r
 	if err != nil {
 		return Stored{}, err
 	}
-	if err := s.identifyWithParent(t, obj); err != nil {
+	if err := s.identifyWithParent(t, sub, obj); err != nil {
 		return Stored{}, err
 	}
 	if hooked {
@@ -46,7 +49,7 @@ func (s *Service) createVirtualSubresource(ctx context.Context, t Target, sent r
 
 // identifyWithParent gives obj the UID of the object that t names. The handler has read that object, so the local
 // state is recent enough.
-func (s *Service) identifyWithParent(t Target, obj registry.Object) error {
+func (s *Service) identifyWithParent(t Target, sub *registry.Subresource, obj registry.Object) error {
 	e, ok := s.replica.Store().View().Get(t.key())
 	if !ok {
 		return notFound(t)
@@ -56,7 +59,8 @@ func (s *Service) identifyWithParent(t Target, obj registry.Object) error {
 		return err
 	}
 	if uid := obj.GetUID(); uid != "" && uid != parent.UID {
-		return conflict(t, fmt.Errorf(uidMismatch, uid, parent.UID))
+		named := schema.GroupResource{Group: sub.GVK.Group, Resource: sub.GVK.Kind}
+		return apierrors.NewConflict(named, t.Name, fmt.Errorf(uidMismatch, uid, parent.UID))
 	}
 	setSystemFields(obj, parent.UID, s.now())
 	return nil

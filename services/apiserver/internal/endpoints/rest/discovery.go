@@ -94,10 +94,15 @@ func (h *Handler) group(w http.ResponseWriter, r *http.Request, name string) err
 
 func (h *Handler) resourceList(w http.ResponseWriter, r *http.Request, gv schema.GroupVersion) error {
 	list := &metav1.APIResourceList{TypeMeta: metav1.TypeMeta{Kind: "APIResourceList", APIVersion: "v1"}, GroupVersion: gv.String()}
+	builtIn := false
 	for _, k := range h.objects.Kinds().Kinds() {
 		if k.GVK.GroupVersion() == gv {
 			list.APIResources = append(list.APIResources, resourcesOf(k)...)
+			builtIn = k.DefinedBy == ""
 		}
+	}
+	if builtIn { // Kubernetes does not sort custom resources.
+		slices.SortFunc(list.APIResources, func(a, b metav1.APIResource) int { return strings.Compare(a.Name, b.Name) })
 	}
 	if h.isExtension(gv) {
 		list.APIResources = h.extension.Resources(gv.Group)

@@ -37,6 +37,7 @@ func TestGeneratedClients(t *testing.T) {
 		{"GET", "/api/v1/namespaces/default/configmaps/a//", "", 200, `"name":"a"`},
 		{"GET", "/apis/example.com/v1/namespaces//toys", "", 200, `"metadata":{"continue":"","resourceVersion":"`},
 		{"DELETE", "/apis/events.k8s.io/v1/namespaces/default/events/a", "", 404, `"group":"events.k8s.io"`},
+		{"GET", "/api/v1/", "", 200, `"resources":[{"name":"bindings"`},
 		{"GET", "/version/", "", 200, `"emulationMajor":"1"`},
 		{"GET", "/document/", "", 200, ""},
 		{"GET", "/readyz", "", 200, "ok"},

@@ -149,7 +149,7 @@ func TestAnswers(t *testing.T) {
 		{"unknown patch", "PATCH", cms + "/a", "{}", []string{"Content-Type: application/apply-patch+cbor"}, 415, "unknown format"},
 		{"bad method", "POST", cms + "/a", cm, nil, 405, "the server does not allow this method on the requested resource"},
 		{"bad path", "GET", "/apis/nothing/v1/things", "", nil, 404, "the server could not find the requested resource"},
-		{"bad selector", "GET", cms + "?labelSelector=a==b==c", "", nil, 400, "unable to parse requirement"},
+		{"bad selector", "GET", cms + "?labelSelector=a==b==c", "", nil, 400, `"message":"found '=='`},
 		{"wrong type", "POST", cms, `{"metadata":{"name":"c"},"data":{"x":1}}`, nil, 400, `ConfigMap in version \"v1\" cannot be handled as a ConfigMap: json: cannot unmarshal number into Go struct field ConfigMap.data of type string`},
 		{"wrong kind", "POST", cms, `{"apiVersion":"v1","kind":"Pod"}`, nil, 400, "cannot be handled as a ConfigMap"},
 		{"unknown field", "POST", cms + "?fieldValidation=Strict", `{"metadata":{"name":"c"},"dada":{}}`, nil, 400, `strict decoding error: unknown field \"dada\"`},

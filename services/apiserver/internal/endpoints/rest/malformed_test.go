@@ -171,7 +171,7 @@ func TestMalformedRequests(t *testing.T) {
 			`invalid timeout specified in the request URL - time: invalid duration "soon"`},
 		{"limit", "GET", cms + "?limit=few", "", nil, 400, badRequest, `strconv.ParseInt: parsing "few": invalid syntax`},
 		{"watch's timeout", "GET", cms + "?watch=1&timeoutSeconds=x", "", nil, 400, badRequest, `strconv.ParseInt: parsing "x": invalid syntax`},
-		{"label selector", "GET", cms + "?labelSelector=a==b==c", "", nil, 400, badRequest, "unable to parse requirement: found '==', expected: ',' or 'end of string'"},
+		{"label selector", "GET", cms + "?labelSelector=a==b==c", "", nil, 400, badRequest, "found '==', expected: ',' or 'end of string'"},
 		{"label", "GET", cms + "?labelSelector=-a", "", nil, 400, badRequest, "unable to parse requirement: "},
 		{"field selector", "GET", cms + "?fieldSelector=a", "", nil, 400, badRequest, "invalid selector: 'a'; can't understand 'a'"},
 		{"field", "GET", cms + "?fieldSelector=spec.x=1", "", nil, 400, badRequest,

@@ -91,7 +91,7 @@ func TestMalformedCalls(t *testing.T) {
 		{"too large", create(cm(func(o *corev1.ConfigMap) { o.Data = map[string]string{"x": strings.Repeat("x", 2<<20)} })), argument, invalid, "Too long: may not be more than 1048576 bytes"},
 		{"update of nothing", update(cm(nil)), codes.NotFound, notFound, `configmaps "b" not found`},
 		{"old version", update(cm(func(o *corev1.ConfigMap) { o.Name, o.ResourceVersion = "a", "1" })), codes.Aborted, conflict, "the object has been modified"},
-		{"label selector", list(&apiv1.ListRequest{LabelSelector: "a==b==c"}), argument, badRequest, "unable to parse requirement: found '==', expected: ',' or 'end of string'"},
+		{"label selector", list(&apiv1.ListRequest{LabelSelector: "a==b==c"}), argument, badRequest, "found '==', expected: ',' or 'end of string'"},
 		{"field selector", list(&apiv1.ListRequest{FieldSelector: "a"}), argument, badRequest, "invalid selector: 'a'; can't understand 'a'"},
 		{"field", list(&apiv1.ListRequest{FieldSelector: "spec.x=1"}), argument, badRequest, `"spec.x" is not a known field selector`},
 		{"continue token", list(&apiv1.ListRequest{Limit: 1, ContinueToken: "!!"}), argument, badRequest, "continue key is not valid"},
