@@ -30,7 +30,7 @@ var alertCases = map[string]struct{ series, firing, quiet string }{
 	"KubeDaemonSetUnavailable":         {`kube_daemonset_status_number_unavailable{NS, daemonset="d"} ?`, "1x60", "0x60"},
 	"KubeJobFailed":                    {`kube_job_?{NS, job_name="j", condition="true"} 1x60`, "failed", "complete"},
 	"KubeHpaMaxedOut":                  {`HPA_status_current_replicas{NS, horizontalpodautoscaler="h"} 5x60; HPA_spec_max_replicas{NS, horizontalpodautoscaler="h"} 5x60; HPA_spec_min_replicas{NS, horizontalpodautoscaler="h"} ?`, "1x60", "5x60"},
-	"KubePersistentVolumeFillingUp":    {`kubelet_volume_stats_available_bytes{NS, persistentvolumeclaim="c"} ?; kubelet_volume_stats_capacity_bytes{NS, persistentvolumeclaim="c"} 100x60`, "9x60", "11x60"},
+	"KubePersistentVolumeFillingUp":    {`kubelet_volume_stats_available_bytes{NS, persistentvolumeclaim="c"} ?; kubelet_volume_stats_capacity_bytes{NS, persistentvolumeclaim="c"} 100x60; ` + rawDevice, "9x60", "11x60"},
 	"MusterVolumeStandbyStale":         {`muster_volume_standby_age_seconds{NS, persistentvolumeclaim="c"} ?; muster_volume_standby_stale_after_seconds{NS, persistentvolumeclaim="c"} 300x60`, "0+60x60", "59x60"},
 	"MusterIngressErrors":              {`muster_ingress_requests_total{ROUTE, code="200"} 0+600x60; muster_ingress_requests_total{ROUTE, code="5xx"} ?`, "0+60x60", "0+6x60"},
 	"MusterIngressSlow":                {`muster_ingress_request_duration_seconds_bucket{ROUTE, le="2.5"} ?; muster_ingress_request_duration_seconds_bucket{ROUTE, le="5"} 0+100x60; muster_ingress_request_duration_seconds_bucket{ROUTE, le="+Inf"} 0+100x60`, "0+90x60", "0+99x60"},
@@ -83,6 +83,11 @@ func TestAlerts(t *testing.T) {
 		t.Errorf("there is no alert %s", name)
 	}
 }
+
+// rawDevice has the series of a raw block volume, which reports only its capacity.
+const rawDevice = `kubelet_volume_stats_capacity_bytes{NS, persistentvolumeclaim="raw"} 100x60; ` +
+	`kubelet_volume_stats_available_bytes{NS, persistentvolumeclaim="raw"} 0x60; ` +
+	`kubelet_volume_stats_used_bytes{NS, persistentvolumeclaim="raw"} 0x60`
 
 // fires reports whether an alert fires after an hour. The result must have the labels that the summary uses.
 func fires(t *testing.T, a alert, series, value string) bool {

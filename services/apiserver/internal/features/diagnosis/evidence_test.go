@@ -239,11 +239,13 @@ func TestProblemsOfOtherFeatures(t *testing.T) {
 func TestHealthyOddities(t *testing.T) {
 	source := parse(t, site()[0], "v1 PersistentVolumeClaim shop/data spec: {accessModes: [ReadOnlyMany]}, status: {phase: Bound}",
 		"v1 PersistentVolumeClaim shop/shared status: {phase: Bound}",
+		"v1 PersistentVolumeClaim shop/raw spec: {volumeMode: Block}, status: {phase: Bound}",
 		"v1 Service shop/web spec: {ipFamilies: [IPv6], selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}")
 	source.listeners = map[string][]string{"web-1": {"[::]:8080"}}
 	source.measured.Volumes = []diagnosis.VolumeUsage{
 		{Namespace: "shop", Claim: "data", At: now, Capacity: 100, Used: 100},
 		{Namespace: "shop", Claim: "shared", At: now, Capacity: 100, Available: 100, Inodes: 7, InodesFree: -1},
+		{Namespace: "shop", Claim: "raw", At: now, Capacity: 100},
 	}
 	expect(t, find(source))
 }

@@ -26,7 +26,7 @@ func (s *volumeRules) fullVolumes() {
 			continue
 		}
 		claim, _ := get[corev1.PersistentVolumeClaim](s.scan, ref{claims, v.Namespace, v.Claim})
-		if claim == nil || claim.CreationTimestamp.After(v.At) || readOnly(claim) {
+		if claim == nil || claim.CreationTimestamp.After(v.At) || readOnly(claim) || rawDevice(claim) {
 			continue
 		}
 		p.subject, p.command = claims.of(claim), claims.of(claim).edit()
@@ -50,6 +50,11 @@ func (s *volumeRules) fullVolumes() {
 // readOnly reports whether no pod writes to a PVC. A prepared dataset often fills its volume exactly.
 func readOnly(claim *corev1.PersistentVolumeClaim) bool {
 	return slices.Equal(claim.Spec.AccessModes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany})
+}
+
+// rawDevice reports whether a PVC has no filesystem, so that its free space is unknown.
+func rawDevice(claim *corev1.PersistentVolumeClaim) bool {
+	return claim.Spec.VolumeMode != nil && *claim.Spec.VolumeMode == corev1.PersistentVolumeBlock
 }
 
 // fullVolume returns the problem of a volume without its subject, or nil.
