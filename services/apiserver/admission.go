@@ -2,7 +2,6 @@ package apiserver
 
 import (
 	"context"
-	"errors"
 	"net"
 	"strconv"
 	"strings"
@@ -23,17 +22,15 @@ func (s *Server) hooks(fields *fieldmanager.Tracker) ([]admission.Hook, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch test := s.config.TestCluster; {
-	case test.disables("MutatingAdmissionWebhook") != test.disables("ValidatingAdmissionWebhook"):
-		return nil, errors.New("disable both MutatingAdmissionWebhook and ValidatingAdmissionWebhook, or neither")
-	case test.disables("MutatingAdmissionWebhook"):
-		return []admission.Hook{policies}, nil
-	}
 	webhooks, err := webhook.New(webhook.Config{Services: services{s}, Permissions: permissions, Logger: s.config.Logger})
 	if err != nil {
 		return nil, err
 	}
-	return []admission.Hook{policies, webhooks}, nil
+	selection := s.config.TestCluster.Plugins
+	return []admission.Hook{
+		selection.Hook(policies, "MutatingAdmissionPolicy", "ValidatingAdmissionPolicy"),
+		selection.Hook(webhooks, "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"),
+	}, nil
 }
 
 // services implements webhookclient.Services.

@@ -175,9 +175,6 @@ func (c Config) withDefaults() (Config, error) {
 	if err := c.checkDashboard(); err != nil {
 		return c, err
 	}
-	if c.TestCluster.Issuer != "" {
-		c.ServiceAccounts.Issuers = []string{c.TestCluster.Issuer}
-	}
 	c.Networking = c.Networking.OrDefault()
 	if c.Metrics == nil {
 		c.Metrics = metrics.New()
@@ -187,7 +184,9 @@ func (c Config) withDefaults() (Config, error) {
 
 func (c Config) registryOptions() registry.Options {
 	o := registry.Options{ServiceCIDRs: c.Networking.ServiceCIDRs(), PodCIDRs: c.Networking.PodCIDRs(), RootCA: c.KeyPair.CAPEM}
-	o.EmptyNamespaces, o.NoStorageProtection = c.TestCluster.EmptyNamespaces, c.TestCluster.disables("StorageObjectInUseProtection")
+	o.EmptyNamespaces, o.NoStorageProtection = c.TestCluster.EmptyNamespaces, c.TestCluster.Plugins.Disables("StorageObjectInUseProtection")
+	o.NodePorts = c.TestCluster.NodePorts
+	o.EventTTL = c.TestCluster.EventTTL
 	if c.ActedOn != nil {
 		o.ActedOn = map[string]bool{ // by the server itself
 			csrsigner.Resource: true, "validatingadmissionpolicies": true, "flowschemas": true, "prioritylevelconfigurations": true, "servicecidrs": true,

@@ -98,7 +98,7 @@ func (s *Server) wireObjects(kinds *registry.Table) error {
 		VirtualHandlers: virtual, Fields: fields, Now: s.config.Now, Logger: s.logger, DeletionPause: s.config.TestCluster.DeletionPause,
 		Admission: admission.Options{
 			TokenVolume: s.accounts != nil, DefaultTolerations: s.config.DefaultTolerations, Hooks: hooks,
-			DashboardPort: admission.DashboardPort(s.config.DashboardPort), Disabled: s.config.TestCluster.DisabledPlugins,
+			DashboardPort: admission.DashboardPort(s.config.DashboardPort), Selection: s.config.TestCluster.Plugins,
 		},
 	}
 	s.features.extendObjects(&config)

@@ -95,11 +95,12 @@ func TestSimulatedNodeFailure(t *testing.T) {
 }
 
 func TestSimulatedNodes(t *testing.T) {
-	plane := sdktest.StartControlPlane(t, "--controllers=all", "--scheduler", "--nodes=2")
+	plane := sdktest.StartControlPlane(t, "--controllers=all", "--scheduler", "--nodes=2", "--complete-jobs=false", "--load-balancers=false")
 	_, err := sdk.Get[*corev1.Node](t.Context(), plane.Client, "", "node2")
 	harness.Must(t, err)
 	session(t, plane.Kubeconfig,
 		harness.Step{Args: "create -f testdata/workloads.yaml"},
+		harness.Step{Args: "-n a create service loadbalancer web --tcp 80"},
 		harness.Step{Args: "-n a get statefulset db", Want: "2/2", Poll: true},
 		harness.Step{Args: "-n a rollout restart statefulset/db"},
 		harness.Step{Args: "-n a rollout status statefulset/db", Want: "complete"},
@@ -113,10 +114,42 @@ func TestSimulatedNodes(t *testing.T) {
 	shell(t, t.TempDir(), "export KUBECONFIG="+plane.Kubeconfig+`
 		kubectl -n a patch $(kubectl -n a get pods -l job-name=once -o name) --subresource status -p '{"status":{"phase":"Succeeded"}}'`)
 	session(t, plane.Kubeconfig,
+		harness.Step{Args: "-n a get service web", Want: "<pending>"},
 		harness.Step{Args: "-n a get job once", Want: "Complete", Poll: true},
 		harness.Step{Args: "-n a get pods -l job-name=once", Want: "0/1 +Completed", Poll: true},
 		harness.Step{Args: "delete namespace a", Want: "deleted"},
 		harness.Step{Args: "get persistentvolumes", Want: "^No resources found", Poll: true},
+	)
+}
+
+func TestSimulatedJobsAndLoadBalancers(t *testing.T) {
+	admin, _ := startEnvtest(t, "--controllers all --scheduler --nodes 1", "service-cluster-ip-range=10.0.0.0/24,fd00::/108")
+	session(t, admin,
+		harness.Step{Args: "create -f testdata/chart.yaml"},
+		harness.Step{Args: "get job migrate", Want: "Complete +3/3", Poll: true},
+		harness.Step{Args: "get pod hook", Want: "Completed", Poll: true},
+		harness.Step{Args: "get pod server", Want: "1/1 +Running", Poll: true},
+		harness.Step{Args: "get service dual", Want: `198\.19\.0\.\d+,2001:2:0:100::`, Poll: true},
+		harness.Step{Args: "get service requested", Want: " 203.0.113.7 ", Poll: true},
+		harness.Step{Args: "get service classed", Want: "<pending>"},
+		harness.Step{Args: "delete -f testdata/chart.yaml", Want: "deleted"},
+	)
+}
+
+func TestEnvtestHonoursServerFlags(t *testing.T) {
+	tokens := filepath.Join(t.TempDir(), "tokens.csv")
+	harness.WriteFile(t, tokens, "secret,jane,1,testers\n")
+	admin, _ := startEnvtest(t, "", "token-auth-file="+tokens, "api-audiences=tests", "service-node-port-range=20000-20000",
+		"default-unreachable-toleration-seconds=7", "disable-admission-plugins=ServiceAccount,NamespaceLifecycle")
+	session(t, admin,
+		harness.Step{Args: "config set-credentials jane --token secret"},
+		harness.Step{Args: "--user jane auth whoami", Want: "(?s)jane.*testers"},
+		harness.Step{Args: "create serviceaccount robot"},
+		harness.Step{Args: "create token robot -o jsonpath={.spec.audiences[*]}", Want: "^tests$"},
+		harness.Step{Args: "create service nodeport web --tcp 80 -o jsonpath={..nodePort}", Want: "^20000$"},
+		harness.Step{Args: "run web --image web -o jsonpath={..tolerationSeconds}", Want: "^300 7$"},
+		harness.Step{Args: "-n missing create configmap settings"},
+		harness.Step{Args: "-n missing get configmaps", Want: "settings"},
 	)
 }
 

@@ -44,6 +44,8 @@ func withTestCluster(c *cobra.Command, run func(context.Context, testcluster.Opt
 		"`NAMES` of the controllers to run, such as garbagecollector,namespace; all runs every controller, and all,-job omits one (default: none)")
 	c.Flags().BoolVar(&o.Scheduler, "scheduler", false, "run the scheduler, which assigns pods to nodes")
 	c.Flags().IntVar(&o.Nodes, "nodes", 0, "`NUMBER` of simulated nodes, which report their pods as running and ready")
+	c.Flags().BoolVar(&o.CompleteJobs, "complete-jobs", true, "make the pods of Jobs and Helm hooks succeed immediately on simulated nodes; false keeps them running")
+	c.Flags().BoolVar(&o.LoadBalancers, "load-balancers", true, "give Services of type LoadBalancer a simulated address, if the cluster has simulated nodes")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if o.Nodes < 0 || o.Nodes > testcluster.MaxNodes {
 			return cmdline.UsageError(fmt.Errorf("--nodes %d: use a number from 0 to %d", o.Nodes, testcluster.MaxNodes))
@@ -80,7 +82,8 @@ func newTestClusterRun() *cobra.Command {
 		SuggestFor: []string{"start", "up", "create"},
 		Long: `Start a test cluster, run a command with KUBECONFIG set, and exit with the command's
 status. Suites that use controller-runtime's envtest need no change: each of their
-environments gets another test cluster with the same flags.
+environments gets another test cluster with the same flags. If a suite skips its setup
+when KUBECONFIG is set, begin the command with env -u KUBECONFIG.
 
 Without a command, print the path of the kubeconfig when the cluster is ready, and run
 until you interrupt the cluster or its parent process exits.`,
@@ -141,7 +144,10 @@ func newTestClusterAssets() *cobra.Command {
 		Short: "Write a directory for KUBEBUILDER_ASSETS, and print its path",
 		Long: `Write scripts named kube-apiserver and etcd, with which controller-runtime's envtest starts
 test clusters, and print their directory. Use the directory where you cannot wrap the
-tests in muster test-cluster run, such as in an editor.`,
+tests in muster test-cluster run, such as in an editor.
+
+The script kube-apiserver honours each of Kubernetes' flags, ignores it if it only tunes
+the server, or exits with the reason why the flag is not supported.`,
 		Example: `  export KUBEBUILDER_ASSETS=$(muster test-cluster assets bin/muster-assets)`,
 		Args:    cmdline.ExactArgs(1),
 	}

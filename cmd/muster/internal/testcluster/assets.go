@@ -29,8 +29,9 @@ func WriteAssets(dir string, o Options) (environment []string, err error) {
 		return nil, err
 	}
 	// envtest first searches the help for flags of old versions, which is not worth starting the binary.
-	run := `[ "$1" != --help ] || { echo 'See muster test-cluster assets --help.'; exit; }` + "\nexec " + shell.Quote(self) + " test-cluster "
-	options := fmt.Sprintf("--controllers=%s --scheduler=%t --nodes=%d", shell.Quote(strings.Join(o.Controllers, ",")), o.Scheduler, o.Nodes)
+	run := `case $1 in -h | --help) echo 'See muster test-cluster assets --help.'; exit; esac` + "\nexec " + shell.Quote(self) + " test-cluster "
+	options := fmt.Sprintf("--controllers=%s --scheduler=%t --nodes=%d --complete-jobs=%t --load-balancers=%t",
+		shell.Quote(strings.Join(o.Controllers, ",")), o.Scheduler, o.Nodes, o.CompleteJobs, o.LoadBalancers)
 	scripts := map[string]string{"etcd": run + "etcd", "kube-apiserver": run + "kube-apiserver " + options}
 	for name := range scripts {
 		if old, err := os.ReadFile(filepath.Join(dir, name)); err == nil && !strings.HasPrefix(string(old), scriptHeader) {

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -33,8 +35,12 @@ type Options struct {
 	Controllers []string
 	Scheduler   bool
 	// Nodes is the number of simulated nodes, up to MaxNodes.
-	Nodes  int
-	Logger *slog.Logger
+	Nodes int
+	// CompleteJobs makes the pods of Jobs and Helm hooks succeed on simulated nodes.
+	CompleteJobs bool
+	// LoadBalancers gives Services of type LoadBalancer an address, if there are simulated nodes.
+	LoadBalancers bool
+	Logger        *slog.Logger
 }
 
 // selection always includes the finalizer of CRDs, which is a part of kube-apiserver.
@@ -53,6 +59,8 @@ type cluster struct {
 	server apiserver.Config
 	// clientCAs sign the certificates of additional users.
 	clientCAs pki.Bundle
+	// authentication, if not nil, is the content of the server's AuthenticationFile.
+	authentication []byte
 	// fail ends the cluster's context with the error of a component.
 	fail context.CancelCauseFunc
 }
@@ -94,6 +102,12 @@ func (c *cluster) configure() (err error) {
 			if *listener, err = net.Listen("tcp", loopback+":0"); err != nil {
 				return err
 			}
+		}
+	}
+	if c.authentication != nil {
+		s.AuthenticationFile = filepath.Join(s.DataDir, "oidc-flags.json")
+		if err := os.WriteFile(s.AuthenticationFile, c.authentication, 0o600); err != nil {
+			return err
 		}
 	}
 	if s.ServiceAccountKeyPEM == nil {

@@ -1,30 +1,38 @@
 package testcluster
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/spf13/pflag"
+	"k8s.io/client-go/util/cert"
+	"k8s.io/client-go/util/keyutil"
 
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/security/pki"
-	"github.com/musterhq/muster/services/apiserver"
+	"github.com/musterhq/muster/internal/version"
 )
 
 // RunKubeAPIServer takes kube-apiserver's arguments, and runs a cluster until ctx ends. The caller must then exit.
 func RunKubeAPIServer(ctx context.Context, o Options, args []string) error {
-	c := &cluster{Options: o}
-	if err := c.parseFlags(args); err != nil {
+	var flags serverFlags
+	if err := flags.parse(args); err != nil {
 		return fmt.Errorf("a test cluster cannot replace this kube-apiserver: %w", err)
+	}
+	if flags.version {
+		_, err := fmt.Println("Kubernetes", version.Kubernetes(version.Version))
+		return err
+	}
+	c, err := flags.newCluster(o)
+	if err != nil {
+		return err
 	}
 	return c.serve(ctx, func(ctx context.Context) error {
 		<-ctx.Done()
@@ -32,102 +40,80 @@ func RunKubeAPIServer(ctx context.Context, o Options, args []string) error {
 	})
 }
 
-func (c *cluster) parseFlags(args []string) error {
-	s, flags := &c.server, pflag.NewFlagSet("kube-apiserver", pflag.ContinueOnError)
-	host, port := flags.String("bind-address", loopback, ""), flags.String("secure-port", "6443", "")
-	certDir, certFile, keyFile := flags.String("cert-dir", "", ""), flags.String("tls-cert-file", "", ""), flags.String("tls-private-key-file", "", "")
-	signingKey, publicKeys := flags.String("service-account-signing-key-file", "", ""), flags.StringArray("service-account-key-file", nil, "")
-	flags.StringVar(&s.TestCluster.Issuer, "service-account-issuer", "", "")
-	flags.StringVar(&s.AuthenticationFile, "authentication-config", "", "")
-	flags.StringVar(&s.Audit.PolicyFile, "audit-policy-file", "", "")
-	flags.StringVar(&s.Audit.Path, "audit-log-path", "", "")
-	flags.IntVar(&s.Audit.MaxAge, "audit-log-maxage", 0, "")
-	flags.IntVar(&s.Audit.MaxBackups, "audit-log-maxbackup", 0, "")
-	flags.IntVar(&s.Audit.MaxSize, "audit-log-maxsize", 0, "")
-	flags.Func("client-ca-file", "", func(path string) error {
-		text, err := os.ReadFile(path)
-		if err == nil {
-			c.clientCAs, err = pki.ParseBundle(text)
-		}
-		return err
-	})
-	flags.Func("service-cluster-ip-range", "", func(cidrs string) (err error) {
-		s.Networking, err = networking(cidrs)
-		return err
-	})
-	c.addListFlags(flags)
-	if err := flags.Parse(args); err != nil {
-		return err
-	}
-	if s.Audit.PolicyFile == "" || s.Audit.Path == "" { // kube-apiserver then records nothing.
-		s.Audit = apiserver.AuditConfig{}
-	}
-	certificate, err := tls.LoadX509KeyPair(cmp.Or(*certFile, filepath.Join(*certDir, "apiserver.crt")), cmp.Or(*keyFile, filepath.Join(*certDir, "apiserver.key")))
+// newCluster reads the files that the flags name, and listens.
+func (f *serverFlags) newCluster(o Options) (*cluster, error) {
+	c := &cluster{Options: o, server: f.server}
+	certificate, err := f.servingCertificate()
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("load the serving certificate: %w", err)
 	}
-	s.TestCluster.Certificate = &certificate
-	if *signingKey != "" {
-		for _, path := range append([]string{*signingKey}, *publicKeys...) {
-			key, err := os.ReadFile(path)
-			if err != nil {
-				return err
-			}
-			s.ServiceAccountKeyPEM = slices.Concat(s.ServiceAccountKeyPEM, key, []byte("\n"))
-		}
+	c.server.TestCluster.Certificate = &certificate
+	if c.clientCAs, err = f.clientCAs(); err != nil {
+		return nil, fmt.Errorf("--client-ca-file: %w", err)
 	}
-	s.RESTListener, err = listenOnLoopback(net.JoinHostPort(*host, *port))
-	return err
+	if c.server.ServiceAccountKeyPEM, err = f.serviceAccountKeys(); err != nil {
+		return nil, fmt.Errorf("load the ServiceAccount keys: %w", err)
+	}
+	if c.authentication, err = f.oidc.configuration(); err != nil {
+		return nil, err
+	}
+	c.server.RESTListener, err = listenOnLoopback(net.JoinHostPort(f.host, f.port))
+	return c, err
 }
 
-// addListFlags adds the flags of which Muster supports only some values, and those that do not affect the API's behaviour.
-func (c *cluster) addListFlags(flags *pflag.FlagSet) {
-	each := func(name string, check func(item string) error) {
-		flags.Func(name, "", func(list string) (err error) {
-			for item := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == ' ' }) {
-				err = cmp.Or(err, check(item))
-			}
-			return err
-		})
+// servingCertificate creates a self-signed certificate if the flags name none, as kube-apiserver does.
+func (f *serverFlags) servingCertificate() (tls.Certificate, error) {
+	if f.certFile != "" || f.keyFile != "" {
+		return tls.LoadX509KeyPair(f.certFile, f.keyFile)
 	}
-	oneOf := func(values ...string) func(string) error {
-		return func(item string) error {
-			if !slices.Contains(values, item) {
-				return fmt.Errorf("the supported values are %s", strings.Join(values, ", "))
-			}
-			return nil
+	if f.certDir == "" {
+		return tls.Certificate{}, errors.New("set --cert-dir or --tls-cert-file")
+	}
+	certFile := filepath.Join(f.certDir, "apiserver.crt")
+	keyFile := filepath.Join(f.certDir, "apiserver.key")
+	_, certErr := os.Stat(certFile)
+	_, keyErr := os.Stat(keyFile)
+	if errors.Is(certErr, fs.ErrNotExist) && errors.Is(keyErr, fs.ErrNotExist) {
+		certPEM, keyPEM, err := cert.GenerateSelfSignedCertKey(f.host, nil, []string{"localhost"})
+		if err != nil {
+			return tls.Certificate{}, err
+		}
+		if err := errors.Join(cert.WriteCert(certFile, certPEM), keyutil.WriteKey(keyFile, keyPEM)); err != nil {
+			return tls.Certificate{}, err
 		}
 	}
-	optional, fixed := apiserver.AdmissionPlugins()
-	each("enable-admission-plugins", oneOf(slices.Concat(optional, fixed)...))
-	each("disable-admission-plugins", func(plugin string) error {
-		c.server.TestCluster.DisabledPlugins = append(c.server.TestCluster.DisabledPlugins, plugin)
-		return oneOf(optional...)(plugin)
-	})
-	each("authorization-mode", oneOf("RBAC", "Node"))
-	each("audit-log-format", oneOf("json"))
-	for _, name := range []string{"allow-privileged", "anonymous-auth", "enable-garbage-collector"} {
-		flags.BoolFunc(name, "", oneOf("true"))
+	return tls.LoadX509KeyPair(certFile, keyFile)
+}
+
+func (f *serverFlags) clientCAs() (none pki.Bundle, _ error) {
+	if f.clientCAFile == "" {
+		return none, nil
 	}
-	for _, name := range []string{"feature-gates", "runtime-config"} {
-		each(name, func(item string) error { // A request for an API or a field that Muster lacks is rejected.
-			_, value, _ := strings.Cut(item, "=")
-			if enabled, err := strconv.ParseBool(value); err == nil && !enabled {
-				return errors.New("APIs and features cannot be disabled")
-			}
-			return nil
-		})
+	text, err := os.ReadFile(f.clientCAFile)
+	if err != nil {
+		return none, err
 	}
-	for _, name := range []string{
-		"advertise-address", "endpoint-reconciler-type", "etcd-prefix", "etcd-servers", "logging-format", "max-mutating-requests-inflight",
-		"max-requests-inflight", "shutdown-delay-duration", "shutdown-watch-termination-grace-period", "storage-media-type", "vmodule",
-	} {
-		flags.String(name, "", "")
+	return pki.ParseBundle(text)
+}
+
+// serviceAccountKeys returns the signing key, followed by the keys that only verify tokens.
+func (f *serverFlags) serviceAccountKeys() (keys []byte, err error) {
+	if f.signingKeyFile == "" {
+		keys, err = pki.NewKey()
+	} else {
+		keys, err = os.ReadFile(f.signingKeyFile)
 	}
-	for _, name := range []string{"profiling", "shutdown-send-retry-after", "watch-cache"} {
-		flags.Bool(name, false, "")
+	if err != nil {
+		return nil, err
 	}
-	flags.IntP("v", "v", 0, "")
+	for _, path := range f.publicKeyFiles {
+		key, err := os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		keys = slices.Concat(keys, []byte("\n"), key)
+	}
+	return keys, nil
 }
 
 // networking adds a pod CIDR to each Service CIDR. The pod CIDRs are reserved for benchmarks (RFC 2544, RFC 5180).

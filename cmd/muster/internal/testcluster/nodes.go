@@ -13,7 +13,6 @@ import (
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/pki"
-	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 )
@@ -53,7 +52,12 @@ func (c *cluster) startNodes(ctx context.Context) error {
 		}
 	}
 	caches := controller.NewCaches(controller.CachesConfig{Client: client, Logger: c.Logger})
-	return c.runControllers(ctx, caches, &simulator{client: client, caches: caches, nodes: addresses, network: c.server.Networking})
+	podIPs := &addressPool{cidrs: c.server.Networking.PodCIDRs()}
+	controllers := []controller.Controller{&simulator{client: client, caches: caches, nodes: addresses, podIPs: podIPs, completeJobs: c.CompleteJobs}}
+	if c.LoadBalancers {
+		controllers = append(controllers, newLoadBalancers(client, caches))
+	}
+	return c.runControllers(ctx, caches, controllers...)
 }
 
 func newNode(name, address string) *corev1.Node {
@@ -70,7 +74,7 @@ func newNode(name, address string) *corev1.Node {
 			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}, {Type: corev1.NodeHostName, Address: name}},
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "KubeletReady", LastHeartbeatTime: now, LastTransitionTime: now}},
 			NodeInfo: corev1.NodeSystemInfo{
-				KubeletVersion: "v" + version.KubernetesMajor + "." + version.KubernetesMinor + ".0+simulated", OperatingSystem: "linux", Architecture: runtime.GOARCH,
+				KubeletVersion: "v" + kubernetesVersion + ".0+simulated", OperatingSystem: "linux", Architecture: runtime.GOARCH,
 			},
 			DeclaredFeatures: nodefeatures.Declared(),
 		},

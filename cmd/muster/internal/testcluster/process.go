@@ -24,7 +24,7 @@ func Run(ctx context.Context, o Options, path string, use func(ctx context.Conte
 	}
 	c := &cluster{Options: o}
 	if !o.runs("namespace") { // No pod would find the default ServiceAccount.
-		c.server.TestCluster.DisabledPlugins = []string{"ServiceAccount"}
+		c.server.TestCluster.Plugins.Disabled = []string{"ServiceAccount"}
 	}
 	return c.serve(ctx, func(ctx context.Context) error {
 		path, err := filepath.Abs(cmp.Or(path, filepath.Join(c.server.DataDir, "kubeconfig")))

@@ -2,16 +2,14 @@ package testcluster
 
 import (
 	"context"
-	"net/netip"
 	"slices"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
@@ -20,16 +18,14 @@ import (
 
 const gatesNotReady = "ReadinessGatesNotReady"
 
-// simulator writes what the simulated nodes would report about their pods and volumes. It leaves the status of a running pod
-// alone, so that a test can make the pod fail or complete.
+// simulator writes what the simulated nodes would report about their pods and volumes. Unless it completes a pod, it leaves the
+// running pod's status alone, so that a test can make the pod fail or complete.
 type simulator struct {
-	client  *sdk.Client
-	caches  *controller.Caches
-	nodes   map[string]string // addresses by name
-	network clusternetwork.Plan
-
-	mu     sync.Mutex
-	lastIP netip.Addr
+	client       *sdk.Client
+	caches       *controller.Caches
+	nodes        map[string]string // addresses by name
+	podIPs       *addressPool
+	completeJobs bool
 }
 
 func (*simulator) Name() string      { return kubelet }
@@ -49,10 +45,15 @@ func (s *simulator) Reconcile(ctx context.Context, r controller.Request) (_ cont
 			_, err = sdk.Update(ctx, s.client, pv)
 		}
 	}
-	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) { // The cache is about to report the change.
-		err = nil
+	return controller.Result{}, unlessStale(err)
+}
+
+// unlessStale drops the error of a write that was based on an outdated object. The cache is about to report the change.
+func unlessStale(err error) error {
+	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
+		return nil
 	}
-	return controller.Result{}, err
+	return err
 }
 
 func (s *simulator) syncPod(ctx context.Context, pod *corev1.Pod) error {
@@ -64,6 +65,8 @@ func (s *simulator) syncPod(ctx context.Context, pod *corev1.Pod) error {
 	case pod.Status.Phase == corev1.PodFailed && allRunning(pod):
 		terminate(pod, corev1.PodFailed, 1, "Error")
 	case pod.Status.Phase == corev1.PodSucceeded && allRunning(pod):
+		terminate(pod, corev1.PodSucceeded, 0, "Completed")
+	case pod.Status.Phase == corev1.PodRunning && allRunning(pod) && s.completeJobs && runsToCompletion(pod):
 		terminate(pod, corev1.PodSucceeded, 0, "Completed")
 	case pod.Status.Phase == corev1.PodPending && pod.Status.StartTime == nil:
 		status, hostIP := &pod.Status, s.nodes[pod.Spec.NodeName]
@@ -83,15 +86,21 @@ func (s *simulator) syncPod(ctx context.Context, pod *corev1.Pod) error {
 }
 
 func (s *simulator) nextIPs() (ips []corev1.PodIP) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.lastIP = s.lastIP.Next(); !s.network.PodCIDR.Contains(s.lastIP) {
-		s.lastIP = s.network.PodCIDR.Addr().Next()
-	}
-	for _, cidr := range s.network.PodCIDRs() {
-		ips = append(ips, corev1.PodIP{IP: clusternetwork.SecondAddress(s.lastIP, s.network.PodCIDR, cidr).String()})
+	for _, ip := range s.podIPs.next() {
+		ips = append(ips, corev1.PodIP{IP: ip.String()})
 	}
 	return ips
+}
+
+// runsToCompletion reports whether a pod belongs to a Job or is a Helm hook. The restart policy alone does not show that,
+// because operators also run servers with the policy Never.
+func runsToCompletion(pod *corev1.Pod) bool {
+	if pod.Spec.RestartPolicy == corev1.RestartPolicyAlways {
+		return false
+	}
+	owner := metav1.GetControllerOf(pod)
+	ownedByJob := owner != nil && controller.IsOfKind(owner, schema.GroupKind{Group: "batch", Kind: "Job"})
+	return ownedByJob || pod.Annotations["helm.sh/hook"] != ""
 }
 
 // allRunning is false if a test has chosen the state of a container.
@@ -122,7 +131,8 @@ func setPhase(pod *corev1.Pod, phase corev1.PodPhase, state corev1.ContainerStat
 	setCondition(pod, corev1.PodInitialized, true)
 	setCondition(pod, corev1.PodReadyToStartContainers, running)
 	setCondition(pod, corev1.ContainersReady, running)
-	if setCondition(pod, corev1.PodReady, running && gatesPass(pod)); running && !gatesPass(pod) {
+	setCondition(pod, corev1.PodReady, running && gatesPass(pod))
+	if running && !gatesPass(pod) {
 		podstate.Condition(pod, corev1.PodReady).Reason = gatesNotReady
 	}
 }

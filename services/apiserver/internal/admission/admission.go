@@ -123,15 +123,15 @@ type plugin struct {
 
 // Options configure the plugins and hooks.
 type Options struct {
-	// Disabled names the plugins that do not run.
-	Disabled []string
+	// Selection enables and disables plugins.
+	Selection Selection
 	// TokenVolume gives every pod the volume with its service account's token.
 	TokenVolume bool
 	// DefaultTolerations sets how long pods tolerate a failed node.
 	DefaultTolerations DefaultTolerations
 	// DashboardPort is the port that workloads must leave to the dashboard.
 	DashboardPort DashboardPort
-	// Authorizer decides which policy parameters a user may read. Nil allows all.
+	// Authorizer decides which policy parameters a user may read; nil allows all. The plugin for owner references requires it.
 	Authorizer *auth.Authorizer
 	// Checks run after the plugins' checks.
 	Checks []Check
@@ -151,12 +151,18 @@ type Check struct {
 type Chain struct {
 	byKind map[*registry.Kind]map[string]Plugins // by subresource
 	checks []Check
+	// everyKind also runs for custom resources and all subresources.
+	everyKind Plugins
+	selection Selection
 }
 
 // New returns the chain for the served kinds.
 func New(kinds *registry.Table, o Options) *Chain {
-	c := &Chain{byKind: map[*registry.Kind]map[string]Plugins{}, checks: o.Checks}
-	all := slices.DeleteFunc(plugins(o), func(p plugin) bool { return slices.Contains(o.Disabled, p.name) })
+	c := &Chain{byKind: map[*registry.Kind]map[string]Plugins{}, checks: o.Checks, selection: o.Selection}
+	if o.Selection.enables(ownerReferencesPlugin) {
+		c.everyKind = Plugins{{name: ownerReferencesPlugin, check: ownerReferences{o.Authorizer}.check}}
+	}
+	all := slices.DeleteFunc(plugins(o), func(p plugin) bool { return o.Selection.Disables(p.name) })
 	for _, k := range kinds.Kinds() {
 		c.add(k, "", all.named(k.Admission, k.Template != nil))
 		for _, sub := range k.Subresources {
@@ -176,14 +182,17 @@ func (c *Chain) add(k *registry.Kind, subresource string, plugins Plugins) {
 	c.byKind[k][subresource] = plugins
 }
 
+// GuardsNamespaces reports whether NamespaceLifecycle is enabled.
+func (c *Chain) GuardsNamespaces() bool { return !c.selection.Disables("NamespaceLifecycle") }
+
 // For returns the plugins for a kind and subresource. Most kinds have none.
 func (c *Chain) For(k *registry.Kind, subresource string) Plugins {
 	return c.byKind[k][subresource]
 }
 
-// ForObject is For, followed by the Checks that select an object.
+// ForObject is For, followed by the plugins for every kind and the Checks that select an object.
 func (c *Chain) ForObject(k *registry.Kind, subresource string, obj registry.Object) Plugins {
-	plugins := c.For(k, subresource)
+	plugins := append(slices.Clip(c.For(k, subresource)), c.everyKind...)
 	for _, check := range c.checks {
 		if subresource == "" && check.Selects(k, obj) {
 			plugins = append(slices.Clip(plugins), plugin{check: check.Validate})

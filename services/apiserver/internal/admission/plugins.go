@@ -27,14 +27,3 @@ func plugins(o Options) Plugins {
 		{name: "PolicyParameters", check: parameters{o.Authorizer}.check},
 	}
 }
-
-// Names returns the plugins that a test cluster can disable, and those that always apply. Some are implemented elsewhere.
-func Names() (optional, fixed []string) {
-	for _, p := range plugins(Options{}) {
-		optional = append(optional, p.name)
-	}
-	return append(optional, "StorageObjectInUseProtection", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"), []string{
-		"NamespaceLifecycle", "ResourceQuota", "NodeRestriction", "CertificateApproval", "CertificateSigning",
-		"MutatingAdmissionPolicy", "ValidatingAdmissionPolicy",
-	}
-}

@@ -94,7 +94,7 @@ func (s *Service) planNew(ctx context.Context, p *plan, from *requestObject, see
 // before it has a UID, a creation timestamp or a generated name, and validating admission sees all three.
 func (s *Service) planCreate(ctx context.Context, p *plan, t Target, obj registry.Object, uid types.UID, now time.Time) (Outcome, error) {
 	k := t.Kind
-	if err := p.requireNamespace(t, cmp.Or(t.Name, obj.GetGenerateName())); err != nil {
+	if err := p.requireNamespace(t, cmp.Or(t.Name, obj.GetGenerateName())); err != nil && s.admission.GuardsNamespaces() {
 		return Outcome{}, err
 	}
 	if err := p.requireDefinition(t); err != nil {
