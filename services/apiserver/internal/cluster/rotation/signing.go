@@ -39,7 +39,7 @@ func (r *record) delay(request *rotationv1.BeginRequest) {
 // amend applies a request to a running rotation of the signing key.
 func (s *Service) amend(view state.View, r *record, request *rotationv1.BeginRequest) error {
 	if r.Phase != trust && request.GetDelaySeconds() > 0 {
-		return status.Error(codes.FailedPrecondition, "the new key already signs tokens, so it cannot be delayed: omit the delay")
+		return status.Error(codes.FailedPrecondition, "the running rotation's key already signs tokens, so it cannot be delayed: run `muster rotate finish`, then rotate again")
 	}
 	if request.GetAlgorithm() != "" && request.GetAlgorithm() != s.signingAlgorithm(*r) {
 		return status.Error(codes.FailedPrecondition, "the running rotation has another algorithm: finish it with `muster rotate finish`, then rotate again")

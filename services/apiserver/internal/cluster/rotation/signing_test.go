@@ -43,7 +43,7 @@ func TestAlgorithmAndDelay(t *testing.T) {
 		r.refused(r.beginSigning("ES256", nil), "another algorithm")
 		r.pass(30)
 		r.wantSigner(rotationv1.Phase_PHASE_READY, "RS256")
-		r.refused(r.beginSigning("", new(uint32(60))), "already signs")
+		r.refused(r.beginSigning("", new(uint32(60))), "cannot be delayed: run `muster rotate finish`")
 		r.accepted(r.finish(rotationv1.Key_KEY_SIGNING))
 		r.pass(100)
 
