@@ -45,7 +45,7 @@ func Suites() []Suite {
 		selection("plugins", "CSI, DRA and device plugin specs", "6"),
 		selection("local", "Local PersistentVolume specs", "6"),
 		selection("hostpath", "Specs for the hostpath CSI driver", "6"),
-		selection("nfs", "NFS specs", "3"),
+		selection("nfs", "NFS specs", "2"),
 		selection("network", "Service and network specs", "8"),
 		selection("networkpolicies", "NetworkPolicy specs", "4"),
 		selection("autoscaling", "Autoscaling specs", "3"),
