@@ -110,6 +110,15 @@ type Config struct {
 // address changes and --node-ip is not set, the agent restarts with the new address. A local server must
 // restart too, so in that case Run returns an error that satisfies Moved.
 func Run(ctx context.Context, config Config) error {
+	err := run(ctx, config, false)
+	if errors.Is(err, errRejoin) && ctx.Err() == nil {
+		return run(ctx, config, true)
+	}
+	return err
+}
+
+// run is Run with one identity. revoked is true if the servers have rejected the node's certificate.
+func run(ctx context.Context, config Config, revoked bool) error {
 	ip, second, err := config.complete()
 	if err != nil {
 		return err
@@ -121,6 +130,7 @@ func Run(ctx context.Context, config Config) error {
 	}
 	self, err := enroll.Ensure(ctx, enroll.Request{
 		Kind: kind, Name: config.Name, DataDir: config.DataDir, Token: config.Join, Same: Address(config.DataDir) == ip.String(), Logger: config.Logger,
+		Revoked: revoked,
 	})
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/cmd/muster/internal/identity/enroll"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/membership/join"
@@ -133,6 +134,9 @@ func (n *node) adopt(m join.Membership) {
 	}
 }
 
+// errRejoin ends a revoked agent that has a new join token, because no server responded when the agent started.
+var errRejoin = errors.New("the node was revoked, and has a new join token")
+
 // awaitRegistration completes the start of the service if the node was revoked, and therefore never registers.
 // systemd would otherwise wait indefinitely, also for a server in the same process.
 func (n *node) awaitRegistration(ctx context.Context, registered <-chan struct{}, servers []string) error {
@@ -145,6 +149,9 @@ func (n *node) awaitRegistration(ctx context.Context, registered <-chan struct{}
 		case <-time.After(revokedInterval):
 		}
 		if err := join.CheckCertificate(ctx, n.pair, servers); errors.Is(err, join.ErrRevoked) {
+			if enroll.IsNewToken(*n.member.Load(), n.config.Join) {
+				return errRejoin
+			}
 			n.config.Logger.Error("the servers reject this node; to rejoin, restart it with a new join token", "node", n.member.Load().Name, "error", err)
 			n.config.ready()
 			return nil

@@ -46,6 +46,8 @@ type Request struct {
 	// Same is true if this is the machine that joined, even if its hostname has changed.
 	Same   bool
 	Logger *slog.Logger
+	// Revoked is true if the servers are known to reject the certificate.
+	Revoked bool
 }
 
 // Member is the owner of a data directory.

@@ -57,12 +57,21 @@ func (r Request) rejoin(ctx context.Context, m join.Membership) error {
 	return r.save(granted)
 }
 
+// IsNewToken reports whether a join token would let a revoked node rejoin. A token that the node has seen before does not.
+func IsNewToken(m join.Membership, text string) bool {
+	token, err := join.ParseToken(text)
+	return err == nil && token.ID != m.Token && m.Service == ""
+}
+
 // checkRevoked returns join.ErrRevoked if the token is new to this node and the servers reject the
-// node's certificate. If no server responds, the node starts, and checks at its next start.
+// node's certificate. If no server responds, the node starts, and checks again until it has registered.
 func (r Request) checkRevoked(ctx context.Context, pair *pki.KeyPair, token join.Token) error {
 	m, err := join.LoadMembership(r.DataDir)
-	if err != nil || m.Token == token.ID || m.Service != "" {
+	if err != nil || !IsNewToken(m, r.Token) {
 		return err
+	}
+	if r.Revoked {
+		return join.ErrRevoked
 	}
 	switch err := join.CheckCertificate(ctx, pair, m.APIAddresses); {
 	case errors.Is(err, join.ErrRevoked):
