@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -63,17 +64,17 @@ func (f *serverFlags) newCluster(o Options) (*cluster, error) {
 
 // servingCertificate creates a self-signed certificate if the flags name none, as kube-apiserver does.
 func (f *serverFlags) servingCertificate() (tls.Certificate, error) {
+	certFile := cmp.Or(f.certFile, filepath.Join(f.certDir, "apiserver.crt"))
+	keyFile := cmp.Or(f.keyFile, filepath.Join(f.certDir, "apiserver.key"))
 	if f.certFile != "" || f.keyFile != "" {
-		return tls.LoadX509KeyPair(f.certFile, f.keyFile)
+		return tls.LoadX509KeyPair(certFile, keyFile)
 	}
-	if f.certDir == "" {
-		return tls.Certificate{}, errors.New("set --cert-dir or --tls-cert-file")
-	}
-	certFile := filepath.Join(f.certDir, "apiserver.crt")
-	keyFile := filepath.Join(f.certDir, "apiserver.key")
 	_, certErr := os.Stat(certFile)
 	_, keyErr := os.Stat(keyFile)
 	if errors.Is(certErr, fs.ErrNotExist) && errors.Is(keyErr, fs.ErrNotExist) {
+		if f.certDir == "" {
+			return tls.Certificate{}, errors.New("set --cert-dir or --tls-cert-file")
+		}
 		certPEM, keyPEM, err := cert.GenerateSelfSignedCertKey(f.host, nil, []string{"localhost"})
 		if err != nil {
 			return tls.Certificate{}, err
