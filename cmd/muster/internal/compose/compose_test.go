@@ -2,8 +2,11 @@ package compose_test
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -94,18 +97,23 @@ func TestSleepingServiceIsRunning(t *testing.T) {
 
 func TestUpLetsNodesWithdrawOldPods(t *testing.T) {
 	simulate(t, func(c *cluster) {
+		// update returns how long the command ran after the new pod had become healthy. The time before that varies,
+		// because the command's writes race with the ticks of the fake controller.
 		update := func() time.Duration {
-			start := time.Now()
 			c.must(c.up("services: {web: {image: healthy}}", options{ForceRecreate: true}))
-			return time.Since(start)
+			synctest.Wait()
+			created := slices.MaxFunc(slices.Collect(maps.Values(c.born)), time.Time.Compare)
+			return time.Since(created) - 5*time.Second
 		}
 		update()
-		alone := update()
+		if delay := update(); delay != 0 {
+			c.Errorf("the command waited for %v without a terminating pod", delay)
+		}
 		old := list[*corev1.Pod](c.Context(), c)[0]
 		old.Finalizers = []string{"example.com/slow"}
 		_, err := c.api.Transact(c.Context(), sdk.UpdateOp(old))
 		c.must(err)
-		if delay := update() - alone; delay < 400*time.Millisecond || delay > time.Second {
+		if delay := update(); delay < 400*time.Millisecond || delay > time.Second {
 			c.Errorf("a terminating pod delayed the command by %v, want half a second", delay)
 		}
 	})
