@@ -46,7 +46,9 @@ func WriteArchive(to io.Writer, binary string, roots []byte) error {
 		return err
 	}
 	layer := func(w io.Writer) error {
-		return writeTar(w, member{"muster", 0o755, size, copyOf(io.NewSectionReader(file, 0, size))}, bytesMember(bundles[0][1:], roots))
+		program := member{"muster", 0o755, size, copyOf(io.NewSectionReader(file, 0, size))}
+		// The runner of a Git source clones into /tmp. An emptyDir would make `kubectl drain` fail.
+		return writeTar(w, program, bytesMember(bundles[0][1:], roots), member{name: "tmp", mode: 0o1777})
 	}
 	var length counter
 	sum := sha256.New()
@@ -77,11 +79,21 @@ func staticSize(file *os.File) (int64, error) {
 	return file.Seek(0, io.SeekEnd)
 }
 
-// member is a file of an archive.
+// member is a file of an archive, or a directory if write is nil.
 type member struct {
 	name       string
 	mode, size int64
 	write      func(io.Writer) error
+}
+
+func (m member) addTo(archive *tar.Writer) error {
+	if m.write == nil {
+		return archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: m.name + "/", Mode: m.mode})
+	}
+	if err := archive.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: m.name, Mode: m.mode, Size: m.size}); err != nil {
+		return err
+	}
+	return m.write(archive)
 }
 
 func bytesMember(name string, content []byte) member {
@@ -105,10 +117,7 @@ func writeTar(to io.Writer, members ...member) error {
 				return err
 			}
 		}
-		if err := archive.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: m.name, Mode: m.mode, Size: m.size}); err != nil {
-			return err
-		}
-		if err := m.write(archive); err != nil {
+		if err := m.addTo(archive); err != nil {
 			return err
 		}
 	}

@@ -61,7 +61,7 @@ func TestArchiveHasTheBinaryAndTheRoots(t *testing.T) {
 	}
 	content := mutate.Extract(img)
 	defer content.Close()
-	got := map[string][]byte{}
+	got, modes := map[string][]byte{}, map[string]int64{}
 	for files := tar.NewReader(content); ; {
 		header, err := files.Next()
 		if errors.Is(err, io.EOF) {
@@ -70,6 +70,10 @@ func TestArchiveHasTheBinaryAndTheRoots(t *testing.T) {
 			t.Fatalf("%+v, %v", header, err)
 		}
 		got[header.Name], _ = io.ReadAll(files)
+		modes[strings.TrimSuffix(header.Name, "/")] = header.Mode
+	}
+	if modes["tmp"] != 0o1777 {
+		t.Errorf("/tmp has the mode %o, want 1777", modes["tmp"])
 	}
 	if own, err := os.ReadFile(os.Args[0]); err != nil || !bytes.Equal(got["muster"], own) || string(got["etc/ssl/certs/ca-certificates.crt"]) != "roots" {
 		t.Errorf("%d files, %v", len(got), err)
