@@ -29,7 +29,7 @@ var keyWriters = map[string]string{
 		~health-check-path ~health-check-interval ~health-check-timeout ~health-check-host ~health-check-ports ~front-of
 		~issuer ~seal ~acme-for ~former-token-sha256 ~routes-of ~routes-by ~front ~applied ~volume ~volume-attachment ~volume-lock
 		~alert-rules ~all-ports ~dns-aliases ~not-ready-fallback ~published ~networks ~completed
-		~request-headers-secret ~response-headers ~regex-redirects`,
+		~request-headers-secret ~response-headers ~regex-redirects ~git-source ~inventory ~inventory-format ~prune`,
 	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~vxlan-port ~wireguard-key
 		~wireguard-key-proof ~path ~size-limit ~disarmed ~data-lost ~promised ~orphans upgrade.~order upgrade.~report`,
 	"editor node": `~sleep-after ~record-metrics ~restart-state ~replaces ~agent-versions ~host-names ~keep-completed ~container-options

@@ -27,6 +27,8 @@ type Info struct {
 	Command string
 	// Undo marks the transaction of an undo.
 	Undo bool
+	// Git is empty unless the client reports a well-formed source and commit.
+	Git Git
 }
 
 // NewCommand returns a gRPC user agent whose calls count as one command.
@@ -51,6 +53,7 @@ func From(ctx context.Context) Info {
 	for _, agent := range metadata.ValueFromIncomingContext(ctx, "user-agent") {
 		_, rest, _ := strings.Cut(agent, commandProduct)
 		info.Command, _, _ = strings.Cut(rest, " ")
+		info.Git = parseGit(agent)
 	}
 	info.Undo = len(metadata.ValueFromIncomingContext(ctx, UndoName)) > 0
 	return info

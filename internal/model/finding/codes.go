@@ -103,6 +103,14 @@ const (
 	VolumePending         Code = "VolumePending"
 )
 
+// The causes of failing Git sources.
+const (
+	GitDeployFailed Code = "GitDeployFailed"
+	GitPruneHeld    Code = "GitPruneHeld"
+	GitRunnerStale  Code = "GitRunnerStale"
+	GitUnreachable  Code = "GitUnreachable"
+)
+
 // The causes of failing nodes and servers.
 const (
 	AgentFailed          Code = "AgentFailed"

@@ -67,6 +67,10 @@ func internalKeys() []Key {
 		written(Annotation, "muster.io/front-of", service, "The Gateway that the Service belongs to"),
 		written(Annotation, "muster.io/agent-versions", pod, "The agents' versions, so that an upgrade replaces the ingress proxies"),
 		written(Annotation, "muster.io/applied", nil, "A hash of what the ingress controller has applied"),
+
+		written(Label, "muster.io/git-source", nil, "The Git source that the object is a part of"),
+		written(Annotation, "muster.io/inventory", nil, "The inventory of `muster apply --prune` that tracks the object"),
+		written(Label, "muster.io/inventory-format", []string{"ConfigMap"}, "The ConfigMap is an inventory in this format"),
 	}
 }
 

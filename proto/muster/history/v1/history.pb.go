@@ -178,7 +178,9 @@ type Change struct {
 	Entries []*Entry `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`
 	// command is the same in all changes of one run of kubectl or muster, as the client reported it.
 	// It is empty for other clients, and below feature level 4.
-	Command       string `protobuf:"bytes,8,opt,name=command,proto3" json:"command,omitempty"`
+	Command string `protobuf:"bytes,8,opt,name=command,proto3" json:"command,omitempty"`
+	// git is set if the runner of a Git source made the change, from feature level 5 on.
+	Git           *GitOrigin `protobuf:"bytes,9,opt,name=git,proto3" json:"git,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -269,6 +271,78 @@ func (x *Change) GetCommand() string {
 	return ""
 }
 
+func (x *Change) GetGit() *GitOrigin {
+	if x != nil {
+		return x.Git
+	}
+	return nil
+}
+
+// GitOrigin is the commit behind a change, as the client reported it. The server records it only if
+// Change.user is a service account in the source's namespace.
+type GitOrigin struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// source is the Git source, as "namespace/name".
+	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// commit is the commit's full ID, in hexadecimal.
+	Commit string `protobuf:"bytes,2,opt,name=commit,proto3" json:"commit,omitempty"`
+	// image_update is set if the commit was deployed again because an image's tag moved.
+	ImageUpdate   bool `protobuf:"varint,3,opt,name=image_update,json=imageUpdate,proto3" json:"image_update,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GitOrigin) Reset() {
+	*x = GitOrigin{}
+	mi := &file_muster_history_v1_history_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GitOrigin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GitOrigin) ProtoMessage() {}
+
+func (x *GitOrigin) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_history_v1_history_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GitOrigin.ProtoReflect.Descriptor instead.
+func (*GitOrigin) Descriptor() ([]byte, []int) {
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *GitOrigin) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *GitOrigin) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
+}
+
+func (x *GitOrigin) GetImageUpdate() bool {
+	if x != nil {
+		return x.ImageUpdate
+	}
+	return false
+}
+
 // Entry is what a change did to one object.
 type Entry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -312,7 +386,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_muster_history_v1_history_proto_msgTypes[1]
+	mi := &file_muster_history_v1_history_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -324,7 +398,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_history_v1_history_proto_msgTypes[1]
+	mi := &file_muster_history_v1_history_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -337,7 +411,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{1}
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Entry) GetRevision() uint64 {
@@ -466,7 +540,7 @@ type ContainerExit struct {
 
 func (x *ContainerExit) Reset() {
 	*x = ContainerExit{}
-	mi := &file_muster_history_v1_history_proto_msgTypes[2]
+	mi := &file_muster_history_v1_history_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -478,7 +552,7 @@ func (x *ContainerExit) String() string {
 func (*ContainerExit) ProtoMessage() {}
 
 func (x *ContainerExit) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_history_v1_history_proto_msgTypes[2]
+	mi := &file_muster_history_v1_history_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -491,7 +565,7 @@ func (x *ContainerExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerExit.ProtoReflect.Descriptor instead.
 func (*ContainerExit) Descriptor() ([]byte, []int) {
-	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{2}
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ContainerExit) GetContainer() string {
@@ -558,7 +632,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_muster_history_v1_history_proto_msgTypes[3]
+	mi := &file_muster_history_v1_history_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -570,7 +644,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_history_v1_history_proto_msgTypes[3]
+	mi := &file_muster_history_v1_history_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -583,7 +657,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{3}
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Gap) GetReason() GapReason {
@@ -681,7 +755,7 @@ type ListChangesRequest struct {
 
 func (x *ListChangesRequest) Reset() {
 	*x = ListChangesRequest{}
-	mi := &file_muster_history_v1_history_proto_msgTypes[4]
+	mi := &file_muster_history_v1_history_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +767,7 @@ func (x *ListChangesRequest) String() string {
 func (*ListChangesRequest) ProtoMessage() {}
 
 func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_history_v1_history_proto_msgTypes[4]
+	mi := &file_muster_history_v1_history_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +780,7 @@ func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListChangesRequest) Descriptor() ([]byte, []int) {
-	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{4}
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListChangesRequest) GetNamespace() string {
@@ -861,7 +935,7 @@ type ListChangesResponse struct {
 
 func (x *ListChangesResponse) Reset() {
 	*x = ListChangesResponse{}
-	mi := &file_muster_history_v1_history_proto_msgTypes[5]
+	mi := &file_muster_history_v1_history_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +947,7 @@ func (x *ListChangesResponse) String() string {
 func (*ListChangesResponse) ProtoMessage() {}
 
 func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_history_v1_history_proto_msgTypes[5]
+	mi := &file_muster_history_v1_history_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +960,7 @@ func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListChangesResponse) Descriptor() ([]byte, []int) {
-	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{5}
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListChangesResponse) GetChanges() []*Change {
@@ -955,7 +1029,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_muster_history_v1_history_proto_msgTypes[6]
+	mi := &file_muster_history_v1_history_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -967,7 +1041,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_history_v1_history_proto_msgTypes[6]
+	mi := &file_muster_history_v1_history_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -980,7 +1054,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{6}
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Event) GetUid() string {
@@ -1110,7 +1184,7 @@ type ListEventsRequest struct {
 
 func (x *ListEventsRequest) Reset() {
 	*x = ListEventsRequest{}
-	mi := &file_muster_history_v1_history_proto_msgTypes[7]
+	mi := &file_muster_history_v1_history_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1122,7 +1196,7 @@ func (x *ListEventsRequest) String() string {
 func (*ListEventsRequest) ProtoMessage() {}
 
 func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_history_v1_history_proto_msgTypes[7]
+	mi := &file_muster_history_v1_history_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1135,7 +1209,7 @@ func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListEventsRequest) Descriptor() ([]byte, []int) {
-	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{7}
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListEventsRequest) GetNamespace() string {
@@ -1225,7 +1299,7 @@ type ListEventsResponse struct {
 
 func (x *ListEventsResponse) Reset() {
 	*x = ListEventsResponse{}
-	mi := &file_muster_history_v1_history_proto_msgTypes[8]
+	mi := &file_muster_history_v1_history_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1311,7 @@ func (x *ListEventsResponse) String() string {
 func (*ListEventsResponse) ProtoMessage() {}
 
 func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_history_v1_history_proto_msgTypes[8]
+	mi := &file_muster_history_v1_history_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1324,7 @@ func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListEventsResponse) Descriptor() ([]byte, []int) {
-	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{8}
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListEventsResponse) GetEvents() []*Event {
@@ -1296,7 +1370,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_muster_history_v1_history_proto_msgTypes[9]
+	mi := &file_muster_history_v1_history_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1382,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_history_v1_history_proto_msgTypes[9]
+	mi := &file_muster_history_v1_history_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1395,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{9}
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ForgetRequest) GetNamespace() string {
@@ -1357,7 +1431,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_muster_history_v1_history_proto_msgTypes[10]
+	mi := &file_muster_history_v1_history_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1369,7 +1443,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_history_v1_history_proto_msgTypes[10]
+	mi := &file_muster_history_v1_history_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1382,7 +1456,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{10}
+	return file_muster_history_v1_history_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ForgetResponse) GetPendingServers() []string {
@@ -1396,7 +1470,7 @@ var File_muster_history_v1_history_proto protoreflect.FileDescriptor
 
 const file_muster_history_v1_history_proto_rawDesc = "" +
 	"\n" +
-	"\x1fmuster/history/v1/history.proto\x12\x11muster.history.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\x84\x02\n" +
+	"\x1fmuster/history/v1/history.proto\x12\x11muster.history.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\xb4\x02\n" +
 	"\x06Change\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
@@ -1405,7 +1479,12 @@ const file_muster_history_v1_history_proto_rawDesc = "" +
 	"\x06client\x18\x05 \x01(\tR\x06client\x12\x1c\n" +
 	"\tcomponent\x18\x06 \x01(\bR\tcomponent\x122\n" +
 	"\aentries\x18\a \x03(\v2\x18.muster.history.v1.EntryR\aentries\x12\x18\n" +
-	"\acommand\x18\b \x01(\tR\acommand\"\xd8\x03\n" +
+	"\acommand\x18\b \x01(\tR\acommand\x12.\n" +
+	"\x03git\x18\t \x01(\v2\x1c.muster.history.v1.GitOriginR\x03git\"^\n" +
+	"\tGitOrigin\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
+	"\x06commit\x18\x02 \x01(\tR\x06commit\x12!\n" +
+	"\fimage_update\x18\x03 \x01(\bR\vimageUpdate\"\xd8\x03\n" +
 	"\x05Entry\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x121\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x19.muster.history.v1.ActionR\x06action\x12\x1a\n" +
@@ -1542,57 +1621,59 @@ func file_muster_history_v1_history_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_history_v1_history_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_muster_history_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_muster_history_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_muster_history_v1_history_proto_goTypes = []any{
 	(Action)(0),                   // 0: muster.history.v1.Action
 	(GapReason)(0),                // 1: muster.history.v1.GapReason
 	(*Change)(nil),                // 2: muster.history.v1.Change
-	(*Entry)(nil),                 // 3: muster.history.v1.Entry
-	(*ContainerExit)(nil),         // 4: muster.history.v1.ContainerExit
-	(*Gap)(nil),                   // 5: muster.history.v1.Gap
-	(*ListChangesRequest)(nil),    // 6: muster.history.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),   // 7: muster.history.v1.ListChangesResponse
-	(*Event)(nil),                 // 8: muster.history.v1.Event
-	(*ListEventsRequest)(nil),     // 9: muster.history.v1.ListEventsRequest
-	(*ListEventsResponse)(nil),    // 10: muster.history.v1.ListEventsResponse
-	(*ForgetRequest)(nil),         // 11: muster.history.v1.ForgetRequest
-	(*ForgetResponse)(nil),        // 12: muster.history.v1.ForgetResponse
-	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
+	(*GitOrigin)(nil),             // 3: muster.history.v1.GitOrigin
+	(*Entry)(nil),                 // 4: muster.history.v1.Entry
+	(*ContainerExit)(nil),         // 5: muster.history.v1.ContainerExit
+	(*Gap)(nil),                   // 6: muster.history.v1.Gap
+	(*ListChangesRequest)(nil),    // 7: muster.history.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),   // 8: muster.history.v1.ListChangesResponse
+	(*Event)(nil),                 // 9: muster.history.v1.Event
+	(*ListEventsRequest)(nil),     // 10: muster.history.v1.ListEventsRequest
+	(*ListEventsResponse)(nil),    // 11: muster.history.v1.ListEventsResponse
+	(*ForgetRequest)(nil),         // 12: muster.history.v1.ForgetRequest
+	(*ForgetResponse)(nil),        // 13: muster.history.v1.ForgetResponse
+	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
 }
 var file_muster_history_v1_history_proto_depIdxs = []int32{
-	13, // 0: muster.history.v1.Change.time:type_name -> google.protobuf.Timestamp
-	3,  // 1: muster.history.v1.Change.entries:type_name -> muster.history.v1.Entry
-	0,  // 2: muster.history.v1.Entry.action:type_name -> muster.history.v1.Action
-	4,  // 3: muster.history.v1.Entry.container_exit:type_name -> muster.history.v1.ContainerExit
-	13, // 4: muster.history.v1.ContainerExit.start_time:type_name -> google.protobuf.Timestamp
-	13, // 5: muster.history.v1.ContainerExit.finish_time:type_name -> google.protobuf.Timestamp
-	1,  // 6: muster.history.v1.Gap.reason:type_name -> muster.history.v1.GapReason
-	13, // 7: muster.history.v1.Gap.since:type_name -> google.protobuf.Timestamp
-	13, // 8: muster.history.v1.Gap.until:type_name -> google.protobuf.Timestamp
-	0,  // 9: muster.history.v1.ListChangesRequest.actions:type_name -> muster.history.v1.Action
-	13, // 10: muster.history.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
-	13, // 11: muster.history.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
-	2,  // 12: muster.history.v1.ListChangesResponse.changes:type_name -> muster.history.v1.Change
-	5,  // 13: muster.history.v1.ListChangesResponse.gaps:type_name -> muster.history.v1.Gap
-	13, // 14: muster.history.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
-	13, // 15: muster.history.v1.Event.first_time:type_name -> google.protobuf.Timestamp
-	13, // 16: muster.history.v1.Event.last_time:type_name -> google.protobuf.Timestamp
-	13, // 17: muster.history.v1.ListEventsRequest.since:type_name -> google.protobuf.Timestamp
-	13, // 18: muster.history.v1.ListEventsRequest.until:type_name -> google.protobuf.Timestamp
-	8,  // 19: muster.history.v1.ListEventsResponse.events:type_name -> muster.history.v1.Event
-	5,  // 20: muster.history.v1.ListEventsResponse.gaps:type_name -> muster.history.v1.Gap
-	13, // 21: muster.history.v1.ListEventsResponse.retained_since:type_name -> google.protobuf.Timestamp
-	6,  // 22: muster.history.v1.HistoryService.ListChanges:input_type -> muster.history.v1.ListChangesRequest
-	9,  // 23: muster.history.v1.HistoryService.ListEvents:input_type -> muster.history.v1.ListEventsRequest
-	11, // 24: muster.history.v1.HistoryService.Forget:input_type -> muster.history.v1.ForgetRequest
-	7,  // 25: muster.history.v1.HistoryService.ListChanges:output_type -> muster.history.v1.ListChangesResponse
-	10, // 26: muster.history.v1.HistoryService.ListEvents:output_type -> muster.history.v1.ListEventsResponse
-	12, // 27: muster.history.v1.HistoryService.Forget:output_type -> muster.history.v1.ForgetResponse
-	25, // [25:28] is the sub-list for method output_type
-	22, // [22:25] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	14, // 0: muster.history.v1.Change.time:type_name -> google.protobuf.Timestamp
+	4,  // 1: muster.history.v1.Change.entries:type_name -> muster.history.v1.Entry
+	3,  // 2: muster.history.v1.Change.git:type_name -> muster.history.v1.GitOrigin
+	0,  // 3: muster.history.v1.Entry.action:type_name -> muster.history.v1.Action
+	5,  // 4: muster.history.v1.Entry.container_exit:type_name -> muster.history.v1.ContainerExit
+	14, // 5: muster.history.v1.ContainerExit.start_time:type_name -> google.protobuf.Timestamp
+	14, // 6: muster.history.v1.ContainerExit.finish_time:type_name -> google.protobuf.Timestamp
+	1,  // 7: muster.history.v1.Gap.reason:type_name -> muster.history.v1.GapReason
+	14, // 8: muster.history.v1.Gap.since:type_name -> google.protobuf.Timestamp
+	14, // 9: muster.history.v1.Gap.until:type_name -> google.protobuf.Timestamp
+	0,  // 10: muster.history.v1.ListChangesRequest.actions:type_name -> muster.history.v1.Action
+	14, // 11: muster.history.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
+	14, // 12: muster.history.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
+	2,  // 13: muster.history.v1.ListChangesResponse.changes:type_name -> muster.history.v1.Change
+	6,  // 14: muster.history.v1.ListChangesResponse.gaps:type_name -> muster.history.v1.Gap
+	14, // 15: muster.history.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
+	14, // 16: muster.history.v1.Event.first_time:type_name -> google.protobuf.Timestamp
+	14, // 17: muster.history.v1.Event.last_time:type_name -> google.protobuf.Timestamp
+	14, // 18: muster.history.v1.ListEventsRequest.since:type_name -> google.protobuf.Timestamp
+	14, // 19: muster.history.v1.ListEventsRequest.until:type_name -> google.protobuf.Timestamp
+	9,  // 20: muster.history.v1.ListEventsResponse.events:type_name -> muster.history.v1.Event
+	6,  // 21: muster.history.v1.ListEventsResponse.gaps:type_name -> muster.history.v1.Gap
+	14, // 22: muster.history.v1.ListEventsResponse.retained_since:type_name -> google.protobuf.Timestamp
+	7,  // 23: muster.history.v1.HistoryService.ListChanges:input_type -> muster.history.v1.ListChangesRequest
+	10, // 24: muster.history.v1.HistoryService.ListEvents:input_type -> muster.history.v1.ListEventsRequest
+	12, // 25: muster.history.v1.HistoryService.Forget:input_type -> muster.history.v1.ForgetRequest
+	8,  // 26: muster.history.v1.HistoryService.ListChanges:output_type -> muster.history.v1.ListChangesResponse
+	11, // 27: muster.history.v1.HistoryService.ListEvents:output_type -> muster.history.v1.ListEventsResponse
+	13, // 28: muster.history.v1.HistoryService.Forget:output_type -> muster.history.v1.ForgetResponse
+	26, // [26:29] is the sub-list for method output_type
+	23, // [23:26] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_muster_history_v1_history_proto_init() }
@@ -1606,7 +1687,7 @@ func file_muster_history_v1_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_history_v1_history_proto_rawDesc), len(file_muster_history_v1_history_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -141,9 +141,15 @@ type Record struct {
 	// custom is set for a custom resource.
 	Custom bool `protobuf:"varint,23,opt,name=custom,proto3" json:"custom,omitempty"`
 	// command is Change.command.
-	Command       string `protobuf:"bytes,24,opt,name=command,proto3" json:"command,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Command string `protobuf:"bytes,24,opt,name=command,proto3" json:"command,omitempty"`
+	// git_source is GitOrigin.source.
+	GitSource string `protobuf:"bytes,25,opt,name=git_source,json=gitSource,proto3" json:"git_source,omitempty"`
+	// git_commit is GitOrigin.commit.
+	GitCommit string `protobuf:"bytes,26,opt,name=git_commit,json=gitCommit,proto3" json:"git_commit,omitempty"`
+	// git_image_update is GitOrigin.image_update.
+	GitImageUpdate bool `protobuf:"varint,27,opt,name=git_image_update,json=gitImageUpdate,proto3" json:"git_image_update,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Record) Reset() {
@@ -342,6 +348,27 @@ func (x *Record) GetCommand() string {
 		return x.Command
 	}
 	return ""
+}
+
+func (x *Record) GetGitSource() string {
+	if x != nil {
+		return x.GitSource
+	}
+	return ""
+}
+
+func (x *Record) GetGitCommit() string {
+	if x != nil {
+		return x.GitCommit
+	}
+	return ""
+}
+
+func (x *Record) GetGitImageUpdate() bool {
+	if x != nil {
+		return x.GitImageUpdate
+	}
+	return false
 }
 
 // Usage describes the records of one namespace and class.
@@ -796,7 +823,7 @@ var File_muster_history_v1_journal_proto protoreflect.FileDescriptor
 
 const file_muster_history_v1_journal_proto_rawDesc = "" +
 	"\n" +
-	"\x1fmuster/history/v1/journal.proto\x12\x11muster.history.v1\x1a\x1bmuster/access/v1/role.proto\x1a\x1fmuster/history/v1/history.proto\"\xbc\x05\n" +
+	"\x1fmuster/history/v1/journal.proto\x12\x11muster.history.v1\x1a\x1bmuster/access/v1/role.proto\x1a\x1fmuster/history/v1/history.proto\"\xa4\x06\n" +
 	"\x06Record\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x16\n" +
 	"\x06change\x18\x02 \x01(\x04R\x06change\x12$\n" +
@@ -823,7 +850,12 @@ const file_muster_history_v1_journal_proto_rawDesc = "" +
 	"\fchanged_keys\x18\x15 \x03(\tR\vchangedKeys\x12\x1c\n" +
 	"\tcontainer\x18\x16 \x01(\tR\tcontainer\x12\x16\n" +
 	"\x06custom\x18\x17 \x01(\bR\x06custom\x12\x18\n" +
-	"\acommand\x18\x18 \x01(\tR\acommand\"\xc0\x01\n" +
+	"\acommand\x18\x18 \x01(\tR\acommand\x12\x1d\n" +
+	"\n" +
+	"git_source\x18\x19 \x01(\tR\tgitSource\x12\x1d\n" +
+	"\n" +
+	"git_commit\x18\x1a \x01(\tR\tgitCommit\x12(\n" +
+	"\x10git_image_update\x18\x1b \x01(\bR\x0egitImageUpdate\"\xc0\x01\n" +
 	"\x05Usage\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12.\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x18.muster.history.v1.ClassR\x05class\x12\x12\n" +

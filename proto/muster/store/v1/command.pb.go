@@ -339,9 +339,16 @@ type Author struct {
 	FirstOperation uint32 `protobuf:"varint,5,opt,name=first_operation,json=firstOperation,proto3" json:"first_operation,omitempty"`
 	// command is the same in all requests of one run of kubectl or muster, if the client reports it.
 	// It is set from feature level 4 on.
-	Command       string `protobuf:"bytes,6,opt,name=command,proto3" json:"command,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Command string `protobuf:"bytes,6,opt,name=command,proto3" json:"command,omitempty"`
+	// git_source is the Git source whose runner sent the request, as "namespace/name". It is set from
+	// feature level 5 on.
+	GitSource string `protobuf:"bytes,7,opt,name=git_source,json=gitSource,proto3" json:"git_source,omitempty"`
+	// git_commit is the commit that the runner deployed, in hexadecimal.
+	GitCommit string `protobuf:"bytes,8,opt,name=git_commit,json=gitCommit,proto3" json:"git_commit,omitempty"`
+	// git_image_update is set if the runner deployed the commit again because an image's tag moved.
+	GitImageUpdate bool `protobuf:"varint,9,opt,name=git_image_update,json=gitImageUpdate,proto3" json:"git_image_update,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Author) Reset() {
@@ -414,6 +421,27 @@ func (x *Author) GetCommand() string {
 		return x.Command
 	}
 	return ""
+}
+
+func (x *Author) GetGitSource() string {
+	if x != nil {
+		return x.GitSource
+	}
+	return ""
+}
+
+func (x *Author) GetGitCommit() string {
+	if x != nil {
+		return x.GitCommit
+	}
+	return ""
+}
+
+func (x *Author) GetGitImageUpdate() bool {
+	if x != nil {
+		return x.GitImageUpdate
+	}
+	return false
 }
 
 // Expire deletes expired entries, oldest first. The proposer supplies the time, but expiry is
@@ -977,14 +1005,19 @@ const file_muster_store_v1_command_proto_rawDesc = "" +
 	"operations\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12/\n" +
 	"\x06expire\x18\x03 \x01(\v2\x17.muster.store.v1.ExpireR\x06expire\x121\n" +
-	"\aauthors\x18\x04 \x03(\v2\x17.muster.store.v1.AuthorR\aauthors\"\xb9\x01\n" +
+	"\aauthors\x18\x04 \x03(\v2\x17.muster.store.v1.AuthorR\aauthors\"\xa1\x02\n" +
 	"\x06Author\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\"\n" +
 	"\fimpersonator\x18\x02 \x01(\tR\fimpersonator\x12\x16\n" +
 	"\x06client\x18\x03 \x01(\tR\x06client\x12\x1c\n" +
 	"\tcomponent\x18\x04 \x01(\bR\tcomponent\x12'\n" +
 	"\x0ffirst_operation\x18\x05 \x01(\rR\x0efirstOperation\x12\x18\n" +
-	"\acommand\x18\x06 \x01(\tR\acommand\"=\n" +
+	"\acommand\x18\x06 \x01(\tR\acommand\x12\x1d\n" +
+	"\n" +
+	"git_source\x18\a \x01(\tR\tgitSource\x12\x1d\n" +
+	"\n" +
+	"git_commit\x18\b \x01(\tR\tgitCommit\x12(\n" +
+	"\x10git_image_update\x18\t \x01(\bR\x0egitImageUpdate\"=\n" +
 	"\x06Expire\x12\x1d\n" +
 	"\n" +
 	"until_unix\x18\x01 \x01(\x03R\tuntilUnix\x12\x14\n" +

@@ -12,10 +12,11 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/transaction"
 )
 
-// The feature levels from which transactions name their authors, and their authors' commands.
+// The feature levels from which transactions name their authors, their authors' commands, and Git commits.
 const (
 	levelAuthors  = 3
 	levelCommands = 4
+	levelGit      = 5
 )
 
 // maxAuthorName limits each name of an author, in bytes.
@@ -45,6 +46,15 @@ func Attribute(ctx context.Context, d *transaction.Draft) {
 	if d.View.Level() >= levelCommands {
 		author.Command = authorName(client.Command)
 	}
+	if d.View.Level() >= levelGit && isRunner(author.User, client.Git) {
+		author.GitSource = client.Git.Namespace + "/" + client.Git.Source
+		author.GitCommit, author.GitImageUpdate = client.Git.Commit, client.Git.ImageUpdate
+	}
+}
+
+// isRunner reports whether a user may attribute changes to a Git source. The history names the user in any case.
+func isRunner(user string, git clientinfo.Git) bool {
+	return git.Source != "" && strings.HasPrefix(user, access.ServiceAccountPrefix+git.Namespace+":")
 }
 
 func isComponent(user access.User) bool {

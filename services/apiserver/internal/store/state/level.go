@@ -24,7 +24,7 @@ import (
 //	4  data that release ad4ce6d8 does not support: the values that registry.Kind.ValidateLevel3 lists;
 //	   the commands of transactions' authors
 //	5  data that release v0.4.0 does not support: the values that registry.Kind.ValidateLevel4 lists,
-//	   and the fields that registry.Kind.Level4 removes
+//	   and the fields that registry.Kind.Level4 removes; the Git commits of transactions' authors
 const LevelMax = 5
 
 // levelFirst is the level of a state until it is raised.

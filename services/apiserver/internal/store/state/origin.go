@@ -20,7 +20,8 @@ type Origin struct {
 // Author is who sent a request. See storev1.Author.
 type Author struct {
 	User, Impersonator, Client, Command string
-	Component                           bool
+	GitSource, GitCommit                string
+	Component, GitImageUpdate           bool
 }
 
 // maxAuthors limits the interned authors.
@@ -66,7 +67,10 @@ func (o *origins) attribute(events []Event, tx *storev1.Transaction, result *sto
 }
 
 func (o *origins) new(first uint64, a *storev1.Author) *Origin {
-	author, ok := o.authors[Author{a.GetUser(), a.GetImpersonator(), a.GetClient(), a.GetCommand(), a.GetComponent()}]
+	author, ok := o.authors[Author{
+		User: a.GetUser(), Impersonator: a.GetImpersonator(), Client: a.GetClient(), Command: a.GetCommand(), Component: a.GetComponent(),
+		GitSource: a.GetGitSource(), GitCommit: a.GetGitCommit(), GitImageUpdate: a.GetGitImageUpdate(),
+	}]
 	if !ok {
 		if o.authors == nil || len(o.authors) == maxAuthors {
 			o.authors = map[Author]*Author{}
@@ -75,6 +79,7 @@ func (o *origins) new(first uint64, a *storev1.Author) *Origin {
 		author = &Author{
 			User: strings.Clone(a.GetUser()), Impersonator: strings.Clone(a.GetImpersonator()),
 			Client: strings.Clone(a.GetClient()), Command: strings.Clone(a.GetCommand()), Component: a.GetComponent(),
+			GitSource: strings.Clone(a.GetGitSource()), GitCommit: strings.Clone(a.GetGitCommit()), GitImageUpdate: a.GetGitImageUpdate(),
 		}
 		o.authors[*author] = author
 	}

@@ -50,6 +50,7 @@ func (r *Recorder) Record(e state.Event, time int64) {
 	*out = historyv1.Record{
 		Revision: e.Revision, Change: e.Origin.First, TimeUnixNano: time,
 		User: author.User, Impersonator: author.Impersonator, Client: author.Client, Command: author.Command, Component: author.Component,
+		GitSource: author.GitSource, GitCommit: author.GitCommit, GitImageUpdate: author.GitImageUpdate,
 		Resource: resource, Namespace: about.Key.Namespace, Name: about.Key.Name,
 	}
 	switch resource {
@@ -83,6 +84,7 @@ func (r *Recorder) event() {
 	out := &r.record
 	w := r.workloadOf(out.Namespace, involvedIn(r.after.value), 0)
 	out.User, out.Impersonator, out.Client, out.Command = "", "", "", ""
+	out.GitSource, out.GitCommit, out.GitImageUpdate = "", "", false
 	out.Class, out.Uid, out.WorkloadKind, out.Workload, out.After = historyv1.Class_CLASS_EVENTS, r.after.uid, w.kind, w.name, r.after.unmanaged()
 	r.emit(out)
 }

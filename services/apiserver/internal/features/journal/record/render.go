@@ -41,7 +41,15 @@ func Change(r *historyv1.Record) *historyv1.Change {
 	return &historyv1.Change{
 		Id: r.Change, Time: Timestamp(r.TimeUnixNano),
 		User: text(r.User), Impersonator: text(r.Impersonator), Client: text(r.Client), Command: text(r.Command), Component: r.Component,
+		Git: gitOrigin(r),
 	}
+}
+
+func gitOrigin(r *historyv1.Record) *historyv1.GitOrigin {
+	if r.GitSource == "" {
+		return nil
+	}
+	return &historyv1.GitOrigin{Source: text(r.GitSource), Commit: text(r.GitCommit), ImageUpdate: r.GitImageUpdate}
 }
 
 // Entry converts a record other than an Event.
