@@ -50,6 +50,7 @@ help: ## List the targets
 
 setup: ## Install Go and the Debian packages for all of CI; other targets install only what they need
 	@scripts/setup @cluster @volumes @machines @clients @lint
+	@$(MAKE) debian-sshd
 	@echo 'setup: all dependencies are installed'
 
 setup-go:
@@ -124,7 +125,7 @@ test-grpc-examples: grpc-examples muster ## Run the Python and TypeScript progra
 test-quickstart: images ## The README's quick start on a real cluster; needs root
 	@scripts/go-test $@ e2e integration/e2e/quickstart -- -tags e2e -count 1 $(ARGS)
 
-test-kernel: setup-volumes setup-machines images cni-plugins ## Packages against the kernel and containerd, each in its own namespaces; needs root
+test-kernel: setup-volumes setup-machines images cni-plugins debian-sshd ## Packages against the kernel and containerd, each in its own namespaces; needs root
 	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal sdk services integration -- -tags root $(ISOLATE) -p 2 -count 1 -timeout 15m $(ARGS)
 
 test-e2e: setup images debian-docker debian-kubectl debian-nginx released browser ## End-to-end tests: real clusters, the dashboard, released data, the manual under systemd; needs root
@@ -137,12 +138,12 @@ test-long: ## Upgrades, key rotation, crash points, random seeds and the race de
 test-e2e-long:
 	@scripts/stages test-cluster-long test-workloads-long test-volumes-long
 
-# The parts are qualified separately, so that a failure does not discard hours. test-hosts, test-wan and screenshots run the other long tests.
+# The parts are qualified separately, so that a failure does not discard hours. test-hosts, test-wan, test-git and screenshots run the other long tests.
 E2E_LONG = scripts/go-test $@ long $1 -- -tags e2e,long -skip '^TestScreens' $(E2E) -timeout 60m $(ARGS)
 
 test-cluster-long: setup images debian-kubectl released
 	@$(TOOL) -n nfpm >/dev/null
-	@EXCEPT='e2e/(hosts|wan|dashboard|observability|rollout|sequences|volumes|plugins)/' $(call E2E_LONG,integration/e2e/upgrade integration/e2e)
+	@EXCEPT='e2e/(hosts|wan|git|dashboard|observability|rollout|sequences|volumes|plugins)/' $(call E2E_LONG,integration/e2e/upgrade integration/e2e)
 
 test-workloads-long: setup images browser
 	@$(call E2E_LONG,$(addprefix integration/e2e/,dashboard observability rollout))
@@ -211,6 +212,9 @@ debian-kubectl:
 
 debian-nginx:
 	@scripts/debian-file nginx usr/sbin/nginx
+
+debian-sshd:
+	@scripts/debian-unpack sshd openssh-server libwrap0
 
 released: setup-go
 	@for commit in 4b3ab64 324d21b ad4ce6d8 b4af3f16; do scripts/released $$commit >/dev/null; done
