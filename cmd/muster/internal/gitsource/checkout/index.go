@@ -1,0 +1,52 @@
+package checkout
+
+import (
+	"path"
+	"strings"
+)
+
+// maxLinks is the number of symlinks that Linux follows in one path.
+const maxLinks = 40
+
+// record describes a symlink or a rejected file. Paths are bytes, because JSON would alter invalid UTF-8.
+type record struct {
+	Path   []byte `json:"path"`
+	Target []byte `json:"target,omitempty"`
+	Reason Reason `json:"reason,omitempty"`
+}
+
+// index has the records by their slash-separated path in the repository.
+type index map[string]record
+
+func (x index) add(r record) {
+	x[string(r.Path)] = r
+}
+
+// follow resolves a path in the repository as the kernel would, and returns the first obstacle, or nil.
+func (x index) follow(name string) *Error {
+	current := "."
+	remaining := name
+	links := 0
+	for remaining != "" {
+		var element string
+		element, remaining, _ = strings.Cut(remaining, "/")
+		next := path.Join(current, element)
+		r, recorded := x[next]
+		switch {
+		case next == "..":
+			return &Error{Path: name, Reason: Outside}
+		case !recorded:
+			current = next
+		case r.Reason != "":
+			return &Error{Path: next, Reason: r.Reason}
+		case path.IsAbs(string(r.Target)):
+			return &Error{Path: name, Reason: Outside}
+		case links == maxLinks:
+			return &Error{Path: name, Reason: InvalidSymlink}
+		default:
+			links++
+			remaining = string(r.Target) + "/" + remaining
+		}
+	}
+	return nil
+}
