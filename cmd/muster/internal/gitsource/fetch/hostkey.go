@@ -19,6 +19,23 @@ type HostKey struct {
 	Line string
 }
 
+func describeHostKey(key ssh.PublicKey, u URL) HostKey {
+	return HostKey{Type: key.Type(), Fingerprint: ssh.FingerprintSHA256(key), Line: knownName(u) + " " + formatKey(key)}
+}
+
+// ParseHostKeys returns the keys that knownHosts pins for a URL's server. It returns an *Error if there are none.
+func ParseHostKeys(knownHosts []byte, u URL) ([]HostKey, error) {
+	pinned, err := parseKnownHosts(knownHosts, u)
+	if err != nil {
+		return nil, err
+	}
+	var keys []HostKey
+	for _, key := range pinned {
+		keys = append(keys, describeHostKey(key, u))
+	}
+	return keys, nil
+}
+
 // hostKeyAlgorithms returns the supported algorithms, best first.
 func hostKeyAlgorithms() []string {
 	return []string{
@@ -53,7 +70,7 @@ func ScanHostKeys(ctx context.Context, u URL) ([]HostKey, error) {
 		if err != nil {
 			break // The server has no other type, or limits the rate of connections.
 		}
-		keys = append(keys, HostKey{Type: key.Type(), Fingerprint: ssh.FingerprintSHA256(key), Line: knownName(u) + " " + formatKey(key)})
+		keys = append(keys, describeHostKey(key, u))
 		remaining = slices.DeleteFunc(slices.Clone(remaining), func(algorithm string) bool { return signsWith(key, algorithm) })
 	}
 	return keys, nil

@@ -98,5 +98,9 @@ func TestKnownHosts(t *testing.T) {
 		if err := r.Validate(); (err == nil) != want {
 			t.Errorf("%q: %v", prefix, err)
 		}
+		keys, _ := fetch.ParseHostKeys(r.KnownHosts, r.URL)
+		if want && (len(keys) != 1 || keys[0].Line+" a comment with spaces" != "[git.test]:2222 "+public) {
+			t.Errorf("%q: parsed %v", prefix, keys)
+		}
 	}
 }
