@@ -23,6 +23,10 @@ const (
 	restartManager   = "muster-compose-restart"
 )
 
+// GitManager takes the place of the field manager in a deletion by the runner of a Git source. No user reads that
+// client's warnings in time, so GuardData rejects the deletion instead.
+const GitManager = "muster-git"
+
 // maxHeld limits the PVCs that the warnings of one request name.
 const maxHeld = 10
 
@@ -44,7 +48,7 @@ func GuardData(r *Request, manager string) error {
 		return nil
 	}
 	applies := slices.Contains([]string{applyManager, manifestsManager, composeManager, restartManager}, manager)
-	rejects := manager == dashboardManager || r.Operation == Update && applies
+	rejects := manager == dashboardManager || manager == GitManager || (r.Operation == Update && applies)
 	held := slices.DeleteFunc(heldBy(r, ends), func(h volumebinding.Held) bool {
 		namespace, _ := r.View.Peek("namespaces", "", h.Claim.Namespace)
 		return isDeleted(namespace) // Its data is meant to be deleted.

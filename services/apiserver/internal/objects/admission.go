@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -131,6 +132,9 @@ func guardData(ctx context.Context, p *plan, t Target, obj, old registry.Object,
 	}
 	if options != nil {
 		r.Operation, r.Options = admission.Delete, options
+	}
+	if options != nil && clientinfo.From(ctx).Git.Source != "" {
+		return admission.GuardData(&r, admission.GitManager)
 	}
 	return admission.GuardData(&r, managerOf(ctx))
 }
