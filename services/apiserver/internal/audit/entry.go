@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"maps"
@@ -10,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
+
+	"github.com/musterhq/muster/internal/model/gitstatus"
 )
 
 // PatchPrefix is the prefix of the annotations that hold a webhook's patch. A patch may be as sensitive as
@@ -128,12 +131,25 @@ func (e *Entry) stage(stage auditv1.Stage) {
 	e.log.write(&e.event)
 }
 
-// unknown wraps an object, without the fields that the policy omits.
+// unknown wraps an object, without the fields that the policy omits. It returns nil if the object must not be logged.
 func (e *Entry) unknown(object []byte) *runtime.Unknown {
+	if e.hasGitCredentials(object) {
+		return nil
+	}
 	if e.config.omitFields {
 		object = withoutManagedFields(object)
 	}
 	return &runtime.Unknown{Raw: object, ContentType: runtime.ContentTypeJSON}
+}
+
+// hasGitCredentials reports whether a body may be, patch or list the Secret of a Git source.
+func (e *Entry) hasGitCredentials(body []byte) bool {
+	about := e.event.ObjectRef
+	if about == nil || about.Resource != "secrets" || about.APIGroup != "" {
+		return false
+	}
+	prefix := gitstatus.Name("")
+	return strings.HasPrefix(about.Name, prefix) || bytes.Contains(body, []byte(`"`+prefix))
 }
 
 // withoutManagedFields drops metadata.managedFields of an object, or of a list's items.
