@@ -1,4 +1,4 @@
-// Package composemeta has the labels and annotations of `muster compose` that the diagnosis of problems reads.
+// Package composemeta has the labels and annotations of `muster compose` that the server reads.
 package composemeta
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -7,6 +7,10 @@ const (
 	// ManagedByLabel has the value Manager on every object of a project.
 	ManagedByLabel = "app.kubernetes.io/managed-by"
 	Manager        = "muster-compose"
+	// ProjectLabel has the project's name.
+	ProjectLabel = "app.kubernetes.io/part-of"
+	// FollowedTagsLabel marks the ConfigMap in which the runner of a Git source notes its checks of image tags.
+	FollowedTagsLabel = "muster-compose/followed-tags"
 	// StoppedAnnotation is on the workload of a service that a user has stopped.
 	StoppedAnnotation = "muster-compose/stopped"
 	// OneOffLabel has the value True on the Job and the pod of `muster compose run`.

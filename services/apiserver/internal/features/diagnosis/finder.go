@@ -48,9 +48,10 @@ type Finder struct {
 	// stableIDs has the ID of the problem of each unstable workload.
 	stableIDs map[ref]string
 
-	since   map[string]time.Time
-	outages map[routeBackend]outage
-	drained map[Victim]drain
+	since       map[string]time.Time
+	outages     map[routeBackend]outage
+	drained     map[Victim]drain
+	gitStatuses gitStatuses
 }
 
 // Find returns the first problems. controlPlane is nil if the caller may not read it.
@@ -104,7 +105,9 @@ func (f *Finder) search(source Source, controlPlane *viewv1.GetControlPlaneRespo
 	}
 	s.stableIDs = f.stableIDs
 	s.outages = f.outages
+	s.gitStatuses = f.gitStatuses
 	runRules(s, controlPlane)
+	f.gitStatuses = s.gitStatuses
 	all := make([]*problem, 0, len(s.found))
 	since := make(map[string]time.Time, len(s.found))
 	for id, p := range s.found {
@@ -141,6 +144,7 @@ func runRules(s *scan, controlPlane *viewv1.GetControlPlaneResponse) {
 	volume.deletedVolumes()
 	(&terminationRules{s}).run()
 	s.markRisks(volume.risks)
+	(&gitRules{scan: s}).run()
 	(&serverRules{s, node}).run(controlPlane)
 	(&versionRules{s}).run(controlPlane.GetRaft())
 	reportOthers(s)

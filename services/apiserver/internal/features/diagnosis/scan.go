@@ -33,6 +33,8 @@ type scan struct {
 	announced func(id string) bool
 	// stableIDs is that of the Finder.
 	stableIDs map[ref]string
+	// gitStatuses begins with those of the last search.
+	gitStatuses gitStatuses
 	// failingRequests has the workloads whose requests may still fail, whatever the state of their pods.
 	failingRequests map[ref]bool
 }
