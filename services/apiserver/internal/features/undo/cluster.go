@@ -212,7 +212,8 @@ func (c *cluster) changes(r *historyv1.ListChangesRequest) iter.Seq2[plan.Change
 
 func (c *cluster) change(recorded *historyv1.Change) (out plan.Change, err error) {
 	out = plan.Change{ID: recorded.GetId(), Time: recorded.GetTime().AsTime(), User: recorded.GetUser(),
-		Client: recorded.GetClient(), Command: recorded.GetCommand()}
+		Client: recorded.GetClient(), Command: recorded.GetCommand(),
+		GitSource: recorded.GetGit().GetSource(), GitCommit: recorded.GetGit().GetCommit()}
 	for _, e := range slices.Backward(recorded.GetEntries()) {
 		d := plan.Delta{SecretChanged: len(e.GetChangedKeys()) > 0}
 		if d.Before, err = c.decode(e.GetBefore()); err != nil {

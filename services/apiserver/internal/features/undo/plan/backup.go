@@ -74,7 +74,11 @@ func NewRestore(r Restore, cluster Cluster) (Plan, error) {
 	p := newPlanner(Request{}, cluster)
 	p.backup, p.choices, p.intact = &r, choose(r.Backups), map[Key]bool{}
 	p.collectSaved()
+	if r.Copy {
+		p.omitSources()
+	}
 	p.restoreAll()
+	p.warnOfGit()
 	if p.err != nil {
 		return Plan{}, p.err
 	}

@@ -65,7 +65,9 @@ type Change struct {
 	User string
 	// Client and Command are as the client reported them. Either may be empty.
 	Client, Command string
-	Objects         []Delta
+	// GitSource, as NAMESPACE/NAME, and GitCommit are set if the runner of a Git source made the change.
+	GitSource, GitCommit string
+	Objects              []Delta
 }
 
 func (c Change) String() string { return fmt.Sprintf("change %d by %s", c.ID, c.User) }

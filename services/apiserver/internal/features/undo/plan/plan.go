@@ -92,7 +92,7 @@ func New(r Request, cluster Cluster) (Plan, error) {
 		case p.err != nil || d.Deletes() || derived(d.object()) || !p.wanted(d.object()):
 		case d.Before == nil:
 			p.remove(key, d.After)
-		default:
+		case !p.isBookkeeping(d):
 			p.revert(key, d)
 		}
 	}
@@ -101,6 +101,8 @@ func New(r Request, cluster Cluster) (Plan, error) {
 	}
 	p.sortSteps()
 	p.warnOfTools()
+	p.warnOfGit()
+	p.warnOfPruned()
 	p.fit()
 	return p.Plan, p.err
 }
@@ -161,7 +163,8 @@ func contains(o *Object, key Key) bool {
 // byRank orders objects for creation. Objects follow what they refer to. A LimitRange follows the pods and PVCs
 // that may predate it, and precedes the workloads whose new pods need its defaults. Quotas and admission
 // rules come last, so that they cannot reject what existed alongside them. Custom resources count as workloads, or an
-// operator could create an empty PVC between the transactions of a partial undo.
+// operator could create an empty PVC between the transactions of a partial undo. The runner of a Git source follows
+// what it would create.
 func byRank(a, b *Object) int {
 	rank := func(o *Object) int {
 		switch kind := KeyOf(o).Kind; {
@@ -173,7 +176,7 @@ func byRank(a, b *Object) int {
 			return 3
 		case kind == "LimitRange":
 			return 4
-		case field(o, "spec", "scaleTargetRef") != nil:
+		case field(o, "spec", "scaleTargetRef") != nil, isRunner(o):
 			return 6
 		case podSpecPath(kind) != nil, custom(o):
 			return 5

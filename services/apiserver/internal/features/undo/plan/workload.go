@@ -81,6 +81,9 @@ func (p *planner) makeSafe(o, was *Object) bool {
 		p.lastNote().Harmless = true
 		return false
 	}
+	if isRunner(o) {
+		return p.holdRunner(o)
+	}
 	danger := p.useProvenRevision(o, was)
 	if target := p.stoppedTarget(o); target != "" {
 		p.skip(o, "Not restored, because it could start %s.", target)
