@@ -328,6 +328,7 @@ export declare namespace history {
     component: boolean
     entries: history.Entry[]
     command: string
+    git?: history.GitOrigin
   }
   type ContainerExit = {
     container: string
@@ -387,6 +388,11 @@ export declare namespace history {
     controllersOnly: boolean
   }
   type GapReason = 'GAP_REASON_UNSPECIFIED' | 'GAP_REASON_NOT_RECORDED' | 'GAP_REASON_EVICTED' | 'GAP_REASON_CATCHING_UP'
+  type GitOrigin = {
+    source: string
+    commit: string
+    imageUpdate: boolean
+  }
   type ListChangesRequest = {
     namespace: string
     resource: string

@@ -11,7 +11,7 @@ import { useStore } from '../lib/store'
 import { Button } from '../ui/Button'
 import { Empty, Loaded, Loading, Notice } from '../ui/States'
 import { Age } from '../ui/Time'
-import { summarize } from './history'
+import { describeCommit, summarize } from './history'
 import './changes.css'
 
 const ChangeDetails = lazy(() => import('./ChangeDetails'))
@@ -38,7 +38,7 @@ interface ChangeItemProps {
 /** One transaction, for a list of the class "activity". It expands to the diffs and Undo. */
 export function ChangeItem({ change, namespace, icon, time }: ChangeItemProps) {
   const [open, setOpen] = useState(false)
-  const { entries, user, impersonator } = change
+  const { entries, user, impersonator, git } = change
   const entry = entries.find(({ resource }) => Object.hasOwn(workloadKinds, resource)) ?? entries[0]
   const summary = useMemo(() => entry && summarize(entry), [entry])
   if (!entry) return null
@@ -56,6 +56,11 @@ export function ChangeItem({ change, namespace, icon, time }: ChangeItemProps) {
               {others.length > 0 && ` and ${count(others.length, 'other object')}`}
             </span>
             {detail && <span className="activity-detail">{detail}</span>}
+            {git && (
+              <span className="activity-detail" title={git.commit}>
+                {describeCommit(git)}
+              </span>
+            )}
             <span className="activity-author activity-detail">
               {!namespace && <span className="truncate">{entry.namespace}</span>}
               <span className="truncate">

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { history } from '../api/messages'
-import { mergeChanges, parseObject, summarize } from './history'
+import { describeCommit, mergeChanges, parseObject, summarize } from './history'
 
 const encode = (object: object) => btoa(JSON.stringify(object))
 const update = (before: object, after: object) =>
@@ -38,4 +38,10 @@ test('joins the parts of a change', () => {
     part('10', '10', '11'),
     part('9', '9'),
   ])
+})
+
+test('names the commit behind a change', () => {
+  const git = { source: 'shop/site', commit: '0123456789', imageUpdate: false }
+  expect(describeCommit(git)).toBe('Commit 0123456 of shop/site')
+  expect(describeCommit({ ...git, imageUpdate: true })).toBe('Image update at commit 0123456 of shop/site')
 })

@@ -55,6 +55,11 @@ export function summarize({ action, before, after, changedKeys }: history.Entry)
   return [...all.slice(0, 3), ...(all.length > 3 ? [`and ${all.length - 3} more`] : [])].join(', ')
 }
 
+/** Names the commit behind a change. */
+export function describeCommit({ source, commit, imageUpdate }: history.GitOrigin): string {
+  return `${imageUpdate ? 'Image update at commit' : 'Commit'} ${commit.slice(0, 7)} of ${source}`
+}
+
 /** Joins the parts of changes that several pages or queries have returned. The newest change is first. */
 export function mergeChanges(parts: history.Change[]): history.Change[] {
   const byId = new Map<string, history.Change[]>()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 )
@@ -40,7 +42,31 @@ type Change struct {
 	User         string    `json:"user"`
 	Impersonator string    `json:"impersonator,omitempty"`
 	Client       string    `json:"client,omitempty"`
+	Git          Git       `json:"git,omitzero"`
 	Objects      []Entry   `json:"objects"`
+}
+
+// Git is the commit behind a change. It is empty unless the runner of a Git source made the change.
+type Git struct {
+	// Source has the form NAMESPACE/NAME.
+	Source string `json:"source"`
+	Commit string `json:"commit"`
+	// ImageUpdate is set if the commit was deployed again because an image's tag had moved.
+	ImageUpdate bool `json:"imageUpdate,omitempty"`
+}
+
+func (g Git) short() string {
+	if g.Source == "" {
+		return ""
+	}
+	return path.Base(g.Source) + "@" + gitstatus.ShortCommit(g.Commit) + g.suffix()
+}
+
+func (g Git) suffix() string {
+	if g.ImageUpdate {
+		return " (image update)"
+	}
+	return ""
 }
 
 // Entry is what a change did to one object.
@@ -115,7 +141,16 @@ func (l *Changes) add(recorded *historyv1.Change) error {
 		l.Changes[n-1].Objects = append(entries, l.Changes[n-1].Objects...)
 		return nil
 	}
-	l.Changes = append(l.Changes, Change{recorded.GetId(), recorded.GetTime().AsTime(), recorded.GetUser(), recorded.GetImpersonator(), recorded.GetClient(), entries})
+	git := recorded.GetGit()
+	l.Changes = append(l.Changes, Change{
+		ID:           recorded.GetId(),
+		Time:         recorded.GetTime().AsTime(),
+		User:         recorded.GetUser(),
+		Impersonator: recorded.GetImpersonator(),
+		Client:       recorded.GetClient(),
+		Git:          Git{Source: git.GetSource(), Commit: git.GetCommit(), ImageUpdate: git.GetImageUpdate()},
+		Objects:      entries,
+	})
 	return nil
 }
 
@@ -154,9 +189,17 @@ func (e Entry) object(withNamespace bool) string {
 // PrintTable writes one row for each changed object.
 func (l Changes) PrintTable(out io.Writer, withNamespaces bool) error {
 	w := cmdline.NewTable(out)
-	row(w, "ID", "TIME", "USER", "OBJECT", "CHANGE")
+	header := []string{"ID", "TIME", "USER"}
+	withCommits := slices.ContainsFunc(l.Changes, func(c Change) bool { return c.Git.Source != "" })
+	if withCommits {
+		header = append(header, "COMMIT")
+	}
+	row(w, append(header, "OBJECT", "CHANGE")...)
 	for _, c := range l.Changes {
 		cells := []string{strconv.FormatUint(c.ID, 10), c.Time.Local().Format(time.DateTime), c.user()}
+		if withCommits {
+			cells = append(cells, c.Git.short())
+		}
 		for i, e := range c.Objects {
 			if i == rowsPerChange {
 				row(w, slices.Concat(cells, []string{fmt.Sprintf("%d more", len(c.Objects)-i), fmt.Sprintf("see `muster history %d`", c.ID)})...)
@@ -177,6 +220,9 @@ func (l Changes) PrintDiffs(out io.Writer) error {
 			title += " (" + c.Client + ")"
 		}
 		row(&text, title)
+		if c.Git.Source != "" {
+			row(&text, "Commit "+c.Git.Commit+" of Git source "+c.Git.Source+c.Git.suffix())
+		}
 		for _, e := range c.Objects {
 			row(&text, "=== "+e.object(true)+": "+e.Summary)
 			diff := objectdiff.Unified(e.Before, e.After)

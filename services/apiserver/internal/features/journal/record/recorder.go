@@ -138,6 +138,8 @@ func (r *Recorder) action(e state.Event, k kind) historyv1.Action {
 		return historyv1.Action_ACTION_DELETE
 	case !bytes.Equal(r.before.meta, r.after.meta):
 		return historyv1.Action_ACTION_UPDATE
+	case reportsGitStatus(&r.record, r.after.meta):
+		return historyv1.Action_ACTION_UNSPECIFIED
 	case k.custom: // Any change outside the status subresource increments metadata.generation.
 		return historyv1.Action_ACTION_UNSPECIFIED
 	case !equalWithout(r.before.body, r.after.body, k.status):

@@ -1,0 +1,76 @@
+package journal_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/musterhq/muster/internal/model/clientinfo"
+	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/security/pki"
+	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
+)
+
+const gitRunner = "system:serviceaccount:default:muster-git-site"
+
+func asUser(t *testing.T, name string) context.Context {
+	return access.WithUser(t.Context(), access.User{Name: name, Groups: []string{pki.GroupAdmins}})
+}
+
+func TestRecordsTheCommitOfARunner(t *testing.T) {
+	git := clientinfo.Git{Namespace: "default", Source: "site", Commit: strings.Repeat("a", 40), ImageUpdate: true}
+	for _, tc := range []struct {
+		user  string
+		level uint32
+		want  *historyv1.GitOrigin
+	}{
+		{gitRunner, 5, &historyv1.GitOrigin{Source: "default/site", Commit: git.Commit, ImageUpdate: true}},
+		{gitRunner, 4, nil},
+		{"bob", 5, nil},
+		{"system:serviceaccount:default-2:muster-git-site", 5, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			replica := objectstest.NewReplicaLevel1()
+			if err := replica.Raise(tc.level); err != nil {
+				t.Fatal(err)
+			}
+			c := &cluster{t: t}
+			c.objects, c.replica = objectstest.NewOver(t, replica)
+			c.builtIn = c.objects.Kinds()
+			ctx := clientinfo.With(asUser(t, tc.user), clientinfo.Info{Git: git})
+			m := configMap("default", "a", "")
+			c.create(ctx, m)
+			c.delete(ctx, c.target(m))
+			for _, change := range c.add().expect(admin, t, &request{Name: "a"}, "CREATE ConfigMap a", "DELETE ConfigMap a").Changes {
+				if change.User != tc.user || !proto.Equal(change.Git, tc.want) {
+					t.Errorf("%s at level %d: %v", tc.user, tc.level, change)
+				}
+			}
+		})
+	}
+}
+
+func TestOnlyARunnersOwnStatusIsNotRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		own, other := configMap("default", gitstatus.StatusName("site"), ""), configMap("default", gitstatus.StatusName("other"), "")
+		tags := configMap("default", "tags", "")
+		tags.Labels = map[string]string{composemeta.FollowedTagsLabel: "site"}
+		c.create(admin, tags)
+		c.patch(asUser(t, gitRunner), c.target(tags), "", `{"data":{"key":"1"}}`)
+		c.create(admin, own)
+		c.create(admin, other)
+		c.patch(asUser(t, gitRunner), c.target(own), "", `{"data":{"key":"1"}}`)
+		c.patch(asUser(t, gitRunner), c.target(other), "", `{"data":{"key":"1"}}`)
+		c.patch(asUser(t, "bob"), c.target(own), "", `{"data":{"key":"2"}}`)
+		s := c.add()
+		s.expect(admin, t, &request{User: gitRunner, IncludeControllers: true}, "UPDATE ConfigMap "+other.Name)
+		s.expect(admin, t, &request{User: "bob"}, "UPDATE ConfigMap "+own.Name)
+	})
+}
