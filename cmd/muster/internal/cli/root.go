@@ -93,7 +93,7 @@ Find out what is wrong in a cluster:
 		SilenceErrors: true,
 		Version:       version.Version,
 	}
-	root.AddCommand(newApply(), newCompose(), newRollout(), newUndo(), newImage(), newIngress(), newTestCluster())
+	root.AddCommand(newApply(), newCompose(), newGit(), newRollout(), newUndo(), newImage(), newIngress(), newTestCluster())
 	root.AddCommand(newDashboard(), newAlerts(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
 	root.AddCommand(newKubeconfig(), newToken(), newCertificate(), newRotate(), newEncryption())
 	root.AddCommand(newStatus(), newLogs(), newEvents(), newHistory(), newTop(), newExplain(), newVersion())
@@ -110,11 +110,12 @@ Find out what is wrong in a cluster:
 	return root
 }
 
-// Subtree returns a tree with only the command apply, backup, compose, undo or volume, and without shell completion.
+// Subtree returns a tree with only the command apply, backup, compose, explain, git, undo or volume, and without shell completion.
 // It is for tests that run thousands of commands in one process.
 func Subtree(name string) *cobra.Command {
 	constructors := map[string]func() *cobra.Command{
-		"apply": newApply, "backup": newBackup, "compose": newCompose, "explain": newExplain, "undo": newUndo, "volume": newVolume,
+		"apply": newApply, "backup": newBackup, "compose": newCompose, "explain": newExplain, "git": newGit,
+		"undo": newUndo, "volume": newVolume,
 	}
 	root := &cobra.Command{Use: "muster", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(constructors[name]())
@@ -134,7 +135,7 @@ func withDefault(newDefault func() *cobra.Command, group *cobra.Command) *cobra.
 var helpGroups = []struct{ title, commands string }{
 	{"Run a cluster:", "start init server agent dev test-cluster"},
 	{"Run control plane components separately:", "apiserver scheduler controller-manager"},
-	{"Deploy workloads:", "apply compose rollout undo image ingress"},
+	{"Deploy workloads:", "apply compose git rollout undo image ingress"},
 	{"Manage the cluster:", "dashboard alerts member node upgrade backup volume firewall leave uninstall"},
 	{"Manage access and keys:", "kubeconfig token certificate rotate encryption"},
 	{"Troubleshoot:", "status logs events history top explain health doctor support"},

@@ -1,0 +1,88 @@
+package gitsource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/musterhq/muster/sdk"
+)
+
+// Remove deletes a source's own objects in one transaction, which also ends the runner's access. It keeps the
+// namespace, the deployed objects and their inventories.
+func (c *Client) Remove(ctx context.Context, name string) error {
+	id, err := c.locateRemains(ctx, name)
+	if err != nil {
+		return err
+	}
+	objects, complete, err := c.ownObjects(ctx, id)
+	if err != nil {
+		return err
+	}
+	var tx sdk.Transaction
+	plan := []string{fmt.Sprintf("This removes source %s from namespace %s, with its credentials and its copy of --env-file:", name, id.Namespace)}
+	for _, object := range objects {
+		tx.Delete(object)
+		plan = append(plan, "  "+describe(object))
+	}
+	plan = append(plan, "The application keeps running, and keeps its data.")
+	s, err := c.read(ctx, id)
+	if err == nil && s.count(isBusy) > 0 {
+		plan = append(plan, fmt.Sprintf("A deployment is unfinished, and stays so. To wait for it, first run `%s`.", id.command("sync")))
+	}
+	if err := c.Confirm(strings.Join(plan, "\n")); err != nil {
+		return err
+	}
+	if _, err := tx.Commit(ctx, c.API); err != nil {
+		return err
+	}
+	c.report("Source %s removed. Revoke its deploy key or token on the Git server.", name)
+	if !complete {
+		c.warn("if a cluster administrator added the source, its binding for the namespace's images remains: "+
+			"the administrator deletes it with `%s`", id.command("remove"))
+	}
+	return nil
+}
+
+// locateRemains also finds a source without settings. Deleting a namespace leaves the cluster-scoped bindings.
+func (c *Client) locateRemains(ctx context.Context, name string) (ID, error) {
+	id, locateErr := c.locate(ctx, name)
+	if !errors.Is(locateErr, errNotFound) {
+		return id, locateErr
+	}
+	for _, namespace := range c.usualNamespaces(name) {
+		id := ID{Name: name, Namespace: namespace}
+		objects, _, err := c.ownObjects(ctx, id)
+		if len(objects) > 0 || (err != nil && !apierrors.IsForbidden(err)) {
+			return id, err
+		}
+	}
+	return ID{}, locateErr
+}
+
+// ownObjects returns the existing objects with the source's names and label. complete is false if the user may not
+// delete the registry's objects.
+func (c *Client) ownObjects(ctx context.Context, id ID) (objects []sdk.Object, complete bool, err error) {
+	complete = true
+	for _, object := range (Spec{ID: id}).Objects() {
+		isOptional := object.GetNamespace() == "" && !id.isAdmin()
+		live, err := c.metadataOf(ctx, object)
+		if err == nil && isOptional {
+			_, err = new(sdk.Transaction).Delete(object).DryRun(ctx, c.API)
+		}
+		switch {
+		case apierrors.IsNotFound(err):
+		case apierrors.IsForbidden(err) && isOptional:
+			complete = false
+		case err != nil:
+			return nil, false, err
+		case id.owns(live):
+			object.SetUID(live.UID)
+			objects = append(objects, object)
+		}
+	}
+	return objects, complete, nil
+}
