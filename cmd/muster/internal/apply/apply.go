@@ -10,7 +10,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/redeploy"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -34,18 +36,42 @@ type Config struct {
 	Options []sdk.WriteOption
 	// Out receives one line per applied object. Err receives warnings and progress.
 	Out, Err io.Writer
+	// Warnings, if set, collects the warnings in place of Err.
+	Warnings *[]string
+	// Timeout, unless it is 0, limits Run. It starts again after the steps of a checked rollout.
+	Timeout time.Duration
+	// OnWait is called before the wait for each wave, and OnApproval repeatedly while a rollout awaits a user. Both may be nil.
+	OnWait, OnApproval func()
+
+	// Inventory, if set, tracks the objects for a later Prune, and enables package redeploy and the following fields.
+	Inventory *inventory.Inventory
+	// Elsewhere has the objects of other inventories' manifests.
+	Elsewhere inventory.Set
+	// Preflight applies nothing if a dry run rejects an object.
+	Preflight bool
+	// CheckRollouts enables checked rollouts where a rollback is safe.
+	CheckRollouts bool
+	// RetryJobs runs a failed Job again, even if its manifest is unchanged.
+	RetryJobs bool
 
 	aggregatedAPIs aggregated
-	// warnings, if set, collects the warnings in place of Err.
-	warnings *[]string
+	adapter        *redeploy.Adapter // nil without an Inventory
+	inventoryOps   []sdk.Operation   // the end of an atomic transaction
+	restartTimeout func()            // nil without a Timeout
 }
 
 // Run applies manifests. With Atomic, an error names the rejected object, and nothing was applied. Otherwise it
-// lists the objects that were not applied.
+// lists the objects that were not applied. The error contains a *readiness.RolloutError if a checked rollout has failed.
 func Run(ctx context.Context, cfg Config, manifests []manifest.Manifest) error {
 	if len(manifests) == 0 {
 		return errors.New("no objects found in the manifests")
 	}
+	if cfg.Timeout > 0 {
+		var stop func()
+		ctx, cfg.restartTimeout, stop = withRestartableTimeout(ctx, cfg.Timeout)
+		defer stop()
+	}
+	declared := inventory.Declare(manifests, cfg.Namespace)
 	manifests, err := nameHooks(manifests)
 	if err != nil {
 		return err
@@ -57,6 +83,13 @@ func Run(ctx context.Context, cfg Config, manifests []manifest.Manifest) error {
 	manifests, skipped := withoutUnusedHooks(manifests)
 	cfg.warn(skipped)
 	cfg.aggregatedAPIs = cfg.aggregatedIn(ctx, manifests, expectationsOf(manifests).with(served))
+	if cfg.Inventory != nil {
+		return cfg.applyTracked(ctx, manifests, declared, served)
+	}
+	return cfg.applyAll(ctx, manifests, served)
+}
+
+func (cfg Config) applyAll(ctx context.Context, manifests []manifest.Manifest, served []sdk.Kind) error {
 	switch {
 	case cfg.Atomic:
 		return cfg.applyAtomically(ctx, cfg.plan(manifests, expectationsOf(manifests).with(served), nil))
@@ -65,7 +98,7 @@ func Run(ctx context.Context, cfg Config, manifests []manifest.Manifest) error {
 	case cfg.Wait:
 		return cfg.applyWaves(ctx, manifests, served)
 	}
-	_, err = cfg.applySequentially(ctx, manifests, manifests, served)
+	_, err := cfg.applySequentially(ctx, manifests, manifests, served)
 	return err
 }
 
@@ -124,8 +157,8 @@ func (cfg Config) printChange(m manifest.Manifest, change apiv1.Change) {
 }
 
 func (cfg Config) warn(warnings []string) {
-	if cfg.warnings != nil {
-		*cfg.warnings = append(*cfg.warnings, warnings...)
+	if cfg.Warnings != nil {
+		*cfg.Warnings = append(*cfg.Warnings, warnings...)
 		return
 	}
 	for _, text := range warnings {

@@ -21,10 +21,10 @@ func (cfg Config) commitAtomically(ctx context.Context, p plan) ([]readiness.Obj
 	if len(p.rejected) > 0 {
 		return nil, fmt.Errorf("nothing was applied: %w", errors.Join(p.rejected...))
 	}
-	if len(p.manifests) > sdk.MaxOperations {
-		return nil, fmt.Errorf("%d objects exceed the limit of %d per transaction: apply them in parts, or without --atomic", len(p.manifests), sdk.MaxOperations)
+	if count := len(p.manifests) + len(cfg.inventoryOps); count > sdk.MaxOperations {
+		return nil, fmt.Errorf("%d objects exceed the limit of %d per transaction: apply them in parts, or without --atomic", count, sdk.MaxOperations)
 	}
-	if err := cfg.waitForDeletions(ctx, &p); err != nil {
+	if err := cfg.waitUntilUnblocked(ctx, &p); err != nil {
 		return nil, err
 	}
 	order := manifest.Order(p.manifests)
@@ -32,7 +32,8 @@ func (cfg Config) commitAtomically(ctx context.Context, p plan) ([]readiness.Obj
 		return nil, errors.New("nothing was applied: taking over these objects from kubectl apply needs too many operations for one transaction: apply them once without --atomic")
 	}
 	b := p.batch(order)
-	done, err := cfg.commit(ctx, &b.tx)
+	b.tx.Add(cfg.inventoryOps...)
+	done, err := cfg.commit(ctx, b)
 	if err != nil {
 		return nil, transactionError(err, p.manifests, b.of)
 	}
@@ -49,11 +50,14 @@ func (cfg Config) commitAtomically(ctx context.Context, p plan) ([]readiness.Obj
 	return out, nil
 }
 
-func (cfg Config) commit(ctx context.Context, tx *sdk.Transaction) (*sdk.Done, error) {
+func (cfg Config) commit(ctx context.Context, b *batch) (*sdk.Done, error) {
 	if cfg.DryRun {
-		return tx.DryRun(ctx, cfg.Client)
+		return b.dryRun(ctx, cfg.Client)
 	}
-	return tx.Commit(ctx, cfg.Client)
+	if err := b.deleteReplaced(ctx, cfg.Client); err != nil {
+		return nil, err
+	}
+	return b.tx.Commit(ctx, cfg.Client)
 }
 
 // transactionError explains why nothing was applied, or that the outcome is unknown. of maps each operation to

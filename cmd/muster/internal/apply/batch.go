@@ -7,15 +7,19 @@ type batch struct {
 	tx sdk.Transaction
 	// of maps each operation to its manifest's index. last holds each manifest's last operation, in the order
 	// given.
-	of, last []int
+	of, last     []int
+	replacements map[int]*replacement // by operation
 }
 
 func (p plan) batch(order []int) *batch {
-	b := &batch{}
+	b := &batch{replacements: map[int]*replacement{}}
 	for _, i := range order {
 		if p.first != nil && p.first[i] != nil {
 			b.tx.Add(*p.first[i])
 			b.of = append(b.of, i)
+		}
+		if r := p.replacements[i]; r != nil {
+			b.replacements[b.tx.Len()] = r
 		}
 		b.tx.Add(p.operations[i])
 		b.last = append(b.last, len(b.of))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/redeploy"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -14,17 +15,18 @@ import (
 // objects are skipped. Objects that do not fit in one dry run go in later ones, which repeat the earlier
 // namespaces, CRDs and other dependencies.
 func (cfg Config) dryRun(ctx context.Context, p plan) error {
-	if err := cfg.waitForDeletions(ctx, &p); err != nil {
+	if err := cfg.waitUntilUnblocked(ctx, &p); err != nil {
 		return err
 	}
 	failed, left := p.rejected, manifest.Order(p.manifests)
+	left = slices.DeleteFunc(left, func(i int) bool { return errors.Is(p.blocked[i], redeploy.ErrJobRunning) })
 	all := len(p.manifests) + len(p.rejected)
 	var needed []int // accepted objects that others depend on
 	warned := map[string]bool{}
 	for len(left) > 0 {
 		some := p.fit(slices.Concat(needed, left))
 		b := p.batch(some)
-		done, err := b.tx.DryRun(ctx, cfg.Client)
+		done, err := b.dryRun(ctx, cfg.Client)
 		if err == nil {
 			cfg.warn(slices.DeleteFunc(done.Warnings, func(text string) bool { return warned[text] }))
 			for _, text := range done.Warnings {
@@ -46,7 +48,10 @@ func (cfg Config) dryRun(ctx context.Context, p plan) error {
 		}
 		rejected := b.of[at]
 		m := p.manifests[rejected]
-		failed = append(failed, fmt.Errorf("%s (%s): %s%s", inNamespace(m), m.From, sdk.Reason(err), hint(err)))
+		mayPassLater := p.blocked[rejected] != nil || isTransient(err)
+		if !cfg.Preflight || !mayPassLater {
+			failed = append(failed, fmt.Errorf("%s (%s): %s%s", inNamespace(m), m.From, sdk.Reason(err), hint(err)))
+		}
 		it := func(i int) bool { return i == rejected }
 		needed, left = slices.DeleteFunc(needed, it), slices.DeleteFunc(left, it)
 	}

@@ -43,7 +43,7 @@ func Each(ctx context.Context, cfg Config, manifests []manifest.Manifest) ([]Out
 			}
 		}
 		var warnings []string
-		cfg.warnings = &warnings
+		cfg.Warnings = &warnings
 		changed, err := cfg.applyOnce(ctx, m, served)
 		outcomes[i] = Outcome{Changed: changed, Warnings: warnings, Err: err}
 		newKinds = newKinds || isCRD(m)
@@ -67,7 +67,7 @@ func (cfg Config) applyOnce(ctx context.Context, m manifest.Manifest, served []s
 	defer cancel()
 	r := &retryLoop{Config: cfg}
 	if err = cfg.inspectExisting(ctx, &p); err == nil {
-		err = p.terminating[0]
+		err = p.blocked[0]
 	}
 	if err == nil {
 		err = r.apply(ctx, p.manifests[0], p.batch([]int{0}))

@@ -8,12 +8,10 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/client-go/util/csaupgrade"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply/redeploy"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
@@ -39,7 +37,9 @@ const maxParallelGets = 64
 // inspectExisting fetches the existing objects of a plan. It records which are terminating, so that changes to
 // them would be lost, and which need a field manager takeover first.
 func (cfg Config) inspectExisting(ctx context.Context, p *plan) error {
-	p.terminating, p.first = make([]error, len(p.manifests)), make([]*sdk.Operation, len(p.manifests))
+	p.blocked, p.first = make([]error, len(p.manifests)), make([]*sdk.Operation, len(p.manifests))
+	p.replacements = map[int]*replacement{}
+	found := make([]*metav1.PartialObjectMetadata, len(p.manifests))
 	var group errgroup.Group
 	group.SetLimit(maxParallelGets)
 	for i, m := range p.manifests {
@@ -48,40 +48,34 @@ func (cfg Config) inspectExisting(ctx context.Context, p *plan) error {
 			existing, err := objects.Get(ctx, m.Namespace, m.Name)
 			switch {
 			case apierrors.IsNotFound(err), sdk.IsNotServed(err): // the manifests may contain its CRD
-			case apierrors.IsForbidden(err): // a user may be allowed to write but not to read
+			case apierrors.IsForbidden(err) && cfg.adapter == nil: // a user may be allowed to write but not to read
+			case err != nil && cfg.adapter != nil: // The write must not skip the checks that protect data.
+				p.blocked[i] = rejectedError{err}
 			case err != nil:
 				return err
 			case existing.DeletionTimestamp != nil:
-				p.terminating[i] = &terminatingError{existing.Finalizers}
+				p.blocked[i] = &terminatingError{existing.Finalizers}
 			default:
-				p.first[i] = takeover(objects, existing, cfg.Manager)
+				found[i] = existing
+				p.first[i] = redeploy.Takeover(objects, existing, cfg.Manager)
 			}
 			return nil
 		})
 	}
-	return group.Wait()
+	if err := group.Wait(); err != nil || cfg.adapter == nil {
+		return err
+	}
+	for i, existing := range found {
+		if existing != nil {
+			p.blocked[i] = cfg.adapt(ctx, p, i, existing)
+		}
+	}
+	return nil
 }
 
-// clientSide is the field manager of kubectl apply without --server-side.
-const clientSide = "kubectl-client-side-apply"
-
-// takeover returns an operation that transfers client-side apply's fields to manager, as kubectl apply
-// --server-side does, or nil if there are none. Without it, users who switch tools would conflict with their
-// own fields, and fields removed from a manifest would stay.
-func takeover(objects sdk.Metadata, existing *metav1.PartialObjectMetadata, manager string) *sdk.Operation {
-	if !slices.ContainsFunc(existing.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Manager == clientSide && e.Subresource == "" }) {
-		return nil
-	}
-	patch, err := csaupgrade.UpgradeManagedFieldsPatch(existing, sets.New(clientSide), manager)
-	if err != nil || patch == nil {
-		return nil // Conflicts are then reported as usual.
-	}
-	return new(objects.PatchOp(existing.Namespace, existing.Name, types.JSONPatchType, patch))
-}
-
-// waitForDeletions polls until none of a plan's objects is terminating. A dry run only reports what it would
-// wait for.
-func (cfg Config) waitForDeletions(ctx context.Context, p *plan) error {
+// waitUntilUnblocked polls until none of a plan's objects has to wait for its predecessor. A dry run only reports what
+// it would wait for.
+func (cfg Config) waitUntilUnblocked(ctx context.Context, p *plan) error {
 	r := &retryLoop{Config: cfg, reported: map[string]bool{}}
 	backoff := wait.Backoff{Initial: minBackoff, Max: maxBackoff}
 	for {
@@ -89,7 +83,10 @@ func (cfg Config) waitForDeletions(ctx context.Context, p *plan) error {
 			return fmt.Errorf("nothing was applied: %w", err)
 		}
 		var waiting []postponed
-		for i, reason := range p.terminating {
+		for i, reason := range p.blocked {
+			if reason != nil && !isTransient(reason) {
+				return fmt.Errorf("%s (%s): %w%s", inNamespace(p.manifests[i]), p.manifests[i].From, reason, hint(reason))
+			}
 			if reason != nil {
 				waiting = append(waiting, postponed{p.manifests[i], reason})
 			}

@@ -32,29 +32,44 @@ func (cfg Config) hookRuns(p plan) []hookRun {
 	return out
 }
 
-// deleteHooks deletes the hooks that have the given deletion policy. It keeps an existing object that has a
-// hook's name but is not a hook.
+// deleteHooks deletes the hooks that have the given deletion policy.
 func (cfg Config) deleteHooks(ctx context.Context, runs []hookRun, when string) error {
 	for _, r := range runs {
 		if !slices.Contains(r.deletions, when) {
 			continue
 		}
-		existing, err := r.objects.Get(ctx, r.Namespace, r.Name)
-		if err == nil && existing.Annotations[r.convention.hook] == "" {
-			continue
-		}
-		if err == nil {
-			err = r.objects.Delete(ctx, r.Namespace, r.Name, sdk.DeleteOptions{UID: existing.UID, Propagation: metav1.DeletePropagationBackground})
-		}
+		deleted, err := cfg.deleteHook(ctx, r)
 		switch {
 		case apierrors.IsNotFound(err):
 		case err != nil:
 			return fmt.Errorf("delete hook %s: %w", inNamespace(r.Manifest), err)
-		case when != deletionBefore: // otherwise it is re-created immediately
+		case deleted && when != deletionBefore: // otherwise it is re-created immediately
 			_, _ = fmt.Fprintf(cfg.Out, "%s deleted\n", r.Manifest)
 		}
 	}
 	return nil
+}
+
+// deleteHook keeps an existing object that has a hook's name but is not a hook. With an inventory, it also keeps data.
+func (cfg Config) deleteHook(ctx context.Context, r hookRun) (deleted bool, err error) {
+	existing, err := r.objects.Get(ctx, r.Namespace, r.Name)
+	if err != nil || existing.Annotations[r.convention.hook] == "" {
+		return false, err
+	}
+	if cfg.adapter != nil {
+		risk, err := cfg.adapter.Risk(ctx, r.Manifest)
+		if err != nil {
+			return false, err
+		}
+		if risk.Reason != "" && (r.Kind == "Job" || r.Kind == "Pod") { // An update would not run it again.
+			return false, fmt.Errorf("%s: delete the hook yourself", risk.Detail)
+		}
+		if risk.Reason != "" {
+			cfg.warn([]string{fmt.Sprintf("the hook %s is not deleted, because %s", inNamespace(r.Manifest), risk.Detail)})
+			return false, nil
+		}
+	}
+	return true, r.objects.Delete(ctx, r.Namespace, r.Name, sdk.DeleteOptions{UID: existing.UID, Propagation: metav1.DeletePropagationBackground})
 }
 
 // afterFailure applies the deletion policies of a failed phase to its failed and its successful hooks.

@@ -12,13 +12,14 @@ import (
 
 // plan holds the operations that apply a set of manifests.
 type plan struct {
-	manifests   []manifest.Manifest
-	operations  []sdk.Operation  // one for each manifest
-	types       []string         // the type of each manifest
-	first       []*sdk.Operation // a takeover to run first, or nil; set by inspectExisting
-	terminating []error          // non-nil if the existing object is terminating; set by inspectExisting
-	rejected    []error          // manifests that are rejected without a request to the server
-	postponed   []postponed      // manifests whose kind may be served soon
+	manifests    []manifest.Manifest
+	operations   []sdk.Operation      // one for each manifest
+	types        []string             // the type of each manifest
+	first        []*sdk.Operation     // a takeover to run first, or nil; set by inspectExisting
+	blocked      []error              // why the existing object cannot be updated, or nil; set by inspectExisting
+	replacements map[int]*replacement // by manifest; set by inspectExisting
+	rejected     []error              // manifests that are rejected without a request to the server
+	postponed    []postponed          // manifests whose kind may be served soon
 }
 
 // plan defaults the manifests' namespaces and builds their operations. Identical duplicates, such as a

@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/readiness"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/redeploy"
 	"github.com/musterhq/muster/internal/compat/kubemessage"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
@@ -75,11 +76,11 @@ func (r *retryLoop) round(ctx context.Context, p plan) []postponed {
 	var waiting []postponed
 	pendingNamespaces := map[string]bool{} // namespaces that do not exist yet
 	if err := r.inspectExisting(ctx, &p); err != nil {
-		p.first, p.terminating = nil, make([]error, len(p.manifests)) // The writes below hit the same error and report it.
+		p.first, p.blocked = nil, make([]error, len(p.manifests)) // The writes below hit the same error and report it.
 	}
 	for _, i := range manifest.Order(p.manifests) {
 		m := p.manifests[i]
-		err := cmp.Or(ctx.Err(), p.terminating[i])
+		err := cmp.Or(ctx.Err(), p.blocked[i])
 		if err == nil {
 			err = r.apply(ctx, m, p.batch([]int{i}))
 		}
@@ -103,7 +104,7 @@ func (r *retryLoop) round(ctx context.Context, p plan) []postponed {
 
 // apply applies one object. It returns a terminatingError if the existing object is being deleted.
 func (r *retryLoop) apply(ctx context.Context, m manifest.Manifest, b *batch) error {
-	done, err := r.commit(ctx, &b.tx)
+	done, err := r.commit(ctx, b)
 	if err != nil {
 		return rejectedError{err}
 	}
@@ -131,7 +132,7 @@ func (e rejectedError) Unwrap() error { return e.error }
 func isTransient(err error) bool {
 	var terminating *terminatingError
 	switch {
-	case errors.As(err, &terminating), apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
+	case errors.As(err, &terminating), errors.Is(err, redeploy.ErrJobRunning), apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		return true
 	case apierrors.IsConflict(err): // retry a concurrent update, but not a field manager conflict
 		return !apierrors.HasStatusCause(err, metav1.CauseTypeFieldManagerConflict)
@@ -183,7 +184,7 @@ func (r *retryLoop) result(ctx context.Context, waiting []postponed) error {
 		return fmt.Errorf("%d of %d objects were not applied:\n%w", len(failed), all, errors.Join(failed...))
 	}
 	text := "timed out"
-	if errors.Is(ctx.Err(), context.Canceled) {
+	if !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		text = "interrupted"
 	}
 	text = fmt.Sprintf("%s after applying %d of %d objects; apply again to continue", text, len(r.written), all)

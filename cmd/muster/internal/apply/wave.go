@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/readiness"
+	"github.com/musterhq/muster/internal/model/rollout"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -141,8 +142,20 @@ func (cfg Config) applyAndWait(ctx context.Context, part, all []manifest.Manifes
 
 // wait waits until objects are ready.
 func (cfg Config) wait(ctx context.Context, written []readiness.Object) error {
-	w := &readiness.Waiter{Client: cfg.Client, Logs: cfg.Logs, Out: cfg.Out, Err: cfg.Err}
+	if cfg.OnWait != nil {
+		cfg.OnWait()
+	}
+	w := &readiness.Waiter{Client: cfg.Client, Logs: cfg.Logs, Out: cfg.Out, Err: cfg.Err, OnStep: cfg.onStep}
 	return w.Wait(ctx, written)
+}
+
+func (cfg Config) onStep(phase rollout.Phase) {
+	if cfg.restartTimeout != nil {
+		cfg.restartTimeout()
+	}
+	if cfg.OnApproval != nil && phase == rollout.AwaitingApproval {
+		cfg.OnApproval()
+	}
 }
 
 func written(m manifest.Manifest, change apiv1.Change) readiness.Object {

@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/kustomize"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/sdk"
@@ -19,6 +22,9 @@ import (
 type applyFlags struct {
 	access          accessFlags
 	source          manifest.Source
+	kustomization   string
+	inventory       string
+	confirmed       []string
 	namespace       string
 	manager, dryRun string
 	validate        string
@@ -31,7 +37,7 @@ type applyFlags struct {
 func newApply() *cobra.Command {
 	var f applyFlags
 	c := &cobra.Command{
-		Use:   "apply -f PATH",
+		Use:   "apply (-f PATH | -k DIRECTORY)",
 		Short: "Create or update objects from manifests, optionally in one transaction",
 		Long: `Create or update the objects in your manifests, using server-side apply.
 
@@ -50,6 +56,12 @@ are applied after all lower waves are ready; the default wave is 0. Helm and Arg
 hooks run before or after the other objects on every apply. Test and delete hooks are
 skipped.
 
+With --prune NAME, the objects are recorded in the inventory NAME in --namespace. After
+a successful apply, the objects that have left the manifests are deleted. Objects that
+can have data, such as PVCs, StatefulSets, namespaces, CRDs and custom resources, are
+held until you confirm them with --confirm-prune. Everything is held if most workloads
+would be deleted. --prune also keeps autoscaled replicas, and replaces changed Jobs.
+
 As with kubectl apply --server-side, fields that you remove from a manifest are
 removed from the object, and fields of other field managers are left unchanged.
 Changing a field that another manager owns is a conflict, which --force-conflicts
@@ -67,12 +79,19 @@ namespace are applied to --namespace.`,
   # Install an operator's CRDs, webhooks and custom resources, and wait for them
   muster apply --wait -f operator/
 
+  # Apply a kustomization, and delete the objects that it no longer has
+  muster apply --wait --prune shop -n shop -k overlays/production
+
   # Apply a Helm chart from standard input
   helm template shop | muster apply --atomic --wait -n shop -f -
 
   # Validate on the server without storing anything
   muster apply --atomic --dry-run=server -f shop/`,
 		Args: func(_ *cobra.Command, args []string) error {
+			// kubectl's --prune is a switch.
+			if strings.HasPrefix(f.inventory, "-") || f.inventory == "true" || f.inventory == "false" {
+				return cmdline.UsageError(errors.New("--prune takes the name of an inventory, such as --prune shop"))
+			}
 			if len(args) > 0 {
 				return cmdline.UsageError(fmt.Errorf("specify files with -f: muster apply -f %s", args[0]))
 			}
@@ -83,6 +102,9 @@ namespace are applied to --namespace.`,
 	f.access.Add(c)
 	c.Flags().StringArrayVarP(&f.source.Paths, "filename", "f", nil, "`PATH` of a manifest file or directory, a URL, or - for standard input (repeatable)")
 	c.Flags().BoolVarP(&f.source.Recursive, "recursive", "R", false, "read the directories in --filename recursively")
+	c.Flags().StringVarP(&f.kustomization, "kustomize", "k", "", "`DIRECTORY` of a kustomization to render and apply, instead of --filename")
+	c.Flags().StringVar(&f.inventory, "prune", "", "record the objects in the inventory `NAME`, and delete those that have left the manifests since an earlier apply")
+	c.Flags().StringSliceVar(&f.confirmed, "confirm-prune", nil, "`UID` of an object that --prune has held, to delete it with its data (repeatable, or separated by commas)")
 	cmdline.AddNamespaceFlag(c, &f.namespace)
 	c.Flags().BoolVar(&f.atomic, "atomic", false, "apply all objects in one transaction, or none if any is rejected")
 	c.Flags().BoolVar(&f.wait, "wait", false, "wait until all objects are ready, and report what is blocking them")
@@ -93,13 +115,21 @@ namespace are applied to --namespace.`,
 	_ = c.Flags().MarkHidden("server-side") // cannot fail: the flag exists
 	c.Flags().BoolVar(&f.force, "force-conflicts", false, "take ownership of fields that conflict with another field manager")
 	c.Flags().StringVar(&f.validate, "validate", "strict", "how to handle unknown and duplicate fields: strict rejects them, warn drops them with a warning, ignore drops them silently")
-	c.Flags().DurationVar(&f.timeout, "timeout", 5*time.Minute, "time limit for the whole command, including retries and --wait; 0 disables the limit")
+	c.Flags().DurationVar(&f.timeout, "timeout", 5*time.Minute, "time limit for the whole command, including retries and --wait; with --prune, it restarts after the steps of a checked rollout, and for pruning; 0 disables the limit")
 	return c
 }
 
-func (f *applyFlags) run(c *cobra.Command) error {
-	if len(f.source.Paths) == 0 {
-		return cmdline.UsageError(errors.New("muster apply needs -f PATH: a manifest file or directory, or - for standard input"))
+func (f *applyFlags) check(c *cobra.Command) error {
+	switch {
+	case len(f.source.Paths) == 0 && f.kustomization == "":
+		return cmdline.UsageError(errors.New("muster apply needs -f PATH: a manifest file or directory, or - for standard input; or -k DIRECTORY for a kustomization"))
+	case f.kustomization != "" && (len(f.source.Paths) > 0 || f.source.Recursive):
+		return cmdline.UsageError(errors.New("-k cannot be combined with -f or -R: list the files in the kustomization's resources"))
+	case len(f.confirmed) > 0 && f.inventory == "":
+		return cmdline.UsageError(errors.New("--confirm-prune needs --prune NAME"))
+	}
+	if err := inventory.ValidateName(f.inventory); err != nil && c.Flags().Changed("prune") {
+		return cmdline.UsageError(err)
 	}
 	if err := cmdline.OneOf("dry-run", f.dryRun, "none", "server"); err != nil {
 		return err
@@ -113,8 +143,23 @@ func (f *applyFlags) run(c *cobra.Command) error {
 	if !f.serverSide {
 		return cmdline.UsageError(errors.New("muster apply always uses server-side apply: for client-side apply, use kubectl apply"))
 	}
-	f.source.Stdin, f.source.Lenient = cmdline.Stdin(c), f.validate != "strict"
-	manifests, err := f.source.Read(c.Context())
+	return nil
+}
+
+func (f *applyFlags) read(c *cobra.Command) ([]manifest.Manifest, error) {
+	if f.kustomization != "" {
+		return kustomize.Build(f.kustomization, nil)
+	}
+	f.source.Stdin = cmdline.Stdin(c)
+	f.source.Lenient = f.validate != "strict"
+	return f.source.Read(c.Context())
+}
+
+func (f *applyFlags) run(c *cobra.Command) error {
+	if err := f.check(c); err != nil {
+		return err
+	}
+	manifests, err := f.read(c)
 	if err != nil {
 		return err
 	}
@@ -123,16 +168,23 @@ func (f *applyFlags) run(c *cobra.Command) error {
 		return err
 	}
 	defer client.Close()
-	ctx := c.Context()
-	if f.timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, f.timeout)
-		defer cancel()
-	}
-	return apply.Run(ctx, apply.Config{
+	cfg := apply.Config{
 		Client: client, Namespace: cmp.Or(f.namespace, access.Namespace), Manager: f.manager, Atomic: f.atomic,
 		DryRun: f.dryRun == "server", Wait: f.wait, Logs: apply.TailLogs(access), Options: f.options(), Out: c.OutOrStdout(), Err: c.ErrOrStderr(),
-	}, manifests)
+	}
+	if f.inventory != "" {
+		return f.applyAndPrune(c.Context(), cfg, manifests)
+	}
+	ctx, cancel := f.withTimeout(c.Context())
+	defer cancel()
+	return apply.Run(ctx, cfg, manifests)
+}
+
+func (f *applyFlags) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if f.timeout <= 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, f.timeout)
 }
 
 func (f *applyFlags) options() []sdk.WriteOption {

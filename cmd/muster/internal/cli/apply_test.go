@@ -189,8 +189,12 @@ func TestApplyRejectsInvalidManifests(t *testing.T) {
 	for args, want := range map[string]string{
 		"":                            "needs -f",
 		"shop.yaml":                   "muster apply -f shop.yaml",
-		"-k shop":                     "unknown flag -k: kubectl kustomize DIRECTORY | muster apply -f -",
-		"-f shop.yaml --prune":        "unknown flag --prune: muster apply does not delete objects",
+		"-k shop -f shop.yaml":        "-k cannot be combined",
+		"-k shop --prune --wait":      "takes the name",
+		"-k shop --prune=":            "invalid inventory name",
+		"-k shop --prune=false":       "takes the name",
+		"-k shop --confirm-prune 1":   "needs --prune",
+		"--prune -f shop.yaml":        "takes the name",
 		"-f none --server-side=false": "always uses server-side apply",
 	} {
 		code, _, errs := run(append([]string{"apply"}, strings.Fields(args)...)...)

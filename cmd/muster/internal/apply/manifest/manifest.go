@@ -141,6 +141,9 @@ func parse(raw []byte, from string) ([]Manifest, error) {
 	if h.APIVersion == "" || h.Kind == "" {
 		return nil, fmt.Errorf("%s: not a Kubernetes object: apiVersion and kind are required", from)
 	}
+	if strings.HasPrefix(h.APIVersion, sopsValue) {
+		return nil, ciphertextError(from)
+	}
 	gv, err := schema.ParseGroupVersion(h.APIVersion)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", from, err)
@@ -160,6 +163,9 @@ func parse(raw []byte, from string) ([]Manifest, error) {
 		return out, nil
 	}
 	m := Manifest{GroupVersionKind: gv.WithKind(h.Kind), Namespace: h.Metadata.Namespace, Name: h.Metadata.Name, JSON: raw, From: from}
+	if err := m.rejectCiphertext(); err != nil {
+		return nil, err
+	}
 	switch {
 	case m.Name == "" && h.Metadata.GenerateName != "":
 		m.Prefix = h.Metadata.GenerateName

@@ -30,11 +30,17 @@ type Source struct {
 	Stdin io.Reader
 	// Lenient uses the last of duplicate keys, as kubectl does, instead of failing.
 	Lenient bool
+	// Check, if set, must accept each path before it is used. Paths are then only files and directories, the hidden
+	// files of a directory are skipped, and a Budget applies.
+	Check func(path string) error
+
+	budget *Budget
 }
 
 // Read returns all manifests, ordered by path, then by file name, then by position in the file. Errors include
 // the source position.
 func (s Source) Read(ctx context.Context) ([]Manifest, error) {
+	s.budget = &Budget{}
 	var out []Manifest
 	for _, path := range s.Paths {
 		files, err := s.files(path)
@@ -54,11 +60,14 @@ func (s Source) Read(ctx context.Context) ([]Manifest, error) {
 
 // files expands a path to files. A file that is named explicitly may have any extension.
 func (s Source) files(path string) ([]string, error) {
-	if path == "-" || isURL(path) {
+	if err := s.check(path); err != nil {
+		return nil, err
+	}
+	if s.Check == nil && (path == "-" || isURL(path)) {
 		return []string{path}, nil
 	}
 	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) && strings.Contains(path, ",") {
+	if s.Check == nil && errors.Is(err, fs.ErrNotExist) && strings.Contains(path, ",") {
 		return s.expandPaths(strings.Split(path, ","))
 	}
 	if err != nil {
@@ -68,6 +77,13 @@ func (s Source) files(path string) ([]string, error) {
 		return []string{path}, RejectToolInput(path)
 	}
 	return s.directory(path)
+}
+
+func (s Source) check(path string) error {
+	if s.Check == nil {
+		return nil
+	}
+	return s.Check(path)
 }
 
 // expandPaths expands several paths, because kubectl also accepts -f a.yaml,b.yaml.
@@ -88,16 +104,19 @@ func (s Source) directory(path string) ([]string, error) {
 	var files []string
 	root := path + string(filepath.Separator) // the separator makes WalkDir follow a symlink to the directory
 	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
+		isHidden := s.Check != nil && name != root && strings.HasPrefix(filepath.Base(name), ".")
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && name != root && !s.Recursive:
+		case d.IsDir() && name != root && (!s.Recursive || isHidden):
 			return fs.SkipDir
+		case isHidden:
+			return nil
 		case !d.IsDir() && HasExtension(name):
 			files = append(files, name)
 		}
 		if d.IsDir() {
-			return nil
+			return s.check(filepath.Clean(name))
 		}
 		return RejectToolInput(name)
 	})
@@ -110,22 +129,15 @@ func (s Source) directory(path string) ([]string, error) {
 	return files, nil
 }
 
-// toolInputs maps the input files of manifest generators to the commands that render them.
-var toolInputs = map[string]string{
-	"kustomization.yaml": "kubectl kustomize",
-	"kustomization.yml":  "kubectl kustomize",
-	"Kustomization":      "kubectl kustomize",
-	"Chart.yaml":         "helm template",
-}
-
 // RejectToolInput returns an error if a file is the input of kustomize or Helm.
 func RejectToolInput(name string) error {
-	command, ok := toolInputs[filepath.Base(name)]
-	if !ok {
-		return nil
+	switch filepath.Base(name) {
+	case "kustomization.yaml", "kustomization.yml", "Kustomization":
+		return fmt.Errorf("%s must be rendered with kustomize: kubectl kustomize %s | muster apply -f -, or muster apply -k %[2]s", name, filepath.Dir(name))
+	case "Chart.yaml":
+		return fmt.Errorf("%s must be rendered with helm: helm template %s | muster apply -f -", name, filepath.Dir(name))
 	}
-	program, _, _ := strings.Cut(strings.TrimPrefix(command, "kubectl "), " ")
-	return fmt.Errorf("%s must be rendered with %s: %s %s | muster apply -f -", name, program, command, filepath.Dir(name))
+	return nil
 }
 
 func (s Source) hint() string {
@@ -135,7 +147,21 @@ func (s Source) hint() string {
 	return " (use -R to include subdirectories)"
 }
 
+func (s Source) readChecked(name string) ([]Manifest, error) {
+	if err := s.Check(name); err != nil {
+		return nil, err
+	}
+	raw, err := s.budget.ReadFile(name)
+	if err != nil {
+		return nil, fmt.Errorf("read manifests: %w", err)
+	}
+	return s.Parse(raw, name)
+}
+
 func (s Source) readFile(ctx context.Context, name string) ([]Manifest, error) {
+	if s.Check != nil {
+		return s.readChecked(name)
+	}
 	if name == "-" {
 		raw, err := io.ReadAll(s.Stdin)
 		if err != nil {

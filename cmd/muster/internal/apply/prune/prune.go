@@ -1,4 +1,5 @@
 // Package prune deletes the objects that a deployment no longer has, and keeps those that a pod or a rollback needs.
+// It also decides which deletions could destroy data, and therefore need a confirmation.
 package prune
 
 import (
@@ -10,10 +11,11 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/musterhq/muster/sdk"
 )
@@ -42,25 +44,21 @@ func Select(namespace []sdk.Object, isObsolete func(sdk.Object) bool) []sdk.Obje
 
 // References returns the JSON of the fields in which an object can name a Secret, a ConfigMap or an image. A search of
 // the text needs no list of such fields, and a false match only keeps an object.
-func References(o sdk.Object) string {
+func References(o metav1.Object) string {
 	var fields any
 	switch o := o.(type) {
 	case *corev1.Pod:
 		fields = o.Spec
-	case *appsv1.ReplicaSet:
-		fields = o.Spec.Template
-	case *appsv1.Deployment:
-		fields = o.Spec.Template
-	case *appsv1.DaemonSet:
-		fields = o.Spec.Template
-	case *batchv1.Job:
-		fields = o.Spec.Template
-	case *batchv1.CronJob:
-		fields = o.Spec.JobTemplate.Spec.Template
 	case *appsv1.ControllerRevision:
 		return string(o.Data.Raw)
 	case *networkingv1.Ingress:
 		fields = []any{o.Annotations, o.Spec}
+	case *corev1.ServiceAccount:
+		fields = map[string]any{"imagePullSecrets": o.ImagePullSecrets}
+	case *unstructured.Unstructured:
+		fields = o.Object["spec"]
+	default:
+		fields = templateOf(o)
 	}
 	text, _ := json.Marshal(fields) // API types can always be encoded.
 	return string(text)

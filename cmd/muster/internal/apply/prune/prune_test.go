@@ -27,6 +27,7 @@ func TestSecretStaysAsLongAsItsUser(t *testing.T) {
 		&appsv1.ReplicaSet{Spec: appsv1.ReplicaSetSpec{Template: template}},
 		&appsv1.Deployment{Spec: appsv1.DeploymentSpec{Template: template}},
 		&appsv1.DaemonSet{Spec: appsv1.DaemonSetSpec{Template: template}},
+		&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: template}},
 		&batchv1.Job{Spec: job},
 		&batchv1.CronJob{Spec: batchv1.CronJobSpec{JobTemplate: batchv1.JobTemplateSpec{Spec: job}}},
 		&appsv1.ControllerRevision{Data: runtime.RawExtension{Raw: []byte(`{"secretName":"login"}`)}},

@@ -7,6 +7,8 @@ import (
 	"github.com/fluxcd/cli-utils/pkg/kstatus/status"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/musterhq/muster/internal/model/rollout"
 )
 
 // state is an object's readiness.
@@ -24,6 +26,8 @@ type verdict struct {
 	why   string // empty if ready
 	// parentMissing is set if why names a missing GatewayClass, Gateway or ListenerSet.
 	parentMissing bool
+	// phase is that of a checked rollout that has not succeeded.
+	phase rollout.Phase
 }
 
 func pending(why string) verdict { return verdict{state: waiting, why: why} }

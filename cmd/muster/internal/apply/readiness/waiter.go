@@ -19,6 +19,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/builtin"
 	"github.com/musterhq/muster/cmd/muster/internal/explain/ingress"
+	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
@@ -37,12 +38,16 @@ type Object struct {
 
 // UnreadyError lists the objects that are not ready.
 type UnreadyError struct {
-	Objects []Object
-	text    string
+	Objects  []Object
+	text     string
+	rollouts []error
 }
 
 // Error lists the objects and what is blocking them.
 func (e *UnreadyError) Error() string { return e.text }
+
+// Unwrap returns a *RolloutError for each checked rollout that has failed.
+func (e *UnreadyError) Unwrap() []error { return e.rollouts }
 
 // Waiter waits for objects.
 type Waiter struct {
@@ -51,6 +56,8 @@ type Waiter struct {
 	Logs func(ctx context.Context, namespace, pod, container string, previous bool) []string
 	// Out receives the objects that become ready. Err receives those that are not ready yet, with the reason.
 	Out, Err io.Writer
+	// OnStep, if set, is called repeatedly during the steps of a checked rollout, until any object has failed.
+	OnStep func(rollout.Phase)
 
 	statusKinds map[schema.GroupVersionKind]bool
 }
@@ -72,6 +79,7 @@ type awaited struct {
 	since, diagnosed time.Time
 	key, text        string // of the current problem
 	jobWatch         *jobWatch
+	phase            rollout.Phase // of a checked rollout
 }
 
 // Wait waits until all objects are ready. It returns an *UnreadyError if some have failed, or are still unready
@@ -88,6 +96,9 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 	fail := func(a *awaited) {
 		unready.Objects = append(unready.Objects, a.Object)
 		unready.text += fmt.Sprintf("\n%s: %s", a.Title, a.text)
+		if a.phase.Failed() {
+			unready.rollouts = append(unready.rollouts, &RolloutError{a.Object, a.phase})
+		}
 	}
 	for {
 		var still []*awaited
@@ -113,6 +124,9 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 		if len(left) == 0 {
 			return unready.summary(len(objects), "will not become ready")
 		}
+		if len(unready.Objects) == 0 {
+			w.reportSteps(left)
+		}
 		if !wait.Sleep(ctx, pollInterval) {
 			for _, a := range left {
 				fail(a)
@@ -126,7 +140,7 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 var registerTypes = sync.OnceFunc(func() { sdk.RegisterTypes(builtin.Scheme()) })
 
 func stopReason(ctx context.Context) string {
-	if errors.Is(ctx.Err(), context.Canceled) {
+	if !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		return "was interrupted"
 	}
 	return "timed out"
@@ -143,6 +157,7 @@ func (e *UnreadyError) summary(all int, what string) error {
 
 // check evaluates an object once, and reports a new problem.
 func (w *Waiter) check(ctx context.Context, a *awaited) state {
+	a.phase = ""
 	u, err := sdk.DynamicOf(w.Client, a.GroupVersionKind).Get(ctx, a.Namespace, a.Name)
 	if ctx.Err() != nil {
 		return waiting // keep the previous reason
@@ -160,6 +175,7 @@ func (w *Waiter) check(ctx context.Context, a *awaited) state {
 		return terminal
 	}
 	v := w.refine(ctx, a, u, evaluate(u))
+	a.phase = v.phase
 	if a.key == "" { // nothing has been reported yet
 		a.text = v.why
 	}

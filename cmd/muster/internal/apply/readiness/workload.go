@@ -21,7 +21,9 @@ func evaluateWorkload[T any, P interface {
 	if err != nil || u.GetDeletionTimestamp() != nil {
 		return verdict{}, false
 	}
-	return evaluateRollout(workload), true
+	v := evaluateRollout(workload)
+	v.phase, _ = rollout.PhaseOf(workload)
+	return v, true
 }
 
 func evaluateRollout(workload metav1.Object) verdict {
@@ -50,6 +52,8 @@ func describeProgress(workload metav1.Object, p rollout.Progress) string {
 	switch {
 	case stage == rollout.Unobserved:
 		return "its controller has not observed the change yet"
+	case p.Phase == rollout.AwaitingApproval:
+		return "its rollout awaits approval: run `muster rollout promote` or `muster rollout abort`"
 	case stage == rollout.Checking:
 		return "its rollout is being checked"
 	case stage == rollout.Unavailable && isStatefulSet && p.Ready < p.Desired:

@@ -21,8 +21,8 @@ func TestEvaluateWorkload(t *testing.T) {
 		"Deployment, metadata: {deletionTimestamp: '2026-01-01T00:00:00Z'}":           pending("being deleted"),
 		"StatefulSet, status: {" + running + "}":                                      pending("Updated: 0/1"),
 		"StatefulSet, status: {replicas: 1, updatedReplicas: 1, readyReplicas: 1}":    pending("Available: 0/1"),
-		"StatefulSet, " + checked + onDelete + "status: {" + running + halted + "}":   failed("it crashed"),
-		"StatefulSet, " + checked + onDelete + "status: {" + running + awaiting + "}": {state: ready},
+		"StatefulSet, " + checked + onDelete + "status: {" + running + halted + "}":   {state: terminal, why: "it crashed", phase: "Halted"},
+		"StatefulSet, " + checked + onDelete + "status: {" + running + awaiting + "}": {state: ready, phase: "AwaitingApproval"},
 	} {
 		u := &unstructured.Unstructured{}
 		if err := yaml.Unmarshal([]byte("{apiVersion: apps/v1, kind: "+manifest+"}"), u); err != nil {

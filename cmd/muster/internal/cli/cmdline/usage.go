@@ -123,16 +123,18 @@ var foreignCommands = map[string]string{
 	"muster rollout undo":    "`muster rollout abort` rolls back a rollout in progress, and kubectl rollout undo restores the previous template",
 
 	// Flags of kubectl apply.
-	"muster apply -k":             "kubectl kustomize DIRECTORY | muster apply -f -",
-	"muster apply --kustomize":    "kubectl kustomize DIRECTORY | muster apply -f -",
-	"muster apply --prune":        "muster apply does not delete objects that are missing from the manifests: use kubectl delete or kubectl apply --prune",
-	"muster apply -l":             "muster apply applies all objects in a file: use kubectl apply to select by label",
-	"muster apply --selector":     "muster apply applies all objects in a file: use kubectl apply to select by label",
-	"muster apply -o":             "kubectl get -f PATH -o yaml shows the stored objects",
-	"muster apply --output":       "kubectl get -f PATH -o yaml shows the stored objects",
-	"muster apply --force":        "to delete and re-create objects, use kubectl replace --force; to override field conflicts, use --force-conflicts",
-	"muster apply --grace-period": "muster apply does not delete objects",
+	"muster apply --all":             usePrune,
+	"muster apply --applyset":        usePrune,
+	"muster apply --prune-allowlist": usePrune,
+	"muster apply -l":                "muster apply applies all objects in a file: use kubectl apply to select by label",
+	"muster apply --selector":        "muster apply applies all objects in a file: use kubectl apply to select by label",
+	"muster apply -o":                "kubectl get -f PATH -o yaml shows the stored objects",
+	"muster apply --output":          "kubectl get -f PATH -o yaml shows the stored objects",
+	"muster apply --force":           "to delete and re-create objects, use kubectl replace --force; to override field conflicts, use --force-conflicts",
+	"muster apply --grace-period":    "pruned pods have their own grace period: use kubectl delete to override it",
 }
+
+const usePrune = "muster apply --prune NAME deletes the objects that earlier applies with the same NAME had"
 
 // adviceAnnotation is the prefix of the annotations that Advise sets.
 const adviceAnnotation = "advice "
