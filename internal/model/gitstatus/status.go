@@ -151,8 +151,6 @@ type Target struct {
 
 	// Digest identifies the content of Commit. It is empty if the target cannot be deployed.
 	Digest string `json:"digest,omitempty"`
-	// Applied is the digest that the cluster has in full. It is cleared before a deployment's first write.
-	Applied string `json:"applied,omitempty"`
 	// Rejected has the last digests that were rolled back.
 	Rejected []string `json:"rejected,omitempty"`
 	// Unpruned is true while the inventory may have objects that the target no longer declares.
