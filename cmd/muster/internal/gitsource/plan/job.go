@@ -30,8 +30,8 @@ type Job struct {
 	Target gitstatus.Target
 	// Fresh is false for a retry before which nothing has changed, so a failed Job need not run again.
 	Fresh bool
-	// Confirmed are the held objects that may be deleted.
-	Confirmed []types.UID
+	// Confirmed are the held objects that may be deleted, and Kept those that are no longer tracked.
+	Confirmed, Kept []types.UID
 }
 
 // Result is the outcome of a job. Its warnings and held objects replace those of the target.

@@ -172,5 +172,6 @@ func (s *Source) start(path string, now time.Time) Job {
 	if t.running == Deploy {
 		t.setState(gitstatus.Deploying, now)
 	}
-	return Job{Action: t.running, Path: path, Target: t.Target, Fresh: fresh, Confirmed: s.confirmation().UIDs}
+	confirmation := s.confirmation()
+	return Job{Action: t.running, Path: path, Target: t.Target, Fresh: fresh, Confirmed: confirmation.UIDs, Kept: confirmation.Keep}
 }

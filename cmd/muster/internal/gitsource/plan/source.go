@@ -128,13 +128,15 @@ func (s *Source) accept(id int64, now time.Time) {
 		return
 	}
 	s.status.Accepted = id
+	confirmation := s.confirmation()
+	decided := slices.Concat(confirmation.UIDs, confirmation.Keep)
 	for _, t := range s.targets {
 		t.reschedule(now)
-		if slices.ContainsFunc(t.Held, func(h gitstatus.Held) bool { return slices.Contains(s.confirmation().UIDs, h.UID) }) {
+		if slices.ContainsFunc(t.Held, func(h gitstatus.Held) bool { return slices.Contains(decided, h.UID) }) {
 			t.stop(now)
 		}
 	}
-	for _, path := range s.confirmation().Forget {
+	for _, path := range confirmation.Forget {
 		t := s.targets[path]
 		if t != nil && t.State == gitstatus.Vanished {
 			t.setLocation(Location{})

@@ -27,6 +27,8 @@ type Confirmation struct {
 	ID int64 `json:"id"`
 	// UIDs are the held objects to delete.
 	UIDs []types.UID `json:"uids,omitempty"`
+	// Keep are the held objects to keep, and no longer track.
+	Keep []types.UID `json:"keep,omitempty"`
 	// Forget has vanished targets to remove from the status. Their objects keep running.
 	Forget []string `json:"forget,omitempty"`
 }
