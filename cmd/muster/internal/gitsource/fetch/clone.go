@@ -93,7 +93,6 @@ func (a *advertisement) wants(revision Revision) (ids []plumbing.Hash, exact boo
 		return []plumbing.Hash{a.ids[revision.Ref]}, true
 	}
 	commit := plumbing.NewHash(revision.Commit)
-	// Azure DevOps advertises the second capability.
 	if a.supports("allow-reachable-sha1-in-want") || a.supports("allow-any-sha1-in-want") {
 		return []plumbing.Hash{commit}, true
 	}
@@ -113,12 +112,12 @@ func (a *advertisement) encodeRequest(wants []plumbing.Hash, shallow bool) ([]by
 	for _, id := range wants {
 		lines = append(lines, "want "+id.String())
 	}
-	// Azure DevOps requires multi_ack. It changes nothing for a client that has no objects.
+	// Azure DevOps requires multi_ack, and Dulwich thin-pack. They change nothing for a client that has no objects.
 	acknowledgement := "multi_ack"
 	if a.supports("multi_ack_detailed") {
 		acknowledgement = "multi_ack_detailed"
 	}
-	for _, capability := range []string{acknowledgement, "side-band-64k", "ofs-delta", "shallow", "no-progress"} {
+	for _, capability := range []string{acknowledgement, "thin-pack", "side-band-64k", "ofs-delta", "shallow", "no-progress"} {
 		if a.supports(capability) {
 			lines[0] += " " + capability
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strings"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -52,7 +53,14 @@ func signsWith(key ssh.PublicKey, algorithm string) bool {
 	return key.Type() == algorithm
 }
 
-// ScanHostKeys returns the server's key of each type. Nothing authenticates them, so the user must confirm them.
+// sameFamily treats all ECDSA curves as one. Servers have one such key, and some ban clients after failed handshakes.
+func sameFamily(key ssh.PublicKey, algorithm string) bool {
+	const ecdsa = "ecdsa-"
+	return signsWith(key, algorithm) || (strings.HasPrefix(key.Type(), ecdsa) && strings.HasPrefix(algorithm, ecdsa))
+}
+
+// ScanHostKeys returns the server's Ed25519, ECDSA and RSA keys. Nothing authenticates them, so the user must
+// confirm them.
 func ScanHostKeys(ctx context.Context, u URL) ([]HostKey, error) {
 	if u.Scheme != SSH {
 		return nil, &Error{Invalid, "only an SSH server has host keys", "use the repository's SSH URL"}
@@ -71,7 +79,7 @@ func ScanHostKeys(ctx context.Context, u URL) ([]HostKey, error) {
 			break // The server has no other type, or limits the rate of connections.
 		}
 		keys = append(keys, describeHostKey(key, u))
-		remaining = slices.DeleteFunc(slices.Clone(remaining), func(algorithm string) bool { return signsWith(key, algorithm) })
+		remaining = slices.DeleteFunc(slices.Clone(remaining), func(algorithm string) bool { return sameFamily(key, algorithm) })
 	}
 	return keys, nil
 }
@@ -94,6 +102,7 @@ func scanHostKey(ctx context.Context, u URL, algorithms []string) (ssh.PublicKey
 		return nil, err
 	}
 	_, _, _, err = ssh.NewClientConn(conn, u.address(), &ssh.ClientConfig{
+		Config:            sshAlgorithms(),
 		HostKeyAlgorithms: algorithms,
 		HostKeyCallback:   func(_ string, _ net.Addr, key ssh.PublicKey) error { return scannedKey{key} },
 	})

@@ -96,13 +96,16 @@ func TestDumbServer(t *testing.T) {
 	expectFailure(t, remote(t, address), "", fetch.Unsupported, "git http-backend")
 }
 
-// rewritten returns a remote whose responses to one method are edited. Like Azure DevOps, it requires multi_ack.
+// rewritten returns a remote whose responses to one method are edited. It requires the capabilities that Azure
+// DevOps and Dulwich require.
 func rewritten(t *testing.T, server *gitserver.Server, method string, edit func(string) string) fetch.Remote {
 	backend := server.Handler()
 	base := server.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		request, _ := io.ReadAll(r.Body)
-		if r.Method == http.MethodPost && !bytes.Contains(request, []byte(" multi_ack")) {
-			t.Errorf("the request lacks multi_ack: %q", request)
+		for _, capability := range []string{"multi_ack", "thin-pack"} {
+			if r.Method == http.MethodPost && !bytes.Contains(request, []byte(capability)) {
+				t.Errorf("the request lacks %s: %q", capability, request)
+			}
 		}
 		r.Body = io.NopCloser(bytes.NewReader(request))
 		response := httptest.NewRecorder()
@@ -129,9 +132,13 @@ func TestServersWithFewerCapabilities(t *testing.T) {
 
 func TestDamagedResponses(t *testing.T) {
 	server, _ := serve(t)
-	truncate := func(body string) string { return body[:len(body)-40] }
-	expectFailure(t, rewritten(t, server, http.MethodGet, truncate), "", fetch.Unreachable, "EOF")
-	expectFailure(t, rewritten(t, server, http.MethodPost, truncate), "", fetch.Unreachable, "EOF")
+	// These cuts fall before a packet, within its length and within its data.
+	for _, offset := range []int{-5, -3, 30} {
+		truncate := func(body string) string { return body[:strings.Index(body, "PACK")+offset] }
+		expectFailure(t, rewritten(t, server, http.MethodPost, truncate), "", fetch.Unreachable, "connection closed")
+	}
+	omitFlush := func(body string) string { return strings.TrimSuffix(body, "0000") }
+	expectFailure(t, rewritten(t, server, http.MethodGet, omitFlush), "", fetch.Unreachable, "connection closed")
 	flip := func(body string) string {
 		damaged := []byte(body)
 		damaged[strings.Index(body, "PACK")+60] ^= 0xff

@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -57,7 +58,10 @@ func (l Limits) errFiles() error {
 	return &Error{TooLarge, fmt.Sprintf("the number of files and directories exceeds the limit of %d", l.Files), adviceSize}
 }
 
-// limitedReader is like io.LimitedReader, but its limit cannot be mistaken for the end of the data.
+var errClosed = errors.New("the connection closed before the response was complete")
+
+// limitedReader bounds a response. The protocol marks the end of each response, so the reader never returns io.EOF,
+// which the decoders would report as invalid data.
 type limitedReader struct {
 	reader   io.Reader
 	left     int64
@@ -73,6 +77,9 @@ func (l *limitedReader) Read(p []byte) (int, error) {
 	l.left -= int64(n)
 	if l.left < 0 {
 		return 0, l.exceeded
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return n, errClosed
 	}
 	return n, err
 }

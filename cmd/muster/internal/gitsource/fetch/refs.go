@@ -50,7 +50,7 @@ type advertisement struct {
 func readLine(packets *pktline.Scanner) (string, error) {
 	found := packets.Scan()
 	if !found {
-		return "", cmp.Or(packets.Err(), io.ErrUnexpectedEOF)
+		return "", cmp.Or(packets.Err(), errClosed)
 	}
 	return strings.TrimSuffix(string(packets.Bytes()), "\n"), nil
 }

@@ -71,9 +71,16 @@ func (t *sshTransport) start(conn *connection) error {
 	return session.Start(service + " '" + quoted + "'")
 }
 
+// sshAlgorithms adds the secure key exchanges that the library does not enable by default. Some servers have
+// no others. The last one is among the library's defaults.
+func sshAlgorithms() ssh.Config {
+	return ssh.Config{KeyExchanges: append(ssh.SupportedAlgorithms().KeyExchanges, ssh.InsecureKeyExchangeDH14SHA1)}
+}
+
 func (t *sshTransport) login(conn net.Conn) (*ssh.Client, error) {
 	var verified atomic.Bool
 	config := &ssh.ClientConfig{
+		Config:            sshAlgorithms(),
 		User:              cmp.Or(t.url.User, "git"),
 		Auth:              []ssh.AuthMethod{ssh.PublicKeys(t.signer)},
 		HostKeyAlgorithms: t.pinned.algorithms(),
