@@ -91,7 +91,7 @@ func (d *deployment) printEndpoints(ctx context.Context, endpoints []*endpoint) 
 	defer cancel()
 	var checks sync.WaitGroup
 	for _, e := range endpoints {
-		if e.check == nil {
+		if e.check == nil || d.Unattended != nil {
 			continue
 		}
 		checks.Go(func() {

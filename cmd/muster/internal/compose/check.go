@@ -52,6 +52,9 @@ func (d *deployment) checkOwners() error {
 		case live.GetDeletionTimestamp() != nil && workload.Template(live) == nil:
 			errs = append(errs, fmt.Errorf("%s is being deleted: wait until it is gone", k))
 		case d.owns(live), k.Kind == claimKind && wasImported(live):
+		case live.GetLabels()[translate.LabelManagedBy] == translate.Manager && d.Unattended != nil:
+			errs = append(errs, fmt.Errorf("%s belongs to project %s: to take that project over with its data, commit `name: %[2]s`; "+
+				"otherwise rename the service or volume", k, live.GetLabels()[translate.LabelProject]))
 		case live.GetLabels()[translate.LabelManagedBy] == translate.Manager:
 			errs = append(errs,
 				fmt.Errorf("%s belongs to project %s: choose another --namespace", k, live.GetLabels()[translate.LabelProject]))
@@ -108,6 +111,9 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 			m, conflicts := wanted[port]
 			switch {
 			case !conflicts, p.Error != nil, isIngress && m.key().Kind == "Ingress":
+			case d.Unattended != nil && s.Namespace == d.Namespace && d.owns(s):
+				errs = append(errs, fmt.Errorf("service %s: port %s still belongs to service %s: confirm its removal with `muster git prune`",
+					workload.ServiceLabel(m.typed), port, workload.ServiceLabel(s)))
 			case m.key().Kind == "Ingress":
 				errs = append(errs,
 					fmt.Errorf("service %s: the ingress needs port %s, which belongs to %s: publish that Service on another port",
@@ -129,7 +135,7 @@ func portName(port int32, protocol corev1.Protocol) string {
 // updates reports whether the objects with a service label will be updated or pruned.
 func (d *deployment) updates(label string) bool {
 	has := func(u *unit) bool { return workload.ServiceLabel(u.workload) == label }
-	return slices.ContainsFunc(slices.Concat(d.units, d.orphans), has) || !slices.ContainsFunc(d.deployed(d.before), has)
+	return slices.ContainsFunc(slices.Concat(d.units, d.orphans, d.lateOrphans), has) || !slices.ContainsFunc(d.deployed(d.before), has)
 }
 
 // result is an object as the server would store it.

@@ -41,6 +41,8 @@ type Client struct {
 	Grace *int64
 	// Out receives results. Err receives progress and warnings.
 	Out, Err io.Writer
+	// Unattended is set for a Git source.
+	Unattended *Unattended
 
 	mu sync.Mutex
 	// reported has the last progress message of each service.
@@ -121,9 +123,17 @@ func (c *Client) reportAll(services []workload.Service, text string) {
 }
 
 func (c *Client) warn(format string, args ...any) {
+	c.addWarning(Warning{Message: fmt.Sprintf(format, args...)})
+}
+
+func (c *Client) addWarning(w Warning) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, _ = fmt.Fprintf(c.Err, "Warning: "+format+"\n", args...)
+	if c.Unattended == nil {
+		_, _ = fmt.Fprintln(c.Err, "Warning: "+w.Message)
+	} else if !slices.Contains(c.Unattended.Warnings, w) {
+		c.Unattended.Warnings = append(c.Unattended.Warnings, w)
+	}
 }
 
 // ignore returns nil for an expected error.

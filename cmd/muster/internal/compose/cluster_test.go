@@ -27,6 +27,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -44,6 +45,8 @@ type cluster struct {
 	output strings.Builder
 	// outdated is true while the node cannot read images.
 	outdated atomic.Bool
+	// published is the digest of every tag, or "" while the registry is down.
+	published atomic.Pointer[string]
 
 	mu sync.Mutex
 	// events has "+SERVICE" for each pod that was created, and "-SERVICE" for each that has terminated.
@@ -121,6 +124,9 @@ func (c *cluster) reconcile(ctx context.Context) {
 		set := &appsv1.ReplicaSet{Spec: appsv1.ReplicaSetSpec{Template: *d.Spec.Template.DeepCopy()}}
 		set.Namespace, set.Name, set.OwnerReferences = namespace, d.Name+"-"+hash, ownedBy(d, "Deployment")
 		set.Spec.Template.Labels[appsv1.DefaultDeploymentUniqueLabelKey] = hash
+		if strings.HasSuffix(d.Spec.Template.Spec.Containers[0].Image, brokenDigest) {
+			set.Annotations = map[string]string{rollout.StateAnnotation: (&rollout.State{Phase: rollout.RolledBack}).String()}
+		}
 		_, _ = sdk.Create(ctx, c.api, set)
 		if set, err := sdk.Get[*appsv1.ReplicaSet](ctx, c.api, namespace, set.Name); err == nil && *d.Spec.Replicas > 0 {
 			ensure(set, "ReplicaSet", set.Spec.Template)

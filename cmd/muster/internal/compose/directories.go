@@ -40,7 +40,7 @@ func (d *deployment) planDirectories(ctx context.Context) error {
 			}
 			continue
 		}
-		f := &fill{path: v.Upload, name: d.shortPath(v.Upload)}
+		f := d.newFill(v)
 		err := f.measure(ctx)
 		switch {
 		case err != nil:
@@ -94,6 +94,8 @@ func (d *deployment) compareCopy(f *fill, claim *corev1.PersistentVolumeClaim) e
 	starting := d.startsOn(claim)
 	changed := f.differsFrom(claim)
 	switch {
+	case d.Unattended != nil:
+		d.compareCommitted(f.name, f.digest, claim)
 	case f.files == 0:
 		d.warnOfRemovedFiles(claim)
 	case changed && !d.IgnoreLocalChanges && starting:
@@ -120,6 +122,8 @@ func (d *deployment) startsOn(claim *corev1.PersistentVolumeClaim) bool {
 func (d *deployment) warnOfRemovedFiles(claim *corev1.PersistentVolumeClaim) {
 	recorded := claim.Annotations[digestAnnotation]
 	switch {
+	case d.Unattended != nil:
+		d.compareCommitted("a relative mount", noFiles, claim)
 	case d.IgnoreLocalChanges:
 		d.digests[claim.Name] = noFiles
 	case d.startsOn(claim), recorded != "" && recorded != noFiles:
@@ -165,7 +169,7 @@ func NoteImport(ctx context.Context, api *sdk.Client, namespace, name, path stri
 	if err != nil || claim.Annotations[translate.AnnotationMount] != translate.MountBind {
 		return
 	}
-	summary, err := summarizePath(ctx, path)
+	summary, err := summarizePath(ctx, path, false)
 	if err != nil || !summary.isDirectory {
 		return
 	}
@@ -177,7 +181,7 @@ func NoteImport(ctx context.Context, api *sdk.Client, namespace, name, path stri
 // would lack the container's later writes. The paths in copiedEarlier only cause a warning.
 func (d *deployment) checkContainers(ctx context.Context, toCopy, copiedEarlier []*fill) error {
 	fills := slices.Concat(toCopy, copiedEarlier)
-	if len(fills) == 0 {
+	if len(fills) == 0 || d.Unattended != nil {
 		return nil
 	}
 	danger := "the copy could be incomplete"

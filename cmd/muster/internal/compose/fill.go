@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/volumetransfer"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 )
@@ -29,8 +30,15 @@ type fill struct {
 	tool       builder.Tool
 	volume     string
 	copied     bool
+	// committed is true if path is in a checkout. Its files then belong to user.
+	committed bool
+	user      string
 	// measure sets the summary.
 	sourceSummary
+}
+
+func (d *deployment) newFill(v translate.Volume) *fill {
+	return &fill{path: v.Upload, name: d.shortPath(v.Upload), committed: d.Unattended != nil, user: d.file.Services[v.Services[0]].User}
 }
 
 func (f *fill) String() string {
@@ -43,7 +51,7 @@ func (f *fill) String() string {
 // measure reads the sizes, because an import must fit into its PVC.
 func (f *fill) measure(ctx context.Context) (err error) {
 	if f.tool == "" {
-		f.sourceSummary, err = summarizePath(ctx, f.path)
+		f.sourceSummary, err = summarizePath(ctx, f.path, f.committed)
 		return err
 	}
 	return f.pipe(ctx, func(archive io.Reader) error {
@@ -76,6 +84,8 @@ func (f *fill) pipe(ctx context.Context, read func(io.Reader) error) error {
 		var err error
 		if f.tool != "" {
 			err = f.tool.ReadVolume(ctx, f.volume, to)
+		} else if f.committed {
+			err = packCommitted(f.path, f.user, to)
 		} else {
 			err = packFile(f.path, to)
 		}
@@ -132,14 +142,14 @@ func (d *deployment) copy(ctx context.Context, f *fill, claim, node string) (str
 		return err
 	}
 	var err error
-	if f.isDirectory {
+	if f.isDirectory && !f.committed {
 		err = send(f.path, nil)
 	} else {
 		err = f.pipe(ctx, func(archive io.Reader) error { return send(volumetransfer.Standard, archive) })
 	}
 	f.copied = true
 	if errors.Is(err, volumetransfer.ErrHasData) { // An import is atomic, so an earlier one has succeeded.
-		if f.tool == "" && f.differsFrom(claimIn(d.before, claim)) && !d.IgnoreLocalChanges {
+		if f.tool == "" && !f.committed && f.differsFrom(claimIn(d.before, claim)) && !d.IgnoreLocalChanges {
 			return "", d.outdatedCopy(f, claim)
 		}
 		d.report("volume "+claim, "already has its data")

@@ -45,6 +45,10 @@ func (d *deployment) provideImages(ctx context.Context) error {
 
 func (s *imageProvider) provide(ctx context.Context, svc workload.Service) error {
 	config := s.file.Services[svc.Name]
+	if s.Unattended != nil {
+		s.provideUnattended(ctx, config)
+		return nil
+	}
 	isBuilt := s.isBuilt(config)
 	wantsPull := s.Pull || config.PullPolicy == types.PullPolicyAlways
 	mustBuild := s.Build && isBuilt
@@ -75,6 +79,16 @@ func (s *imageProvider) provide(ctx context.Context, svc workload.Service) error
 	return nil
 }
 
+// provideUnattended builds nothing, and leaves a followed tag at its digest.
+func (s *imageProvider) provideUnattended(ctx context.Context, config types.ServiceConfig) {
+	if config.PullPolicy != types.PullPolicyAlways || s.Unattended.Pins[config.Image] != "" {
+		return
+	}
+	if err := s.pull(ctx, config); err != nil {
+		s.warn("service %s: %v", config.Name, err)
+	}
+}
+
 // isBuilt reports whether any service builds a service's image.
 func (s *imageProvider) isBuilt(config types.ServiceConfig) bool {
 	return slices.ContainsFunc(s.file.ServicesWithBuild(), func(name string) bool {
@@ -95,12 +109,7 @@ func (s *imageProvider) pull(ctx context.Context, config types.ServiceConfig) er
 	if strings.Contains(tag, "@") {
 		return nil
 	}
-	digest, err := s.resolve(ctx, tag)
-	if errors.Is(err, image.ErrDenied) {
-		digest, err = s.resolveOnNode(ctx, config)
-	} else if err != nil {
-		err = fmt.Errorf("this machine cannot check for a new image %s: %w: check the name, and log in with `docker login`", tag, err)
-	}
+	digest, err := s.currentDigest(ctx, config)
 	if err != nil {
 		return err
 	}
@@ -109,6 +118,20 @@ func (s *imageProvider) pull(ctx context.Context, config types.ServiceConfig) er
 		s.remembered.Images[tag] = pinnedImage{Reference: tag + "@" + digest}
 	}
 	return nil
+}
+
+func (s *imageProvider) currentDigest(ctx context.Context, config types.ServiceConfig) (string, error) {
+	if s.Unattended != nil { // Only the nodes have the logins.
+		return s.resolveOnNode(ctx, config)
+	}
+	tag := config.Image
+	digest, err := s.resolve(ctx, tag)
+	if errors.Is(err, image.ErrDenied) {
+		digest, err = s.resolveOnNode(ctx, config)
+	} else if err != nil {
+		err = fmt.Errorf("this machine cannot check for a new image %s: %w: check the name, and log in with `docker login`", tag, err)
+	}
+	return digest, err
 }
 
 // runsOnly reports whether the project's services run a tag, and all with one digest.
@@ -244,6 +267,9 @@ func (s *imageProvider) upload(ctx context.Context, tool builder.Tool, config ty
 
 // adviseLocalImage says how to load an image that the nodes cannot pull, if it exists on this machine.
 func (d *deployment) adviseLocalImage(ctx context.Context, service string) error {
+	if d.Unattended != nil {
+		return nil
+	}
 	tag := d.file.Services[service].Image
 	tool, err := builder.Find(d.Builder)
 	if err != nil || tag == "" {

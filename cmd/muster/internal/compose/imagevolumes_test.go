@@ -32,14 +32,18 @@ func (c *cluster) inspect(ctx context.Context, pods []*corev1.Pod) (others []*co
 		pod.Status.ContainerStatuses = nil
 		for _, container := range pod.Spec.Containers {
 			status := corev1.ContainerStatus{Name: container.Name, VolumeMounts: temporaryVolumes(&pod.Spec, &container)}
+			published := c.published.Load()
 			switch {
-			case container.Image == "missing":
+			case container.Image == "missing", published != nil && *published == "":
 				status.State.Waiting = &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}
 			case c.outdated.Load():
 				status.State.Terminated = &corev1.ContainerStateTerminated{Reason: "StartError", ExitCode: 128}
 			default:
 				status.State.Waiting = &corev1.ContainerStateWaiting{Reason: imagevolume.ReasonInspected}
 				status.ImageID = imageIDAfterPull(container)
+				if published != nil {
+					status.ImageID = container.Image + "@" + *published
+				}
 			}
 			pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses, status)
 		}

@@ -97,6 +97,7 @@ func templateChanged(before, after sdk.Object) bool {
 
 // launch creates or updates a unit's workload, and starts its services.
 func (d *deployment) launch(ctx context.Context, u *unit) error {
+	d.safeguardUnit(u) // An autoscaler may have acted during the wait for the dependencies.
 	m := d.manifests[watched.KeyOf(u.workload)]
 	live := d.view.Now()[m.key()]
 	recreate := d.recreates(u)

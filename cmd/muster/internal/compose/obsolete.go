@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/sdk"
@@ -13,6 +14,7 @@ import (
 func (d *deployment) outdated(s watched.Snapshot, updated []string) []sdk.Object {
 	return d.unneeded(s, updated, func(o sdk.Object) bool {
 		_, planned := d.manifests[watched.KeyOf(o)]
+		planned = planned || o.GetLabels()[follow.Label] != ""
 		return planned || d.before[watched.KeyOf(o)] == nil // A concurrent `up` has created it.
 	})
 }

@@ -45,6 +45,9 @@ func (d *deployment) readCluster(ctx context.Context) (err error) {
 	if err := d.selectNode(); err != nil {
 		return err
 	}
+	if err := d.prepareUnattended(ctx); err != nil {
+		return err
+	}
 	d.updateDomains()
 	d.pinArchitecture()
 	d.file.Translate = d.keepingTemplates(ctx, d.file.Translate)
@@ -192,6 +195,9 @@ func (d *deployment) selectUnits() error {
 	d.targets = selection.from(graphOf(d.units)) // The plan lacks the skipped services.
 	d.units = slices.DeleteFunc(d.units, func(u *unit) bool { return !u.hasAny(d.targets) })
 	link(d.units)
+	for _, u := range d.units {
+		d.safeguardUnit(u)
+	}
 	return nil
 }
 
@@ -225,6 +231,8 @@ func (d *deployment) findOrphans() {
 		switch {
 		case d.isUnscheduled(u):
 			d.orphans = append(d.orphans, u)
+		case !planned && declared && successor < 0 && d.Unattended != nil && d.RemoveOrphans:
+			d.warn("service %s is skipped or its profile is not enabled, but keeps running: remove it with `%s %[1]s`", u.name(), d.downCommand())
 		case planned, declared && successor < 0:
 		case declared:
 			d.units[successor].predecessors = append(d.units[successor].predecessors, u)

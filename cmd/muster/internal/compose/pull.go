@@ -133,6 +133,9 @@ func (s *imageProvider) resolveOnNode(ctx context.Context, config types.ServiceC
 	_, digest, found := strings.Cut(i.imageID, "@")
 	if !found {
 		cause := cmp.Or(i.readErr, errors.New("the node reports no digest"))
+		if s.Unattended != nil {
+			return "", cause
+		}
 		return "", fmt.Errorf("cannot check for a new image %s (%w): change the image's tag, or have an administrator "+
 			"bind you to a ClusterRole with nonResourceURLs [/v2/*] and verbs [get]", config.Image, cause)
 	}

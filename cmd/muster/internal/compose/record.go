@@ -25,6 +25,10 @@ type record struct {
 	Project string   `json:"project,omitempty"`
 	Domains []string `json:"domains,omitempty"`
 	Node    string   `json:"node,omitempty"`
+	// SourceDomains are the Domains from the flags of a Git source, which end with those flags.
+	SourceDomains []string `json:"sourceDomains,omitempty"`
+	// Held are the services that a Git source removes only after a confirmation.
+	Held []string `json:"held,omitempty"`
 	// InPlace is the project's directory on Node, if relative paths are mounted in place.
 	InPlace string `json:"inPlace,omitempty"`
 	// Images has the images that were built or pulled, by their names in the Compose file.
@@ -64,7 +68,8 @@ func (c *Client) checkName(s watched.Snapshot) error {
 	r, _ := c.record(s) // Only `up` needs a readable record.
 	if r.Project != "" && r.Project != c.Project {
 		return fmt.Errorf("namespace %s has the project %s, whose objects have the same names as those of %s: "+
-			"add --project-name %[2]s for that project, or choose another name or --namespace", c.Namespace, r.Project, c.Project)
+			"add %s %[2]s for that project, or choose another name or --namespace",
+			c.Namespace, r.Project, c.Project, c.advice("--project-name", "name:"))
 	}
 	return nil
 }

@@ -18,6 +18,9 @@ import (
 // checkRenames rejects a renamed service that would run alongside its old workload, on the same files. A database's lock
 // file does not prevent that, because the two have separate PID namespaces.
 func (d *deployment) checkRenames() error {
+	if d.Unattended != nil {
+		return d.checkHeldOrphans()
+	}
 	var errs []error
 	for _, u := range d.units {
 		written := writableMounts(&workload.Template(u.workload).Spec)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/safeguard"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
@@ -79,7 +80,8 @@ func (c *Client) startWithin(ctx context.Context, v *watched.View, units []*unit
 func (c *Client) start(ctx context.Context, v *watched.View, units []*unit, g verdict.Goal, launch launcher) error {
 	link(units)
 	group, running := errgroup.WithContext(ctx)
-	for _, u := range units {
+	failures := make([]error, len(units))
+	for i, u := range units {
 		group.Go(func() error {
 			if err := c.awaitDependencies(running, v, u); err != nil {
 				return err
@@ -95,10 +97,16 @@ func (c *Client) start(ctx context.Context, v *watched.View, units []*unit, g ve
 				return fmt.Errorf("service %s: %w", u.name(), err)
 			}
 			close(u.done)
-			return c.awaitAll(running, v, u, g, u.startedPods)
+			err = c.awaitAll(running, v, u, g, u.startedPods)
+			if c.Unattended != nil && running.Err() == nil { // A service that stays broken must not block the others' updates.
+				failures[i] = err
+				return nil
+			}
+			return err
 		})
 	}
-	if err := group.Wait(); err != nil {
+	groupErr := group.Wait()
+	if err := cmp.Or(groupErr, errors.Join(failures...)); err != nil {
 		return errors.Join(err, notLaunched(units))
 	}
 	for _, u := range units { // A service may have failed while others were starting.
@@ -189,6 +197,9 @@ func (c *Client) await(ctx context.Context, v *watched.View, u *unit, svc worklo
 		}
 		if event != "" {
 			state = verdict.Failing(eventTimeout, "cannot start: %s", event)
+		}
+		if c.Unattended != nil {
+			state = safeguard.Verdict(s, u.workload, state)
 		}
 		if !state.Done {
 			lastIncomplete = time.Now()

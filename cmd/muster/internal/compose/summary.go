@@ -45,10 +45,12 @@ type summarizer struct {
 	root   string
 	hash   hash.Hash
 	hashed int64
+	// ignoresTimes hashes the content of all files.
+	ignoresTimes bool
 }
 
 // summarizePath describes a local file or directory. It fails if the user cannot read all of it.
-func summarizePath(ctx context.Context, path string) (sourceSummary, error) {
+func summarizePath(ctx context.Context, path string, ignoresTimes bool) (sourceSummary, error) {
 	if _, err := project.Stat(path); err != nil {
 		return sourceSummary{digest: noFiles}, ignore(err, os.IsNotExist) // Docker creates a missing directory.
 	}
@@ -56,7 +58,7 @@ func summarizePath(ctx context.Context, path string) (sourceSummary, error) {
 	if err != nil {
 		return sourceSummary{}, err
 	}
-	s := &summarizer{root: root, hash: sha256.New()}
+	s := &summarizer{root: root, hash: sha256.New(), ignoresTimes: ignoresTimes}
 	err = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -109,7 +111,8 @@ func (s *summarizer) addContent(path string, info fs.FileInfo) error {
 	}
 	defer file.Close()
 	_, _ = fmt.Fprintln(s.hash, info.Size())
-	if info.Size() > maxHashedFile || s.hashed+info.Size() > maxHashedBytes {
+	isLarge := info.Size() > maxHashedFile || s.hashed+info.Size() > maxHashedBytes
+	if isLarge && !s.ignoresTimes {
 		_, _ = fmt.Fprintln(s.hash, info.ModTime().Unix())
 		return nil
 	}

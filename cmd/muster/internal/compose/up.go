@@ -77,6 +77,10 @@ type deployment struct {
 	targets []string
 	// orphans and keptOrphans are the workloads that have left the file. Only orphans are removed.
 	orphans, keptOrphans []*unit
+	// lateOrphans are removed once the services work.
+	lateOrphans []*unit
+	// autoscaled are the workloads that keep their replicas.
+	autoscaled []watched.Key
 	// mounts has the decisions about relative paths and standbys.
 	mounts mountState
 	// fills has the data for the volumes that have none yet, by PVC.
@@ -91,7 +95,9 @@ func (c *Client) Up(ctx context.Context, file File, options UpOptions) error {
 	err := c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
 		d.view = v
 		d.before = v.Now()
-		return d.run(ctx)
+		err := d.run(ctx)
+		d.concludeUnattended(err == nil)
+		return err
 	})
 	if err != nil && ctx.Err() != nil {
 		return errors.New("interrupted: the services that have started keep running; repeat the command to continue")
@@ -107,6 +113,7 @@ func (d *deployment) run(ctx context.Context) error {
 		return unchanged(err)
 	}
 	d.printWarnings(nil)
+	d.holdOrphans(ctx)
 	d.warnOfOrphans()
 	if err := d.checkAttach(); err != nil {
 		return err
@@ -126,6 +133,7 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.readImages(ctx); err != nil {
 		return unchanged(err)
 	}
+	d.holdOrphans(ctx) // The images have changed the plan.
 	d.warnOfAbandonedVolumes()
 	if err := d.renewVolumes(ctx); err != nil {
 		return err
@@ -147,6 +155,9 @@ func (d *deployment) run(ctx context.Context) error {
 		return d.createUnits(ctx)
 	}
 	updated, startErr := d.startUnits(ctx)
+	if startErr == nil {
+		startErr = d.stop(ctx, d.view, d.lateOrphans, d.Grace)
+	}
 	pruneErr := prune.Delete(ctx, d.API, d.outdated(d.view.Now(), updated))
 	mountErr := d.finishMounts(ctx)
 	if err := errors.Join(startErr, pruneErr, mountErr); err != nil {

@@ -54,7 +54,7 @@ func (d *deployment) dropOutdatedCopies(ctx context.Context) error {
 		if !d.isLarge(v.Claim) {
 			continue
 		}
-		f := &fill{path: v.Upload}
+		f := d.newFill(v)
 		err := f.measure(ctx) // planDirectories reports the error.
 		claim := claimIn(d.before, v.Claim)
 		isRecreated := slices.ContainsFunc(d.units, func(u *unit) bool { return u.hasAny(v.Services) && d.recreates(u) })
@@ -62,7 +62,7 @@ func (d *deployment) dropOutdatedCopies(ctx context.Context) error {
 		case err != nil:
 		case isRecreated || f.differsFrom(claim):
 			d.mounts.outdated = append(d.mounts.outdated, v.Claim)
-		case claim.Annotations[digestAnnotation] == "":
+		case claim.Annotations[digestAnnotation] == "" && d.Unattended == nil:
 			d.warn("%s has no file that is newer than its copy in volume %s, which stays mounted until the directory changes: "+
 				"to send the present files now, add --force-recreate", d.shortPath(v.Upload), v.Claim)
 		}
@@ -144,8 +144,8 @@ func (d *deployment) copyInstead(dir translate.Directory, denial error) error {
 }
 
 func (c *Client) registryAdvice() string {
-	return fmt.Sprintf("an administrator must bind you to a ClusterRole with nonResourceURLs [/v2/%s/%s/*] and "+
-		"verbs [get, head, post, put, delete]", buildRegistry, c.Namespace)
+	return fmt.Sprintf("an administrator must bind %s to a ClusterRole with nonResourceURLs [/v2/%s/%s/*] and "+
+		"verbs [get, head, post, put, delete]", c.advice("you", "the source's ServiceAccount"), buildRegistry, c.Namespace)
 }
 
 func (d *deployment) warnOfTree(short string, tree *dirimage.Tree) {

@@ -97,6 +97,8 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 			} else if f.files > 0 || isMissingExternal {
 				d.fills[v.Claim] = f
 			}
+		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.Unattended != nil && v.DockerName != "":
+			errs = append(errs, fmt.Errorf("the import into volume %s was interrupted: repeat `muster compose up` where Docker has the data", v.Claim))
 		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.DockerVolumes != IgnoreVolumes:
 			undecided = append(undecided,
 				fmt.Errorf("the first copy into volume %s was interrupted, and its source is not on this machine", v.Claim))

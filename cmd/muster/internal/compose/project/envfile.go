@@ -25,6 +25,8 @@ const checkedFormat = "checked"
 // locatedError is an error that already begins with its file.
 type locatedError struct{ error }
 
+func (e locatedError) Unwrap() error { return e.error }
+
 // readEnvFiles adds the variables of the env files that are not set yet.
 func readEnvFiles(o *cli.ProjectOptions) error {
 	variables := map[string]string{}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -42,7 +41,7 @@ func (l *projectLoader) invalidSettings(ctx context.Context) (messages []string)
 		file := l.project.sources.files[config.Filename]
 		alone := *l.project.sources
 		alone.merged = []*source{file}
-		inFile := &Project{sources: &alone}
+		inFile := &Project{sources: &alone, repository: l.project.repository}
 		var check func(path Path, value any)
 		check = func(path Path, value any) {
 			err := l.try(ctx, path, value)
@@ -133,8 +132,8 @@ func (l *projectLoader) missingReferences(loaded *types.Project) (messages []str
 			}
 		}
 		for _, file := range service.EnvFiles {
-			if _, err := os.Stat(file.Path); err != nil && file.Required {
-				report("env_file", display(file.Path), display(file.Path)+" does not exist; create the file, or set required: false")
+			if _, err := l.project.Stat(file.Path); err != nil && file.Required {
+				report("env_file", display(file.Path), display(file.Path)+" does not exist; "+l.project.envFileAdvice())
 			}
 		}
 	}
@@ -196,7 +195,7 @@ func (p *Project) locate(message string, known Path) string {
 		return p.Describe(path, fmt.Sprintf("unknown key '%s'%s%s", found[1], found[2], advice))
 	}
 	if found := missingValue.FindStringSubmatch(message); found != nil {
-		return p.Describe(path.At(found[1]), message+"; set "+found[1]+" in .env or in the shell")
+		return p.Describe(path.At(found[1]), message+"; set "+found[1]+" "+p.VariableOrigins())
 	}
 	if path == nil && known != nil { // Such messages end with the value.
 		path = known.At(message[strings.LastIndex(message, " ")+1:])
@@ -215,4 +214,11 @@ func splitPath(text string) (path Path) {
 		path = append(path, element)
 	}
 	return path
+}
+
+func (p *Project) envFileAdvice() string {
+	if p.InRepository() {
+		return "commit the file, or name .env and supply its variables with `muster git add --env-file`"
+	}
+	return "create the file, or set required: false"
 }

@@ -4,14 +4,10 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
-// withJobServices adds a service that runs once for each job, so that builds, mounts and commands need not distinguish
+// addJobServices adds a service that runs once for each job, so that builds, mounts and commands need not distinguish
 // the two. The service is enabled if the job has a schedule, is named, or is a dependency of such a job.
-func withJobServices(p *types.Project, named []string) (*types.Project, error) {
-	jobs := p.AllJobs()
-	if len(jobs) == 0 {
-		return p, nil
-	}
-	for name, job := range jobs {
+func addJobServices(p *types.Project, named []string) {
+	for name, job := range p.AllJobs() {
 		p.DisabledServices[name] = types.ServiceConfig{
 			Name:          name,
 			Profiles:      job.Profiles,
@@ -29,11 +25,6 @@ func withJobServices(p *types.Project, named []string) (*types.Project, error) {
 	for _, name := range named {
 		enableJob(p, name)
 	}
-	p, err := p.WithServicesEnvironmentResolved(false)
-	if err != nil {
-		return nil, err
-	}
-	return p.WithServicesLabelsResolved(false)
 }
 
 func enableJob(p *types.Project, name string) {

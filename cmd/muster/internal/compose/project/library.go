@@ -76,6 +76,9 @@ func recoverAsError(err *error) {
 // model returns the merged files. Their paths are still relative.
 func (l *projectLoader) model(ctx context.Context) (model map[string]any, err error) {
 	defer recoverAsError(&err)
+	if err := l.checkReferences(ctx); err != nil {
+		return nil, err
+	}
 	details := l.details
 	details.Environment = maps.Clone(details.Environment)
 	return loader.LoadModelWithContext(ctx, details, l.configure, func(o *loader.Options) {
@@ -101,6 +104,11 @@ func (l *projectLoader) load(ctx context.Context, adjust func(*loader.Options)) 
 	if err != nil {
 		return nil, err
 	}
+	if l.project.InRepository() {
+		if err := rejectHomeMounts(model); err != nil {
+			return nil, err
+		}
+	}
 	l.prepare(model)
 	if err := paths.ResolveRelativePaths(model, l.details.WorkingDir, nil); err != nil {
 		return nil, err
@@ -122,11 +130,24 @@ func (l *projectLoader) load(ctx context.Context, adjust func(*loader.Options)) 
 	if adjust != nil {
 		adjust(options)
 	}
-	loaded, err = loader.ModelToProject(model, options, l.details)
+	return l.toProject(model, options)
+}
+
+// toProject reads the services' files itself, because only then are all enabled services known.
+func (l *projectLoader) toProject(model map[string]any, options *loader.Options) (*types.Project, error) {
+	skipsFiles := options.SkipResolveEnvironment
+	options.SkipResolveEnvironment = true
+	options.SkipResolveLabels = true
+	loaded, err := loader.ModelToProject(model, options, l.details)
 	if err != nil {
 		return nil, err
 	}
-	return withJobServices(loaded, l.services)
+	addJobServices(loaded, l.services)
+	l.project.supplyDotEnv(loaded)
+	if skipsFiles {
+		return loaded, nil
+	}
+	return l.project.resolveServiceFiles(loaded)
 }
 
 // prepare resolves the sources of bind mounts, which fills Project.Local, and selects our parser for env files.

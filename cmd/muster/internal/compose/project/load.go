@@ -31,6 +31,8 @@ type Options struct {
 	Services []string
 	// Stdin has the content of the file "-".
 	Stdin io.Reader
+	// Repository needs an absolute Directory, to which Files are then relative.
+	Repository *Repository
 }
 
 // Project is a valid Compose project, with absolute paths and with the variables of its env files.
@@ -44,6 +46,7 @@ type Project struct {
 	// interpolated has the variables that the Compose files use.
 	interpolated map[string]string
 	sources      *sources
+	repository   *Repository
 }
 
 // Load reads a project. If the files are not valid Compose, each line of the error has one mistake.
@@ -73,6 +76,7 @@ func newProject() *Project {
 
 // newLoader finds and reads the files.
 func (p *Project) newLoader(options Options) (*projectLoader, error) {
+	p.repository = options.Repository
 	found, err := p.discover(options)
 	if err != nil {
 		return nil, err
@@ -84,6 +88,9 @@ func (p *Project) newLoader(options Options) (*projectLoader, error) {
 	configure := func(o *loader.Options) {
 		explicit := cmp.Or(options.Name, details.Environment[consts.ComposeProjectName])
 		fromDirectory := loader.NormalizeProjectName(filepath.Base(details.WorkingDir))
+		if p.InRepository() {
+			fromDirectory = loader.NormalizeProjectName(p.repository.Name)
+		}
 		o.SetProjectName(cmp.Or(explicit, fromDirectory), explicit != "")
 		o.Profiles = orList(options.Profiles, details.Environment[consts.ComposeProfiles])
 	}
@@ -101,6 +108,9 @@ func orList(list []string, variable string) []string {
 // discover finds the files and the variables. The env file of the current directory can name the Compose files, and the
 // env file alongside those files is read next.
 func (p *Project) discover(options Options) (*cli.ProjectOptions, error) {
+	if p.InRepository() {
+		return p.discoverInRepository(options)
+	}
 	envFiles := cli.WithEnvFiles(orList(options.EnvFiles, os.Getenv("COMPOSE_ENV_FILES"))...)
 	found, err := cli.NewProjectOptions(slices.Clone(options.Files),
 		cli.WithWorkingDirectory(options.Directory),
@@ -134,7 +144,7 @@ func (p *Project) read(found *cli.ProjectOptions, stdin io.Reader) (details type
 		return details, err
 	}
 	details.Environment = found.Environment
-	p.sources = &sources{variables: found.Environment, files: map[string]*source{}}
+	p.sources = &sources{check: p.Check, variables: found.Environment, files: map[string]*source{}}
 	var errs []error
 	for i, name := range found.ConfigPaths {
 		path, text, err := readFile(name, stdin)

@@ -64,6 +64,7 @@ type source struct {
 
 // sources has the files of a project.
 type sources struct {
+	check     func(path string) error
 	variables map[string]string
 	// merged has the project's files and the files that they include. A later file overrides an earlier one.
 	merged []*source
@@ -96,8 +97,15 @@ func (s *sources) add(path string, text []byte, dir string) (err error) {
 	return nil
 }
 
+func (s *sources) read(path string) ([]byte, error) {
+	if err := s.check(path); err != nil {
+		return nil, err
+	}
+	return userfile.Read(path)
+}
+
 func (s *sources) include(path string) error {
-	text, err := userfile.Read(path)
+	text, err := s.read(path)
 	if s.files[path] != nil || err != nil { // compose-go reports cycles and missing files.
 		return nil
 	}
@@ -106,7 +114,7 @@ func (s *sources) include(path string) error {
 
 // base returns the file that extends names, or nil.
 func (s *sources) base(path string) *source {
-	text, err := userfile.Read(path)
+	text, err := s.read(path)
 	if err == nil && s.files[path] == nil {
 		documents, _ := userfile.Documents(text, path) // compose-go reports syntax errors.
 		s.files[path] = &source{name: display(path), dir: filepath.Dir(path), text: text, documents: documents}

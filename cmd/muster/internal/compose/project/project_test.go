@@ -167,7 +167,7 @@ func TestReadTreeEndsInCycle(t *testing.T) {
 	if err := errors.Join(os.Symlink(".", dir+"/a"), os.Symlink(".", dir+"/b")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := project.ReadTree(dir); err == nil {
+	if _, err := new(project.Project).ReadTree(dir); err == nil {
 		t.Error("no error")
 	}
 }

@@ -46,13 +46,24 @@ func Stat(name string) (fs.FileInfo, error) {
 	return nil, err
 }
 
+// Stat is the function Stat for a path that the project may read.
+func (p *Project) Stat(name string) (fs.FileInfo, error) {
+	if err := p.Check(name); err != nil {
+		return nil, err
+	}
+	return Stat(name)
+}
+
 // ReadTree returns a file, or the files below a directory in lexical order. It follows symlinks.
-func ReadTree(root string) (files []File, err error) {
+func (p *Project) ReadTree(root string) (files []File, err error) {
 	var size int64
 	var entries int
 	var visit func(relative string) error
 	visit = func(relative string) error {
 		name := filepath.Join(root, relative)
+		if err := p.Check(name); err != nil {
+			return err
+		}
 		info, err := os.Stat(name)
 		if errors.Is(err, fs.ErrNotExist) && relative != "" {
 			return nil // A dangling symlink has no content.

@@ -28,9 +28,13 @@ type mount struct {
 }
 
 // filesystem is the part of a container's files that the Compose file supplies.
-type filesystem []mount
+type filesystem struct {
+	mounts []mount
+	check  func(path string) error
+}
 
-func filesystemOf(s Service, configs types.Configs) (mounts filesystem) {
+func filesystemOf(s Service, c Config) filesystem {
+	var mounts []mount
 	for _, volume := range s.Volumes {
 		m := mount{target: path.Clean(volume.Target)}
 		if volume.Type == types.VolumeTypeBind {
@@ -39,30 +43,36 @@ func filesystemOf(s Service, configs types.Configs) (mounts filesystem) {
 		mounts = append(mounts, m)
 	}
 	for _, reference := range s.Configs {
-		config := configs[reference.Source]
+		config := c.Configs[reference.Source]
 		target := path.Join("/", cmp.Or(reference.Target, reference.Source))
 		mounts = append(mounts, mount{target: target, source: config.File, content: config.Content})
 	}
 	slices.SortStableFunc(mounts, func(a, b mount) int { return len(b.target) - len(a.target) })
-	return mounts
+	return filesystem{mounts: mounts, check: c.Check}
 }
 
 func within(name, directory string) bool { return strings.HasPrefix(name+"/", directory+"/") }
 
 // locate returns the origin of a path in the container. The error is fs.ErrNotExist if no mount has the path.
 func (f filesystem) locate(name string) (mount, error) {
-	i := slices.IndexFunc(f, func(m mount) bool { return within(name, m.target) })
+	i := slices.IndexFunc(f.mounts, func(m mount) bool { return within(name, m.target) })
 	if i < 0 {
 		return mount{}, fs.ErrNotExist
 	}
-	m := f[i]
+	m := f.mounts[i]
 	if m.content != "" {
 		return m, nil
+	}
+	if err := f.check(m.source); err != nil && m.source != "" {
+		return m, err
 	}
 	if _, err := os.Stat(m.source); err != nil {
 		return m, fmt.Errorf("the source of %s is not a readable path on this machine", m.target)
 	}
 	m.source = filepath.Join(m.source, strings.TrimPrefix(name, m.target))
+	if err := f.check(m.source); err != nil {
+		return m, err
+	}
 	_, err := os.Stat(m.source)
 	return m, err
 }
@@ -70,7 +80,7 @@ func (f filesystem) locate(name string) (mount, error) {
 // list returns the configuration files in a directory and below it.
 func (f filesystem) list(directory string) (names []string, err error) {
 	roots := []string{directory}
-	for _, m := range f {
+	for _, m := range f.mounts {
 		if within(m.target, directory) {
 			roots = append(roots, m.target)
 		}

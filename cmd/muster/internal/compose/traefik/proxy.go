@@ -9,8 +9,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-
-	"github.com/compose-spec/compose-go/v2/types"
 )
 
 // proxy is a Traefik service of the project.
@@ -25,9 +23,9 @@ type proxy struct {
 }
 
 // newProxy reads a service's configuration. As in Traefik, only the first of a file, flags and variables applies.
-func newProxy(s Service, configs types.Configs) *proxy {
+func newProxy(s Service, config Config) *proxy {
 	p := &proxy{Service: s, dynamic: settings{}}
-	files := filesystemOf(s, configs)
+	files := filesystemOf(s, config)
 	flags := flagsOf(s)
 	file := p.readStatic(files, flags.get("configfile"))
 	delete(flags, "configfile")

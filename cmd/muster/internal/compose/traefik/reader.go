@@ -24,6 +24,8 @@ type Config struct {
 	// Services includes the skipped services, which can run Traefik or define middlewares.
 	Services []Service
 	Configs  types.Configs
+	// Check rejects a local path that may not be read.
+	Check func(path string) error
 	// HasIssuer is true if the project chooses its ACME issuer.
 	HasIssuer bool
 	// Warn and Reject report a setting. They can get the same message several times.
@@ -42,7 +44,7 @@ func NewReader(config Config) *Reader {
 	r := &Reader{Config: config}
 	for _, s := range config.Services {
 		if s.IsProxy {
-			p := newProxy(s, config.Configs)
+			p := newProxy(s, config)
 			r.proxies = append(r.proxies, p)
 			r.entryPoints = append(r.entryPoints, p.entryPoints()...)
 		}

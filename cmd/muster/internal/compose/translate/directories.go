@@ -12,7 +12,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
 	"github.com/musterhq/muster/internal/model/filesimage"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 )
@@ -102,22 +101,22 @@ func (c *container) mountPointsIn(dir string) map[string]bool {
 		add(target, false)
 	}
 	for _, m := range c.mountsOf(c.service, c.spec, c.at) {
-		add(m.Target, m.Type == types.VolumeTypeBind && namesFile(m.Source))
+		add(m.Target, m.Type == types.VolumeTypeBind && c.namesFile(m.Source))
 	}
 	for _, ref := range c.spec.Secrets {
 		file := c.project.Secrets[ref.Source].File
-		add(objectTarget(secretsDir, types.FileReferenceConfig(ref)), file == "" || namesFile(file))
+		add(objectTarget(secretsDir, types.FileReferenceConfig(ref)), file == "" || c.namesFile(file))
 	}
 	for _, ref := range c.spec.Configs {
 		file := c.project.Configs[ref.Source].File
-		add(objectTarget("/", types.FileReferenceConfig(ref)), file == "" || namesFile(file))
+		add(objectTarget("/", types.FileReferenceConfig(ref)), file == "" || c.namesFile(file))
 	}
 	return points
 }
 
 // namesFile judges by the name if the client cannot see the path.
-func namesFile(source string) bool {
-	info, err := project.Stat(source)
+func (c *container) namesFile(source string) bool {
+	info, err := c.project.Stat(source)
 	if err != nil {
 		return fileName().MatchString(source)
 	}
@@ -134,7 +133,7 @@ func (c *container) mountInPlace(m mount, root string) {
 	c.pod.node = c.useNode(m.at, m.Source)
 	c.noteWrites(m, nil)
 	c.warnOfUnusedSettings(m)
-	c.attachHostPath(m, &corev1.HostPathVolumeSource{Path: m.Source, Type: new(hostPathType(m.Source))})
+	c.attachHostPath(m, &corev1.HostPathVolumeSource{Path: m.Source, Type: new(c.hostPathType(m.Source))})
 	d := Directory{Path: m.Source, Name: c.bindName(m.Source), Written: root != ""}
 	c.plan.Mounts.InPlace = append(c.plan.Mounts.InPlace, d)
 	if root != "" && root != m.Source { // A copy of the path is a part of the outer directory's PVC.
@@ -142,10 +141,10 @@ func (c *container) mountInPlace(m mount, root string) {
 	}
 }
 
-func hostPathType(source string) corev1.HostPathType {
-	info, err := project.Stat(source)
+func (c *container) hostPathType(source string) corev1.HostPathType {
+	info, err := c.project.Stat(source)
 	switch {
-	case errors.Is(err, fs.ErrNotExist), !namesFile(source):
+	case errors.Is(err, fs.ErrNotExist), !c.namesFile(source):
 		return corev1.HostPathDirectory
 	case err == nil && info.Mode().IsRegular():
 		return corev1.HostPathFile
@@ -157,7 +156,7 @@ func hostPathType(source string) corev1.HostPathType {
 func (c *container) warnOfHiddenWrites(m mount) {
 	for _, written := range c.written {
 		below, inside := strings.CutPrefix(written, m.Source+string(filepath.Separator))
-		if !inside || namesFile(written) || c.writtenRoot(written) != written {
+		if !inside || c.namesFile(written) || c.writtenRoot(written) != written {
 			continue
 		}
 		if _, covered := c.mountPointsIn(m.Target)[filepath.ToSlash(below)]; !covered {

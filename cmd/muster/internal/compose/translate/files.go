@@ -28,7 +28,7 @@ var (
 // change. The other files go into a PVC, once.
 func (c *container) mountLocal(m mount) {
 	short := c.project.Local[m.Source]
-	info, err := project.Stat(m.Source)
+	info, err := c.project.Stat(m.Source)
 	missing := errors.Is(err, fs.ErrNotExist)
 	isFile := err == nil && !info.IsDir()
 	root := c.writtenRoot(m.Source)
@@ -38,6 +38,8 @@ func (c *container) mountLocal(m mount) {
 	switch {
 	case !filepath.IsAbs(m.Source):
 		c.reject(m.at, "%s is a Windows path; use a relative path", short)
+	case project.IsRejection(err):
+		c.reject(m.at, "%v", err)
 	case missing && mustExist:
 		c.reject(m.at, "%s does not exist; create the file, or a directory", short)
 	case c.options.Mounts.InPlace && (root != "" || c.fitsOnlyNode()):
@@ -47,7 +49,8 @@ func (c *container) mountLocal(m mount) {
 	case root != "" && (!isFile || stateFile().MatchString(m.Source)):
 		c.mountWritten(m, root)
 	case missing:
-		c.warn(m.at, "%s does not exist, so %s is empty; create the directory, and run up again", short, m.Target)
+		c.warn(m.at, "%s does not exist, so %s is empty; %s", short, m.Target,
+			c.advice("create the directory, and run up again", "commit its files"))
 		c.warnOfHiddenWrites(m)
 		c.mountFiles(m, nil)
 	default:
@@ -59,12 +62,14 @@ func (c *container) mountLocal(m mount) {
 func (c *container) mountUnwritten(m mount, root string) {
 	short := c.project.Local[m.Source]
 	c.warnOfHiddenWrites(m)
-	files, err := project.ReadTree(m.Source)
+	files, err := c.project.ReadTree(m.Source)
 	switch {
 	case errors.Is(err, project.ErrTooLarge) && root != "":
 		c.mountWritten(m, root)
 	case errors.Is(err, project.ErrTooLarge):
 		c.mountLarge(m)
+	case project.IsRejection(err):
+		c.reject(m.at, "%v", err)
 	case err != nil:
 		c.reject(m.at, "cannot read %s: %v; make it readable, or mount an absolute path of a node", short, err)
 	default:
@@ -89,7 +94,7 @@ func (t *translator) writtenRoot(source string) string {
 func (c *container) mountWritten(m mount, root string) {
 	isFirst := c.claims[c.bindName(root)] == nil
 	claim := c.mountCopy(m, root)
-	state := "is copied only once (unless you use :ro or --directories in-place)"
+	state := "is copied only once " + c.advice("(unless you use :ro or --directories in-place)", "(with :ro, it follows commits)")
 	if claim.Upload == "" {
 		state = "does not exist, and is not created"
 	}
@@ -103,7 +108,7 @@ func (c *container) mountWritten(m mount, root string) {
 func (c *container) mountCopy(m mount, root string) *claim {
 	volume := Volume{Claim: c.bindName(root)}
 	subPath := filepath.ToSlash(strings.TrimPrefix(m.Source, root))
-	info, err := project.Stat(root)
+	info, err := c.project.Stat(root)
 	missing := errors.Is(err, fs.ErrNotExist)
 	if !missing { // `up` reports a path that it cannot read, because it knows whether the PVC needs the files.
 		volume.Upload = root
@@ -191,9 +196,12 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 	m := c.mountAt(objectTarget(dir, ref), true, key, ref.Source)
 	declared := project.Path{key, ref.Source}
 	if object.File != "" {
-		files, err := project.ReadTree(object.File)
-		if err != nil {
-			c.reject(declared.At("file"), "cannot read the file: %v; create it, or correct the path", err)
+		files, err := c.project.ReadTree(object.File)
+		if project.IsRejection(err) {
+			c.reject(declared.At("file"), "%v", err)
+		} else if err != nil {
+			c.reject(declared.At("file"), "cannot read the file: %v; %s", err,
+				c.advice("create it, or correct the path", "commit it, or use environment with a variable of `muster git add --env-file`"))
 		}
 		if ref.Mode != nil || ref.UID != "" || ref.GID != "" {
 			c.warn(m.at, "uid, gid and mode have no effect on a file, as in Docker Compose; change the file's permissions")
@@ -212,7 +220,7 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 	}
 	_, isSet := c.project.Environment[object.Environment]
 	if object.Environment != "" && !isSet && object.Content == "" {
-		c.reject(declared.At("environment"), "the variable %s is not set; set it in .env or in the shell", object.Environment)
+		c.reject(declared.At("environment"), "the variable %s is not set; set it %s", object.Environment, c.project.VariableOrigins())
 	}
 	if !object.External {
 		c.mountFiles(m, []project.File{file})

@@ -4,6 +4,8 @@ package translate
 
 import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/musterhq/muster/internal/model/composemeta"
 )
 
 // Labels of the objects of a project.
@@ -12,7 +14,7 @@ const (
 	LabelManagedBy = "app.kubernetes.io/managed-by"
 	Manager        = "muster-compose"
 	// LabelProject is on every object.
-	LabelProject = "app.kubernetes.io/part-of"
+	LabelProject = composemeta.ProjectLabel
 	// LabelService is on the objects and pods of one service.
 	LabelService = "app.kubernetes.io/name"
 )

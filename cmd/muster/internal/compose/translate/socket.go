@@ -21,7 +21,7 @@ var replacements = []struct{ names, advice string }{
 	{"portainer portainer-ce portainer-ee dockge yacht swarmpit visualizer lazydocker", "`muster dashboard` shows and manages the services"},
 	{"dozzle logspout promtail", "`muster logs` and `muster dashboard` search and follow the logs of all services"},
 	{"watchtower ouroboros shepherd diun wud whats-up-docker",
-		"`muster compose up --pull always`, run from a timer, updates the services whose images have changed"},
+		"`muster compose up --pull always`, or pull_policy: daily with `muster git add`, updates the services whose images have changed"},
 	{"autoheal deunhealth", "an unhealthy service gets no traffic, and `muster alerts` reports it (only a liveness probe restarts it)"},
 	{"cadvisor ctop", "`muster top` and the built-in Prometheus API have the containers' metrics"},
 	{"ofelia swarm-cronjob", "the top-level key jobs runs scheduled tasks"},

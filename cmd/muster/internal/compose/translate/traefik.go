@@ -21,6 +21,7 @@ func (t *translator) traefikReader() *traefik.Reader {
 	config := traefik.Config{
 		Configs:   t.project.Configs,
 		HasIssuer: extension(t.project.Extensions, "issuer") != "",
+		Check:     t.project.Check,
 		Warn:      t.warn,
 		Reject:    t.reject,
 	}

@@ -64,6 +64,7 @@ func Translate(p *project.Project, options Options) (*Plan, error) {
 	t.listServices()
 	t.substituteOneOff()
 	t.checkKeys()
+	t.checkImageSources()
 	t.listVolumes()
 	pods := t.groupPods()
 	t.addIngresses()
@@ -109,6 +110,14 @@ func (t *translator) warn(at project.Path, format string, args ...any) {
 		return
 	}
 	t.plan.Warnings = appendNew(t.plan.Warnings, t.project.Describe(at, fmt.Sprintf(format, args...)))
+}
+
+// advice chooses between the remedies for a user of `up` and for the user of a Git source.
+func (t *translator) advice(byHand, inRepository string) string {
+	if t.project.InRepository() {
+		return inRepository
+	}
+	return byHand
 }
 
 // useNode returns the machine that stands for Docker's host. subject is what needs the machine.

@@ -75,13 +75,18 @@ var (
 	urlWithPassword = pattern(`://[^/@\s]*:[^/@\s]+@`)
 )
 
+// IsSecret reports whether a variable seems to have a password or a key.
+func IsSecret(name, value string) bool {
+	isSetting := len(value) < 5 || value == "false" || strings.HasSuffix(name, "_FILE")
+	return !isSetting && (secretName().MatchString(name) || urlWithPassword().MatchString(value))
+}
+
 // secretsIn returns the secrets that are interpolated into a setting, the longest first.
 func (t *translator) secretsIn(at project.Path) (secrets []secret) {
 	variables := t.project.Variables(at)
 	for _, name := range sortedKeys(variables) {
 		value := variables[name]
-		isSetting := len(value) < 5 || value == "false" || strings.HasSuffix(name, "_FILE")
-		if !isSetting && (secretName().MatchString(name) || urlWithPassword().MatchString(value)) {
+		if IsSecret(name, value) {
 			secrets = append(secrets, secret{"COMPOSE_" + name, value})
 		}
 	}
