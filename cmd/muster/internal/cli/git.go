@@ -28,7 +28,7 @@ or plain manifests. Objects with data are deleted only after you confirm that wi
   muster git status shop`,
 	}
 	c.AddCommand(newGitAdd(), newGitList(), newGitStatus(), newGitSync(), newGitSuspend(), newGitResume(),
-		newGitPrune(), newGitRemove())
+		newGitPrune(), newGitRemove(), newGitServe())
 	cmdline.Advise(c, map[string]string{
 		"set edit update":       "repeat `muster git add NAME` with the flags that you want to change",
 		"pull deploy reconcile": "use `muster git sync NAME`",

@@ -1,0 +1,90 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/gitsource/plan"
+	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/sdk"
+)
+
+// rejectConflicts fails the targets that declare an object or a project of another target, or an object of the source.
+func (s *snapshot) rejectConflicts(kinds []sdk.Kind) {
+	clusterScoped := map[schema.GroupKind]bool{}
+	for _, kind := range kinds {
+		clusterScoped[kind.GroupKind()] = !kind.Namespaced
+	}
+	declarers := map[string][]string{}
+	own := map[string]bool{}
+	for _, target := range s.files.Targets {
+		location := s.revision.Targets[target].Location
+		if location.Project != "" {
+			name := "Compose project " + location.Project
+			declarers[name] = append(declarers[name], target)
+		}
+		own[inventory.Inventory{Namespace: s.Namespace, Name: location.Inventory}.ConfigMap().String()] = true
+		for _, ref := range s.summaries[target].Objects {
+			if clusterScoped[schema.GroupKind{Group: ref.Group, Kind: ref.Kind}] {
+				ref.Namespace = ""
+			}
+			name := ref.String()
+			declarers[name] = append(declarers[name], target)
+			if s.isOwn(ref) {
+				own[name] = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(declarers)) {
+		targets := slices.Compact(declarers[name])
+		switch {
+		case own[name]:
+			s.reject(targets, fmt.Errorf("%s belongs to the source itself: remove it from the repository, and change the source with `muster git add`", name))
+		case len(targets) > 1:
+			s.reject(targets, fmt.Errorf("several targets declare %s: rename it, or keep it in only one of %s", name, strings.Join(targets, ", ")))
+		}
+	}
+}
+
+func (s *snapshot) isOwn(ref inventory.Ref) bool {
+	return (ref.Namespace == s.Namespace || ref.Namespace == "") && gitstatus.IsOwnName(s.Name, ref.Name)
+}
+
+func (s *snapshot) reject(targets []string, err error) {
+	failure := newFailure(s.filter, gitstatus.CauseConflict, err)
+	for _, target := range targets {
+		s.revision.Targets[target] = plan.Rendered{Kind: s.summaries[target].Kind, Failure: failure}
+	}
+}
+
+// checkOtherSources rejects a project that a source in the same namespace deploys from another commit or directory. Two
+// repositories easily have a directory of the same name, and each would remove the other's services.
+func (j *job) checkOtherSources(ctx context.Context) error {
+	s := j.snapshot
+	selector := fmt.Sprintf("%s,%[1]s!=%s", gitstatus.Label, s.Name)
+	others, err := sdk.List[*corev1.ConfigMap](ctx, s.Client, sdk.ListOptions{Namespace: s.Namespace, LabelSelector: selector})
+	if err != nil {
+		return fmt.Errorf("list the other sources: %w", err)
+	}
+	for _, configMap := range others.Items {
+		status := gitstatus.Of(configMap)
+		for path, t := range status.Targets {
+			sameProject := t.Project == j.Target.Project && t.Namespace == j.Target.Namespace
+			sameContent := path == j.Path && status.Commit.ID == s.revision.Commit.ID
+			gaveWay := t.State == gitstatus.Vanished || (t.Failure != nil && t.Failure.Cause == gitstatus.CauseConflict)
+			if sameProject && !sameContent && !gaveWay {
+				j.cause = gitstatus.CauseConflict
+				return fmt.Errorf("source %s deploys Compose project %s too: set another `name:` in the Compose file, or run `muster git remove %[1]s`",
+					configMap.Labels[gitstatus.Label], t.Project)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,131 @@
+// Package render finds the targets in a checkout, and turns each into manifests or a Compose project.
+package render
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/musterhq/muster/cmd/muster/internal/apply/kustomize"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/unattended"
+	"github.com/musterhq/muster/cmd/muster/internal/gitsource/checkout"
+	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
+	"github.com/musterhq/muster/internal/model/gitstatus"
+)
+
+var errEmpty = errors.New("the directory has no Compose file and no Kubernetes objects, so nothing is deployed or deleted: " +
+	"commit a manifest, or select another directory with `muster git add --path`")
+
+// Repository is a checkout, with everything else that determines its targets' contents.
+type Repository struct {
+	// Root and Check are those of a checkout.Checkout.
+	Root  string
+	Check func(path string) error `json:"-"`
+	// Source is the source's name.
+	Source   string
+	Settings settings.Settings
+	// Variables are those of the source's env file.
+	Variables map[string]string
+	// Targets is the result of Discover.
+	Targets []string
+}
+
+// Target is the content of a directory: either manifests or a project.
+type Target struct {
+	Kind      gitstatus.Kind
+	Manifests []manifest.Manifest
+	Project   *unattended.Project
+	Warnings  []string
+}
+
+// Render reads a target. It has no limits on time or memory. The result has its Kind even after an error.
+func (r Repository) Render(ctx context.Context, target string) (t Target, err error) {
+	dir := r.absolute(target)
+	if err := r.Check(dir); err != nil {
+		return t, err
+	}
+	t.Kind = r.kindOf(dir)
+	switch t.Kind {
+	case gitstatus.Compose:
+		t.Project, err = unattended.Load(ctx, r.composeSource(target))
+		return t, err
+	case gitstatus.Kustomize:
+		t.Manifests, err = kustomize.Build(dir, r.Check)
+	default:
+		t.Manifests, t.Warnings, err = r.readManifests(ctx, target)
+	}
+	if err == nil && len(t.Manifests) == 0 {
+		return t, errEmpty
+	}
+	return t, err
+}
+
+// kindOf prefers a kustomization, because a Compose file alongside one is usually for development.
+func (r Repository) kindOf(dir string) gitstatus.Kind {
+	switch {
+	case r.hasAny(dir, r.Settings.Compose.Files...):
+		return gitstatus.Compose
+	case r.hasAny(dir, kustomize.FileNames()...):
+		return gitstatus.Kustomize
+	case unattended.Detect(dir):
+		return gitstatus.Compose
+	}
+	return gitstatus.Manifests
+}
+
+// hasAny counts a rejected file as present, so that its renderer reports it.
+func (r Repository) hasAny(dir string, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		file := filepath.Join(dir, name)
+		if r.Check(file) != nil {
+			return true
+		}
+		_, err := os.Lstat(file)
+		return err == nil
+	})
+}
+
+func (r Repository) composeSource(target string) unattended.Source {
+	flags := r.Settings.Compose
+	return unattended.Source{
+		Root:        r.Root,
+		Dir:         r.absolute(target),
+		Name:        r.projectName(target),
+		Variables:   r.Variables,
+		Check:       r.Check,
+		Files:       flags.Files,
+		Profiles:    flags.Profiles,
+		Domains:     flags.Domains,
+		Skip:        flags.Skip,
+		Node:        flags.Node,
+		SharedFlags: len(r.Targets) > 1,
+	}
+}
+
+// projectName is the directory's name, as in `muster compose up`. It must not depend on the other targets, because
+// another name means other volumes.
+func (r Repository) projectName(target string) string {
+	if target == "." {
+		return r.Source
+	}
+	return path.Base(target)
+}
+
+func (r Repository) absolute(target string) string {
+	return filepath.Join(r.Root, filepath.FromSlash(target))
+}
+
+func isBadLink(err error) bool {
+	var rejection *checkout.Error
+	return errors.As(err, &rejection) && rejection.Reason == checkout.EscapingSymlink
+}
+
+func errHelm(dir string) error {
+	return fmt.Errorf("%q is a Helm chart, which a Git source cannot deploy: commit the output of `helm template` to another "+
+		"directory and select that with `muster git add --path`, or use `helm upgrade --install` or Flux", dir)
+}
