@@ -79,8 +79,9 @@ func (p *Project) load(ctx context.Context) error {
 	p.file.Translate = func(o translate.Options) (*translate.Plan, error) { return translate.Translate(loaded, o) }
 	s.Skip = p.applicable("--skip", s.Skip, nil)
 	s.Domains = p.applicable("--domain", s.Domains, s.Skip)
-	// Only the cluster knows whether it has just one node.
+	// Only the cluster knows the node and its address.
 	options := translate.Options{Domains: s.Domains, Skip: s.Skip, Node: cmp.Or(s.Node, "unknown"), ReadsImages: true}
+	options.NodeIP = "192.0.2.1"
 	plan, err := p.file.Translate(options)
 	if err != nil {
 		return err

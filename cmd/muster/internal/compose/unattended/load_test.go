@@ -51,7 +51,7 @@ func web(settings string) string { return "services: {web: {image: web, " + sett
 
 func TestEveryFileIsChecked(t *testing.T) {
 	const variables = "A=MARK"
-	base := web("user: uMARK")
+	base := web("user: uMARK, extra_hosts: ['host:host-gateway']")
 	large := strings.Repeat("x", 2<<20)
 	extends := func(file string) string { return web("extends: {service: web, file: '" + file + "'}") }
 	for name, tc := range map[string]struct {
