@@ -6,7 +6,6 @@ import (
 	"log"
 	"os"
 	"path"
-	"strings"
 	"syscall"
 	"time"
 
@@ -67,9 +66,9 @@ func (p provisioner) create(ctx context.Context, claim *corev1.PersistentVolumeC
 	if err != nil {
 		return err
 	}
-	options := class.MountOptions
-	if len(options) == 0 {
-		options = strings.Split(class.Parameters["mountOptions"], ",")
+	annotations := map[string]string{provisionedBy: p.name}
+	if len(class.MountOptions) == 0 { // The specs require the PV's field to equal the class's.
+		annotations[corev1.MountOptionAnnotation] = class.Parameters["mountOptions"]
 	}
 	name := "pvc-" + string(claim.UID)
 	share := &corev1.NFSVolumeSource{Server: os.Getenv("POD_IP"), Path: path.Join(volumesDir, name)}
@@ -77,14 +76,14 @@ func (p provisioner) create(ctx context.Context, claim *corev1.PersistentVolumeC
 		return err
 	}
 	_, err = p.core.PersistentVolumes().Create(ctx, &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{provisionedBy: p.name}},
+		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: annotations},
 		Spec: corev1.PersistentVolumeSpec{
 			PersistentVolumeSource:        corev1.PersistentVolumeSource{NFS: share},
 			ClaimRef:                      &corev1.ObjectReference{Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID},
 			AccessModes:                   claim.Spec.AccessModes,
 			Capacity:                      claim.Spec.Resources.Requests,
 			StorageClassName:              class.Name,
-			MountOptions:                  options,
+			MountOptions:                  class.MountOptions,
 			PersistentVolumeReclaimPolicy: *class.ReclaimPolicy,
 		},
 	}, metav1.CreateOptions{})
