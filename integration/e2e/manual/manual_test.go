@@ -29,8 +29,11 @@ var order = []string{
 	"disaster-recovery", "backup-and-restore", "disaster-recovery#recover-from-a-full-disk", "uninstall",
 }
 
-// elsewhere lists the pages that the tests in ../rollout and ../../thirdparty/dockercompose run.
-var elsewhere = []string{"tutorials/rollouts.md", "tutorials/compose.md", "how-to/migrate-from-compose.md", "how-to/deploy-from-ci.md"}
+// elsewhere lists the pages that git_test.go and the tests in ../rollout and ../../thirdparty/dockercompose run.
+var elsewhere = []string{
+	"tutorials/git.md", "reference/git.md",
+	"tutorials/rollouts.md", "tutorials/compose.md", "how-to/migrate-from-compose.md", "how-to/deploy-from-ci.md",
+}
 
 // addresses lists the machines that the pages name.
 var addresses = map[string]string{"first": "10.0.0.1", "second": "10.0.0.2", "third": "10.0.0.3", "fourth": "10.0.0.4"}
