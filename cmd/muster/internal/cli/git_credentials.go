@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/unattended"
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
 	"github.com/musterhq/muster/internal/userfile"
 )
@@ -101,6 +102,9 @@ func (f *gitAddFlags) readCredentials(c *cobra.Command) error {
 		if c.Flags().Changed(flag) {
 			secrets[key] = []byte(valueOf(c, flag))
 		}
+	}
+	if _, err := unattended.ParseVariables(secrets[settings.EnvFile]); err != nil {
+		return err
 	}
 	f.options.Secrets = secrets
 	f.given.CA = public["ca-file"]

@@ -119,7 +119,7 @@ func (s selection) confirmation(id int64, forget bool) settings.Confirmation {
 		uids = append(uids, held.UID)
 	}
 	if forget {
-		return settings.Confirmation{ID: id, Forget: s.vanished}
+		return settings.Confirmation{ID: id, Keep: uids, Forget: s.vanished}
 	}
 	return settings.Confirmation{ID: id, UIDs: uids}
 }

@@ -30,8 +30,8 @@ func (c *Client) Remove(ctx context.Context, name string) error {
 	}
 	plan = append(plan, "The application keeps running, and keeps its data.")
 	s, err := c.read(ctx, id)
-	if err == nil && s.count(isBusy) > 0 {
-		plan = append(plan, fmt.Sprintf("A deployment is unfinished, and stays so. To wait for it, first run `%s`.", id.command("sync")))
+	if err == nil {
+		plan = append(plan, s.removalNotes()...)
 	}
 	if err := c.Confirm(strings.Join(plan, "\n")); err != nil {
 		return err
@@ -45,6 +45,19 @@ func (c *Client) Remove(ctx context.Context, name string) error {
 			"the administrator deletes it with `%s`", id.command("remove"))
 	}
 	return nil
+}
+
+func (s *Source) removalNotes() (lines []string) {
+	if !s.isAdmin() {
+		lines = append(lines, fmt.Sprintf("To take it over, add a source with --namespace %s.", s.Namespace))
+	}
+	if s.Status.Targets["."].Project == s.Name {
+		lines = append(lines, fmt.Sprintf("A source with another name finds the project's volumes only if the Compose file has `name: %s`.", s.Name))
+	}
+	if s.count(isBusy) > 0 {
+		lines = append(lines, fmt.Sprintf("This interrupts a deployment. To wait for the deployment, first run `%s`.", s.command("sync")))
+	}
+	return lines
 }
 
 // locateRemains also finds a source without settings. Deleting a namespace leaves the cluster-scoped bindings.

@@ -84,20 +84,11 @@ func (s *Spec) change(o AddOptions) (generated bool, err error) {
 
 // validate accepts a source whose host keys are not pinned yet.
 func (s Spec) validate() error {
-	u, err := fetch.ParseURL(s.Settings.URL)
+	remote, err := s.Settings.Remote(s.Secrets)
 	if err := errors.Join(err, s.Settings.Validate(), fetch.ValidateRef(s.Settings.Ref)); err != nil {
 		return err
 	}
-	remote := fetch.Remote{
-		URL:        u,
-		Username:   string(s.Secrets[settings.Username]),
-		Token:      string(s.Secrets[settings.Token]),
-		Proxy:      string(s.Secrets[settings.Proxy]),
-		PrivateKey: s.Secrets[settings.SSHKey],
-		CA:         []byte(s.Settings.CA),
-		KnownHosts: []byte(s.Settings.KnownHosts),
-	}
-	if u.Scheme == fetch.SSH && s.Settings.KnownHosts == "" {
+	if remote.URL.Scheme == fetch.SSH && s.Settings.KnownHosts == "" {
 		placeholder, err := fetch.PublicKey(remote.PrivateKey)
 		if err != nil {
 			return err
