@@ -36,6 +36,7 @@ systemd-run --unit forge -E LD_LIBRARY_PATH=$SSHD/usr/lib/$(uname -m)-linux-gnu 
 
 	prepareReader = `
 printf 'aws_access_key_id = a\naws_secret_access_key = b\n' >s3.credentials
+git config --global init.defaultBranch main
 git config --global user.name Reader
 git config --global user.email reader@example.com
 ssh-keygen -t ed25519 -N '' -f ~/.ssh/id_ed25519
@@ -154,7 +155,8 @@ func (r *gitReader) addOnTerminal(command string) {
 	key := r.machine.Wait(r.t, "grep '^ssh-ed25519 .* muster-git-shop' add.log")
 	r.machine.Wait(r.t, "muster git status shop -o json", "AccessDenied")
 	r.authorize(key)
-	r.machine.Wait(r.t, "cat add.log", "exit code 0")
+	r.machine.Wait(r.t, "cat add.log", "exit code")
+	r.machine.Must(r.t, "cat add.log", "exit code 0")
 }
 
 func (r *gitReader) save(file, content string) {
