@@ -75,8 +75,10 @@ func (t *target) action() Action {
 func isRunning(t *target) bool  { return t.running != "" }
 func isStopping(t *target) bool { return t.stopping }
 func isSuspect(t *target) bool  { return t.Crashes >= suspectAfter }
+
+// isAwaited is false during a retry after a backoff. Otherwise targets that fail slowly would keep a request open forever.
 func isAwaited(t *target) bool {
-	return t.State.Busy() || t.stopping || (t.due.IsZero() && t.action() != "")
+	return t.State == gitstatus.Pending || t.stopping || (t.due.IsZero() && t.action() != "")
 }
 
 func (s *Source) count(match func(*target) bool) int {
@@ -95,7 +97,7 @@ func (s *Source) settle() {
 		return
 	}
 	for _, t := range s.targets {
-		if t.successes < s.successes && !isSuspect(t) && t.action() != UpdateImages {
+		if t.reflected < s.successes && !isSuspect(t) && t.action() != UpdateImages {
 			t.due = time.Time{}
 		}
 	}

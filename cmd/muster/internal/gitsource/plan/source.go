@@ -20,7 +20,8 @@ type Source struct {
 	// revision is nil until a commit has been read.
 	revision *Revision
 	// successes counts deployments. Each may have provided what another target lacked, or adopted its objects.
-	successes int
+	successes   int
+	lastSuccess time.Time
 }
 
 // target adds a schedule to a target's status.
@@ -35,6 +36,8 @@ type target struct {
 	// started and successes describe the start of the last job.
 	started   time.Time
 	successes int
+	// reflected is the number of successes that the last result has taken into account.
+	reflected int
 	// due is the time for the next job. The zero time means immediately, and that a request waits for the job.
 	due      time.Time
 	failures int

@@ -12,6 +12,8 @@ const (
 	firstRetry = 5 * time.Second
 	// recheck is the longest backoff, and the time between two checks of objects that were not pruned.
 	recheck = 10 * time.Minute
+	// noticeTime is how long a job takes to benefit from the success of another target.
+	noticeTime = 30 * time.Second
 	// maxRejected is the number of rolled-back digests that a target remembers.
 	maxRejected = 4
 )
@@ -90,7 +92,13 @@ func (s *Source) Done(path string, result Result, now time.Time) {
 	t.Held = result.Held
 	t.HeldCount = len(result.Held)
 	t.Unpruned = result.Remaining
-	if result.Failure == nil {
+	t.reflected = t.successes
+	if now.Sub(s.lastSuccess) > noticeTime {
+		t.reflected = s.successes
+	}
+	// A renamed target's objects are about to be adopted.
+	moving := action == Survey && len(result.Held) == 0
+	if result.Failure == nil && !moving {
 		t.failures = 0
 		t.due = now.Add(recheck)
 	} else {
@@ -117,6 +125,7 @@ func (s *Source) deployed(t *target, result Result, now time.Time) {
 	switch {
 	case result.Failure == nil:
 		s.successes++
+		s.lastSuccess = now
 		t.setState(gitstatus.Deployed, now)
 		t.Unpruned = t.Unpruned || t.Inventory != ""
 		t.due = time.Time{}

@@ -85,6 +85,17 @@ func TestSyncWaitsForDependentTargets(t *testing.T) {
 	})
 }
 
+func TestSyncDoesNotWaitForRetries(t *testing.T) {
+	simulate(t, files{}, func(t *testing.T, w *world) {
+		w.push(files{"a": "timeout 60s", "b": "timeout 90s", "c": "1"})
+		id := w.request()
+		time.Sleep(80 * time.Second)
+		equal(t, "finished", w.status().Finished, 0)
+		time.Sleep(20 * time.Second)
+		equal(t, "finished", w.status().Finished, id)
+	})
+}
+
 func TestSlowTargetsBlockNoOther(t *testing.T) {
 	commit := files{"z": "1"}
 	for i := range plan.MaxJobs {

@@ -287,6 +287,11 @@ func (s *snapshot) deploy(ctx context.Context, path string) gitstatus.Cause {
 		s.live[path] = s.files[path]
 		s.applies[path]++
 	})
+	if word == "timeout" {
+		timeout, _ := time.ParseDuration(argument)
+		wait.Sleep(ctx, timeout)
+		return gitstatus.CauseDeploy
+	}
 	if word == "slow" {
 		<-ctx.Done()
 	}
