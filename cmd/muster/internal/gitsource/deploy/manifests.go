@@ -45,6 +45,7 @@ func (j *job) applyManifests(ctx context.Context) error {
 		Out:           j,
 		Err:           j,
 		Warnings:      &warnings,
+		OnApproval:    func() { j.report("a rollout awaits approval: run `muster rollout promote` or `muster rollout abort`") },
 		Inventory:     j.inventory(),
 		Elsewhere:     s.declared,
 		Preflight:     true,

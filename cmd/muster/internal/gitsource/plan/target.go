@@ -114,8 +114,8 @@ func (s *Source) Done(path string, result Result, now time.Time) {
 	case action == Survey && result.Failure == nil && !result.Remaining:
 		t.setLocation(Location{})
 	}
-	if result.Next.After(now) {
-		t.due = result.Next
+	if action == UpdateImages && !result.Next.IsZero() {
+		t.due = now.Add(max(result.Next.Sub(now), time.Second))
 	}
 }
 

@@ -41,6 +41,14 @@ func TestIdleSourceWritesOnlyHeartbeats(t *testing.T) {
 	})
 }
 
+func TestOverdueImageCheckFollowsSoon(t *testing.T) {
+	simulate(t, files{"a": "project overdue"}, func(t *testing.T, w *world) {
+		before := get(w, &w.imageChecks)
+		time.Sleep(10 * time.Second)
+		equal(t, "image checks", get(w, &w.imageChecks)-before, 10)
+	})
+}
+
 func TestRolledBackContentNeedsForce(t *testing.T) {
 	simulate(t, files{"a": "bad"}, func(t *testing.T, w *world) {
 		w.crash()

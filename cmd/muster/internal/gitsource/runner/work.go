@@ -67,8 +67,10 @@ func (t *term) startJob(ctx context.Context, planned plan.Job) {
 	var result plan.Result
 	run := func(ctx context.Context) {
 		result = j.snapshot.Run(ctx, planned, func(message string) {
-			t.Logger.Info("progress", "target", planned.Path, "message", message)
-			j.progress.Store(&message)
+			previous := j.progress.Swap(&message)
+			if previous == nil || *previous != message {
+				t.Logger.Info("progress", "target", planned.Path, "message", message)
+			}
 		})
 	}
 	j.task = t.tasks.start(ctx, run, func(valid bool) {

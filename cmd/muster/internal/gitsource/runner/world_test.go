@@ -258,6 +258,9 @@ func (s *snapshot) Run(ctx context.Context, job plan.Job, progress func(string))
 		}
 	case plan.UpdateImages:
 		s.locked(func() { s.imageChecks++ })
+		if job.Target.Project == "overdue" {
+			return plan.Result{Next: time.Now().Add(-time.Minute)}
+		}
 		return plan.Result{Next: time.Now().Add(time.Hour)}
 	case plan.Survey:
 		return plan.Result{Remaining: true}
