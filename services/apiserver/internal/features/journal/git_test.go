@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/model/inventorymeta"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
@@ -72,5 +73,19 @@ func TestOnlyARunnersOwnStatusIsNotRecorded(t *testing.T) {
 		s := c.add()
 		s.expect(admin, t, &request{User: gitRunner, IncludeControllers: true}, "UPDATE ConfigMap "+other.Name)
 		s.expect(admin, t, &request{User: "bob"}, "UPDATE ConfigMap "+own.Name)
+	})
+}
+
+func TestARunnersInventoryUpdatesAreListedOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		ctx := clientinfo.With(asUser(t, gitRunner), clientinfo.Info{Git: clientinfo.Git{Namespace: "default", Source: "site"}})
+		inventory := configMap("default", "a", "")
+		inventory.Labels = map[string]string{inventorymeta.FormatLabel: "1"}
+		c.create(ctx, inventory)
+		c.patch(ctx, c.target(inventory), "", `{"data":{"key":"1"}}`)
+		s := c.add()
+		s.expect(admin, t, &request{Name: "a"}, "CREATE ConfigMap a")
+		s.expect(admin, t, &request{Name: "a", IncludeControllers: true}, "CREATE ConfigMap a", "UPDATE ConfigMap a")
 	})
 }

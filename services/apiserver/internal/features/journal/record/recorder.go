@@ -109,7 +109,7 @@ func (r *Recorder) change(e state.Event, k kind) {
 			r.remember(out.Namespace, last.uid, w)
 		}
 	}
-	out.Class = classOf(out, last.controlled())
+	out.Class = classOf(out, last.controlled() || updatesInventory(out, last.meta))
 	// Such pods are most of the writes in a cluster, and their controller's template describes them.
 	routinePod := out.Resource == pods && last.controlled() && out.Class == historyv1.Class_CLASS_CONTROLLERS
 	switch {
@@ -148,13 +148,13 @@ func (r *Recorder) action(e state.Event, k kind) historyv1.Action {
 	return historyv1.Action_ACTION_UNSPECIFIED
 }
 
-func classOf(r *historyv1.Record, controlled bool) historyv1.Class {
+func classOf(r *historyv1.Record, routine bool) historyv1.Class {
 	// The user is unknown below feature level 3.
 	automated := r.Component || r.User == "" || r.Impersonator == "" && strings.HasPrefix(r.User, access.ServiceAccountPrefix)
 	switch {
 	case !automated:
 		return historyv1.Class_CLASS_PEOPLE
-	case controlled, r.Component && !deletes(r):
+	case routine, r.Component && !deletes(r):
 		return historyv1.Class_CLASS_CONTROLLERS
 	}
 	return historyv1.Class_CLASS_AUTOMATION
