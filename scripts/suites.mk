@@ -20,6 +20,13 @@ compose-check: compose-engine images ## Start the Compose cluster, inject faults
 test-differential: setup-cluster build ## Send the same requests to Kubernetes and to Muster, and compare; needs root and micromamba
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/differential -- -tags long -count 1 -timeout 60m $(ARGS)
 
+test-git: setup images ## Deploy from real Git servers: the tests that are too slow for CI; needs root
+	@EXCEPT='git/random/' $(call E2E_LONG,integration/e2e/git)
+
+test-git-sequences: setup-volumes images ## Play random commits, outages, undos and restores against a Git source: SEED=1 COUNT=4; needs root
+	@MUSTER_TEST_SEED=$(or $(SEED),1) FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/e2e/git/random -- \
+		-tags long -count 1 -timeout 0 $(ARGS) -sequences $(or $(COUNT),4)
+
 test-wan: setup-machines images ## Clusters behind NAT and on slow links, in a simulated internet; ARGS='-run TestNAT -keep' keeps the machines; needs root
 	@scripts/setup vde-switch vde-wirefilter tcpdump
 	go test -tags e2e,long -skip '^TestConformance$$' -count 1 -v -timeout 60m ./integration/e2e/wan -soak 10m $(ARGS)

@@ -57,6 +57,8 @@ func Suites() []Suite {
 		goTests("test-cluster-long", "Installation, upgrades, restores and key rotation"),
 		goTests("test-workloads-long", "Rollouts, metrics, logs and the dashboard"),
 		goTests("test-volumes-long", "Volume backups, moves and failover"),
+		goTests("test-git", "Deployments from Git"),
+		goTests("test-git-sequences", "Random commits and failures of a Git source"),
 		goTests("test-kernel-long", "Disk faults and long simulations"),
 		goTests("test-random", "Property tests with random seeds"),
 		goTests("race", "Tests with the race detector"),
