@@ -36,12 +36,25 @@ func (cfg Config) applyTracked(ctx context.Context, manifests []manifest.Manifes
 	if err := cfg.prepare(ctx, manifests); err != nil {
 		return fmt.Errorf("nothing was applied: %w", err)
 	}
-	if cfg.Preflight {
-		if err := cfg.preflight(ctx, manifests, served); err != nil {
-			return fmt.Errorf("nothing was applied: %w", err)
-		}
+	obsolete, err := cfg.Inventory.Preview(ctx, declared, cfg.Elsewhere)
+	if err != nil {
+		return fmt.Errorf("nothing was applied: %w", err)
 	}
-	var err error
+	predecessors, err := cfg.findPredecessors(ctx, obsolete, manifests)
+	if err == nil && (cfg.Preflight || len(predecessors) > 0) {
+		err = cfg.preflight(ctx, manifests, served)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was applied: %w%s", err, serviceHint(obsolete))
+	}
+	if err := cfg.recordAndApply(ctx, manifests, declared, predecessors); err != nil {
+		return fmt.Errorf("%w%s", err, serviceHint(obsolete))
+	}
+	return nil
+}
+
+func (cfg Config) recordAndApply(ctx context.Context, manifests []manifest.Manifest, declared inventory.Set, predecessors []predecessor) (err error) {
+	served := cfg.adapter.Served
 	if cfg.Atomic || cfg.DryRun {
 		cfg.inventoryOps, err = cfg.Inventory.BeginOps(ctx, declared)
 	} else {
@@ -50,7 +63,15 @@ func (cfg Config) applyTracked(ctx context.Context, manifests []manifest.Manifes
 	if err != nil {
 		return err
 	}
-	if err := cfg.applyAll(ctx, manifests, served); err != nil || cfg.DryRun {
+	if cfg.DryRun {
+		return cfg.applyAll(ctx, manifests, served)
+	}
+	for _, p := range predecessors {
+		if err := cfg.deletePredecessor(ctx, p); err != nil {
+			return err
+		}
+	}
+	if err := cfg.applyAll(ctx, manifests, served); err != nil {
 		return err
 	}
 	return cfg.Inventory.Finish(ctx, declared)
@@ -72,6 +93,7 @@ func (cfg Config) prepare(ctx context.Context, manifests []manifest.Manifest) er
 // preflight is a silent dry run that accepts the objects for which the real apply would wait.
 func (cfg Config) preflight(ctx context.Context, manifests []manifest.Manifest, served []sdk.Kind) error {
 	cfg.DryRun = true
+	cfg.Preflight = true
 	cfg.Out = io.Discard
 	cfg.Err = io.Discard
 	cfg.Warnings = nil

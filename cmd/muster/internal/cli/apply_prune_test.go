@@ -209,6 +209,10 @@ func TestApplyPruneHoldsAMassDeletion(t *testing.T) {
 	x.prune("a b:MassDeletion s:MassDeletion", held[0])
 	x.sync(deploymentsYAML("c", "d"), "b:MassDeletion s:MassDeletion")
 	x.sync(deploymentsYAML("b", "c"), "d s:MassDeletion")
+
+	other := newTracked(t, "other")
+	other.sync(coreYAML("Secret", "a")+coreYAML("Secret", "b"), "")
+	other.sync(coreYAML("Secret", "c"), "a:MassDeletion b:MassDeletion")
 }
 
 func TestApplyPruneKeepsWhatARevisionNames(t *testing.T) {
@@ -291,7 +295,7 @@ func TestApplyPruneLimits(t *testing.T) {
 		names = append(names, fmt.Sprintf("s%03d", i))
 		text.WriteString(coreYAML("Secret", names[i]))
 	}
-	x.sync(text.String(), "")
+	x.sync(text.String()+coreYAML("Secret", "a"), "")
 	x.sync(coreYAML("Secret", "a"), strings.Join(names, " "))
 	x.rejects(coreYAML("Secret", strings.Repeat("a", 1<<20)), "several inventories")
 }

@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -9,9 +10,12 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/readiness"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/testing/poll"
+	"github.com/musterhq/muster/sdk"
 )
 
 func autoscalerYAML(version, kind string) string {
@@ -97,6 +101,39 @@ func TestApplyPruneRejectsUpdatesThatDeleteData(t *testing.T) {
 	x.apply(volume)
 	x.apply(volume)
 	x.rejects(strings.Replace(volume, "current", "stale", 1), "would delete the volume's data")
+}
+
+func TestApplyPruneStopsARenamedWriterFirst(t *testing.T) {
+	x := startTracked(t)
+	writer := func(kind, name string) string {
+		text := workloadYAML(kind, name, "", "volumes: [{name: d, persistentVolumeClaim: {claimName: data}}]")
+		return claimYAML("data") + strings.Replace(text, "image: app", "image: app, volumeMounts: [{name: d, mountPath: /d}]", 1)
+	}
+	x.sync(writer("Deployment", "old"), "")
+	x.rejects(writer("Deployment", "INVALID"), "nothing was applied")
+	if getTracked[*appsv1.Deployment](x, "old").DeletionTimestamp != nil {
+		t.Fatal("an invalid manifest deleted the old workload")
+	}
+	renamed := writer("StatefulSet", "new")
+	collect := func() { patchTracked[*appsv1.Deployment](x, "old", "", `{"metadata":{"finalizers":null}}`) }
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	all, err := manifest.Source{}.Parse([]byte(renamed), "shop.yaml")
+	x.ok(all, err)
+	interrupted := make(chan error, 1)
+	go func() { interrupted <- apply.Run(ctx, x.Config, all) }()
+	poll.True(t, "the old workload is deleted", func() bool { return getTracked[*appsv1.Deployment](x, "old").DeletionTimestamp != nil })
+	cancel()
+	if err := <-interrupted; !errors.Is(err, context.Canceled) {
+		t.Fatalf("got %v, want an interrupted wait", err)
+	}
+	timesOut(t, "needs the PVC data", []string{"has not stopped"}, "--prune=shop", "-f", manifests(t, "%s", renamed))
+	if _, err := sdk.Get[*appsv1.StatefulSet](t.Context(), x.Client, "default", "new"); err == nil {
+		t.Fatal("the new workload started alongside the old workload")
+	}
+	collect()
+	x.sync(renamed, "")
+	x.rejects(writer("Deployment", "third"), "statefulset.apps/new in namespace default still uses it")
 }
 
 func TestApplyPruneKeepsHooksWithData(t *testing.T) {

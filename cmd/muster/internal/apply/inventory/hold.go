@@ -1,6 +1,8 @@
 package inventory
 
 import (
+	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -8,12 +10,13 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
+	"github.com/musterhq/muster/sdk"
 )
 
 // holdMassDeletion holds everything if most workloads would go. The record remembers the hold, so that neither a
 // partial confirmation nor a later apply releases the other objects.
 func (p *plan) holdMassDeletion() {
-	isMassDeletion := p.losesMostWorkloads()
+	isMassDeletion := p.losesMostWorkloads() || p.losesEverything()
 	for _, c := range p.candidates {
 		switch {
 		case c.Verdict.Reason == prune.Moving || c.Verdict.Reason == prune.Kept:
@@ -21,7 +24,7 @@ func (p *plan) holdMassDeletion() {
 			p.record.objects[c.key] = established
 		case isMassDeletion || p.record.objects[c.key] == suspended:
 			p.record.objects[c.key] = suspended
-			c.Verdict = prune.Verdict{Reason: prune.MassDeletion, Detail: "it left the manifests together with most of the workloads"}
+			c.Verdict = prune.Verdict{Reason: prune.MassDeletion, Detail: "it left the manifests together with most workloads, or with all other objects"}
 		}
 	}
 	for ref, was := range p.record.objects {
@@ -52,6 +55,38 @@ func (p *plan) losesMostWorkloads() bool {
 		}
 	}
 	return prune.IsMassDeletion(going, staying, fresh)
+}
+
+// losesEverything reports whether several objects go and none stays, as with the manifests of another application.
+func (p *plan) losesEverything() bool {
+	for ref := range p.Declared {
+		if p.record.objects[ref] == established {
+			return false
+		}
+	}
+	going := 0
+	for _, c := range p.candidates {
+		if c.Verdict.Reason == prune.Moving || c.Verdict.Reason == prune.Kept {
+			return false
+		}
+		if p.record.objects[c.key] == established {
+			going++
+		}
+	}
+	return going > 1
+}
+
+// nameClaims adds to the verdict on a held Namespace which PVCs a confirmation would delete.
+func (p *plan) nameClaims(ctx context.Context) {
+	for _, c := range p.candidates {
+		if c.Kind.String() != "Namespace" || c.Verdict.Reason != prune.Stateful {
+			continue
+		}
+		claims, err := sdk.List[*corev1.PersistentVolumeClaim](ctx, p.Client, sdk.ListOptions{Namespace: c.GetName()})
+		if err == nil && len(claims.Items) > 0 { // The verdict warns of PVCs in any case.
+			c.Verdict.Detail += fmt.Sprintf(" (it has %d, such as %s)", len(claims.Items), claims.Items[0].Name)
+		}
+	}
 }
 
 // holdContainers holds the Namespaces, CRDs and PersistentVolumes whose contents stay, even after a confirmation.

@@ -30,6 +30,7 @@ type plan struct {
 	// declaredAnywhere is the union of Declared and Elsewhere, without the namespaces of cluster-scoped objects.
 	declaredAnywhere Set
 	candidates       []*candidate
+	terminating      []Item
 	warnings         []string
 }
 
@@ -56,6 +57,7 @@ func (inv Inventory) plan(ctx context.Context, options Options) (*plan, error) {
 		return nil, err
 	}
 	p.holdContainers()
+	p.nameClaims(ctx)
 	return p, nil
 }
 
@@ -89,7 +91,10 @@ func (p *plan) findCandidates(ctx context.Context, obsolete []Ref) (err error) {
 			p.warnings = append(p.warnings, fmt.Sprintf("%s is no longer tracked, because reading it is forbidden: if it exists, delete it yourself", ref))
 		case err != nil:
 			return err
-		case o.GetAnnotations()[inventorymeta.Annotation] == p.ID() && o.GetDeletionTimestamp() == nil:
+		case o.GetAnnotations()[inventorymeta.Annotation] != p.ID():
+		case o.GetDeletionTimestamp() != nil:
+			p.terminating = append(p.terminating, Item{Ref: ref, UID: o.GetUID()})
+		default:
 			p.addCandidate(key, o)
 			continue
 		}

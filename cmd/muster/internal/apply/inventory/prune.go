@@ -41,7 +41,9 @@ type Item struct {
 type Result struct {
 	// Held objects await a user's decision, and Deferred objects a later Prune. Released objects are no longer tracked.
 	Deleted, Held, Deferred, Released []Item
-	Warnings                          []string
+	// Terminating objects were already being deleted.
+	Terminating []Item
+	Warnings    []string
 }
 
 // Prune deletes the obsolete objects whose deletion is safe or confirmed. It returns ErrIncomplete unless Finish has
@@ -64,6 +66,21 @@ func (inv Inventory) Prune(ctx context.Context, options Options) (Result, error)
 	return result, nil
 }
 
+// Preview is a dry run of Prune if a workload or a Service is obsolete, and otherwise returns nothing. Only those can be
+// in the way of new objects.
+func (inv Inventory) Preview(ctx context.Context, declared, elsewhere Set) (Result, error) {
+	r, err := inv.read(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	for ref := range r.objects {
+		if !declared.Has(ref) && (prune.IsWorkload(ref.groupKind()) || ref.Kind == "Service") {
+			return inv.Prune(ctx, Options{Declared: declared, Elsewhere: elsewhere, DryRun: true})
+		}
+	}
+	return Result{}, nil
+}
+
 // maxChanges limits the objects of one transaction, whose response contains them all.
 const maxChanges = 100
 
@@ -71,6 +88,7 @@ const maxChanges = 100
 // begun. It adds them to the result, and reports whether changes remain.
 func (p *plan) execute(ctx context.Context, result *Result) (more bool, err error) {
 	next := Result{Deleted: result.Deleted, Released: result.Released, Warnings: append(result.Warnings, p.warnings...)}
+	next.Terminating = p.terminating
 	var tx sdk.Transaction
 	for _, c := range p.candidates {
 		item := Item{Ref: refOf(c.Object), UID: c.GetUID(), Reason: c.Verdict.Reason, Detail: c.Verdict.Detail}

@@ -89,19 +89,23 @@ func selects(selector *metav1.LabelSelector, template *corev1.PodTemplateSpec) b
 
 // mounts reports whether a user runs pods with the PVC o, now or later. Old revisions and terminating pods do not count.
 func mounts(user, o Object) bool {
-	template := templateOf(user.Object)
 	isRevision := user.is("ReplicaSet.apps") && len(user.GetOwnerReferences()) > 0
-	if !o.is("PersistentVolumeClaim") || template == nil || isRevision || user.GetDeletionTimestamp() != nil {
+	if !o.is("PersistentVolumeClaim") || isRevision || user.GetDeletionTimestamp() != nil {
 		return false
 	}
+	return usesClaim(user, o.GetName())
+}
+
+func usesClaim(user Object, name string) bool {
 	if set, ok := user.Object.(*appsv1.StatefulSet); ok {
 		for _, claim := range set.Spec.VolumeClaimTemplates {
-			if strings.TrimRight(o.GetName(), "0123456789") == claim.Name+"-"+set.Name+"-" {
+			if strings.TrimRight(name, "0123456789") == claim.Name+"-"+set.Name+"-" {
 				return true
 			}
 		}
 	}
-	return slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool {
-		return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == o.GetName()
+	template := templateOf(user.Object)
+	return template != nil && slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool {
+		return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == name
 	})
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// Object is a stored object of any kind.
+// Object is an object of any kind.
 type Object struct {
 	// Object has the kind's Go type, is unstructured for a custom resource, or has only metadata if no rule needs more.
 	metav1.Object
@@ -43,6 +43,15 @@ func Get(ctx context.Context, api *sdk.Client, kind schema.GroupVersionKind, nam
 		return Object{}, err
 	}
 	return convert(kind, u)
+}
+
+// Decode returns the object of a manifest in JSON.
+func Decode(manifest []byte) (Object, error) {
+	u := &unstructured.Unstructured{}
+	if err := u.UnmarshalJSON(manifest); err != nil {
+		return Object{}, err
+	}
+	return convert(u.GroupVersionKind(), u)
 }
 
 func convert(kind schema.GroupVersionKind, u *unstructured.Unstructured) (Object, error) {
