@@ -20,6 +20,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/builtin"
 	"github.com/musterhq/muster/cmd/muster/internal/explain/ingress"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
@@ -259,5 +260,8 @@ func (w *Waiter) bindsLater(ctx context.Context, claim *unstructured.Unstructure
 		return false
 	}
 	class, err := sdk.Get[*storagev1.StorageClass](ctx, w.Client, "", name)
+	if apierrors.IsForbidden(err) { // A namespace's administrator cannot tell. The wait for a workload covers its PVCs.
+		return claim.GetAnnotations()[volumebinding.AnnotationSelectedNode] == ""
+	}
 	return err == nil && class.VolumeBindingMode != nil && *class.VolumeBindingMode == storagev1.VolumeBindingWaitForFirstConsumer
 }
