@@ -87,6 +87,7 @@ func (p *planner) checkCommand() {
 	if c.SteersRollout() {
 		p.reject("it only promotes, aborts or retries a rollout: to revert the release, run `muster undo %s`", c.Objects[0].Key().argument())
 	}
+	p.rejectGitRequest()
 	if c.IsUndo() {
 		p.warn(Key{}, "This change is itself an undo. Reverting it repeats the original change.")
 	}

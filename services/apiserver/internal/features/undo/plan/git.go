@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/internal/model/inventorymeta"
+	"github.com/musterhq/muster/internal/model/objectdiff"
 )
 
 // isRunner reports whether an object is the Deployment of a Git source.
@@ -22,6 +23,23 @@ func isInventory(o *Object) bool {
 // Otherwise every later apply would conflict with the undo, and the next prune would delete what the undo has restored.
 func (p *planner) isBookkeeping(d Delta) bool {
 	return isInventory(d.After) && len(p.Change.Objects) > 1
+}
+
+// rejectGitRequest rejects the undo of `muster git sync`, `prune`, `suspend` or `resume`. Such a command only writes a
+// request, and what the runner then does is another change.
+func (p *planner) rejectGitRequest() {
+	if len(p.Change.Objects) != 1 {
+		return
+	}
+	d := p.Change.Objects[0]
+	if d.Before == nil || d.After == nil || gitstatus.SourceOf(d.After) == "" {
+		return
+	}
+	fields := objectdiff.Fields(p.revertible(d.Before), p.revertible(d.After))
+	if len(fields) == 1 && slices.Equal(fields[0].Path, objectdiff.Path{"data", "requests"}) {
+		p.reject("it only sends a request to Git source %s: to undo a deploy or a prune, find its ID with `muster history`. "+
+			"To stop or continue deploying, run `muster git suspend` or `muster git resume`", gitstatus.SourceOf(d.After))
+	}
 }
 
 // omitSources keeps Git sources out of a copy. Their runners would replace the saved versions with the latest commit,

@@ -55,3 +55,16 @@ func TestRestoreOfAGitSource(t *testing.T) {
 			want: lines("create configmap/a", "note configmap/a: Git source site manages this object, and does not know of the restore.…")},
 	})
 }
+
+func TestUndoOfAGitCommand(t *testing.T) {
+	settings := func(data string) *plan.Object {
+		return object("ConfigMap/muster-git-site", ofSource, "data: {"+data+"}")
+	}
+	for data, want := range map[string]string{
+		"settings: a, requests: b": "error: it only sends a request to Git source site…",
+		"settings: b, requests: b": "update configmap/muster-git-site…",
+	} {
+		w := world{history: []plan.Delta{{Before: settings("settings: a, requests: a"), After: settings(data)}}, live: objects{settings(data)}}
+		check(t, w.describe(t, plan.Request{}), want)
+	}
+}
