@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"google.golang.org/protobuf/proto"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/model/composemeta"
@@ -76,7 +77,7 @@ func TestOnlyARunnersOwnStatusIsNotRecorded(t *testing.T) {
 	})
 }
 
-func TestARunnersInventoryUpdatesAreListedOnRequest(t *testing.T) {
+func TestARunnersRoutineIsListedOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		ctx := clientinfo.With(asUser(t, gitRunner), clientinfo.Info{Git: clientinfo.Git{Namespace: "default", Source: "site"}})
@@ -84,8 +85,12 @@ func TestARunnersInventoryUpdatesAreListedOnRequest(t *testing.T) {
 		inventory.Labels = map[string]string{inventorymeta.FormatLabel: "1"}
 		c.create(ctx, inventory)
 		c.patch(ctx, c.target(inventory), "", `{"data":{"key":"1"}}`)
+		pull := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "web"}}}}
+		pull.Namespace, pull.Name = "default", "a"
+		pull.Labels = map[string]string{composemeta.ManagedByLabel: composemeta.Manager}
+		c.create(ctx, pull)
 		s := c.add()
 		s.expect(admin, t, &request{Name: "a"}, "CREATE ConfigMap a")
-		s.expect(admin, t, &request{Name: "a", IncludeControllers: true}, "CREATE ConfigMap a", "UPDATE ConfigMap a")
+		s.expect(admin, t, &request{Name: "a", IncludeControllers: true}, "CREATE ConfigMap a", "UPDATE ConfigMap a", "CREATE Pod a")
 	})
 }

@@ -109,7 +109,7 @@ func (r *Recorder) change(e state.Event, k kind) {
 			r.remember(out.Namespace, last.uid, w)
 		}
 	}
-	out.Class = classOf(out, last.controlled() || updatesInventory(out, last.meta))
+	out.Class = classOf(out, last.controlled() || isGitRoutine(out, last.meta))
 	// Such pods are most of the writes in a cluster, and their controller's template describes them.
 	routinePod := out.Resource == pods && last.controlled() && out.Class == historyv1.Class_CLASS_CONTROLLERS
 	switch {
