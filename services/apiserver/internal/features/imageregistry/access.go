@@ -53,6 +53,10 @@ func (r *Registry) authorize(w http.ResponseWriter, req *http.Request) error {
 		w.Header().Set("Www-Authenticate", `Basic realm="Muster"`)
 		return newError(http.StatusUnauthorized, "UNAUTHORIZED", "log in with any user name and a token from `muster token user` as the password")
 	}
+	// A local deletion removes a manifest's file, whichever repositories contain the manifest.
+	if req.Method == http.MethodDelete && req.Header.Get(localHeader) != "" {
+		return newError(http.StatusForbidden, "DENIED", "%s may not delete from only one server: omit the header %s", user.Name, localHeader)
+	}
 	if r.allowed != nil && r.allowed(user, req) {
 		return nil
 	}

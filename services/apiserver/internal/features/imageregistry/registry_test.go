@@ -59,6 +59,9 @@ func startOn(t *testing.T, r *replicated, dir string, peers ...*server) *server 
 	t.Cleanup(s.Close)
 	registry, err := imageregistry.New(imageregistry.Config{
 		Dir: dir, Replica: r, Client: &http.Client{Transport: as{peer, s.Client().Transport}}, Logger: slog.New(slog.DiscardHandler),
+		Allowed: func(user access.User, r *http.Request) bool {
+			return user.Name == tenant.Name && strings.HasPrefix(r.URL.Path, tenantImages)
+		},
 		Peers: func() []string {
 			var out []string
 			for _, p := range s.peers {
