@@ -211,7 +211,7 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []ste
 		case i < len(prerequisites):
 			return nil, fmt.Errorf("%s: %s: choose an existing namespace with --namespace", rejected.subject, reason)
 		case !rejected.mayExceedQuota || cause.OfRejection(err).Code != finding.QuotaExceeded:
-			errs = append(errs, fmt.Errorf("%s: %s", rejected.subject, reason))
+			errs = append(errs, fmt.Errorf("%s: %s%s", rejected.subject, reason, rejected.advice))
 		}
 		steps = slices.Delete(remaining, i, i+1)[len(prerequisites):]
 	}
@@ -230,6 +230,9 @@ func (d *deployment) samplePods(u *unit) step {
 	}
 	s := step{subject: "service " + u.name()}
 	s.mayExceedQuota = count <= 0 || watched.KeyOf(u.workload).Kind == "Job" || len(d.orphans)+len(u.predecessors) > 0
+	if d.Unattended != nil && slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil }) {
+		s.advice = "; absolute paths need the Pod Security level privileged: use named volumes, and TZ instead of /etc/localtime"
+	}
 	for range min(max(count, 1), maxSamplePods) {
 		pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: template.Spec}
 		pod.Namespace = d.Namespace

@@ -123,7 +123,7 @@ func (d *deployment) warnOfRemovedFiles(claim *corev1.PersistentVolumeClaim) {
 	recorded := claim.Annotations[digestAnnotation]
 	switch {
 	case d.Unattended != nil:
-		d.compareCommitted("a relative mount", noFiles, claim)
+		d.compareCommitted("", noFiles, claim)
 	case d.IgnoreLocalChanges:
 		d.digests[claim.Name] = noFiles
 	case d.startsOn(claim), recorded != "" && recorded != noFiles:

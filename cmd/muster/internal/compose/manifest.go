@@ -56,6 +56,8 @@ type step struct {
 	subject string
 	ops     []sdk.Operation
 	bytes   int
+	// advice follows the reason for a rejection.
+	advice string
 	// applied is set if the step applies a manifest.
 	applied manifest
 	// mayExceedQuota is true if the step need not fit into the quotas, because it frees as much as it takes.

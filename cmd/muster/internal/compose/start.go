@@ -204,6 +204,9 @@ func (c *Client) await(ctx context.Context, v *watched.View, u *unit, svc worklo
 		if !state.Done {
 			lastIncomplete = time.Now()
 			if timer.Expired(state.Fault, lastIncomplete) {
+				if safeguard.HasFailed(s, u.workload) && c.Unattended != nil { // The diagnosis would repeat the rollout's message.
+					return false, c.failure(ctx, svc, state.Fault)
+				}
 				return false, errors.Join(c.failure(ctx, svc, state.Fault), c.diagnosis(ctx, u, state.Fault))
 			}
 		}

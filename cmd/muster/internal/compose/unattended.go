@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	appsv1 "k8s.io/api/apps/v1"
@@ -26,6 +27,8 @@ import (
 type Unattended struct {
 	// Pins has the references of the followed tags.
 	Pins map[string]string
+	// Observation is how long a checked rollout observes new pods, unless the service says.
+	Observation time.Duration
 
 	// The command sets the remaining fields.
 	Warnings []Warning
@@ -92,7 +95,7 @@ func (d *deployment) safeguardUnit(u *unit) {
 	for _, svc := range u.services {
 		services = append(services, d.file.Services[svc.Name])
 	}
-	for name, value := range safeguard.Annotations(d.before, m.typed, services) {
+	for name, value := range safeguard.Annotations(d.before, m.typed, services, d.Unattended.Observation) {
 		if m.typed.GetAnnotations()[name] == "" {
 			m.annotate(name, value)
 		}
@@ -125,10 +128,13 @@ func (d *deployment) compareCommitted(name, digest string, claim *corev1.Persist
 	if cmp.Or(claim.Annotations[digestAnnotation], noFiles) == digest {
 		return
 	}
-	message := fmt.Sprintf("the repository's files for %s differ from those that were first copied, and are not deployed, "+
-		"because volume %s keeps its data: mount configuration with :ro so that it follows commits, "+
+	problem := "the repository's changes to " + name + " are not deployed"
+	if digest == noFiles {
+		problem = "the repository lacks the files that were copied earlier"
+	}
+	message := fmt.Sprintf("%s, and volume %s keeps its data: mount configuration with :ro so that it follows commits, "+
 		"or accept the difference with `kubectl annotate --overwrite pvc %[2]s -n %[3]s %s=%s`",
-		name, claim.Name, d.Namespace, digestAnnotation, digest)
+		problem, claim.Name, d.Namespace, digestAnnotation, digest)
 	d.addWarning(Warning{Kind: FilesNotCopied, Message: message})
 }
 

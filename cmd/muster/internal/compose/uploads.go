@@ -116,6 +116,9 @@ func (d *deployment) planUpload(ctx context.Context, dir translate.Directory) er
 	if err != nil {
 		return d.unreadable(&fill{name: short}, nil, err)
 	}
+	if d.Unattended != nil {
+		tree.Touch(d.began)
+	}
 	reference, err := d.mounts.store.Find(ctx, dir.Name, tree)
 	switch {
 	case errors.Is(err, image.ErrDenied):

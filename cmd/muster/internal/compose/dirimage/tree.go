@@ -77,6 +77,13 @@ func Read(ctx context.Context, root string, mountPoints map[string]bool) (*Tree,
 	return t, nil
 }
 
+// Touch sets the modification time of all files. A checkout's times say nothing about changes.
+func (t *Tree) Touch(now time.Time) {
+	for i := range t.entries {
+		t.entries[i].header.ModTime = now.Truncate(time.Second)
+	}
+}
+
 func (t *Tree) add(ctx context.Context, source, name string) error {
 	if strings.HasPrefix(path.Base(name), ".wh.") {
 		return fmt.Errorf("an image cannot have %s, because the prefix .wh. marks a deleted file", name)

@@ -101,3 +101,13 @@ func (t *Tag) NeedsUpdate(users Users) bool {
 	}
 	return len(users) > 0 && (t.Moved || (isIncomplete && !hasFailed))
 }
+
+// Broken returns the services that fail with a new digest that stays pinned.
+func (t *Tag) Broken(users Users) (services []string) {
+	for _, u := range users {
+		if t.Pinned != t.Stable && u.Digest == t.Pinned && (u.Failed || u.Crashed) {
+			services = append(services, u.Service)
+		}
+	}
+	return services
+}

@@ -30,6 +30,9 @@ func TestVerdictOnANewDigest(t *testing.T) {
 	} {
 		tag := follow.Tag{Latest: "new", Pinned: "new", Stable: "old"}
 		tag.Observe(tc.users)
+		if broken := tag.Broken(tc.users); (len(broken) > 0) != (name == "data may be migrated") {
+			t.Errorf("%s: broken services %q", name, broken)
+		}
 		if tag.Pinned != tc.pinned || tag.Stable != tc.stable || tag.NeedsUpdate(tc.users) != tc.needsUpdate {
 			t.Errorf("%s: got %+v, needs update: %v", name, tag, tag.NeedsUpdate(tc.users))
 		}

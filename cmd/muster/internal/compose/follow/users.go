@@ -17,6 +17,8 @@ type User struct {
 	// Digest is that of the workload's template, or else that of a running container.
 	Digest                    string
 	Works, Failed, RolledBack bool
+	// Crashed is true if a container has exited or is unhealthy.
+	Crashed bool
 	// Reversible is true if an earlier image may run on the service's data.
 	Reversible bool
 }
@@ -44,6 +46,7 @@ func UserOf(s watched.Snapshot, w sdk.Object, service workload.Service) (tag str
 	u.Works = state.Done
 	u.RolledBack = safeguard.HasFailed(s, w)
 	u.Failed = u.RolledBack || progress.Failure != ""
+	u.Crashed = state.Fault != nil && state.Fault.Pod != ""
 	u.Reversible = safeguard.IsReversible(w)
 	return tag, u
 }

@@ -2,6 +2,7 @@ package project
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -48,7 +49,11 @@ var unsetVariable = regexp.MustCompile(`^The "(.*)" variable is not set.*`)
 
 // Fire implements logrus.Hook.
 func (h warningHook) Fire(entry *logrus.Entry) error {
-	message := unsetVariable.ReplaceAllString(entry.Message, "the variable $1 is not set, so its value is empty; set it in .env")
+	origins := "in .env"
+	if h.project.InRepository() {
+		origins = h.project.VariableOrigins()
+	}
+	message := unsetVariable.ReplaceAllString(entry.Message, "the variable $1 is not set, so its value is empty; set it "+origins)
 	if file, _, obsolete := strings.Cut(message, ": the attribute `version` is obsolete"); obsolete {
 		message = display(file) + ": version has no effect; you can remove it"
 	}
@@ -84,6 +89,11 @@ func (l *projectLoader) model(ctx context.Context) (model map[string]any, err er
 	return loader.LoadModelWithContext(ctx, details, l.configure, func(o *loader.Options) {
 		o.ResolvePaths = false
 		o.Interpolate.Substitute = func(text string, variables template.Mapping) (string, error) {
+			_, hasHome := variables("HOME")
+			isInHome := strings.HasPrefix(text, "$HOME/") || strings.HasPrefix(text, "${HOME}/")
+			if isInHome && !hasHome && l.project.InRepository() {
+				return "", errors.New("$HOME is outside the repository; use a named volume, or a relative path")
+			}
 			value, err := template.Substitute(text, func(name string) (value string, isSet bool) {
 				value, isSet = variables(name)
 				l.project.interpolated[name] = value

@@ -83,6 +83,9 @@ func RelativeTo(root, message string) string {
 	if short := display(root); filepath.Base(short) == filepath.Base(root) {
 		prefixes = append(prefixes, short+separator, "")
 	}
+	if parent := filepath.Dir(root); strings.Count(parent, separator) > 1 {
+		prefixes = append(prefixes, parent+separator, ".."+separator)
+	}
 	return strings.NewReplacer(prefixes...).Replace(message)
 }
 

@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	// observation is the default of update_config.monitor.
-	observation = 5 * time.Second
+	// CommitObservation is the default of update_config.monitor. ImageObservation is longer, because no user waits for it.
+	CommitObservation = 5 * time.Second
+	ImageObservation  = 30 * time.Second
 	// minReadyTimeout is the default of checked rollouts.
 	minReadyTimeout = 2 * time.Minute
 	// Docker's defaults for a health check's interval and timeout, and for its retries.
@@ -31,7 +32,7 @@ const (
 
 // Annotations returns the annotations that give a planned workload a checked rollout, or nil. The first of the
 // workload's services can choose another policy.
-func Annotations(s watched.Snapshot, planned sdk.Object, services []types.ServiceConfig) map[string]string {
+func Annotations(s watched.Snapshot, planned sdk.Object, services []types.ServiceConfig, observation time.Duration) map[string]string {
 	kind := watched.KeyOf(planned).Kind
 	if (kind != "Deployment" && kind != "DaemonSet") || hasPolicy(services[0]) || !canRollBack(s, planned) {
 		return nil
@@ -117,10 +118,10 @@ func Verdict(s watched.Snapshot, w sdk.Object, v verdict.Verdict) verdict.Verdic
 	state := stateOf(s, w)
 	switch {
 	case v.Fault == nil || state == nil || state.Phase == rollout.Succeeded:
-	case state.Phase == rollout.RolledBack:
-		return verdict.Failing(0, "its update was rolled back: %s Push a fix", state.Message)
-	case state.Phase == rollout.Halted:
-		return verdict.Failing(0, "its update has halted: %s Push a fix", state.Message)
+	case state.Failed():
+		return verdict.Failing(0, "%s", state.Message)
+	case state.Phase != rollout.Starting && v.Fault.Cause == "" && v.Fault.Pod == "": // The old pods stay during the checks.
+		return verdict.Verdict{Text: "checking the update"}
 	default: // The controller waits forever for capacity, and if the old pods fail too.
 		timeout, _ := time.ParseDuration(w.GetAnnotations()[rollout.ReadyTimeoutAnnotation])
 		v.Fault.Timeout = max(v.Fault.Timeout, max(timeout, minReadyTimeout)+verdict.ProgressTimeout)

@@ -98,7 +98,8 @@ func (c *container) mountWritten(m mount, root string) {
 	if claim.Upload == "" {
 		state = "does not exist, and is not created"
 	}
-	if isFirst {
+	isExpected := claim.Upload == "" && c.project.InRepository() // Data directories are not committed.
+	if isFirst && !isExpected {
 		c.warn(m.at, "%s %s; the service's files go to a PVC: get them with `muster volume export %s DIRECTORY -n %s`",
 			c.project.Local[root], state, claim.Claim, c.options.Namespace)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/musterhq/muster/cmd/muster/internal/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/safeguard"
 	"github.com/musterhq/muster/cmd/muster/internal/image"
 	"github.com/musterhq/muster/sdk"
 )
@@ -34,7 +35,7 @@ func (c Cluster) client(api *sdk.Client, name string) *compose.Client {
 		LastLines:  func(context.Context, string, string, string, bool) []string { return nil },
 		Out:        progress,
 		Err:        progress,
-		Unattended: &compose.Unattended{},
+		Unattended: &compose.Unattended{Observation: safeguard.CommitObservation},
 	}
 }
 

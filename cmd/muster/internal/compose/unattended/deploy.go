@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	apitypes "k8s.io/apimachinery/pkg/types"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/compose/safeguard"
 )
 
 // Result describes a deployment, also after an error.
@@ -38,7 +40,7 @@ func (p *Project) Deploy(ctx context.Context, c Cluster) (Result, error) {
 	if err != nil {
 		return p.result(c.stateClient(p.Name)), err
 	}
-	result, err := p.rollOut(ctx, c, t, p.options())
+	result, err := p.rollOut(ctx, c, t, p.options(), safeguard.CommitObservation)
 	if err != nil {
 		return result, err
 	}
@@ -74,14 +76,15 @@ func (p *Project) UpdateImages(ctx context.Context, c Cluster) (Result, error) {
 		result.Rejected = t.Rejected()
 		return result, t.Save(ctx)
 	}
-	return p.rollOut(ctx, c, t, options)
+	return p.rollOut(ctx, c, t, options, safeguard.ImageObservation)
 }
 
 // rollOut repeats `up` with the stable digests while new digests fail. Each round rejects at least one digest.
-func (p *Project) rollOut(ctx context.Context, c Cluster, t *tags, options compose.UpOptions) (Result, error) {
+func (p *Project) rollOut(ctx context.Context, c Cluster, t *tags, options compose.UpOptions, observation time.Duration) (Result, error) {
 	for {
 		client := c.client(c.API, p.Name)
 		client.Unattended.Pins = t.Pins()
+		client.Unattended.Observation = observation
 		if err := t.Save(ctx); err != nil {
 			return p.result(client), err
 		}

@@ -24,7 +24,7 @@ type Images struct {
 	Next time.Time
 	// Rejected has the tags' current images that have been rolled back.
 	Rejected []string
-	// Unreachable has the failures of the last checks. Those tags keep their digests.
+	// Unreachable has the failures of the last checks, and of new images that cannot be rolled back.
 	Unreachable error
 }
 
@@ -45,6 +45,10 @@ func CheckImages(ctx context.Context, c Cluster, name string) (Images, error) {
 		}
 		if tag.Failure != "" {
 			images.Unreachable = errors.Join(images.Unreachable, fmt.Errorf("check for a new image %s: %s", name, tag.Failure))
+		}
+		if broken := tag.Broken(t.users[name]); len(broken) > 0 && !tag.Moved {
+			images.Unreachable = errors.Join(images.Unreachable, fmt.Errorf("service %s fails with the new image %s@%s, and no "+
+				"earlier image is known to be safe for its data: push a working image, or commit another tag", broken[0], name, tag.Pinned))
 		}
 		if images.Next.IsZero() || tag.Due().Before(images.Next) {
 			images.Next = tag.Due()

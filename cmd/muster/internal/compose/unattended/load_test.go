@@ -110,6 +110,7 @@ func TestErrorsNameTheAlternative(t *testing.T) {
 	for text, want := range map[string]string{
 		web("user: '${FROM_PROCESS:?}'"):                   "muster git add --env-file",
 		web("env_file: .env"):                              "muster git add --env-file",
+		web("volumes: [$HOME/a:/a]"):                       "named volume",
 		web("build: ."):                                    "push the image in CI",
 		web("volumes: [~/a:/a]"):                           "named volume",
 		web("volumes: [../../a:/a]"):                       "forbidden",
