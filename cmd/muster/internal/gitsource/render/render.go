@@ -55,7 +55,7 @@ func (r Repository) Render(ctx context.Context, target string) (t Target, err er
 		t.Project, err = unattended.Load(ctx, r.composeSource(target))
 		return t, err
 	case gitstatus.Kustomize:
-		t.Manifests, err = kustomize.Build(dir, r.Check)
+		t.Manifests, err = r.buildKustomization(dir)
 	default:
 		t.Manifests, t.Warnings, err = r.readManifests(ctx, target)
 	}
