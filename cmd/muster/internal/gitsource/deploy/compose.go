@@ -123,11 +123,3 @@ func (j *job) updateImages(ctx context.Context) error {
 	}
 	return errors.Join(err, images.Unreachable)
 }
-
-func (j *job) surveyProject(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
-	defer cancel()
-	j.warn(fmt.Sprintf("the project keeps running: remove it with `muster compose down -p %s --namespace %s`", j.Target.Project, j.Target.Namespace))
-	j.result.Remaining, err = unattended.Exists(ctx, j.cluster(), j.Target.Project)
-	return err
-}

@@ -1,13 +1,11 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
@@ -62,29 +60,4 @@ func (s *snapshot) reject(targets []string, err error) {
 	for _, target := range targets {
 		s.revision.Targets[target] = plan.Rendered{Kind: s.summaries[target].Kind, Failure: failure}
 	}
-}
-
-// checkOtherSources rejects a project that a source in the same namespace deploys from another commit or directory. Two
-// repositories easily have a directory of the same name, and each would remove the other's services.
-func (j *job) checkOtherSources(ctx context.Context) error {
-	s := j.snapshot
-	selector := fmt.Sprintf("%s,%[1]s!=%s", gitstatus.Label, s.Name)
-	others, err := sdk.List[*corev1.ConfigMap](ctx, s.Client, sdk.ListOptions{Namespace: s.Namespace, LabelSelector: selector})
-	if err != nil {
-		return fmt.Errorf("list the other sources: %w", err)
-	}
-	for _, configMap := range others.Items {
-		status := gitstatus.Of(configMap)
-		for path, t := range status.Targets {
-			sameProject := t.Project == j.Target.Project && t.Namespace == j.Target.Namespace
-			sameContent := path == j.Path && status.Commit.ID == s.revision.Commit.ID
-			gaveWay := t.State == gitstatus.Vanished || (t.Failure != nil && t.Failure.Cause == gitstatus.CauseConflict)
-			if sameProject && !sameContent && !gaveWay {
-				j.cause = gitstatus.CauseConflict
-				return fmt.Errorf("source %s deploys Compose project %s too: set another `name:` in the Compose file, or run `muster git remove %[1]s`",
-					configMap.Labels[gitstatus.Label], t.Project)
-			}
-		}
-	}
-	return nil
 }

@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/deploy"
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/plan"
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/runner"
@@ -134,7 +136,7 @@ func TestFailedReadLeavesNoFiles(t *testing.T) {
 }
 
 func TestServerErrorsRevealNoSecret(t *testing.T) {
-	f := newFixture(t, gitserver.Files{"a/a.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: a}, data: {a: aHVudGVyMw==}, stringData: {b: hunter4}}"})
+	f := newFixture(t, gitserver.Files{"a/a.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: a}, data: {a: aHVudGVyMw==}, stringData: hunter4}"})
 	snapshot := f.read(t)
 	f.cluster.Fail(func(string, any) error { return sdktest.Refuse(apierrors.NewBadRequest("hunter2 hunter3 hunter4")) })
 	result := snapshot.Run(t.Context(), plan.Job{Action: plan.Deploy, Path: "a", Target: gitstatus.Target{Inventory: "a"}}, func(string) {})
@@ -151,4 +153,20 @@ func TestProjectOfAnotherSourceIsRejected(t *testing.T) {
 	}
 	result := f.read(t).Run(t.Context(), plan.Job{Action: plan.Deploy, Path: "deploy", Target: target}, func(string) {})
 	expectFailure(t, result.Failure, gitstatus.CauseConflict, "source other")
+}
+
+func TestConvertedProjectIsNotLeftOver(t *testing.T) {
+	f := newFixture(t, gitserver.Files{"deploy/a.yaml": "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}}"})
+	snapshot := f.read(t)
+	for _, name := range []string{"web", "cache"} {
+		meta := metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: map[string]string{translate.LabelProject: "blog"}}
+		if _, err := sdk.Create(t.Context(), f.Client, &appsv1.Deployment{ObjectMeta: meta}); err != nil {
+			t.Fatal(err)
+		}
+		result := snapshot.Run(t.Context(), plan.Job{Action: plan.Survey, Target: gitstatus.Target{Project: "blog", Namespace: "shop"}}, nil)
+		advisesCache := strings.Contains(strings.Join(result.Warnings, ""), "delete -n shop deployment/cache`")
+		if result.Failure != nil || result.Remaining != (name == "cache") || advisesCache != result.Remaining {
+			t.Errorf("with %s: got %+v", name, result)
+		}
+	}
 }

@@ -94,17 +94,36 @@ func secretValues(manifests []manifest.Manifest) []string {
 		if m.Group != "" || m.Kind != "Secret" {
 			continue
 		}
-		var secret struct{ Data, StringData map[string]any }
+		var secret struct{ Data, StringData any }
 		decoder := json.NewDecoder(bytes.NewReader(m.JSON))
 		decoder.UseNumber()
 		_ = decoder.Decode(&secret) // The server reports a malformed Secret.
-		for _, value := range secret.StringData {
-			values = append(values, fmt.Sprint(value))
-		}
-		for _, value := range secret.Data {
-			decoded, _ := base64.StdEncoding.DecodeString(fmt.Sprint(value))
-			values = append(values, fmt.Sprint(value), string(decoded))
+		values = append(values, scalars(secret.StringData)...)
+		for _, value := range scalars(secret.Data) {
+			decoded, _ := base64.StdEncoding.DecodeString(value)
+			values = append(values, value, string(decoded))
 		}
 	}
 	return values
+}
+
+// scalars returns the leaves of a JSON value. A key without a value is a leaf, as in YAML's {password:text}.
+func scalars(value any) (leaves []string) {
+	switch value := value.(type) {
+	case nil:
+	case map[string]any:
+		for key, item := range value {
+			if item == nil {
+				item = key
+			}
+			leaves = append(leaves, scalars(item)...)
+		}
+	case []any:
+		for _, item := range value {
+			leaves = append(leaves, scalars(item)...)
+		}
+	default:
+		leaves = append(leaves, fmt.Sprint(value))
+	}
+	return leaves
 }

@@ -58,7 +58,7 @@ func Serve(ctx context.Context, cfg Config) error {
 		Directory: directory,
 		Worker:    append([]string{binary}, cfg.WorkerArgs...),
 	}
-	cfg.Logger.Info("runner started", "source", cfg.Name, "namespace", cfg.Namespace, "version", version.Version)
+	cfg.Logger.Info("runner started", "name", cfg.Name, "namespace", cfg.Namespace, "version", version.Version)
 	return runner.Run(ctx, runner.Config{
 		Client:        client,
 		Namespace:     cfg.Namespace,

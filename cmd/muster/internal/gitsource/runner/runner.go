@@ -100,7 +100,7 @@ func (r *runner) serve(ctx context.Context) error {
 		if !errors.Is(err, errOverwritten) {
 			return err
 		}
-		r.Logger.Warn("a restore or another runner has changed the status: reading it again")
+		r.Logger.Warn("a restore or another runner has changed the status: reading it again", "name", r.Name)
 		known = source.Status()
 		wait.Sleep(ctx, wait.Jitter(time.Second))
 	}
@@ -116,7 +116,7 @@ func (r *runner) persist(ctx context.Context, call func(context.Context) error) 
 		if err == nil || errors.Is(err, errOverwritten) || ctx.Err() != nil {
 			return err
 		}
-		r.Logger.Warn("API request failed", "error", err)
+		r.Logger.Warn("API request failed", "name", r.Name, "error", err)
 		if !wait.Sleep(ctx, backoff.Next()) {
 			return ctx.Err()
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"sync"
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/plan"
@@ -33,6 +34,7 @@ type term struct {
 	jobs       map[string]*job
 	// snapshots ends with the current one. Older snapshots remain while jobs use them.
 	snapshots []Snapshot
+	closing   sync.WaitGroup
 
 	wasIdle        bool
 	versionChecked time.Time
@@ -52,6 +54,7 @@ func (t *term) run(ctx context.Context) error {
 		return err
 	}
 	t.closeSnapshots(0)
+	defer t.closing.Wait()
 	if ctx.Err() == nil || t.written.Runner == "" {
 		return err
 	}
@@ -143,7 +146,7 @@ func (t *term) flush(ctx context.Context) error {
 	if err := t.persist(ctx, func(ctx context.Context) error { return t.store(ctx, status) }); err != nil {
 		return err
 	}
-	logChanges(t.Logger, t.written, status)
+	logChanges(t.Logger, t.Name, t.written, status)
 	t.written = status
 	return nil
 }
@@ -159,6 +162,6 @@ func (t *term) useIdleTime(ctx context.Context) {
 	}
 	t.versionChecked = time.Now()
 	if err := t.replaceIfOutdated(ctx); err != nil {
-		t.Logger.Warn("upgrade check failed", "error", err)
+		t.Logger.Warn("upgrade check failed", "pod", t.Pod, "error", err)
 	}
 }

@@ -69,7 +69,7 @@ func (t *term) startJob(ctx context.Context, planned plan.Job) {
 		result = j.snapshot.Run(ctx, planned, func(message string) {
 			previous := j.progress.Swap(&message)
 			if previous == nil || *previous != message {
-				t.Logger.Info("progress", "target", planned.Path, "message", message)
+				t.Logger.Info("progress", "path", planned.Path, "message", message)
 			}
 		})
 	}
@@ -128,8 +128,11 @@ func (t *term) closeSnapshots(keep int) {
 	}
 }
 
+// closeSnapshot does not block, because removing a large checkout takes seconds.
 func (t *term) closeSnapshot(snapshot Snapshot) {
-	if err := snapshot.Close(); err != nil {
-		t.Logger.Warn("removing a checkout failed", "error", err)
-	}
+	t.closing.Go(func() {
+		if err := snapshot.Close(); err != nil {
+			t.Logger.Warn("removing a checkout failed", "name", t.Name, "error", err)
+		}
+	})
 }
