@@ -168,6 +168,8 @@ type Held struct {
 	Namespace string    `json:"namespace,omitempty"`
 	Name      string    `json:"name"`
 	UID       types.UID `json:"uid"`
+	// InUse is true if even a confirmation does not delete the object.
+	InUse bool `json:"inUse,omitempty"`
 	// Reason is a text for the user.
 	Reason string `json:"reason,omitempty"`
 }

@@ -21,7 +21,7 @@ func (j *job) runCompose(ctx context.Context) error {
 		return j.surveyProject(ctx)
 	}
 	// A held service can be what has made a deployment fail.
-	if j.Target.Unpruned && (j.Action != plan.Deploy || len(j.Confirmed)+len(j.Kept) > 0) {
+	if j.Target.Unpruned && (j.Action != plan.Deploy || len(j.Confirmed)+len(j.Keep) > 0) {
 		if err := j.pruneProject(ctx); err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (j *job) pruneProject(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	result, err := project.Prune(ctx, j.cluster(), j.Confirmed, j.Kept)
+	result, err := project.Prune(ctx, j.cluster(), j.Confirmed, j.Keep)
 	if err != nil {
 		return err
 	}

@@ -11,15 +11,10 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/plan"
 	"github.com/musterhq/muster/internal/model/gitstatus"
-	"github.com/musterhq/muster/sdk"
 )
 
 // rejectConflicts fails the targets that declare an object or a project of another target, or an object of the source.
-func (s *snapshot) rejectConflicts(kinds []sdk.Kind) {
-	clusterScoped := map[schema.GroupKind]bool{}
-	for _, kind := range kinds {
-		clusterScoped[kind.GroupKind()] = !kind.Namespaced
-	}
+func (s *snapshot) rejectConflicts() {
 	declarers := map[string][]string{}
 	own := map[string]bool{}
 	for _, target := range s.files.Targets {
@@ -30,9 +25,7 @@ func (s *snapshot) rejectConflicts(kinds []sdk.Kind) {
 		}
 		own[inventory.Inventory{Namespace: s.Namespace, Name: location.Inventory}.ConfigMap().String()] = true
 		for _, ref := range s.summaries[target].Objects {
-			if clusterScoped[schema.GroupKind{Group: ref.Group, Kind: ref.Kind}] {
-				ref.Namespace = ""
-			}
+			ref = s.scoped(ref)
 			name := ref.String()
 			declarers[name] = append(declarers[name], target)
 			if s.isOwn(ref) {
@@ -49,6 +42,14 @@ func (s *snapshot) rejectConflicts(kinds []sdk.Kind) {
 			s.reject(targets, fmt.Errorf("several targets declare %s: rename it, or keep it in only one of %s", name, strings.Join(targets, ", ")))
 		}
 	}
+}
+
+// scoped removes the namespace of a cluster-scoped object.
+func (s *snapshot) scoped(ref inventory.Ref) inventory.Ref {
+	if s.clusterScoped[schema.GroupKind{Group: ref.Group, Kind: ref.Kind}] {
+		ref.Namespace = ""
+	}
+	return ref
 }
 
 func (s *snapshot) isOwn(ref inventory.Ref) bool {

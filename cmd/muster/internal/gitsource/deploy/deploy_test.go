@@ -121,6 +121,12 @@ func TestDigestsChangeOnlyWithTheirInputs(t *testing.T) {
 	expectChanges("blog", "plain")
 }
 
+func TestUnusedComposeFlagsAreReported(t *testing.T) {
+	f := newFixture(t, gitserver.Files{"a/a.yaml": configMap("a")})
+	f.spec.Settings.Compose.Files = []string{"typo.yaml"}
+	expectFailure(t, f.read(t).Revision().Failure, gitstatus.CauseNoTargets, "--compose-file")
+}
+
 func TestFailedReadLeavesNoFiles(t *testing.T) {
 	f := newFixture(t, gitserver.Files{"a": ""})
 	f.spec.Settings.Ref = "missing"
@@ -136,11 +142,12 @@ func TestFailedReadLeavesNoFiles(t *testing.T) {
 }
 
 func TestServerErrorsRevealNoSecret(t *testing.T) {
-	f := newFixture(t, gitserver.Files{"a/a.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: a}, data: {a: aHVudGVyMw==}, stringData: hunter4}"})
+	f := newFixture(t, gitserver.Files{"a/a.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: a, namespace: b}, data: {a: aHVudGVyMw==}, stringData: hunter4}"})
 	snapshot := f.read(t)
 	f.cluster.Fail(func(string, any) error { return sdktest.Refuse(apierrors.NewBadRequest("hunter2 hunter3 hunter4")) })
 	result := snapshot.Run(t.Context(), plan.Job{Action: plan.Deploy, Path: "a", Target: gitstatus.Target{Inventory: "a"}}, func(string) {})
 	expectFailure(t, result.Failure, gitstatus.CauseDeploy, "[redacted] [redacted] [redacted]")
+	expectFailure(t, result.Failure, gitstatus.CauseDeploy, "--cluster-admin")
 }
 
 func TestProjectOfAnotherSourceIsRejected(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/plan"
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/redact"
 	"github.com/musterhq/muster/internal/model/clientinfo"
@@ -34,10 +35,12 @@ type job struct {
 	result   plan.Result
 	// cause classifies an error of the current step.
 	cause gitstatus.Cause
+	// advice follows the error, and is not cut off with it.
+	advice string
 }
 
 func (s *snapshot) Run(ctx context.Context, planned plan.Job, progress func(string)) plan.Result {
-	j := &job{Job: planned, snapshot: s, filter: s.filter, progress: progress, cause: gitstatus.CauseDeploy}
+	j := &job{Job: planned, snapshot: s, filter: s.filter.Except(planned.Target.Project), progress: progress, cause: gitstatus.CauseDeploy}
 	if j.Action != plan.Deploy {
 		j.cause = gitstatus.CausePrune
 		j.result = plan.Result{Warnings: slices.Clone(j.Target.Warnings), Held: j.Target.Held, Remaining: j.Target.Unpruned}
@@ -48,7 +51,10 @@ func (s *snapshot) Run(ctx context.Context, planned plan.Job, progress func(stri
 	}
 	j.result.Failure = newFailure(j.filter, j.cause, err)
 	if j.Action == plan.Deploy && j.cause == gitstatus.CauseRolledBack {
-		j.result.Failure.Message += "\n" + rollbackAdvice
+		j.advice = rollbackAdvice
+	}
+	if j.advice != "" {
+		j.result.Failure.Message += "\n" + j.advice
 	}
 	return j.result
 }
@@ -121,6 +127,7 @@ func (j *job) hold(items []inventory.Item) {
 			Namespace: item.Namespace,
 			Name:      item.Name,
 			UID:       item.UID,
+			InUse:     item.Reason == prune.InUse,
 			Reason:    j.filter.Text(item.Detail),
 		})
 	}

@@ -7,7 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
+	batchv1 "k8s.io/api/batch/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -33,6 +36,11 @@ func (j *job) applyManifests(ctx context.Context) error {
 		return fmt.Errorf("read the rendered objects: %w", err)
 	}
 	j.filter = j.filter.With(secretValues(manifests)...)
+	var names []string
+	for _, m := range manifests {
+		names = append(names, m.Name, m.Namespace)
+	}
+	j.filter = j.filter.Except(names...)
 	j.warn(s.summaries[j.Path].Warnings...)
 	var warnings []string
 	err = apply.Run(ctx, apply.Config{
@@ -53,11 +61,47 @@ func (j *job) applyManifests(ctx context.Context) error {
 		RetryJobs:     j.Fresh,
 	}, manifests)
 	j.warn(warnings...)
-	var rolledBack *readiness.RolloutError
-	if errors.As(err, &rolledBack) {
-		j.cause = gitstatus.CauseRolledBack
+	if err != nil {
+		j.classify(ctx, err)
 	}
 	return err
+}
+
+func (j *job) classify(ctx context.Context, err error) {
+	var rolledBack *readiness.RolloutError
+	var unready *readiness.UnreadyError
+	switch {
+	case errors.As(err, &rolledBack):
+		j.cause = gitstatus.CauseRolledBack
+	case errors.As(err, &unready):
+		j.result.NoRetry = slices.ContainsFunc(unready.Objects, func(o readiness.Object) bool { return j.isExpiringJob(ctx, o) })
+		if j.result.NoRetry {
+			j.advice = "Push a fix, or run the Job again with `muster git sync`"
+		}
+	case j.leavesNamespace():
+		j.advice = "The target has objects outside namespace " + j.snapshot.Namespace +
+			". If they are forbidden, remove the source, and add it again with another --namespace or with --cluster-admin"
+	}
+}
+
+// isExpiringJob reports whether an object is a failed Job with a TTL, which every retry would create again.
+func (j *job) isExpiringJob(ctx context.Context, o readiness.Object) bool {
+	if o.Group != batchv1.GroupName || o.Kind != "Job" {
+		return false
+	}
+	live, err := sdk.Get[*batchv1.Job](ctx, j.api, o.Namespace, o.Name)
+	if err != nil {
+		return apierrors.IsNotFound(err)
+	}
+	return live.Spec.TTLSecondsAfterFinished != nil && slices.ContainsFunc(live.Status.Conditions, func(c batchv1.JobCondition) bool {
+		return c.Type == batchv1.JobFailed || c.Type == batchv1.JobFailureTarget
+	})
+}
+
+func (j *job) leavesNamespace() bool {
+	s := j.snapshot
+	isOutside := func(ref inventory.Ref) bool { return s.scoped(ref).Namespace != s.Namespace }
+	return !s.spec.Settings.ClusterAdmin && slices.ContainsFunc(s.summaries[j.Path].Objects, isOutside)
 }
 
 // pruneManifests also surveys a vanished target: it declares nothing, so the inventory holds all of its objects.
@@ -70,7 +114,7 @@ func (j *job) pruneManifests(ctx context.Context) error {
 		Elsewhere: s.declared,
 		HoldAll:   s.incomplete,
 		Confirmed: j.Confirmed,
-		Forget:    j.Kept,
+		Forget:    j.Keep,
 	})
 	for _, item := range result.Deleted {
 		j.report("%s pruned", item.Ref)

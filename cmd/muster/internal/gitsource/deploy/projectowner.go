@@ -10,11 +10,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/builtin"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/unattended"
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/model/inventorymeta"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -101,7 +101,7 @@ func (j *job) projectWorkloads(ctx context.Context) (adopted int, left []string,
 		}
 		for _, o := range list.Items {
 			ref := inventory.Ref{Group: kinds[0].Group, Kind: kinds[0].Kind, Namespace: o.Namespace, Name: o.Name}
-			if o.Annotations[prune.InventoryAnnotation] != "" || j.snapshot.declared.Has(ref) {
+			if o.Annotations[inventorymeta.Annotation] != "" || j.snapshot.declared.Has(ref) {
 				adopted++
 			} else if len(o.OwnerReferences) == 0 {
 				left = append(left, strings.ToLower(ref.Kind)+"/"+o.Name)

@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/unattended"
@@ -49,8 +51,9 @@ type snapshot struct {
 	revision  plan.Revision
 	summaries map[string]summary
 	// declared has the objects of all targets. It is incomplete if a target cannot be rendered.
-	declared   inventory.Set
-	incomplete bool
+	declared      inventory.Set
+	incomplete    bool
+	clusterScoped map[schema.GroupKind]bool
 }
 
 func (s *snapshot) Revision() *plan.Revision { return &s.revision }
@@ -71,8 +74,29 @@ func (s *snapshot) read(ctx context.Context) *gitstatus.Failure {
 	if err != nil {
 		return fetchFailure(fmt.Errorf("list the cluster's kinds: %w", err))
 	}
-	s.rejectConflicts(kinds)
+	s.clusterScoped = map[schema.GroupKind]bool{}
+	for _, kind := range kinds {
+		s.clusterScoped[kind.GroupKind()] = !kind.Namespaced
+	}
+	s.rejectConflicts()
+	s.revision.Failure = cmp.Or(s.revision.Failure, s.checkComposeFlags())
 	return nil
+}
+
+func (s *snapshot) checkComposeFlags() *gitstatus.Failure {
+	if reflect.ValueOf(s.spec.Settings.Compose).IsZero() {
+		return nil
+	}
+	for _, target := range s.revision.Targets {
+		if target.Kind == gitstatus.Compose || target.Failure != nil {
+			return nil
+		}
+	}
+	return &gitstatus.Failure{
+		Cause: gitstatus.CauseNoTargets,
+		Message: "no target has a Compose file, so --compose-file, --domain, --node, --profile and --skip have no effect: " +
+			"repeat `muster git add` with a corrected or empty value",
+	}
 }
 
 func (s *snapshot) clone(ctx context.Context, process *worker.Process) *gitstatus.Failure {
@@ -94,9 +118,12 @@ func (s *snapshot) clone(ctx context.Context, process *worker.Process) *gitstatu
 		return fetchFailure(err)
 	}
 	s.filter.Root = files.Root()
+	s.filter = s.filter.Except("true", "false", s.Name, s.Namespace, s.spec.Settings.Namespace)
+	s.filter = s.filter.Except(strings.Split(strings.Join(result.Targets, "/"), "/")...)
 	s.files = render.Repository{
 		Root:      files.Root(),
 		Check:     files.Check,
+		Namespace: s.Namespace,
 		Source:    s.Name,
 		Settings:  s.spec.Settings,
 		Variables: variables,
@@ -104,7 +131,7 @@ func (s *snapshot) clone(ctx context.Context, process *worker.Process) *gitstatu
 	}
 	s.revision.Commit = gitstatus.Commit{ID: result.Commit.ID, Subject: s.filter.Text(result.Commit.Subject)}
 	if len(result.Unmatched) > 0 {
-		err := fmt.Errorf("no directory matches --path %s: commit the directory, or change the paths with `muster git add %s --path`",
+		err := fmt.Errorf("no directory matches --path %s: commit it, or give a directory (not a file) to `muster git add %s --path`",
 			strings.Join(result.Unmatched, ", "), s.Name)
 		s.revision.Failure = newFailure(redact.Filter{}, gitstatus.CauseNoTargets, err)
 	}

@@ -30,8 +30,8 @@ type Job struct {
 	Target gitstatus.Target
 	// Fresh is false for a retry before which nothing has changed, so a failed Job need not run again.
 	Fresh bool
-	// Confirmed are the held objects that may be deleted, and Kept those that are no longer tracked.
-	Confirmed, Kept []types.UID
+	// Confirmed are the held objects that may be deleted, and Keep those that are no longer tracked.
+	Confirmed, Keep []types.UID
 }
 
 // Result is the outcome of a job. Its warnings and held objects replace those of the target.
@@ -41,6 +41,8 @@ type Result struct {
 	Held     []gitstatus.Held
 	// Remaining is true if the job has left objects that a later job must check.
 	Remaining bool
+	// NoRetry is true if a failed deployment must not be repeated just because time has passed.
+	NoRetry bool
 	// Next is when UpdateImages is due again.
 	Next time.Time
 }

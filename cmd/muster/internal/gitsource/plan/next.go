@@ -131,11 +131,11 @@ func (s *Source) startJobs(work *Work, now time.Time) {
 			work.Jobs = append(work.Jobs, s.start(path, now))
 		}
 	}
-	s.makeRoom(work, waiting, now)
+	s.preempt(work, waiting, now)
 }
 
-// makeRoom interrupts one job whose turn is over for each waiting target.
-func (s *Source) makeRoom(work *Work, waiting int, now time.Time) {
+// preempt interrupts one job whose turn is over for each waiting target.
+func (s *Source) preempt(work *Work, waiting int, now time.Time) {
 	running := s.byLastStart(isRunning)
 	for _, path := range running[:min(waiting, len(running))] {
 		t := s.targets[path]
@@ -175,5 +175,5 @@ func (s *Source) start(path string, now time.Time) Job {
 		t.setState(gitstatus.Deploying, now)
 	}
 	confirmation := s.confirmation()
-	return Job{Action: t.running, Path: path, Target: t.Target, Fresh: fresh, Confirmed: confirmation.UIDs, Kept: confirmation.Keep}
+	return Job{Action: t.running, Path: path, Target: t.Target, Fresh: fresh, Confirmed: confirmation.UIDs, Keep: confirmation.Keep}
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -132,6 +133,9 @@ func (s *Source) deployed(t *target, result Result, now time.Time) {
 	case result.Failure.Cause == gitstatus.CauseRolledBack:
 		t.setState(gitstatus.RolledBack, now)
 		t.Rejected = append([]string{t.Digest}, t.Rejected[:min(len(t.Rejected), maxRejected-1)]...)
+	case result.NoRetry:
+		t.setState(gitstatus.Failed, now)
+		t.due = now.Add(math.MaxInt64)
 	default:
 		t.setState(gitstatus.Failed, now)
 	}

@@ -24,8 +24,14 @@ const (
 // Filter removes secret values and a checkout's directory from texts.
 type Filter struct {
 	// Root is the checkout's directory, or empty.
-	Root   string
-	values []string
+	Root           string
+	values, public []string
+}
+
+// Except returns a filter that keeps a value if it equals one of the names. Masking a public name would reveal it.
+func (f Filter) Except(names ...string) Filter {
+	f.public = slices.Concat(f.public, names)
+	return f
 }
 
 // With returns a filter that also removes the values, their lines, and their usual encodings.
@@ -65,7 +71,7 @@ func (f Filter) masked(text string) string {
 	for _, value := range f.values {
 		for from := 0; ; from += len(value) {
 			offset := strings.Index(text[from:], value)
-			if offset < 0 {
+			if offset < 0 || slices.Contains(f.public, value) {
 				break
 			}
 			from += offset

@@ -8,12 +8,13 @@ import (
 )
 
 func TestText(t *testing.T) {
-	filter := redact.Filter{Root: "/tmp/tree"}.With("hunter2", "ter2000", `a"b c`, "first\nsecond\n", "1")
+	filter := redact.Filter{Root: "/tmp/tree"}.With("hunter2", "ter2000", `a"b c`, "first\nsecond\n", "1", "shop").Except("shop", "hunter")
 	padding := strings.Repeat("x", 1993)
 	for text, want := range map[string]string{
 		"/tmp/tree/a.yaml:1 in /tmp/tree": "a.yaml:1 in .",
 		"hunter2000, hunter2":             "[redacted], [redacted]",
 		`"a\"b c" a%22b+c aHVudGVyMg==`:   `"[redacted]" [redacted] [redacted]`,
+		"namespace shop":                  "namespace shop",
 		"line second":                     "line [redacted]",
 		"a\x1b[2J":                        "a [2J",
 		padding + "hunter2 and more":      padding + "[red…",

@@ -25,12 +25,17 @@ type walk struct {
 	atRoot         bool
 	objectKey      *regexp.Regexp
 	files, skipped []string
+	// nested has the Compose and Kustomize directories.
+	nested []string
 }
 
 func (r Repository) readManifests(ctx context.Context, target string) ([]manifest.Manifest, []string, error) {
 	w := walk{Repository: r, atRoot: target == "."}
 	if err := w.directory(target); err != nil {
 		return nil, nil, err
+	}
+	if len(w.nested) > 0 {
+		return nil, nil, fmt.Errorf("a Compose or Kustomize directory must be a separate target: choose with --path from %s", strings.Join(w.nested, ", "))
 	}
 	var warnings []string
 	if len(w.skipped) > 0 {
@@ -71,9 +76,9 @@ func (w *walk) subdirectory(dir string) error {
 	if err := w.Check(w.absolute(dir)); err != nil {
 		return err
 	}
-	kind := w.kindOf(w.absolute(dir))
-	if kind != gitstatus.Manifests {
-		return fmt.Errorf("%s is a %s directory, so it must be a separate target: select it with `muster git add %s --path %[1]s`", dir, kind, w.Source)
+	if w.kindOf(w.absolute(dir)) != gitstatus.Manifests {
+		w.nested = append(w.nested, dir)
+		return nil
 	}
 	return w.directory(dir)
 }
@@ -95,8 +100,11 @@ func (w *walk) file(name string) error {
 	}
 	isJSON := strings.EqualFold(path.Ext(name), ".json")
 	switch {
-	case (!isJSON && !w.atRoot) || !w.isForeign(file, isJSON):
+	case !w.isForeign(file, isJSON):
 		w.files = append(w.files, file)
+	case !isJSON && !w.atRoot:
+		return fmt.Errorf("%s is not a Kubernetes manifest: fix it, move it out of the target, or if it is a Compose file, "+
+			"select it with `muster git add --compose-file`", name)
 	case !isJSON || !w.atRoot:
 		w.skipped = append(w.skipped, name)
 	}

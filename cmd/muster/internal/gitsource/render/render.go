@@ -2,13 +2,17 @@
 package render
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/kustomize"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
@@ -19,16 +23,16 @@ import (
 )
 
 var errEmpty = errors.New("the directory has no Compose file and no Kubernetes objects, so nothing is deployed or deleted: " +
-	"commit a manifest, or select another directory with `muster git add --path`")
+	"commit a manifest, or repeat `muster git add` with --path or --compose-file")
 
 // Repository is a checkout, with everything else that determines its targets' contents.
 type Repository struct {
 	// Root and Check are those of a checkout.Checkout.
 	Root  string
 	Check func(path string) error `json:"-"`
-	// Source is the source's name.
-	Source   string
-	Settings settings.Settings
+	// Namespace and Source are the source's namespace and name.
+	Namespace, Source string
+	Settings          settings.Settings
 	// Variables are those of the source's env file.
 	Variables map[string]string
 	// Targets is the result of Discover.
@@ -44,7 +48,15 @@ type Target struct {
 }
 
 // Render reads a target. It has no limits on time or memory. The result has its Kind even after an error.
-func (r Repository) Render(ctx context.Context, target string) (t Target, err error) {
+func (r Repository) Render(ctx context.Context, target string) (Target, error) {
+	t, err := r.render(ctx, target)
+	if err != nil && len(r.Settings.Paths) == 0 && !errors.Is(err, errEmpty) {
+		return t, fmt.Errorf("%w\nthe target is the whole repository: to deploy one directory, run `muster git add %s --path DIRECTORY`", err, r.Source)
+	}
+	return t, err
+}
+
+func (r Repository) render(ctx context.Context, target string) (t Target, err error) {
 	dir := r.absolute(target)
 	if err := r.Check(dir); err != nil {
 		return t, err
@@ -59,10 +71,29 @@ func (r Repository) Render(ctx context.Context, target string) (t Target, err er
 	default:
 		t.Manifests, t.Warnings, err = r.readManifests(ctx, target)
 	}
+	if !r.Settings.ClusterAdmin {
+		t.dropNamespace(r.Namespace)
+	}
 	if err == nil && len(t.Manifests) == 0 {
 		return t, errEmpty
 	}
 	return t, err
+}
+
+// dropNamespace omits the manifest of the source's own namespace, which exists, and which the source may not write. A
+// manifest with Pod Security labels stays, because its author relies on them.
+func (t *Target) dropNamespace(name string) {
+	t.Manifests = slices.DeleteFunc(t.Manifests, func(m manifest.Manifest) bool {
+		if m.Group != "" || m.Kind != "Namespace" || m.Name != name || bytes.Contains(m.JSON, []byte(`"pod-security.kubernetes.io/`)) {
+			return false
+		}
+		var namespace metav1.PartialObjectMetadata
+		err := json.Unmarshal(m.JSON, &namespace)
+		if len(namespace.Labels)+len(namespace.Annotations) > 0 {
+			t.Warnings = append(t.Warnings, "the labels and annotations of namespace "+name+" need --cluster-admin: set them with kubectl")
+		}
+		return err == nil
+	})
 }
 
 // kindOf prefers a kustomization, because a Compose file alongside one is usually for development.

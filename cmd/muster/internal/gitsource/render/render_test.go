@@ -35,7 +35,7 @@ func repository(t *testing.T, contents files, paths ...string) render.Repository
 		}
 		return nil
 	}
-	return render.Repository{Root: root, Check: check, Source: "shop", Settings: settings.Settings{Paths: paths}}
+	return render.Repository{Root: root, Check: check, Namespace: "shop", Source: "shop", Settings: settings.Settings{Paths: paths}}
 }
 
 func TestDiscover(t *testing.T) {
@@ -63,11 +63,12 @@ func TestRender(t *testing.T) {
 		}, "Manifests 1 [skipped, because they are not Kubernetes manifests: mkdocs.yml] <nil>"},
 		"garbage at the root":    {".", files{"a.yaml": object, "b.yaml": "{{ oops"}, "b.yaml:1"},
 		"half an object":         {".", files{"a.yaml": object, "b.yaml": "metadata: {name: b}"}, "b.yaml:1"},
-		"foreign file in path":   {"d", files{"d/a.yaml": object, "d/b.yaml": "x: y"}, "b.yaml:1"},
+		"foreign file in path":   {"d", files{"d/a.yaml": object, "d/b.yaml": "x: y"}, "d/b.yaml is not"},
 		"empty":                  {"d", files{"d/README.md": "", "d/a.yaml": "# nothing"}, "nothing is deployed or deleted"},
 		"chart":                  {"d", files{"d/Chart.yaml": "name: d"}, "helm template"},
 		"submodule":              {"d", files{"d/a.yaml": object, "d/module/f": ""}, "submodule"},
-		"nested project":         {".", files{"d/compose.yaml": project}, "muster git add shop --path d"},
+		"nested project":         {"", files{"d/compose.yaml": project, "e/kustomization.yaml": ""}, "from d, e\nthe target is the whole"},
+		"own namespace":          {".", files{"a.yaml": object, "n.yaml": "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}"}, "Manifests 1 [] <nil>"},
 		"nested target":          {". d", files{"a.yaml": object, "d/compose.yaml": project}, "Manifests 1 [] <nil>"},
 		"project at the root":    {".", files{"compose.yaml": project}, "project shop"},
 		"project in a path":      {"s/*", files{"s/My.Blog/compose.yaml": project}, "project myblog"},

@@ -22,7 +22,7 @@ const (
 )
 
 // awaitTurn returns the status when no other runner is active. It first corrects the status with what this runner
-// knew in its last term, also for the benefit of a successor.
+// knew in its last session, also for the benefit of a successor.
 func (r *runner) awaitTurn(ctx context.Context, known gitstatus.Status) (gitstatus.Status, error) {
 	for logged := false; ; logged = true {
 		var status gitstatus.Status

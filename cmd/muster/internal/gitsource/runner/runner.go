@@ -86,7 +86,7 @@ func Run(ctx context.Context, cfg Config) error {
 	return err
 }
 
-// serve starts a new term whenever another client has written the status.
+// serve starts a new session whenever another client has written the status.
 func (r *runner) serve(ctx context.Context) error {
 	var known gitstatus.Status
 	for first := true; ; first = false {
@@ -96,7 +96,7 @@ func (r *runner) serve(ctx context.Context) error {
 		}
 		crashed := first && status.Runner == r.Pod
 		source := plan.New(status, crashed, time.Now())
-		err = newTerm(r, source).run(ctx)
+		err = newSession(r, source).run(ctx)
 		if !errors.Is(err, errOverwritten) {
 			return err
 		}

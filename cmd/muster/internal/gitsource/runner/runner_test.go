@@ -78,11 +78,13 @@ func TestRevertIsApplied(t *testing.T) {
 }
 
 func TestFailureIsRetriedWithBackoff(t *testing.T) {
-	simulate(t, files{"a": "failing"}, func(t *testing.T, w *world) {
+	simulate(t, files{"a": "failing", "b": "failing job"}, func(t *testing.T, w *world) {
 		since := w.status().Targets["a"].Failure.Since
 		time.Sleep(15 * time.Minute)
 		w.expect("a", gitstatus.Failed, "failing", 8)
 		equal(t, "first failure", w.status().Targets["a"].Failure.Since, since)
+		w.sync()
+		w.expect("b", gitstatus.Failed, "failing job", 2)
 	})
 }
 

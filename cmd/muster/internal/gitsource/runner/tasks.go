@@ -19,7 +19,7 @@ type task struct {
 	cancel   context.CancelFunc
 	stopped  time.Time
 	returned atomic.Bool
-	// conclude handles the result, in the term's goroutine. The result of a cancelled task is not valid.
+	// conclude handles the result, in the session's goroutine. The result of a cancelled task is not valid.
 	conclude func(valid bool)
 }
 
@@ -46,7 +46,7 @@ func (ts tasks) start(ctx context.Context, work func(context.Context), conclude 
 	go func() {
 		work(t.ctx)
 		t.returned.Store(true)
-		ts.ended <- t // Each term ends with stopAll, which receives this.
+		ts.ended <- t // Each session ends with stopAll, which receives this.
 	}()
 	return t
 }

@@ -254,7 +254,7 @@ func (s *snapshot) Run(ctx context.Context, job plan.Job, progress func(string))
 		progress("waiting")
 		cause := s.deploy(ctx, job.Path)
 		if cause != "" {
-			return plan.Result{Failure: &gitstatus.Failure{Cause: cause}}
+			return plan.Result{Failure: &gitstatus.Failure{Cause: cause}, NoRetry: s.files[job.Path] == "failing job"}
 		}
 	case plan.UpdateImages:
 		s.locked(func() { s.imageChecks++ })

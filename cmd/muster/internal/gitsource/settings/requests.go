@@ -30,7 +30,7 @@ type Confirmation struct {
 	// Keep are the held objects to keep, and no longer track.
 	Keep []types.UID `json:"keep,omitempty"`
 	// Forget has vanished targets to remove from the status. Their objects keep running.
-	Forget []string `json:"forget,omitempty"`
+	Forget []string `json:"forgetTargets,omitempty"`
 }
 
 // RequestsOf reads the requests.
