@@ -53,8 +53,8 @@ func (d *deployment) checkOwners() error {
 			errs = append(errs, fmt.Errorf("%s is being deleted: wait until it is gone", k))
 		case d.owns(live), k.Kind == claimKind && wasImported(live):
 		case live.GetLabels()[translate.LabelManagedBy] == translate.Manager && d.Unattended != nil:
-			errs = append(errs, fmt.Errorf("%s belongs to project %s: to take that project over with its data, commit `name: %[2]s`; "+
-				"otherwise rename the service or volume", k, live.GetLabels()[translate.LabelProject]))
+			return fmt.Errorf("%s belongs to project %s: to take that project over with its data, commit `name: %[2]s`; "+
+				"otherwise rename the service or volume", k, live.GetLabels()[translate.LabelProject])
 		case live.GetLabels()[translate.LabelManagedBy] == translate.Manager:
 			errs = append(errs,
 				fmt.Errorf("%s belongs to project %s: choose another --namespace", k, live.GetLabels()[translate.LabelProject]))

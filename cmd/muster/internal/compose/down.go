@@ -57,6 +57,7 @@ func newRemoval(s watched.Snapshot, units []*unit, names []string) removal {
 func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
 	return c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
 		s := v.Now()
+		c.warnOfSource(ctx)
 		if err := c.checkName(s); err != nil {
 			return err
 		}

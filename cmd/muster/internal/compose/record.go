@@ -29,6 +29,9 @@ type record struct {
 	SourceDomains []string `json:"sourceDomains,omitempty"`
 	// Held are the services that a Git source removes only after a confirmation.
 	Held []string `json:"held,omitempty"`
+	// FromGit is true if a Git source made the last deployment. Unset has the variables that the source lacked.
+	FromGit bool     `json:"fromGit,omitempty"`
+	Unset   []string `json:"unset,omitempty"`
 	// InPlace is the project's directory on Node, if relative paths are mounted in place.
 	InPlace string `json:"inPlace,omitempty"`
 	// Images has the images that were built or pulled, by their names in the Compose file.

@@ -24,6 +24,7 @@ import (
 // Stop stops services, each after the services that depend on it. They keep their addresses and volumes.
 func (c *Client) Stop(ctx context.Context, sel Selection) error {
 	return c.watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
+		c.warnOfSource(ctx)
 		names, err := c.selected(v.Now(), sel)
 		if err != nil {
 			return err

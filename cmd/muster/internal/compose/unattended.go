@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -20,6 +21,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
+	"github.com/musterhq/muster/internal/model/inventorymeta"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -27,6 +29,8 @@ import (
 type Unattended struct {
 	// Pins has the references of the followed tags.
 	Pins map[string]string
+	// Unset has the variables that the project uses without a value.
+	Unset []string
 	// Observation is how long a checked rollout observes new pods, unless the service says.
 	Observation time.Duration
 
@@ -60,12 +64,16 @@ func (c *Client) advice(byHand, unattended string) string {
 
 // prepareUnattended adapts the record to the source, and finds the autoscalers.
 func (d *deployment) prepareUnattended(ctx context.Context) error {
+	d.remembered.FromGit = d.Unattended != nil
 	if d.Unattended == nil {
 		return nil
 	}
 	if d.remembered.InPlace != "" {
 		return fmt.Errorf("the services' files are in %s on node %s, and a Git source cannot mount them in place: in that directory, "+
 			"run `%s` and `muster compose up --directories copy`", d.remembered.InPlace, d.remembered.Node, d.downCommand())
+	}
+	if err := d.checkUnset(); err != nil {
+		return err
 	}
 	d.remembered.Domains = slices.DeleteFunc(d.remembered.Domains, func(domain string) bool {
 		return slices.Contains(d.remembered.SourceDomains, domain)
@@ -83,6 +91,29 @@ func (d *deployment) prepareUnattended(ctx context.Context) error {
 		d.autoscaled = append(d.autoscaled, watched.Key{Kind: target.Kind, Name: target.Name})
 	}
 	return nil
+}
+
+// checkUnset rejects the loss of a variable, which would restart an existing project with an empty password.
+func (d *deployment) checkUnset() error {
+	lost := slices.DeleteFunc(slices.Clone(d.Unattended.Unset), func(name string) bool { return slices.Contains(d.remembered.Unset, name) })
+	d.remembered.Unset = d.Unattended.Unset
+	if len(lost) == 0 || len(d.deployed(d.before))+len(d.claims(d.before)) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the existing project would get empty values for %s: supply all variables with `muster git add --env-file`, "+
+		"or write ${%s:-} if the value may be empty", strings.Join(lost, ", "), lost[0])
+}
+
+// warnOfSource precedes a command that a Git source would reverse.
+func (c *Client) warnOfSource(ctx context.Context) {
+	stored, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.recordKey().Name)
+	if err != nil {
+		return
+	}
+	if r, _ := c.record(watched.Snapshot{c.recordKey(): stored}); r.FromGit {
+		c.warn("a Git source has deployed this project, and a commit can start its services again: " +
+			"if `muster git list` still has the source, run `muster git suspend` or `muster git remove`")
+	}
 }
 
 // safeguardUnit gives a unit's manifest a checked rollout and its autoscaler's replicas.
@@ -144,6 +175,9 @@ func (c *Client) TagUsers(ctx context.Context) (map[string]follow.Users, error) 
 	err := c.watch(ctx, watched.RunningKinds, func(_ context.Context, v *watched.View) error {
 		s := v.Now()
 		for _, u := range c.deployed(s) {
+			if u.workload.GetAnnotations()[inventorymeta.Annotation] != "" { // Manifests have taken it over.
+				continue
+			}
 			for _, svc := range u.services {
 				tag, user := follow.UserOf(s, u.workload, svc)
 				users[tag] = append(users[tag], user)

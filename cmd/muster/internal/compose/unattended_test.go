@@ -1,6 +1,7 @@
 package compose_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -159,5 +160,18 @@ func TestFollowedTagIsRolledBackOnce(t *testing.T) {
 		publish(brokenDigest, interval, "false [app@sha256:broken] false app@two")
 		publish("three", interval, "true [] false app@three")
 		publish(brokenDigest, interval, "false [app@sha256:broken] false app@three")
+	})
+}
+
+func TestTakeoverNeedsTheVariables(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = "services: {db: {image: runs, environment: {PASSWORD: '%s'}}}"
+		c.must(c.up(fmt.Sprintf(file, "secret"), options{}))
+		_, err := c.commit(fmt.Sprintf(file, "$PASSWORD")).Deploy(c.Context(), c.source())
+		c.fails(err, "empty values for PASSWORD", "--env-file")
+		c.expect("+db")
+		c.push(fmt.Sprintf(file, "${PASSWORD:-}"))
+		c.down(nil, compose.DownOptions{})
+		c.fails(errors.New(c.output.String()), "muster git suspend")
 	})
 }

@@ -118,6 +118,9 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.checkAttach(); err != nil {
 		return err
 	}
+	if err := d.checkOwners(); err != nil && d.Unattended != nil { // The other errors would only follow from it.
+		return unchanged(err)
+	}
 	volumeErr := d.planVolumes(ctx)
 	results, dryRunErr := d.dryRun(ctx)
 	if err := unchanged(d.checkOwners(), d.checkRenames(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {

@@ -29,6 +29,7 @@ func (p *Project) captureLibrary() (release func()) {
 	libraryGlobals.Lock()
 	dotenv.RegisterFormat(checkedFormat, parseEnvFile)
 	dotenv.RegisterFormat("raw", parseRawEnvFile)
+	dotenv.RegisterFormat(suppliedFormat, p.parseSupplied)
 	logger := logrus.StandardLogger()
 	output := logger.Out
 	hooks := logger.ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warningHook{p}}})
@@ -49,6 +50,9 @@ var unsetVariable = regexp.MustCompile(`^The "(.*)" variable is not set.*`)
 
 // Fire implements logrus.Hook.
 func (h warningHook) Fire(entry *logrus.Entry) error {
+	if found := unsetVariable.FindStringSubmatch(entry.Message); found != nil {
+		h.project.Unset = append(h.project.Unset, found[1])
+	}
 	origins := "in .env"
 	if h.project.InRepository() {
 		origins = h.project.VariableOrigins()

@@ -39,6 +39,8 @@ type Options struct {
 type Project struct {
 	*types.Project
 	Warnings []string
+	// Unset has the variables that are used without a value or a default, sorted.
+	Unset []string
 	// Local has the sources of the bind mounts that mean the client's files: paths that are relative, or begin with ~ or
 	// $PWD. The value is the path's short form, which is the same on every client. Other sources are paths on a node.
 	Local map[string]string
@@ -65,6 +67,8 @@ func Load(ctx context.Context, options Options) (*Project, error) {
 	for _, file := range l.details.ConfigFiles {
 		p.ComposeFiles = append(p.ComposeFiles, file.Filename)
 	}
+	slices.Sort(p.Unset)
+	p.Unset = slices.Compact(p.Unset)
 	slices.Sort(p.Warnings)
 	p.Warnings = slices.Compact(p.Warnings)
 	return p, nil

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -110,6 +112,9 @@ func (p *Project) discoverInRepository(options Options) (*cli.ProjectOptions, er
 		if err != nil {
 			return nil, err
 		}
+		if _, err := os.Stat(path); err != nil {
+			return nil, fmt.Errorf("%s does not exist: commit the file, or correct COMPOSE_FILE or `muster git add --compose-file`", path)
+		}
 		found.ConfigPaths = append(found.ConfigPaths, path)
 	}
 	found.WorkingDir = filepath.Dir(found.ConfigPaths[0])
@@ -211,8 +216,7 @@ func (p *Project) supplyDotEnv(loaded *types.Project) {
 			continue
 		}
 		service.EnvFiles[i].Required = false
-		supplied := types.Mapping(p.repository.Variables).ToMappingWithEquals()
-		service.Environment = supplied.OverrideBy(service.Environment)
+		service.EnvFiles = slices.Insert(slices.Clone(service.EnvFiles), i+1, types.EnvFile{Path: loaded.WorkingDir, Format: suppliedFormat})
 		loaded.Services[name] = service
 	}
 }
@@ -221,4 +225,15 @@ func (p *Project) supplyDotEnv(loaded *types.Project) {
 func IsRejection(err error) bool {
 	_, ok := errors.AsType[locatedError](err)
 	return ok
+}
+
+// suppliedFormat gives the repository's variables a position among a service's env files. Its path only needs to exist.
+const suppliedFormat = "supplied"
+
+// parseSupplied is the dotenv.Parser of suppliedFormat.
+func (p *Project) parseSupplied(_ io.Reader, _ string, into map[string]string, _ func(string) (string, bool)) error {
+	if p.InRepository() {
+		maps.Copy(into, p.repository.Variables)
+	}
+	return nil
 }

@@ -84,6 +84,7 @@ func (p *Project) rollOut(ctx context.Context, c Cluster, t *tags, options compo
 	for {
 		client := c.client(c.API, p.Name)
 		client.Unattended.Pins = t.Pins()
+		client.Unattended.Unset = p.unset
 		client.Unattended.Observation = observation
 		if err := t.Save(ctx); err != nil {
 			return p.result(client), err

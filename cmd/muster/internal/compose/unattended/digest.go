@@ -19,7 +19,7 @@ import (
 // digest hashes a plan without images of directories. Such a plan has each mounted file in a Secret or in a volume's
 // upload, so digest also checks all files that a deployment reads later.
 func digest(p *project.Project, plan *translate.Plan) (string, error) {
-	parts := []any{plan.Project, plan.Objects, plan.Services, plan.Mounts.Standbys}
+	parts := []any{plan.Project, plan.Objects, plan.Services, plan.Mounts.Standbys, p.Unset}
 	for _, s := range plan.Services { // These settings take effect only during a deployment.
 		config := p.Services[s.Name]
 		hosts := slices.Sorted(slices.Values(config.ExtraHosts.AsList("=")))

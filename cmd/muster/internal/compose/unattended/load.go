@@ -44,6 +44,7 @@ type Project struct {
 	source   Source
 	file     compose.File
 	tags     map[string]follow.Tag
+	unset    []string
 	warnings []compose.Warning
 }
 
@@ -75,6 +76,7 @@ func (p *Project) load(ctx context.Context) error {
 		return err
 	}
 	p.Name = loaded.Name
+	p.unset = loaded.Unset
 	p.file.Project = loaded.Project
 	p.file.Translate = func(o translate.Options) (*translate.Plan, error) { return translate.Translate(loaded, o) }
 	s.Skip = p.applicable("--skip", s.Skip, nil)

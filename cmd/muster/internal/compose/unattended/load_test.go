@@ -134,6 +134,14 @@ func TestErrorsNameTheAlternative(t *testing.T) {
 	}
 }
 
+func TestLaterEnvFileOverridesTheVariables(t *testing.T) {
+	tree := files{"compose.yaml": web("env_file: [.env, prod]"), "prod": "PASSWORD=later"}
+	p, err := load(t, tree, map[string]string{"PASSWORD": "earlier"})
+	if err != nil || !slices.Contains(p.Secrets, "later") {
+		t.Errorf("got %+v, %v", p, err)
+	}
+}
+
 func TestVariablesStandForDotEnv(t *testing.T) {
 	digests := map[string]bool{}
 	for _, settings := range []string{"env_file: .env", "environment: [PASSWORD]"} {
