@@ -40,8 +40,8 @@ type Config struct {
 	Warnings *[]string
 	// Timeout, unless it is 0, limits Run. It starts again after the steps of a checked rollout.
 	Timeout time.Duration
-	// OnWait is called before the wait for each wave, and OnApproval repeatedly while a rollout awaits a user. Both may be nil.
-	OnWait, OnApproval func()
+	// OnApproval, if set, is called repeatedly while a rollout awaits a user.
+	OnApproval func()
 
 	// Inventory, if set, tracks the objects for a later Prune, and enables package redeploy and the following fields.
 	Inventory *inventory.Inventory

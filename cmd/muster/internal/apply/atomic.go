@@ -8,8 +8,10 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/readiness"
 	"github.com/musterhq/muster/internal/compat/kubemessage"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -93,14 +95,17 @@ func hint(err error) string {
 			return "\n" + h.do
 		}
 	}
-	if kubemessage.IsImmutableField(err.Error()) {
-		return "\ndelete the object and apply it again, or leave this field unchanged"
-	}
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) || status.Status().Details == nil {
 		return ""
 	}
 	details := status.Status().Details
+	if kubemessage.IsImmutableField(err.Error()) {
+		if !prune.IsStateless(schema.GroupKind{Group: details.Group, Kind: details.Kind}) {
+			return "\nleave this field unchanged, or use a new name: deleting the object could destroy its data"
+		}
+		return "\ndelete the object and apply it again, or leave this field unchanged"
+	}
 	if apierrors.IsNotFound(err) && details.Kind == "namespaces" {
 		return "\nadd the namespace to the manifests, or create it: kubectl create namespace " + details.Name
 	}

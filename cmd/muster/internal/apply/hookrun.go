@@ -10,7 +10,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/readiness"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/redeploy"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -57,7 +60,7 @@ func (cfg Config) deleteHook(ctx context.Context, r hookRun) (deleted bool, err 
 		return false, err
 	}
 	if cfg.adapter != nil {
-		risk, err := cfg.adapter.Risk(ctx, r.Manifest)
+		risk, err := cfg.awaitHook(ctx, r)
 		if err != nil {
 			return false, err
 		}
@@ -70,6 +73,22 @@ func (cfg Config) deleteHook(ctx context.Context, r hookRun) (deleted bool, err 
 		}
 	}
 	return true, r.objects.Delete(ctx, r.Namespace, r.Name, sdk.DeleteOptions{UID: existing.UID, Propagation: metav1.DeletePropagationBackground})
+}
+
+// awaitHook lets a hook's earlier run finish or fail, and returns the risk of its deletion.
+func (cfg Config) awaitHook(ctx context.Context, r hookRun) (prune.Verdict, error) {
+	progress := &retryLoop{Config: cfg, reported: map[string]bool{}}
+	for {
+		risk, err := cfg.adapter.Risk(ctx, r.Manifest)
+		if !errors.Is(err, redeploy.ErrJobRunning) {
+			return risk, err
+		}
+		progress.reportWaiting([]postponed{{r.Manifest, err}})
+		wait.Sleep(ctx, maxBackoff)
+		if ctx.Err() != nil {
+			return risk, err
+		}
+	}
 }
 
 // afterFailure applies the deletion policies of a failed phase to its failed and its successful hooks.

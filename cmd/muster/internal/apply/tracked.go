@@ -9,6 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
@@ -82,7 +83,7 @@ func (cfg Config) prepare(ctx context.Context, manifests []manifest.Manifest) er
 	var errs []error
 	for i := range manifests {
 		m := &manifests[i]
-		errs = append(errs, cfg.adapter.Guard(ctx, *m), m.Annotate(inventorymeta.Annotation, cfg.Inventory.ID()))
+		errs = append(errs, cfg.adapter.Guard(ctx, *m), redeploy.EncodeStringData(m), m.Annotate(inventorymeta.Annotation, cfg.Inventory.ID()))
 		if cfg.CheckRollouts {
 			errs = append(errs, redeploy.CheckRollout(m))
 		}
@@ -125,6 +126,12 @@ func (cfg Config) beginInventory(ctx context.Context, manifests []manifest.Manif
 // adapt changes the operations of a plan's manifest to suit its existing object.
 func (cfg Config) adapt(ctx context.Context, p *plan, i int, existing *metav1.PartialObjectMetadata) (err error) {
 	m := p.manifests[i]
+	if prune.IsCreateOnly(annotations(m)) {
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, inventorymeta.Annotation, cfg.Inventory.ID())
+		p.first[i] = nil
+		p.operations[i] = sdk.MetadataOf(cfg.Client, p.types[i]).PatchOp(m.Namespace, m.Name, types.MergePatchType, patch)
+		return nil
+	}
 	h, isHook := hookOf(m)
 	// The real apply deletes such a hook before it gets here.
 	replace := cfg.DryRun && cfg.Wait && isHook && slices.Contains(h.deletions, deletionBefore) && prune.IsStateless(m.GroupKind())

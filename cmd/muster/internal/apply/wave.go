@@ -142,9 +142,6 @@ func (cfg Config) applyAndWait(ctx context.Context, part, all []manifest.Manifes
 
 // wait waits until objects are ready.
 func (cfg Config) wait(ctx context.Context, written []readiness.Object) error {
-	if cfg.OnWait != nil {
-		cfg.OnWait()
-	}
 	w := &readiness.Waiter{Client: cfg.Client, Logs: cfg.Logs, Out: cfg.Out, Err: cfg.Err, OnStep: cfg.onStep}
 	return w.Wait(ctx, written)
 }

@@ -69,6 +69,10 @@ func TestApplyPruneReplacesJobs(t *testing.T) {
 	x.createPod("migrate", ownerOf("batch/v1", "Job", last), corev1.PodStatus{Phase: corev1.PodRunning})
 	timesOut(t, "still running", []string{"still running"}, "--prune=shop", "-f", manifests(t, "%s", job("v2")))
 	expect("v1", false)
+	hook := strings.Replace(job("v1"), "name: migrate", "name: migrate, annotations: {helm.sh/hook: pre-upgrade}", 1)
+	x.apply(hook)
+	timesOut(t, "still running", []string{"still running"}, "--prune=shop", "--wait", "-f", manifests(t, "%s", hook))
+	expect("v1", false)
 	patchTracked[*corev1.Pod](x, "migrate", "status", `{"status":{"phase":"Failed"}}`)
 	expect("v2", true)
 	x.Atomic = true
@@ -100,6 +104,7 @@ func TestApplyPruneRejectsUpdatesThatDeleteData(t *testing.T) {
 		"persistentVolumeReclaimPolicy: Delete, claimRef: {namespace: default, name: d, uid: current}}")
 	x.apply(volume)
 	x.apply(volume)
+	x.rejects(strings.Replace(volume, "capacity:", "volumeMode: Block, capacity:", 1), "could destroy its data")
 	x.rejects(strings.Replace(volume, "current", "stale", 1), "would delete the volume's data")
 }
 
@@ -153,16 +158,41 @@ func TestApplyPruneKeepsHooksWithData(t *testing.T) {
 	}
 }
 
+func TestApplyPruneUpdatesSecrets(t *testing.T) {
+	x := startTracked(t)
+	createOnly := objectYAML("v1", "Secret", "key, annotations: {kustomize.toolkit.fluxcd.io/ssa: IfNotPresent}", "stringData: {k: ''}")
+	x.apply(createOnly + objectYAML("v1", "Secret", "users", "stringData: {a: one, b: two}"))
+	patchTracked[*corev1.Secret](x, "key", "", `{"stringData":{"k":"generated"}}`)
+	x.apply(createOnly + objectYAML("v1", "Secret", "users", "stringData: {a: one, empty: ''}"))
+	if got := getTracked[*corev1.Secret](x, "users").Data; len(got) != 2 || got["b"] != nil || string(got["a"]) != "one" {
+		t.Errorf("after the removal of a key: got %q", got)
+	}
+	if got := getTracked[*corev1.Secret](x, "key").Data; string(got["k"]) != "generated" {
+		t.Errorf("with IfNotPresent: got %q", got)
+	}
+}
+
+func TestApplyPruneRejectsForbiddenPods(t *testing.T) {
+	x := startTracked(t)
+	const namespace = "default, labels: {pod-security.kubernetes.io/enforce: "
+	x.apply(coreYAML("Namespace", namespace+"baseline}") + coreYAML("ServiceAccount", "default"))
+	workload := workloadYAML("StatefulSet", "db", "", "hostPID: true, serviceAccountName: later")
+	x.rejects(workload, "enforce=privileged")
+	x.rejects(coreYAML("Namespace", namespace+"baseline}")+workload, "enforce=privileged")
+	x.apply(coreYAML("Namespace", namespace+"privileged}") + workload)
+}
+
 func TestApplyReportsARollback(t *testing.T) {
 	x := startTracked(t)
 	report := func(condition string, phase rollout.Phase) {
 		patchTracked[*appsv1.Deployment](x, "web", "status",
 			`{"status":{"observedGeneration":1,"conditions":[{"type":%q,"status":"True","reason":%q}]}}`, condition, phase)
 	}
-	x.Wait = true
 	x.CheckRollouts = true
+	x.apply(deploymentsYAML("web"))
+	x.Wait = true
 	x.Timeout = poll.Limit
-	x.OnWait = func() { report(rollout.Condition, rollout.AwaitingApproval) }
+	report(rollout.Condition, rollout.AwaitingApproval)
 	x.OnApproval = func() { report("Stalled", rollout.RolledBack) }
 	var failure *readiness.RolloutError
 	if err := x.try(deploymentsYAML("web")); !errors.As(err, &failure) || failure.Phase != rollout.RolledBack {

@@ -22,8 +22,8 @@ func (p *plan) holdMassDeletion() {
 		case c.Verdict.Reason == prune.Moving || c.Verdict.Reason == prune.Kept:
 		case c.Confirmed:
 			p.record.objects[c.key] = established
-		case isMassDeletion || p.record.objects[c.key] == suspended:
-			p.record.objects[c.key] = suspended
+		case isMassDeletion || p.record.objects[c.key] == held:
+			p.record.objects[c.key] = held
 			c.Verdict = prune.Verdict{Reason: prune.MassDeletion, Detail: "it left the manifests together with most workloads, or with all other objects"}
 		}
 	}
@@ -47,7 +47,7 @@ func (p *plan) losesMostWorkloads() bool {
 	}
 	for _, c := range p.candidates {
 		switch {
-		case !prune.IsWorkload(c.Kind) || p.record.objects[c.key] == suspended:
+		case !prune.IsWorkload(c.Kind) || p.record.objects[c.key] == held:
 		case c.Verdict.Reason == prune.Moving || c.Verdict.Reason == prune.Kept:
 			staying++
 		default:

@@ -12,14 +12,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/musterhq/muster/internal/model/inventorymeta"
 	"github.com/musterhq/muster/sdk"
 )
 
 const (
-	// FormatLabel marks an inventory's ConfigMap. Its value is the version of the format.
-	FormatLabel = inventorymeta.FormatLabel
-
 	namePrefix    = "muster-inventory-"
 	maxNameLength = 200
 	// maxAttempts limits the retries after concurrent changes.

@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/inventorymeta"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -28,9 +29,9 @@ type state string
 const (
 	established state = ""
 	// added objects have appeared since the last Prune.
-	added state = "new"
-	// suspended objects have left the manifests in a mass deletion, and await a confirmation.
-	suspended state = "held"
+	added state = "added"
+	// held objects have left the manifests in a mass deletion, and await a confirmation.
+	held state = "held"
 )
 
 // entry is one line of the list of objects.
@@ -54,13 +55,13 @@ func (inv Inventory) read(ctx context.Context) (*record, error) {
 	switch {
 	case apierrors.IsNotFound(err):
 		stored = &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: at.Namespace, Name: at.Name, Labels: map[string]string{FormatLabel: format}},
+			ObjectMeta: metav1.ObjectMeta{Namespace: at.Namespace, Name: at.Name, Labels: map[string]string{inventorymeta.FormatLabel: format}},
 		}
 	case err != nil:
 		return nil, err
-	case stored.Labels[FormatLabel] != format:
+	case stored.Labels[inventorymeta.FormatLabel] != format:
 		return nil, fmt.Errorf("%s lacks the label %s=%s: choose another inventory name, or upgrade muster if a newer version wrote it",
-			at, FormatLabel, format)
+			at, inventorymeta.FormatLabel, format)
 	}
 	r := &record{stored: stored, objects: map[Ref]state{}, digest: stored.Data["digest"], complete: stored.Data["complete"] == "true"}
 	for line := range strings.Lines(strings.TrimSpace(stored.Data["objects"])) {
@@ -86,7 +87,7 @@ func (r *record) add(declared Set) {
 		switch {
 		case !known:
 			r.objects[ref] = added
-		case was == suspended:
+		case was == held:
 			r.objects[ref] = established
 		}
 	}
@@ -119,7 +120,7 @@ func (r *record) encodeObjects() (string, error) {
 		line, _ := json.Marshal(entry{ref, r.objects[ref]}) // Strings can always be encoded.
 		text.Write(line)
 		text.WriteByte('\n')
-		longest, _ := json.Marshal(entry{ref, suspended})
+		longest, _ := json.Marshal(entry{ref, added})
 		size += len(longest) + 1
 	}
 	if size > maxBytes {

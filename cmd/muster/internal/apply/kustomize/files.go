@@ -1,6 +1,7 @@
 package kustomize
 
 import (
+	"bytes"
 	"cmp"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/internal/userfile"
 )
 
 // guardedFiles checks what Kustomize reads. Kustomize passes each path to CleanedAbs, and then the result to ReadFile.
@@ -28,8 +30,18 @@ func (g *guardedFiles) CleanedAbs(path string) (filesys.ConfirmedDir, string, er
 	return dir, name, err
 }
 
-// ReadFile reads a file within the budget.
+// ReadFile converts manifests in UTF-16, of which Kustomize would silently keep only the first document.
 func (g *guardedFiles) ReadFile(path string) ([]byte, error) {
+	content, err := g.read(path)
+	isWide := bytes.IndexByte(content, 0) >= 0
+	if err != nil || !isWide || !manifest.HasExtension(path) || !bytes.Contains(userfile.Text(content), []byte("apiVersion")) {
+		return content, err
+	}
+	content, err = userfile.Decode(content, path)
+	return content, g.reject(err)
+}
+
+func (g *guardedFiles) read(path string) ([]byte, error) {
 	if g.check == nil {
 		return g.FileSystem.ReadFile(path)
 	}

@@ -42,6 +42,9 @@ func Build(dir string, check func(path string) error) ([]manifest.Manifest, erro
 	manifests, err := manifest.Source{}.Parse(text, "output of the kustomization in "+dir)
 	for i := range manifests {
 		manifests[i].From = "kustomization in " + dir
+		if err := manifests[i].RejectEncryptedFiles(); err != nil {
+			return nil, err
+		}
 	}
 	return manifests, err
 }

@@ -62,6 +62,15 @@ func TestCheckedBuildIsTheSameInEveryDirectory(t *testing.T) {
 	}
 }
 
+func TestBuildReadsAllDocumentsInUTF16(t *testing.T) {
+	text := configMap + "---\n" + strings.Replace(configMap, "name: a", "name: b", 1)
+	wide := "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
+	all, err := kustomize.Build(write(t, files{top: "resources: [all.yaml]", "all.yaml": wide}), nil)
+	if err != nil || len(all) != 2 {
+		t.Errorf("got %v, %v", all, err)
+	}
+}
+
 func TestCheckedBuildRejectsURLs(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("requested %s", r.URL) }))
 	defer server.Close()
@@ -97,6 +106,7 @@ func TestCheckedBuildRejectsUnsupportedInput(t *testing.T) {
 		aliases += fmt.Sprintf("a%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
 	}
 	for want, tree := range map[string]files{
+		"sops decrypt":            {top: "secretGenerator: [{name: a, files: [e]}]", "e": "a: ENC[AES256_GCM,data:eA==,iv:eA==]"},
 		"helm template":           {top: "helmCharts: [{name: x}]"},
 		"plugin ksops":            {top: "generators: [p]", "p": "apiVersion: viaduct.ai/v1\nkind: ksops\nmetadata: {name: p}"},
 		"may only list resources": {top: "transformers: [d]", "d/" + top: "namePrefix: x"},

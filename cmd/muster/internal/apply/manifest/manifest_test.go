@@ -141,7 +141,7 @@ func TestReadRefuses(t *testing.T) {
 	if _, err := (manifest.Source{Paths: []string{empty}}).Read(t.Context()); err == nil || !strings.Contains(err.Error(), "-R") {
 		t.Errorf("a directory without manifests: %v", err)
 	}
-	for name, want := range map[string]string{"kustomization.yaml": "must be rendered with kustomize: kubectl kustomize ", "Chart.yaml": "must be rendered with helm: helm template "} {
+	for name, want := range map[string]string{"kustomization.yaml": ", or kubectl kustomize ", "Chart.yaml": "must be rendered with helm: helm template "} {
 		dir := write(t, map[string]string{name: "apiVersion: v2\nname: shop\n", "x.yaml": ""})
 		for _, path := range []string{dir, filepath.Join(dir, name)} {
 			if _, err := (manifest.Source{Paths: []string{path}}).Read(t.Context()); err == nil || !strings.Contains(err.Error(), want+dir+" | muster apply") {

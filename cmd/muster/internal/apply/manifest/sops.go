@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -17,25 +16,41 @@ var sopsField = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`[^\\]"` + regexp.QuoteMeta(sopsValue) + `[^",]*,iv:`)
 })
 
-// rejectCiphertext returns an error if a field is encrypted with SOPS, or a Secret contains an encrypted file. It does
-// not rely on SOPS' metadata, which a patch or --validate=ignore can drop.
+// rejectCiphertext returns an error if a field is encrypted with SOPS. It does not rely
+// on SOPS' metadata, which a patch or --validate=ignore can drop.
 func (m Manifest) rejectCiphertext() error {
 	if m.Kind == "SopsSecret" { // Its operator decrypts it in the cluster.
 		return nil
 	}
 	encrypted := bytes.Contains(m.JSON, []byte(sopsValue)) && sopsField().Match(m.JSON)
-	if m.Group == "" && m.Kind == "Secret" {
-		var secret struct{ Data map[string]string }
-		_ = json.Unmarshal(m.JSON, &secret) // The server reports invalid data.
-		for _, value := range secret.Data {
-			content, _ := base64.StdEncoding.DecodeString(value)
-			encrypted = encrypted || bytes.Contains(content, []byte(sopsValue))
+	if encrypted || m.hasSecretValue(bytes.HasPrefix) {
+		return ciphertextError(m.From)
+	}
+	return nil
+}
+
+// RejectEncryptedFiles returns an error if a Secret has a file that is encrypted with SOPS. Parse accepts such a file,
+// because an application may decrypt it.
+func (m Manifest) RejectEncryptedFiles() error {
+	if m.hasSecretValue(bytes.Contains) {
+		return ciphertextError(m.String() + " (" + m.From + ")")
+	}
+	return nil
+}
+
+// hasSecretValue reports whether a value in a Secret's data matches sopsValue.
+func (m Manifest) hasSecretValue(matches func(value, part []byte) bool) bool {
+	if m.Group != "" || m.Kind != "Secret" {
+		return false
+	}
+	var secret struct{ Data map[string][]byte }
+	_ = json.Unmarshal(m.JSON, &secret) // The server reports invalid data.
+	for _, value := range secret.Data {
+		if matches(value, []byte(sopsValue)) {
+			return true
 		}
 	}
-	if !encrypted {
-		return nil
-	}
-	return ciphertextError(m.From)
+	return false
 }
 
 func ciphertextError(from string) error {

@@ -133,7 +133,7 @@ func (s Source) directory(path string) ([]string, error) {
 func RejectToolInput(name string) error {
 	switch filepath.Base(name) {
 	case "kustomization.yaml", "kustomization.yml", "Kustomization":
-		return fmt.Errorf("%s must be rendered with kustomize: kubectl kustomize %s | muster apply -f -, or muster apply -k %[2]s", name, filepath.Dir(name))
+		return fmt.Errorf("%s must be rendered with kustomize: muster apply -k %s, or kubectl kustomize %[2]s | muster apply -f -", name, filepath.Dir(name))
 	case "Chart.yaml":
 		return fmt.Errorf("%s must be rendered with helm: helm template %s | muster apply -f -", name, filepath.Dir(name))
 	}

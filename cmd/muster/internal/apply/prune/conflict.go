@@ -19,8 +19,8 @@ func Contended(old, next Object) string {
 	if !runsPods(old) || !runsPods(next) {
 		return ""
 	}
-	oldSpec := &templateOf(old.Object).Spec
-	nextSpec := &templateOf(next.Object).Spec
+	oldSpec := &old.Template().Spec
+	nextSpec := &next.Template().Spec
 	for _, port := range hostPorts(nextSpec) {
 		if slices.Contains(hostPorts(oldSpec), port) {
 			return "the host port " + port
@@ -50,7 +50,7 @@ func runsPods(o Object) bool {
 	case *appsv1.StatefulSet:
 		return ptr.Deref(w.Spec.Replicas, 1) > 0 || w.Status.Replicas > 0
 	}
-	return IsWorkload(o.Kind) && !o.is("CronJob.batch") && templateOf(o.Object) != nil
+	return IsWorkload(o.Kind) && !o.is("CronJob.batch") && o.Template() != nil
 }
 
 func hostPorts(spec *corev1.PodSpec) (ports []string) {

@@ -134,7 +134,7 @@ func riskToHostData(o Object, declared []Object) Verdict {
 }
 
 func hostDataOf(o Object) []string {
-	template := templateOf(o.Object)
+	template := o.Template()
 	if template == nil {
 		return nil
 	}

@@ -40,9 +40,9 @@ func IsWorkload(kind schema.GroupKind) bool {
 	return false
 }
 
-// templateOf returns the pods that an object runs, or nil.
-func templateOf(object any) *corev1.PodTemplateSpec {
-	switch o := object.(type) {
+// Template returns the pods that an object runs, or nil.
+func (o Object) Template() *corev1.PodTemplateSpec {
+	switch o := o.Object.(type) {
 	case *corev1.Pod:
 		return &corev1.PodTemplateSpec{ObjectMeta: o.ObjectMeta, Spec: o.Spec}
 	case *corev1.ReplicationController:

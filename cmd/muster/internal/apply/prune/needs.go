@@ -63,7 +63,7 @@ func supports(o, held Object) bool {
 			return true
 		}
 	}
-	template := templateOf(held.Object)
+	template := held.Template()
 	if template == nil {
 		return false
 	}
@@ -104,7 +104,7 @@ func usesClaim(user Object, name string) bool {
 			}
 		}
 	}
-	template := templateOf(user.Object)
+	template := user.Template()
 	return template != nil && slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool {
 		return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == name
 	})

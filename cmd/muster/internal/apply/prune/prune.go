@@ -58,7 +58,7 @@ func References(o metav1.Object) string {
 	case *unstructured.Unstructured:
 		fields = o.Object["spec"]
 	default:
-		fields = templateOf(o)
+		fields = Object{Object: o}.Template()
 	}
 	text, _ := json.Marshal(fields) // API types can always be encoded.
 	return string(text)

@@ -58,11 +58,23 @@ func IsKept(o metav1.Object) bool {
 	const flux = "kustomize.toolkit.fluxcd.io/prune"
 	annotations := o.GetAnnotations()
 	return annotations[KeepAnnotation] != "" || // A mistyped value must not delete the object.
+		isIgnored(annotations) ||
 		hasOption(annotations[flux], "disabled") ||
 		hasOption(o.GetLabels()[flux], "disabled") ||
 		hasOption(annotations[argoOptions], "Prune=false") ||
 		hasOption(annotations["helm.sh/resource-policy"], "keep")
 }
+
+// IsCreateOnly reports whether Flux's annotations forbid the updates of an object, whose content belongs to an application.
+func IsCreateOnly(annotations map[string]string) bool {
+	return hasOption(annotations[fluxApply], "IfNotPresent") || isIgnored(annotations)
+}
+
+func isIgnored(annotations map[string]string) bool {
+	return hasOption(annotations[fluxApply], "Ignore") || hasOption(annotations["kustomize.toolkit.fluxcd.io/reconcile"], "disabled")
+}
+
+const fluxApply = "kustomize.toolkit.fluxcd.io/ssa"
 
 const argoOptions = "argocd.argoproj.io/sync-options"
 

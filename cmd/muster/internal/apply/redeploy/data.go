@@ -17,9 +17,9 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// Guard rejects a manifest that endangers data, whether or not its own object exists.
+// Guard rejects a manifest that endangers data or cannot run, whether or not its own object exists.
 func (a *Adapter) Guard(ctx context.Context, m manifest.Manifest) error {
-	err := rejectOwners(m)
+	err := cmp.Or(rejectOwners(m), a.guardPods(ctx, m))
 	if err == nil && isAutoscaler(m) {
 		err = a.guardAutoscaler(ctx, m)
 	}

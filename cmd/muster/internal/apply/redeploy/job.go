@@ -16,7 +16,7 @@ import (
 )
 
 // ErrJobRunning means that a Job must be replaced, but is in the middle of its work.
-var ErrJobRunning = errors.New("the previous Job is still running, and is replaced when its pods finish or fail: to interrupt it, delete it")
+var ErrJobRunning = errors.New("its predecessor is still running, and is replaced when its pods finish or fail: to interrupt it, delete it")
 
 func (a *Adapter) replacesJob(ctx context.Context, m manifest.Manifest) (bool, error) {
 	// An update is invalid if it changes an immutable field. If the manifest itself is invalid, the caller's dry
@@ -29,14 +29,11 @@ func (a *Adapter) replacesJob(ctx context.Context, m manifest.Manifest) (bool, e
 	case !a.RetryJobs || !hasFailed(job):
 		return false, nil
 	}
-	existing, namespace, err := a.inspect(ctx, m)
+	risk, err := a.Risk(ctx, m)
 	if err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(namespace.Dependents(existing), isWorking) {
-		return false, ErrJobRunning
-	}
-	if risk := namespace.Risk(existing); risk.Reason != "" {
+	if risk.Reason != "" {
 		return false, fmt.Errorf("the previous Job is not replaced, because %s: delete the Job yourself, or rename the new Job", risk.Detail)
 	}
 	return true, nil

@@ -5,6 +5,7 @@ package redeploy
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
@@ -46,11 +47,16 @@ func (a *Adapter) Adapt(ctx context.Context, m *manifest.Manifest) (replace bool
 	return false, err
 }
 
-// Risk says why the deletion of a manifest's existing object could destroy data.
+// Risk says why the deletion of a manifest's existing object could destroy data. It returns ErrJobRunning for a Job or
+// a pod in the middle of its work.
 func (a *Adapter) Risk(ctx context.Context, m manifest.Manifest) (prune.Verdict, error) {
 	o, namespace, err := a.inspect(ctx, m)
 	if err != nil {
 		return prune.Verdict{}, err
+	}
+	runsOnce := m.Kind == "Job" || m.Kind == "Pod"
+	if runsOnce && slices.ContainsFunc(append(namespace.Dependents(o), o), isWorking) {
+		return prune.Verdict{}, ErrJobRunning
 	}
 	return namespace.Risk(o), nil
 }
