@@ -17,7 +17,7 @@ type dialer struct {
 type connection struct {
 	net.Conn
 	silence time.Duration
-	// timedOut preserves the cause, which an SSH channel reports as the end of its data.
+	// timedOut preserves the cause, which SSH and net/http can report as a closed connection.
 	timedOut atomic.Bool
 }
 
@@ -32,7 +32,7 @@ func (d dialer) dial(ctx context.Context, address string) (*connection, error) {
 }
 
 func (c *connection) Read(p []byte) (int, error) {
-	if err := c.SetDeadline(time.Now().Add(c.silence)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(c.silence)); err != nil {
 		return 0, err
 	}
 	n, err := c.Conn.Read(p)

@@ -100,7 +100,7 @@ func (r Remote) classify(err error) Error {
 	case errors.As(err, &path):
 		return Error{Reason: Unsupported, Message: path.Error()}
 	case errors.As(err, &certificate):
-		return Error{Untrusted, "the TLS certificate of " + host + " is not trusted: " + certificate.Err.Error(), "if the server has a private CA, supply the CA's certificate"}
+		return Error{Untrusted, "the TLS certificate of " + host + " is not trusted: " + certificate.Err.Error(), "if the server has a private CA, supply the CA's certificate with --ca-file"}
 	case errors.As(err, &file):
 		return Error{Storage, "cannot store the commit: " + err.Error(), "check the free disk space"}
 	case errors.As(err, &rejection):

@@ -11,8 +11,10 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/musterhq/muster/internal/transport/egress"
 )
@@ -28,6 +30,8 @@ type httpTransport struct {
 	// base is the repository's URL after redirects.
 	base *url.URL
 	body io.Closer
+	// latest is the last connection that the pool has opened.
+	latest atomic.Pointer[connection]
 }
 
 func newHTTPTransport(r Remote, d dialer) (transport, error) {
@@ -81,6 +85,7 @@ func (t *httpTransport) advertise(ctx context.Context) (io.Reader, error) {
 		if err != nil {
 			return nil, err
 		}
+		t.latest.Store(conn)
 		return conn, nil
 	}
 	address := t.origin.JoinPath("info/refs").String() + "?service=" + service
@@ -130,6 +135,9 @@ func (t *httpTransport) send(request *http.Request, expected string) (*http.Resp
 	client := http.Client{Transport: t.pool, CheckRedirect: t.redirect}
 	response, err := client.Do(request)
 	if err != nil {
+		if conn := t.latest.Load(); conn != nil && conn.timedOut.Load() {
+			return nil, os.ErrDeadlineExceeded
+		}
 		return nil, err
 	}
 	t.body = response.Body
@@ -180,6 +188,8 @@ func (t *httpTransport) statusError(response *http.Response) error {
 	switch {
 	case code == http.StatusProxyAuthRequired:
 		return errProxy(code)
+	case code == http.StatusNotFound && isWebPage(t.origin.Path):
+		return &Error{NotFound, message, "use the repository's clone URL instead of a web page's, and select a branch with --ref and a directory with --path"}
 	case denied && !sameServer(t.origin, response.Request.URL):
 		return &Error{Denied, message + " after a redirect, and credentials do not follow a redirect to another host", "if the repository has moved, use its new URL"}
 	case denied && t.account == nil:
@@ -191,6 +201,11 @@ func (t *httpTransport) statusError(response *http.Response) error {
 	default:
 		return &Error{Unreachable, message, adviceNetwork}
 	}
+}
+
+// isWebPage recognizes the pages on which GitHub, GitLab, Gitea and Bitbucket show a directory or a file.
+func isWebPage(path string) bool {
+	return strings.Contains(path, "/tree/") || strings.Contains(path, "/blob/") || strings.Contains(path, "/src/")
 }
 
 func checkTunnel(_ context.Context, _ *url.URL, _ *http.Request, response *http.Response) error {

@@ -35,7 +35,7 @@ func TestHTTPS(t *testing.T) {
 	r.Token = ""
 	expectFailure(t, r, "", fetch.Denied, "supply a token")
 	r.CA = nil
-	expectFailure(t, r, "", fetch.Untrusted, "private CA")
+	expectFailure(t, r, "", fetch.Untrusted, "--ca-file")
 }
 
 func TestProxy(t *testing.T) {
@@ -87,6 +87,11 @@ func TestCredentialsFollowOnlyRedirectsToTheSameServer(t *testing.T) {
 	r := remote(t, downgrade.URL)
 	r.CA = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: downgrade.Certificate().Raw})
 	expectFailure(t, r, "", fetch.Untrusted, "unencrypted")
+}
+
+func TestURLOfAWebPage(t *testing.T) {
+	_, repository := serve(t)
+	expectFailure(t, remote(t, repository.HTTPURL()+"/tree/main/deploy"), "", fetch.NotFound, "--path")
 }
 
 func TestDumbServer(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"context"
 	"io"
 	"strings"
+	"time"
 	"unicode"
 )
 
@@ -102,8 +103,11 @@ func (r Remote) converse(parent context.Context, ref string, use func(context.Co
 		return err
 	}
 	c := conversation{transport: t, limits: r.Limits.withDefaults()}
-	ctx, cancel := context.WithTimeout(parent, c.limits.Duration)
+	// A dialer could observe a deadline before the context reports it.
+	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
+	timer := time.AfterFunc(c.limits.Duration, cancel)
+	defer timer.Stop()
 	defer t.close()
 	err = c.begin(ctx, ref)
 	if err == nil {
