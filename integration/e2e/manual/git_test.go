@@ -73,7 +73,9 @@ func TestGitTutorialAndRebuild(t *testing.T) {
 	}
 	key := r.machine.Must(t, "muster backup key - 2>/dev/null")
 	r.run("muster backup now")
-	r.run("sed -i s/Welcome/Newer/ deploy/compose.yaml && git commit -am 'After the backup' && git push origin HEAD")
+	// The commit also replaces the pod that waits for the volume's data.
+	r.run("sed -i 's/Welcome/Newer/; s/period: 1s/period: 2s/' deploy/compose.yaml")
+	r.run("git commit -am 'After the backup' && git push origin HEAD")
 	r.machine.Crash(t)
 
 	r.boot("second", "10.0.0.2")
@@ -81,6 +83,7 @@ func TestGitTutorialAndRebuild(t *testing.T) {
 	r.follow("how-to/disaster-recovery.md", "restore-a-cluster-onto-new-machines")
 	r.run("muster kubeconfig --output ~/.kube/config")
 	r.follow("reference/git.md", "rebuild-a-lost-cluster")
+	r.run("kubectl logs -n shop deployment/muster-git-shop")
 	r.run("export URL=http://10.0.0.2:8000")
 	r.run("curl -sS $URL", "Newer")
 	r.run("muster compose -p shop exec orders cat /data/orders", "two teapots")
@@ -88,7 +91,7 @@ func TestGitTutorialAndRebuild(t *testing.T) {
 	r.run("git clone git@" + forgeAddress + ":team/shop.git && cd shop && git revert --no-edit HEAD && git push")
 	r.forge.Must(t, "rm /var/git/host_key; ssh-keygen -t ed25519 -N '' -f /var/git/host_key; systemctl restart forge")
 	r.machine.Wait(t, "! muster git sync shop", "muster git add shop --rescan")
-	r.run("muster git add shop --rescan --yes", "deploy: deployed")
+	r.run("muster git add shop --rescan --yes", "deploy: deployed …")
 	r.follow(tutorial, "step-6")
 }
 

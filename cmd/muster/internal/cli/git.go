@@ -79,7 +79,10 @@ func (f *gitFlags) connect(c *cobra.Command, do func(context.Context, *gitsource
 	client := f.client(c)
 	client.API = api
 	client.ContextNamespace = access.Namespace
-	const unfinished = "the runner continues any work that was requested: see `muster git status NAME`"
+	unfinished := "nothing was changed"
+	if c.Flags().NArg() > 0 {
+		unfinished = fmt.Sprintf("the runner continues any work that was requested: see `muster git status %s`", c.Flags().Arg(0))
+	}
 	return within(c.Context(), f.timeout, unfinished, func(ctx context.Context) error { return do(ctx, client) })
 }
 

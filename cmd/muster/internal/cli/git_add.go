@@ -135,11 +135,11 @@ func (f *gitAddFlags) parse(c *cobra.Command, args []string) error {
 // edit copies the settings whose flags are set.
 func (f *gitAddFlags) edit(c *cobra.Command, s *settings.Settings) {
 	copyIfSet(c, "ref", &s.Ref, f.given.Ref)
-	copyIfSet(c, "path", &s.Paths, withoutEmpty(f.given.Paths))
+	copyIfSet(c, "path", &s.Paths, repositoryPaths(f.given.Paths))
 	copyIfSet(c, "interval", &s.Interval, f.given.Interval)
 	copyIfSet(c, "known-hosts-file", &s.KnownHosts, f.given.KnownHosts)
 	copyIfSet(c, "ca-file", &s.CA, f.given.CA)
-	copyIfSet(c, "compose-file", &s.Compose.Files, withoutEmpty(f.given.Compose.Files))
+	copyIfSet(c, "compose-file", &s.Compose.Files, repositoryPaths(f.given.Compose.Files))
 	copyIfSet(c, "profile", &s.Compose.Profiles, withoutEmpty(f.given.Compose.Profiles))
 	copyIfSet(c, "domain", &s.Compose.Domains, withoutEmpty(f.given.Compose.Domains))
 	copyIfSet(c, "skip", &s.Compose.Skip, withoutEmpty(f.given.Compose.Skip))
@@ -153,6 +153,14 @@ func copyIfSet[T any](c *cobra.Command, flag string, to *T, value T) {
 	if c.Flags().Changed(flag) {
 		*to = value
 	}
+}
+
+// repositoryPaths accepts the separator of Windows.
+func repositoryPaths(values []string) (paths []string) {
+	for _, value := range withoutEmpty(values) {
+		paths = append(paths, strings.ReplaceAll(value, `\`, "/"))
+	}
+	return paths
 }
 
 func withoutEmpty(values []string) []string {

@@ -33,6 +33,9 @@ func TestGitAddRejectsMistakesWithoutQuotingCredentials(t *testing.T) {
 		{gitAddShop + " --token-file - --env-file -", 2, "only one"},
 		{gitAddShop + " --proxy http://me:hunter2@proxy.invalid", 2, "--proxy-file"},
 		{gitAddShop + " --ca-file " + gitFile(t, "-----BEGIN PRIVATE KEY-----\nhunter2"), 1, "private key"},
+		{gitAddShop + " --env-file " + gitFile(t, "$ANSIBLE_VAULT;1.1;AES256\n6238"), 1, "decrypt"},
+		{gitAddShop + " --env-file " + gitFile(t, `A="hunter2`), 1, "unterminated"},
+		{gitAddShop + ` --path a\..\..`, 2, "outside"},
 		{gitAddShop + " --path ../a", 2, "outside"},
 		{gitAddShop + " --interval 0", 2, "suspend"},
 		{gitAddShop + " --domain shop.invalid", 2, "=HOST"},
@@ -71,6 +74,11 @@ func TestGitAddChangesOnlyWhatIsGiven(t *testing.T) {
 	if f.secret().Data[settings.Token] != nil {
 		t.Error("the token goes to another server")
 	}
+
+	prints(t, 0, "git remove shop --dry-run", "save it first")
+	succeeds(new(sdk.Transaction).Delete(after).Commit(t.Context(), f.api))
+	prints(t, 1, "git add shop", "Secret of source shop was deleted")
+	prints(t, 0, "git add shop --env-file=")
 }
 
 func TestGitAddPinsHostKeysAndKeepsTheDeployKey(t *testing.T) {
@@ -98,7 +106,7 @@ func TestGitAddPinsHostKeysAndKeepsTheDeployKey(t *testing.T) {
 	prints(t, 0, add+" --wait=false --known-hosts-file "+gitFile(t, other.public+"\r\nelsewhere.invalid "+key.public))
 	prints(t, 0, add+" --wait=false --yes")
 	expectPinned(other)
-	prints(t, 0, "git add shop --wait=false --rescan --yes")
+	prints(t, 0, "git add shop --wait=false --rescan --yes", "None of them is a pinned key")
 	expectPinned(key)
 	prints(t, 0, "git add shop --new-key", "Add this deploy key")
 	if string(f.secret().Data[settings.SSHKey]) == deployKey {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/unattended"
+	"github.com/musterhq/muster/cmd/muster/internal/gitsource/checkout"
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
 	"github.com/musterhq/muster/internal/userfile"
 )
@@ -103,7 +104,7 @@ func (f *gitAddFlags) readCredentials(c *cobra.Command) error {
 			secrets[key] = []byte(valueOf(c, flag))
 		}
 	}
-	if _, err := unattended.ParseVariables(secrets[settings.EnvFile]); err != nil {
+	if err := checkGitEnvFile(secrets[settings.EnvFile]); err != nil {
 		return err
 	}
 	f.options.Secrets = secrets
@@ -113,6 +114,15 @@ func (f *gitAddFlags) readCredentials(c *cobra.Command) error {
 		return errors.New("--ca-file contains a private key, which would be visible in the source's settings: supply only certificates")
 	}
 	return nil
+}
+
+func checkGitEnvFile(content []byte) error {
+	rejection, isRejected := errors.AsType[*checkout.Error](checkout.CheckContent(".env", content))
+	if isRejected {
+		return fmt.Errorf("--env-file is not plain text (%s): decrypt the file, and pipe the result to --env-file -", rejection.Reason)
+	}
+	_, err := unattended.ParseVariables(content)
+	return err
 }
 
 // readGitFile returns nil for an empty flag. Its errors omit the path, which may be a mistakenly pasted credential.

@@ -18,8 +18,9 @@ func newGitPrune() *cobra.Command {
 		Long: `Delete the held objects that have left a source's repository.
 
 A commit deletes only stateless objects. PVCs, StatefulSets, Namespaces, CRDs, custom
-resources and the objects of a vanished target are held instead. This command lists them,
-and deletes exactly the objects that you confirm.`,
+resources and the manifests of a vanished target are held instead. This command lists them,
+and deletes exactly the objects that you confirm. For a vanished Compose project, it prints
+the command that removes the project.`,
 		Example: `  # See what is held, and delete one object
   muster git prune shop --dry-run
   muster git prune shop pvc/cache

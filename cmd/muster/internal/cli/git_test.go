@@ -21,6 +21,9 @@ func TestGitSyncReportsOnlyWhatItVerified(t *testing.T) {
 	deployed := gitStatusWith(gitstatus.Target{State: gitstatus.Deployed, Digest: "1"})
 	unreachable := deployed
 	unreachable.Failure = &gitstatus.Failure{Cause: gitstatus.CauseHostKey, Message: "new\x1b[2Jkey"}
+	unmatched := deployed
+	unmatched.Failure = &gitstatus.Failure{Cause: gitstatus.CauseNoTargets, Message: "no match"}
+	retrying := gitstatus.Target{State: gitstatus.Deploying, Failure: &gitstatus.Failure{Cause: gitstatus.CauseDeploy}}
 	for _, c := range []struct {
 		status gitstatus.Status
 		code   int
@@ -28,15 +31,17 @@ func TestGitSyncReportsOnlyWhatItVerified(t *testing.T) {
 	}{
 		{gitStatusWith(gitstatus.Target{State: gitstatus.RolledBack}), 1, "deploy: RolledBack"},
 		{gitStatusWith(gitstatus.Target{State: "FromTheFuture"}), 1, "1 failed target"},
+		{gitStatusWith(retrying), 1, "deploy: DeployFailed"},
 		{deployed, 0, "deploy: deployed\nCommit abcdef0 is deployed"},
 		{unreachable, 1, `new \[2Jkey\n.*muster git add shop --rescan`},
+		{unmatched, 1, "no match"},
 		{deployed, 0, "Skipped 1 unchanged target"},
 	} {
 		respond := func(settings.Requests) gitstatus.Status { return c.status }
 		f.withRunner(respond, func() { prints(t, c.code, "git sync shop", c.want) })
 	}
 	prints(t, 0, "git list -o json", `"state": "Deployed"`)
-	prints(t, 1, "git sync shop --timeout 300ms", "timed out") // The earlier result does not count.
+	prints(t, 1, "git sync shop --timeout 300ms", "timed out.*git status shop") // The earlier result does not count.
 }
 
 func TestGitExplainsAndRepairsTheRunner(t *testing.T) {
@@ -62,13 +67,22 @@ func TestGitPruneConfirmsUIDsAndVerifiesTheResult(t *testing.T) {
 	f := newGitFixture(t)
 	prints(t, 0, gitAddShop)
 	prints(t, 0, "git prune shop", "Nothing is held")
+	f.apply(`
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data, namespace: shop}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}`)
 	old := succeeds(sdk.Create(t.Context(), f.api, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "old"}}))
-	vanished := gitStatusWith(gitstatus.Target{State: gitstatus.Vanished, HeldCount: 2, Held: []gitstatus.Held{
+	vanished := gitStatusWith(gitstatus.Target{State: gitstatus.Vanished, HeldCount: 3, Held: []gitstatus.Held{
+		{Kind: "Namespace", Name: "shop", UID: "used", InUse: true},
 		{Kind: "Secret", Namespace: "shop", Name: "old", UID: old.UID},
 		{Kind: "PersistentVolumeClaim", Namespace: "shop", Name: "data", UID: "other"},
 	}})
+	f.setStatus(gitStatusWith(gitstatus.Target{State: gitstatus.Vanished, Project: "shop", Warnings: []string{"run compose down"}}))
+	prints(t, 0, "git prune shop", `run compose down\s+to keep .* --target deploy --forget`)
 	f.setStatus(vanished)
-	prints(t, 0, "git prune shop --dry-run", "Secret shop/old", `shop/data\n +with the volume's data`)
+	prints(t, 1, "git prune shop namespace/shop --yes", "in use")
+	prints(t, 0, "git prune shop --dry-run", "Secret shop/old", `with the data of PVC data \(1Gi`)
 	prints(t, 1, "git prune shop pvc/old --yes", "not held")
 	prints(t, 1, "git prune shop --target other --yes", "no target other")
 	code, _ := gitWithStdin("", "git prune shop")

@@ -95,6 +95,9 @@ func (a *addition) prepare(ctx context.Context) (err error) {
 	if a.stored == nil && a.options.URL == nil {
 		return fmt.Errorf("source %s was not found: to create it, give the repository's URL after the name", a.spec.Name)
 	}
+	if err := a.checkLostSecret(); err != nil {
+		return err
+	}
 	if a.spec.isAdmin() && a.Namespace != "" && a.Namespace != gitstatus.AdminNamespace {
 		a.spec.Settings.Namespace = a.Namespace
 	}
@@ -130,7 +133,8 @@ func (a *addition) place(ctx context.Context) (ID, error) {
 		return ID{}, fmt.Errorf("source %s is in namespace %s: add --namespace %[2]s to change it, or --namespace %[1]s for a separate source",
 			id.Name, id.Namespace)
 	case o.ClusterAdmin != nil && wantsAdmin != id.isAdmin():
-		return ID{}, fmt.Errorf("--cluster-admin cannot be changed: run `%s`, which keeps the application, and add the source again",
+		return ID{}, fmt.Errorf("--cluster-admin cannot be changed: run `%s`, which keeps the application, and add the source "+
+			"again with the application's --namespace and the same --env-file",
 			id.command("remove"))
 	default:
 		return id, nil
@@ -183,12 +187,23 @@ func (a *addition) load(ctx context.Context) (err error) {
 	return nil
 }
 
+// checkLostSecret keeps a repair from restarting an application with empty passwords.
+func (a *addition) checkLostSecret() error {
+	_, hasEnvFile := a.options.Secrets[settings.EnvFile]
+	if a.stored == nil || a.secret != nil || hasEnvFile {
+		return nil
+	}
+	return fmt.Errorf("the Secret of source %s was deleted, with its credentials and variables: restore it with "+
+		"`muster backup restore --namespace %s`, or supply the credentials and --env-file again; "+
+		"use --env-file '' if the source needs no variables", a.spec.Name, a.spec.Namespace)
+}
+
 // confirmURL protects a working source from a user who meant to add a second source.
 func (a *addition) confirmURL() error {
 	if a.stored == nil || a.stored.Status.Commit.ID == "" || a.stored.Settings.URL == a.spec.Settings.URL || a.options.DryRun {
 		return nil
 	}
-	return a.Confirm(fmt.Sprintf("Source %s already deploys %s.\nThis changes its repository to %s.",
+	return a.confirm(fmt.Sprintf("Source %s already deploys %s.\nThis changes its repository to %s.",
 		a.spec.Name, a.stored.Settings.URL, a.spec.Settings.URL))
 }
 

@@ -32,6 +32,8 @@ func (c *Client) note(format string, args ...any) { printLine(c.Err, format, arg
 
 func (c *Client) warn(format string, args ...any) { printLine(c.Err, "Warning: "+format, args...) }
 
+func (c *Client) confirm(plan string) error { return c.Confirm(printable(plan)) }
+
 func printLine(out io.Writer, format string, args ...any) {
 	_, _ = fmt.Fprintln(out, printable(fmt.Sprintf(format, args...)))
 }

@@ -81,8 +81,12 @@ func (a *addition) confirmHostKeys(keys []fetch.HostKey) error {
 	if len(confirmed) == 0 {
 		return fmt.Errorf("no host key matches --host-key. %sCheck the URL and the fingerprint: the connection may be intercepted", offer)
 	}
+	isPinned := func(key fetch.HostKey) bool { return strings.Contains(a.spec.Settings.KnownHosts, key.Line) }
+	if a.spec.Settings.KnownHosts != "" && !slices.ContainsFunc(keys, isPinned) {
+		offer += "None of them is a pinned key. Unless the operator has replaced the keys, the connection is intercepted.\n"
+	}
 	if len(a.options.Fingerprints) == 0 {
-		if err := a.Confirm(offer + "Compare them with the fingerprints that the server's operator publishes."); err != nil {
+		if err := a.confirm(offer + "Compare them with the fingerprints that the server's operator publishes."); err != nil {
 			return fmt.Errorf("confirm the host keys (--host-key FINGERPRINT needs no prompt): %w", err)
 		}
 	}

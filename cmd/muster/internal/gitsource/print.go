@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/text/shell"
 )
 
 // PrintList writes one row of tab-separated columns for each source.
@@ -35,7 +36,7 @@ func (s *Source) Print(out io.Writer) {
 	for _, path := range s.targetPaths() {
 		t := s.Status.Targets[path]
 		age := duration.HumanDuration(max(time.Since(t.Since), 0))
-		printLine(out, "%s\t%s\t%s\t%s\t%s", path, cmp.Or(t.Kind, "-"), t.State, shortCommit(t.Commit), age)
+		printLine(out, "%s\t%s%s\t%s\t%s\t%s", path, cmp.Or(t.Kind, "-"), describeProject(t), t.State, shortCommit(t.Commit), age)
 	}
 	details := s.details()
 	if len(details) > 0 {
@@ -88,16 +89,34 @@ func (s *Source) details() (lines []string) {
 			lines = append(lines, "Error: "+describeTargetFailure(path, t))
 		}
 		if isBusy(t) && t.Progress != "" {
-			lines = append(lines, path+": "+t.Progress)
+			lines = append(lines, title(path)+": "+t.Progress)
 		}
 		for _, warning := range t.Warnings {
-			lines = append(lines, "Warning: "+path+": "+warning)
+			if !hasVanished(t) {
+				lines = append(lines, "Warning: "+title(path)+": "+warning)
+			}
 		}
 		for _, held := range t.Held {
-			lines = append(lines, "Held: "+path+": "+withReason(held))
+			lines = append(lines, "Held: "+title(path)+": "+withReason(held))
 		}
 	}
 	return append(lines, s.pruneAdvice()...)
+}
+
+// title names a target at the start of a line.
+func title(target string) string {
+	if target == "." {
+		return "(root)"
+	}
+	return target
+}
+
+// describeProject returns a suffix with what `muster compose` needs in order to find a target.
+func describeProject(t gitstatus.Target) string {
+	if t.Project == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (project %s, namespace %s)", t.Project, t.Namespace)
 }
 
 func shortCommit(id string) string { return cmp.Or(gitstatus.ShortCommit(id), "-") }
@@ -119,7 +138,7 @@ func (s *Source) describeFailure() string {
 		return fmt.Sprintf("%s\nTo compare and confirm the server's keys, run `%s --rescan`.", failure.Message, add)
 	case failure.Cause == gitstatus.CauseAccessDenied && s.DeployKey != "":
 		return fmt.Sprintf("%s\nAdd this deploy key to the repository, and run `%s`:\n%s", failure.Message, s.command("sync"), s.DeployKey)
-	case failure.Cause.IsFetch(), failure.Cause == gitstatus.CauseNoTargets:
+	case failure.Cause.IsFetch():
 		return fmt.Sprintf("%s\nThe source keeps trying. To correct a setting, run `%s` with the new URL or flag.", failure.Message, add)
 	}
 	return failure.Message
@@ -127,16 +146,15 @@ func (s *Source) describeFailure() string {
 
 func describeTargetFailure(path string, t gitstatus.Target) string {
 	if t.Failure == nil {
-		return fmt.Sprintf("%s: %s", path, t.State)
+		return fmt.Sprintf("%s: %s", title(path), t.State)
 	}
-	return fmt.Sprintf("%s: %s: %s", path, t.Failure.Cause, strings.ReplaceAll(t.Failure.Message, "\n", "\n  "))
+	return fmt.Sprintf("%s: %s: %s", title(path), t.Failure.Cause, strings.ReplaceAll(t.Failure.Message, "\n", "\n  "))
 }
 
 func (s *Source) pruneAdvice() (lines []string) {
 	for _, path := range s.targetPaths() {
 		if hasVanished(s.Status.Targets[path]) {
-			lines = append(lines, fmt.Sprintf("%s is no longer a target, but its objects remain: run `%s` to delete them, or add --forget to keep them",
-				path, s.command("prune")))
+			lines = append(lines, s.vanishedAdvice(path))
 		}
 	}
 	if s.count(func(t gitstatus.Target) bool { return t.HeldCount > 0 && !hasVanished(t) }) > 0 {
@@ -144,6 +162,18 @@ func (s *Source) pruneAdvice() (lines []string) {
 			quantity(s.heldCount(), "held object"), s.command("prune")))
 	}
 	return lines
+}
+
+// vanishedAdvice includes the runner's warnings, which say how to remove a Compose project.
+func (s *Source) vanishedAdvice(path string) string {
+	target := s.Status.Targets[path]
+	prune := s.command("prune") + " --target " + shell.Quote(path)
+	lines := append([]string{title(path) + " is no longer a target, but its objects remain:"}, target.Warnings...)
+	if target.HeldCount > 0 {
+		lines = append(lines, fmt.Sprintf("to delete the objects, run `%s`", prune))
+	}
+	lines = append(lines, fmt.Sprintf("to keep the objects and end this warning, run `%s --forget`", prune))
+	return strings.Join(lines, "\n  ")
 }
 
 func describeHeld(held gitstatus.Held) string {

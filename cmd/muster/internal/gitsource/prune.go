@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -29,6 +30,8 @@ type PruneOptions struct {
 // selection is what the user is asked to confirm.
 type selection struct {
 	held []gitstatus.Held
+	// inUse are the selected objects that the runner would not delete.
+	inUse []gitstatus.Held
 	// vanished are the targets to forget.
 	vanished []string
 }
@@ -49,12 +52,19 @@ func (c *Client) Prune(ctx context.Context, name string, o PruneOptions) error {
 	if err != nil {
 		return err
 	}
+	inUse := selected.errInUse()
+	if len(selected.held) == 0 && inUse != nil {
+		return inUse
+	}
+	if inUse != nil {
+		c.warn("%v", inUse)
+	}
 	if len(selected.held)+len(selected.vanished) == 0 {
 		c.report("Nothing is held.")
 		c.warnOfHeld(s)
 		return nil
 	}
-	if err := c.Confirm(printable(c.describePrune(ctx, selected, o.Forget))); err != nil {
+	if err := c.confirm(c.describePrune(ctx, selected, o.Forget)); err != nil {
 		return err
 	}
 	result, err := c.call(ctx, s, func(r *settings.Requests) { r.Prune = selected.confirmation(r.ID, o.Forget) })
@@ -104,7 +114,22 @@ func (s *Source) selectHeld(o PruneOptions) (selected selection, err error) {
 			return selection{}, fmt.Errorf("%s is not held: give KIND/NAME of an object in `%s`", name, s.command("status"))
 		}
 	}
+	if !o.Forget {
+		selected.inUse = slices.DeleteFunc(slices.Clone(selected.held), func(held gitstatus.Held) bool { return !held.InUse })
+		selected.held = slices.DeleteFunc(selected.held, func(held gitstatus.Held) bool { return held.InUse })
+	}
 	return selected, nil
+}
+
+func (s selection) errInUse() error {
+	if len(s.inUse) == 0 {
+		return nil
+	}
+	lines := []string{"these objects cannot be deleted while they are in use; to stop tracking them, use --forget:"}
+	for _, held := range s.inUse {
+		lines = append(lines, withReason(held))
+	}
+	return errors.New(printable(strings.Join(lines, "\n  ")))
 }
 
 func isNamed(held gitstatus.Held, argument string) bool {
@@ -145,27 +170,27 @@ func (c *Client) describePrune(ctx context.Context, selected selection, forget b
 	return strings.Join(lines, "\n")
 }
 
-// losses returns what is deleted together with an object.
-func (c *Client) losses(ctx context.Context, held gitstatus.Held) []string {
+// losses names the data that is deleted together with an object.
+func (c *Client) losses(ctx context.Context, held gitstatus.Held) (lines []string) {
+	options := sdk.ListOptions{Namespace: held.Name}
 	switch path.Join(held.Group, held.Kind) {
-	case "PersistentVolumeClaim", "PersistentVolume":
-		return []string{"the volume's data, unless its reclaim policy is Retain"}
-	case "apps/StatefulSet":
-		return []string{"its pods, and also its PVCs and their data if its retention policy is Delete"}
-	case "apiextensions.k8s.io/CustomResourceDefinition":
-		return []string{"all custom resources of that kind, in all namespaces"}
 	case "Namespace":
-		lines := []string{"all objects and volumes in the namespace, also those that were never in the repository"}
-		claims, err := sdk.List[*corev1.PersistentVolumeClaim](ctx, c.API, sdk.ListOptions{Namespace: held.Name})
-		if err != nil {
-			return lines
-		}
-		for _, claim := range claims.Items {
-			lines = append(lines, "PersistentVolumeClaim "+claim.Name+" and its data")
-		}
-		return lines
+	case "PersistentVolumeClaim":
+		options = sdk.ListOptions{Namespace: held.Namespace, FieldSelector: "metadata.name=" + held.Name}
+	case "apps/StatefulSet":
+		return []string{"its PVCs and their data, if its retention policy is Delete"}
+	default:
+		return nil
 	}
-	return nil
+	claims, err := sdk.List[*corev1.PersistentVolumeClaim](ctx, c.API, options)
+	if err != nil {
+		return []string{"the data of its volumes"}
+	}
+	for _, claim := range claims.Items {
+		lines = append(lines, fmt.Sprintf("the data of PVC %s (%s, %s, created on %s)", claim.Name,
+			claim.Spec.Resources.Requests.Storage(), claim.Status.Phase, claim.CreationTimestamp.Format(time.DateOnly)))
+	}
+	return lines
 }
 
 // whyHeld returns a description of each held object, with its target's failure.
@@ -194,7 +219,7 @@ func (c *Client) verifyDeleted(ctx context.Context, s *Source, selected selectio
 		outcome, err := c.deletionOf(ctx, kinds, held)
 		switch {
 		case err != nil:
-			return fmt.Errorf("verify the deletion of %s: %w", describeHeld(held), err)
+			return errors.New(printable(fmt.Sprintf("verify the deletion of %s: %v", describeHeld(held), err)))
 		case outcome != "":
 			c.report("%s %s", describeHeld(held), outcome)
 		case stillHeld[held.UID] != "":

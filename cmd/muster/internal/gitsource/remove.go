@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
+	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -23,7 +26,7 @@ func (c *Client) Remove(ctx context.Context, name string) error {
 		return err
 	}
 	var tx sdk.Transaction
-	plan := []string{fmt.Sprintf("This removes source %s from namespace %s, with its credentials and its copy of --env-file:", name, id.Namespace)}
+	plan := []string{fmt.Sprintf("This removes source %s from namespace %s, with its credentials:", name, id.Namespace)}
 	for _, object := range objects {
 		tx.Delete(object)
 		plan = append(plan, "  "+describe(object))
@@ -33,7 +36,12 @@ func (c *Client) Remove(ctx context.Context, name string) error {
 	if err == nil {
 		plan = append(plan, s.removalNotes()...)
 	}
-	if err := c.Confirm(strings.Join(plan, "\n")); err != nil {
+	secret, err := sdk.Get[*corev1.Secret](ctx, c.API, id.Namespace, gitstatus.Name(name))
+	if err == nil && len(secret.Data[settings.EnvFile]) > 0 {
+		plan = append(plan, "The Secret has the source's --env-file. If you have no other copy, save it first:",
+			fmt.Sprintf("  kubectl get secret -n %s %s -o jsonpath='{.data.%s}' | base64 -d", id.Namespace, secret.Name, settings.EnvFile))
+	}
+	if err := c.confirm(strings.Join(plan, "\n")); err != nil {
 		return err
 	}
 	if _, err := tx.Commit(ctx, c.API); err != nil {

@@ -42,7 +42,7 @@ func (s *Source) prepareRequest(change func(*settings.Requests)) (err error) {
 }
 
 func (id ID) errUnreadable(err error) error {
-	return fmt.Errorf("%w: upgrade this client, or run `kubectl edit configmap -n %s %s`", err, id.Namespace, gitstatus.Name(id.Name))
+	return fmt.Errorf("%s: upgrade this client, or run `kubectl edit configmap -n %s %s`", printable(err.Error()), id.Namespace, gitstatus.Name(id.Name))
 }
 
 func (id ID) errSuspended() error {
@@ -104,9 +104,15 @@ func (c *Client) await(ctx context.Context, sent *Source) (*Source, error) {
 }
 
 // hasFinished is false while a later commit is being deployed, because the status then lacks the request's result.
+// A retry keeps its failure, and does not count.
 func (s *Source) hasFinished(request int64) bool {
-	isIdle := s.Status.Failure != nil || s.Status.Suspended || s.count(isBusy) == 0
-	return s.Status.Finished >= request && isIdle
+	undecided := s.count(func(t gitstatus.Target) bool { return isBusy(t) && t.Failure == nil })
+	return s.Status.Finished >= request && (undecided == 0 || s.isBlocked())
+}
+
+// isBlocked reports whether the runner cannot work on the newest commit. A path without a match blocks no other path.
+func (s *Source) isBlocked() bool {
+	return s.Status.Suspended || (s.Status.Failure != nil && !s.failsWith(gitstatus.CauseNoTargets))
 }
 
 func (s *Source) errNotRunning() error {
@@ -121,18 +127,14 @@ type progress struct {
 	shown   map[string]string
 }
 
-func (p progress) show(s *Source) {
+func (p *progress) show(s *Source) {
 	const runner = "Waiting for the runner"
 	switch {
 	case s.RunnerProblem != "":
+		p.start = time.Now()
 		p.update(runner, s.RunnerProblem)
 	case s.Status.Accepted >= p.request:
-		for _, path := range s.targetPaths() {
-			target := s.Status.Targets[path]
-			if target.State == gitstatus.Deploying {
-				p.update(path, cmp.Or(strings.TrimSpace(target.Progress), "deploying "+gitstatus.ShortCommit(target.Commit)))
-			}
-		}
+		p.showTargets(s)
 	case s.Status.Reading != nil:
 		p.update(runner, "it is reading commit "+gitstatus.ShortCommit(s.Status.Reading.Commit))
 	case time.Since(p.start) > silenceNotice:
@@ -140,7 +142,23 @@ func (p progress) show(s *Source) {
 	}
 }
 
-func (p progress) update(subject, text string) {
+// showTargets includes failures while other targets are busy, because the result can be minutes away.
+func (p *progress) showTargets(s *Source) {
+	if s.count(isBusy) == 0 {
+		return
+	}
+	for _, path := range s.targetPaths() {
+		target := s.Status.Targets[path]
+		switch {
+		case target.State == gitstatus.Deploying:
+			p.update(title(path), cmp.Or(strings.TrimSpace(target.Progress), "deploying "+gitstatus.ShortCommit(target.Commit)))
+		case !isBusy(target) && target.Failure != nil:
+			p.update(title(path)+" failed", target.Failure.Message)
+		}
+	}
+}
+
+func (p *progress) update(subject, text string) {
 	if p.shown[subject] != text {
 		p.shown[subject] = text
 		p.client.note("%s: %s", subject, text)

@@ -56,7 +56,7 @@ func (c *Client) warnOfRunner(s *Source) {
 	}
 }
 
-// sourceError returns what has kept the runner from working on the targets.
+// sourceError returns the failure that belongs to no target, if any.
 func (c *Client) sourceError(ctx context.Context, s *Source) error {
 	switch {
 	case s.Status.Suspended:
@@ -70,8 +70,8 @@ func (c *Client) sourceError(ctx context.Context, s *Source) error {
 
 // reportResult tells the targets that this request has deployed from those that the runner has skipped.
 func (c *Client) reportResult(ctx context.Context, before, s *Source) error {
-	if err := c.sourceError(ctx, s); err != nil {
-		return err
+	if s.isBlocked() {
+		return c.sourceError(ctx, s)
 	}
 	var failures []string
 	skipped := 0
@@ -88,16 +88,19 @@ func (c *Client) reportResult(ctx context.Context, before, s *Source) error {
 			skipped++
 			continue
 		default:
-			c.report("%s: deployed", path)
+			c.report("%s: deployed%s", title(path), describeProject(target))
 		}
 		for _, warning := range target.Warnings {
-			c.warn("%s: %s", path, warning)
+			c.warn("%s: %s", title(path), warning)
 		}
 	}
 	c.warnOfHeld(s)
 	if len(failures) > 0 {
-		return errors.New(printable(fmt.Sprintf("commit %s has %s:\n%s",
-			s.describeCommit(), quantity(len(failures), "failed target"), strings.Join(failures, "\n"))))
+		text := fmt.Sprintf("commit %s has %s:\n%s", s.describeCommit(), quantity(len(failures), "failed target"), strings.Join(failures, "\n"))
+		return errors.Join(c.sourceError(ctx, s), errors.New(printable(text)))
+	}
+	if err := c.sourceError(ctx, s); err != nil {
+		return err
 	}
 	c.report("Commit %s is deployed.", s.describeCommit())
 	if skipped > 0 {
