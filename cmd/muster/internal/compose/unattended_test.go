@@ -158,7 +158,9 @@ func TestFollowedTagIsRolledBackOnce(t *testing.T) {
 		publish(brokenDigest, interval, "true [] false app@two")
 		c.push(strings.Replace(file, "image:", "tty: true, image:", 1))
 		publish(brokenDigest, interval, "false [app@sha256:broken] false app@two")
-		publish("three", interval, "true [] false app@three")
+		_, err := c.commit(file).Deploy(c.Context(), unattended.Cluster{API: c.api, Force: true})
+		c.must(err)
+		publish("three", 0, "true [] false app@three")
 		publish(brokenDigest, interval, "false [app@sha256:broken] false app@three")
 	})
 }

@@ -20,6 +20,8 @@ type Cluster struct {
 	Config sdk.Config
 	// Namespace is "" for the project's default namespace.
 	Namespace string
+	// Force has Deploy make all followed tags due.
+	Force bool
 	// Progress may be nil.
 	Progress io.Writer
 }

@@ -35,7 +35,7 @@ type Result struct {
 func (p *Project) Deploy(ctx context.Context, c Cluster) (Result, error) {
 	t, err := loadTags(ctx, c, p.Name)
 	if err == nil {
-		err = t.declare(ctx, p.tags)
+		err = t.declare(ctx, p.tags, c.Force)
 	}
 	if err != nil {
 		return p.result(c.stateClient(p.Name)), err

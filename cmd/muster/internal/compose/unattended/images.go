@@ -56,7 +56,7 @@ func CheckImages(ctx context.Context, c Cluster, name string) (Images, error) {
 		images.Changed = images.Changed || tag.NeedsUpdate(t.users[name])
 	}
 	images.Rejected = t.Rejected()
-	return images, t.Save(ctx)
+	return images, cmp.Or(ctx.Err(), t.Save(ctx))
 }
 
 // tags is the stored state, with the services that use each tag.
@@ -91,15 +91,17 @@ func (t *tags) observe(ctx context.Context) (err error) {
 }
 
 func (t *tags) check(ctx context.Context, name string) {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	limited, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
-	digest, err := t.client.ResolveTag(ctx, t.Tags[name].Service, name)
-	t.Tags[name].Record(time.Now(), digest, err)
+	digest, err := t.client.ResolveTag(limited, t.Tags[name].Service, name)
+	if ctx.Err() == nil { // An interrupted check stays due.
+		t.Tags[name].Record(time.Now(), digest, err)
+	}
 }
 
 // declare adds a commit's tags. A new tag gets the digest that its services run, or else the registry's. The other
 // tags stay until the commit works, because its revert needs their digests.
-func (t *tags) declare(ctx context.Context, declared map[string]follow.Tag) error {
+func (t *tags) declare(ctx context.Context, declared map[string]follow.Tag, force bool) error {
 	for name := range declared {
 		t.Tags[name] = cmp.Or(t.Tags[name], &follow.Tag{})
 	}
@@ -109,6 +111,9 @@ func (t *tags) declare(ctx context.Context, declared map[string]follow.Tag) erro
 	for name, tag := range t.Tags {
 		tag.Service = declared[name].Service
 		tag.Interval = declared[name].Interval
+		if force {
+			tag.Checked = time.Time{}
+		}
 		if tag.Stable != "" || tag.Interval == 0 {
 			continue
 		}

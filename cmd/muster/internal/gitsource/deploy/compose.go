@@ -66,7 +66,9 @@ func (j *job) deployProject(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	result, err := project.Deploy(ctx, j.cluster())
+	cluster := j.cluster()
+	cluster.Force = j.Target.Forced
+	result, err := project.Deploy(ctx, cluster)
 	// The first warnings are the last to be dropped from the status.
 	for _, warning := range result.Warnings {
 		if warning.Kind == compose.FilesNotCopied {
