@@ -10,19 +10,22 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
 )
 
-func TestCheckSeesEveryPathExceptHiddenFiles(t *testing.T) {
-	dir := write(t, map[string]string{"sub/a.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: a}}", ".ci/x.yaml": "a: b", ".lint.yaml": "a: b"})
-	rejection := errors.New("rejected")
-	for name, want := range map[string]error{".": rejection, "sub": rejection, "sub/a.yaml": rejection, ".ci": nil} {
-		check := func(path string) error {
-			if path == filepath.Join(dir, name) {
-				return rejection
-			}
-			return nil
+func TestCheckedSourceReadsOnlyAcceptedFiles(t *testing.T) {
+	dir := write(t, map[string]string{"a.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: a}}"})
+	file := filepath.Join(dir, "a.yaml")
+	read := func(path string, verdict error) error {
+		check := func(string) error { return verdict }
+		_, err := manifest.Source{Paths: []string{path}, Stdin: strings.NewReader(""), Check: check}.Read(t.Context())
+		return err
+	}
+	for _, verdict := range []error{nil, errors.New("rejected")} {
+		if err := read(file, verdict); !errors.Is(err, verdict) {
+			t.Errorf("got %v, want %v", err, verdict)
 		}
-		_, err := manifest.Source{Paths: []string{dir}, Recursive: true, Check: check}.Read(t.Context())
-		if !errors.Is(err, want) {
-			t.Errorf("%s: got %v, want %v", name, err, want)
+	}
+	for _, path := range []string{dir, "-", file + "," + file} {
+		if err := read(path, nil); err == nil {
+			t.Errorf("%s was read, although it is not a file", path)
 		}
 	}
 }

@@ -30,8 +30,7 @@ type Source struct {
 	Stdin io.Reader
 	// Lenient uses the last of duplicate keys, as kubectl does, instead of failing.
 	Lenient bool
-	// Check, if set, must accept each path before it is used. Paths are then only files and directories, the hidden
-	// files of a directory are skipped, and a Budget applies.
+	// Check, if set, must accept each path before it is read. Paths are then only files, and a Budget applies.
 	Check func(path string) error
 
 	budget *Budget
@@ -60,14 +59,14 @@ func (s Source) Read(ctx context.Context) ([]Manifest, error) {
 
 // files expands a path to files. A file that is named explicitly may have any extension.
 func (s Source) files(path string) ([]string, error) {
-	if err := s.check(path); err != nil {
-		return nil, err
+	if s.Check != nil {
+		return []string{path}, RejectToolInput(path)
 	}
-	if s.Check == nil && (path == "-" || isURL(path)) {
+	if path == "-" || isURL(path) {
 		return []string{path}, nil
 	}
 	info, err := os.Stat(path)
-	if s.Check == nil && errors.Is(err, fs.ErrNotExist) && strings.Contains(path, ",") {
+	if errors.Is(err, fs.ErrNotExist) && strings.Contains(path, ",") {
 		return s.expandPaths(strings.Split(path, ","))
 	}
 	if err != nil {
@@ -77,13 +76,6 @@ func (s Source) files(path string) ([]string, error) {
 		return []string{path}, RejectToolInput(path)
 	}
 	return s.directory(path)
-}
-
-func (s Source) check(path string) error {
-	if s.Check == nil {
-		return nil
-	}
-	return s.Check(path)
 }
 
 // expandPaths expands several paths, because kubectl also accepts -f a.yaml,b.yaml.
@@ -104,19 +96,16 @@ func (s Source) directory(path string) ([]string, error) {
 	var files []string
 	root := path + string(filepath.Separator) // the separator makes WalkDir follow a symlink to the directory
 	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
-		isHidden := s.Check != nil && name != root && strings.HasPrefix(filepath.Base(name), ".")
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && name != root && (!s.Recursive || isHidden):
+		case d.IsDir() && name != root && !s.Recursive:
 			return fs.SkipDir
-		case isHidden:
-			return nil
 		case !d.IsDir() && HasExtension(name):
 			files = append(files, name)
 		}
 		if d.IsDir() {
-			return s.check(filepath.Clean(name))
+			return nil
 		}
 		return RejectToolInput(name)
 	})
