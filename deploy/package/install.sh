@@ -6,6 +6,7 @@ set -eu
 release_url=''
 config=/etc/muster/muster.yaml
 environment=/etc/muster/environment
+lock_timeout=300
 
 usage() {
 	cat <<'END'
@@ -25,6 +26,8 @@ Options:
   --set KEY=VALUE    add a key to /etc/muster/muster.yaml, such as advertise-address=10.0.0.1;
                      can be repeated
   --no-start         install and configure Muster, but do not enable or start the service
+  --inspect          check this machine, print what the script found as KEY=VALUE lines,
+                     and change nothing
   --timeout SECONDS  how long to wait for the service to become ready (default 120)
 
 On a new machine, HTTPS_PROXY, HTTP_PROXY and NO_PROXY are saved in /etc/muster/environment.
@@ -40,13 +43,14 @@ fail() {
 have() { command -v "$1" >/dev/null 2>&1; }
 
 parse() {
-	from='' token=${MUSTER_JOIN_TOKEN:-} role='' settings='' start=yes timeout=120
+	from='' token=${MUSTER_JOIN_TOKEN:-} role='' settings='' start=yes inspect='' timeout=120
 	while [ $# -gt 0 ]; do
 		option=$1
 		shift
 		case $option in
 		-h | --help) usage && exit ;;
 		--no-start) start='' && continue ;;
+		--inspect) inspect=yes && continue ;;
 		--from=* | --join=* | --role=* | --set=* | --timeout=*) value=${option#*=} option=${option%%=*} ;;
 		--from | --join | --role | --set | --timeout) value=${1:-} && [ $# -eq 0 ] || shift ;;
 		*) fail "unknown option $option; --help lists the options" ;;
@@ -71,7 +75,7 @@ parse() {
 	esac
 	[ -n "$from" ] || [ ! -f "$0" ] || [ ! -f "$(dirname "$0")/SHA256SUMS" ] || from=$(dirname "$0")
 	from=${from:-$release_url}
-	[ -n "$from" ] || fail 'the location of the release is unknown; give --from URL or --from DIR'
+	[ -n "$from$inspect" ] || fail 'the location of the release is unknown; give --from URL or --from DIR'
 }
 
 add_setting() {
@@ -87,7 +91,8 @@ add_setting() {
 check_machine() {
 	[ "$(uname -s)" = Linux ] || fail "servers and nodes run on Linux; for the client commands on $(uname -s), unpack the release's archive"
 	[ "$(id -u)" = 0 ] || fail 'run this script as root, for example with sudo'
-	[ -d /run/systemd/system ] || fail "this machine does not run systemd; unpack the release's archive and run \`muster start\`"
+	[ -d /run/systemd/system ] ||
+		fail "this machine does not run systemd, which the package needs. On Alpine and similar systems, install and start containerd, unpack the release's archive, and run \`muster start\`"
 	# A 32-bit system may run a 64-bit kernel, as Raspberry Pi OS does.
 	if have apt-get; then architecture=$(dpkg --print-architecture); else architecture=$(uname -m); fi
 	case $architecture:$(uname -m) in
@@ -118,6 +123,12 @@ read_config() {
 	[ ! -f $config ] || decode_config | LC_ALL=C sed -E 's/^\xef\xbb\xbf//; s/\r$//; s/\r/\n/g; s/^([a-z0-9-]+:)\xc2\xa0/\1 /'
 }
 
+# read_settings prints the configuration, followed by the keys of --set.
+read_settings() {
+	read_config
+	printf '\n%s' "$settings"
+}
+
 # expand_data_dir reads data_dir as Muster does: as typed if that exists, or else without typographic quotes and with ~ expanded.
 expand_data_dir() {
 	if [ ! -e "/$data_dir" ]; then
@@ -129,7 +140,7 @@ expand_data_dir() {
 
 # find_data sets data_dir, and sets member to the service that fits the data in it, if there is any.
 find_data() {
-	data_dir=$({ read_config && echo; printf %s "$settings"; } | sed -nE 's/^data-dir: *["'\'']?([^"'\''#]*[^"'\''#[:space:]]).*/\1/p' | tail -n 1)
+	data_dir=$(read_settings | sed -nE 's/^data-dir: *["'\'']?([^"'\''#]*[^"'\''#[:space:]]).*/\1/p' | tail -n 1)
 	data_dir=${data_dir:-/var/lib/muster} member=''
 	expand_data_dir
 	# muster.service has a directory for each role. The other services use data-dir directly.
@@ -158,7 +169,7 @@ choose_service() {
 	if [ -n "$member" ] && [ -n "$token" ] && ! read_config | grep -qxF "join: $token"; then
 		fail "this machine already belongs to a cluster; omit --join, or delete its cluster data with \`muster uninstall\` first"
 	fi
-	[ "$service" != muster-agent ] || [ -n "$token$member" ] || read_config | grep -q '^join:' ||
+	[ "$service" != muster-agent ] || [ -n "$token$member" ] || read_settings | grep -Eq '^join(-file)?:' ||
 		fail "a node needs --join TOKEN; run \`muster token create --role node\` on a server"
 }
 
@@ -181,6 +192,17 @@ save_proxy() {
 	[ -n "${https_proxy:-}${http_proxy:-}" ] && [ -z "$member" ] && [ ! -e $environment ] || return 0
 	(umask 077 && printf %s "$proxy_settings" >$environment)
 	say "saved the proxy settings in $environment"
+}
+
+# check_containerd_package fails if dnf cannot satisfy the package's dependency, as on RHEL, Rocky Linux and AlmaLinux.
+check_containerd_package() {
+	if have apt-get || rpm --quiet -q --whatprovides containerd; then return; fi
+	providers=$(dnf -q -y repoquery --whatprovides containerd) || fail 'dnf cannot read its repositories; see its message above'
+	[ -z "$providers" ] || return 0
+	distribution=$(sed -nE 's/^ID="?(fedora|rhel)"?$/\1/p' /etc/os-release)
+	fail "no enabled repository has containerd; nothing was installed. Install it from Docker's repository, then try again:
+  curl -fsSL -o /etc/yum.repos.d/docker-ce.repo https://download.docker.com/linux/${distribution:-centos}/docker-ce.repo
+  dnf install containerd.io"
 }
 
 fetch() {
@@ -208,14 +230,53 @@ download() {
 	say 'the checksum matches'
 }
 
+# dpkg_unfinished succeeds while dpkg's journal has entries: dpkg is running, or was killed.
+dpkg_unfinished() { [ -n "$(find /var/lib/dpkg/updates -name '[0-9]*' 2>/dev/null)" ]; }
+
+# is_locked succeeds if a process has a lock on one of the files. /proc/locks names a file by its inode.
+is_locked() {
+	for file; do
+		inode=$(stat -c %i "$file" 2>/dev/null) || continue
+		! grep -Eq "POSIX .*:$inode " /proc/locks || return 0
+	done
+	return 1
+}
+
+# await_apt waits for automatic updates, which often run after a first boot. Neither dpkg nor apt-get update waits for a lock.
+await_apt() {
+	set -- /var/lib/dpkg/lock-frontend /var/lib/dpkg/lock /var/lib/apt/lists/lock /var/cache/apt/archives/lock
+	is_locked "$@" || return 0
+	say "waiting up to $lock_timeout seconds for another run of apt or dpkg"
+	deadline=$(($(date +%s) + lock_timeout))
+	while is_locked "$@" && [ "$(date +%s)" -lt "$deadline" ]; do sleep 1; done
+}
+
+install_deb() {
+	# On Ubuntu, needrestart would restart unrelated services.
+	export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+	chmod 755 "$work" # apt reads the package as the user _apt.
+	await_apt
+	if dpkg_unfinished; then
+		say 'finishing an interrupted run of dpkg'
+		dpkg --force-confold --configure -a || true # apt-get repairs or reports what remains.
+	fi
+	set -- -qq -y -o DPkg::Lock::Timeout=$lock_timeout -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confold
+	have containerd || apt-get "$@" update || say 'apt-get update failed; trying the current package lists'
+	# apt takes a half-installed package for an installed one.
+	for name in runc containerd muster; do
+		case $name:$(dpkg-query -W -f '${Status}' $name 2>/dev/null) in
+		muster:*reinstreq* | muster:*half-installed) set -- "$@" --reinstall ;;
+		*reinstreq* | *half-installed) apt-get "$@" --no-install-recommends --reinstall install $name ;;
+		esac
+	done
+	apt-get "$@" --no-install-recommends install "$work/$package"
+}
+
 # The package depends on containerd, so the package manager installs containerd if it is missing.
 install_package() {
 	if have containerd; then say 'installing Muster'; else say 'installing Muster and containerd'; fi
 	if have apt-get; then
-		chmod 755 "$work" # apt reads the package as the user _apt.
-		set -- -qq -y -o DPkg::Lock::Timeout=300 -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confold
-		have containerd || apt-get "$@" update || say 'apt-get update failed; trying the current package lists'
-		DEBIAN_FRONTEND=noninteractive apt-get "$@" --no-install-recommends install "$work/$package"
+		install_deb
 	else
 		dnf -q -y install "$work/$package"
 	fi && return
@@ -319,10 +380,16 @@ main() {
 	parse "$@"
 	check_machine
 	choose_service
+	read_proxy
+	check_containerd_package
+	if [ -n "$inspect" ]; then
+		printf '%s\n' "architecture=$architecture" "pattern=$pattern" "service=$service" "member=$member" \
+			"data_dir=$data_dir" "server_dir=$server_dir" "node_dir=$node_dir"
+		return
+	fi
 	work=$(mktemp -d)
 	trap 'rm -rf "$work"' EXIT
 	trap 'exit 130' INT TERM
-	read_proxy
 	download
 	versions=$(echo /usr/libexec/muster/*)
 	install_package
