@@ -47,6 +47,8 @@ type Config struct {
 	Inventory *inventory.Inventory
 	// Elsewhere has the objects of other inventories' manifests.
 	Elsewhere inventory.Set
+	// Siblings, if set, returns the names of the inventories whose manifests Elsewhere covers, in Inventory's namespace.
+	Siblings func(context.Context) ([]string, error)
 	// Preflight applies nothing if a dry run rejects an object.
 	Preflight bool
 	// CheckRollouts enables checked rollouts where a rollback is safe.

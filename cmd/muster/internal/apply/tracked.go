@@ -37,6 +37,9 @@ func (cfg Config) applyTracked(ctx context.Context, manifests []manifest.Manifes
 	if err := cfg.prepare(ctx, manifests); err != nil {
 		return fmt.Errorf("nothing was applied: %w", err)
 	}
+	if err := cfg.checkSiblings(ctx, manifests); err != nil {
+		return fmt.Errorf("nothing was applied: %w", err)
+	}
 	obsolete, err := cfg.Inventory.Preview(ctx, declared, cfg.Elsewhere)
 	if err != nil {
 		return fmt.Errorf("nothing was applied: %w", err)

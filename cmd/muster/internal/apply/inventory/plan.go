@@ -27,7 +27,7 @@ type plan struct {
 	record *record
 	served []sdk.Kind
 	kinds  map[schema.GroupKind]sdk.Kind
-	// declaredAnywhere is the union of Declared and Elsewhere, without the namespaces of cluster-scoped objects.
+	// declaredAnywhere is the union of Declared, Elsewhere and Peers, without the namespaces of cluster-scoped objects.
 	declaredAnywhere Set
 	candidates       []*candidate
 	terminating      []Item
@@ -75,7 +75,11 @@ func (p *plan) findCandidates(ctx context.Context, obsolete []Ref) (err error) {
 		p.kinds[kind.GroupKind()] = kind
 	}
 	seen := p.scopeAll(p.Declared)
-	p.declaredAnywhere = seen.Union(p.scopeAll(p.Elsewhere))
+	shared, err := p.listedByPeers(ctx)
+	if err != nil {
+		return err
+	}
+	p.declaredAnywhere = seen.Union(p.scopeAll(p.Elsewhere)).Union(p.scopeAll(shared))
 	for _, key := range obsolete {
 		ref := p.scope(key)
 		kind, isServed := p.kinds[ref.groupKind()]

@@ -20,6 +20,8 @@ type Options struct {
 	Declared Set
 	// Elsewhere has the objects of other inventories' manifests, which may not have been applied yet.
 	Elsewhere Set
+	// Peers, if set, returns the names of other inventories in the namespace. The objects that they list are not deleted.
+	Peers func(context.Context) ([]string, error)
 	// HoldAll deletes only confirmed objects.
 	HoldAll bool
 	// Confirmed are held objects to delete. Forget are obsolete objects to keep and no longer track.

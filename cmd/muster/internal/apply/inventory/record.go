@@ -63,6 +63,11 @@ func (inv Inventory) read(ctx context.Context) (*record, error) {
 		return nil, fmt.Errorf("%s lacks the label %s=%s: choose another inventory name, or upgrade muster if a newer version wrote it",
 			at, inventorymeta.FormatLabel, format)
 	}
+	return decode(stored)
+}
+
+func decode(stored *corev1.ConfigMap) (*record, error) {
+	at := Ref{Kind: "ConfigMap", Namespace: stored.Namespace, Name: stored.Name}
 	r := &record{stored: stored, objects: map[Ref]state{}, digest: stored.Data["digest"], complete: stored.Data["complete"] == "true"}
 	for line := range strings.Lines(strings.TrimSpace(stored.Data["objects"])) {
 		var e entry

@@ -42,6 +42,15 @@ func Contended(old, next Object) string {
 	return ""
 }
 
+// MayContend reports whether a workload has a volume or a host port that Contended could name.
+func MayContend(o Object) bool {
+	if !runsPods(o) {
+		return false
+	}
+	spec := &o.Template().Spec
+	return len(hostPorts(spec)) > 0 || len(poddata.Of(spec)) > 0
+}
+
 // runsPods reports whether an object keeps at least one pod running.
 func runsPods(o Object) bool {
 	switch w := o.Object.(type) {

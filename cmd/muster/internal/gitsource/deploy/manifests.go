@@ -56,6 +56,7 @@ func (j *job) applyManifests(ctx context.Context) error {
 		OnApproval:    func() { j.report("a rollout awaits approval: run `muster rollout promote` or `muster rollout abort`") },
 		Inventory:     j.inventory(),
 		Elsewhere:     s.declared,
+		Siblings:      s.ownInventories,
 		Preflight:     true,
 		CheckRollouts: true,
 		RetryJobs:     j.Fresh,
@@ -112,6 +113,7 @@ func (j *job) pruneManifests(ctx context.Context) error {
 	result, err := j.inventory().Prune(ctx, inventory.Options{
 		Declared:  sets.New(s.summaries[j.Path].Objects...),
 		Elsewhere: s.declared,
+		Peers:     s.otherInventories,
 		HoldAll:   s.incomplete,
 		Confirmed: j.Confirmed,
 		Forget:    j.Keep,
