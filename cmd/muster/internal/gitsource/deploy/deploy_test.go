@@ -135,6 +135,9 @@ func TestFailedReadLeavesNoFiles(t *testing.T) {
 	f.Worker = []string{"false"}
 	_, failure = f.Read(t.Context(), f.spec)
 	expectFailure(t, failure, gitstatus.CauseCrashed, "exit status 1")
+	f.spec.Secret[settings.EnvFile] = []byte("A=ENC[AES256_GCM,data:YQ==,iv:YQ==,tag:YQ==,type:str]\nsops_version=3.9.0\n")
+	_, failure = f.Read(t.Context(), f.spec)
+	expectFailure(t, failure, gitstatus.CauseSettings, "SOPS")
 	left, err := os.ReadDir(f.Directory)
 	if err != nil || len(left) > 0 {
 		t.Errorf("got %v, %v", left, err)

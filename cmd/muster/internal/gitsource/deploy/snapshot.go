@@ -100,6 +100,9 @@ func (s *snapshot) checkComposeFlags() *gitstatus.Failure {
 }
 
 func (s *snapshot) clone(ctx context.Context, process *worker.Process) *gitstatus.Failure {
+	if err := checkout.CheckContent("--env-file", s.spec.Secret[settings.EnvFile]); err != nil {
+		return newFailure(s.filter, gitstatus.CauseSettings, err)
+	}
 	variables, err := unattended.ParseVariables(s.spec.Secret[settings.EnvFile])
 	if err != nil { // The error could quote a value.
 		return &gitstatus.Failure{Cause: gitstatus.CauseSettings, Message: "the source's env file is invalid: replace it with `muster git add --env-file`"}

@@ -3,6 +3,7 @@ package render
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -71,13 +72,16 @@ func (r Repository) render(ctx context.Context, target string) (t Target, err er
 	default:
 		t.Manifests, t.Warnings, err = r.readManifests(ctx, target)
 	}
+	if err != nil || len(t.Manifests) == 0 {
+		return t, cmp.Or(err, errEmpty)
+	}
 	if !r.Settings.ClusterAdmin {
 		t.dropNamespace(r.Namespace)
 	}
-	if err == nil && len(t.Manifests) == 0 {
-		return t, errEmpty
+	if len(t.Manifests) == 0 {
+		return t, fmt.Errorf("the directory declares only namespace %s, which the source does not manage: omit the directory from --path", r.Namespace)
 	}
-	return t, err
+	return t, nil
 }
 
 // dropNamespace omits the manifest of the source's own namespace, which exists, and which the source may not write. A

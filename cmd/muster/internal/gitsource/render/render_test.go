@@ -68,6 +68,7 @@ func TestRender(t *testing.T) {
 		"chart":                  {"d", files{"d/Chart.yaml": "name: d"}, "helm template"},
 		"submodule":              {"d", files{"d/a.yaml": object, "d/module/f": ""}, "submodule"},
 		"nested project":         {"", files{"d/compose.yaml": project, "e/kustomization.yaml": ""}, "from d, e\nthe target is the whole"},
+		"only the namespace":     {".", files{"n.yaml": "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}"}, "only namespace shop"},
 		"own namespace":          {".", files{"a.yaml": object, "n.yaml": "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}"}, "Manifests 1 [] <nil>"},
 		"nested target":          {". d", files{"a.yaml": object, "d/compose.yaml": project}, "Manifests 1 [] <nil>"},
 		"project at the root":    {".", files{"compose.yaml": project}, "project shop"},

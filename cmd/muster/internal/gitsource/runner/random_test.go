@@ -44,7 +44,7 @@ func disturb(w *world, random *rand.Rand) {
 			w.crash()
 		case 1: // The old runner continues on a lost node.
 			w.deletePod(w.process.pod)
-			time.AfterFunc(time.Duration(random.IntN(10))*time.Second, w.process.stop)
+			time.AfterFunc(5*time.Minute, w.process.stop)
 			w.newPod(fmt.Sprint("pod", step))
 		case 2:
 			set(w, &w.down, random.IntN(3) == 0)
@@ -84,6 +84,7 @@ func (w *world) backUp() func() {
 	w.mu.Unlock()
 	requests := w.configMap(gitstatus.Name(source))
 	status := w.configMap(gitstatus.StatusName(source))
+	time.Sleep(5 * time.Second) // A restore within one deployment would leave the status unchanged.
 	return func() {
 		w.overwrite(requests)
 		set(w, &w.live, maps.Clone(live))
