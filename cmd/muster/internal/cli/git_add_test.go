@@ -162,7 +162,11 @@ func TestGitDryRunNeedsNoClusterAndDefinesARestrictedRunner(t *testing.T) {
 	f.apply(text)
 	prints(t, 0, "git status shop", "Suspended", "cluster-admin", "Default namespace: +apps")
 
-	template := succeeds(sdk.Get[*appsv1.Deployment](t.Context(), f.api, gitstatus.AdminNamespace, gitObject)).Spec.Template
+	deployment := succeeds(sdk.Get[*appsv1.Deployment](t.Context(), f.api, gitstatus.AdminNamespace, gitObject))
+	if deployment.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType {
+		t.Error("the runner has no fast failover")
+	}
+	template := deployment.Spec.Template
 	pod := &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 	pod.Namespace = gitstatus.AdminNamespace
 	pod.Name = "runner"

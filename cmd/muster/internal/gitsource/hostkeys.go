@@ -63,7 +63,7 @@ func (a *addition) pinThroughRunner(ctx context.Context) error {
 		return err
 	}
 	if err := a.confirmHostKeys(keys); err != nil {
-		return err
+		return fmt.Errorf("%w\nThe source is stored, but does not trust these keys: repeat this command, or run `%s`", err, a.spec.command("remove"))
 	}
 	return a.write(ctx)
 }

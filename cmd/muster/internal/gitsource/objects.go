@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	psaapi "k8s.io/pod-security-admission/api"
 	"k8s.io/utils/ptr"
 
@@ -117,13 +118,23 @@ func (id ID) deployment() *appsv1.Deployment {
 		ObjectMeta: id.meta(),
 		Spec: appsv1.DeploymentSpec{
 			Selector:             &metav1.LabelSelector{MatchLabels: id.labels()},
-			Strategy:             appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
+			Strategy:             strategy(),
 			RevisionHistoryLimit: ptr.To[int32](1),
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: id.labels(), Annotations: map[string]string{dockercompat.ContainerOptions: encoded}},
 				Spec:       id.podSpec(),
 			},
 		},
+	}
+}
+
+// strategy is not Recreate, which would exclude the runner from fast failover. Runners take turns through the status.
+// MaxUnavailable lets an update proceed when the quota has no capacity for a second pod.
+func strategy() appsv1.DeploymentStrategy {
+	one := intstr.FromInt32(1)
+	return appsv1.DeploymentStrategy{
+		Type:          appsv1.RollingUpdateDeploymentStrategyType,
+		RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: &one, MaxUnavailable: &one},
 	}
 }
 
