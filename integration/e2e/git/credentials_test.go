@@ -50,9 +50,9 @@ func TestPrivateCAWithAProxyRevealsNoCredential(t *testing.T) {
 		args    []string
 	}{
 		{"password", []string{strings.Replace(s.repository.HTTPSURL(), "://", "://me:"+wrongToken+"@", 1)}},
-		{"407", []string{s.repository.ProxiedURL(), "--proxy-file", s.file(strings.Replace(proxy, proxyPassword, wrongToken, 1))}},
+		{"responded with 407", []string{s.repository.ProxiedURL(), "--proxy-file", s.file(strings.Replace(proxy, proxyPassword, wrongToken, 1))}},
 		{"not trusted", []string{"--proxy-file", s.file(proxy)}},
-		{"401", []string{"--ca-file", s.file(string(s.server.CA)), "--token-file", s.file(wrongToken)}},
+		{"responded with 401", []string{"--ca-file", s.file(string(s.server.CA)), "--token-file", s.file(wrongToken)}},
 	} {
 		out, err := s.git("add", step.args...)
 		if err == nil {

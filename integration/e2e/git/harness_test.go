@@ -123,8 +123,8 @@ func (s *source) sync(flags ...string) string {
 func (s *source) syncFails(texts ...string) {
 	s.t.Helper()
 	out, err := s.git("sync")
-	if err == nil {
-		s.t.Fatalf("the sync succeeded:\n%s", out)
+	if err == nil || strings.Contains(out, "timed out after") || strings.Contains(out, "is not running") {
+		s.t.Fatalf("the runner has reported no failure:\n%s", out)
 	}
 	expectText(s.t, out, texts...)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/testing/poll"
 )
 
 // marker is in files and a variable that the runner's process can read, but a commit must not.
@@ -30,6 +31,9 @@ func mountMarker(s *source) {
   volumes: [{name: marker, configMap: {name: marker}}],
   containers: [{name: runner, env: [{name: MARKER, value: `+marker+`}], volumeMounts: [{name: marker, mountPath: /marker}]}]}}}`)
 	s.kubectl("rollout", "status", runner)
+	poll.True(s.t, "the previous runner has terminated", func() bool {
+		return len(strings.Fields(s.kubectl("get", "pods", "-o", "name"))) == 1
+	})
 	// This proves that the runner's user can read the files.
 	expectText(s.t, s.kubectl("exec", runner, "--", "/muster", "compose", "convert", "-f", "/marker/compose.yaml"), marker)
 }

@@ -23,8 +23,11 @@ func TestEmptyDirectoryDeletesNothing(t *testing.T) {
 		{},
 	} {
 		s.repository.Remove("deploy")
-		s.repository.Commit(fmt.Sprint(remaining), remaining)
+		commit := s.repository.Commit(fmt.Sprint(remaining), remaining)
 		s.syncFails()
+		if read := s.status().Commit.ID; read != commit {
+			t.Fatalf("the runner has read %s, want %s", read, commit)
+		}
 		expectSame()
 	}
 	s.deploy(files{"deploy/all.yaml": configMap("settings", "2")})
