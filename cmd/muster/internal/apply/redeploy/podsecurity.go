@@ -38,6 +38,7 @@ func (a *Adapter) guardPods(ctx context.Context, m manifest.Manifest) error {
 }
 
 // samplePod returns a workload's pod without its references to objects that may not exist yet, or nil.
+// Its name is fixed, so that a retry has the same error, which a runner does not report again.
 func samplePod(m manifest.Manifest) *corev1.Pod {
 	if m.Group != "apps" && m.Group != "batch" {
 		return nil
@@ -47,7 +48,7 @@ func samplePod(m manifest.Manifest) *corev1.Pod {
 	if template == nil {
 		return nil
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{GenerateName: m.Name + "-", Labels: template.Labels, Annotations: template.Annotations}, Spec: template.Spec}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: m.Name, Labels: template.Labels, Annotations: template.Annotations}, Spec: template.Spec}
 	pod.Spec.ServiceAccountName = "default"
 	pod.Spec.PriorityClassName = ""
 	if set, ok := workload.Object.(*appsv1.StatefulSet); ok {
