@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
 	"github.com/musterhq/muster/internal/model/manifeststatus"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/warning"
@@ -35,18 +36,15 @@ const (
 // repeatInterval is how often active warnings are recorded again, because Events expire after an hour.
 const repeatInterval = 30 * time.Minute
 
-// These parts of errors can quote a password: the value in a type error, and an unquoted value that begins with *.
-var (
-	quotedValue = regexp.MustCompile(`, got .*`)
-	quotedAlias = regexp.MustCompile(`unknown anchor '.*' referenced`)
-)
+// quotedValue matches the value in a type error, which can be a password.
+var quotedValue = regexp.MustCompile(`, got .*`)
 
 func (o *object) isSecret() bool { return o.Group == "" && o.Kind == "Secret" }
 
 // failure returns a file's first error, or nil.
 func (f *file) failure() error {
 	if f.err != nil {
-		return errors.New(quotedAlias.ReplaceAllString(f.err.Error(), "unknown anchor: put values that begin with * in quotes"))
+		return errors.New(manifest.HideAlias(f.err.Error()))
 	}
 	for _, o := range f.objects {
 		if o.err != nil && o.isSecret() {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
 	"github.com/musterhq/muster/internal/text/clip"
 )
 
@@ -61,6 +62,7 @@ func (f Filter) Text(text string) string {
 		text = strings.ReplaceAll(text, f.Root+string(filepath.Separator), "")
 		text = strings.ReplaceAll(text, f.Root, ".")
 	}
+	text = manifest.HideAlias(text)
 	text = strings.Map(printable, f.masked(text))
 	return clip.Ellipsis(strings.TrimSpace(text), maxText)
 }

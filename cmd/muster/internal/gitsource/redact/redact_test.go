@@ -15,6 +15,7 @@ func TestText(t *testing.T) {
 		"hunter2000, hunter2":             "[redacted], [redacted]",
 		`"a\"b c" a%22b+c aHVudGVyMg==`:   `"[redacted]" [redacted] [redacted]`,
 		"namespace shop":                  "namespace shop",
+		"unknown anchor 'pw' referenced":  "unknown anchor: put values that begin with * in quotes",
 		"line second":                     "line [redacted]",
 		"a\x1b[2J":                        "a [2J",
 		padding + "hunter2 and more":      padding + "[red…",
