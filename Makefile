@@ -11,6 +11,7 @@ COMMIT     ?= $(shell git rev-parse --short=8 HEAD 2>/dev/null || echo unknown)
 DATE       ?= $(shell TZ=UTC0 git log -1 --no-show-signature --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null || echo 1970-01-01T00:00:00Z)
 STAMP      := github.com/musterhq/muster/internal/version
 LDFLAGS    := -s -w -X $(STAMP).Version=$(VERSION) -X $(STAMP).Commit=$(COMMIT) -X $(STAMP).Date=$(DATE)
+RELEASE_URL = -X github.com/musterhq/muster/cmd/muster/internal/lifecycle/machine.ReleaseURL=$(URL)
 # dev or release; see scripts/goflags. Benchmarks measure the build that ships.
 BUILD      := $(if $(filter bench%,$(MAKECMDGOALS)),release,$(or $(MUSTER_BUILD),dev))
 export MUSTER_BUILD := $(BUILD)
@@ -33,6 +34,7 @@ E2E        := -p 2 -parallel 4 -count 1
 # Packages whose goroutines share state.
 CONCURRENT := ./sdk/... ./agent ./agent/{network,network/proxy,network/dns,pod/...,probe,logs,stream} ./internal/{membership/gossip,transport/serve} ./cmd/muster/internal/daemon/localapi \
 	./services/{apiserver,controllermanager} ./services/{scheduler,ingress}/... ./services/apiserver/internal/{store/replica,store/state,objects,endpoints/rest,endpoints/rpc,fairness}/...
+USER_KUBECONFIG := $(KUBECONFIG)
 export KUBECONFIG := $(DATA_DIR)/kubeconfig
 # Where Go and Node.js are installed when the machine has none that is new enough.
 export PATH := $(shell scripts/cache-dir go)/bin:$(shell scripts/cache-dir node)/bin:$(PATH)
@@ -83,12 +85,15 @@ example-images: setup-cluster muster example-programs
 images: example-images kubectl ## Build the binaries, and the images of deploy/examples into build/images
 
 package: setup-go ## Build the .deb, .rpm, archive and install script for ARCH='amd64 arm64' into build/packages
-	@OUT='$(or $(OUT),build/packages)' URL='$(URL)' VERSION='$(VERSION)' DATE='$(DATE)' LDFLAGS='$(LDFLAGS)' KUBECTL='$(KUBECTL)' \
+	@OUT='$(or $(OUT),build/packages)' URL='$(URL)' VERSION='$(VERSION)' DATE='$(DATE)' LDFLAGS='$(LDFLAGS) $(RELEASE_URL)' KUBECTL='$(KUBECTL)' \
 		NFPM="$$($(TOOL) -n nfpm)" scripts/package $(or $(PLATFORMS),$(addprefix linux/,$(or $(ARCH),amd64 arm64)))
 
 install: setup-go ## Build the package, install it and start a cluster; ARGS='--join TOKEN' joins one; needs root
 	@$(MAKE) package ARCH=$$(go env GOARCH) OUT=build/packages
 	@sh build/packages/install.sh $(ARGS)
+
+machine: build ## Build the packages and install them over SSH: ARGS='init USER@HOST...' or ARGS='add USER@HOST...'
+	@KUBECONFIG='$(USER_KUBECONFIG)' bin/muster machine $(or $(ARGS),$(error machine: give ARGS='init USER@HOST' or ARGS='add USER@HOST')) --build
 
 release: ## Build release VERSION=v1.2.3 for all platforms into build/release; see RELEASING.md
 	@scripts/release '$(VERSION)' '$(or $(OUT),build/release)'

@@ -76,6 +76,10 @@ Try a local cluster on this machine (Linux, as root):
 
   muster dev up
 
+Create a cluster on other machines, over SSH:
+
+  muster machine init USER@HOST
+
 Start a cluster that other machines can join (Linux, as root):
 
   muster start                 # or, with the package: systemctl start muster
@@ -94,7 +98,7 @@ Find out what is wrong in a cluster:
 		Version:       version.Version,
 	}
 	root.AddCommand(newApply(), newCompose(), newGit(), newRollout(), newUndo(), newImage(), newIngress(), newTestCluster())
-	root.AddCommand(newDashboard(), newAlerts(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
+	root.AddCommand(newDashboard(), newAlerts(), newMachine(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
 	root.AddCommand(newKubeconfig(), newToken(), newCertificate(), newRotate(), newEncryption())
 	root.AddCommand(newStatus(), newLogs(), newEvents(), newHistory(), newTop(), newExplain(), newVersion())
 	for name, commands := range hostCommands() {
@@ -133,7 +137,7 @@ func withDefault(newDefault func() *cobra.Command, group *cobra.Command) *cobra.
 
 // helpGroups are the sections of the root command's help.
 var helpGroups = []struct{ title, commands string }{
-	{"Run a cluster:", "start init server agent dev test-cluster"},
+	{"Run a cluster:", "machine start init server agent dev test-cluster"},
 	{"Run control plane components separately:", "apiserver scheduler controller-manager"},
 	{"Deploy workloads:", "apply compose git rollout undo image ingress"},
 	{"Manage the cluster:", "dashboard alerts member node upgrade backup volume firewall leave uninstall"},

@@ -1,0 +1,219 @@
+package machine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+// maxClockOffset is how far certificates are backdated at least.
+const maxClockOffset = 5 * time.Minute
+
+// peer is a server or a node.
+type peer struct {
+	name              string
+	address, external netip.Addr
+	server            bool
+}
+
+// clusterState describes the cluster before the command. It is empty for a new cluster.
+type clusterState struct {
+	id string
+	// peers has the servers first. A machine with both roles appears twice.
+	peers    []peer
+	versions []string
+	// hasNodes is true if the nodes have settled the overlay.
+	hasNodes, wireGuard bool
+}
+
+func (c clusterState) checkVersion(version string) error {
+	if len(c.versions) == 0 || slices.Contains(c.versions, version) {
+		return nil
+	}
+	return fmt.Errorf("the cluster runs Muster %q, but the packages are %q: give the cluster's release files with --from, or upgrade the cluster first",
+		c.versions[0], version)
+}
+
+// plan chooses the machines' names, addresses and settings. It does no I/O.
+type plan struct {
+	cluster  clusterState
+	machines []*machine
+	// server is the first server.
+	server   peer
+	warnings []string
+}
+
+func (p *plan) decide() error {
+	if len(p.cluster.peers) > 0 {
+		p.server = p.cluster.peers[0]
+	}
+	if err := each(p.machines, p.identify); err != nil {
+		return err
+	}
+	overlay, err := p.chooseOverlay()
+	if err != nil {
+		return err
+	}
+	return each(p.machines, func(m *machine) error {
+		m.configure(overlay)
+		if m.member != nil {
+			return nil
+		}
+		return cmp.Or(p.checkUnique(m), p.checkNetwork(m))
+	})
+}
+
+// identify chooses a machine's name and addresses.
+func (p *plan) identify(m *machine) error {
+	if m.member != nil {
+		if m.member.ClusterID != p.cluster.id {
+			return errors.New("the machine belongs to another cluster: omit it, or run `muster leave` or `muster uninstall` there first")
+		}
+		if m.Name != "" && m.Name != m.member.Name {
+			return fmt.Errorf("the machine has already joined as %q, and cannot be renamed", m.member.Name)
+		}
+		m.Name = m.member.Name
+	}
+	name := cmp.Or(m.Name, m.hostname)
+	if len(validation.IsDNS1123Subdomain(name)) > 0 {
+		return fmt.Errorf("%q is not a valid name: choose a lowercase DNS name with --name, or write %s,name=NAME", name, m.Destination)
+	}
+	m.Name = name
+	if m.clockOffset.Abs() > maxClockOffset {
+		return fmt.Errorf("its clock differs from this computer's by %s: correct the clock, for example with `timedatectl set-ntp true`",
+			m.clockOffset.Abs().Round(time.Second))
+	}
+	if err := m.chooseAddress(p.machines, p.cluster.peers, p.server.address); err != nil {
+		return err
+	}
+	// A node needs no inbound connections, and its router may forward only SSH.
+	if m.Role != Node && m.member == nil && m.translated.IsValid() {
+		m.setDefault(externalIPKey, m.translated.String())
+	}
+	if p.server.name == "" {
+		p.server = m.peer()
+	}
+	return nil
+}
+
+func (m *machine) peer() peer {
+	external, _ := netip.ParseAddr(m.Settings[externalIPKey]) // The key is optional.
+	return peer{name: m.Name, address: m.subnet.Addr(), external: external, server: m.Role != Node}
+}
+
+func (m *machine) setDefault(key, value string) { m.Settings[key] = cmp.Or(m.Settings[key], value) }
+
+// isRemote reports whether a machine is outside the first server's network. A VPN's addresses have no subnet.
+func (p *plan) isRemote(m *machine) bool {
+	onVPN := m.subnet.IsSingleIP() && !isPublic(m.subnet.Addr()) && !isPublic(p.server.address)
+	return !m.subnet.Contains(p.server.address) && !onVPN
+}
+
+// chooseOverlay returns the overlay of all nodes, or "" for Muster's default.
+func (p *plan) chooseOverlay() (string, error) {
+	overlay := ""
+	for _, m := range p.machines {
+		own := m.Settings[overlayKey]
+		overlay = cmp.Or(overlay, own)
+		if own != "" && (own != overlay || !slices.Contains([]string{"vxlan", wireGuard, "routes"}, own)) {
+			return "", fmt.Errorf("overlay %q: choose vxlan, wireguard or routes, and the same for all machines", own)
+		}
+	}
+	wantsWireGuard := slices.ContainsFunc(p.machines, func(m *machine) bool {
+		spansNetworks := isPublic(m.subnet.Addr()) || p.server.external.IsValid() || p.isRemote(m)
+		return spansNetworks && m.Settings["cni-conf-dir"] == ""
+	})
+	if p.cluster.hasNodes {
+		wantsWireGuard = p.cluster.wireGuard
+		if overlay != "" && (overlay == wireGuard) != wantsWireGuard {
+			return "", fmt.Errorf("the cluster's nodes do not use the overlay %s: omit the setting, or switch those nodes first", overlay)
+		}
+	}
+	if overlay == "" && wantsWireGuard {
+		return wireGuard, nil
+	}
+	return overlay, nil
+}
+
+// configure adds the plan to a machine's settings. A member gets only what the user has chosen.
+func (m *machine) configure(overlay string) {
+	addressKey := "advertise-address"
+	switch m.Role {
+	case Node:
+		addressKey = "node-ip"
+	case Server:
+		overlay = ""
+		delete(m.Settings, overlayKey)
+	}
+	if m.Address.IsValid() {
+		m.setDefault(addressKey, m.Address.String())
+	}
+	if m.member != nil {
+		return
+	}
+	m.Settings["name"] = m.Name
+	if overlay != "" {
+		m.Settings[overlayKey] = overlay
+	}
+	// A node with one address detects it at each start, so DHCP may change it.
+	sameFamily := prefer(m.addresses, func(p netip.Prefix) bool { return p.Addr().Is6() == m.subnet.Addr().Is6() })
+	if m.Role != Node || len(sameFamily) > 1 {
+		m.setDefault(addressKey, m.subnet.Addr().String())
+	}
+}
+
+func (p *plan) checkUnique(m *machine) error {
+	others := slices.Clone(p.cluster.peers)
+	for _, other := range p.machines {
+		if other != m {
+			others = append(others, other.peer())
+		}
+	}
+	// Nodes behind different NATs may have the same private address.
+	mayShare := m.Role == Node && m.Settings[overlayKey] == wireGuard && p.isRemote(m)
+	for _, other := range others {
+		if other.name == m.Name {
+			return fmt.Errorf("another machine is also named %s: choose a name with --name, or write %s,name=NAME", m.Name, m.Destination)
+		}
+		if other.address == m.subnet.Addr() && (other.server || !mayShare) {
+			return fmt.Errorf("machine %q also has the address %s: choose an address with --address, or write %s,address=IP",
+				other.name, other.address, m.Destination)
+		}
+	}
+	return nil
+}
+
+func (p *plan) checkNetwork(m *machine) error {
+	const remedy = "set `overlay: wireguard` on all nodes first; see docs/how-to/nodes-behind-nat.md"
+	address := m.subnet.Addr()
+	crossesNAT := isPublic(address) != isPublic(p.server.address)
+	switch {
+	case m.Role != Node && crossesNAT && !m.Address.IsValid():
+		return fmt.Errorf("servers must reach each other directly, but only one of %s and %s is public: write %s,role=node, or confirm a routed address with --address",
+			address, p.server.address, m.Destination)
+	case m.Role == Server || m.Settings[overlayKey] == wireGuard || m.Settings["cni-conf-dir"] != "":
+	case crossesNAT && !m.Address.IsValid():
+		return fmt.Errorf("NAT seems to separate %s from the server %s, which needs WireGuard: confirm a routed address with --address, or %s",
+			address, p.server.address, remedy)
+	case isPublic(address):
+		p.warnings = append(p.warnings, m.Name+"'s pod traffic crosses a public network unencrypted, because the cluster does not use WireGuard")
+	case p.isRemote(m):
+		p.warnings = append(p.warnings, m.Name+" is not in the first server's subnet. If it is behind NAT, "+remedy)
+	}
+	return nil
+}
+
+// row returns the machine's line in the table of the plan.
+func (m *machine) row() string {
+	state := "new"
+	if m.member != nil {
+		state = "member"
+	}
+	return strings.Join([]string{m.Destination, m.Name, string(m.Role), m.subnet.Addr().String(), m.architecture, state, strings.Join(m.pairs(), " ")}, "\t")
+}

@@ -1,0 +1,54 @@
+# shellcheck shell=sh
+# The functions that `muster machine` calls in a machine's root shell. Loading them changes nothing.
+export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
+umask 022
+config=/etc/muster/muster.yaml
+lock=/run/muster-machine.lock
+# /run is in memory, so a token never reaches the disk.
+token_file=/run/muster-machine.token
+uploads=/var/cache/muster-machine
+
+is_idle() { [ ! -e $lock ] || flock -n $lock true; }
+await_idle() { flock -w 900 $lock true; }
+
+# enter_upload_dir creates a private directory, which is deleted when the session ends.
+enter_upload_dir() {
+	rm -rf $uploads.*
+	upload_dir=$(mktemp -d $uploads.XXXXXX) || return
+	trap 'rm -rf "$upload_dir"' EXIT
+	trap 'exit 1' HUP INT PIPE TERM
+	cd "$upload_dir" || return
+}
+
+is_new() { sh install.sh --inspect --set join-file=$token_file | grep -qx member=; }
+
+# forget_token also stops a service that has not joined, because a server without a token would create a cluster.
+forget_token() {
+	rm -f $token_file
+	[ -f $config ] || return 0
+	if is_new; then
+		for unit in muster muster-server muster-agent; do
+			systemctl --quiet disable --now $unit 2>/dev/null || true
+		done
+		sed -i -E '/^join(-file)?:/d' $config
+	else
+		sed -i "\\|^join-file: $token_file\$|d" $config
+	fi
+}
+
+# run_install TOKEN OPTION... runs install.sh. TOKEN may be empty. Call it in a subshell.
+run_install() {
+	(umask 077 && : >>$lock)
+	exec 9>>$lock
+	flock 9
+	forget_token
+	trap forget_token EXIT
+	trap 'exit 1' HUP INT TERM
+	[ -z "$1" ] || (umask 077 && printf %s "$1" >$token_file) || return
+	shift
+	sh install.sh "$@" 9>&-
+}
+
+# can_connect HOST PORT
+# shellcheck disable=SC2016 # bash expands the arguments.
+can_connect() { timeout 5 bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2"; }
