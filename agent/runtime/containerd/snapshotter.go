@@ -10,7 +10,7 @@ import (
 	"github.com/containerd/containerd/v2/plugins"
 )
 
-// checkTimeout bounds CheckSnapshotter.
+// checkTimeout bounds CheckSnapshotter and CheckVersion.
 const checkTimeout = 10 * time.Second
 
 // snapshotters returns the names of the snapshotters that containerd has loaded, and why each other one failed.

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/diagnose/distro"
 	membership "github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
@@ -46,7 +47,7 @@ func (o Options) check() error {
 	}
 	for _, program := range []string{"containerd", "runc"} {
 		if _, err := exec.LookPath(program); err != nil && o.Nodes > 0 {
-			return fmt.Errorf("%s is missing: `make setup` or `apt-get install %s` installs it", program, program)
+			return fmt.Errorf("%s is missing: install containerd and runc (%s)", program, distro.This().InstallContainerd())
 		}
 	}
 	return nil

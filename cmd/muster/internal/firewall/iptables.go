@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/agent/network/forward"
 	"github.com/musterhq/muster/agent/network/ruleset"
+	"github.com/musterhq/muster/cmd/muster/internal/diagnose/distro"
 )
 
 // iptablesPrefix begins the names of the chains that a plan adds to iptables.
@@ -83,7 +84,10 @@ func (h host) planIptables(ctx context.Context, n needs, t ruleset.Table, progra
 	paths := ruleset.SavedFiles(t.Family)
 	i := slices.IndexFunc(paths, func(path string) bool { return filterSection.MatchString(h.read(path)) })
 	if i < 0 {
-		change.Unsaved = paths[0] + " has no filter table: install iptables-persistent, or add the commands to your firewall script"
+		change.Unsaved = paths[0] + " has no filter table: add the commands to your firewall script"
+		if command := distro.This().InstallIptablesService(); command != "" {
+			change.Unsaved += ", or run `" + command + "`"
+		}
 		return change
 	}
 	change.Steps = append(change.Steps, h.saveSteps(t, paths[i], []string{program + "-restore", "--test"}, chains)...)

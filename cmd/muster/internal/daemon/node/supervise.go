@@ -93,6 +93,9 @@ func (n *node) checkHost(ctx context.Context) nodefault.Fault {
 		return nodefault.Fault{Reason: "MemoryCgroupMissing",
 			Message: "the kernel has no memory cgroup, so memory limits cannot be enforced: add " + agentnode.EnableMemoryCgroup}
 	}
+	if err := n.runtime.CheckVersion(ctx); err != nil {
+		return nodefault.Fault{Reason: "ContainerdTooOld", Message: err.Error()}
+	}
 	if err := n.runtime.CheckSnapshotter(ctx); err != nil {
 		return nodefault.Fault{Reason: "SnapshotterUnavailable", Message: err.Error()}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/cmd/muster/internal/diagnose/distro"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/doctor"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
 	"github.com/musterhq/muster/cmd/muster/internal/firewall"
@@ -87,7 +88,7 @@ func TestExamine(t *testing.T) {
 		want, remedy string
 	}{
 		"no overlay": {func(m *doctor.Machine) {
-			m.Kernel = reads(doctor.Kernel{Release: "6.1", Options: without("OVERLAY_FS")})
+			m.Kernel = reads(doctor.Kernel{Release: "6.1", Options: without("OVERLAY_FS"), Distro: distro.Ubuntu})
 		}, "kernel", failed, "lacks overlay.", "linux-modules-extra-6.1"},
 		"no overlay, and no need for it": {func(m *doctor.Machine) {
 			m.Kernel = reads(doctor.Kernel{Options: without("OVERLAY_FS"), Snapshotter: "native"})
@@ -96,8 +97,11 @@ func TestExamine(t *testing.T) {
 		"module not installed": {func(m *doctor.Machine) {
 			o := without("VXLAN")
 			o["VXLAN"] = "m"
-			m.Kernel = reads(doctor.Kernel{Options: o, Modules: map[string]bool{"veth": true}, Installed: true})
+			m.Kernel = reads(doctor.Kernel{Options: o, Modules: map[string]bool{"veth": true}, Installed: true, Distro: distro.Debian})
 		}, "kernel", failed, "lacks vxlan.", "apt install"},
+		"Docker without iptables extensions": {func(m *doctor.Machine) {
+			m.Kernel = reads(doctor.Kernel{Release: "6.12", Options: options, BesideDocker: true, Distro: distro.RHEL})
+		}, "kernel", failed, "lacks xt_conntrack, xt_mark.", "dnf install kernel-modules-extra-6.12"},
 		"no policies":   {func(m *doctor.Machine) { m.Kernel = reads(doctor.Kernel{Options: without("NFT_FIB_IPV4")}) }, "kernel", failed, "lacks nft_fib_ipv4.", "modules"},
 		"silent kernel": {func(m *doctor.Machine) { m.Kernel = reads(doctor.Kernel{Release: "6.1"}) }, "kernel", warning, "Cannot determine", "reboot"},
 		"no cgroups":    {func(m *doctor.Machine) { m.Cgroups = reads(doctor.Cgroups{}) }, "cgroups", failed, "No cgroups", "systemd"},

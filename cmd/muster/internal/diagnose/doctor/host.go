@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/agent/runtime/containerd"
+	"github.com/musterhq/muster/cmd/muster/internal/diagnose/distro"
 	"github.com/musterhq/muster/cmd/muster/internal/reexec"
 )
 
@@ -22,10 +23,13 @@ const containerdTimeout = 5 * time.Second
 // readContainerd queries the version of containerd at a socket, and checks its snapshotter and default runtime.
 func readContainerd(socket, snapshotter string) Reading[string] {
 	return func(ctx context.Context) (string, error) {
+		system := distro.This()
+		restart := system.Service("restart", "containerd")
 		err := unix.Access(socket, unix.W_OK)
 		if errors.Is(err, fs.ErrNotExist) {
 			return "", &Fault{fmt.Sprintf("containerd was not found at %s; nodes need it.", socket),
-				lines("Install it (apt install containerd), start it (systemctl start containerd),", "or specify its socket with --containerd.")}
+				lines("Install and start it:", "  "+system.InstallContainerd(), "  "+system.Service("start", "containerd"),
+					"or specify its socket with --containerd.")}
 		}
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", socket, err)
@@ -39,7 +43,12 @@ func readContainerd(socket, snapshotter string) Reading[string] {
 		defer cancel()
 		version, err := runtime.Version(ctx)
 		if err != nil {
-			return "", &Fault{fmt.Sprintf("containerd is not responding at %s.", socket), "Restart it: systemctl restart containerd. Check its log: journalctl -u containerd"}
+			return "", &Fault{fmt.Sprintf("containerd is not responding at %s.", socket),
+				"Restart it: " + restart + ". If that fails, run: " + system.Service("status", "containerd")}
+		}
+		if err := runtime.CheckVersion(ctx); err != nil {
+			return "", &Fault{err.Error() + ".", lines("Upgrade and restart it:", "  "+system.UpgradeContainerd(), "  "+restart,
+				"If your distribution has no newer version, install containerd.io from Docker's repository.")}
 		}
 		if err := runtime.CheckSnapshotter(ctx); err != nil {
 			return "", &Fault{Detail: "The " + err.Error() + "."}
@@ -132,5 +141,5 @@ func evaluateClock(right bool) Finding {
 		return passed("The clock is synchronized.")
 	}
 	return Finding{Status: Warning, Detail: "The clock is not synchronized: certificates and tokens need the correct time.",
-		Remedy: "Run `timedatectl set-ntp true`, or install chrony. Some virtual machines get the time from their host."}
+		Remedy: lines("Run `timedatectl set-ntp true`, or use chrony ("+distro.This().Install("chrony")+").", "Some virtual machines get the time from their host.")}
 }

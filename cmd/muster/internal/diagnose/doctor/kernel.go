@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/cmd/muster/internal/diagnose/distro"
+	"github.com/musterhq/muster/cmd/muster/internal/firewall"
 )
 
 // Kernel describes the running kernel.
@@ -28,6 +30,10 @@ type Kernel struct {
 	Installed bool
 	// Snapshotter is the node's containerd snapshotter, or empty for overlayfs.
 	Snapshotter string
+	// BesideDocker is true if the agent has to add rules to Docker's FORWARD chain.
+	BesideDocker bool
+	// Distro selects the advice.
+	Distro distro.Family
 }
 
 // feature is a kernel module and its build option.
@@ -42,6 +48,8 @@ var (
 		{"nft_ct", "NFT_CT"}, {"nft_fib_ipv4", "NFT_FIB_IPV4"}, {"nft_reject_ipv4", "NFT_REJECT_IPV4"},
 	}
 	byOverlayFS = []feature{{"overlay", "OVERLAY_FS"}}
+	// The rules in Docker's FORWARD chain use these extensions of iptables.
+	byForwardRules = []feature{{"xt_conntrack", "NETFILTER_XT_MATCH_CONNTRACK"}, {"xt_mark", "NETFILTER_XT_MARK"}}
 	// The service proxy needs one of these sets.
 	byIPVS     = []feature{{"ip_vs", "IP_VS"}, {"ip_vs_rr", "IP_VS_RR"}}
 	byNFTables = []feature{{"nft_nat", "NFT_NAT"}, {"nft_numgen", "NFT_NUMGEN"}}
@@ -64,6 +72,9 @@ func evaluateKernel(k Kernel) Finding {
 	if len(k.missing(byIPVS)) > 0 {
 		missing = append(missing, k.missing(byNFTables)...)
 	}
+	if k.BesideDocker {
+		missing = append(missing, k.missing(byForwardRules)...)
+	}
 	if len(missing) == 0 {
 		return passed("Linux " + k.Release + " has all required features.")
 	}
@@ -72,18 +83,25 @@ func evaluateKernel(k Kernel) Finding {
 		return Finding{Status: Warning, Detail: fmt.Sprintf("Cannot determine whether Linux %s has %s.", k.Release, names),
 			Remedy: "If the kernel was upgraded, reboot the machine."}
 	}
+	remedy := "Use a kernel that has these modules."
+	if command := k.Distro.InstallModules(k.Release); command != "" {
+		remedy = lines("Install the remaining kernel modules:", "  "+command, "or use another kernel.")
+	}
 	return Finding{Status: Failed, Detail: fmt.Sprintf("Linux %s lacks %s.", k.Release, names),
-		Remedy: lines("Install the remaining kernel modules, on Ubuntu:", "  apt install linux-modules-extra-"+k.Release, "or use another kernel. If the kernel was upgraded, reboot the machine.")}
+		Remedy: remedy + " If the kernel was upgraded, reboot the machine."}
 }
 
-func readKernel(snapshotter string) Reading[Kernel] {
-	return func(context.Context) (Kernel, error) {
+func readKernel(snapshotter string, firewalls Reading[firewall.Plan]) Reading[Kernel] {
+	return func(ctx context.Context) (Kernel, error) {
 		var name unix.Utsname
 		if err := unix.Uname(&name); err != nil {
 			return Kernel{}, err
 		}
 		k := kernelAt("/", unix.ByteSliceToString(name.Release[:]))
 		k.Snapshotter = snapshotter
+		k.Distro = distro.This()
+		plan, _ := firewalls(ctx) // The firewall check reports the error.
+		k.BesideDocker = len(plan.Docker) > 0
 		return k, nil
 	}
 }

@@ -36,7 +36,7 @@ func evaluatePath(p podnetwork.Path) Finding {
 			Remedy: "Restart the agent: it reads the MTU from the network interface. If pod-mtu is set, lower it first."}
 	case p.Room < podnetwork.LeastMTU:
 		return Finding{Status: Warning, Detail: fmt.Sprintf("The MTU of %s is %d, which leaves %d for pods.", p.Device, p.MTU, p.Room),
-			Remedy: fmt.Sprintf("Raise it to %d or more, if the network allows.", podnetwork.LeastMTU+p.MTU-p.Room)}
+			Remedy: fmt.Sprintf("IPv4 works, but IPv6 and some QUIC clients do not. For those, raise it to %d or more, if the network allows.", podnetwork.LeastMTU+p.MTU-p.Room)}
 	case p.Overlay != 0 && p.Overlay < p.Room:
 		return passed(fmt.Sprintf("The MTU of %s is %d, which leaves %d for pods. They use %d.", p.Device, p.MTU, p.Room, p.Overlay))
 	}
