@@ -199,7 +199,7 @@ check_containerd_package() {
 	if have apt-get || rpm --quiet -q --whatprovides containerd; then return; fi
 	providers=$(dnf -q -y repoquery --whatprovides containerd) || fail 'dnf cannot read its repositories; see its message above'
 	[ -z "$providers" ] || return 0
-	distribution=$(sed -nE 's/^ID="?(fedora|rhel)"?$/\1/p' /etc/os-release)
+	distribution=$(sed -nE 's/^ID="?(fedora|rhel)"?$/\1/p' /etc/os-release || true)
 	fail "no enabled repository has containerd; nothing was installed. Install it from Docker's repository, then try again:
   curl -fsSL -o /etc/yum.repos.d/docker-ce.repo https://download.docker.com/linux/${distribution:-centos}/docker-ce.repo
   dnf install containerd.io"

@@ -21,6 +21,7 @@ contents:
   - {dst: /etc/muster, type: dir}
   # This file can contain a join token.
   - {src: deploy/package/muster.yaml, dst: /etc/muster/muster.yaml, type: "config|noreplace", file_info: {mode: 0600}}
+  - {src: deploy/package/needrestart.conf, dst: /etc/needrestart/conf.d/muster.conf, type: config, packager: deb, file_info: {mode: 0644}}
   - {src: deploy/package/muster.service, dst: /usr/lib/systemd/system/muster.service, file_info: {mode: 0644}}
   - {src: deploy/package/muster-server.service, dst: /usr/lib/systemd/system/muster-server.service, file_info: {mode: 0644}}
   - {src: deploy/package/muster-agent.service, dst: /usr/lib/systemd/system/muster-agent.service, file_info: {mode: 0644}}

@@ -112,7 +112,7 @@ func TestPackages(t *testing.T) {
 				t.Errorf("no line is %s:\n%s", line, got)
 			}
 		}
-		if got := harness.ReadFile(t, filepath.Join(control, "conffiles")); strings.TrimSpace(got) != "/etc/muster/muster.yaml" {
+		if got := harness.ReadFile(t, filepath.Join(control, "conffiles")); strings.TrimSpace(got) != "/etc/muster/muster.yaml\n/etc/needrestart/conf.d/muster.conf" {
 			t.Errorf("conffiles: %q", got)
 		}
 		for _, script := range []string{"preinst", "postinst", "prerm", "postrm"} {
