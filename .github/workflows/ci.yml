@@ -45,6 +45,60 @@ jobs:
           name: logs-${{ strategy.job-index }}
           path: build/test
 
+  packages:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+          cache-dependency-path: '**/*.sum'
+      - run: make package ARCH=amd64
+      - name: Add the check and its image
+        run: |
+          dpkg-deb --extract build/packages/*.deb build/root
+          CGO_ENABLED=0 go build -o build/whoami ./deploy/examples/whoami
+          muster=$(echo build/root/usr/libexec/muster/*/muster)
+          "$muster" image pack --image jwilder/whoami:latest --file build/whoami:/whoami --entrypoint /whoami -o build/packages/whoami.tar
+          cp .github/check-installation build/packages
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages
+          path: build/packages
+          retention-days: 1
+
+  # The runner is a virtual machine with Ubuntu's kernel, AppArmor and Docker.
+  ubuntu:
+    needs: packages
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+      - run: sudo sh check-installation "$PWD"
+
+  # Fedora's systemd, dnf and containerd run on the runner's kernel, so this job does not cover SELinux.
+  fedora:
+    needs: packages
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+      - name: Boot Fedora
+        run: |
+          printf '%s\n' 'FROM fedora:latest' 'RUN dnf -y install systemd dbus-broker kmod gawk util-linux-core' | docker build --tag host -
+          docker run --detach --name host --hostname fedora --privileged --cgroupns private --env container=docker --tmpfs /run:exec \
+            --volume /var/lib/containerd --volume /var/lib/muster --volume /lib/modules:/usr/lib/modules:ro --volume "$PWD:/release:ro" \
+            host sh -c 'mount --make-rshared / && exec /usr/lib/systemd/systemd'
+          until docker exec host systemctl is-active basic.target; do sleep 1; done
+      - run: docker exec host sh /release/check-installation /release
+
   release:
     if: github.ref_type == 'tag'
     needs: test
