@@ -46,6 +46,13 @@ test-hosts: setup setup-vm images debian-docker ## The quick start and a traffic
 	@$(MAKE) package OUT=build/hosts/release >/dev/null
 	$(HOSTS) -run TestHosts $(ARGS)
 
+test-distros: setup setup-vm images ## Test how Ubuntu, RHEL, Alpine, a Raspberry Pi and Tailscale differ, with Debian's packages; needs root
+	@scripts/setup mmdebstrap qemu-system-arm socat && scripts/vm-host amd64-apparmor && scripts/vm-host arm64-16k
+	@scripts/debian-unpack dnf dnf rpm createrepo-c && scripts/debian-unpack needrestart needrestart
+	@SUITE=sid scripts/debian-unpack rust rust-coreutils sudo-rs
+	@$(TOOL) -n nfpm >/dev/null && GOARCH=arm64 go build -ldflags '$(LDFLAGS)' -o build/hosts/muster-arm64 ./cmd/muster
+	go test -tags e2e,long -count 1 -v -timeout 60m ./integration/e2e/distros $(ARGS)
+
 qualify: setup setup-vm ## Run and record each suite and benchmark that this commit has not passed; ARGS=-status lists them; takes many hours, needs root
 	@go build -o build/qualify/ ./integration/cmd/qualify && build/qualify/qualify $(ARGS)
 

@@ -68,6 +68,7 @@ func Suites() []Suite {
 		target("chaos-compose", "Linearizability in containers, rounds", chaosRounds),
 		target("fuzz", "Fuzz targets", lines(`^(Fuzz\w+ +\S+)\n  elapsed: `, `^fuzz: (\w+) failed`)),
 
+		target("test-distros", "The .rpm, and the differences of other systems", goTestOutput),
 		target("test-hosts", "Docker, firewalls, SELinux and arm64", goTestOutput),
 		target("test-wan", "NAT, latency and packet loss", goTestOutput),
 		target("test-vm", "IPVS, cgroup v2 and kernel WireGuard", goTestOutput),

@@ -25,10 +25,13 @@ const guestLimit = 10 * poll.Limit
 const emulated = "quiet mitigations=off norandmaps cryptomgr.notests init_on_alloc=0 nowatchdog " +
 	"systemd.show_status=error systemd.default_timeout_start_sec=10min"
 
-// emulators has the command and the console of each architecture.
+// emulators has the command and the console of each image of scripts/vm-host.
 var emulators = map[string]struct{ command, console string }{
 	"amd64": {"qemu-system-x86_64", "ttyS0"},
 	"arm64": {"qemu-system-aarch64 -machine virt -cpu cortex-a72", "ttyAMA0"},
+
+	"amd64-apparmor": {"qemu-system-x86_64", "ttyS0"},
+	"arm64-16k":      {"qemu-system-aarch64 -machine virt -cpu cortex-a76", "ttyAMA0"},
 }
 
 // BootGuest boots Debian 13 with its own kernel under QEMU, from the image that scripts/vm-host has
