@@ -49,9 +49,13 @@ func rankAddresses(links []link, routes []route, reached, chosen netip.Addr) []n
 	return slices.Concat(first, routed, others)
 }
 
-// isPublic counts the addresses of carrier-grade NAT as private, because VPNs use them.
+// isShared reports whether an address is in the CIDR of carrier-grade NAT, which VPNs such as Tailscale use.
+func isShared(address netip.Addr) bool {
+	return netip.MustParsePrefix("100.64.0.0/10").Contains(address.Unmap())
+}
+
 func isPublic(address netip.Addr) bool {
-	return address.IsGlobalUnicast() && !address.IsPrivate() && !netip.MustParsePrefix("100.64.0.0/10").Contains(address.Unmap())
+	return address.IsGlobalUnicast() && !address.IsPrivate() && !isShared(address)
 }
 
 func (f facts) has(address netip.Addr) bool {
@@ -88,6 +92,7 @@ func (m *machine) chooseAddress(machines []*machine, known []peer, server netip.
 	})
 	choices = prefer(choices, func(p netip.Prefix) bool { return p.Contains(server) })
 	choices = prefer(choices, func(p netip.Prefix) bool { return server.IsValid() && isPublic(p.Addr()) == isPublic(server) })
+	choices = prefer(choices, func(p netip.Prefix) bool { return server.IsValid() && isShared(p.Addr()) == isShared(server) })
 	m.subnet = choices[0]
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"time"
 
 	"google.golang.org/grpc"
@@ -129,7 +128,7 @@ func (r *run) readCluster(ctx context.Context) error {
 	state := clusterState{id: list.GetClusterId()}
 	for _, member := range list.GetMembers() {
 		raft, _ := netip.ParseAddrPort(member.GetRaftAddress()) // An invalid address matches no machine.
-		state.peers = append(state.peers, peer{name: member.GetId(), address: raft.Addr(), server: true})
+		state.peers = append(state.peers, peer{name: member.GetId(), address: raft.Addr(), server: true, healthy: isHealthy(member)})
 		state.versions = append(state.versions, member.GetVersion())
 	}
 	service, err := sdk.Get[*discoveryv1.EndpointSlice](ctx, r.client, corev1.NamespaceDefault, "kubernetes")
@@ -153,26 +152,37 @@ func (r *run) readCluster(ctx context.Context) error {
 	return nil
 }
 
-// checkReach tests that a new machine can connect to a server.
+// checkReach tests that a new node can connect to a server, and a new server to every healthy server.
 func (r *run) checkReach(ctx context.Context, m *machine) error {
 	if m.member != nil {
 		return nil
 	}
-	script := "false"
+	var blocked []string
 	for _, p := range r.cluster.peers {
-		for _, address := range []netip.Addr{p.external, p.address} {
-			if p.server && address.IsValid() {
-				script += " || " + shell.Join("can_connect", address.String(), strconv.Itoa(provision.GRPCPort))
-			}
+		if !p.healthy {
+			continue
+		}
+		script := fmt.Sprintf("can_connect %s %d", shell.Quote(p.address.String()), provision.GRPCPort)
+		if m.Role == Node && p.external.IsValid() {
+			script = fmt.Sprintf("can_connect %s %d || %s", shell.Quote(p.external.String()), provision.GRPCPort, script)
+		}
+		err := m.session.Do(ctx, script)
+		if ssh.HasFailed(err) {
+			blocked = append(blocked, p.name)
+		} else if err != nil || m.Role == Node {
+			return err
 		}
 	}
-	err := m.session.Do(ctx, script)
-	if ssh.HasFailed(err) {
-		return fmt.Errorf("the machine cannot connect to TCP port %d of any server: check the route and the provider's firewall. "+
-			"To open the servers' own firewalls, list the servers in this command too, with --firewall, or with --tunnel-from CIDR for a node behind NAT",
-			provision.GRPCPort)
+	if len(blocked) == 0 {
+		return nil
 	}
-	return err
+	return fmt.Errorf("the machine cannot connect to TCP port %d of the servers %q: check the route and the provider's firewall. "+
+		"To open the servers' own firewalls, list the servers in this command too, with --firewall, or with --tunnel-from CIDR for a node behind NAT",
+		provision.GRPCPort, blocked)
+}
+
+func isHealthy(member *clusterv1.Member) bool {
+	return member.GetState() == clusterv1.MemberState_MEMBER_STATE_HEALTHY
 }
 
 // awaitReady waits until the machine's server is healthy and its Node is Ready.
@@ -207,6 +217,6 @@ func (r *run) isReady(ctx context.Context, m *machine) bool {
 	}
 	list, err := r.members(ctx)
 	return err == nil && slices.ContainsFunc(list.GetMembers(), func(member *clusterv1.Member) bool {
-		return member.GetId() == m.Name && member.GetState() == clusterv1.MemberState_MEMBER_STATE_HEALTHY
+		return member.GetId() == m.Name && isHealthy(member)
 	})
 }

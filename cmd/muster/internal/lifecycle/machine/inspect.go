@@ -43,6 +43,8 @@ type facts struct {
 	// member is nil unless the machine is in a cluster.
 	member  *join.Membership
 	running bool
+	// version is that of a member's package, or empty.
+	version string
 }
 
 // inspect logs in to a machine and reads its facts.
@@ -78,8 +80,7 @@ func (r *run) inspect(ctx context.Context, m *machine) (err error) {
 // readInstallation lets install.sh check the machine and the options, and reads the machine's membership.
 func (m *machine) readInstallation(ctx context.Context, script []byte) error {
 	options := shell.Join(m.options("--inspect", "--from", ".", "--set", joinSetting)...)
-	out, err := m.session.Query(ctx, "printf %s "+shell.Quote(string(script))+" | sh -s -- "+options+
-		` && echo "hostname=$(uname -n)" && date +time=%s`)
+	out, err := m.session.Query(ctx, "printf %s "+shell.Quote(string(script))+" | sh -s -- "+options+" && print_facts")
 	if err != nil {
 		return err
 	}
@@ -101,6 +102,7 @@ func (m *machine) readInstallation(ctx context.Context, script []byte) error {
 	if values["member"] == "" {
 		return nil
 	}
+	m.version = values["version"]
 	m.Role = map[string]Role{"muster": Both, "muster-server": Server, "muster-agent": Node}[values["service"]]
 	m.running = m.session.Do(ctx, "systemctl --quiet is-active "+shell.Quote(values["service"])) == nil
 	dir := m.serverDir

@@ -73,7 +73,7 @@ func (r *run) install(ctx context.Context, m *machine) error {
 			return fmt.Errorf("upload %s: %w", name, err)
 		}
 	}
-	if m.member != nil {
+	if m.running {
 		return nil
 	}
 	return r.step(ctx, m, "installing", r.installCommand(m, "", "--no-start"))

@@ -19,7 +19,7 @@ const maxClockOffset = 5 * time.Minute
 type peer struct {
 	name              string
 	address, external netip.Addr
-	server            bool
+	server, healthy   bool
 }
 
 // clusterState describes the cluster before the command. It is empty for a new cluster.

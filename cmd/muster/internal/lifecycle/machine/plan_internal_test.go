@@ -46,7 +46,7 @@ func TestPlan(t *testing.T) {
 		"list":              {machines: "a,tls-san=[x,y],name=c 10.0.0.1/24", want: "name=c tls-san=[x,y]]"},
 		"Vagrant":           {machines: "a 10.0.2.15/24 192.168.56.1/24", want: "[advertise-address=192.168.56.1 name=a]"},
 		"shared address":    {machines: "a 10.9.0.1/24 10.0.0.1/24; b,role=node 10.9.0.1/24 10.0.0.2/24", want: "[name=b node-ip=10.0.0.2]"},
-		"VPN":               {machines: "a 100.64.0.1/32; b 100.64.0.2/32", want: "[advertise-address=100.64.0.2 name=b] []"},
+		"VPN":               {machines: "a 100.64.0.1/32; b 10.0.0.2/24 100.64.0.2/32", want: "[advertise-address=100.64.0.2 name=b] []"},
 		"public":            {machines: "a 2001:db8::1/64 203.0.113.1/24", want: "[advertise-address=203.0.113.1 name=a overlay=wireguard]"},
 		"only a server":     {machines: "a,role=server,overlay=wireguard 10.0.0.1/24", want: "name=a] []"},
 		"same name":         {machines: "a 10.0.0.1/24; a 10.0.0.2/24", want: "also named a"},

@@ -129,6 +129,9 @@ func (r *run) loadPackages(ctx context.Context) (err error) {
 		if err := r.cluster.checkVersion(version); err != nil {
 			return err
 		}
+		if m.version != "" && m.version != version {
+			return m.wrap(fmt.Errorf("this member runs Muster %q, but the packages are %q: use `muster upgrade` to change its version", m.version, version))
+		}
 		if err := r.release.load(ctx, name); err != nil {
 			return err
 		}

@@ -80,6 +80,11 @@ func TestBuildSelectsArchitecturesAndRequiresVersion(t *testing.T) {
 			t.Errorf("build %t: another version is accepted", r.Build)
 		}
 	}
+	r.cluster.versions = nil
+	r.machines[0].version = "v1.1.0"
+	if err := r.loadPackages(t.Context()); err == nil {
+		t.Error("a stopped member gets another version")
+	}
 	calls, err := os.ReadFile("calls")
 	if string(calls) != "package OUT=build/packages ARCH=arm64 amd64\n" {
 		t.Errorf("got %q, %v", calls, err)

@@ -8,6 +8,12 @@ lock=/run/muster-machine.lock
 token_file=/run/muster-machine.token
 uploads=/var/cache/muster-machine
 
+print_facts() {
+	echo "hostname=$(uname -n)"
+	date +time=%s
+	readlink -f /usr/bin/muster | sed -n 's|^/usr/libexec/muster/\(.*\)/muster$|version=v\1|p' | tr '~' -
+}
+
 is_idle() { [ ! -e $lock ] || flock -n $lock true; }
 await_idle() { flock -w 900 $lock true; }
 

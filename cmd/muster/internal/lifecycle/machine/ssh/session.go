@@ -88,9 +88,14 @@ func (c Client) open(ctx context.Context, destination string, options ...string)
 	defer cancel()
 	if err := s.Do(ctx, "true"); err != nil {
 		s.Close()
-		return nil, fmt.Errorf("log in: %w: check that `ssh %s true` works; a new host key must be confirmed on a terminal", err, destination)
+		return nil, fmt.Errorf("log in: %w: check that `%s` works", err, c.commandLine(destination, "true"))
 	}
 	return s, nil
+}
+
+// commandLine returns an ssh command for the user to run.
+func (c Client) commandLine(arguments ...string) string {
+	return shell.Join(slices.Concat([]string{"ssh"}, c.Arguments, arguments)...)
 }
 
 // Close logs out.

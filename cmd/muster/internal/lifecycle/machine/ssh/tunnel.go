@@ -7,8 +7,6 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-
-	"github.com/musterhq/muster/internal/text/shell"
 )
 
 // Tunnel forwards local ports to equivalent addresses that a machine can reach.
@@ -21,8 +19,8 @@ type Tunnel struct {
 // Tunnel logs in to a destination, and forwards a port to each address.
 func (c Client) Tunnel(ctx context.Context, destination string, addresses []string) (*Tunnel, error) {
 	t := &Tunnel{local: map[string]string{}}
-	// The ports in the user's configuration may belong to another session.
-	options := []string{"-o", "ClearAllForwardings=no", "-o", "ExitOnForwardFailure=no"}
+	// The ports in the user's configuration may belong to another session. A ControlMaster would keep the new ports open.
+	options := []string{"-o", "ClearAllForwardings=no", "-o", "ExitOnForwardFailure=no", "-o", "ControlPath=none"}
 	for _, address := range addresses {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -49,7 +47,7 @@ func (t *Tunnel) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // TunnelCommand returns the command with which the user opens a lasting tunnel.
 func (c Client) TunnelCommand(destination, forward string) string {
-	return shell.Join(slices.Concat([]string{"ssh"}, c.Arguments, []string{"-f", "-N", "-L", forward, destination})...)
+	return c.commandLine("-f", "-N", "-L", forward, destination)
 }
 
 // Resolve returns the host and port that the user's configuration gives a destination, or empty strings.
