@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -20,6 +21,7 @@ import (
 // Clone downloads the commit that ref names now, without its history, into an empty or missing directory. See
 // Resolve for ref. The caller removes the directory, also after an error.
 func (r Remote) Clone(ctx context.Context, ref, directory string) (*checkout.Checkout, Commit, error) {
+	r.Limits.Silence = cmp.Or(r.Limits.Silence, cloneSilence)
 	spool, err := createSpool(directory)
 	if err != nil {
 		return nil, Commit{}, r.explain(err)

@@ -20,7 +20,7 @@ type Limits struct {
 	Files int
 	// Refs limits the number of refs, including those of pull requests. The default is 500,000.
 	Refs int
-	// Silence limits the time for which a server sends nothing. The default is 30 seconds.
+	// Silence limits the time for which a server sends nothing. The default is 30 seconds, and 3 minutes for Clone.
 	Silence time.Duration
 	// Duration limits a whole Resolve or Clone. The default is 5 minutes.
 	Duration time.Duration
@@ -28,6 +28,8 @@ type Limits struct {
 
 const (
 	mebibyte = 1 << 20
+	// cloneSilence lets a slow server compress the pack. Many HTTP servers buffer Git's keepalives during that time.
+	cloneSilence = 3 * time.Minute
 	// maxAdvertisement limits the bytes of the list of refs.
 	maxAdvertisement = 64 * mebibyte
 )
