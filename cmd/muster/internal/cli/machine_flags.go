@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -116,7 +117,7 @@ func (m *machineFlags) sshArguments() (arguments []string) {
 	return arguments
 }
 
-// checkMachineSettings rejects unknown keys early. A client for macOS or Windows leaves that to install.sh, because it
+// checkMachineSettings rejects wrong keys and values early. A client for macOS or Windows leaves that to install.sh, because it
 // lacks the services' flags.
 func checkMachineSettings(root *cobra.Command, target machine.Target) error {
 	service := find(root, map[machine.Role]string{machine.Both: "start", machine.Server: "server", machine.Node: "agent"}[target.Role])
@@ -124,9 +125,17 @@ func checkMachineSettings(root *cobra.Command, target machine.Target) error {
 		return nil
 	}
 	for _, key := range slices.Sorted(maps.Keys(target.Settings)) {
-		if service.Flags().Lookup(key) == nil {
+		flag := service.Flags().Lookup(key)
+		if flag == nil {
 			return fmt.Errorf("unknown key %s for the role %s: see `%s --help`; to set a key on one machine, write MACHINE,KEY=VALUE",
 				key, target.Role, service.CommandPath())
+		}
+		value := target.Settings[key]
+		if strings.ContainsAny(value, `[{"'#`) { // The service reads YAML's syntax.
+			continue
+		}
+		if err := service.Flags().Set(key, cmdline.Canonical(flag, value)); err != nil {
+			return fmt.Errorf("%s: %w", key, cmdline.InvalidValue(err))
 		}
 	}
 	return nil

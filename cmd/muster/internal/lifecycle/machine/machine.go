@@ -33,7 +33,7 @@ type Config struct {
 	DryRun  bool
 	// Password returns the sudo password for a destination.
 	Password func(destination string) (string, error)
-	// CheckSettings rejects configuration keys that a role does not have.
+	// CheckSettings rejects configuration keys and values that a role does not accept.
 	CheckSettings func(Target) error
 	// Out receives the plan and the result. Several goroutines write to Progress and Stderr.
 	Out, Progress, Stderr io.Writer

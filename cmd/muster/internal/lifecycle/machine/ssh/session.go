@@ -86,8 +86,12 @@ func (c Client) open(ctx context.Context, destination string, options ...string)
 	s.lines.Buffer(nil, maxOutput)
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	if err := s.Do(ctx, "true"); err != nil {
+	var greeting tail
+	if _, err := s.exchange(ctx, block(s.report("0")), greeting.add); err != nil {
 		s.Close()
+		for _, line := range greeting.lines { // A cloud image may name the user to log in as.
+			_, _ = fmt.Fprintf(c.Stderr, "%s: %s\n", destination, line)
+		}
 		return nil, fmt.Errorf("log in: %w: check that `%s` works", err, c.commandLine(destination, "true"))
 	}
 	return s, nil
@@ -124,15 +128,20 @@ func (s *Session) exchange(ctx context.Context, request io.Reader, each func(str
 	}
 	stop := context.AfterFunc(ctx, s.kill)
 	defer stop()
-	_, err := io.Copy(s.in, request)
-	for err == nil && s.lines.Scan() {
+	if _, err := io.Copy(s.in, request); err != nil {
+		timer := time.AfterFunc(closeTimeout, s.kill) // The remaining output may say why.
+		defer timer.Stop()
+	}
+	for s.lines.Scan() {
 		status, isEnd := strings.CutPrefix(s.lines.Text(), s.marker+" ")
 		if isEnd {
 			return status == "0", nil
 		}
 		each(s.lines.Text())
 	}
-	s.kill()
+	if s.lines.Err() != nil {
+		s.kill()
+	}
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}

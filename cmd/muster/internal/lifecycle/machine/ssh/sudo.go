@@ -21,9 +21,10 @@ func (s *Session) BecomeRoot(ctx context.Context, password func() (string, error
 	secret := ""
 	err = s.Do(ctx, "sudo -n sh -c true")
 	if HasFailed(err) {
+		refusal := err
 		secret, err = password()
 		if err != nil {
-			return err
+			return fmt.Errorf("%w\n  %w", err, refusal)
 		}
 		// printf is built into the shell, so the password is no process's argument.
 		err = s.Do(ctx, `printf '%s\n' `+shell.Quote(secret)+` | sudo -S -p '' sh -c true`)
