@@ -148,7 +148,7 @@ E2E_LONG = scripts/go-test $@ long $1 -- -tags e2e,long -skip '^TestScreens' $(E
 
 test-cluster-long: setup images debian-kubectl released
 	@$(TOOL) -n nfpm >/dev/null
-	@EXCEPT='e2e/(hosts|distros|wan|git|dashboard|observability|rollout|sequences|volumes|plugins)/' $(call E2E_LONG,integration/e2e/upgrade integration/e2e)
+	@EXCEPT='e2e/(hosts|distros|ssh|wan|git|dashboard|observability|rollout|sequences|volumes|plugins)/' $(call E2E_LONG,integration/e2e/upgrade integration/e2e)
 
 test-workloads-long: setup images browser
 	@$(call E2E_LONG,$(addprefix integration/e2e/,dashboard observability rollout))

@@ -131,11 +131,11 @@ func checkMachineSettings(root *cobra.Command, target machine.Target) error {
 				key, target.Role, service.CommandPath())
 		}
 		value := target.Settings[key]
-		if strings.ContainsAny(value, `[{"'#`) { // The service reads YAML's syntax.
+		if cmdline.IsList(flag) || strings.ContainsAny(value, `[{"'#`) { // The service reads YAML's syntax.
 			continue
 		}
 		if err := service.Flags().Set(key, cmdline.Canonical(flag, value)); err != nil {
-			return fmt.Errorf("%s: %w", key, cmdline.InvalidValue(err))
+			return cmdline.InvalidValue(err)
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"slices"
 
@@ -20,6 +21,14 @@ import (
 
 // tunnelPort is the local port of the SSH tunnel in the manual.
 const tunnelPort = 7443
+
+// checkKubeconfig rejects a file that the cluster could not be added to.
+func checkKubeconfig(path string) error {
+	if _, err := clientcmd.LoadFromFile(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read kubeconfig %s: %w: repair the file, or choose another with --kubeconfig", path, err)
+	}
+	return nil
+}
 
 // parseCredentials takes only the cluster's name and the certificates from a machine's kubeconfig. Anything else
 // could run a program or read a file on this computer.

@@ -82,6 +82,9 @@ type run struct {
 
 // Init creates a cluster on the first target, joins the others, and merges the cluster into a kubeconfig file.
 func Init(ctx context.Context, config Config, kubeconfigPath string) error {
+	if err := checkKubeconfig(kubeconfigPath); err != nil {
+		return unchanged(err)
+	}
 	r := &run{Config: config}
 	defer r.close()
 	if err := r.prepareInit(ctx); err != nil || r.DryRun {
