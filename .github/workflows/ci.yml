@@ -101,7 +101,7 @@ jobs:
 
   release:
     if: github.ref_type == 'tag'
-    needs: test
+    needs: test # Ubuntu and Fedora are not among the tested hosts, so their jobs do not block a release.
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

@@ -27,7 +27,7 @@ Options:
                      can be repeated
   --no-start         install and configure Muster, but do not enable or start the service
   --inspect          check this machine, print what the script found as KEY=VALUE lines,
-                     and change nothing
+                     and install nothing
   --timeout SECONDS  how long to wait for the service to become ready (default 120)
 
 On a new machine, HTTPS_PROXY, HTTP_PROXY and NO_PROXY are saved in /etc/muster/environment.
@@ -200,7 +200,7 @@ check_containerd_package() {
 	providers=$(dnf -q -y repoquery --whatprovides containerd) || fail 'dnf cannot read its repositories; see its message above'
 	[ -z "$providers" ] || return 0
 	distribution=$(sed -nE 's/^ID="?(fedora|rhel)"?$/\1/p' /etc/os-release || true)
-	fail "no enabled repository has containerd; nothing was installed. Install it from Docker's repository, then try again:
+	fail "Muster's package needs a containerd package, and no enabled repository has one. Install it from Docker's repository, then try again:
   curl -fsSL -o /etc/yum.repos.d/docker-ce.repo https://download.docker.com/linux/${distribution:-centos}/docker-ce.repo
   dnf install containerd.io"
 }
@@ -233,11 +233,15 @@ download() {
 # dpkg_unfinished succeeds while dpkg's journal has entries: dpkg is running, or was killed.
 dpkg_unfinished() { [ -n "$(find /var/lib/dpkg/updates -name '[0-9]*' 2>/dev/null)" ]; }
 
-# is_locked succeeds if a process has a lock on one of the files. /proc/locks names a file by its inode.
+# is_locked succeeds if a process has a lock on one of the files.
+# On btrfs, the device in /proc/locks differs from that of stat, so the holder's open files confirm the inode.
 is_locked() {
 	for file; do
 		inode=$(stat -c %i "$file" 2>/dev/null) || continue
-		! grep -Eq "POSIX .*:$inode " /proc/locks || return 0
+		holders=$(sed -nE "s/.* POSIX .* ([0-9]+) [0-9a-f:]+:$inode .*/\1/p" /proc/locks)
+		for pid in $holders; do
+			[ -z "$(find -L "/proc/$pid/fd" -maxdepth 1 -samefile "$file" 2>/dev/null)" ] || return 0
+		done
 	done
 	return 1
 }

@@ -27,7 +27,7 @@ const (
 
 // families has the values of ID and ID_LIKE in os-release(5).
 var families = map[string]Family{
-	"debian": Debian, "ubuntu": Ubuntu, "fedora": Fedora, "rhel": RHEL, "centos": CentOS,
+	"debian": Debian, "ubuntu": Ubuntu, "fedora": Fedora, "amzn": Fedora, "rhel": RHEL, "centos": CentOS,
 	"rocky": CentOS, "almalinux": CentOS, "ol": CentOS, "suse": SUSE, "arch": Arch, "alpine": Alpine,
 }
 

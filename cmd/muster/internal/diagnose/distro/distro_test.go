@@ -13,7 +13,7 @@ func TestAdvice(t *testing.T) {
 		{"VERSION_ID=\"13\"\nID=debian\n", "apt install containerd", "apt install --reinstall linux-image-6.1"},
 		{"ID_LIKE=debian\nID=ubuntu\n", "apt install containerd", "apt install linux-modules-extra-6.1"},
 		{"ID=linuxmint\nID_LIKE=\"ubuntu debian\"", "apt install containerd", "apt install linux-modules-extra-6.1"},
-		{"ID='amzn'\nID_LIKE='fedora'", "dnf install containerd", "dnf install kernel-modules-extra-6.1"},
+		{"ID='amzn'\nID_LIKE='centos rhel fedora'", "dnf install containerd", "dnf install kernel-modules-extra-6.1"},
 		{"ID=\"rhel\"\nID_LIKE=fedora", "/rhel/docker-ce.repo && dnf install containerd.io", "dnf install kernel-modules-extra-6.1"},
 		{"ID=rocky\nID_LIKE=rhel", "/centos/docker-ce.repo && dnf install containerd.io", "dnf install kernel-modules-extra-6.1"},
 		{"ID=opensuse-leap\nID_LIKE=\"suse opensuse\"", "zypper install containerd", "zypper install kernel-default"},
