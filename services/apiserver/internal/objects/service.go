@@ -168,9 +168,14 @@ func (s *Service) authorize(ctx context.Context, verb string, t Target, selector
 	if t.Subresource == "" && !slices.Contains(t.Kind.Verbs, verb) {
 		return apierrors.NewMethodNotSupported(t.Kind.GroupResource(), verb)
 	}
+	scope := t.Namespace
+	// A RoleBinding can grant reading its own Namespace. Writes stay cluster-scoped, because the labels confine the tenant.
+	if verb == "get" && t.Kind.Resource == namespaces && t.Kind.GroupResource().Group == "" {
+		scope = t.Name
+	}
 	return s.auth.Authorize(auth.Request{
 		User: user, Verb: verb, Resource: t.Kind.GroupResource(), Subresource: t.Subresource,
-		Namespace: t.Namespace, Name: t.Name, Fields: selector,
+		Namespace: scope, Name: t.Name, Fields: selector,
 	})
 }
 
