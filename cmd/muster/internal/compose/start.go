@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/explain/ingress"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -216,11 +217,13 @@ func (c *Client) await(ctx context.Context, v *watched.View, u *unit, svc worklo
 	})
 }
 
-// warning returns an object's latest active warning event, or "". The pod's status covers scheduling.
+// warning returns an object's latest active warning event, or "". The pod's status covers scheduling, and the
+// event of a failed rollout may be about an earlier template.
 func (c *Client) warning(ctx context.Context, o sdk.Object) string {
 	events, _ := ingress.Warnings(ctx, c.API, watched.KeyOf(o).Kind, o) // The events only add detail.
 	for _, e := range events {
-		if e.Reason != "FailedScheduling" {
+		phase := rollout.Phase(strings.TrimPrefix(e.Reason, "Rollout"))
+		if e.Reason != "FailedScheduling" && !phase.Failed() {
 			return e.Message
 		}
 	}
