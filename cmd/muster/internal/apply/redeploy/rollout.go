@@ -20,6 +20,9 @@ const (
 	maxReadyTimeout  = 168 * time.Hour
 )
 
+// Observation is how long the new pods of a commit must stay healthy. Old pods serve until then, so it is short.
+const Observation = 5 * time.Second
+
 // CheckRollout enables checked rollouts for a Deployment or DaemonSet that does not configure them, if a rollback is
 // safe. The old version may not be able to read what the new version has written to a volume, and the strategy Recreate
 // says that the versions are incompatible.
@@ -35,6 +38,10 @@ func CheckRollout(m *manifest.Manifest) error {
 		return nil
 	}
 	if err := m.Annotate(rollout.StrategyAnnotation, string(rollout.Rolling)); err != nil {
+		return err
+	}
+	observation := cmp.Or(w.Annotations[rollout.ObserveAnnotation], Observation.String())
+	if err := m.Annotate(rollout.ObserveAnnotation, observation); err != nil {
 		return err
 	}
 	timeout := readyTimeout(&w.Spec)

@@ -14,14 +14,15 @@ import (
 func TestCheckRollout(t *testing.T) {
 	const deployment = "kind: Deployment\nmetadata: {name: a}\nspec: "
 	const claim = "volumes: [{name: d, persistentVolumeClaim: {claimName: d}}], containers: [{volumeMounts: [{name: d}]}]"
-	for _, test := range []struct{ text, strategy, timeout string }{
-		{deployment + "{}", "rolling", ""},
-		{deployment + "{progressDeadlineSeconds: 900}", "rolling", "15m0s"},
-		{deployment + "{template: {spec: {containers: [{startupProbe: {failureThreshold: 30}}]}}}", "rolling", "7m0s"},
-		{deployment + "{strategy: {type: Recreate}}", "", ""},
-		{deployment + "{template: {spec: {" + claim + "}}}", "", ""},
-		{"kind: StatefulSet\nmetadata: {name: a}", "", ""},
-		{"kind: Deployment\nmetadata: {name: a, annotations: {muster.io/rollout: canary}}", "canary", ""},
+	for _, test := range []struct{ text, strategy, observation, timeout string }{
+		{deployment + "{}", "rolling", "5s", ""},
+		{deployment + "{progressDeadlineSeconds: 900}", "rolling", "5s", "15m0s"},
+		{deployment + "{template: {spec: {containers: [{startupProbe: {failureThreshold: 30}}]}}}", "rolling", "5s", "7m0s"},
+		{deployment + "{strategy: {type: Recreate}}", "", "", ""},
+		{deployment + "{template: {spec: {" + claim + "}}}", "", "", ""},
+		{"kind: StatefulSet\nmetadata: {name: a}", "", "", ""},
+		{"kind: Deployment\nmetadata: {name: a, annotations: {muster.io/rollout: canary}}", "canary", "", ""},
+		{"kind: Deployment\nmetadata: {name: a, annotations: {muster.io/rollout-observe: 1m}}", "rolling", "1m", ""},
 	} {
 		all, err := manifest.Source{}.Parse([]byte("apiVersion: apps/v1\n"+test.text), "a.yaml")
 		if err != nil {
@@ -34,6 +35,9 @@ func TestCheckRollout(t *testing.T) {
 		err = json.Unmarshal(all[0].JSON, &got)
 		if err != nil || got.Annotations[rollout.StrategyAnnotation] != test.strategy || got.Annotations[rollout.ReadyTimeoutAnnotation] != test.timeout {
 			t.Errorf("%s: got %v, %v", test.text, got.Annotations, err)
+		}
+		if got.Annotations[rollout.ObserveAnnotation] != test.observation {
+			t.Errorf("%s: got %v, want an observation of %q", test.text, got.Annotations, test.observation)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/cmd/muster/internal/apply/redeploy"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
@@ -21,7 +22,7 @@ import (
 
 const (
 	// CommitObservation is the default of update_config.monitor. ImageObservation is longer, because no user waits for it.
-	CommitObservation = 5 * time.Second
+	CommitObservation = redeploy.Observation
 	ImageObservation  = 30 * time.Second
 	// minReadyTimeout is the default of checked rollouts.
 	minReadyTimeout = 2 * time.Minute
