@@ -49,6 +49,7 @@ func (m *machineFlags) complete(c *cobra.Command, args []string) (config machine
 	if err := errors.Join(err, m.check()); err != nil {
 		return config, cmdline.UsageError(err)
 	}
+	config.Verbose = cmdline.IsSet(c, cmdline.VerboseFlag)
 	config.Out = c.OutOrStdout()
 	config.Progress = cmdline.Progress(c)
 	config.Stderr = c.Root().ErrOrStderr()

@@ -43,7 +43,11 @@ func (r *run) installCommand(m *machine, token string, options ...string) string
 	if m != r.first && m.member == nil {
 		options = append(options, "--set", joinSetting)
 	}
-	return shell.Join(slices.Concat([]string{"run_install", token}, m.options(options...))...)
+	command := shell.Join(slices.Concat([]string{"run_install", token}, m.options(options...))...)
+	if !r.Verbose {
+		command += " >/dev/null" // The script's next steps are for a manual installation.
+	}
+	return command
 }
 
 // installAll installs the packages and opens the firewalls, but starts no service.
@@ -121,6 +125,9 @@ func (r *run) joinAll(ctx context.Context) error {
 		}
 		if err := r.awaitReady(ctx, m); err != nil {
 			return m.wrap(err)
+		}
+		if m.Role == Both {
+			r.revokeNodeTokens(ctx, m)
 		}
 	}
 	return nil

@@ -31,6 +31,8 @@ type Config struct {
 	// Timeout limits the wait for one machine to become ready.
 	Timeout time.Duration
 	DryRun  bool
+	// Verbose shows the standard output of install.sh, in addition to its warnings and errors.
+	Verbose bool
 	// Password returns the sudo password for a destination.
 	Password func(destination string) (string, error)
 	// CheckSettings rejects configuration keys and values that a role does not accept.

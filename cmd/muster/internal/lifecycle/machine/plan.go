@@ -62,6 +62,9 @@ func (p *plan) decide() error {
 	}
 	return each(p.machines, func(m *machine) error {
 		m.configure(overlay)
+		if m.running && len(m.Settings) > 0 {
+			p.warnings = append(p.warnings, m.Name+" is already running, so a changed setting applies only after you restart its service")
+		}
 		if m.member != nil {
 			return nil
 		}

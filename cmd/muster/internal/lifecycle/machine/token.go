@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -63,6 +64,20 @@ func (r *run) revokeLeftovers(ctx context.Context) {
 		id, _ := os.ReadFile(r.tokenRecord(m)) // Usually there is no record.
 		if len(id) > 0 {
 			r.revoke(ctx, m, string(id))
+		}
+	}
+}
+
+// revokeNodeTokens revokes the short-lived tokens that admit only a node that is now Ready. A server creates one for
+// its own node.
+func (r *run) revokeNodeTokens(ctx context.Context, m *machine) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	service := credentialv1.NewCredentialServiceClient(r.client.Conn())
+	list, _ := service.ListTokens(ctx, &credentialv1.ListTokensRequest{}) // After an error, the tokens still expire.
+	for _, token := range list.GetTokens() {
+		if slices.Equal(token.GetNodes(), []string{m.Name}) && time.Until(token.GetExpires().AsTime()) <= tokenTTL {
+			r.revoke(ctx, m, token.GetId())
 		}
 	}
 }
