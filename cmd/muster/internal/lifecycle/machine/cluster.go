@@ -93,7 +93,8 @@ func (r *run) dial(ctx context.Context, config sdk.Config, timeout time.Duration
 	case codes.OK:
 		return nil
 	case codes.DeadlineExceeded, codes.Unavailable:
-		return fmt.Errorf("%w: check that the servers are running; then open their port 6443, or allow TCP forwarding in a server's sshd, and use `muster machine add --via SERVER`",
+		return fmt.Errorf("%w: check that the servers are running. If a firewall blocks their port 6443, list a server as the first machine, "+
+			"or use `muster machine add --via SERVER`. The server's sshd must allow TCP forwarding",
 			errUnreachable)
 	}
 	return grpccall.Wrap("list members", err)

@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/musterhq/muster/internal/text/shell"
@@ -105,13 +106,16 @@ func (c Client) commandLine(arguments ...string) string {
 // Close logs out.
 func (s *Session) Close() {
 	_ = s.in.Close()
-	timer := time.AfterFunc(closeTimeout, s.kill)
+	timer := time.AfterFunc(closeTimeout, func() { _ = s.command.Process.Kill() })
 	defer timer.Stop()
 	_ = s.command.Wait() // Each script has reported its own result.
 }
 
+// kill prefers SIGTERM, which lets ssh restore the terminal at a prompt. Windows has no such signal.
 func (s *Session) kill() {
-	_ = s.command.Process.Kill()
+	if err := s.command.Process.Signal(syscall.SIGTERM); err != nil {
+		_ = s.command.Process.Kill()
+	}
 	_ = s.in.Close()
 	_ = s.out.Close()
 }
