@@ -6,25 +6,28 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
 // joinGuest boots an image of scripts/vm-host, runs a script on it, and joins it to a new server as the node host.
 func joinGuest(t *testing.T, image, prepare string, kernelArgs ...string) (server, guest *machines.Shell) {
 	t.Helper()
-	arch, _, _ := strings.Cut(image, "-")
+	binary := "bin/muster"
+	if strings.HasPrefix(image, "arm64") {
+		binary = "build/hosts/muster-arm64"
+	}
 	site := machines.New(t)
 	guest = site.BootGuest(t, "host", "10.0.0.2", image, kernelArgs...)
 	guest.Must(t, prepare)
-	server = site.BootFresh(t, "server", "10.0.0.1").WithLimitOf(guest)
-	server.Must(t, installer(t, "deb", "1.0.0"))
-	server.Must(t, "systemd-run busybox httpd -f -p 8000 -h "+release(t, "deb", arch, "1.0.0"))
-	kubeconfig := server.Must(t, "muster kubeconfig --server https://10.0.0.1:6443 --output - 2>/dev/null")
-	guest.Must(t, "mkdir .kube; cat >.kube/config <<'END'\n"+kubeconfig+"\nEND")
-	guest.Wait(t, "curl -fsSO http://10.0.0.1:8000/install.sh")
-	// The script's final checks can time out on an emulated CPU.
-	guest.Must(t, "sh install.sh --from http://10.0.0.1:8000 --no-start"+asNode(t, server))
-	guest.Must(t, "systemctl --no-block start muster-agent")
+	server = site.Boot(t, "server", "10.0.0.1").WithLimitOf(guest)
+	server.Must(t, "systemd-run busybox httpd -f -p 8000 -h "+harness.Root()+"; systemctl start muster")
+	kubeconfig := server.Must(t, "mkdir .kube; muster kubeconfig --server https://10.0.0.1:6443 --output - 2>/dev/null | tee .kube/config")
+	// Installing the package would take minutes on an emulated CPU.
+	guest.Wait(t, "sleep 1; curl -fsS --fail-early -o /usr/bin/muster 10.0.0.1:8000/"+binary+
+		" -o /etc/systemd/system/muster-agent.service 10.0.0.1:8000/deploy/package/muster-agent.service")
+	guest.Must(t, "chmod +x /usr/bin/muster; mkdir /etc/muster .kube; cat >.kube/config <<'END'\n"+kubeconfig+"\nEND")
+	guest.Must(t, server.JoinScript(t)+"systemctl --no-block start muster-agent")
 	return server, guest
 }
 

@@ -13,7 +13,7 @@ var built = harness.Root() + "/build/hosts"
 
 // packScript packages a binary with the real configuration and scripts. The manual is empty, and kubectl is a wrapper.
 const packScript = `out=$0 packager=$4
-export STAGE=$0/stage ARCH=$5 PACKAGE_VERSION=$6
+export STAGE=$0/stage ARCH=amd64 PACKAGE_VERSION=$5
 cd "$1"
 mkdir -p $STAGE/{man,completion}
 touch $STAGE/{man/muster.1.gz,completion/{muster.bash,muster.fish,_muster},THIRD_PARTY_LICENSES}
@@ -28,19 +28,15 @@ chmod 755 . ..
 sha256sum *.$packager >SHA256SUMS`
 
 // release returns a directory with install.sh, and a deb or an rpm of the given version.
-func release(t *testing.T, packager, arch, version string) string {
+func release(t *testing.T, packager, version string) string {
 	t.Helper()
-	binary := harness.Muster()
-	if arch == "arm64" {
-		binary = built + "/muster-arm64"
-	}
 	dir := t.TempDir()
-	harness.MustRun(t, "bash", "-ec", packScript, dir, harness.Root(), binary, harness.OwnKubectl(), packager, arch, version)
+	harness.MustRun(t, "bash", "-ec", packScript, dir, harness.Root(), harness.Muster(), harness.OwnKubectl(), packager, version)
 	return dir
 }
 
-// installer returns a command that installs a new release for amd64. It is ready for options.
+// installer returns a command that installs a new release. It is ready for options.
 func installer(t *testing.T, packager, version string) string {
 	t.Helper()
-	return "sh " + release(t, packager, "amd64", version) + "/install.sh "
+	return "sh " + release(t, packager, version) + "/install.sh "
 }

@@ -4,7 +4,6 @@ package distros_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/machines"
@@ -25,12 +24,6 @@ func identifyAs(id string) string {
 
 // hostProblem prints the reason of a condition of the node named host.
 const hostProblem = `kubectl get node host -o 'jsonpath={.status.conditions[?(@.type=="HostProblem")].reason}'`
-
-// asNode returns the options with which install.sh joins a server's cluster.
-func asNode(t *testing.T, server *machines.Shell) string {
-	t.Helper()
-	return " --role node --join " + strings.TrimSpace(server.Must(t, "muster token create --role node 2>/dev/null"))
-}
 
 // loadImage packs the machine's BusyBox, so that the architectures match.
 const loadImage = `muster image pack --file /usr/bin/busybox:/bin/busybox --dir /tmp --env PATH=/bin --image muster.example/web:1

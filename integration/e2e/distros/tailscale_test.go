@@ -31,7 +31,8 @@ func TestTailscale(t *testing.T) {
 	host.Must(t, fmt.Sprintf(tailscaled, 2, 1))
 	install := installer(t, "deb", "1.0.0")
 	server.Must(t, install+"--set advertise-address=100.64.0.1")
-	host.Must(t, install+"--set node-ip=100.64.0.2"+asNode(t, server))
+	token := server.Must(t, "muster token create --role node 2>/dev/null")
+	host.Must(t, install+"--role node --set node-ip=100.64.0.2 --join "+token)
 	server.Must(t, loadImage)
 	startWeb(t, server, "server")
 	startWeb(t, server, "host")
@@ -53,7 +54,7 @@ func TestTailscale(t *testing.T) {
 
 		// At boot, Muster may start before the address exists.
 		m.Must(t, "systemctl stop tailscaled "+unit+"; systemctl --no-block start "+unit)
-		t.Log(m.Wait(t, "journalctl -o cat _SYSTEMD_INVOCATION_ID=$("+invocation+" --value)", "100.64.0."))
+		m.Wait(t, "journalctl -o cat _SYSTEMD_INVOCATION_ID=$("+invocation+" --value)", "is not on any network interface")
 		m.Must(t, "systemctl start tailscaled")
 		check()
 		m.Wait(t, "muster doctor", "The MTU of tailscale0 is 1280")

@@ -31,6 +31,7 @@ func TestNeedrestart(t *testing.T) {
 
 // useRust replaces GNU's coreutils and sudo, and adds a user who may run sudo.
 const useRust = `for program in /usr/lib/cargo/bin/coreutils/* /usr/lib/cargo/bin/sudo; do busybox ln -sf $program /usr/bin/; done
+chmod u+s /usr/bin/sudo
 echo 'tester:*:4000:4000::/tmp:/bin/sh' >>/etc/passwd
 echo 'tester:*:4000:' >>/etc/group
 printf '%s\n' 'Defaults secure_path=/usr/sbin:/usr/bin' 'tester ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers
@@ -42,7 +43,7 @@ func TestRustCoreutilsAndSudo(t *testing.T) {
 	const sudo = "cd /; setpriv --reuid 4000 --regid 4000 --clear-groups sudo "
 	m := machines.New(t).BootFresh(t, "host", "10.0.0.1")
 	t.Log(m.Must(t, unpack("rust")+useRust, "uutils", "sudo-rs"))
-	dir := release(t, "deb", "amd64", "1.0.0")
+	dir := release(t, "deb", "1.0.0")
 	m.Must(t, "cp -r "+dir+" /damaged; truncate -s -1 /damaged/*.deb")
 	m.Must(t, fails(sudo+"sh /damaged/install.sh"), "does not match its checksum")
 	m.Must(t, sudo+"sh "+dir+"/install.sh --set max-pods=50", "Muster is running")
