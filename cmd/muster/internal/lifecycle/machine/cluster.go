@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"time"
 
 	"google.golang.org/grpc"
@@ -44,7 +45,7 @@ func (r *run) connect(ctx context.Context) error {
 		return r.connectThrough(ctx, r.Via, ownAPI)
 	}
 	err := r.dial(ctx, config, directTimeout)
-	servers := slices.DeleteFunc(slices.Clone(config.Servers), isLoopback)
+	servers := remoteAddresses(config.Servers)
 	for _, m := range r.machines {
 		switch {
 		case !errors.Is(err, errUnreachable) || ctx.Err() != nil:
@@ -58,9 +59,21 @@ func (r *run) connect(ctx context.Context) error {
 	return err
 }
 
-func isLoopback(address string) bool {
-	host, _, _ := net.SplitHostPort(address)
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
+// remoteAddresses returns the addresses at which another machine may reach the servers of a kubeconfig.
+func remoteAddresses(servers []string) (addresses []string) {
+	for _, server := range servers {
+		host, port, _ := net.SplitHostPort(server) // appendAddress skips an empty host.
+		if host == "localhost" || net.ParseIP(host).IsLoopback() {
+			continue
+		}
+		if port == strconv.Itoa(provision.RESTPort) {
+			addresses = appendAddress(addresses, host, provision.GRPCPort)
+		}
+		if !slices.Contains(addresses, server) {
+			addresses = append(addresses, server)
+		}
+	}
+	return addresses
 }
 
 func (r *run) connectThrough(ctx context.Context, destination string, addresses []string) (err error) {

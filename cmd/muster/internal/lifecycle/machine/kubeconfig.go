@@ -84,6 +84,19 @@ func appendAddress(addresses []string, host string, port int) []string {
 	return append(addresses, address)
 }
 
+// failoverPort returns the gRPC port only if the servers seem open to this computer. With that port in a kubeconfig,
+// commands such as `muster image load` connect to every server.
+func (r *run) failoverPort(ctx context.Context, host string) int {
+	if r.tunnel != nil || slices.ContainsFunc(r.machines, func(m *machine) bool { return m.Role != Node && m.opensFirewall }) {
+		return provision.RESTPort
+	}
+	responses := endpoints.Certificates(ctx, r.access, []string{provision.Address(host, provision.GRPCPort)})
+	if len(responses) == 0 {
+		return provision.RESTPort
+	}
+	return provision.GRPCPort
+}
+
 // mergeKubeconfig adds the cluster to the user's kubeconfig, and says how to use it.
 func (r *run) mergeKubeconfig(ctx context.Context, path string) (advice string, err error) {
 	_, certificate, err := endpoints.Discover(ctx, clusterv1.NewClusterServiceClient(r.client.Conn()))
@@ -96,6 +109,7 @@ func (r *run) mergeKubeconfig(ctx context.Context, path string) (advice string, 
 	}
 	access := endpoints.Through(r.access, "https://"+address, certificate)
 	// Commands fail over to these addresses, and `muster machine add` reaches them through a new machine.
+	port := r.failoverPort(ctx, endpoints.Host(access.Server))
 	servers := slices.Clone(r.cluster.peers)
 	for _, m := range r.machines {
 		servers = append(servers, m.peer())
@@ -103,7 +117,7 @@ func (r *run) mergeKubeconfig(ctx context.Context, path string) (advice string, 
 	for _, p := range servers {
 		for _, host := range []netip.Addr{p.external, p.address} {
 			if p.server && host.IsValid() {
-				access.GRPC = appendAddress(access.GRPC, host.String(), provision.GRPCPort)
+				access.GRPC = appendAddress(access.GRPC, host.String(), port)
 			}
 		}
 	}

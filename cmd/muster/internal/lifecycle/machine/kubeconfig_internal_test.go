@@ -54,3 +54,10 @@ func TestOnlyCertificatesComeFromAMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestRemoteAddresses(t *testing.T) {
+	got := remoteAddresses([]string{"localhost:7443", "127.0.0.1:6440", "10.0.0.1:6443", "10.0.0.1:6442", "api.example.com:443"})
+	if !slices.Equal(got, []string{"10.0.0.1:6442", "10.0.0.1:6443", "api.example.com:443"}) {
+		t.Errorf("got %v", got)
+	}
+}
