@@ -31,6 +31,10 @@ test-wan: setup-machines images ## Clusters behind NAT and on slow links, in a s
 	@scripts/setup vde-switch vde-wirefilter tcpdump
 	go test -tags e2e,long -skip '^TestConformance$$' -count 1 -v -timeout 60m ./integration/e2e/wan -soak 10m $(ARGS)
 
+test-ssh: setup-machines images debian-docker debian-sshd ## Build clusters with muster machine over OpenSSH, and interrupt each step; ARGS='-run TestFive -keep' keeps the machines; needs root
+	@scripts/setup openssh-client && scripts/debian-unpack ufw ufw iptables && scripts/debian-unpack sudo sudo && scripts/debian-unpack tcsh tcsh
+	go test -tags e2e,long -count 1 -v -timeout 60m ./integration/e2e/ssh $(ARGS)
+
 bench-wan: setup-machines images ## Measure the time from a change of a node's public address until its pods are reachable; needs root
 	go test -tags e2e,long -run '^$$' -bench AddressChange -benchtime 10x -timeout 20m ./integration/e2e/wan $(ARGS)
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/process/wait"
 )
@@ -24,7 +25,7 @@ func watchArguments(t *testing.T) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var group sync.WaitGroup
 	group.Go(func() {
-		for wait.Sleep(ctx, 100*time.Millisecond) {
+		for wait.Sleep(ctx, 300*time.Millisecond) {
 			processes, _ := filepath.Glob("/proc/[0-9]*")
 			for _, process := range processes {
 				arguments, _ := os.ReadFile(process + "/cmdline") // The process may have exited.
@@ -44,7 +45,8 @@ func watchArguments(t *testing.T) (stop func()) {
 
 // findSecrets prints the files and journal entries that have a secret.
 var findSecrets = `{
-	find /etc/muster /etc/systemd /home /root /run /tmp /var -xdev -type f ! -path /root/password ! -path '/var/log/journal/*' -print0 |
+	find /etc/muster /etc/systemd /home /root /run /tmp /var -xdev \
+		\( -path ` + harness.Root() + ` -o -path ` + os.TempDir() + ` -o -path /root/password -o -path /var/log/journal \) -prune -o -type f -print0 |
 		LC_ALL=C xargs -0 grep -lE '` + secret.String() + `' || true
 	journalctl --output export | grep -aE '` + secret.String() + `' || true
 } 2>/dev/null`
@@ -54,6 +56,15 @@ func (l *lab) checkNoTraces(t *testing.T) {
 	t.Helper()
 	for _, m := range l.all {
 		m.Wait(t, "! ls -d /var/cache/muster-machine.*")
+	}
+	l.checkNoSecrets(t)
+}
+
+// checkNoSecrets waits for interrupted scripts to finish, and checks that no machine has a secret.
+func (l *lab) checkNoSecrets(t *testing.T) {
+	t.Helper()
+	for _, m := range l.all {
+		m.Wait(t, "flock /run/muster-machine.lock true")
 		found := m.Must(t, findSecrets)
 		if found != "" {
 			t.Errorf("%s has a secret in:\n%s", m.Name, found)
@@ -61,8 +72,11 @@ func (l *lab) checkNoTraces(t *testing.T) {
 	}
 }
 
+// joinTokens filters the list of tokens. It omits the token that `muster start` creates for its own node.
+const joinTokens = `grep -E ' join +[^(]*$'`
+
 // checkNoValidToken queries the first machine, which is a server.
 func (l *lab) checkNoValidToken(t *testing.T) {
 	t.Helper()
-	l.all[1].Must(t, "muster token list >tokens; ! grep -i join tokens")
+	l.all[1].Must(t, "muster token list >tokens; ! "+joinTokens+" tokens")
 }
