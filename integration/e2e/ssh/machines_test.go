@@ -55,6 +55,11 @@ func TestMistakes(t *testing.T) {
 		other.Must(t, "muster uninstall --yes")
 		l.succeeds(t, "add other")
 	})
+	t.Run("half an upload", func(t *testing.T) {
+		const proxy = `'ProxyCommand=sh -c "stdbuf -o0 head -c 2M | busybox nc %h %p"'`
+		l.fails(t, "add fresh --ssh-option "+proxy, "upload muster_")
+		l.checkNoTraces(t)
+	})
 	t.Run("full disk", func(t *testing.T) {
 		fresh.Must(t, "mount -t tmpfs -o size=1M tmpfs /var/cache")
 		l.fails(t, "add fresh", "No space left")
