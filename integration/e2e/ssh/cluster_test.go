@@ -73,12 +73,12 @@ func TestFirewalls(t *testing.T) {
 	l.checkTraffic(t, "first", "second", "third")
 }
 
-// TestCloud has a server whose public address is on none of its interfaces, and whose provider blocks port 6443.
+// TestCloud has a server whose public address is on none of its interfaces, and whose API the laptop cannot reach.
 func TestCloud(t *testing.T) {
 	internet := machines.NewInternet(t)
 	l := newLab(t, internet.NAT(t, "203.0.113.1", laptopAddress).Site, "thin")
 	cloud := internet.OneToOne(t, "192.0.2.1", "172.31.0.5")
-	cloud.Block(t, "tcp", 6443)
+	l.laptop.Must(t, drop("tcp sport { 6442, 6443 }"))
 	l.bootAt(t, cloud.Site, "cloud", "172.31.0.5")
 	l.laptop.Must(t, "sed -i s/172.31.0.5/192.0.2.1/ .ssh/known_hosts")
 	l.boot(t, "home")

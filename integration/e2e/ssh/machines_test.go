@@ -66,10 +66,10 @@ func TestMistakes(t *testing.T) {
 		fresh.Wait(t, "umount /var/cache")
 	})
 	t.Run("failing service", func(t *testing.T) {
-		l.fails(t, "add fresh,resolv-conf=/missing --timeout 20s", "/missing")
+		l.fails(t, "add fresh,containerd=/missing --timeout 20s", "/missing")
 		l.checkNoValidToken(t)
 		l.checkNoTraces(t)
-		l.succeeds(t, "add fresh,resolv-conf=/etc/resolv.conf")
+		l.succeeds(t, "add fresh,containerd=/run/containerd/containerd.sock")
 	})
 	l.checkReady(t, "first", "other", "fresh")
 }
