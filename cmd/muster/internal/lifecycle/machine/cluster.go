@@ -176,9 +176,9 @@ func (r *run) checkReach(ctx context.Context, m *machine) error {
 		if !p.healthy {
 			continue
 		}
-		script := fmt.Sprintf("can_connect %s %d", shell.Quote(p.address.String()), provision.GRPCPort)
+		script := connectCommand(p.address)
 		if m.Role == Node && p.external.IsValid() {
-			script = fmt.Sprintf("can_connect %s %d || %s", shell.Quote(p.external.String()), provision.GRPCPort, script)
+			script = connectCommand(p.external) + " || " + script
 		}
 		err := m.session.Do(ctx, script)
 		if ssh.HasFailed(err) {
@@ -190,9 +190,13 @@ func (r *run) checkReach(ctx context.Context, m *machine) error {
 	if len(blocked) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the machine cannot connect to TCP port %d of the servers %q: check the route and the provider's firewall. "+
+	return fmt.Errorf("the machine cannot connect to the TCP ports %d and %d of the servers %q: check the route and the provider's firewall. "+
 		"To open the servers' own firewalls, list the servers in this command too, with --firewall, or with --tunnel-from CIDR for a node behind NAT",
-		provision.GRPCPort, blocked)
+		provision.GRPCPort, provision.RESTPort, blocked)
+}
+
+func connectCommand(server netip.Addr) string {
+	return fmt.Sprintf("{ can_connect %[1]s %[2]d && can_connect %[1]s %[3]d; }", shell.Quote(server.String()), provision.GRPCPort, provision.RESTPort)
 }
 
 func isHealthy(member *clusterv1.Member) bool {

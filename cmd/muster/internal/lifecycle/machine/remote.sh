@@ -42,6 +42,16 @@ forget_token() {
 	fi
 }
 
+# forget_other_roles ROLE removes the keys that an earlier run has set for another role, which the service would reject.
+forget_other_roles() {
+	case $1 in
+	node) keys='advertise-address' ;;
+	server) keys='node-ip|overlay' ;;
+	*) keys='node-ip' ;;
+	esac
+	[ ! -f $config ] || sed -i -E "/^($keys):/d" $config
+}
+
 # run_install TOKEN OPTION... runs install.sh. TOKEN may be empty. Call it in a subshell.
 run_install() {
 	(umask 077 && : >>$lock)
