@@ -50,7 +50,7 @@ func because(reason Reason, format string, args ...any) Verdict {
 	return Verdict{reason, fmt.Sprintf(format, args...)}
 }
 
-// KeepAnnotation, with the value "disabled", exempts an object from pruning.
+// KeepAnnotation exempts an object from pruning. Its value is "disabled".
 const KeepAnnotation = "muster.io/prune"
 
 // IsKept reports whether an object is exempt from pruning, by the annotation of Muster, Flux, Argo CD or Helm.

@@ -110,7 +110,7 @@ func (f *secretFinder) addGenerator(generator any) {
 	for _, file := range scalars(fields["env"], fields["envs"]) {
 		for line := range bytes.Lines(f.read(filepath.Join(f.dir, file))) {
 			line = bytes.TrimSpace(line)
-			numbers := strings.Trim(fmt.Sprint(line), "[]") // Kustomize prints a line with invalid UTF-8 in this form too.
+			numbers := strings.Trim(fmt.Sprintf("%d", line), "[]") // Kustomize prints a line with invalid UTF-8 in this form too.
 			f.values = append(f.values, withoutKey(string(line)), numbers)
 		}
 	}

@@ -106,7 +106,7 @@ func (p *Process) Call(ctx context.Context, limits Limits, request, response any
 		}
 	}
 	p.Stop()
-	<-done
+	<-done //nolint:errcheck // The error only reports the stop.
 	return cause
 }
 
