@@ -26,7 +26,7 @@ repository docker containerd.io containerd 0
 
 func TestRPM(t *testing.T) {
 	m := machines.New(t).BootFresh(t, "host", "10.0.0.1")
-	m.Must(t, unpack("dnf")+useDNF+identifyAs("rocky"))
+	m.Must(t, machines.Unpack("dnf")+useDNF+identifyAs("rocky"))
 	install := installer(t, "rpm", "1.0.0~rc.1")
 
 	// A download from this location would fail with another message.

@@ -9,11 +9,6 @@ import (
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-// unpack returns a script that copies the packages of scripts/debian-unpack to a machine.
-func unpack(name string) string {
-	return "tar -C " + built + "/" + name + " -c . | tar -C / -x --keep-directory-symlink\n"
-}
-
 // fails returns a script that succeeds only if the command fails.
 func fails(command string) string { return "if " + command + "; then exit 1; fi" }
 

@@ -15,7 +15,7 @@ func TestNeedrestart(t *testing.T) {
 	checkPod(t, m)
 	// While the upgrader waits, as it does for another server, the running binary counts as deleted.
 	m.Must(t, "systemctl kill --signal STOP muster-upgrade; "+installer(t, "deb", "1.0.1"))
-	m.Must(t, unpack("needrestart"))
+	m.Must(t, machines.Unpack("needrestart"))
 
 	const mainPID = "systemctl show --value -p MainPID muster"
 	before := m.Must(t, mainPID)
@@ -42,7 +42,7 @@ sudo --version`
 func TestRustCoreutilsAndSudo(t *testing.T) {
 	const sudo = "cd /; setpriv --reuid 4000 --regid 4000 --clear-groups sudo "
 	m := machines.New(t).BootFresh(t, "host", "10.0.0.1")
-	t.Log(m.Must(t, unpack("rust")+useRust, "uutils", "sudo-rs"))
+	t.Log(m.Must(t, machines.Unpack("rust")+useRust, "uutils", "sudo-rs"))
 	dir := release(t, "deb", "1.0.0")
 	m.Must(t, "cp -r "+dir+" /damaged; truncate -s -1 /damaged/*.deb")
 	m.Must(t, fails(sudo+"sh /damaged/install.sh"), "does not match its checksum")

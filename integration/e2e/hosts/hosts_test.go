@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/integration/framework/machines"
 )
 
 // host is a row of the matrix. docs/reference/requirements.md lists the rows that have passed.
@@ -76,7 +77,7 @@ type feature struct {
 var (
 	docker = feature{
 		name:   "Docker",
-		unpack: unpack("docker") + linkIPTables + "groupadd -f docker",
+		unpack: machines.Unpack("docker") + linkIPTables + "groupadd -f docker",
 		// Docker sets the policy only if it is the first to enable forwarding.
 		before: `sysctl -q net.ipv4.ip_forward=0; systemctl start docker
 iptables -S FORWARD | grep -x -- '-P FORWARD DROP'
@@ -89,14 +90,14 @@ exec busybox httpd -f'`,
 	}
 	ufw = feature{
 		name:     "ufw",
-		unpack:   unpack("ufw") + linkIPTables + "cp /usr/share/ufw/{ufw.conf,iptables/*.rules} /etc/ufw",
+		unpack:   machines.Unpack("ufw") + linkIPTables + "cp /usr/share/ufw/{ufw.conf,iptables/*.rules} /etc/ufw",
 		before:   "ufw --force enable",
 		firewall: true,
 		works:    "ufw status verbose | grep 'deny (incoming)'",
 	}
 	firewalld = feature{
 		name:     "firewalld",
-		unpack:   unpack("firewalld") + "systemctl mask polkit; systemctl start dbus.socket dbus",
+		unpack:   machines.Unpack("firewalld") + "systemctl mask polkit; systemctl start dbus.socket dbus",
 		before:   "systemctl start firewalld",
 		firewall: true,
 		works:    "firewall-cmd --state",
@@ -126,10 +127,5 @@ until muster-kubectl --kubeconfig server/kubeconfig create configmap "stored-$RA
 
 // built has what the Makefile builds and downloads for these tests.
 var built = harness.Root() + "/build/hosts"
-
-// unpack returns a script that copies the packages of scripts/debian-unpack to a machine.
-func unpack(name string) string {
-	return "tar -C " + built + "/" + name + " -c . | tar -C / -x --keep-directory-symlink; systemctl daemon-reload\n"
-}
 
 const linkIPTables = "for name in ip{,6}tables{,-save,-restore}; do ln -sf xtables-nft-multi /usr/sbin/$name; done\n"
