@@ -8,9 +8,6 @@ import (
 	"github.com/musterhq/muster/integration/framework/harness"
 )
 
-// built has what the Makefile builds and downloads for these tests.
-var built = harness.Root() + "/build/hosts"
-
 // packScript packages a binary with the real configuration and scripts. The manual is empty, and kubectl is a wrapper.
 const packScript = `out=$0 packager=$4
 export STAGE=$0/stage ARCH=amd64 PACKAGE_VERSION=$5
