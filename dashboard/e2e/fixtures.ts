@@ -6,16 +6,37 @@
 //   KILL_LEADER        optional: if set, the fixture killLeader kills the leader of three servers
 //   DASHBOARD_ASSETS   optional: a build of the assets, which replaces those in the server's binary
 import { execFileSync } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { dirname, join } from 'node:path'
 import { type BrowserContext, test as base, expect, type Page } from '@playwright/test'
 import type axe from 'axe-core'
 
 export { expect }
 
-export type User = 'admin' | 'tenant'
+/** The users without cluster-wide permissions, and the ClusterRole that each gets in a test's namespace. */
+const accounts = {
+  tenant: { name: 'alex', role: 'admin' },
+  editor: { name: 'eddie', role: 'edit' },
+  viewer: { name: 'vera', role: 'view' },
+}
 
-const kubeconfigs = { admin: process.env.KUBECONFIG, tenant: process.env.TENANT_KUBECONFIG }
+export type User = 'admin' | keyof typeof accounts
+
+const kubeconfigs: Partial<Record<User, string>> = {
+  admin: process.env.KUBECONFIG,
+  tenant: process.env.TENANT_KUBECONFIG,
+}
+
+/** Returns the path of a user's kubeconfig. A missing one is created alongside the administrator's. */
+function kubeconfigOf(user: User): string | undefined {
+  if (user === 'admin' || kubeconfigs[user]) return kubeconfigs[user]
+  const path = join(dirname(`${kubeconfigs.admin}`), `${user}-${randomUUID()}.kubeconfig`)
+  muster(['token', 'user', accounts[user].name, '--output', path])
+  kubeconfigs[user] = path
+  return path
+}
 
 const command =
   (name: string) =>
@@ -24,12 +45,35 @@ const command =
       input,
       encoding: 'utf8',
       stdio: 'pipe',
-      env: { ...process.env, KUBECONFIG: kubeconfigs[user] },
+      env: { ...process.env, KUBECONFIG: kubeconfigOf(user) },
     }).trim()
 
 /** These run a command as the administrator, return its output, and throw if it fails. */
 export const kubectl = command('kubectl')
 export const muster = command('muster')
+
+/** Gives a user their role in a namespace. */
+export function grant(user: User, namespace: string) {
+  if (user === 'admin') return
+  const { name, role } = accounts[user]
+  kubectl(['create', 'rolebinding', name, `--clusterrole=${role}`, `--user=${name}`, '-n', namespace])
+}
+
+/** Returns the result of `kubectl auth can-i` with these arguments. */
+export function canI(user: User, args: string[]): boolean {
+  try {
+    return kubectl(['auth', 'can-i', ...args], { user }) === 'yes'
+  } catch (error) {
+    if ((error as { stdout?: string }).stdout?.startsWith('no')) return false
+    throw error
+  }
+}
+
+/** Calls a JSON method as the user of the page. A failure causes no console error. */
+export async function callMethod(page: Page, method: string, data: object) {
+  const token = await page.evaluate(() => JSON.parse(localStorage.getItem('muster.session') ?? '{}').token)
+  return page.request.post(`/muster/rpc/${method}`, { data, headers: { Authorization: `Bearer ${token}` } })
+}
 
 /** Runs a subcommand of muster dev, such as kill, for a member. */
 export const dev = (verb: string, member: string) =>
@@ -111,7 +155,7 @@ interface Fixtures {
   user: User | null
   /** Console errors that the test causes on purpose. Any other error or policy violation fails the test. */
   expectedErrors: RegExp[]
-  /** A new namespace that the tenant administers too. It is deleted after the test. */
+  /** A new namespace, in which the test's user has their role. It is deleted after the test. */
   namespace: string
   /** Tests with the tag @failover call this in the middle of their task. Without KILL_LEADER, it does nothing. */
   killLeader: () => Promise<void>
@@ -124,7 +168,7 @@ export const test = base.extend<Fixtures>({
   namespace: async ({ user }, use) => {
     const name = `test-${Date.now().toString(36).slice(-5)}`
     kubectl(['create', 'namespace', name])
-    if (user === 'tenant') kubectl(['create', 'rolebinding', 'alex', '--clusterrole=admin', '--user=alex', '-n', name])
+    if (user) grant(user, name)
     await use(name)
     kubectl(['delete', 'namespace', name, '--wait=false', '--ignore-not-found'])
   },
@@ -154,9 +198,9 @@ export const test = base.extend<Fixtures>({
   },
 })
 
-/** Declares tests once for the administrator, and once for the user without cluster-wide permissions. */
-export function forEachUser(declare: (user: User) => void) {
-  for (const user of ['admin', 'tenant'] as const) {
+/** Declares tests once for each of the users. */
+export function forEachUser(declare: (user: User) => void, users: User[] = ['admin', 'tenant']) {
+  for (const user of users) {
     test.describe(user, () => {
       test.use({ user })
       declare(user)

@@ -14,8 +14,8 @@ export interface RequestOptions {
 /** Whether a path has Kubernetes objects. The other APIs send 64-bit integers as strings, so their numbers are floats. */
 export const servesObjects = (path: string) => path.startsWith('/api')
 
-/** Sends an authenticated request and decodes the JSON response. It throws an ApiError. */
-export async function request<T>(path: string, { method, body, headers, signal }: RequestOptions = {}): Promise<T> {
+/** Sends an authenticated request without a time limit, and returns its successful response. It throws an ApiError. */
+export async function openResponse(path: string, { method, body, headers, signal }: RequestOptions): Promise<Response> {
   const form = body instanceof URLSearchParams
   const send = (bearer: string) =>
     fetch(path, {
@@ -27,13 +27,20 @@ export async function request<T>(path: string, { method, body, headers, signal }
         ...(form || body === undefined ? {} : { 'Content-Type': 'application/json' }),
         ...headers,
       },
-      signal: AbortSignal.any([AbortSignal.timeout(60_000), ...(signal ? [signal] : [])]),
+      signal,
     }).catch(() => Promise.reject(unreachable()))
 
   const bearer = await token()
   let response = await send(bearer)
   if (response.status === 401) response = await send(await token(bearer))
   if (!response.ok) throw await fromResponse(response)
+  return response
+}
+
+/** Sends an authenticated request and decodes the JSON response. It throws an ApiError. */
+export async function request<T>(path: string, options: RequestOptions = {}): Promise<T> {
+  const signal = AbortSignal.any([AbortSignal.timeout(60_000), ...(options.signal ? [options.signal] : [])])
+  const response = await openResponse(path, { ...options, signal })
   return response
     .text()
     .then<T>(servesObjects(path) ? parseJson : JSON.parse)
