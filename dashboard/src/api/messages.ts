@@ -27,6 +27,7 @@ export interface Methods {
   'muster.view.v1.ViewService/WatchProblems': [view.WatchProblemsRequest, view.WatchProblemsResponse]
   'muster.view.v1.ViewService/WatchTable': [view.WatchTableRequest, view.WatchTableResponse]
   'muster.view.v1.ViewService/WatchNodes': [view.WatchNodesRequest, view.WatchNodesResponse]
+  'muster.view.v1.ViewService/WatchProject': [view.WatchProjectRequest, view.WatchProjectResponse]
   'muster.view.v1.ViewService/Search': [view.SearchRequest, view.SearchResponse]
   'muster.view.v1.ViewService/ListNamespaces': [view.ListNamespacesRequest, view.ListNamespacesResponse]
 }
@@ -562,6 +563,11 @@ export declare namespace undo {
 }
 
 export declare namespace view {
+  type Address = {
+    text: string
+    url: string
+    target: string
+  }
   type Certificate = {
     name: string
     notBefore?: string
@@ -587,10 +593,45 @@ export declare namespace view {
     upgrade?: view.Upgrade
     server: string
   }
+  type GitSource = {
+    source?: view.Reference
+    runner?: view.Reference
+    url: string
+    ref: string
+    commit: string
+    subject: string
+    state: string
+    health: view.Health
+    failure: string
+    targets: view.GitTarget[]
+  }
+  type GitTarget = {
+    path: string
+    kind: string
+    state: string
+    health: view.Health
+    commit: string
+    messages: string[]
+    held: number
+    project?: view.Reference
+  }
   type Health = 'HEALTH_UNSPECIFIED' | 'HEALTH_INACTIVE' | 'HEALTH_HEALTHY' | 'HEALTH_PROGRESSING' | 'HEALTH_DEGRADED' | 'HEALTH_FAILING'
+  type HelmRelease = {
+    chart: string
+    chartVersion: string
+    appVersion: string
+    revision: number
+    status: string
+    updated?: string
+  }
   type ListNamespacesRequest = Record<string, never>
   type ListNamespacesResponse = {
     names: string[]
+  }
+  type Marker = {
+    namespace: string
+    key: string
+    value: string
   }
   type Node = {
     name: string
@@ -614,6 +655,17 @@ export declare namespace view {
     affectedTotal: number
     logLines: string[]
     logSource: string
+    projects: view.Reference[]
+  }
+  type ProjectWorkload = {
+    object?: view.Reference
+    health: view.Health
+    status: string
+    ready: string
+    images: string[]
+    addresses: view.Address[]
+    stopped: boolean
+    oneOff: boolean
   }
   type Reference = {
     resource: string
@@ -633,12 +685,14 @@ export declare namespace view {
     health: view.Health
     status: string
     cells: string[]
+    projects: view.Reference[]
   }
   type SearchRequest = {
     text: string
   }
   type SearchResponse = {
     objects: view.Reference[]
+    projects: view.Reference[]
   }
   type Upgrade = {
     version: string
@@ -669,6 +723,24 @@ export declare namespace view {
     problems: view.Problem[]
     total: number
     incomplete: string[]
+  }
+  type WatchProjectRequest = {
+    kind: string
+    namespace: string
+    name: string
+  }
+  type WatchProjectResponse = {
+    exists: boolean
+    health: view.Health
+    status: string
+    created?: string
+    services: view.ProjectWorkload[]
+    servicesTotal: number
+    volumes: view.Reference[]
+    git?: view.GitSource
+    helm?: view.HelmRelease
+    podSelector: string
+    markers: view.Marker[]
   }
   type WatchTableRequest = {
     resource: string

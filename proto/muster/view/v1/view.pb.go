@@ -91,7 +91,7 @@ func (Health) EnumDescriptor() ([]byte, []int) {
 	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{0}
 }
 
-// Reference identifies an object.
+// Reference identifies an object or a project. A project's resource is "compose", "git" or "helm".
 type Reference struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// resource is "plural" or "plural.group", e.g. "deployments.apps".
@@ -307,7 +307,9 @@ type Problem struct {
 	// 300 bytes. They are set only for a caller who may read that log.
 	LogLines []string `protobuf:"bytes,12,rep,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
 	// log_source says where log_lines are from, e.g. "container app of pod web-1".
-	LogSource     string `protobuf:"bytes,13,opt,name=log_source,json=logSource,proto3" json:"log_source,omitempty"`
+	LogSource string `protobuf:"bytes,13,opt,name=log_source,json=logSource,proto3" json:"log_source,omitempty"`
+	// projects are the projects of subject and affected.
+	Projects      []*Reference `protobuf:"bytes,14,rep,name=projects,proto3" json:"projects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -433,12 +435,20 @@ func (x *Problem) GetLogSource() string {
 	return ""
 }
 
+func (x *Problem) GetProjects() []*Reference {
+	if x != nil {
+		return x.Projects
+	}
+	return nil
+}
+
 // WatchTableRequest selects rows.
 type WatchTableRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// resource is "plural" or "plural.group". The special value "workloads" selects Deployments,
 	// StatefulSets, DaemonSets, CronJobs and the Jobs that have no controller, with the columns Kind,
-	// Ready, Images and Hosts.
+	// Ready, Images and Hosts. The special value "applications" selects projects and the workloads
+	// outside them, with the columns Kind, Ready, Version and Addresses. It accepts no selectors.
 	Resource string `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
 	// namespace limits the rows to one namespace.
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -716,7 +726,9 @@ type Row struct {
 	// status is a word or two for the condition, e.g. "Running" or "CrashLoopBackOff".
 	Status string `protobuf:"bytes,5,opt,name=status,proto3" json:"status,omitempty"`
 	// cells has a text of at most 256 bytes for each column.
-	Cells         []string `protobuf:"bytes,6,rep,name=cells,proto3" json:"cells,omitempty"`
+	Cells []string `protobuf:"bytes,6,rep,name=cells,proto3" json:"cells,omitempty"`
+	// projects has a workload's project, and then the Git source that deploys that project.
+	Projects      []*Reference `protobuf:"bytes,7,rep,name=projects,proto3" json:"projects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -789,6 +801,13 @@ func (x *Row) GetStatus() string {
 func (x *Row) GetCells() []string {
 	if x != nil {
 		return x.Cells
+	}
+	return nil
+}
+
+func (x *Row) GetProjects() []*Reference {
+	if x != nil {
+		return x.Projects
 	}
 	return nil
 }
@@ -1104,7 +1123,9 @@ type SearchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// objects are at most 30 matches: exact names first, and workloads before the objects that they
 	// control. Events and Leases are omitted.
-	Objects       []*Reference `protobuf:"bytes,1,rep,name=objects,proto3" json:"objects,omitempty"`
+	Objects []*Reference `protobuf:"bytes,1,rep,name=objects,proto3" json:"objects,omitempty"`
+	// projects are at most 10 projects that match, with exact names first.
+	Projects      []*Reference `protobuf:"bytes,2,rep,name=projects,proto3" json:"projects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1142,6 +1163,13 @@ func (*SearchResponse) Descriptor() ([]byte, []int) {
 func (x *SearchResponse) GetObjects() []*Reference {
 	if x != nil {
 		return x.Objects
+	}
+	return nil
+}
+
+func (x *SearchResponse) GetProjects() []*Reference {
+	if x != nil {
+		return x.Projects
 	}
 	return nil
 }
@@ -1229,6 +1257,771 @@ func (x *ListNamespacesResponse) GetNames() []string {
 	return nil
 }
 
+// WatchProjectRequest names a project.
+type WatchProjectRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// kind is "compose", "git" or "helm".
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// namespace is required.
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// name is the project's name. A Compose project has the name in its objects' labels.
+	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchProjectRequest) Reset() {
+	*x = WatchProjectRequest{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchProjectRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchProjectRequest) ProtoMessage() {}
+
+func (x *WatchProjectRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchProjectRequest.ProtoReflect.Descriptor instead.
+func (*WatchProjectRequest) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *WatchProjectRequest) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *WatchProjectRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *WatchProjectRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// WatchProjectResponse replaces the previous response.
+type WatchProjectResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// exists is false for a project that is not deployed. It may still have volumes.
+	Exists bool `protobuf:"varint,1,opt,name=exists,proto3" json:"exists,omitempty"`
+	// health is the worst condition of the services and of the last deployment.
+	Health Health `protobuf:"varint,2,opt,name=health,proto3,enum=muster.view.v1.Health" json:"health,omitempty"`
+	// status is a word for the condition, e.g. "Ready", "Stopped" or "PartlyStopped".
+	Status string `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
+	// created is the creation time of the oldest workload, source or release.
+	Created *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=created,proto3" json:"created,omitempty"`
+	// services are at most 200 workloads, without a source's runner. Unhealthy workloads are first.
+	Services []*ProjectWorkload `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"`
+	// services_total is the number of all such workloads.
+	ServicesTotal uint32 `protobuf:"varint,6,opt,name=services_total,json=servicesTotal,proto3" json:"services_total,omitempty"`
+	// volumes are the first 200 PersistentVolumeClaims that the project has created or mounts.
+	Volumes []*Reference `protobuf:"bytes,7,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// git describes a Git source, or the source that deploys a Compose project.
+	Git *GitSource `protobuf:"bytes,8,opt,name=git,proto3" json:"git,omitempty"`
+	// helm describes a Helm release.
+	Helm *HelmRelease `protobuf:"bytes,9,opt,name=helm,proto3" json:"helm,omitempty"`
+	// pod_selector is a label selector for the pods of all services. It is empty if they share no
+	// namespace or no identifying label.
+	PodSelector string `protobuf:"bytes,10,opt,name=pod_selector,json=podSelector,proto3" json:"pod_selector,omitempty"`
+	// markers identify the project's objects, including deleted objects in the history.
+	Markers       []*Marker `protobuf:"bytes,11,rep,name=markers,proto3" json:"markers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchProjectResponse) Reset() {
+	*x = WatchProjectResponse{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchProjectResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchProjectResponse) ProtoMessage() {}
+
+func (x *WatchProjectResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchProjectResponse.ProtoReflect.Descriptor instead.
+func (*WatchProjectResponse) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *WatchProjectResponse) GetExists() bool {
+	if x != nil {
+		return x.Exists
+	}
+	return false
+}
+
+func (x *WatchProjectResponse) GetHealth() Health {
+	if x != nil {
+		return x.Health
+	}
+	return Health_HEALTH_UNSPECIFIED
+}
+
+func (x *WatchProjectResponse) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *WatchProjectResponse) GetCreated() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Created
+	}
+	return nil
+}
+
+func (x *WatchProjectResponse) GetServices() []*ProjectWorkload {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *WatchProjectResponse) GetServicesTotal() uint32 {
+	if x != nil {
+		return x.ServicesTotal
+	}
+	return 0
+}
+
+func (x *WatchProjectResponse) GetVolumes() []*Reference {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *WatchProjectResponse) GetGit() *GitSource {
+	if x != nil {
+		return x.Git
+	}
+	return nil
+}
+
+func (x *WatchProjectResponse) GetHelm() *HelmRelease {
+	if x != nil {
+		return x.Helm
+	}
+	return nil
+}
+
+func (x *WatchProjectResponse) GetPodSelector() string {
+	if x != nil {
+		return x.PodSelector
+	}
+	return ""
+}
+
+func (x *WatchProjectResponse) GetMarkers() []*Marker {
+	if x != nil {
+		return x.Markers
+	}
+	return nil
+}
+
+// ProjectWorkload is a service of a project.
+type ProjectWorkload struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// object identifies the workload.
+	Object *Reference `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
+	// health is the workload's condition.
+	Health Health `protobuf:"varint,2,opt,name=health,proto3,enum=muster.view.v1.Health" json:"health,omitempty"`
+	// status is a word for the condition.
+	Status string `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
+	// ready has the ready pods or the completions, e.g. "2/3".
+	Ready string `protobuf:"bytes,4,opt,name=ready,proto3" json:"ready,omitempty"`
+	// images are the images of the containers.
+	Images []string `protobuf:"bytes,5,rep,name=images,proto3" json:"images,omitempty"`
+	// addresses are the first 32 URLs and published ports.
+	Addresses []*Address `protobuf:"bytes,6,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// stopped is set if a user has stopped the service.
+	Stopped bool `protobuf:"varint,7,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// one_off is set for a Job of `muster compose run`, which does not affect the project's health.
+	OneOff        bool `protobuf:"varint,8,opt,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProjectWorkload) Reset() {
+	*x = ProjectWorkload{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProjectWorkload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProjectWorkload) ProtoMessage() {}
+
+func (x *ProjectWorkload) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProjectWorkload.ProtoReflect.Descriptor instead.
+func (*ProjectWorkload) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ProjectWorkload) GetObject() *Reference {
+	if x != nil {
+		return x.Object
+	}
+	return nil
+}
+
+func (x *ProjectWorkload) GetHealth() Health {
+	if x != nil {
+		return x.Health
+	}
+	return Health_HEALTH_UNSPECIFIED
+}
+
+func (x *ProjectWorkload) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *ProjectWorkload) GetReady() string {
+	if x != nil {
+		return x.Ready
+	}
+	return ""
+}
+
+func (x *ProjectWorkload) GetImages() []string {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+func (x *ProjectWorkload) GetAddresses() []*Address {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *ProjectWorkload) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
+func (x *ProjectWorkload) GetOneOff() bool {
+	if x != nil {
+		return x.OneOff
+	}
+	return false
+}
+
+// Address is where clients outside the cluster reach a service.
+type Address struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// text is a URL, or "HOST:PORT" for a published port. The host is empty while it is unknown.
+	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// url is set if a browser can probably open the address. Its scheme is http or https.
+	Url string `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	// target is the container's side of a published port, e.g. "5432/TCP".
+	Target        string `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Address) Reset() {
+	*x = Address{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Address) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Address) ProtoMessage() {}
+
+func (x *Address) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Address.ProtoReflect.Descriptor instead.
+func (*Address) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Address) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Address) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *Address) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+// Marker selects the objects that have a label or an annotation.
+type Marker struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// namespace is empty for all namespaces.
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// key is the key of the label or annotation.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// value is its value.
+	Value         string `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Marker) Reset() {
+	*x = Marker{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Marker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Marker) ProtoMessage() {}
+
+func (x *Marker) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Marker.ProtoReflect.Descriptor instead.
+func (*Marker) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Marker) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Marker) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Marker) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+// GitSource is the state of a Git source. It contains no credentials.
+type GitSource struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// source identifies the source.
+	Source *Reference `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// runner is the Deployment that polls the repository, if the caller may list it.
+	Runner *Reference `protobuf:"bytes,2,opt,name=runner,proto3" json:"runner,omitempty"`
+	// url is the repository's URL.
+	Url string `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
+	// ref is a branch, a tag or a commit. It is empty for the default branch.
+	Ref string `protobuf:"bytes,4,opt,name=ref,proto3" json:"ref,omitempty"`
+	// commit is the ID of the last commit that the runner has read.
+	Commit string `protobuf:"bytes,5,opt,name=commit,proto3" json:"commit,omitempty"`
+	// subject is the first line of that commit's message.
+	Subject string `protobuf:"bytes,6,opt,name=subject,proto3" json:"subject,omitempty"`
+	// state is "Suspended", "NotRunning", "Failed", "Syncing" or "Deployed".
+	State string `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"`
+	// health classifies state.
+	Health Health `protobuf:"varint,8,opt,name=health,proto3,enum=muster.view.v1.Health" json:"health,omitempty"`
+	// failure says why the runner cannot read the newest commit.
+	Failure string `protobuf:"bytes,9,opt,name=failure,proto3" json:"failure,omitempty"`
+	// targets are sorted by path. For a Compose project, they have only that project's target.
+	Targets       []*GitTarget `protobuf:"bytes,10,rep,name=targets,proto3" json:"targets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GitSource) Reset() {
+	*x = GitSource{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GitSource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GitSource) ProtoMessage() {}
+
+func (x *GitSource) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GitSource.ProtoReflect.Descriptor instead.
+func (*GitSource) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *GitSource) GetSource() *Reference {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *GitSource) GetRunner() *Reference {
+	if x != nil {
+		return x.Runner
+	}
+	return nil
+}
+
+func (x *GitSource) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *GitSource) GetRef() string {
+	if x != nil {
+		return x.Ref
+	}
+	return ""
+}
+
+func (x *GitSource) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
+}
+
+func (x *GitSource) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *GitSource) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *GitSource) GetHealth() Health {
+	if x != nil {
+		return x.Health
+	}
+	return Health_HEALTH_UNSPECIFIED
+}
+
+func (x *GitSource) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *GitSource) GetTargets() []*GitTarget {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
+// GitTarget is a directory that a Git source deploys.
+type GitTarget struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// path is relative to the repository's root, which is ".".
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// kind is "Compose", "Kustomize" or "Manifests".
+	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	// state is as in `muster git status`.
+	State string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	// health classifies state.
+	Health Health `protobuf:"varint,4,opt,name=health,proto3,enum=muster.view.v1.Health" json:"health,omitempty"`
+	// commit is the commit that last changed the target.
+	Commit string `protobuf:"bytes,5,opt,name=commit,proto3" json:"commit,omitempty"`
+	// messages are the target's failure or progress, and its warnings.
+	Messages []string `protobuf:"bytes,6,rep,name=messages,proto3" json:"messages,omitempty"`
+	// held counts the objects that have left the repository, and are deleted only after a confirmation.
+	Held uint32 `protobuf:"varint,7,opt,name=held,proto3" json:"held,omitempty"`
+	// project is set for a Compose project.
+	Project       *Reference `protobuf:"bytes,8,opt,name=project,proto3" json:"project,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GitTarget) Reset() {
+	*x = GitTarget{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GitTarget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GitTarget) ProtoMessage() {}
+
+func (x *GitTarget) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GitTarget.ProtoReflect.Descriptor instead.
+func (*GitTarget) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *GitTarget) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *GitTarget) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *GitTarget) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *GitTarget) GetHealth() Health {
+	if x != nil {
+		return x.Health
+	}
+	return Health_HEALTH_UNSPECIFIED
+}
+
+func (x *GitTarget) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
+}
+
+func (x *GitTarget) GetMessages() []string {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+func (x *GitTarget) GetHeld() uint32 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
+}
+
+func (x *GitTarget) GetProject() *Reference {
+	if x != nil {
+		return x.Project
+	}
+	return nil
+}
+
+// HelmRelease is the latest revision of a release. It contains no values, notes or manifests.
+type HelmRelease struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// chart is the chart's name. It is empty if the release's Secret cannot be decoded.
+	Chart string `protobuf:"bytes,1,opt,name=chart,proto3" json:"chart,omitempty"`
+	// chart_version is the chart's version.
+	ChartVersion string `protobuf:"bytes,2,opt,name=chart_version,json=chartVersion,proto3" json:"chart_version,omitempty"`
+	// app_version is the version of the chart's application.
+	AppVersion string `protobuf:"bytes,3,opt,name=app_version,json=appVersion,proto3" json:"app_version,omitempty"`
+	// revision counts the release's installations, upgrades and rollbacks.
+	Revision uint32 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	// status is as in `helm status`, e.g. "deployed" or "failed".
+	Status string `protobuf:"bytes,5,opt,name=status,proto3" json:"status,omitempty"`
+	// updated is when the revision was created.
+	Updated       *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=updated,proto3" json:"updated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HelmRelease) Reset() {
+	*x = HelmRelease{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HelmRelease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HelmRelease) ProtoMessage() {}
+
+func (x *HelmRelease) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HelmRelease.ProtoReflect.Descriptor instead.
+func (*HelmRelease) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *HelmRelease) GetChart() string {
+	if x != nil {
+		return x.Chart
+	}
+	return ""
+}
+
+func (x *HelmRelease) GetChartVersion() string {
+	if x != nil {
+		return x.ChartVersion
+	}
+	return ""
+}
+
+func (x *HelmRelease) GetAppVersion() string {
+	if x != nil {
+		return x.AppVersion
+	}
+	return ""
+}
+
+func (x *HelmRelease) GetRevision() uint32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *HelmRelease) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *HelmRelease) GetUpdated() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Updated
+	}
+	return nil
+}
+
 var File_muster_view_v1_view_proto protoreflect.FileDescriptor
 
 const file_muster_view_v1_view_proto_rawDesc = "" +
@@ -1246,7 +2039,7 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x03(\tR\n" +
-	"incomplete\"\xcf\x03\n" +
+	"incomplete\"\x86\x04\n" +
 	"\aProblem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x14\n" +
@@ -1262,7 +2055,8 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x0eaffected_total\x18\v \x01(\rR\raffectedTotal\x12\x1b\n" +
 	"\tlog_lines\x18\f \x03(\tR\blogLines\x12\x1d\n" +
 	"\n" +
-	"log_source\x18\r \x01(\tR\tlogSource\"\xb3\x02\n" +
+	"log_source\x18\r \x01(\tR\tlogSource\x125\n" +
+	"\bprojects\x18\x0e \x03(\v2\x19.muster.view.v1.ReferenceR\bprojects\"\xb3\x02\n" +
 	"\x11WatchTableRequest\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +
@@ -1285,14 +2079,15 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x04rows\x18\x05 \x03(\v2\x13.muster.view.v1.RowR\x04rows\"0\n" +
 	"\x06Column\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04wide\x18\x02 \x01(\bR\x04wide\"\xe8\x01\n" +
+	"\x04wide\x18\x02 \x01(\bR\x04wide\"\x9f\x02\n" +
 	"\x03Row\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\rR\bposition\x121\n" +
 	"\x06object\x18\x02 \x01(\v2\x19.muster.view.v1.ReferenceR\x06object\x124\n" +
 	"\acreated\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12.\n" +
 	"\x06health\x18\x04 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x16\n" +
 	"\x06status\x18\x05 \x01(\tR\x06status\x12\x14\n" +
-	"\x05cells\x18\x06 \x03(\tR\x05cells\"1\n" +
+	"\x05cells\x18\x06 \x03(\tR\x05cells\x125\n" +
+	"\bprojects\x18\a \x03(\v2\x19.muster.view.v1.ReferenceR\bprojects\"1\n" +
 	"\x11WatchNodesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"Z\n" +
 	"\x12WatchNodesResponse\x12*\n" +
@@ -1310,25 +2105,90 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x06memory\x18\x02 \x01(\x01R\x06memory\x12\x12\n" +
 	"\x04pods\x18\x03 \x01(\rR\x04pods\"#\n" +
 	"\rSearchRequest\x12\x12\n" +
-	"\x04text\x18\x01 \x01(\tR\x04text\"E\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\"|\n" +
 	"\x0eSearchResponse\x123\n" +
-	"\aobjects\x18\x01 \x03(\v2\x19.muster.view.v1.ReferenceR\aobjects\"\x17\n" +
+	"\aobjects\x18\x01 \x03(\v2\x19.muster.view.v1.ReferenceR\aobjects\x125\n" +
+	"\bprojects\x18\x02 \x03(\v2\x19.muster.view.v1.ReferenceR\bprojects\"\x17\n" +
 	"\x15ListNamespacesRequest\".\n" +
 	"\x16ListNamespacesResponse\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names*\x8a\x01\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"[\n" +
+	"\x13WatchProjectRequest\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xf8\x03\n" +
+	"\x14WatchProjectResponse\x12\x16\n" +
+	"\x06exists\x18\x01 \x01(\bR\x06exists\x12.\n" +
+	"\x06health\x18\x02 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x16\n" +
+	"\x06status\x18\x03 \x01(\tR\x06status\x124\n" +
+	"\acreated\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12;\n" +
+	"\bservices\x18\x05 \x03(\v2\x1f.muster.view.v1.ProjectWorkloadR\bservices\x12%\n" +
+	"\x0eservices_total\x18\x06 \x01(\rR\rservicesTotal\x123\n" +
+	"\avolumes\x18\a \x03(\v2\x19.muster.view.v1.ReferenceR\avolumes\x12+\n" +
+	"\x03git\x18\b \x01(\v2\x19.muster.view.v1.GitSourceR\x03git\x12/\n" +
+	"\x04helm\x18\t \x01(\v2\x1b.muster.view.v1.HelmReleaseR\x04helm\x12!\n" +
+	"\fpod_selector\x18\n" +
+	" \x01(\tR\vpodSelector\x120\n" +
+	"\amarkers\x18\v \x03(\v2\x16.muster.view.v1.MarkerR\amarkers\"\xa4\x02\n" +
+	"\x0fProjectWorkload\x121\n" +
+	"\x06object\x18\x01 \x01(\v2\x19.muster.view.v1.ReferenceR\x06object\x12.\n" +
+	"\x06health\x18\x02 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x16\n" +
+	"\x06status\x18\x03 \x01(\tR\x06status\x12\x14\n" +
+	"\x05ready\x18\x04 \x01(\tR\x05ready\x12\x16\n" +
+	"\x06images\x18\x05 \x03(\tR\x06images\x125\n" +
+	"\taddresses\x18\x06 \x03(\v2\x17.muster.view.v1.AddressR\taddresses\x12\x18\n" +
+	"\astopped\x18\a \x01(\bR\astopped\x12\x17\n" +
+	"\aone_off\x18\b \x01(\bR\x06oneOff\"G\n" +
+	"\aAddress\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\"N\n" +
+	"\x06Marker\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\tR\x05value\"\xdc\x02\n" +
+	"\tGitSource\x121\n" +
+	"\x06source\x18\x01 \x01(\v2\x19.muster.view.v1.ReferenceR\x06source\x121\n" +
+	"\x06runner\x18\x02 \x01(\v2\x19.muster.view.v1.ReferenceR\x06runner\x12\x10\n" +
+	"\x03url\x18\x03 \x01(\tR\x03url\x12\x10\n" +
+	"\x03ref\x18\x04 \x01(\tR\x03ref\x12\x16\n" +
+	"\x06commit\x18\x05 \x01(\tR\x06commit\x12\x18\n" +
+	"\asubject\x18\x06 \x01(\tR\asubject\x12\x14\n" +
+	"\x05state\x18\a \x01(\tR\x05state\x12.\n" +
+	"\x06health\x18\b \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x18\n" +
+	"\afailure\x18\t \x01(\tR\afailure\x123\n" +
+	"\atargets\x18\n" +
+	" \x03(\v2\x19.muster.view.v1.GitTargetR\atargets\"\xf6\x01\n" +
+	"\tGitTarget\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12.\n" +
+	"\x06health\x18\x04 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x16\n" +
+	"\x06commit\x18\x05 \x01(\tR\x06commit\x12\x1a\n" +
+	"\bmessages\x18\x06 \x03(\tR\bmessages\x12\x12\n" +
+	"\x04held\x18\a \x01(\rR\x04held\x123\n" +
+	"\aproject\x18\b \x01(\v2\x19.muster.view.v1.ReferenceR\aproject\"\xd3\x01\n" +
+	"\vHelmRelease\x12\x14\n" +
+	"\x05chart\x18\x01 \x01(\tR\x05chart\x12#\n" +
+	"\rchart_version\x18\x02 \x01(\tR\fchartVersion\x12\x1f\n" +
+	"\vapp_version\x18\x03 \x01(\tR\n" +
+	"appVersion\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\rR\brevision\x12\x16\n" +
+	"\x06status\x18\x05 \x01(\tR\x06status\x124\n" +
+	"\aupdated\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aupdated*\x8a\x01\n" +
 	"\x06Health\x12\x16\n" +
 	"\x12HEALTH_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fHEALTH_INACTIVE\x10\x01\x12\x12\n" +
 	"\x0eHEALTH_HEALTHY\x10\x02\x12\x16\n" +
 	"\x12HEALTH_PROGRESSING\x10\x03\x12\x13\n" +
 	"\x0fHEALTH_DEGRADED\x10\x04\x12\x12\n" +
-	"\x0eHEALTH_FAILING\x10\x052\xed\x03\n" +
+	"\x0eHEALTH_FAILING\x10\x052\xd2\x04\n" +
 	"\vViewService\x12f\n" +
 	"\rWatchProblems\x12$.muster.view.v1.WatchProblemsRequest\x1a%.muster.view.v1.WatchProblemsResponse\"\x06\xba\xeb\x18\x02\x02\a0\x01\x12]\n" +
 	"\n" +
 	"WatchTable\x12!.muster.view.v1.WatchTableRequest\x1a\".muster.view.v1.WatchTableResponse\"\x06\xba\xeb\x18\x02\x02\a0\x01\x12]\n" +
 	"\n" +
-	"WatchNodes\x12!.muster.view.v1.WatchNodesRequest\x1a\".muster.view.v1.WatchNodesResponse\"\x06\xba\xeb\x18\x02\x02\a0\x01\x12O\n" +
+	"WatchNodes\x12!.muster.view.v1.WatchNodesRequest\x1a\".muster.view.v1.WatchNodesResponse\"\x06\xba\xeb\x18\x02\x02\a0\x01\x12c\n" +
+	"\fWatchProject\x12#.muster.view.v1.WatchProjectRequest\x1a$.muster.view.v1.WatchProjectResponse\"\x06\xba\xeb\x18\x02\x02\a0\x01\x12O\n" +
 	"\x06Search\x12\x1d.muster.view.v1.SearchRequest\x1a\x1e.muster.view.v1.SearchResponse\"\x06\xba\xeb\x18\x02\x02\a\x12g\n" +
 	"\x0eListNamespaces\x12%.muster.view.v1.ListNamespacesRequest\x1a&.muster.view.v1.ListNamespacesResponse\"\x06\xba\xeb\x18\x02\x02\aB8Z6github.com/musterhq/muster/proto/muster/view/v1;viewv1b\x06proto3"
 
@@ -1345,7 +2205,7 @@ func file_muster_view_v1_view_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_view_v1_view_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_view_v1_view_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_muster_view_v1_view_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_muster_view_v1_view_proto_goTypes = []any{
 	(Health)(0),                    // 0: muster.view.v1.Health
 	(*Reference)(nil),              // 1: muster.view.v1.Reference
@@ -1364,39 +2224,69 @@ var file_muster_view_v1_view_proto_goTypes = []any{
 	(*SearchResponse)(nil),         // 14: muster.view.v1.SearchResponse
 	(*ListNamespacesRequest)(nil),  // 15: muster.view.v1.ListNamespacesRequest
 	(*ListNamespacesResponse)(nil), // 16: muster.view.v1.ListNamespacesResponse
-	(*timestamppb.Timestamp)(nil),  // 17: google.protobuf.Timestamp
+	(*WatchProjectRequest)(nil),    // 17: muster.view.v1.WatchProjectRequest
+	(*WatchProjectResponse)(nil),   // 18: muster.view.v1.WatchProjectResponse
+	(*ProjectWorkload)(nil),        // 19: muster.view.v1.ProjectWorkload
+	(*Address)(nil),                // 20: muster.view.v1.Address
+	(*Marker)(nil),                 // 21: muster.view.v1.Marker
+	(*GitSource)(nil),              // 22: muster.view.v1.GitSource
+	(*GitTarget)(nil),              // 23: muster.view.v1.GitTarget
+	(*HelmRelease)(nil),            // 24: muster.view.v1.HelmRelease
+	(*timestamppb.Timestamp)(nil),  // 25: google.protobuf.Timestamp
 }
 var file_muster_view_v1_view_proto_depIdxs = []int32{
 	4,  // 0: muster.view.v1.WatchProblemsResponse.problems:type_name -> muster.view.v1.Problem
 	0,  // 1: muster.view.v1.Problem.health:type_name -> muster.view.v1.Health
-	17, // 2: muster.view.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	25, // 2: muster.view.v1.Problem.since:type_name -> google.protobuf.Timestamp
 	1,  // 3: muster.view.v1.Problem.subject:type_name -> muster.view.v1.Reference
 	1,  // 4: muster.view.v1.Problem.affected:type_name -> muster.view.v1.Reference
-	7,  // 5: muster.view.v1.WatchTableResponse.columns:type_name -> muster.view.v1.Column
-	8,  // 6: muster.view.v1.WatchTableResponse.rows:type_name -> muster.view.v1.Row
-	1,  // 7: muster.view.v1.Row.object:type_name -> muster.view.v1.Reference
-	17, // 8: muster.view.v1.Row.created:type_name -> google.protobuf.Timestamp
-	0,  // 9: muster.view.v1.Row.health:type_name -> muster.view.v1.Health
-	11, // 10: muster.view.v1.WatchNodesResponse.nodes:type_name -> muster.view.v1.Node
-	0,  // 11: muster.view.v1.Node.health:type_name -> muster.view.v1.Health
-	12, // 12: muster.view.v1.Node.allocatable:type_name -> muster.view.v1.Resources
-	12, // 13: muster.view.v1.Node.requested:type_name -> muster.view.v1.Resources
-	1,  // 14: muster.view.v1.SearchResponse.objects:type_name -> muster.view.v1.Reference
-	2,  // 15: muster.view.v1.ViewService.WatchProblems:input_type -> muster.view.v1.WatchProblemsRequest
-	5,  // 16: muster.view.v1.ViewService.WatchTable:input_type -> muster.view.v1.WatchTableRequest
-	9,  // 17: muster.view.v1.ViewService.WatchNodes:input_type -> muster.view.v1.WatchNodesRequest
-	13, // 18: muster.view.v1.ViewService.Search:input_type -> muster.view.v1.SearchRequest
-	15, // 19: muster.view.v1.ViewService.ListNamespaces:input_type -> muster.view.v1.ListNamespacesRequest
-	3,  // 20: muster.view.v1.ViewService.WatchProblems:output_type -> muster.view.v1.WatchProblemsResponse
-	6,  // 21: muster.view.v1.ViewService.WatchTable:output_type -> muster.view.v1.WatchTableResponse
-	10, // 22: muster.view.v1.ViewService.WatchNodes:output_type -> muster.view.v1.WatchNodesResponse
-	14, // 23: muster.view.v1.ViewService.Search:output_type -> muster.view.v1.SearchResponse
-	16, // 24: muster.view.v1.ViewService.ListNamespaces:output_type -> muster.view.v1.ListNamespacesResponse
-	20, // [20:25] is the sub-list for method output_type
-	15, // [15:20] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	1,  // 5: muster.view.v1.Problem.projects:type_name -> muster.view.v1.Reference
+	7,  // 6: muster.view.v1.WatchTableResponse.columns:type_name -> muster.view.v1.Column
+	8,  // 7: muster.view.v1.WatchTableResponse.rows:type_name -> muster.view.v1.Row
+	1,  // 8: muster.view.v1.Row.object:type_name -> muster.view.v1.Reference
+	25, // 9: muster.view.v1.Row.created:type_name -> google.protobuf.Timestamp
+	0,  // 10: muster.view.v1.Row.health:type_name -> muster.view.v1.Health
+	1,  // 11: muster.view.v1.Row.projects:type_name -> muster.view.v1.Reference
+	11, // 12: muster.view.v1.WatchNodesResponse.nodes:type_name -> muster.view.v1.Node
+	0,  // 13: muster.view.v1.Node.health:type_name -> muster.view.v1.Health
+	12, // 14: muster.view.v1.Node.allocatable:type_name -> muster.view.v1.Resources
+	12, // 15: muster.view.v1.Node.requested:type_name -> muster.view.v1.Resources
+	1,  // 16: muster.view.v1.SearchResponse.objects:type_name -> muster.view.v1.Reference
+	1,  // 17: muster.view.v1.SearchResponse.projects:type_name -> muster.view.v1.Reference
+	0,  // 18: muster.view.v1.WatchProjectResponse.health:type_name -> muster.view.v1.Health
+	25, // 19: muster.view.v1.WatchProjectResponse.created:type_name -> google.protobuf.Timestamp
+	19, // 20: muster.view.v1.WatchProjectResponse.services:type_name -> muster.view.v1.ProjectWorkload
+	1,  // 21: muster.view.v1.WatchProjectResponse.volumes:type_name -> muster.view.v1.Reference
+	22, // 22: muster.view.v1.WatchProjectResponse.git:type_name -> muster.view.v1.GitSource
+	24, // 23: muster.view.v1.WatchProjectResponse.helm:type_name -> muster.view.v1.HelmRelease
+	21, // 24: muster.view.v1.WatchProjectResponse.markers:type_name -> muster.view.v1.Marker
+	1,  // 25: muster.view.v1.ProjectWorkload.object:type_name -> muster.view.v1.Reference
+	0,  // 26: muster.view.v1.ProjectWorkload.health:type_name -> muster.view.v1.Health
+	20, // 27: muster.view.v1.ProjectWorkload.addresses:type_name -> muster.view.v1.Address
+	1,  // 28: muster.view.v1.GitSource.source:type_name -> muster.view.v1.Reference
+	1,  // 29: muster.view.v1.GitSource.runner:type_name -> muster.view.v1.Reference
+	0,  // 30: muster.view.v1.GitSource.health:type_name -> muster.view.v1.Health
+	23, // 31: muster.view.v1.GitSource.targets:type_name -> muster.view.v1.GitTarget
+	0,  // 32: muster.view.v1.GitTarget.health:type_name -> muster.view.v1.Health
+	1,  // 33: muster.view.v1.GitTarget.project:type_name -> muster.view.v1.Reference
+	25, // 34: muster.view.v1.HelmRelease.updated:type_name -> google.protobuf.Timestamp
+	2,  // 35: muster.view.v1.ViewService.WatchProblems:input_type -> muster.view.v1.WatchProblemsRequest
+	5,  // 36: muster.view.v1.ViewService.WatchTable:input_type -> muster.view.v1.WatchTableRequest
+	9,  // 37: muster.view.v1.ViewService.WatchNodes:input_type -> muster.view.v1.WatchNodesRequest
+	17, // 38: muster.view.v1.ViewService.WatchProject:input_type -> muster.view.v1.WatchProjectRequest
+	13, // 39: muster.view.v1.ViewService.Search:input_type -> muster.view.v1.SearchRequest
+	15, // 40: muster.view.v1.ViewService.ListNamespaces:input_type -> muster.view.v1.ListNamespacesRequest
+	3,  // 41: muster.view.v1.ViewService.WatchProblems:output_type -> muster.view.v1.WatchProblemsResponse
+	6,  // 42: muster.view.v1.ViewService.WatchTable:output_type -> muster.view.v1.WatchTableResponse
+	10, // 43: muster.view.v1.ViewService.WatchNodes:output_type -> muster.view.v1.WatchNodesResponse
+	18, // 44: muster.view.v1.ViewService.WatchProject:output_type -> muster.view.v1.WatchProjectResponse
+	14, // 45: muster.view.v1.ViewService.Search:output_type -> muster.view.v1.SearchResponse
+	16, // 46: muster.view.v1.ViewService.ListNamespaces:output_type -> muster.view.v1.ListNamespacesResponse
+	41, // [41:47] is the sub-list for method output_type
+	35, // [35:41] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_muster_view_v1_view_proto_init() }
@@ -1410,7 +2300,7 @@ func file_muster_view_v1_view_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_view_v1_view_proto_rawDesc), len(file_muster_view_v1_view_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

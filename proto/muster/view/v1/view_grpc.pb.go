@@ -25,6 +25,7 @@ const (
 	ViewService_WatchProblems_FullMethodName  = "/muster.view.v1.ViewService/WatchProblems"
 	ViewService_WatchTable_FullMethodName     = "/muster.view.v1.ViewService/WatchTable"
 	ViewService_WatchNodes_FullMethodName     = "/muster.view.v1.ViewService/WatchNodes"
+	ViewService_WatchProject_FullMethodName   = "/muster.view.v1.ViewService/WatchProject"
 	ViewService_Search_FullMethodName         = "/muster.view.v1.ViewService/Search"
 	ViewService_ListNamespaces_FullMethodName = "/muster.view.v1.ViewService/ListNamespaces"
 )
@@ -44,6 +45,9 @@ type ViewServiceClient interface {
 	WatchTable(ctx context.Context, in *WatchTableRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchTableResponse], error)
 	// WatchNodes streams the nodes with their capacity and their pods.
 	WatchNodes(ctx context.Context, in *WatchNodesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchNodesResponse], error)
+	// WatchProject streams a Compose project, a Git source or a Helm release. A Git source requires the
+	// verb "list" on the ConfigMaps of its namespace, and a Helm release on the Secrets.
+	WatchProject(ctx context.Context, in *WatchProjectRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchProjectResponse], error)
 	// Search finds objects of any kind by name.
 	Search(ctx context.Context, in *SearchRequest, opts ...grpc.CallOption) (*SearchResponse, error)
 	// ListNamespaces returns the namespaces in which the caller has permissions. Unlike a list of
@@ -116,6 +120,25 @@ func (c *viewServiceClient) WatchNodes(ctx context.Context, in *WatchNodesReques
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type ViewService_WatchNodesClient = grpc.ServerStreamingClient[WatchNodesResponse]
 
+func (c *viewServiceClient) WatchProject(ctx context.Context, in *WatchProjectRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchProjectResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &ViewService_ServiceDesc.Streams[3], ViewService_WatchProject_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[WatchProjectRequest, WatchProjectResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ViewService_WatchProjectClient = grpc.ServerStreamingClient[WatchProjectResponse]
+
 func (c *viewServiceClient) Search(ctx context.Context, in *SearchRequest, opts ...grpc.CallOption) (*SearchResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SearchResponse)
@@ -151,6 +174,9 @@ type ViewServiceServer interface {
 	WatchTable(*WatchTableRequest, grpc.ServerStreamingServer[WatchTableResponse]) error
 	// WatchNodes streams the nodes with their capacity and their pods.
 	WatchNodes(*WatchNodesRequest, grpc.ServerStreamingServer[WatchNodesResponse]) error
+	// WatchProject streams a Compose project, a Git source or a Helm release. A Git source requires the
+	// verb "list" on the ConfigMaps of its namespace, and a Helm release on the Secrets.
+	WatchProject(*WatchProjectRequest, grpc.ServerStreamingServer[WatchProjectResponse]) error
 	// Search finds objects of any kind by name.
 	Search(context.Context, *SearchRequest) (*SearchResponse, error)
 	// ListNamespaces returns the namespaces in which the caller has permissions. Unlike a list of
@@ -174,6 +200,9 @@ func (UnimplementedViewServiceServer) WatchTable(*WatchTableRequest, grpc.Server
 }
 func (UnimplementedViewServiceServer) WatchNodes(*WatchNodesRequest, grpc.ServerStreamingServer[WatchNodesResponse]) error {
 	return status.Error(codes.Unimplemented, "method WatchNodes not implemented")
+}
+func (UnimplementedViewServiceServer) WatchProject(*WatchProjectRequest, grpc.ServerStreamingServer[WatchProjectResponse]) error {
+	return status.Error(codes.Unimplemented, "method WatchProject not implemented")
 }
 func (UnimplementedViewServiceServer) Search(context.Context, *SearchRequest) (*SearchResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Search not implemented")
@@ -234,6 +263,17 @@ func _ViewService_WatchNodes_Handler(srv interface{}, stream grpc.ServerStream) 
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type ViewService_WatchNodesServer = grpc.ServerStreamingServer[WatchNodesResponse]
+
+func _ViewService_WatchProject_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(WatchProjectRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ViewServiceServer).WatchProject(m, &grpc.GenericServerStream[WatchProjectRequest, WatchProjectResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ViewService_WatchProjectServer = grpc.ServerStreamingServer[WatchProjectResponse]
 
 func _ViewService_Search_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SearchRequest)
@@ -301,6 +341,11 @@ var ViewService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "WatchNodes",
 			Handler:       _ViewService_WatchNodes_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "WatchProject",
+			Handler:       _ViewService_WatchProject_Handler,
 			ServerStreams: true,
 		},
 	},
