@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/musterhq/muster/internal/model/published"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -42,9 +43,12 @@ func externalIP(obj *corev1.Service) string {
 func servicePorts(ports []corev1.ServicePort) string {
 	var parts []string
 	for _, p := range ports {
-		if p.NodePort > 0 {
+		switch {
+		case p.NodePort > 0:
 			parts = append(parts, fmt.Sprintf("%d:%d/%s", p.Port, p.NodePort, p.Protocol))
-		} else {
+		case published.IsPlaceholder(p.Name, p.Port):
+			parts = append(parts, p.Name)
+		default:
 			parts = append(parts, fmt.Sprintf("%d/%s", p.Port, p.Protocol))
 		}
 	}

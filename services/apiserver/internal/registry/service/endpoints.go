@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/published"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -42,7 +43,7 @@ func defaultEndpoints(obj *corev1.Endpoints) {
 func endpointAddresses(obj *corev1.Endpoints) []string {
 	var list []string
 	for _, subset := range obj.Subsets {
-		if len(subset.Ports) == 0 {
+		if len(subset.Ports) == 0 || (len(subset.Ports) == 1 && published.IsPlaceholder(subset.Ports[0].Name, subset.Ports[0].Port)) {
 			// A headless service without ports has addresses alone.
 			for _, a := range subset.Addresses {
 				list = append(list, a.IP)

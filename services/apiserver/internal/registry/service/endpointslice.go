@@ -5,7 +5,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/published"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
@@ -59,7 +61,7 @@ func endpointSliceColumns() []registry.Column {
 			var ports []string
 			for _, p := range obj.Ports {
 				switch {
-				case p.Port != nil:
+				case p.Port != nil && !published.IsPlaceholder(ptr.Deref(p.Name, ""), *p.Port):
 					ports = append(ports, strconv.Itoa(int(*p.Port)))
 				case p.Name != nil:
 					ports = append(ports, *p.Name)
