@@ -18,6 +18,10 @@ export interface Methods {
   'muster.logs.v1.LogService/Search': [logs.SearchRequest, logs.SearchResponse]
   'muster.edit.v1.EditService/Apply': [edit.ApplyRequest, edit.ApplyResponse]
   'muster.edit.v1.EditService/Undo': [edit.UndoRequest, edit.UndoResponse]
+  'muster.project.v1.ProjectService/DeployCompose': [project.DeployComposeRequest, project.DeployComposeResponse]
+  'muster.project.v1.ProjectService/AddGitSource': [project.AddGitSourceRequest, project.AddGitSourceResponse]
+  'muster.project.v1.ProjectService/Act': [project.ActRequest, project.ActResponse]
+  'muster.project.v1.ProjectService/GetInput': [project.GetInputRequest, project.GetInputResponse]
   'muster.session.v1.SessionService/CreateLoginCode': [session.CreateLoginCodeRequest, session.CreateLoginCodeResponse]
   'muster.session.v1.SessionService/GetLoginOptions': [session.GetLoginOptionsRequest, session.GetLoginOptionsResponse]
   'muster.session.v1.SessionService/Login': [session.LoginRequest, session.LoginResponse]
@@ -476,6 +480,139 @@ export declare namespace logs {
     lines: logs.Line[]
     warnings: string[]
     caughtUp?: logs.CaughtUp
+  }
+}
+
+export declare namespace project {
+  type ActRequest = {
+    kind: project.Kind
+    namespace: string
+    name: string
+    action: project.Action
+    confirm: string
+    volumes: boolean
+    forgetInput: boolean
+    force: boolean
+    resume: boolean
+  }
+  type ActResponse = {
+    event?: project.Event
+  }
+  type Action = 'ACTION_UNSPECIFIED' | 'ACTION_START' | 'ACTION_STOP' | 'ACTION_RESTART' | 'ACTION_DELETE' | 'ACTION_SYNC' | 'ACTION_SUSPEND' | 'ACTION_RESUME'
+  type AddGitSourceRequest = {
+    name: string
+    namespace: string
+    settings?: project.GitSettings
+    credentials: Record<string, string>
+    newKey: boolean
+    hostKeys: string[]
+    knownHosts: string
+    dryRun: boolean
+    confirm: string
+    rescan: boolean
+  }
+  type AddGitSourceResponse = {
+    event?: project.Event
+  }
+  type Change = {
+    verb: string
+    subject: string
+    diff: string
+  }
+  type ComposeFlags = {
+    profiles: string[]
+    domains: string[]
+    skip: string[]
+    node: string
+  }
+  type ComposeInput = {
+    file: string
+    envFile: string
+    variables: Record<string, string>
+    files: Record<string, string>
+    flags?: project.ComposeFlags
+  }
+  type Confirmation = {
+    text: string
+    digest: string
+  }
+  type DeployComposeRequest = {
+    name: string
+    namespace: string
+    input?: project.ComposeInput
+    dryRun: boolean
+    removeOrphans: boolean
+    pull: boolean
+    ignoreLocalChanges: boolean
+  }
+  type DeployComposeResponse = {
+    event?: project.Event
+  }
+  type Endpoint = {
+    service: string
+    url: string
+    note: string
+  }
+  type Event = {
+    progress?: project.Progress
+    warning: string
+    result?: project.Result
+  }
+  type GetInputRequest = {
+    kind: project.Kind
+    namespace: string
+    name: string
+  }
+  type GetInputResponse = {
+    name: string
+    compose?: project.ComposeInput
+    outdated: boolean
+    git?: project.GitSettings
+    deployKey: string
+  }
+  type GitSettings = {
+    url: string
+    ref: string
+    paths: string[]
+    intervalSeconds: number
+    clusterAdmin: boolean
+    ca: string
+    composeFiles: string[]
+    flags?: project.ComposeFlags
+  }
+  type HostKey = {
+    type: string
+    fingerprint: string
+  }
+  type Kind = 'KIND_UNSPECIFIED' | 'KIND_COMPOSE' | 'KIND_GIT'
+  type Progress = {
+    subject: string
+    text: string
+  }
+  type Result = {
+    name: string
+    namespace: string
+    exists: boolean
+    missingVariables: project.Variable[]
+    profiles: string[]
+    services: string[]
+    orphans: string[]
+    changes: project.Change[]
+    endpoints: project.Endpoint[]
+    volumes: project.Volume[]
+    confirmation?: project.Confirmation
+    deployKey: string
+    hostKeys: project.HostKey[]
+    deployed: boolean
+  }
+  type Variable = {
+    name: string
+    required: boolean
+  }
+  type Volume = {
+    name: string
+    deleted: boolean
+    trash: boolean
   }
 }
 

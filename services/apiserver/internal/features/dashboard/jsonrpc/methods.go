@@ -10,6 +10,7 @@ import (
 	editv1 "github.com/musterhq/muster/proto/muster/edit/v1"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
+	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
@@ -33,6 +34,7 @@ func Methods() []protoreflect.MethodDescriptor {
 	add(historyv1.File_muster_history_v1_history_proto)
 	add(logsv1.File_muster_logs_v1_logs_proto)
 	add(editv1.File_muster_edit_v1_edit_proto)
+	add(projectv1.File_muster_project_v1_project_proto)
 	add(sessionv1.File_muster_session_v1_session_proto)
 	add(viewv1.File_muster_view_v1_cluster_proto)
 	add(viewv1.File_muster_view_v1_view_proto)
