@@ -163,3 +163,58 @@ func cpuTime(b *testing.B) time.Duration {
 	}
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
+
+// putProjects stores 2,000 projects of all kinds, each with three Deployments and a route.
+func (c *cluster) putProjects(namespaces int) {
+	for i := range 2000 {
+		namespace, name := fmt.Sprint("team-", i%namespaces), fmt.Sprint("app-", i)
+		metadata := inCompose(name)
+		switch i % 3 {
+		case 1:
+			c.putSource(namespace, name, composeTarget(namespace, name, "Deployed"))
+		case 2:
+			c.putRelease(namespace, name, 1, "deployed", helmRelease)
+			metadata = inRelease(namespace, name)
+		}
+		for _, service := range []string{"-web", "-db", "-worker"} {
+			c.putDeployment(namespace+"/"+name+service, metadata, 1, 1)
+		}
+		c.putRoute(namespace, name+"-web")
+	}
+}
+
+func BenchmarkProjects(b *testing.B) {
+	for _, namespaces := range []int{1, 2000} {
+		c := newCluster(b)
+		c.putProjects(namespaces)
+		list := func(filter string) {
+			table := c.table("admin", &viewv1.WatchTableRequest{Resource: "applications", Filter: filter, Limit: 120})
+			<-table.responses
+			table.cancel()
+		}
+		measure := func(name string, call func()) {
+			b.Run(fmt.Sprintf("%d namespaces/%s", namespaces, name), func(b *testing.B) {
+				c.restart()
+				call()
+				runtime.GC()
+				before := cpuTime(b)
+				for b.Loop() {
+					call()
+				}
+				b.ReportMetric((cpuTime(b)-before).Seconds()*1000/float64(b.N), "CPU-ms/op")
+			})
+		}
+		measure("cold list", func() {
+			c.restart()
+			list("")
+		})
+		measure("list", func() { list("") })
+		measure("filter", func() { list("app-77") })
+		measure("search", func() { c.searchProjects("admin", "app-77") })
+		measure("page", func() {
+			page := c.project("admin", "compose", "team-0", "app-0")
+			<-page.responses
+			page.cancel()
+		})
+	}
+}

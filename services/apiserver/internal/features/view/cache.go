@@ -24,8 +24,11 @@ type group struct {
 	items    []*item // sorted by name; replaced, never modified
 }
 
+// lister yields the entries that a cache holds of a namespace, by name.
+type lister func(view state.View, resource, namespace string) iter.Seq[*state.Entry]
+
 // items returns the items of a namespace as of view or later. The namespace "" is the cluster scope.
-func (c *cache) items(view state.View, kind *registry.Kind, namespace string) []*item {
+func (c *cache) items(view state.View, kind *registry.Kind, namespace string, list lister) []*item {
 	mark := view.Mark(kind.StoreResource(), namespace)
 	if mark == (state.Mark{}) {
 		return nil
@@ -38,7 +41,7 @@ func (c *cache) items(view state.View, kind *registry.Kind, namespace string) []
 	} else if g.mark == mark || g.revision >= view.Revision() {
 		return g.items
 	}
-	g.revision, g.mark, g.items = view.Revision(), mark, updated(g.items, view, kind, namespace)
+	g.revision, g.mark, g.items = view.Revision(), mark, updated(g.items, view, kind, namespace, list)
 	return g.items
 }
 
@@ -63,10 +66,10 @@ func (c *cache) group(view state.View, kind *registry.Kind, namespace string) *g
 }
 
 // updated returns the items of a namespace. It reuses those in old whose entries have not changed.
-func updated(old []*item, view state.View, kind *registry.Kind, namespace string) []*item {
+func updated(old []*item, view state.View, kind *registry.Kind, namespace string, list lister) []*item {
 	resource := kind.StoreResource()
 	items := make([]*item, 0, view.Count(resource, namespace))
-	for e := range view.List(resource, namespace) {
+	for e := range list(view, resource, namespace) {
 		for len(old) > 0 && old[0].entry != e && old[0].name <= e.Key.Name {
 			old = old[1:]
 		}

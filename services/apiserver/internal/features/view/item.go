@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/internal/text/clip"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -30,6 +31,7 @@ type item struct {
 	finished        bool  // a pod that no longer uses its node's resources
 	stopped         bool  // a pod that has completed, and remains a ready replica
 	hidesVolume     bool  // a running pod whose image's VOLUME hides a part of a volume
+	publishes       bool  // a Service of the type NodePort or LoadBalancer
 	milliCPU, bytes int64 // a pod's requests
 	node            string
 	created         int64  // Unix seconds
@@ -42,9 +44,12 @@ type item struct {
 	labels          labels.Set
 	// ownerKind and ownerName identify the object's controller, if it has one.
 	ownerKind, ownerName string
+	// marks is nil for pods, and for objects outside projects.
+	marks *project.Marks
 
 	// These are computed on first use.
 	decoded    atomic.Pointer[registry.Object]
+	parsed     atomic.Pointer[any]
 	selectable atomic.Pointer[fields.Set]
 	digests    [2]atomic.Pointer[digest] // by layout.slot
 }
@@ -58,6 +63,12 @@ func newItem(kind *registry.Kind, e *state.Entry) *item {
 	it.labels = obj.GetLabels()
 	if owner := metav1.GetControllerOfNoCopy(obj); owner != nil {
 		it.ownerKind, it.ownerName = owner.Kind, owner.Name
+	}
+	if e.Key.Resource != "pods" {
+		it.marks = project.MarksOf(obj)
+	}
+	if service, ok := obj.(*corev1.Service); ok {
+		it.publishes = service.Spec.Type == corev1.ServiceTypeNodePort || service.Spec.Type == corev1.ServiceTypeLoadBalancer
 	}
 	if node, ok := obj.(*corev1.Node); ok {
 		it.level = nodefeatures.Level(node)

@@ -52,7 +52,7 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 	poll()
 	return s.watch(ctx, call{
 		method: viewv1.ViewService_WatchProblems_FullMethodName, namespace: namespace, resources: diagnosis.Resources(),
-		interval: time.Second, idle: problemsTick,
+		interval: time.Second, idle: problemsTick, consults: []string{gitRecords, helmRecords},
 	}, func(snap *snapshot) error {
 		if err := snap.require(namespace, slices.Concat([]string{"pods"}, diagnosis.Resources())...); err != nil {
 			return err
@@ -62,6 +62,7 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 			snap.prepare = fetch
 			return nil
 		}
+		newProjectFinder(snap).attribute(response.Problems)
 		if controlPlaneErr != nil {
 			response.Incomplete = append(response.Incomplete, controlPlaneUnknown)
 		}
@@ -150,10 +151,7 @@ func (p problemSource) Get(resource, namespace, name string) metav1.Object {
 
 func (p problemSource) Prefixed(resource, namespace, prefix string, accept func(suffix string) bool) (found []metav1.Object) {
 	var entries []*state.Entry
-	for e := range p.snap.view.ListAfter(resource, namespace, state.Key{Resource: resource, Namespace: namespace, Name: prefix}) {
-		if !strings.HasPrefix(e.Key.Name, prefix) {
-			break
-		}
+	for e := range listPrefixed(p.snap.view, resource, namespace, prefix) {
 		if accept(e.Key.Name[len(prefix):]) {
 			entries = append(entries, e)
 		}

@@ -11,10 +11,14 @@ import (
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
-const maxResults = 30
+const (
+	maxResults  = 30
+	maxProjects = 10
+)
 
 // result is an object that a search has found. A lower score is better.
 type result struct {
@@ -23,14 +27,16 @@ type result struct {
 	namespace, name string
 }
 
-// Search implements ViewService. It reads only the keys of the state, and so needs no cache.
+// Search implements ViewService. Apart from projects, it reads only the keys of the state.
 func (s *Service) Search(ctx context.Context, request *viewv1.SearchRequest) (*viewv1.SearchResponse, error) {
 	words, err := parseWords("text", request.Text)
 	response := &viewv1.SearchResponse{}
 	if len(words) == 0 {
 		return response, rpc.Refused(err)
 	}
-	return response, s.watch(ctx, call{method: viewv1.ViewService_Search_FullMethodName}, func(snap *snapshot) error {
+	c := call{method: viewv1.ViewService_Search_FullMethodName, consults: append(workloadResources(), gitRecords, helmRecords)}
+	return response, s.watch(ctx, c, func(snap *snapshot) error {
+		response.Projects = projectReferences(searchProjects(snap, words))
 		var best []result
 		for resource, kind := range snap.storedKinds() {
 			if kind.StoreResource() == "events" || resource == "leases.coordination.k8s.io" {
@@ -47,6 +53,28 @@ func (s *Service) Search(ctx context.Context, request *viewv1.SearchRequest) (*v
 		}
 		return nil
 	})
+}
+
+// searchProjects omits a Compose project if the source that deploys it matches at least as well.
+func searchProjects(snap *snapshot, words []string) []project.Key {
+	matches := func(key project.Key) bool {
+		return containsAll(strings.ToLower(key.Name+"\n"+key.Namespace+"\n"+key.Kind.Title()), words)
+	}
+	rank := func(key project.Key) int { return nameRank(key.Name, words) }
+	finder := newProjectFinder(snap)
+	found := slices.DeleteFunc(finder.recordedIn(""), func(key project.Key) bool { return !matches(key) })
+	for it := range snap.workloads("") {
+		keys := finder.of(it.namespace, it.marks)
+		if len(keys) == 0 || keys[0].Kind != project.Compose || !matches(keys[0]) {
+			continue
+		}
+		if len(keys) == 1 || !matches(keys[1]) || rank(keys[0]) < rank(keys[1]) {
+			found = append(found, keys[0])
+		}
+	}
+	slices.SortFunc(found, func(a, b project.Key) int { return cmp.Or(rank(a)-rank(b), a.Compare(b)) })
+	found = slices.Compact(found)
+	return found[:min(len(found), maxProjects)]
 }
 
 // searchGroup merges the matches among one namespace's objects of a kind into best, which is sorted.

@@ -153,7 +153,10 @@ func (s *snapshot) items(resource, namespace string) iter.Seq[*item] {
 
 // find returns an item regardless of the caller's permissions, or nil.
 func (s *snapshot) find(resource, namespace, name string) *item {
-	items := s.group(resource, namespace)
+	return findItem(s.group(resource, namespace), name)
+}
+
+func findItem(items []*item, name string) *item {
 	if i, ok := slices.BinarySearchFunc(items, name, func(it *item, name string) int { return cmp.Compare(it.name, name) }); ok {
 		return items[i]
 	}
@@ -166,5 +169,5 @@ func (s *snapshot) group(resource, namespace string) []*item {
 	if kind == nil || cache == nil {
 		return nil
 	}
-	return cache.items(s.view, kind, namespace)
+	return cache.items(s.view, kind, namespace, state.View.List)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
@@ -35,6 +36,8 @@ type table struct {
 	resources []string
 	workloads bool
 	words     []string
+	// inProjects is true if rows name their projects.
+	inProjects bool
 
 	// These are set by the first refresh, and again if the resource's CRD changes.
 	kind    *registry.Kind
@@ -55,6 +58,7 @@ type shown struct {
 	item      *item
 	cells     []string
 	condition condition
+	projects  []project.Key
 }
 
 // WatchTable implements ViewService.
@@ -75,6 +79,9 @@ func (s *Service) WatchTable(request *viewv1.WatchTableRequest, stream viewv1.Vi
 		method: viewv1.ViewService_WatchTable_FullMethodName, namespace: request.Namespace, resources: t.resources,
 		interval: 100 * time.Millisecond, idle: 2 * cellLifetime,
 	}
+	if request.Resource == "applications" {
+		return s.watchApplications(c, &applicationTable{request: request, words: words}, stream)
+	}
 	if t.workloads {
 		t.resources = workloadResources()
 		c.resources = append(workloadResources(), "services", ingresses, httpRoutes)
@@ -86,6 +93,10 @@ func (s *Service) WatchTable(request *viewv1.WatchTableRequest, stream viewv1.Vi
 	}
 	if t.workloads || runsPods(request.Resource) || request.Resource == cronJobs {
 		c.consults = []string{"pods"} // A crash also changes its workload's status.
+	}
+	t.inProjects = t.workloads || slices.Contains(workloadResources(), request.Resource)
+	if t.inProjects {
+		c.consults = append(c.consults, gitRecords, helmRecords)
 	}
 	return s.watch(stream.Context(), c, func(snap *snapshot) error {
 		response, err := t.refresh(snap)
@@ -126,11 +137,10 @@ func (t *table) prepare(kind *registry.Kind) (err error) {
 	if t.started && !slices.EqualFunc(columns, t.columns, func(a, b *viewv1.Column) bool { return a.Name == b.Name }) {
 		return apierrors.NewServiceUnavailable("the columns of " + t.request.Resource + " have changed: watch the table again")
 	}
-	t.columns, t.column = columns, -1
-	if sort := t.request.Sort; !slices.Contains([]string{"", "namespace", "name", "age", "health"}, sort) {
-		if t.column = slices.IndexFunc(columns, func(c *viewv1.Column) bool { return c.Name == sort }); t.column < 0 {
-			return apierrors.NewBadRequest(fmt.Sprintf("cannot sort by %q: use name, namespace, age, health or the name of a column", bounded(sort)))
-		}
+	t.columns = columns
+	t.column, err = sortColumn(t.request.Sort, columns)
+	if err != nil {
+		return err
 	}
 	t.labels, t.fields, err = objects.ParseSelectors(kind, t.request.LabelSelector, t.request.FieldSelector)
 	return err
@@ -153,15 +163,15 @@ func (t *table) refresh(snap *snapshot) (*viewv1.WatchTableResponse, error) {
 	if err := snap.require(t.request.Namespace, t.resources...); err != nil {
 		return nil, err
 	}
-	hosts := hostFinder{snap: snap}
+	routes := routeFinder{snap: snap}
 	buffer := matchBuffers.Get().(*[]match)
 	defer matchBuffers.Put(buffer)
-	matches, unhealthy := t.match(snap, &hosts, (*buffer)[:0])
+	matches, unhealthy := t.match(snap, &routes, (*buffer)[:0])
 	*buffer = matches
 	defer clear(matches)
 
 	response := &viewv1.WatchTableResponse{Total: uint32(len(matches)), Unhealthy: unhealthy}
-	response.Rows = t.show(t.cut(matches), &hosts, snap)
+	response.Rows = t.show(cut(t.request, matches), &routes, snap)
 	response.Size = uint32(len(t.window))
 	if !t.started {
 		response.Columns = t.columns
@@ -173,7 +183,7 @@ func (t *table) refresh(snap *snapshot) (*viewv1.WatchTableResponse, error) {
 }
 
 // match appends the selected items, by namespace and name, and counts the unhealthy ones.
-func (t *table) match(snap *snapshot, hosts *hostFinder, matches []match) (_ []match, unhealthy uint32) {
+func (t *table) match(snap *snapshot, routes *routeFinder, matches []match) (_ []match, unhealthy uint32) {
 	selects := !t.labels.Empty() || !t.fields.Empty()
 	for _, resource := range t.resources {
 		controlled := t.workloads && resource == jobs
@@ -181,24 +191,19 @@ func (t *table) match(snap *snapshot, hosts *hostFinder, matches []match) (_ []m
 			condition := snap.conditionOf(it)
 			bad := health.Unhealthy(condition.health)
 			if t.request.Unhealthy && !bad || controlled && it.ownerKind != "" ||
-				selects && (!t.fields.Matches(it) || !t.labels.Matches(it.labels)) || !t.contains(it, hosts, snap.now) {
+				selects && (!t.fields.Matches(it) || !t.labels.Matches(it.labels)) || !t.contains(it, routes, snap.now) {
 				continue
 			}
 			if bad {
 				unhealthy++
 			}
-			m := match{item: it}
-			switch sort := t.request.Sort; {
+			m := newMatch(t.request.Sort, it.name, it.created, condition.health)
+			m.item = it
+			switch {
 			case t.column == len(t.layout.columns):
-				m.text = hosts.of(it)
+				m.text = routes.hosts(it)
 			case t.column >= 0:
 				m.text = t.layout.digest(it, snap.now).keys[t.column]
-			case sort == "name":
-				m.text = it.name
-			case sort == "age":
-				m.number = -it.created
-			case sort == "health":
-				m.number = -int64(condition.health)
 			}
 			matches = append(matches, m)
 		}
@@ -212,39 +217,23 @@ func (t *table) match(snap *snapshot, hosts *hostFinder, matches []match) (_ []m
 }
 
 // contains reports whether a row contains all words of the filter.
-func (t *table) contains(it *item, hosts *hostFinder, now time.Time) bool {
+func (t *table) contains(it *item, routes *routeFinder, now time.Time) bool {
 	if len(t.words) == 0 {
 		return true
 	}
 	text := t.layout.digest(it, now).text
 	if t.workloads {
-		text += "\n" + hosts.of(it)
+		text += "\n" + routes.hosts(it)
 	}
-	return !slices.ContainsFunc(t.words, func(word string) bool { return !strings.Contains(text, word) })
+	return containsAll(text, t.words)
 }
 
-// cut returns the requested window of the matches, in the requested order.
-func (t *table) cut(matches []match) []match {
-	n := len(matches)
-	from := int(min(t.request.Offset, uint32(n)))
-	to := min(from+int(cmp.Or(t.request.Limit, defaultWindow)), n)
-	if t.request.Descending {
-		from, to = n-to, n-from
-	}
-	if sort := t.request.Sort; sort != "" && sort != "namespace" {
-		for i := range matches {
-			matches[i].rank = i
-		}
-		sortWindow(matches, from, to)
-	}
-	if t.request.Descending {
-		slices.Reverse(matches[from:to])
-	}
-	return matches[from:to]
+func containsAll(text string, words []string) bool {
+	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
 }
 
 // show replaces the window, and returns the rows that look different than before.
-func (t *table) show(matches []match, hosts *hostFinder, snap *snapshot) (changed []*viewv1.Row) {
+func (t *table) show(matches []match, routes *routeFinder, snap *snapshot) (changed []*viewv1.Row) {
 	known, now := map[*item][]string{}, snap.now
 	if now.Sub(t.rendered) >= cellLifetime {
 		t.rendered = now
@@ -253,6 +242,7 @@ func (t *table) show(matches []match, hosts *hostFinder, snap *snapshot) (change
 			known[row.item] = row.cells[:len(t.layout.columns)]
 		}
 	}
+	finder := newProjectFinder(snap)
 	window := make([]shown, len(matches))
 	for i, m := range matches {
 		it := m.item
@@ -261,13 +251,17 @@ func (t *table) show(matches []match, hosts *hostFinder, snap *snapshot) (change
 			cells = t.layout.cells(it, now)
 		}
 		if t.workloads {
-			cells = append(slices.Clip(cells), hosts.of(it))
+			cells = append(slices.Clip(cells), routes.hosts(it))
 		}
-		window[i] = shown{it, cells, snap.conditionOf(it)}
+		window[i] = shown{item: it, cells: cells, condition: snap.conditionOf(it)}
+		if t.inProjects {
+			window[i].projects = finder.of(it.namespace, it.marks)
+		}
 		if i >= len(t.window) || !window[i].looksLike(t.window[i]) {
 			changed = append(changed, &viewv1.Row{
 				Position: uint32(i), Object: it.reference(), Created: &timestamppb.Timestamp{Seconds: it.created},
 				Health: window[i].condition.health, Status: window[i].condition.status, Cells: cells,
+				Projects: projectReferences(window[i].projects),
 			})
 		}
 	}
@@ -278,5 +272,5 @@ func (t *table) show(matches []match, hosts *hostFinder, snap *snapshot) (change
 func (s shown) looksLike(other shown) bool {
 	a, b := s.item, other.item
 	return a.kind == b.kind && a.namespace == b.namespace && a.name == b.name && a.created == b.created &&
-		s.condition == other.condition && slices.Equal(s.cells, other.cells)
+		s.condition == other.condition && slices.Equal(s.cells, other.cells) && slices.Equal(s.projects, other.projects)
 }

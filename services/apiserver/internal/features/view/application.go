@@ -1,0 +1,195 @@
+package view
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+
+	batchv1 "k8s.io/api/batch/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/model/gitstatus"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
+)
+
+// application is a project, or one workload outside projects, during one refresh. Such a workload's key has no kind.
+type application struct {
+	project.Key
+	created   int64
+	workloads []*item
+	tally     project.Tally
+	// source is set for a Git source, and for a Compose project that a source deploys.
+	source  *source
+	release *item
+}
+
+// applicationCall returns a stream that reads applications.
+func applicationCall(c call) call {
+	c.resources = append(workloadResources(), "services", ingresses, httpRoutes, "configmaps", "secrets")
+	c.consults = []string{"pods", gitRecords, helmRecords}
+	return c
+}
+
+// reach returns the namespace in which the projects of a namespace have their objects, or "" for all.
+func reach(namespace string) string {
+	if namespace == gitstatus.AdminNamespace {
+		return ""
+	}
+	return namespace
+}
+
+// workloads yields the workloads that the caller may list, without the Jobs that have a controller.
+func (s *snapshot) workloads(namespace string) iter.Seq[*item] {
+	return func(yield func(*item) bool) {
+		for _, resource := range workloadResources() {
+			for it := range s.items(resource, namespace) {
+				controlled := resource == jobs && it.ownerKind != ""
+				if !controlled && !yield(it) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// recordedIn returns the sources and releases of a namespace, or of all. They exist even without workloads.
+func (f *projectFinder) recordedIn(namespace string) (keys []project.Key) {
+	namespaces := []string{namespace}
+	if namespace == "" {
+		namespaces = slices.Collect(namespacesOf(f.snap.view, "configmaps"))
+		namespaces = slices.AppendSeq(namespaces, namespacesOf(f.snap.view, "secrets"))
+		slices.Sort(namespaces)
+	}
+	for _, namespace := range slices.Compact(namespaces) {
+		r := f.in(namespace)
+		for _, s := range r.sources {
+			keys = append(keys, s.Key)
+		}
+		for name := range r.releases {
+			keys = append(keys, project.Key{Kind: project.Helm, Namespace: namespace, Name: name})
+		}
+	}
+	return keys
+}
+
+// applications returns the applications of a namespace, or of all, in order. Each workload is in exactly one: its
+// outermost project in the selected namespace.
+func (f *projectFinder) applications(namespace string) (all []*application) {
+	projects := map[project.Key]*application{}
+	get := func(key project.Key) *application {
+		a := projects[key]
+		if a == nil {
+			a = f.newProject(key)
+			projects[key] = a
+			all = append(all, a)
+		}
+		return a
+	}
+	isElsewhere := func(key project.Key) bool { return namespace != "" && key.Namespace != namespace }
+	for it := range f.snap.workloads(reach(namespace)) {
+		keys := slices.DeleteFunc(f.of(it.namespace, it.marks), isElsewhere)
+		loose := project.Key{Namespace: it.namespace, Name: it.name}
+		switch {
+		case len(keys) > 0:
+			get(keys[len(keys)-1]).add(f.snap, it)
+		case !isElsewhere(loose):
+			all = append(all, &application{Key: loose, created: it.created, workloads: []*item{it}})
+		}
+	}
+	for _, key := range f.recordedIn(namespace) {
+		get(key)
+	}
+	slices.SortStableFunc(all, func(a, b *application) int { return a.Compare(b.Key) })
+	return all
+}
+
+// newProject returns a project without its workloads.
+func (f *projectFinder) newProject(key project.Key) *application {
+	a := &application{Key: key}
+	switch key.Kind {
+	case project.Compose:
+		target := gitstatus.Target{Kind: gitstatus.Compose, Namespace: key.Namespace, Project: key.Name}
+		a.source = f.deployer(key.Namespace, target.Owner(""))
+	case project.Git:
+		a.source = f.in(key.Namespace).sources[key.Name]
+		if a.source != nil {
+			a.created = a.source.created
+		}
+	case project.Helm:
+		a.release = f.in(key.Namespace).releases[key.Name]
+		if a.release != nil {
+			a.created = a.release.created
+		}
+	}
+	return a
+}
+
+// add adds a workload to a project. A source's runner is not one of its services.
+func (a *application) add(snap *snapshot, it *item) {
+	if a.source != nil && it == a.source.runner {
+		return
+	}
+	a.workloads = append(a.workloads, it)
+	a.created = min(cmp.Or(a.created, it.created), it.created)
+	a.tally.Add(snap.serviceOf(it))
+}
+
+// serviceOf returns the state of a project's workload.
+func (s *snapshot) serviceOf(it *item) project.Service {
+	c := s.conditionOf(it)
+	isJob := it.entry.Key.Resource == jobs
+	serving := isJob && ptr.Deref(it.object().(*batchv1.Job).Status.Ready, 0) > 0
+	return project.NewService(project.Condition{Health: c.health, Status: c.status}, it.marks, isJob, serving)
+}
+
+func (a *application) condition(snap *snapshot) condition {
+	var deployment project.Condition
+	switch {
+	case a.Kind == "":
+		return snap.conditionOf(a.workloads[0])
+	case a.Kind == project.Git && a.source != nil:
+		deployment = a.source.Condition()
+	case a.release != nil:
+		deployment = project.ReleaseCondition(project.ReleaseStatus(a.release.labels))
+	}
+	c := a.tally.Condition(deployment)
+	return condition{c.Health, c.Status}
+}
+
+func (a *application) reference() *viewv1.Reference {
+	if a.Kind == "" {
+		return a.workloads[0].reference()
+	}
+	return a.Reference()
+}
+
+func (a *application) ready() string {
+	if a.Kind == "" {
+		return factsOf(a.workloads[0]).ready
+	}
+	return a.tally.Ready()
+}
+
+// version returns the commit, the chart or the images.
+func (a *application) version() string {
+	switch {
+	case a.source != nil:
+		commit := a.source.Status.Commit
+		return strings.TrimSpace(gitstatus.ShortCommit(commit.ID) + " " + commit.Subject)
+	case a.release != nil:
+		chart := parsed(a.release, project.ChartOf)
+		return strings.TrimSpace(chart.Name + " " + chart.Version)
+	case a.Kind == "":
+		return strings.Join(factsOf(a.workloads[0]).images, ", ")
+	}
+	var images []string
+	for _, it := range a.workloads {
+		for _, image := range factsOf(it).images {
+			name, _, _ := strings.Cut(image, "@")
+			images = append(images, name[strings.LastIndex(name, "/")+1:])
+		}
+	}
+	return strings.Join(firstDistinct(images), ", ")
+}
