@@ -6,7 +6,10 @@ import type { history } from './messages'
 import { resolveRange, type TimeRange } from './metrics'
 import { allowed, describeDenial, type Permission } from './permissions'
 
-export type ChangeQuery = RequestOf<'muster.history.v1.HistoryService/ListChanges'>
+export type ChangeQuery = RequestOf<'muster.history.v1.HistoryService/ListChanges'> & {
+  /** Selects, in the browser, the changes that have such an entry. */
+  only?(entry: history.Entry): boolean
+}
 
 export interface Changes {
   changes: history.Change[]
@@ -59,15 +62,16 @@ export async function listChanges(query: ChangeQuery, limit: number, signal: Abo
 }
 
 /** A page may be short, so this reads up to five. */
-async function readPages(query: ChangeQuery, limit: number, signal: AbortSignal): Promise<Changes> {
+async function readPages({ only, ...query }: ChangeQuery, limit: number, signal: AbortSignal): Promise<Changes> {
   let result: Changes = { changes: [], gaps: [], more: true }
   let pageToken = ''
   for (let page = 0; page < 5 && result.more && result.changes.length < limit; page++) {
     const request = { ...query, withObjects: true, limit: limit - result.changes.length, pageToken }
     const { changes, gaps, nextPageToken } = await rpc('muster.history.v1.HistoryService/ListChanges', request, signal)
     pageToken = nextPageToken
+    const selected = only ? changes.filter(({ entries }) => entries.some(only)) : changes
     result = {
-      changes: mergeChanges([...result.changes, ...changes]),
+      changes: mergeChanges([...result.changes, ...selected]),
       gaps: page ? result.gaps : gaps,
       more: !!pageToken,
     }

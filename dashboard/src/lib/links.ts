@@ -27,12 +27,16 @@ export const editLink = ({ resource, namespace, name }: Ref) => path('edit', res
 /** The deploy form for an existing workload. */
 export const configureLink = ({ resource, namespace = '', name }: Ref) => path('deploy', resource, namespace, name)
 
-/** The best page for an object. */
+/** The page of a PVC, which may have been deleted. */
+export const volumeLink = (namespace: string, name: string) => path('volumes', namespace, name)
+
+/** The best page for an object or a project. */
 export function objectLink(ref: Ref): string {
   const { resource, namespace = '', name } = ref
   if (resource === 'pods') return path('pods', namespace, name)
   if (resource === 'nodes') return path('nodes', name)
   if (Object.hasOwn(workloadKinds, resource)) return path('applications', resource, namespace, name)
+  if (['compose', 'git', 'helm'].includes(resource)) return path('projects', resource, namespace, name)
   return detailsLink(ref)
 }
 

@@ -91,18 +91,27 @@ interface ChangeListProps {
   namespace?: string
   object?: Ref
   filter?: ChangeQuery
+  /** Selects changes after they are loaded. A new function takes effect with the next refresh. */
+  only?: ChangeQuery['only']
   range?: TimeRange
   /** Shows only this many changes. Without it, the user can load more. */
   limit?: number
 }
 
 /** The newest changes of an object, a namespace or the cluster, for a flush Card. */
-export function ChangeList({ object, namespace = object?.namespace ?? '', filter, range, limit }: ChangeListProps) {
+export function ChangeList({
+  object,
+  namespace = object?.namespace ?? '',
+  filter,
+  only,
+  range,
+  limit,
+}: ChangeListProps) {
   const [size, setSize] = useState(limit ?? 50)
   const query = { namespace, resource: object?.resource, name: object?.name, ...filter }
   const remote = useLoad(
     [query, range, size, useStore(undos)],
-    (signal) => listChanges({ ...query, ...during(range) }, size, signal),
+    (signal) => listChanges({ ...query, ...during(range), only }, size, signal),
     { refresh: size > 50 ? undefined : 10_000, keepWhile: [query, range] },
   )
   return (
@@ -111,7 +120,7 @@ export function ChangeList({ object, namespace = object?.namespace ?? '', filter
         <>
           {!limit && <GapNotice gaps={gaps} />}
           {changes.length === 0 ? (
-            <Empty icon={History} title={filter || range ? 'No changes match' : 'No changes recorded'} />
+            <Empty icon={History} title={filter || only || range ? 'No changes match' : 'No changes recorded'} />
           ) : (
             <ol className="activity" aria-label="Changes">
               {changes.map((change) => (

@@ -37,7 +37,7 @@ const text = (value = '') => (value === '' || value === '<none>' ? <span classNa
 
 /** The problems that the health of these resources does not reflect. */
 const Problems = createContext<view.Problem[] | undefined>(undefined)
-const routed = ['workloads', 'services', 'ingresses.networking.k8s.io']
+const routed = ['applications', 'services', 'ingresses.networking.k8s.io']
 
 const StatusCell = ({ row }: { row: view.Row }) => <RowStatus problems={use(Problems)} row={row} />
 
@@ -118,7 +118,7 @@ export function ObjectTable({ noun, empty, wide, extra, defaultSort = 'namespace
   const { data, error, reload } = useTable(request)
 
   const problems = useProblems(routed.includes(selection.resource) ? (selection.namespace ?? '') : null).data?.problems
-  const trouble = selection.resource === 'workloads' ? 'Not ready' : 'Unhealthy'
+  const trouble = selection.resource === 'applications' ? 'Not ready' : 'Unhealthy'
 
   const scroller = useRef<HTMLDivElement>(null)
   const virtualizer = useVirtualizer({
@@ -157,7 +157,7 @@ export function ObjectTable({ noun, empty, wide, extra, defaultSort = 'namespace
               ['all', 'All'],
               [
                 'unhealthy',
-                data?.unhealthy && selection.resource !== 'workloads'
+                data?.unhealthy && selection.resource !== 'applications'
                   ? `${trouble} · ${data.unhealthy.toLocaleString('en')}`
                   : trouble,
               ],

@@ -18,6 +18,10 @@ const reading = ({ resource, namespace, name }: Ref) => ({ verb: 'get', resource
 const same = (a: Ref | undefined, b: Ref) =>
   a?.resource === b.resource && a.name === b.name && (a.namespace || '') === (b.namespace || '')
 
+/** Whether a problem names an object or a project. An older server reports no projects. */
+export const concerns = ({ subject, affected, projects = [] }: view.Problem, object: Ref) =>
+  [subject, ...affected, ...projects].some((other) => same(other, object))
+
 /** Sets commands in backticks, and labels, as code. */
 export const Prose = ({ children }: { children: string }) =>
   children.split(/(`[^`]+`|[\w./-]+=[\w.-]*\w)/).map((part, i) =>
@@ -133,8 +137,8 @@ export function ProblemCard({ problems = [], ...list }: Partial<ListProps>) {
 
 /** The problems that concern an object or one of its related objects. */
 export function ObjectProblems({ object, related = [] }: { object: Ref; related?: Ref[] }) {
-  const problems = useProblems(object.namespace ?? '').data?.problems.filter(({ subject, affected }) =>
-    [subject, ...affected].some((other) => [object, ...related].some((ref) => same(other, ref))),
+  const problems = useProblems(object.namespace ?? '').data?.problems.filter((problem) =>
+    [object, ...related].some((ref) => concerns(problem, ref)),
   )
   // A pod's page has its own diagnosis, which is more exact.
   const isPod = object.resource === 'pods'
@@ -142,14 +146,18 @@ export function ObjectProblems({ object, related = [] }: { object: Ref; related?
   return <ProblemCard problems={shown} current={object} collapsed={isPod} />
 }
 
+interface RowStatusProps {
+  problems?: view.Problem[]
+  row: { object?: Ref; health: view.Health; status: string }
+  variant?: 'badge'
+}
+
 /** A row's status, unless the row looks healthy and a problem concerns its object or the Service with its name. */
-export function RowStatus({ problems, row, variant }: { problems?: view.Problem[]; row: view.Row; variant?: 'badge' }) {
+export function RowStatus({ problems, row, variant }: RowStatusProps) {
   const { object, health, status } = row
   const candidates = object && /HEALTHY|UNSPECIFIED/.test(health) ? problems : undefined
   const service = object && Object.hasOwn(workloadKinds, object.resource) && { ...object, resource: 'services' }
-  const own = candidates?.find(({ subject, affected }) =>
-    [subject, ...affected].some((other) => object && same(other, object)),
-  )
+  const own = candidates?.find((problem) => object && concerns(problem, object))
   const problem = own ?? candidates?.find(({ subject }) => service && same(subject, service))
   if (!problem && !status) return variant ? null : <span className="muted">–</span>
   return (

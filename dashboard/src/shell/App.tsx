@@ -28,6 +28,7 @@ const screens = Object.entries({
   '/nodes/:name': lazy(() => import('../screens/nodes/Node')),
   '/pods': lazy(() => import('../screens/pods/Pods')),
   '/pods/:namespace/:name': lazy(() => import('../screens/pods/Pod')),
+  '/projects/:kind/:namespace/:name': lazy(() => import('../screens/projects/ProjectPage')),
   '/resources': lazy(() => import('../screens/resources/Resources')),
   '/resources/:resource': lazy(() => import('../screens/resources/ResourceList')),
   '/resources/:resource/:namespace/:name': lazy(() => import('../screens/resources/ObjectDetails')),

@@ -7,7 +7,7 @@ import { useRpc } from '../api/remote'
 import { Store, useStore } from '../lib/store'
 import { setParameters, useNamespace } from '../lib/url'
 import { MenuItem } from '../ui/Menu'
-import { pages } from './navigation'
+import { pageOf, pages } from './navigation'
 
 const remembered = new Store('')
 
@@ -33,7 +33,8 @@ export function NamespacePicker() {
   const { contains } = useFilter({ sensitivity: 'base' })
   const select = (ns: string) => {
     if (followsNamespace(path)) return setParameters({ ns, kind: '', workload: '', pod: '' }, { replace: false })
-    navigate((pages.find((page) => page.namespaced && path.startsWith(`${page.href}/`))?.href ?? '/') + query({ ns }))
+    const page = pageOf(path)
+    navigate((page?.namespaced ? page.href : '/') + query({ ns }))
   }
   return (
     <MenuTrigger onOpenChange={(open) => open && reload()}>

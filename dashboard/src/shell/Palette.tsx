@@ -66,6 +66,13 @@ function objectEntries(object: view.Reference, first: boolean): Entry[] {
   ].filter((entry) => !!entry)
 }
 
+const projectEntry = (project: view.Reference): Entry => ({
+  text: project.name,
+  icon: AppWindow,
+  note: `${project.kind} · ${project.namespace}`,
+  target: objectLink(project),
+})
+
 /** The buttons and the menu of the page behind the palette, such as Scale and Delete. */
 function pageActions(): Entry[] {
   const selector = 'main :is(.page-header, .card-header) .button:not(:disabled, [aria-disabled], [aria-haspopup])'
@@ -109,6 +116,18 @@ function useSections(text: string): { sections: [string, Entry[]][]; status: str
   }))
   const actions = [
     { text: 'Deploy an image', icon: Plus, keywords: 'new create application', target: `/deploy${query({ ns })}` },
+    {
+      text: 'Deploy a Compose file',
+      icon: Plus,
+      keywords: 'new docker project',
+      target: `/deploy${query({ ns, mode: 'compose' })}`,
+    },
+    {
+      text: 'Deploy a Git repository',
+      icon: Plus,
+      keywords: 'new source',
+      target: `/deploy${query({ ns, mode: 'git' })}`,
+    },
     { text: 'Create from YAML', icon: FileCode, keywords: 'new create manifest', target: `/create${query({ ns })}` },
     ...themes.map(([choice, text, icon]) => ({ text, icon, target: () => themeChoice.set(choice) })),
     { text: 'Log out', icon: LogOut, target: logOut },
@@ -124,12 +143,14 @@ function useSections(text: string): { sections: [string, Entry[]][]; status: str
   }))
   const scopes = namespaces.map((name) => ({ text: name, icon: Folder, target: `/${query({ ns: name })}` }))
   // While a search runs, the previous results that still match stay.
-  const objects = (found.data?.objects ?? []).filter(({ name, namespace, kind }) =>
-    words.every((word) => `${name} ${namespace} ${kind}`.toLowerCase().includes(word)),
-  )
+  const stillMatches = ({ name, namespace, kind }: view.Reference) =>
+    words.every((word) => `${name} ${namespace} ${kind}`.toLowerCase().includes(word))
+  const objects = found.data?.objects.filter(stillMatches) ?? []
+  const projects = found.data?.projects?.filter(stillMatches) ?? []
   const sections: [string, Entry[]][] = [
     ['On this page', matching(onPage, onPage.length)],
     ['Go to', matching(links)],
+    ['Projects', projects.map(projectEntry)],
     ['Namespaces', text ? matching(scopes, 3) : []],
     [
       'Kinds',

@@ -11,7 +11,7 @@ import { Menu, MenuItem } from '../ui/Menu'
 import { type ThemeChoice, themeChoice } from '../ui/theme'
 import logo from './logo.svg'
 import { NamespacePicker, useSelectedNamespace } from './NamespacePicker'
-import { pages } from './navigation'
+import { pageOf, pages } from './navigation'
 
 export const Brand = () => (
   <Link href="/" className="brand">
@@ -72,7 +72,7 @@ export function Sidebar({ onSearch }: { onSearch(): void }) {
           key={href}
           href={href + query({ ns: namespaced && ns })}
           className="sidebar-item"
-          aria-current={path === href || path.startsWith(`${href}/`) ? 'page' : undefined}
+          aria-current={pageOf(path)?.href === href ? 'page' : undefined}
         >
           <Icon />
           <span className="grow">{title}</span>

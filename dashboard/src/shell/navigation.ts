@@ -24,3 +24,9 @@ export const pages = [
   { href: '/nodes', title: 'Nodes', icon: Server, namespaced: false },
   { href: '/cluster', title: 'Control plane', icon: Network, namespaced: false },
 ]
+
+/** The page of the sidebar that a path belongs to. */
+export function pageOf(path: string) {
+  const section = path.startsWith('/projects/') ? '/applications' : `/${path.split('/')[1]}`
+  return pages.find(({ href }) => href === section)
+}

@@ -1,4 +1,4 @@
-import { AppWindow, FileCode, Plus } from 'lucide-react'
+import { AppWindow, FileCode, GitBranch, Layers, Plus } from 'lucide-react'
 import { query } from '../../api/http'
 import { useNamespace } from '../../lib/url'
 import { ObjectTable } from '../../objects/ObjectTable'
@@ -25,28 +25,27 @@ export default function Applications() {
       action={
         <>
           {deploy('Deploy an image')}
+          <ButtonLink href={`/deploy${query({ ns: namespace, mode: 'compose' })}`} icon={Layers}>
+            Deploy a Compose file
+          </ButtonLink>
+          <ButtonLink href={`/deploy${query({ ns: namespace, mode: 'git' })}`} icon={GitBranch}>
+            Deploy a Git repository
+          </ButtonLink>
           {create}
         </>
       }
     >
-      Deployments, StatefulSets, DaemonSets, CronJobs and Jobs appear here. To deploy one, you need only a container
-      image and its port.
+      Compose projects, Git sources, Helm releases and other workloads appear here.
     </Empty>
   )
   return (
     <Page
       title="Applications"
-      description={`Workloads in ${namespace ? `the namespace ${namespace}` : 'all namespaces'}`}
+      description={`Projects and workloads in ${namespace ? `the namespace ${namespace}` : 'all namespaces'}`}
       actions={deploy('Deploy')}
       fill
     >
-      <ObjectTable
-        resource="workloads"
-        noun="applications"
-        namespace={namespace}
-        wide={['Images', 'Hosts']}
-        empty={empty}
-      />
+      <ObjectTable resource="applications" noun="applications" namespace={namespace} empty={empty} />
     </Page>
   )
 }

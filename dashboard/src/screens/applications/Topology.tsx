@@ -8,6 +8,7 @@ import { cellOf, useRow } from '../../api/views'
 import { count } from '../../lib/format'
 import { detailsLink, objectLink } from '../../lib/links'
 import { healthStyles, Name, Status } from '../../ui/Status'
+import { describePorts } from '../projects/ports'
 import { type App, autoscalers, columnSize, concerns } from './related'
 import { describeSchedule, type Mount, nameOf, selects } from './workload'
 
@@ -178,7 +179,7 @@ export function Topology({ app }: { app: App }) {
   // Routes and Services have no condition. They work if no problem names them and the workload does.
   const health = (object: Ref) =>
     app.problems.find((problem) => concerns(problem, object))?.health ??
-    (app.problemsKnown && serving ? 'HEALTH_HEALTHY' : undefined)
+    (app.problemsKnown && serving && row?.health === 'HEALTH_HEALTHY' ? 'HEALTH_HEALTHY' : undefined)
   const routeHealth = routes.map((route) =>
     route.unattached && health(route) !== 'HEALTH_FAILING' ? 'HEALTH_DEGRADED' : health(route),
   )
@@ -227,9 +228,7 @@ export function Topology({ app }: { app: App }) {
                   : spec?.clusterIP === 'None'
                     ? 'Headless'
                     : spec?.type,
-                selects({ spec }, app.workload) &&
-                  spec?.ports &&
-                  `port ${spec.ports.map(({ port }) => port).join(', ')}`,
+                selects({ spec }, app.workload) && spec?.ports && describePorts(spec.ports),
               ]}
               health={serviceHealth[i]}
             />

@@ -100,13 +100,16 @@ const Welcome = ({ ns }: { ns: string }) => (
           <ButtonLink variant="primary" icon={Plus} href={`/deploy${query({ ns })}`}>
             Deploy an image
           </ButtonLink>
+          <ButtonLink icon={Plus} href={`/deploy${query({ ns, mode: 'compose' })}`}>
+            Deploy a Compose file
+          </ButtonLink>
           <ButtonLink icon={FileCode} href={`/create${query({ ns })}`}>
             Create from YAML
           </ButtonLink>
         </>
       }
     >
-      You need only a container image and its port. You can also use kubectl or Helm.
+      Start with a container image, a Compose file or a Git repository. You can also use kubectl or Helm.
     </Empty>
   </Card>
 )
@@ -115,7 +118,7 @@ export function Overview() {
   const ns = useNamespace()
   const problems = useProblems(ns)
   const nodes = useNodes(ns)
-  const applications = useTable({ resource: 'workloads', namespace: ns, sort: 'health', limit: shortList }).data
+  const applications = useTable({ resource: 'applications', namespace: ns, sort: 'health', limit: shortList }).data
   const mayReadHistory = useAllowed(readHistory(ns))
   const isEmpty = applications?.total === 0
   const summary = [

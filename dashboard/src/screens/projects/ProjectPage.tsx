@@ -1,0 +1,121 @@
+import { SearchX } from 'lucide-react'
+import { Link, useParams } from 'wouter'
+import { query } from '../../api/http'
+import type { history, view } from '../../api/messages'
+import { useStream } from '../../api/remote'
+import { useProblems } from '../../api/views'
+import { objectLink } from '../../lib/links'
+import { useParameter } from '../../lib/url'
+import { ChangeList } from '../../objects/Changes'
+import { parseObject } from '../../objects/history'
+import { concerns, ProblemCard, RowStatus } from '../../objects/Problems'
+import { ButtonLink } from '../../ui/Button'
+import { Card, Page, Tabs } from '../../ui/Page'
+import { Empty, Loaded } from '../../ui/States'
+import { Age } from '../../ui/Time'
+import { ProjectLogs } from './ProjectLogs'
+import { isMarked, type Project, type ProjectKind, projectTitles, scopeOf } from './project'
+import { Release } from './Release'
+import { Services } from './Services'
+import { Commit, Source } from './Source'
+import './project.css'
+
+function Description({ project: { kind, git, helm, created } }: { project: Project }) {
+  return (
+    <>
+      {projectTitles[kind]}
+      {kind === 'compose' && git?.source && (
+        <>
+          {' · deployed by '}
+          <Link className="link" href={objectLink(git.source)}>
+            Git source {git.source.name}
+          </Link>
+        </>
+      )}
+      {kind === 'git' && git?.commit && (
+        <>
+          {' · latest commit '}
+          <Commit id={git.commit} />
+        </>
+      )}
+      {helm?.chart && ` · ${helm.chart} ${helm.chartVersion}`}
+      {created && (
+        <>
+          {' · created '}
+          <Age time={created} suffix=" ago" />
+        </>
+      )}
+    </>
+  )
+}
+
+const Missing = ({ project: { kind, namespace } }: { project: Project }) => (
+  <Card>
+    <Empty
+      icon={SearchX}
+      title={`This ${projectTitles[kind]} is not deployed`}
+      action={<ButtonLink href={`/volumes${query({ ns: namespace })}`}>Find deleted volumes</ButtonLink>}
+    >
+      Check the name and the namespace. If it was deleted, Changes lists the deletion.
+    </Empty>
+  </Card>
+)
+
+function Overview({ project, problems }: { project: Project; problems: view.Problem[] | undefined }) {
+  const { kind, namespace, name, exists, git, helm } = project
+  return (
+    <>
+      <ProblemCard problems={problems} current={{ resource: kind, namespace, name }} />
+      {exists ? <Services project={project} problems={problems} /> : <Missing project={project} />}
+      {git && <Source git={git} nested={kind !== 'git'} />}
+      {helm && <Release helm={helm} />}
+    </>
+  )
+}
+
+function Changes({ project }: { project: Project }) {
+  const belongs = ({ before, after }: history.Entry) => isMarked(parseObject(after || before), project.markers)
+  return (
+    <Card flush>
+      <ChangeList key={JSON.stringify(project.markers)} namespace={scopeOf(project)} only={belongs} />
+    </Card>
+  )
+}
+
+export default function ProjectPage() {
+  const { kind, namespace, name } = useParams<{ kind: ProjectKind; namespace: string; name: string }>()
+  const [tab] = useParameter('tab')
+  const remote = useStream(
+    'muster.view.v1.ViewService/WatchProject',
+    { kind, namespace, name },
+    (_, response): Project => ({ ...response, kind, namespace, name }),
+  )
+  const project = remote.data
+  const object = { resource: kind, namespace, name }
+  const reported = useProblems(project ? scopeOf(project) : null).data
+  const problems = reported?.problems.filter((problem) => concerns(problem, object))
+  return (
+    <Page
+      title={name}
+      parents={[
+        ['Applications', '/applications'],
+        [namespace, `/applications${query({ ns: namespace })}`],
+      ]}
+      badge={project?.exists && <RowStatus problems={problems} row={{ ...project, object }} variant="badge" />}
+      description={project && <Description project={project} />}
+      fill={tab === 'logs'}
+    >
+      <Loaded remote={remote} lines={6}>
+        {(project) => (
+          <Tabs
+            tabs={[
+              ['overview', 'Overview', <Overview key="overview" project={project} problems={problems} />],
+              ['logs', 'Logs', <ProjectLogs key="logs" project={project} />],
+              ['changes', 'Changes', <Changes key="changes" project={project} />],
+            ]}
+          />
+        )}
+      </Loaded>
+    </Page>
+  )
+}
