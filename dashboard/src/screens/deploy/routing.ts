@@ -3,6 +3,7 @@ import type { Service, ServicePort } from 'kubernetes-types/core/v1'
 import type { HTTPIngressPath, Ingress, IngressRule, IngressTLS } from 'kubernetes-types/networking/v1'
 import type { KubeObject } from '../../api/objects'
 import { ingressRoute, nameOf, selects, type Workload } from '../applications/workload'
+import { isPlaceholder } from '../projects/ports'
 import { issuerAnnotation, newIngress, type Site } from './site'
 import { containersOf, freeName } from './target'
 
@@ -75,7 +76,7 @@ function servicePorts(routing: Routing) {
   const isWeb = ({ name = '' }: ServicePort) => Number(/^(http|web|main)$/.test(name))
   return ownServices(routing)
     .flatMap((service) => (service.spec?.ports ?? []).map((port) => ({ service, port, target: inContainer(port) })))
-    .filter(({ port }) => (port.protocol ?? 'TCP') === 'TCP')
+    .filter(({ port }) => (port.protocol ?? 'TCP') === 'TCP' && !isPlaceholder(port))
     .sort((a, b) => isWeb(b.port) - isWeb(a.port))
 }
 

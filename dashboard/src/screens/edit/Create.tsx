@@ -12,24 +12,16 @@ import { toast } from '../../ui/Toasts'
 import { apply, type Outcome } from './apply'
 import { useDraft } from './draft'
 import { Editor } from './Editor'
+import { readFile } from './files'
+import { useHandover } from './handover'
 import { prepare, readObjects } from './manifests'
 import { useTargetNamespace } from './namespace'
 import { shellWord } from './objects'
 import { Applied, DiscardButton, Review } from './Review'
 
-const maxFileBytes = 4 << 20
-
 const hint = `Paste YAML or JSON, or drop a file here. Separate objects with ---
 
 To start from scratch, type "kind: " and choose a kind.`
-
-/** Reads a file in UTF-8, or in UTF-16 as Windows PowerShell writes it. */
-async function readFile(file: File) {
-  if (file.size > maxFileBytes) throw new Error(`${file.name} is larger than 4 MiB. Use muster apply instead.`)
-  const bytes = new Uint8Array(await file.arrayBuffer())
-  const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8'
-  return new TextDecoder(encoding, { fatal: true }).decode(bytes).replace(/\r\n?/g, '\n')
-}
 
 function CreateReview(props: { text: string; namespace: string; onApplied(outcome: Outcome): void }) {
   const { text, namespace, onApplied } = props
@@ -61,16 +53,21 @@ function CreateReview(props: { text: string; namespace: string; onApplied(outcom
 /** Creates or updates objects by server-side apply. */
 export default function Create() {
   const { namespace, names } = useTargetNamespace()
-  const { ready, draft, setDraft } = useDraft<{ text: string }>('/create')
+  const { ready, draft, setDraft } = useDraft<{ text: string }>('manifests')
   const [applied, setApplied] = useState<{ outcome: Outcome; text: string }>()
   const text = draft?.text ?? applied?.text ?? ''
   const setText = (text: string) => {
     setApplied(undefined)
     setDraft(text ? { text } : undefined)
   }
+  const handOver = useHandover('compose', () => setText(''))
+  const insert = (text: string) => {
+    setText(text)
+    handOver(text)
+  }
   const addFiles = (files: FileList | null) =>
-    Promise.all([...(files ?? [])].map(readFile)).then(
-      (texts) => setText([draft?.text, ...texts].flatMap((t) => (t ? t.replace(/\n?$/, '\n') : [])).join('---\n')),
+    Promise.all([...(files ?? [])].map((file) => readFile(file, 'muster apply'))).then(
+      (texts) => insert([draft?.text, ...texts].flatMap((t) => (t ? t.replace(/\n?$/, '\n') : [])).join('---\n')),
       (error: Error) => toast(error.message, 'error'),
     )
   const review = () => {
@@ -78,7 +75,8 @@ export default function Create() {
       setApplied({ outcome, text })
       setDraft(undefined)
     }
-    if (text) openDialog(<CreateReview text={text} namespace={namespace} onApplied={onApplied} />)
+    const moved = handOver(text)
+    if (text && !moved) openDialog(<CreateReview text={text} namespace={namespace} onApplied={onApplied} />)
   }
   return (
     <Page
@@ -104,7 +102,11 @@ export default function Create() {
       }
     >
       {applied && <Applied outcome={applied.outcome} onUndone={() => setText(text)} />}
-      {ready ? <Editor value={text} onChange={setText} onSubmit={review} hint={hint} /> : <Loading />}
+      {ready ? (
+        <Editor value={text} onChange={setText} onPaste={handOver} onSubmit={review} hint={hint} />
+      ) : (
+        <Loading />
+      )}
     </Page>
   )
 }

@@ -9,24 +9,30 @@ import { EditorView, highlightActiveLine, keymap, lineNumbers, placeholder } fro
 import { classHighlighter } from '@lezer/highlight'
 import { useEffect, useEffectEvent, useRef, useState } from 'react'
 import { Status } from '../../ui/Status'
-import { assist } from './assist'
+import { assist, syntaxCheck } from './assist'
+import type { Format } from './manifests'
 import './edit.css'
 
 interface EditorProps {
   value: string
   onChange(value: string): void
+  /** Follows onChange if the user has pasted or dropped text. */
+  onPaste?(value: string): void
   onSubmit(): void
+  format?: Format
   /** Shown while the editor is empty. */
   hint?: string
 }
 
-/** A YAML editor for Kubernetes objects. */
-export function Editor({ value, onChange, onSubmit, hint = '' }: EditorProps) {
+/** A YAML editor for Kubernetes objects or a Compose file. */
+export function Editor({ value, onChange, onPaste, onSubmit, format = 'manifests', hint = '' }: EditorProps) {
   const host = useRef<HTMLDivElement>(null)
   const view = useRef<EditorView>(null)
   const [findings, setFindings] = useState('')
   const [severe, setSevere] = useState(false)
   const change = useEffectEvent(onChange)
+  const paste = useEffectEvent((text: string) => onPaste?.(text))
+  const compose = format === 'compose'
   const submit = useEffectEvent(() => {
     onSubmit()
     return true
@@ -37,7 +43,11 @@ export function Editor({ value, onChange, onSubmit, hint = '' }: EditorProps) {
       parent: host.current ?? undefined,
       extensions: [
         EditorView.cspNonce.of(document.querySelector<HTMLElement>('meta[property=csp-nonce]')?.nonce ?? ''),
-        EditorView.contentAttributes.of({ 'aria-label': 'YAML', 'aria-describedby': 'editor-keys', tabindex: '0' }),
+        EditorView.contentAttributes.of({
+          'aria-label': compose ? 'Compose file' : 'YAML',
+          'aria-describedby': 'editor-keys',
+          tabindex: '0',
+        }),
         EditorView.lineWrapping,
         keymap.of([
           ...['Mod-s', 'Mod-Enter'].map((key) => ({ key, run: () => submit() })),
@@ -46,9 +56,11 @@ export function Editor({ value, onChange, onSubmit, hint = '' }: EditorProps) {
           ...[defaultKeymap, historyKeymap, searchKeymap, lintKeymap].flat(),
         ]),
         [lineNumbers(), highlightActiveLine(), history(), search({ top: true }), placeholder(hint)],
-        [yaml(), syntaxHighlighting(classHighlighter), assist],
+        [yaml(), syntaxHighlighting(classHighlighter), compose ? syntaxCheck : assist],
         EditorView.updateListener.of(({ state, transactions }) => {
           if (transactions.some((t) => t.docChanged && !t.annotation(Transaction.remote))) change(state.doc.toString())
+          if (transactions.some((t) => t.isUserEvent('input.paste') || t.isUserEvent('input.drop')))
+            paste(state.doc.toString())
           const all: string[] = []
           let errors = 0
           forEachDiagnostic(state, ({ message, severity }, from) => {
@@ -66,7 +78,7 @@ export function Editor({ value, onChange, onSubmit, hint = '' }: EditorProps) {
     })
     view.current = editor
     return () => editor.destroy()
-  }, [hint])
+  }, [hint, compose])
 
   // Replacing only the part that differs keeps the cursor and the scroll position.
   useEffect(() => {
@@ -97,7 +109,12 @@ export function Editor({ value, onChange, onSubmit, hint = '' }: EditorProps) {
           )}
         </div>
         <span id="editor-keys" className="muted">
-          <kbd>Ctrl Space</kbd> complete <kbd>Ctrl S</kbd> review <kbd>Esc</kbd>
+          {!compose && (
+            <>
+              <kbd>Ctrl Space</kbd> complete{' '}
+            </>
+          )}
+          <kbd>Ctrl S</kbd> review <kbd>Esc</kbd>
           <kbd>Tab</kbd> leave the editor
         </span>
       </div>

@@ -86,10 +86,10 @@ async function hover({ state }: EditorView, pos: number) {
   return { pos: end - place.word.length, end, create: () => ({ dom }) }
 }
 
-async function lint({ state }: EditorView): Promise<Finding[]> {
+async function lint({ state }: EditorView, withSchemas: boolean): Promise<Finding[]> {
   const found = parseDocuments(state.doc.toString()).map(async (document) => {
     const errors = syntaxErrors(document)
-    if (errors.length > 0) return errors
+    if (errors.length > 0 || !withSchemas) return errors
     const { schemas, root } = await load(String(document.get('apiVersion')), String(document.get('kind')))
     return root ? validate(document, schemas, root) : []
   })
@@ -101,5 +101,8 @@ async function lint({ state }: EditorView): Promise<Finding[]> {
 export const assist = [
   autocompletion({ override: [complete], icons: false }),
   hoverTooltip(hover, { hideOnChange: true }),
-  linter(lint, { delay: 400 }),
+  linter((view) => lint(view, true), { delay: 400 }),
 ]
+
+/** Only the errors of YAML itself. */
+export const syntaxCheck = linter((view) => lint(view, false), { delay: 400 })

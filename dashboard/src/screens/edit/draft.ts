@@ -11,15 +11,26 @@ addEventListener('beforeunload', (event) => {
 })
 
 /** Unsaved input, which survives navigation and a new login. The browser asks before it closes or reloads the tab. */
-export function useDraft<Draft>(name: string) {
+export function useStoredDraft<Draft>(name: string) {
   const user = useUser()
   const key = `${user.data?.username} ${name}`
+  const setDraft = (draft: Draft | undefined) => drafts.set({ ...drafts.get(), [key]: draft })
+  const draft = useStore(drafts)[key] as Draft | undefined
+  // A slow deployment must not discard what the user has entered since it started.
+  const discard = () => {
+    if (drafts.get()[key] === draft) setDraft(undefined)
+  }
+  return { key, ready: !!(user.data ?? user.error), draft, setDraft, discard }
+}
+
+/** The draft of the current page. A user who leaves the page is reminded of it. */
+export function useDraft<Draft>(name: string) {
+  const { key, ...stored } = useStoredDraft<Draft>(name)
   useEffect(
     () => () => {
       if (drafts.get()[key]) toast('Your changes are not applied. The editor keeps them until you close this tab.')
     },
     [key],
   )
-  const setDraft = (draft: Draft | undefined) => drafts.set({ ...drafts.get(), [key]: draft })
-  return { ready: !!(user.data ?? user.error), draft: useStore(drafts)[key] as Draft | undefined, setDraft }
+  return stored
 }

@@ -42,6 +42,18 @@ export function syntaxErrors(document: Document.Parsed): Finding[] {
   return found.map((finding) => ({ ...finding, severity: 'error' }))
 }
 
+export type Format = 'compose' | 'manifests'
+
+/** Recognizes a text by its top-level keys, even if it has errors. A mixture has no format. */
+export function formatOf(text: string): Format | undefined {
+  const documents = parseDocuments(text)
+  const isObject = (document: Document) => document.has('apiVersion') || document.has('kind')
+  const isProject = (document: Document) => !isObject(document) && (document.has('services') || document.has('include'))
+  const hasObjects = documents.some(isObject)
+  if (hasObjects === documents.some(isProject)) return undefined
+  return hasObjects ? 'manifests' : 'compose'
+}
+
 /** A custom resource can look like a List, but it has a name. */
 const isList = (value: unknown): value is { items: unknown[] } =>
   isFields(value) &&
@@ -59,6 +71,8 @@ export function readObjects(text: string): KubeObject[] {
     const value: unknown = document.toJS()
     const start = document.contents?.range[0] ?? 0
     return (isList(value) ? value.items : [value]).map((object) => {
+      if (isFields(object) && !object.kind && object.services)
+        return fail(start, 'This is a Compose file. Deploy it separately, in the Compose form of the page Deploy.')
       if (!isFields(object) || !object.apiVersion || !object.kind || !isFields(object.metadata))
         return fail(start, 'An object needs apiVersion, kind and metadata.')
       // The server would store the placeholder as plain text, and undo cannot restore a Secret.

@@ -1,0 +1,170 @@
+import { FileUp } from 'lucide-react'
+import { type DragEvent, useEffect, useEffectEvent, useRef, useState } from 'react'
+import { FileTrigger } from 'react-aria-components'
+import { flushSync } from 'react-dom'
+import { toApiError } from '../../../api/errors'
+import type { project } from '../../../api/messages'
+import { Button } from '../../../ui/Button'
+import { closeDialog, openDialog } from '../../../ui/Dialog'
+import { Field } from '../../../ui/Field'
+import { Loading, Notice } from '../../../ui/States'
+import { toast } from '../../../ui/Toasts'
+import { Editor } from '../../edit/Editor'
+import { readFile } from '../../edit/files'
+import { useHandover } from '../../edit/handover'
+import type { Run } from '../../projects/actions/run'
+import { deployCompose, start } from '../../projects/actions/workflow'
+import { focusFirstError } from '../Fields'
+import { ComposeFields } from './ComposeFields'
+import { type ComposeForm, composeForm, composeRequest, isRepeated, placeFiles } from './composeForm'
+import { type Existing, useCheck, useDefaultNamespace, useForm } from './form'
+import { Findings, Footer } from './ProjectFields'
+import { ProjectProgress, useDeployment } from './ProjectProgress'
+import { ProjectReview } from './ProjectReview'
+
+const hint = 'Paste a Compose file, or drop compose.yaml here with its .env and configuration files.'
+
+function StoredNotice({ stored }: Existing) {
+  if (!stored.compose) {
+    return <Notice>The cluster has no Compose file for this project. Paste the file, and enter its variables.</Notice>
+  }
+  if (!stored.outdated) return null
+  return (
+    <Notice tone="warn">
+      The CLI or a Git source has deployed the project since this file was stored. Deploying this file can revert those
+      changes.
+    </Notice>
+  )
+}
+
+/** The steps of `muster compose up`: the input, the dry run and the deployment. */
+function useCompose(existing: Existing | undefined) {
+  const initial = composeForm(existing?.stored)
+  const state = useForm('compose', initial, existing)
+  const defaultNamespace = useDefaultNamespace()
+  const namespace = existing?.namespace ?? (state.form.namespace.trim() || defaultNamespace)
+  const element = useRef<HTMLFormElement>(null)
+  const [found, setFound] = useState<project.Result>()
+  const [reviewed, setReviewed] = useState<Run>()
+  const { deployment, follow, isRetry, back } = useDeployment(state.discard)
+  const inspection = useCheck()
+  const { pending, check } = useCheck()
+  const handOver = useHandover('manifests', () => state.change({ text: initial.text }))
+  const requestOf = (form: ComposeForm) => ({ ...composeRequest(form, initial), namespace })
+  const dryRun = (form: ComposeForm) => (signal: AbortSignal) =>
+    start(deployCompose, { ...requestOf(form), dryRun: true }, signal)
+
+  // Finds a new text's variables. Errors wait for the review, because the user has yet to fill in the form.
+  const inspect = async (form: ComposeForm) => {
+    const moved = handOver(form.text)
+    if (moved || !form.text) return
+    setReviewed(undefined)
+    const run = await inspection.check(dryRun(form))
+    if (run?.result) setFound(run.result)
+  }
+  const review = async (form: ComposeForm) => {
+    const moved = handOver(form.text)
+    if (moved || !form.text) return
+    if (form.files.some((file) => isRepeated(file, form.files))) return focusFirstError(element.current)
+    const run = await check(dryRun(form))
+    if (!run) return
+    flushSync(() => {
+      setFound(run.result ?? found)
+      setReviewed(run)
+    })
+    if (run.error) return focusFirstError(element.current)
+    const deploy = () => follow({ reviewed: run, workflow: start(deployCompose, requestOf(form)) })
+    const removeOrphans = () => {
+      closeDialog()
+      review({ ...form, removeOrphans: true })
+    }
+    const orphans = form.removeOrphans ? [] : (run.result?.orphans ?? [])
+    openDialog(
+      <ProjectReview run={run} updating={!!existing || isRetry(run)} deploy={deploy}>
+        {orphans.length > 0 && (
+          <div className="row wrap">
+            <span className="grow">No longer in the file: {orphans.join(', ')}</span>
+            <Button onPress={removeOrphans}>Review their removal</Button>
+          </div>
+        )}
+      </ProjectReview>,
+    )
+  }
+  return { state, namespace, element, found, reviewed, pending, deployment, inspect, review, back }
+}
+
+export default function Compose({ existing }: { existing?: Existing }) {
+  const { state, namespace, element, found, reviewed, pending, deployment, inspect, review, back } =
+    useCompose(existing)
+  const { form, field, ready } = state
+  const inspectDraft = useEffectEvent(() => state.dirty && inspect(form))
+  useEffect(() => {
+    if (ready) inspectDraft()
+  }, [ready])
+
+  const addFiles = async (files: FileList | null) => {
+    try {
+      const read = async (file: File) => ({ path: file.name, text: await readFile(file, 'muster compose up') })
+      const fields = placeFiles(form, await Promise.all([...(files ?? [])].map(read)))
+      state.change(fields)
+      inspect({ ...form, ...fields })
+    } catch (error) {
+      toast(toApiError(error).message, 'error')
+    }
+  }
+  const onDrag = (event: DragEvent) => {
+    if (!event.dataTransfer.types.includes('Files')) return
+    event.preventDefault()
+    event.stopPropagation()
+    if (event.type === 'drop') addFiles(event.dataTransfer.files)
+  }
+
+  if (!ready) return <Loading />
+  if (deployment) return <ProjectProgress kind="compose" deployment={deployment} onBack={back} />
+  return (
+    <>
+      {existing && <StoredNotice {...existing} />}
+      <Findings run={reviewed} />
+      <div className="deploy deploy-compose" onDragOverCapture={onDrag} onDropCapture={onDrag}>
+        <div className="deploy-source">
+          <div className="row">
+            <strong className="grow">Compose file</strong>
+            <FileTrigger allowsMultiple onSelect={addFiles}>
+              <Button icon={FileUp}>Choose files</Button>
+            </FileTrigger>
+          </div>
+          <Editor
+            format="compose"
+            hint={hint}
+            {...field('text')}
+            onPaste={(text) => inspect({ ...form, text })}
+            onSubmit={() => review(form)}
+          />
+        </div>
+        <form
+          ref={element}
+          className="card"
+          aria-label="Compose project"
+          onSubmit={(event) => {
+            event.preventDefault()
+            review(form)
+          }}
+        >
+          {!existing && (
+            <div className="deploy-fields deploy-halves">
+              <Field label="Name" hint="Optional if the file has the key name." {...field('name')} />
+              <Field label="Namespace" placeholder={namespace || "The project's name"} {...field('namespace')} />
+            </div>
+          )}
+          <ComposeFields state={state} found={found} rejected={!!reviewed?.error} />
+          <Footer
+            state={state}
+            pending={pending}
+            disabled={!form.text}
+            needs={{ verb: 'patch', resource: 'deployments.apps', namespace }}
+          />
+        </form>
+      </div>
+    </>
+  )
+}

@@ -1,0 +1,95 @@
+import type { project } from '../../../api/messages'
+import { flagsForm, flagsOf } from './flags'
+
+/** The form for a source's settings, or for a new source. The server never returns credentials. */
+export const gitForm = (stored?: project.GetInputResponse) => ({
+  name: stored?.name ?? '',
+  namespace: '',
+  url: stored?.git?.url ?? '',
+  ref: stored?.git?.ref ?? '',
+  paths: stored?.git?.paths.join('\n') ?? '',
+  composeFiles: stored?.git?.composeFiles.join('\n') ?? '',
+  interval: String(stored?.git?.intervalSeconds || ''),
+  clusterAdmin: stored?.git?.clusterAdmin ?? false,
+  ca: stored?.git?.ca ?? '',
+  ...flagsForm(stored?.git?.flags),
+  username: '',
+  token: '',
+  proxy: '',
+  env: '',
+  sshKey: '',
+  knownHosts: '',
+  forgetLogin: false,
+  forgetProxy: false,
+  forgetEnv: false,
+  newKey: false,
+  rescan: false,
+})
+
+export type GitForm = ReturnType<typeof gitForm>
+
+const lines = (text: string) =>
+  text
+    .split('\n')
+    .map((line) => line.trim())
+    .filter(Boolean)
+
+/** Selects the fields to show. The server validates the URL. */
+export const usesSsh = (url: string) => /^(ssh:\/\/|[^/:]+:[^/]|[^/:]+:\/[^/])/.test(url.trim())
+
+/** Suggests a source's name. It uses only the URL's path, because the other parts can have a password. */
+export function nameFromUrl(url: string): string {
+  const path = url
+    .trim()
+    .replace(/^(\w+:\/\/[^/]*|[^/]*:)/, '')
+    .replace(/[?#].*/, '')
+  const last = path.split('/').findLast(Boolean) ?? ''
+  return last
+    .replace(/\.git$/, '')
+    .toLowerCase()
+    .replace(/[^a-z0-9]+/g, '-')
+    .replace(/^-|-$/g, '')
+}
+
+export const intervalError = ({ interval }: GitForm) =>
+  /^([1-9]\d{0,8})?$/.test(interval.trim()) ? undefined : 'Enter a whole number of seconds.'
+
+/** An omitted credential keeps its stored value, and an empty one is deleted. Hidden fields are not sent. */
+function credentialsOf(form: GitForm) {
+  const credentials: Record<string, string> = {}
+  const put = (key: string, value: string, forget: boolean) => {
+    if (value.trim()) credentials[key] = value
+    else if (forget) credentials[key] = ''
+  }
+  put('env', form.env, form.forgetEnv)
+  if (usesSsh(form.url)) {
+    put('ssh-key', form.sshKey, false)
+  } else {
+    put('username', form.username.trim(), form.forgetLogin)
+    put('token', form.token.trim(), form.forgetLogin)
+    put('proxy', form.proxy.trim(), form.forgetProxy)
+  }
+  return credentials
+}
+
+export function gitRequest(form: GitForm) {
+  const ssh = usesSsh(form.url)
+  const settings: project.GitSettings = {
+    url: form.url.trim(),
+    ref: form.ref.trim(),
+    paths: lines(form.paths),
+    composeFiles: lines(form.composeFiles),
+    intervalSeconds: Number(form.interval),
+    clusterAdmin: form.clusterAdmin,
+    ca: ssh ? '' : form.ca,
+    flags: flagsOf(form),
+  }
+  return {
+    name: form.name.trim() || nameFromUrl(form.url),
+    settings,
+    credentials: credentialsOf(form),
+    knownHosts: ssh ? form.knownHosts : '',
+    newKey: ssh && form.newKey,
+    rescan: ssh && form.rescan,
+  }
+}
