@@ -150,7 +150,7 @@ test-cluster-long: setup images debian-kubectl released
 	@$(TOOL) -n nfpm >/dev/null
 	@EXCEPT='e2e/(hosts|distros|ssh|wan|git|dashboard|observability|rollout|sequences|volumes|plugins)/' $(call E2E_LONG,integration/e2e/upgrade integration/e2e)
 
-test-workloads-long: setup images browser
+test-workloads-long: setup images browser debian-servers debian-sshd
 	@$(call E2E_LONG,$(addprefix integration/e2e/,dashboard observability rollout))
 
 test-volumes-long: setup images
@@ -217,6 +217,9 @@ debian-kubectl:
 
 debian-nginx:
 	@scripts/debian-file nginx usr/sbin/nginx
+
+debian-servers:
+	@scripts/debian-unpack servers postgresql-15 postgresql-client-15 redis-server redis-tools nginx
 
 debian-sshd:
 	@scripts/debian-unpack sshd openssh-server libwrap0

@@ -91,8 +91,7 @@ test-compose-sequences: debian-docker-sid images ## Play random commands, edits 
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/dockercompose -- -tags long -parallel 8 -count 1 -timeout 180m \
 		-run TestSequences $(ARGS) -seed $(or $(SEED),1) -sequences $(or $(COUNT),200) -script '$(SCRIPT)'
 
-test-docker-compose: debian-docker-sid images ## Run the same Compose projects with Docker Compose and with Muster; needs root, docker-compose and traefik
-	@scripts/debian-unpack servers postgresql-15 postgresql-client-15 redis-server redis-tools nginx
+test-docker-compose: debian-docker-sid debian-servers images ## Run the same Compose projects with Docker Compose and with Muster; needs root, docker-compose and traefik
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/dockercompose -- -tags long -parallel 4 -count 1 -timeout 60m $(ARGS)
 
 test-envtest: setup-cluster build ## Run other projects' envtest suites on Muster and on Kubernetes, and compare results, time and memory; ONLY=jobset; needs root and micromamba

@@ -14,7 +14,7 @@ import (
 )
 
 // special matches the browser tests that need a dedicated cluster or environment.
-const special = "@(screens|outage|benchmark|churn|oidc)"
+const special = "@(screens|outage|benchmark|churn|oidc|compose|git)"
 
 func TestAll(t *testing.T) {
 	b := newBrowser(t, 1, 2)
