@@ -13,6 +13,7 @@ import { ButtonLink } from '../../ui/Button'
 import { Card, Page, Tabs } from '../../ui/Page'
 import { Empty, Loaded } from '../../ui/States'
 import { Age } from '../../ui/Time'
+import { ProjectActions } from './actions/ProjectActions'
 import { ProjectLogs } from './ProjectLogs'
 import { isMarked, type Project, type ProjectKind, projectTitles, scopeOf } from './project'
 import { Release } from './Release'
@@ -103,6 +104,7 @@ export default function ProjectPage() {
       ]}
       badge={project?.exists && <RowStatus problems={problems} row={{ ...project, object }} variant="badge" />}
       description={project && <Description project={project} />}
+      actions={project && <ProjectActions project={project} />}
       fill={tab === 'logs'}
     >
       <Loaded remote={remote} lines={6}>
