@@ -12,6 +12,8 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -37,8 +39,10 @@ func main() {
 	<-ctx.Done()
 }
 
-// handler responds after a random delay. About one request for /cart in thirty fails.
+// handler responds after a random delay, and logs an occasional error. With FAIL_EVERY=N, every Nth request fails.
 func handler(log *slog.Logger) http.HandlerFunc {
+	failEvery, _ := strconv.ParseInt(os.Getenv("FAIL_EVERY"), 10, 64)
+	var requests atomic.Int64
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/healthz" {
 			return
@@ -46,6 +50,10 @@ func handler(log *slog.Logger) http.HandlerFunc {
 		delay := time.Duration(8+rand.ExpFloat64()*20) * time.Millisecond
 		time.Sleep(delay)
 		if r.URL.Path == "/cart" && rand.N(30) == 0 {
+			log.Error("recommendations are unavailable", "path", r.URL.Path)
+		}
+		n := requests.Add(1)
+		if failEvery > 0 && n%failEvery == 0 {
 			log.Error("inventory lookup timed out", "path", r.URL.Path, "status", 500, "duration", delay.String())
 			w.WriteHeader(http.StatusInternalServerError)
 			return

@@ -20,15 +20,21 @@ export function recordedAs({ kind, ref, workload }: App): { kind: string; worklo
 function traffic({ ref, services }: App): Definition[] {
   // The name of a Service needs no escaping in a regular expression.
   const labels = `${selector({ namespace: ref.namespace })},service=~"${services.map(nameOf).join('|')}"`
-  const requests = (more = '') => `sum(rate(muster_ingress_requests_total{${labels}${more}}[$window]))`
+  const rate = (what: string, more = '') => `sum(rate(muster_ingress_${what}_total{${labels}${more}}[$window]))`
+  const serverErrors = `${rate('requests', ',code=~"5.."')} or 0 * ${rate('requests')}`
   const latency = (quantile: number) =>
     `histogram_quantile(${quantile}, sum by (le) (rate(muster_ingress_request_duration_seconds_bucket{${labels}}[$window])))`
   return [
-    { title: 'Requests', unit: 'perSecond', lines: [{ label: 'All', query: requests() }] },
+    { title: 'Requests', unit: 'perSecond', lines: [{ label: 'All', query: rate('requests') }] },
     {
       title: 'Errors',
       unit: 'perSecond',
-      lines: [{ label: '5xx', query: requests(',code=~"5.."'), style: 'errors' }],
+      // The badge also counts gRPC errors, broken responses and hung requests, which have no 5xx status.
+      lines: [
+        { label: '5xx', query: serverErrors, style: 'errors' },
+        { label: 'Other', query: `${rate('errors')} - (${serverErrors}) > 0.001` },
+        { label: 'Hung', query: `${rate('hung_requests')} > 0` },
+      ],
     },
     {
       title: 'Latency',

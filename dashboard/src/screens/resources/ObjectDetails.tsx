@@ -4,7 +4,7 @@ import { Link } from 'wouter'
 import { useResource } from '../../api/discovery'
 import { query } from '../../api/http'
 import { type KubeObject, named, useObject } from '../../api/objects'
-import { cellOf, useTable } from '../../api/views'
+import { cellOf, useProblems, useTable } from '../../api/views'
 import { detailsLink, editLink, listLink, objectLink } from '../../lib/links'
 import { useObjectRef } from '../../lib/url'
 import { ChangeList } from '../../objects/Changes'
@@ -16,7 +16,6 @@ import { ObjectProblems, RowStatus } from '../../objects/Problems'
 import { ButtonLink } from '../../ui/Button'
 import { Card, Facts, Page, SimpleTable, Tabs } from '../../ui/Page'
 import { Empty, Loaded } from '../../ui/States'
-import { Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
 import { pluralKind } from './categories'
 import { DataEntries } from './DataEntries'
@@ -35,6 +34,7 @@ export default function ObjectDetails() {
   const type = useResource(resource).data
   const table = useTable({ resource, namespace, fieldSelector: named(name), limit: 1 }).data
   const row = table?.rows[0]
+  const problems = useProblems(namespace ?? null).data?.problems
   const selector = resource === 'services' && remote.data && podSelector(remote.data)
   const pods = useTable(
     selector ? { resource: 'pods', namespace, labelSelector: selector, sort: 'health', limit: 8 } : null,
@@ -120,13 +120,7 @@ export default function ObjectDetails() {
         [type ? pluralKind(type) : resource, `/resources/${resource}`],
         ...(namespace ? [[namespace, `/resources/${resource}${query({ ns: namespace })}`] as [string, string]] : []),
       ]}
-      badge={
-        row?.status && (
-          <Status health={row.health} variant="badge">
-            {row.status}
-          </Status>
-        )
-      }
+      badge={row && <RowStatus problems={problems} row={row} variant="badge" />}
       description={
         remote.data && (
           <>

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
 // The requests of a route fail if all of these thresholds are reached.
@@ -30,6 +32,12 @@ const (
 	maxCalm = 5 * time.Minute
 )
 
+// Occasional failures are a smaller share that lasts for minIntermittentSpan. They are a problem, but raise no alert.
+const (
+	minOccasionalShare = 0.01
+	occasionalWindow   = 2 * time.Minute
+)
+
 // failures summarizes the requests from the start of some intervals to their last failure.
 type failures struct {
 	requests, failed int
@@ -50,8 +58,11 @@ func (i Interval) failed() (n int) {
 }
 
 // fails ignores the occasional errors of a busy site, which would keep an outage from ever ending.
-func (i Interval) fails() bool {
-	return i.failed() > 0 && float64(i.failed()) >= minFailureShare/2*float64(i.Requests)
+func (i Interval) fails() bool { return i.approaches(minFailureShare) }
+
+// approaches reports whether at least half of a share of the requests have failed.
+func (i Interval) approaches(share float64) bool {
+	return i.failed() > 0 && float64(i.failed()) >= share/2*float64(i.Requests)
 }
 
 // startingAt returns the sorted intervals that begin at or after a time.
@@ -64,14 +75,14 @@ func startingAt(intervals []Interval, t time.Time) []Interval {
 }
 
 // countFailures returns the failures in sorted intervals, or nil if they are few.
-func countFailures(intervals []Interval) *failures {
+func countFailures(intervals []Interval, minShare float64) *failures {
 	var f failures
 	byFault := map[string]int{}
 	burst := 0
 	largestBurst := 0
 	for _, i := range intervals {
 		f.since += i.Requests
-		if !i.fails() {
+		if !i.approaches(minShare) {
 			continue
 		}
 		for fault, n := range i.Faults {
@@ -89,7 +100,7 @@ func countFailures(intervals []Interval) *failures {
 		f.first = earliest(f.first, i.End)
 		f.last = i.End
 	}
-	if f.failed < minFailures || f.last.Sub(f.first) < minFailureSpan || f.share() < minFailureShare {
+	if f.failed < minFailures || f.last.Sub(f.first) < minFailureSpan || f.share() < minShare {
 		return nil
 	}
 	if f.failed-largestBurst < minFailures { // A stray error does not turn one outage into a pattern.
@@ -101,6 +112,13 @@ func countFailures(intervals []Interval) *failures {
 
 func (f *failures) share() float64 { return float64(f.failed) / float64(f.requests) }
 
+func (f *failures) health() viewv1.Health {
+	if 2*f.failed > f.requests {
+		return failing
+	}
+	return degraded
+}
+
 // ended reports whether the failures are old, or enough requests have succeeded since.
 func (f *failures) ended(now time.Time) bool {
 	return now.Sub(f.last) > maxFailureAge || f.share()*float64(f.since) >= missedFailures
@@ -108,8 +126,17 @@ func (f *failures) ended(now time.Time) bool {
 
 // failuresIn returns the failures in the sorted intervals after a time, or nil if they are few or over.
 func failuresIn(intervals []Interval, after, now time.Time) *failures {
-	f := countFailures(startingAt(intervals, latest(after, now.Add(-shareWindow))))
+	f := countFailures(startingAt(intervals, latest(after, now.Add(-shareWindow))), minFailureShare)
 	if f == nil || f.ended(now) {
+		return nil
+	}
+	return f
+}
+
+// occasionalFailuresIn is failuresIn for occasional failures.
+func occasionalFailuresIn(intervals []Interval, after, now time.Time) *failures {
+	f := countFailures(startingAt(intervals, latest(after, now.Add(-occasionalWindow))), minOccasionalShare)
+	if f == nil || f.last.Sub(f.first) < minIntermittentSpan || f.ended(now) {
 		return nil
 	}
 	return f
@@ -125,7 +152,7 @@ func intermittentFailuresIn(intervals []Interval, after, now time.Time) *failure
 			continue
 		}
 		tried = first.End
-		f := countFailures(intervals[n:])
+		f := countFailures(intervals[n:], minFailureShare)
 		if f == nil || f.last.Sub(f.first) < minIntermittentSpan {
 			continue
 		}

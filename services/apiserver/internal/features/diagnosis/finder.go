@@ -56,7 +56,8 @@ type Finder struct {
 
 // Find returns the first problems. controlPlane is nil if the caller may not read it.
 func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) *viewv1.WatchProblemsResponse {
-	s, all := f.search(source, controlPlane, now)
+	s := newScan(source, f.Namespace, now)
+	all := f.search(s, controlPlane)
 	out := &viewv1.WatchProblemsResponse{Total: uint32(len(all))}
 	s.logsRead = 0
 	for _, p := range all[:min(len(all), maxProblems)] {
@@ -68,9 +69,11 @@ func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneRespons
 	return out
 }
 
-// Report is Find without a limit and without log lines, and with the problems' namespaces and victims.
+// Report is Find without a limit, log lines and occasional failures of requests, and with the problems' namespaces and victims.
 func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) Report {
-	s, all := f.search(source, controlPlane, now)
+	s := newScan(source, f.Namespace, now)
+	s.forAlerts = true
+	all := f.search(s, controlPlane)
 	impact := assessImpact(s, f.drained)
 	f.drained = impact.drained
 	report := Report{Gaps: s.gaps, Unrecovered: impact.unrecovered}
@@ -96,8 +99,7 @@ func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneRespo
 }
 
 // search returns the problems in the order of a Report.
-func (f *Finder) search(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) (*scan, []*problem) {
-	s := newScan(source, f.Namespace, now)
+func (f *Finder) search(s *scan, controlPlane *viewv1.GetControlPlaneResponse) []*problem {
 	if f.outages == nil {
 		f.outages = map[routeBackend]outage{}
 		f.stableIDs = map[ref]string{}
@@ -121,7 +123,7 @@ func (f *Finder) search(source Source, controlPlane *viewv1.GetControlPlaneRespo
 	slices.SortFunc(all, func(a, b *problem) int {
 		return cmp.Or(cmp.Compare(b.health, a.health), b.since.Compare(a.since), cmp.Compare(a.id, b.id))
 	})
-	return s, all
+	return all
 }
 
 // runRules runs causes before their effects, so that a rule can attribute a symptom to an earlier problem.

@@ -60,11 +60,11 @@ type podGroup struct {
 	found *problem
 }
 
-// run diagnoses the pods of each namespace. It decodes only those that are unhealthy or were restarted.
-func (s *podRules) run() {
+// indexPods fills the space of a namespace, or of all namespaces. It returns the namespaces that have pods.
+func (s *scan) indexPods(namespace string) []string {
 	var current *space
 	var order []string
-	for item := range s.source.Items(pods.resource, s.namespace) {
+	for item := range s.source.Items(pods.resource, namespace) {
 		summary := item.Summary()
 		if current == nil || summary.Namespace != order[len(order)-1] {
 			current = &space{}
@@ -76,6 +76,12 @@ func (s *podRules) run() {
 			current.completed.members = append(current.completed.members, member{Item: item})
 		}
 	}
+	return order
+}
+
+// run diagnoses the pods of each namespace. It decodes only those that are unhealthy or were restarted.
+func (s *podRules) run() {
+	order := s.indexPods(s.namespace)
 	for _, namespace := range order {
 		s.podsOf(s.spaces[namespace])
 		s.stoppedHostPorts(s.spaces[namespace])

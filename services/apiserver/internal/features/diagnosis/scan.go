@@ -16,6 +16,8 @@ type scan struct {
 	source    Source
 	namespace string
 	now       time.Time
+	// forAlerts omits the problems that raise no alert.
+	forAlerts bool
 
 	found map[string]*problem
 	// blamed has the first problem of each subject and affected object.

@@ -69,11 +69,12 @@ func (s *routeRules) failing(route ref, service string) bool {
 
 // requestErrors reports the routes whose requests fail, and adds the count to a problem that explains the failures.
 func (s *routeRules) requestErrors() {
+	notable := func(i Interval) bool { return i.approaches(minOccasionalShare) }
 	for _, key := range slices.SortedFunc(maps.Keys(s.measuredTraffic()), func(a, b routeBackend) int {
 		return cmp.Or(cmp.Compare(a.route.id(""), b.route.id("")), cmp.Compare(a.service, b.service))
 	}) {
 		route := lookUp(s.scan, key.route)
-		if route != nil && route.GetDeletionTimestamp() == nil && slices.ContainsFunc(s.traffic[key], Interval.fails) {
+		if route != nil && route.GetDeletionTimestamp() == nil && slices.ContainsFunc(s.traffic[key], notable) {
 			s.checkRequests(key, modified(route))
 		}
 	}
@@ -90,7 +91,11 @@ func (s *routeRules) currentFailures(key routeBackend, b backendPods, routeChang
 	if f != nil {
 		return f, true
 	}
-	return failuresIn(s.traffic[key], latest(routeChanged, b.changed, b.ready), s.now), false
+	f = failuresIn(s.traffic[key], latest(routeChanged, b.changed, b.ready), s.now)
+	if f == nil && !s.forAlerts {
+		f = occasionalFailuresIn(s.traffic[key], latest(repaired, b.ready), s.now)
+	}
+	return f, false
 }
 
 // mayStillFail reports whether recent requests have failed, and either no later ones have succeeded or the pods were ready
@@ -134,7 +139,7 @@ func (s *routeRules) checkRequests(key routeBackend, routeChanged time.Time) {
 	if p.cause == finding.NetworkPolicyDenies {
 		p.tentative = false
 	}
-	if 2*f.failed > f.requests {
+	if f.health() == failing {
 		p.health = failing
 		if p.cause == finding.RouteErrors {
 			s.outages[key] = outage{id: p.id, last: f.last}

@@ -34,8 +34,8 @@ func runsPods(resource string) bool {
 	return resource == "deployments.apps" || resource == "statefulsets.apps" || resource == "daemonsets.apps"
 }
 
-// conditionOf corrects an item's health if the object itself looks healthy, such as between two crashes or outages.
-func (s *snapshot) conditionOf(it *item) condition {
+// ownConditionOf corrects an item's health if the object itself looks healthy, such as between two crashes or outages.
+func (s *snapshot) ownConditionOf(it *item) condition {
 	switch resource := it.entry.Key.Resource; {
 	case it.health != viewv1.Health_HEALTH_HEALTHY:
 	case resource == "pods" && s.crashLoops(it):

@@ -117,6 +117,8 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 	}
 	caches, releaseCaches := s.holdCaches(slices.Concat(c.resources, c.consults))
 	defer releaseCaches()
+	meter := s.newRequestMeter(ctx, user, c.namespace)
+	defer meter.close()
 	for credit := firstCredit; ; credit = updateCredit {
 		var snap *snapshot
 		err := budget.spend(ctx, credit, turn, func() error {
@@ -124,6 +126,7 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 				return status.FromContextError(ctx.Err()).Err()
 			}
 			snap = s.newSnapshot(user, caches)
+			snap.requests = sync.OnceValue(meter.assess)
 			return refresh(snap)
 		})
 		if err != nil || c.interval == 0 {
@@ -143,7 +146,7 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 		if !wait.Sleep(ctx, pause) {
 			return status.FromContextError(ctx.Err()).Err()
 		}
-		s.awaitChange(ctx, c, revision)
+		s.awaitChange(meter.untilFetched(), c, revision)
 	}
 }
 

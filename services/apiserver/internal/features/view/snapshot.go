@@ -36,6 +36,8 @@ type snapshot struct {
 	podCounts  map[string]map[workloadKey]podCounts // by namespace
 	// uptime summarizes the record of outages and restarts on first use.
 	uptime func() uptime.Summary
+	// requests assesses the requests through the ingress on first use. It may be nil.
+	requests assessRequests
 
 	// prepare is set by a refresh that lacks something. It may block, and the refresh is then repeated.
 	prepare      func(context.Context)
