@@ -100,7 +100,7 @@ Find out what is wrong in a cluster:
 	root.AddCommand(newApply(), newCompose(), newGit(), newRollout(), newUndo(), newImage(), newIngress(), newTestCluster())
 	root.AddCommand(newDashboard(), newAlerts(), newMachine(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
 	root.AddCommand(newKubeconfig(), newToken(), newCertificate(), newRotate(), newEncryption())
-	root.AddCommand(newStatus(), newLogs(), newEvents(), newHistory(), newTop(), newExplain(), newVersion())
+	root.AddCommand(newStatus(), newLogs(), newEvents(), newHistory(), newTop(), newQuery(), newExplain(), newVersion())
 	for name, commands := range hostCommands() {
 		find(root, name).AddCommand(commands...)
 	}
@@ -142,7 +142,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Deploy workloads:", "apply compose git rollout undo image ingress"},
 	{"Manage the cluster:", "dashboard alerts member node upgrade backup volume firewall leave uninstall"},
 	{"Manage access and keys:", "kubeconfig token certificate rotate encryption"},
-	{"Troubleshoot:", "status logs events history top explain health doctor support"},
+	{"Troubleshoot:", "status logs events history top query explain health doctor support"},
 }
 
 // addGroups assigns the visible commands to their help sections. A section without commands is omitted.

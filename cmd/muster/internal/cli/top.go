@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -42,7 +43,7 @@ types are routes, ingresses, httproutes, grpcroutes and services. kubectl's shor
 names work too.
 
 If the output is not a terminal, muster top prints plain tables, unless you set
---width. Set NO_COLOR to disable colors.`,
+--width. Set NO_COLOR to disable colors. For other metrics, use muster query.`,
 		Example: `  muster top --since 6h
   muster top pods --all-namespaces --sort-by memory
   muster top deploy/web -n shop --since 2d
@@ -69,26 +70,19 @@ func (f *topFlags) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return cmdline.UsageError(err)
 	}
-	access, err := f.access.Load()
+	client, namespace, err := connectMetrics(c.Context(), &f.access)
 	if err != nil {
 		return err
 	}
-	if err := access.CheckDates(); err != nil {
-		return err
-	}
-	client, err := access.HTTPClient(c.Context())
-	if err != nil {
-		return err
-	}
-	defer client.CloseIdleConnections()
+	defer client.HTTP.CloseIdleConnections()
 	if !f.allNamespaces {
-		request.Namespace = cmp.Or(f.namespace, access.Namespace)
+		request.Namespace = cmp.Or(f.namespace, namespace)
 	}
-	screen, steps := f.screen(c.OutOrStdout()), topSteps
+	screen, steps := metricsScreen(c.OutOrStdout(), f.width), topSteps
 	if request.Named() && screen.Width > 0 && f.output.IsTable() {
 		steps = screen.ChartColumns()
 	}
-	report, err := top.Client{HTTP: client, Server: access.Server}.Read(c.Context(), request, steps)
+	report, err := client.Read(c.Context(), request, steps)
 	if err != nil {
 		return err
 	}
@@ -135,10 +129,23 @@ func (f *topFlags) request(args []string, now time.Time) (top.Request, error) {
 	return r, err
 }
 
-func (f *topFlags) screen(out io.Writer) top.Screen {
-	screen := top.Screen{Width: f.width, Location: time.Local}
+// connectMetrics returns a client for the metrics history, and the kubeconfig's namespace.
+func connectMetrics(ctx context.Context, flags *cmdline.AccessFlags) (top.Client, string, error) {
+	access, err := flags.Load()
+	if err != nil {
+		return top.Client{}, "", err
+	}
+	if err := access.CheckDates(); err != nil {
+		return top.Client{}, "", err
+	}
+	client, err := access.HTTPClient(ctx)
+	return top.Client{HTTP: client, Server: access.Server}, access.Namespace, err
+}
+
+func metricsScreen(out io.Writer, width int) top.Screen {
+	screen := top.Screen{Width: width, Location: time.Local}
 	if cmdline.IsTerminal(out) {
-		screen.Width = cmp.Or(f.width, cmdline.TerminalWidth(out), 80)
+		screen.Width = cmp.Or(width, cmdline.TerminalWidth(out), 80)
 		screen.Color = os.Getenv("NO_COLOR") == "" && cmp.Or(os.Getenv("TERM"), "dumb") != "dumb"
 	}
 	return screen

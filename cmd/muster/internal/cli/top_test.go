@@ -31,15 +31,10 @@ func TestTopUsageErrors(t *testing.T) {
 	}
 }
 
-func TestTopUsesTheContextsTokenAndNamespace(t *testing.T) {
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var result string
-		if r.Header.Get("Authorization") == "Bearer secret" && strings.Contains(r.FormValue("query"), `namespace="shop"`) {
-			result = fmt.Sprintf(`{"metric":{"pod":"web"},"values":[[%s,"2"]]}`, r.FormValue("end"))
-		}
-		_, _ = fmt.Fprintf(w, `{"data":{"result":[%s]},"warnings":["node b is down"]}`, result)
-	}))
-	defer server.Close()
+// serveMetrics starts a server, and selects it with a kubeconfig for the namespace shop.
+func serveMetrics(t *testing.T, handler http.HandlerFunc) {
+	server := httptest.NewTLSServer(handler)
+	t.Cleanup(server.Close)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	path := filepath.Join(t.TempDir(), "kubeconfig")
 	if err := clientcmd.WriteToFile(clientcmdapi.Config{
@@ -51,6 +46,16 @@ func TestTopUsesTheContextsTokenAndNamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("KUBECONFIG", path)
+}
+
+func TestTopUsesTheContextsTokenAndNamespace(t *testing.T) {
+	serveMetrics(t, func(w http.ResponseWriter, r *http.Request) {
+		var result string
+		if r.Header.Get("Authorization") == "Bearer secret" && strings.Contains(r.FormValue("query"), `namespace="shop"`) {
+			result = fmt.Sprintf(`{"metric":{"pod":"web"},"values":[[%s,"2"]]}`, r.FormValue("end"))
+		}
+		_, _ = fmt.Fprintf(w, `{"data":{"result":[%s]},"warnings":["node b is down"]}`, result)
+	})
 	for _, test := range []struct {
 		args           string
 		code           int

@@ -67,39 +67,55 @@ func (r *Report) align(samples []model.SamplePair) Values {
 	return values
 }
 
-func (c Client) queryRange(ctx context.Context, query string, r *Report) (series model.Matrix, warnings []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	parameters := url.Values{"query": {query}, "start": {fmt.Sprint(r.Start.Unix())}, "end": {fmt.Sprint(r.End.Unix())}, "step": {fmt.Sprint(r.StepSeconds)}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(c.Server, "/")+"/prometheus/api/v1/query_range?"+parameters.Encode(), nil)
+func (c Client) queryRange(ctx context.Context, query string, r *Report) (model.Matrix, []string, error) {
+	result, err := c.Evaluate(ctx, Query{Text: query, Since: r.Start, Until: r.End, Step: r.step()})
 	if err != nil {
 		return nil, nil, err
+	}
+	var series model.Matrix
+	if err := json.Unmarshal(result.Data.Result, &series); err != nil {
+		return nil, nil, fmt.Errorf("read the metrics history: %w", err)
+	}
+	return series, result.Warnings, nil
+}
+
+// Evaluate runs a query.
+func (c Client) Evaluate(ctx context.Context, query Query) (*Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(c.Server, "/")+query.path(), nil)
+	if err != nil {
+		return nil, err
 	}
 	response, err := c.HTTP.Do(request)
 	if failure, ok := errors.AsType[*url.Error](err); ok {
 		err = failure.Err // without the long URL
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("query the metrics history at %s: %w", c.Server, err)
+		return nil, fmt.Errorf("query the metrics history at %s: %w", c.Server, err)
 	}
 	defer response.Body.Close()
 	var body struct {
-		Data     struct{ Result model.Matrix }
-		Warnings []string
-		Error    string // in Prometheus' errors
-		Message  string // in Kubernetes' errors
+		Result
+		SyntaxError *syntaxError
+		Error       string // in Prometheus' errors
+		Message     string // in Kubernetes' errors
 	}
 	err = json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes)).Decode(&body)
 	switch {
 	case response.StatusCode == http.StatusNotFound && body.Error == "":
-		return nil, nil, errors.New("the server has no metrics history: the history is disabled, or the server needs an upgrade; `kubectl top` shows the current usage")
+		return nil, errors.New("the server has no metrics history: the history is disabled, or the server needs an upgrade; `kubectl top` shows the current usage")
+	case body.SyntaxError != nil:
+		return nil, body.SyntaxError.in(query.Text)
 	case response.StatusCode != http.StatusOK:
-		return nil, nil, fmt.Errorf("query the metrics history: %s", printable(cmp.Or(body.Error, body.Message, response.Status)))
+		return nil, fmt.Errorf("query the metrics history: %s", printable(cmp.Or(body.Error, body.Message, response.Status)))
 	case err != nil:
-		return nil, nil, fmt.Errorf("read the metrics history: %w", err)
+		return nil, fmt.Errorf("read the metrics history: %w", err)
 	}
-	for _, warning := range body.Warnings {
-		warnings = append(warnings, printable(warning))
+	for _, notes := range [][]string{body.Warnings, body.Infos} {
+		for i, note := range notes {
+			notes[i] = printable(note)
+		}
 	}
-	return body.Data.Result, warnings, nil
+	return &body.Result, nil
 }

@@ -93,17 +93,24 @@ func (q Request) period() string {
 	return model.Duration(max(q.Until.Sub(q.Since).Round(time.Minute), time.Minute)).String()
 }
 
-// newReport returns an empty report with the longest round step that divides the period into that many steps.
-func (q Request) newReport(steps int) *Report {
-	period, step := q.Until.Sub(q.Since), sampleInterval
-	if q.Now.Sub(q.Since) > fullResolution {
-		step = 2 * coarseInterval // a rate needs two samples
-	}
+// RoundStep returns the longest round step that divides a period into that many steps, and at least the sample interval.
+func RoundStep(period time.Duration, steps int) time.Duration {
+	step := sampleInterval
 	for _, minutes := range []float64{0.5, 1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440} {
 		if round := time.Duration(minutes * float64(time.Minute)); round <= period/time.Duration(steps) {
 			step = max(step, round)
 		}
 	}
+	return step
+}
+
+// newReport returns an empty report with at least that many steps, if the period has enough samples.
+func (q Request) newReport(steps int) *Report {
+	period, step := q.Until.Sub(q.Since), sampleInterval
+	if q.Now.Sub(q.Since) > fullResolution {
+		step = 2 * coarseInterval // a rate needs two samples
+	}
+	step = max(step, RoundStep(period, steps))
 	end := q.Until.Truncate(time.Second)
 	r := &Report{
 		Start: end.Add(-(period - 1).Truncate(step)), End: end, StepSeconds: int64(step / time.Second),

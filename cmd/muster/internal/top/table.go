@@ -41,6 +41,10 @@ func (s Screen) Print(out io.Writer, request Request, r *Report) error {
 	default:
 		lines = s.charts(r, r.Objects[0])
 	}
+	return writeLines(out, lines)
+}
+
+func writeLines(out io.Writer, lines []string) error {
 	for i := range lines {
 		lines[i] = strings.TrimRight(lines[i], " ") + "\n"
 	}
@@ -100,15 +104,15 @@ func (s Screen) objectColumns(request Request, r *Report) []column {
 			header = ""
 		}
 		columns = slices.Insert(columns, line.at, column{color: line.color, cells: each(header, func(o Object) string {
-			return drawSparkline(o.Metrics[line.key].resample(width), line.unit)
+			return drawSparkline(o.Metrics[line.key].resample(width), line.unit.floor())
 		})})
 	}
 	return columns
 }
 
-// drawSparkline scales the values from zero to their peak.
-func drawSparkline(values Values, unit Unit) string {
-	top := max(values.summary().peak, unit.floor())
+// drawSparkline scales the values from zero to their peak, or to floor if that is higher.
+func drawSparkline(values Values, floor float64) string {
+	top := max(values.summary().peak, floor)
 	cells := make([]rune, len(values))
 	for i, v := range values {
 		cells[i] = bar(v/top*7/8, 0) // a full block would touch the row above

@@ -48,6 +48,7 @@ func TestResponses(t *testing.T) {
 			{[]string{"query_exemplars"}, 200, `"data":[]`},
 
 			{[]string{"targets"}, 404, `"errorType":"not_found"`},
+			{[]string{"query", "query", "1 +\nup{a=\"ü\"} + nope(1)"}, 400, `"syntaxError":{"line":2,"column":13,"message":"unknown function`},
 			{[]string{"query", "query", "sum("}, 400, `{"status":"error","errorType":"bad_data","error":"invalid parameter \"query\": 1:5: parse error`},
 			{[]string{"query", "query", "b", "time", "NaN"}, 400, "valid timestamp"},
 			{[]string{"query", "query", "b", "timeout", "soon"}, 400, "valid duration"},

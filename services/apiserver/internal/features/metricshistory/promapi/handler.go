@@ -72,6 +72,8 @@ type call struct {
 	series storage.Queryable
 	limit  int   // of the results; 0 is none
 	err    error // the first invalid parameter
+	// syntaxError is set if err is a mistake at a known position of the query.
+	syntaxError *syntaxError
 }
 
 // ServeHTTP implements http.Handler.

@@ -21,6 +21,7 @@ const lastSecond = 253402300799
 func (c *call) invalid(name string, err error) {
 	if c.err == nil {
 		c.err = badData("invalid parameter %q: %v", name, err)
+		c.syntaxError = locate(err)
 	}
 }
 

@@ -67,7 +67,11 @@ func (c *call) fail(err error) {
 		c.w.Header().Set("Retry-After", "1")
 	}
 	c.write(e.code, "application/json", func(w *bufio.Writer) {
-		flush(w, fmt.Appendf(nil, `{"status":"error","errorType":%q,"error":%s}`, e.kind, encode(e.message)))
+		text := fmt.Appendf(nil, `{"status":"error","errorType":%q,"error":%s`, e.kind, encode(e.message))
+		if c.syntaxError != nil {
+			text = fmt.Appendf(text, `,"syntaxError":%s`, encode(c.syntaxError))
+		}
+		flush(w, append(text, '}'))
 	})
 }
 
