@@ -3,7 +3,7 @@ import type { KeyboardEvent, PointerEvent } from 'react'
 import { persistentStore, useStore } from '../lib/store'
 import { Button } from '../ui/Button'
 import { toast } from '../ui/Toasts'
-import { type DockItem, dockState } from './Dock'
+import { type DockItem, dockState } from './dockState'
 import './dock.css'
 
 const maxTabs = 10
@@ -44,8 +44,8 @@ function closeTab(id: string) {
 
 function describe(item: DockItem) {
   if (item.type === 'logs') {
-    const { namespace, pod, workload } = item.source
-    return { Icon: ScrollText, noun: 'Logs', namespace, name: pod || workload || namespace }
+    const { namespace, pod, workload, title } = item.source
+    return { Icon: ScrollText, noun: 'Logs', namespace, name: title || pod || workload || namespace }
   }
   const name = [item.pod, item.container].filter(Boolean).join('/')
   return { Icon: SquareTerminal, noun: 'Terminal', namespace: item.namespace, name }

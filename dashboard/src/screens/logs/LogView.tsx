@@ -9,7 +9,7 @@ import { sentence } from '../../lib/format'
 import { workloadKinds } from '../../lib/links'
 import { persistentStore, useStore } from '../../lib/store'
 import { useParameter, useSettled } from '../../lib/url'
-import { dock } from '../../shell/Dock'
+import { dock } from '../../shell/dockState'
 import { Button } from '../../ui/Button'
 import { SearchField, Select } from '../../ui/Field'
 import { Empty, Failure, Loading, Notice, Stale } from '../../ui/States'
@@ -17,18 +17,9 @@ import { toast } from '../../ui/Toasts'
 import { download } from './download'
 import { LogList } from './LogList'
 import { type Line, patternOf, reaches } from './lines'
+import type { LogFilters, LogSource } from './source'
 import { useLogs } from './useLogs'
 import './logs.css'
-
-/** A pod, a workload with its kind, or else the whole namespace. */
-export interface LogSource {
-  namespace: string
-  pod?: string
-  kind?: string
-  workload?: string
-}
-
-export type LogFilters = Partial<Record<'search' | 'container' | 'level', string>>
 
 interface LogViewProps {
   source: LogSource
@@ -81,13 +72,21 @@ function usePending(action: () => Promise<void>) {
 
 /** The logs of current and former pods. */
 export function LogView({ source, range, fill, docked }: LogViewProps) {
-  const { namespace, pod, kind, workload } = source
+  const { namespace, pod, kind, workload, labelSelector } = source
   const [typed, setSearch] = useFilter('search', docked)
   const [container, setContainer] = useFilter('container', docked)
   const [level, setLevel] = useFilter('level', docked)
   const search = useSettled(typed)
   const wrap = useStore(wrapLines)
-  const query = { namespace, pod, workloadKind: kind, workload, container, pattern: patternOf(search, level) }
+  const query = {
+    namespace,
+    pod,
+    workloadKind: kind,
+    workload,
+    labelSelector,
+    container,
+    pattern: patternOf(search, level),
+  }
 
   // A pause ends when the selection changes.
   const selection = JSON.stringify([query, range, level])
