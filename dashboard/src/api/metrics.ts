@@ -21,11 +21,14 @@ export interface Metrics {
   /** The series of each query, in the order of the queries. */
   results: Series[][]
   warnings: string[]
+  /** Hints about probable mistakes in the queries. */
+  infos: string[]
 }
 
 interface Matrix {
   data: { result: { metric: Record<string, string>; values: [number, string][] }[] }
   warnings?: string[]
+  infos?: string[]
 }
 
 /** Returns a PromQL selector that matches the labels that are not empty. */
@@ -34,22 +37,42 @@ export const selector = (labels: Record<string, string | undefined>) =>
     .flatMap(([name, value]) => (value ? [`${name}=${JSON.stringify(value)}`] : []))
     .join(',')
 
-async function queryRange(queries: string[], range: TimeRange, signal: AbortSignal): Promise<Metrics> {
+/** Returns the Prometheus API that sees one namespace, or everything that the user may read. */
+export const metricsApi = (namespace = '') =>
+  namespace ? `/prometheus/namespaces/${encodeURIComponent(namespace)}/api/v1` : '/prometheus/api/v1'
+
+/** Returns the times at which a range is evaluated, and a range for rate() that suits them. */
+function resolution(range: TimeRange) {
   const period = resolveRange(range)
   const step = Math.ceil((period.end - period.start) / 240 / 15) * 15 || 15
   const start = Math.floor(period.start / step) * step
-  const times = Array.from({ length: Math.floor((period.end - start) / step) + 1 }, (_, i) => start + i * step)
   // Samples older than two days are five minutes apart.
   const window = `${Math.max(step + 15, Date.now() / 1000 - start > 47 * 3600 ? 900 : 60)}s`
+  return { start, end: period.end, step, window }
+}
+
+/** Replaces $window in a query. */
+export const withWindow = (query: string, range: TimeRange) => query.replaceAll('$window', resolution(range).window)
+
+/** Evaluates queries over a range. A limit of 0 returns all series. */
+export async function queryRange(
+  queries: string[],
+  range: TimeRange,
+  signal: AbortSignal,
+  { namespace = '', limit = 0 } = {},
+): Promise<Metrics> {
+  const { start, end, step } = resolution(range)
+  const times = Array.from({ length: Math.floor((end - start) / step) + 1 }, (_, i) => start + i * step)
   const responses = await Promise.all(
     queries.map((text) => {
       const form = {
-        query: text.replaceAll('$window', window),
+        query: withWindow(text, range),
         start: `${start}`,
-        end: `${period.end}`,
+        end: `${end}`,
+        limit: `${limit}`,
         step: `${step}`,
       }
-      return request<Matrix>('/prometheus/api/v1/query_range', { body: new URLSearchParams(form), signal })
+      return request<Matrix>(`${metricsApi(namespace)}/query_range`, { body: new URLSearchParams(form), signal })
     }),
   )
   const results = responses.map(({ data }) =>
@@ -61,7 +84,8 @@ async function queryRange(queries: string[], range: TimeRange, signal: AbortSign
       }
     }),
   )
-  return { times, results, warnings: [...new Set(responses.flatMap((response) => response.warnings ?? []))] }
+  const notes = (key: 'warnings' | 'infos') => [...new Set(responses.flatMap((response) => response[key] ?? []))]
+  return { times, results, warnings: notes('warnings'), infos: notes('infos') }
 }
 
 /** Evaluates PromQL queries over a range. In a query, $window is a range for rate() that suits the resolution. */

@@ -24,6 +24,7 @@ const screens = Object.entries({
   '/deploy/:resource/:namespace/:name': lazy(() => import('../screens/deploy/Configure')),
   '/edit/:resource/:namespace/:name': lazy(() => import('../screens/edit/Edit')),
   '/logs': lazy(() => import('../screens/logs/Logs')),
+  '/metrics': lazy(() => import('../screens/metrics/Metrics')),
   '/nodes': lazy(() => import('../screens/nodes/Nodes')),
   '/nodes/:name': lazy(() => import('../screens/nodes/Node')),
   '/pods': lazy(() => import('../screens/pods/Pods')),

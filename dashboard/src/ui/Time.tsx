@@ -35,6 +35,12 @@ export function useTimeRange(fallback: keyof typeof presets = '1h'): TimeRange {
   }, [text, fallback])
 }
 
+/** Returns the value of the URL's parameter `range`. */
+export function rangeParameter(range: TimeRange): string {
+  if ('start' in range) return `${Math.floor(range.start)}-${Math.ceil(range.end)}`
+  return Object.entries(presets).find(([, seconds]) => seconds === range.seconds)?.[0] ?? ''
+}
+
 /** The initial range for an object: short if the object is new, and otherwise `usual`. */
 export const useRangeSince = (created: string | undefined, usual: keyof typeof presets = '1h') =>
   useState(Date.now() - Date.parse(created ?? '') < 1800_000 ? '15m' : usual)[0]
@@ -48,7 +54,7 @@ export function usePeriod(range: TimeRange): { start: number; end: number } {
 
 /** Narrows the page's time range. The browser's Back button widens it again. */
 export const zoomTo = (start: number, end: number) =>
-  setParameters({ range: `${Math.floor(start)}-${Math.ceil(Math.max(end, start + 30))}` }, { replace: false })
+  setParameters({ range: rangeParameter({ start, end: Math.max(end, start + 30) }) }, { replace: false })
 
 const period = new Intl.DateTimeFormat(undefined, {
   month: 'short',
