@@ -111,14 +111,15 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 }
 
 // claim returns the PVC that the volume refers to, or nil. PVCs arrive through a separate watch, so the API
-// server must confirm the absence before data is deleted.
+// server must confirm that the PVC is gone, or has another volume, before data is deleted.
 func (c *Controller) claim(ctx context.Context, volume *corev1.PersistentVolume) (*corev1.PersistentVolumeClaim, error) {
 	ref := volume.Spec.ClaimRef
 	if ref == nil || ref.UID == "" {
 		return nil, nil
 	}
-	if claim, ok := c.cache.Claims.Get(ref.Namespace, ref.Name); ok && claim.UID == ref.UID {
-		return claim, nil
+	cached, ok := c.cache.Claims.Get(ref.Namespace, ref.Name)
+	if ok && cached.UID == ref.UID && (cached.Spec.VolumeName == "" || cached.Spec.VolumeName == volume.Name) {
+		return cached, nil
 	}
 	claim, err := sdk.Get[*corev1.PersistentVolumeClaim](ctx, c.client, ref.Namespace, ref.Name)
 	switch {

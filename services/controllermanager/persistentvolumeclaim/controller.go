@@ -191,7 +191,7 @@ func (c *Controller) observe(ctx context.Context, claim *corev1.PersistentVolume
 	if claim.Spec.VolumeName == "" {
 		o.Free = c.cache.Free(claim)
 		o.Origin = func() (volumes.Origin, error) { return c.origin(claim) }
-	} else if o.Volume, err = c.volume(ctx, claim.Spec.VolumeName); err != nil {
+	} else if o.Volume, err = c.volumeOf(ctx, claim); err != nil {
 		return o, err
 	}
 	if claim.DeletionTimestamp != nil {
@@ -201,6 +201,16 @@ func (c *Controller) observe(ctx context.Context, claim *corev1.PersistentVolume
 		o.Pods, err = c.users(ctx, claim, o.Pods)
 	}
 	return o, err
+}
+
+// volumeOf returns the volume that a PVC names. An in-place restore exchanges the volumes of two PVCs, so the API server
+// must confirm that a bound PVC's volume refers to another PVC.
+func (c *Controller) volumeOf(ctx context.Context, claim *corev1.PersistentVolumeClaim) (*corev1.PersistentVolume, error) {
+	v, err := c.volume(ctx, claim.Spec.VolumeName)
+	if err != nil || v == nil || !volumebinding.Bound(claim) || volumebinding.ClaimedBy(v, claim) {
+		return v, err
+	}
+	return sdk.Get[*corev1.PersistentVolume](ctx, c.client, "", v.Name)
 }
 
 // volume falls back to the API server on a cache miss. Volumes arrive through a separate watch, and its lag

@@ -10,10 +10,10 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
-// requested reports whether the PVC needs an empty local volume before it has a pod, as for an import.
+// requested reports whether the PVC needs a local volume before it has a pod, for an import or for the data of a backup.
 func (d *decision) requested() bool {
 	return d.Claim.Annotations[localvolume.AnnotationProvisionOn] != "" &&
-		d.Class.Provisioner == volumebinding.LocalProvisioner && !volumebinding.NeedsData(d.Claim, d.Class)
+		d.Class.Provisioner == volumebinding.LocalProvisioner && !volumebinding.Copies(d.Claim, d.Class)
 }
 
 // provisionRequested removes the request even if it fails. A request that outlived its client would later put the
