@@ -16,6 +16,7 @@ import (
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
+	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
@@ -31,6 +32,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/logsearch"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/promapi"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery"
 	"github.com/musterhq/muster/services/apiserver/internal/features/resourcemetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/features/transfer"
@@ -54,6 +56,7 @@ type features struct {
 	journal   *journal.Journal
 	meter     *resourcemetrics.Meter
 	trash     *transfer.Trash
+	recovery  *recovery.Service
 	dashboard dashboardState
 
 	prometheus     *promapi.Handler
@@ -111,6 +114,11 @@ func (s *Server) registerFeatures() {
 	transferv1.RegisterTransferServiceServer(s.grpc, transfers)
 	f.trash = transfer.NewTrash(transfers)
 	trashv1.RegisterTrashServiceServer(s.grpc, f.trash)
+	f.recovery = &recovery.Service{
+		Name: s.config.Name, Replica: s.replica, IsLeader: s.replica.IsLeader, Objects: s.objects, Trash: f.trash, Backups: f.restores,
+		Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery"),
+	}
+	recoveryv1.RegisterRecoveryServiceServer(s.grpc, f.recovery)
 	undov1.RegisterUndoServiceServer(s.grpc, undo.New(f.journal, s.objects, f.trash))
 	if f.metricsHistory != nil { // The other servers query this server's series.
 		seriesv1.RegisterSeriesServiceServer(s.grpc, timeseries.NewService(f.metricsHistory.Own()))
@@ -122,7 +130,7 @@ func (s *Server) registerFeatures() {
 func (s *Server) featureLoops() []loop {
 	f := &s.features
 	loops := []loop{s.serveDashboard, f.images.Run, f.images.CatchUp, f.backups.Run, f.restores.Run, f.metricsHistory.Run, f.meter.Run}
-	loops = append(loops, f.views.Run, f.alerts.Run)
+	loops = append(loops, f.views.Run, f.alerts.Run, f.recovery.Run)
 	if f.customMetrics != nil {
 		loops = append(loops, f.customMetrics.Run)
 	}

@@ -52,8 +52,10 @@ func (s *Server) newRPCServer(
 	return rpcServer{server, jsonrpc.New(jsonrpc.Config{Verify: s.config.KeyPair.Verify, Admit: admit, Unary: unary, Stream: stream})}
 }
 
-// isRPCStream reports whether a path is a streaming JSON method or the multiplexed streams.
-func isRPCStream(path string) bool { return path == streams.Path || jsonrpc.IsStream(path) }
+// isRPCStream reports whether a path is a streaming JSON method, a download or the multiplexed streams.
+func isRPCStream(path string) bool {
+	return path == streams.Path || jsonrpc.IsStream(path) || strings.HasPrefix(path, jsonrpc.DownloadPrefix)
+}
 
 // withRPC adds the JSON methods and the multiplexed streams to the REST API. The methods bypass the REST
 // handler, because they are authenticated and audited as gRPC calls.

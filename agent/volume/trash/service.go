@@ -42,7 +42,7 @@ func (t *Trash) Entries(ctx context.Context, r *trashv1.EntriesRequest) (*trashv
 			e.Bytes = used.Bytes
 		}
 	}
-	return &trashv1.EntriesResponse{Entries: entries}, nil
+	return &trashv1.EntriesResponse{Entries: entries, Days: int32(t.cfg.Days)}, nil
 }
 
 // Erase implements NodeTrashService.

@@ -22,6 +22,10 @@ export interface Methods {
   'muster.project.v1.ProjectService/AddGitSource': [project.AddGitSourceRequest, project.AddGitSourceResponse]
   'muster.project.v1.ProjectService/Act': [project.ActRequest, project.ActResponse]
   'muster.project.v1.ProjectService/GetInput': [project.GetInputRequest, project.GetInputResponse]
+  'muster.recovery.v1.RecoveryService/ListPoints': [recovery.ListPointsRequest, recovery.ListPointsResponse]
+  'muster.recovery.v1.RecoveryService/Restore': [recovery.RestoreRequest, recovery.RestoreResponse]
+  'muster.recovery.v1.RecoveryService/GetProgress': [recovery.GetProgressRequest, recovery.GetProgressResponse]
+  'muster.transfer.v1.TransferService/Export': [transfer.ExportRequest, transfer.ExportResponse]
   'muster.session.v1.SessionService/CreateLoginCode': [session.CreateLoginCodeRequest, session.CreateLoginCodeResponse]
   'muster.session.v1.SessionService/GetLoginOptions': [session.GetLoginOptionsRequest, session.GetLoginOptionsResponse]
   'muster.session.v1.SessionService/Login': [session.LoginRequest, session.LoginResponse]
@@ -616,6 +620,64 @@ export declare namespace project {
   }
 }
 
+export declare namespace recovery {
+  type Cause = 'CAUSE_UNSPECIFIED' | 'CAUSE_DENIED' | 'CAUSE_NOT_INSTALLED' | 'CAUSE_FAILED'
+  type Gap = {
+    source: recovery.Source
+    cause: recovery.Cause
+    message: string
+  }
+  type GetProgressRequest = {
+    namespace: string
+    claim: string
+  }
+  type GetProgressResponse = {
+    phase: recovery.Phase
+    message: string
+    copy: string
+    volume: string
+  }
+  type ListPointsRequest = {
+    namespace: string
+    claim: string
+    deleted: boolean
+  }
+  type ListPointsResponse = {
+    points: recovery.Point[]
+    gaps: recovery.Gap[]
+  }
+  type Phase = 'PHASE_UNSPECIFIED' | 'PHASE_IDLE' | 'PHASE_AWAITING_POD' | 'PHASE_COPYING' | 'PHASE_RESTARTING' | 'PHASE_FAILED'
+  type Point = {
+    id: string
+    source: recovery.Source
+    namespace: string
+    claim: string
+    time?: string
+    expires?: string
+    bytes: string
+    empty: boolean
+    description: string
+    unavailable: string
+    denied: string
+  }
+  type RestoreRequest = {
+    namespace: string
+    claim: string
+    point: string
+    target: string
+    inPlace: boolean
+    dryRun: boolean
+  }
+  type RestoreResponse = {
+    target: string
+    replacedVolume: string
+    pods: string[]
+    effects: string[]
+    warnings: string[]
+  }
+  type Source = 'SOURCE_UNSPECIFIED' | 'SOURCE_SNAPSHOT' | 'SOURCE_BACKUP' | 'SOURCE_TRASH'
+}
+
 export declare namespace scheduler {
   type ExplainResponse = {
     nodeName: string
@@ -663,6 +725,23 @@ export declare namespace session {
   type Provider = {
     issuer: string
     authorizationUrl: string
+  }
+}
+
+export declare namespace transfer {
+  type ExportRequest = {
+    namespace: string
+    claim: string
+  }
+  type ExportResponse = {
+    data: string
+    summary?: transfer.Summary
+  }
+  type Summary = {
+    files: string
+    bytes: string
+    warnings: string[]
+    trashId: string
   }
 }
 

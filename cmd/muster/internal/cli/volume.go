@@ -10,6 +10,7 @@ func newVolume() *cobra.Command {
 or of another class with the provisioner muster.io/local.`,
 	}
 	c.AddCommand(newVolumeSnapshot(), newSnapshotAPI())
+	c.AddCommand(newVolumeHistory(), newVolumeRestore())
 	c.AddCommand(newVolumeTrash(), newVolumeAdopt(), newVolumeImport(), newVolumeExport())
 	c.AddCommand(newVolumeList(), newVolumeMove(), newVolumePromote())
 	return c

@@ -830,7 +830,9 @@ func (x *EntriesRequest) GetExpiring() bool {
 type EntriesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// entries are in no particular order.
-	Entries       []*Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	Entries []*Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// days is the node's retention. 0 means that the node keeps no deleted data.
+	Days          int32 `protobuf:"varint,2,opt,name=days,proto3" json:"days,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -870,6 +872,13 @@ func (x *EntriesResponse) GetEntries() []*Entry {
 		return x.Entries
 	}
 	return nil
+}
+
+func (x *EntriesResponse) GetDays() int32 {
+	if x != nil {
+		return x.Days
+	}
+	return 0
 }
 
 // EraseRequest names an entry of the node.
@@ -1020,9 +1029,10 @@ const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	"\rPurgeResponse\"J\n" +
 	"\x0eEntriesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
-	"\bexpiring\x18\x02 \x01(\bR\bexpiring\"C\n" +
+	"\bexpiring\x18\x02 \x01(\bR\bexpiring\"W\n" +
 	"\x0fEntriesResponse\x120\n" +
-	"\aentries\x18\x01 \x03(\v2\x16.muster.trash.v1.EntryR\aentries\"\x1e\n" +
+	"\aentries\x18\x01 \x03(\v2\x16.muster.trash.v1.EntryR\aentries\x12\x12\n" +
+	"\x04days\x18\x02 \x01(\x05R\x04days\"\x1e\n" +
 	"\fEraseRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x0f\n" +
 	"\rEraseResponse*w\n" +

@@ -15,7 +15,7 @@ import (
 // pagePolicy is the Content-Security-Policy of the page. The nonce allows only style elements, which the
 // editor and the terminal create.
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-" + noncePlaceholder + "'; img-src 'self' data:; " +
-	"font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+	"font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 
 const noncePlaceholder = "CSP_NONCE"
 

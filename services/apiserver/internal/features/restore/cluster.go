@@ -21,6 +21,7 @@ import (
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/catalog"
@@ -108,9 +109,9 @@ func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MS
 // markNodes lets each agent tell a volume that the backup lacks from a deleted volume, whose standby copy it removes.
 func (w writer) markNodes(ctx context.Context) error {
 	view := w.replica.Store().View()
-	for node := range list[corev1.Node](view, "nodes", "") {
+	for node := range stored.List[corev1.Node](view, "nodes", "") {
 		metav1.SetMetaDataAnnotation(&node.ObjectMeta, localvolume.AnnotationRestored, time.Now().UTC().Format(time.RFC3339))
-		put, err := rewrite(view, "nodes", node)
+		put, err := stored.Rewrite(view, "nodes", node)
 		if err == nil {
 			err = w.apply(ctx, put)
 		}
@@ -124,12 +125,12 @@ func (w writer) markNodes(ctx context.Context) error {
 // deleteNodes leaves the pods and volumes to the scheduler.
 func (c Cluster) deleteNodes(ctx context.Context, w writer) error {
 	store := w.replica.Store()
-	for node := range list[corev1.Node](store.View(), "nodes", "") {
+	for node := range stored.List[corev1.Node](store.View(), "nodes", "") {
 		if _, err := w.objects.Transact(ctx, w.remove(node), false); err != nil {
 			return err
 		}
 	}
-	for pod := range list[corev1.Pod](store.View(), "pods", "") {
+	for pod := range stored.List[corev1.Pod](store.View(), "pods", "") {
 		if err := w.reschedule(ctx, pod); err != nil {
 			c.report("warning: a pod will not run: %v", err)
 		}

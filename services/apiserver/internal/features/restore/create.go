@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo/plan"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -149,7 +150,7 @@ func (n *namespace) requestData(ctx context.Context, name, snapshot string) erro
 	if err != nil {
 		return err
 	}
-	live := get[corev1.PersistentVolumeClaim](view, claims, n.into, name)
+	live := stored.Get[corev1.PersistentVolumeClaim](view, claims, n.into, name)
 	if live == nil || live.DeletionTimestamp != nil {
 		return fmt.Errorf("PVC %s/%s was deleted", n.into, name)
 	}

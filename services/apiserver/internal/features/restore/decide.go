@@ -8,7 +8,7 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
-	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -75,7 +75,7 @@ func (s step) bound() bool { return s.claim != nil && s.claim.Spec.VolumeName ==
 func decideDeleted(view state.View, r request, s step) step {
 	s.action = discard
 	s.reason = "the PVC or its volume was deleted"
-	successor := get[corev1.PersistentVolumeClaim](view, claims, r.Claim.Namespace, r.Claim.Name)
+	successor := stored.Get[corev1.PersistentVolumeClaim](view, claims, r.Claim.Namespace, r.Claim.Name)
 	if successor == nil {
 		return s
 	}
@@ -104,7 +104,7 @@ func decideVolume(view state.View, r request, s step, original bool, now time.Ti
 	placement := localvolume.PlacementOf(s.volume)
 	source, _ := localvolume.SourceOf(s.volume)
 	released := !source.Backup && !r.hasBackup() && r.Searched
-	s.node = nodeOf(view, host)
+	s.node = stored.NodeOf(view, host)
 	switch {
 	case original && placement.Epoch > r.Epoch: // The new primary admits pods only to the data that it has brought.
 		s.action = finish
@@ -122,7 +122,7 @@ func decideVolume(view state.View, r request, s step, original bool, now time.Ti
 		s.reason = "node " + host + " is not ready: " + r.lostNodeAdvice()
 	case r.mayBeElsewhere() && view.Count("nodes", "") > 0:
 		s.action = search
-	case original && nodeOf(view, placement.Standby) != nil:
+	case original && stored.NodeOf(view, placement.Standby) != nil:
 		s.reason = "node " + host + " was deleted, and the standby on node " + placement.Standby +
 			" may have the newest data: run `muster volume promote`, or delete that Node too"
 	case !r.hasBackup():
@@ -145,14 +145,14 @@ func (r request) lostNodeAdvice() string {
 
 // locate finds a request's PVC and PersistentVolume, and reports whether that is the one that was backed up.
 func locate(view state.View, r request) (s step, original bool) {
-	saved := get[corev1.PersistentVolume](view, volumes, "", r.Original.Name)
+	saved := stored.Get[corev1.PersistentVolume](view, volumes, "", r.Original.Name)
 	original = saved != nil && saved.UID == r.Original.UID
 	wanted := r.Claim
 	if original && saved.Spec.ClaimRef != nil { // An administrator may have bound a retained volume again.
 		to := saved.Spec.ClaimRef
 		wanted = ref{Namespace: to.Namespace, Name: to.Name, UID: to.UID}
 	}
-	claim := get[corev1.PersistentVolumeClaim](view, claims, wanted.Namespace, wanted.Name)
+	claim := stored.Get[corev1.PersistentVolumeClaim](view, claims, wanted.Namespace, wanted.Name)
 	if claim != nil && claim.UID == wanted.UID {
 		s.claim = claim
 	}
@@ -160,21 +160,7 @@ func locate(view state.View, r request) (s step, original bool) {
 	case original:
 		s.volume = saved
 	case s.claim != nil:
-		s.volume = boundVolume(view, s.claim)
+		s.volume = stored.BoundVolume(view, s.claim)
 	}
 	return s, original
-}
-
-// boundVolume returns a PVC's volume, or nil. The PVC's owner chooses volumeName, but not the volume's claimRef.
-func boundVolume(view state.View, claim *corev1.PersistentVolumeClaim) *corev1.PersistentVolume {
-	pv := get[corev1.PersistentVolume](view, volumes, "", claim.Spec.VolumeName)
-	if pv == nil || pv.Spec.ClaimRef == nil || pv.Spec.ClaimRef.UID != claim.UID {
-		return nil
-	}
-	return pv
-}
-
-// nodeOf returns the node with a hostname label, or nil.
-func nodeOf(view state.View, host string) *corev1.Node {
-	return get[corev1.Node](view, "nodes", "", enrollment.HostOwner(view, host))
 }

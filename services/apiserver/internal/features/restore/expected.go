@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
@@ -31,7 +32,7 @@ func (c Cluster) expectHostPaths(ctx context.Context, w writer, data map[string]
 		}
 	}
 	for name, uses := range byVolume {
-		pv := get[corev1.PersistentVolume](view, volumes, "", name)
+		pv := stored.Get[corev1.PersistentVolume](view, volumes, "", name)
 		if err := w.expect(ctx, volumes, pv, &pv.ObjectMeta, c.expected(pv, uses)); err != nil {
 			return err
 		}
@@ -49,12 +50,12 @@ func (c Cluster) expectHostPaths(ctx context.Context, w writer, data map[string]
 
 func (c Cluster) expectInNamespace(ctx context.Context, w writer, name string, uses []hostpaths.Use) error {
 	view := w.replica.Store().View()
-	namespace := get[corev1.Namespace](view, "namespaces", "", name)
+	namespace := stored.Get[corev1.Namespace](view, "namespaces", "", name)
 	if namespace == nil {
 		return nil
 	}
 	all := c.expected(namespace, uses)
-	for pod := range list[corev1.Pod](view, "pods", name) {
+	for pod := range stored.List[corev1.Pod](view, "pods", name) {
 		needed := poddata.Needed(all, poddata.Mounts(&pod.Spec))
 		if err := w.expect(ctx, "pods", pod, &pod.ObjectMeta, needed); err != nil {
 			return err
@@ -89,7 +90,7 @@ func (w writer) expect(ctx context.Context, resource string, obj registry.Object
 		return nil
 	}
 	poddata.SetExpected(meta, all)
-	put, err := rewrite(w.replica.Store().View(), resource, obj)
+	put, err := stored.Rewrite(w.replica.Store().View(), resource, obj)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo/plan"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -67,7 +68,7 @@ func (n *namespace) entries(view state.View) iter.Seq[*state.Entry] {
 	return func(yield func(*state.Entry) bool) {
 		from := n.saved.Namespace
 		claim := n.saved.Claim
-		ns := get[corev1.Namespace](view, "namespaces", "", from)
+		ns := stored.Get[corev1.Namespace](view, "namespaces", "", from)
 		if ns == nil {
 			return
 		}
@@ -110,13 +111,13 @@ func (n *namespace) extractVolumes(view state.View, server string) map[string]pl
 			Retained: pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain,
 		}
 	}
-	for pv := range list[corev1.PersistentVolume](view, volumes, "") {
+	for pv := range stored.List[corev1.PersistentVolume](view, volumes, "") {
 		ref := pv.Spec.ClaimRef
 		if ref == nil || ref.Namespace != n.saved.Namespace || volumebinding.LocalHost(pv) == "" {
 			continue
 		}
 		// A PVC's owner can name any volume, but cannot set the volume's claimRef.
-		claim := get[corev1.PersistentVolumeClaim](view, claims, ref.Namespace, ref.Name)
+		claim := stored.Get[corev1.PersistentVolumeClaim](view, claims, ref.Namespace, ref.Name)
 		if claim != nil && claim.Spec.VolumeName == pv.Name && ref.UID != "" && ref.UID != claim.UID {
 			continue
 		}
@@ -125,9 +126,9 @@ func (n *namespace) extractVolumes(view state.View, server string) map[string]pl
 			add(pv.Name, newRequest(n.config.Name, d, pv), pv, restored)
 		}
 	}
-	for claim := range list[corev1.PersistentVolumeClaim](view, claims, n.saved.Namespace) {
+	for claim := range stored.List[corev1.PersistentVolumeClaim](view, claims, n.saved.Namespace) {
 		if pending, ok := requestOf(view, string(claim.UID)); ok { // The backup was taken during a restore.
-			pv := get[corev1.PersistentVolume](view, volumes, "", claim.Spec.VolumeName)
+			pv := stored.Get[corev1.PersistentVolume](view, volumes, "", claim.Spec.VolumeName)
 			again := request{Server: n.config.Name, Data: pending.Data, Reclaim: pending.Reclaim, Policy: pending.Policy}
 			id := cmp.Or(claim.Spec.VolumeName, string(claim.UID))
 			add(id, again, cmp.Or(pv, &corev1.PersistentVolume{}), true)

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo/plan"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -88,7 +89,7 @@ func (s *Service) transfer(ctx context.Context, r request, j *job, to step) erro
 // is the only way for the standby's node to have the volume's directory too.
 func (s *Service) keep(ctx context.Context, view state.View, r request, at step) error {
 	standby := localvolume.PlacementOf(at.volume).Standby
-	if node := nodeOf(view, standby); node != nil {
+	if node := stored.NodeOf(view, standby); node != nil {
 		promoted, err := s.becamePrimary(ctx, r, node, at.volume)
 		if err != nil {
 			return err

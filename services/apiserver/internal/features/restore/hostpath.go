@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/internal/restic/remote"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 )
 
@@ -54,7 +55,7 @@ func (s *Service) restoreHostPath(ctx context.Context, r *volumev1.RestoreHostPa
 		return err
 	}
 	name := cmp.Or(r.GetTargetNode(), saved.data.Node)
-	node := get[corev1.Node](s.replica.Store().View(), "nodes", "", name)
+	node := stored.Get[corev1.Node](s.replica.Store().View(), "nodes", "", name)
 	switch {
 	case node == nil:
 		return status.Errorf(codes.FailedPrecondition, "node %.253s does not exist: choose a node with --to-node", name)

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/internal/model/poddata"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 )
 
 // InspectHostPath finds every path on the holder, and an empty directory on other nodes.
@@ -54,7 +55,7 @@ func TestNamespaceRestoreChecksHostPaths(t *testing.T) {
 					Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: onHost(c.node)},
 				}})
 				deployment := func() *appsv1.Deployment {
-					return get[appsv1.Deployment](w.view(), "deployments.apps", "default", "files")
+					return stored.Get[appsv1.Deployment](w.view(), "deployments.apps", "default", "files")
 				}
 				n := w.newNamespace(&volumev1.RestoreNamespaceRequest{Namespace: "default", KeepExisting: c.keepExisting})
 				must(t, n.extract(w.view(), "b", &backup.Summary{Server: "s"}))
@@ -89,7 +90,7 @@ func TestRestoredClusterExpectsItsHostPaths(t *testing.T) {
 			}
 			w.create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "after"}, Spec: onHost("")})
 			for _, name := range []string{"before", "after"} {
-				got := poddata.ExpectedBy(get[corev1.Pod](w.view(), "pods", "default", name))
+				got := poddata.ExpectedBy(stored.Get[corev1.Pod](w.view(), "pods", "default", name))
 				if len(got) != 1 || got[0].Path != "/srv/files" || !slices.Equal(got[0].Nodes, nodes) {
 					t.Errorf("new machines: %t: pod %s expects %v", newMachines, name, got)
 				}

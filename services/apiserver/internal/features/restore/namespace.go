@@ -17,6 +17,7 @@ import (
 
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo/plan"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
@@ -75,7 +76,7 @@ func (n *namespace) plan(ctx context.Context) (plan.Plan, error) {
 		return plan.Plan{}, status.Error(codes.Unavailable, err.Error())
 	}
 	n.saved.Awaited = map[string]string{}
-	for claim := range list[corev1.PersistentVolumeClaim](view, claims, n.into) {
+	for claim := range stored.List[corev1.PersistentVolumeClaim](view, claims, n.into) {
 		if r, ok := requestOf(view, string(claim.UID)); ok {
 			n.saved.Awaited[claim.Name] = r.Data.Snapshot
 		}

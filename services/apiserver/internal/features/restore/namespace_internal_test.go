@@ -11,6 +11,7 @@ import (
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -86,9 +87,9 @@ func TestWaitingRestoreSaysWhyItsPodHasNoNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.restoreCluster(true)
-		pod := get[corev1.Pod](w.view(), "pods", "default", "db")
+		pod := stored.Get[corev1.Pod](w.view(), "pods", "default", "db")
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "no node matches"}}
-		put, err := rewrite(w.view(), "pods", pod)
+		put, err := stored.Rewrite(w.view(), "pods", pod)
 		must(t, err)
 		must(t, w.apply(w.ctx(), put))
 		r, _ := requestOf(w.view(), string(w.claim("default").UID))

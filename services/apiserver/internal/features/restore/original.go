@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo/plan"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -35,7 +36,7 @@ func (n *namespace) protectOriginal(ctx context.Context, p *plan.Plan) error {
 			return nil
 		}
 	}
-	live := get[corev1.Namespace](view, "namespaces", "", n.into)
+	live := stored.Get[corev1.Namespace](view, "namespaces", "", n.into)
 	if live == nil || !n.bringsOtherWorkloads(live) {
 		return nil
 	}
@@ -113,7 +114,7 @@ func setOriginalPaths(namespace *plan.Object, paths []hostpaths.OwnedPath) {
 
 func (n *namespace) patchOriginalPaths(ctx context.Context, view state.View, live *corev1.Namespace, paths []hostpaths.OwnedPath) error {
 	metadata := fields{
-		"resourceVersion": revision(view, "namespaces", live),
+		"resourceVersion": stored.Revision(view, "namespaces", live),
 		"annotations":     fields{hostpaths.AnnotationOriginal: hostpaths.EncodeOriginalPaths(paths)},
 	}
 	change := n.patch(live, metadata, nil)

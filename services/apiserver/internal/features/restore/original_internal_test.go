@@ -14,6 +14,7 @@ import (
 
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -90,7 +91,7 @@ func TestCopyIsKeptOffTheOriginalsPaths(t *testing.T) {
 		pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "static"}
 		w.create(pv)
 		saved := w.view()
-		_, err := w.objects.Transact(w.ctx(), w.remove(get[corev1.Pod](saved, "pods", "shop", "logs")), false)
+		_, err := w.objects.Transact(w.ctx(), w.remove(stored.Get[corev1.Pod](saved, "pods", "shop", "logs")), false)
 		must(t, err)
 		w.addCronJob("shop", "newer", "/srv/new")
 
@@ -99,7 +100,7 @@ func TestCopyIsKeptOffTheOriginalsPaths(t *testing.T) {
 		w.expectRejected("shop")
 
 		lift := fields{"annotations": fields{hostpaths.AnnotationOriginal: nil}}
-		change := w.patch(get[corev1.Namespace](w.view(), "namespaces", "", "copy"), lift, nil)
+		change := w.patch(stored.Get[corev1.Namespace](w.view(), "namespaces", "", "copy"), lift, nil)
 		_, err = w.objects.Transact(w.ctx(), []objects.Change{change}, false)
 		must(t, err)
 		w.expectRejected("copy")
@@ -141,7 +142,7 @@ func TestSystemDirectoriesAreNoOnesData(t *testing.T) {
 		w.addCronJob("staging", "debugger", "/")
 		w.restoreInto(w.view(), "shop", "staging")
 		w.expectRejected("staging", "/srv/db", "/srv/logs")
-		if paths := hostpaths.OriginalPaths(get[corev1.Namespace](w.view(), "namespaces", "", "staging")); len(paths) != 2 {
+		if paths := hostpaths.OriginalPaths(stored.Get[corev1.Namespace](w.view(), "namespaces", "", "staging")); len(paths) != 2 {
 			t.Errorf("recorded %v, want only the two paths with data", paths)
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -157,7 +158,7 @@ func (s *Service) progress(view state.View, r request) (out *report, unused bool
 // a volume, so a pod that has a node or has finished does not count.
 func unscheduledUser(view state.View, claim ref) *corev1.Pod {
 	var found *corev1.Pod
-	for pod := range list[corev1.Pod](view, "pods", claim.Namespace) {
+	for pod := range stored.List[corev1.Pod](view, "pods", claim.Namespace) {
 		unscheduled := pod.Spec.NodeName == "" && !podstate.Terminal(pod)
 		if unscheduled && slices.Contains(volumebinding.ClaimNames(pod), claim.Name) {
 			found = pod

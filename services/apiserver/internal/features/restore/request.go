@@ -174,34 +174,3 @@ func Awaited(view state.View) map[types.UID]backup.Volume {
 	}
 	return awaited
 }
-
-// message is a pointer to a built-in kind.
-type message[T any] interface {
-	*T
-	Unmarshal([]byte) error
-}
-
-// get returns an object of a built-in kind, or nil.
-func get[T any, P message[T]](view state.View, resource, namespace, name string) P {
-	obj := P(new(T))
-	e, ok := view.Get(state.Key{Resource: resource, Namespace: namespace, Name: name})
-	if !ok || obj.Unmarshal(e.Value()) != nil {
-		return nil
-	}
-	return obj
-}
-
-// list yields the objects of a built-in kind.
-func list[T any, P message[T]](view state.View, resource, namespace string) iter.Seq[P] {
-	return func(yield func(P) bool) {
-		for e := range view.List(resource, namespace) {
-			obj := P(new(T))
-			if obj.Unmarshal(e.Value()) != nil {
-				continue
-			}
-			if !yield(obj) {
-				return
-			}
-		}
-	}
-}

@@ -19,6 +19,7 @@ import (
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/features/undo/plan"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -46,7 +47,7 @@ func administrator() context.Context { return objectstest.As(pki.AdminIdentity()
 func (w *world) dormant() request {
 	w.restoreCluster(true)
 	w.addNode("new")
-	w.destroy(get[corev1.Pod](w.view(), "pods", "default", "db"))
+	w.destroy(stored.Get[corev1.Pod](w.view(), "pods", "default", "db"))
 	r, _ := requestOf(w.view(), string(w.claim("default").UID))
 	return r
 }
@@ -80,7 +81,7 @@ func (w *world) forgetBackup() {
 }
 
 func (w *world) reported(reason string) bool {
-	events := slices.Collect(list[corev1.Event](w.view(), "events", "default"))
+	events := slices.Collect(stored.List[corev1.Event](w.view(), "events", "default"))
 	return slices.ContainsFunc(events, func(e *corev1.Event) bool { return e.Reason == reason && strings.HasPrefix(e.Name, "data.") })
 }
 
@@ -296,7 +297,7 @@ func (w *world) followed(r request) (last *report) {
 
 func TestDormantClaimWaitsOnlyForDataThatExists(t *testing.T) {
 	inGuardedWorld(t, func(t *testing.T, w *world) {
-		finished := get[corev1.Pod](w.view(), "pods", "default", "db")
+		finished := stored.Get[corev1.Pod](w.view(), "pods", "default", "db")
 		r := w.dormant()
 		w.create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "finished"}, Spec: finished.Spec})
 		if got := w.followed(r); got.GetState() != waiting {
@@ -356,7 +357,7 @@ func TestPodsFollowAVolumeAfterAnInterruptedStep(t *testing.T) {
 			localvolume.SetPlacement(s.volume, localvolume.Placement{Epoch: 1})
 		})
 		w.run()
-		if pod := get[corev1.Pod](w.view(), "pods", "default", "db"); pod.Spec.NodeName != "" || w.waits("default") {
+		if pod := stored.Get[corev1.Pod](w.view(), "pods", "default", "db"); pod.Spec.NodeName != "" || w.waits("default") {
 			t.Errorf("the pod is on %q: %v", pod.Spec.NodeName, w.volume("default"))
 		}
 	})

@@ -32,6 +32,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -125,11 +126,11 @@ func (w *world) addNode(name string) {
 }
 
 func (w *world) claim(namespace string) *corev1.PersistentVolumeClaim {
-	return get[corev1.PersistentVolumeClaim](w.view(), claims, namespace, "data")
+	return stored.Get[corev1.PersistentVolumeClaim](w.view(), claims, namespace, "data")
 }
 
 func (w *world) volume(namespace string) *corev1.PersistentVolume {
-	return get[corev1.PersistentVolume](w.view(), volumes, "", w.claim(namespace).Spec.VolumeName)
+	return stored.Get[corev1.PersistentVolume](w.view(), volumes, "", w.claim(namespace).Spec.VolumeName)
 }
 
 // provision acts as the scheduler.
@@ -162,7 +163,7 @@ func TestClusterIsRestoredOntoNewMachines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.restoreCluster(true)
-		if pod := get[corev1.Pod](w.view(), "pods", "default", "db"); pod == nil || pod.Spec.NodeName != "" || w.volume("default") != nil {
+		if pod := stored.Get[corev1.Pod](w.view(), "pods", "default", "db"); pod == nil || pod.Spec.NodeName != "" || w.volume("default") != nil {
 			t.Fatalf("the pod or its volume is still on the old node: %v", pod)
 		}
 		_, err := os.Stat(filepath.Join(w.config.DataDir, "images", "blob"))
@@ -181,7 +182,7 @@ func TestRestoreIsRecordedOnTheNodes(t *testing.T) {
 		w := newWorld(t)
 		time.Sleep(time.Hour)
 		w.restoreCluster(false)
-		if since := localvolume.KnownSince(get[corev1.Node](w.view(), "nodes", "", "old")); time.Since(since) > time.Minute {
+		if since := localvolume.KnownSince(stored.Get[corev1.Node](w.view(), "nodes", "", "old")); time.Since(since) > time.Minute {
 			t.Errorf("the node's volumes are known since %v", since)
 		}
 	})
@@ -194,7 +195,7 @@ func TestARestoreWaitsForANodeThatHasNotRejoined(t *testing.T) {
 		w.silent = "old"
 		w.run()
 		var waited bool
-		for e := range list[corev1.Event](w.view(), "events", "default") {
+		for e := range stored.List[corev1.Event](w.view(), "events", "default") {
 			if waited = true; e.Reason != "RestoreWaiting" || !strings.Contains(e.Message, "rejoin") || strings.Contains(e.Message, "\x1b") {
 				t.Errorf("event %s: %q", e.Reason, e.Message)
 			}
@@ -236,7 +237,7 @@ func TestNamespaceIsRestoredIntoAnotherAndNothingIsOverwritten(t *testing.T) {
 			}
 		}
 		w.provision("copy", "old", corev1.PersistentVolumeReclaimDelete)
-		if w.run(); len(w.filled) != 1 || w.waits("copy") || get[corev1.Service](w.view(), "services", "copy", "db") == nil {
+		if w.run(); len(w.filled) != 1 || w.waits("copy") || stored.Get[corev1.Service](w.view(), "services", "copy", "db") == nil {
 			t.Errorf("filled %v: %v", w.filled, w.volume("copy"))
 		}
 	})
@@ -249,7 +250,7 @@ func TestAVolumeThatHasMovedSinceTheBackupKeepsItsData(t *testing.T) {
 			w.addNode("new")
 			w.restoreCluster(false)
 			if oldIsDeleted {
-				_, err := w.objects.Transact(w.ctx(), w.remove(nodeOf(w.view(), "old")), false)
+				_, err := w.objects.Transact(w.ctx(), w.remove(stored.NodeOf(w.view(), "old")), false)
 				must(t, err)
 			}
 			w.holder, w.silent = "new", "new"
@@ -258,7 +259,7 @@ func TestAVolumeThatHasMovedSinceTheBackupKeepsItsData(t *testing.T) {
 			}
 			w.silent = ""
 			w.run()
-			pv, pod := w.volume("default"), get[corev1.Pod](w.view(), "pods", "default", "db")
+			pv, pod := w.volume("default"), stored.Get[corev1.Pod](w.view(), "pods", "default", "db")
 			if volumebinding.LocalHost(pv) != "new" || w.waits("default") || len(w.filled) > 0 || pod.Spec.NodeName != "" || len(Pinned(w.view())) > 0 {
 				t.Errorf("filled %v, pod on %q: %v", w.filled, pod.Spec.NodeName, pv)
 			}
@@ -285,7 +286,7 @@ func TestEachRestoreSkipsTheTermsThatNodesMayHaveUsed(t *testing.T) {
 func TestRestoredObjectsReturnToTheirOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		service := get[corev1.Service](w.view(), "services", "default", "db")
+		service := stored.Get[corev1.Service](w.view(), "services", "default", "db")
 		owner := metav1.NewControllerRef(service, corev1.SchemeGroupVersion.WithKind("Service"))
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "password", OwnerReferences: []metav1.OwnerReference{*owner}}, Data: map[string][]byte{"p": {1}}}
 		_, err := w.objects.Create(objects.WithManager(w.ctx(), "operator"), objects.Target{Kind: w.target(secret).Kind, Namespace: "default"}, secret, false)
@@ -296,14 +297,14 @@ func TestRestoredObjectsReturnToTheirOwners(t *testing.T) {
 		err = n.extract(w.view(), "b", &backup.Summary{Server: "s"})
 		must(t, errors.Join(err, n.restore(w.ctx())))
 
-		got := get[corev1.Secret](w.view(), "secrets", "copy", "password")
-		if ref := metav1.GetControllerOf(got); ref == nil || ref.UID != get[corev1.Service](w.view(), "services", "copy", "db").UID {
+		got := stored.Get[corev1.Secret](w.view(), "secrets", "copy", "password")
+		if ref := metav1.GetControllerOf(got); ref == nil || ref.UID != stored.Get[corev1.Service](w.view(), "services", "copy", "db").UID {
 			t.Errorf("owners: %v", got.OwnerReferences)
 		}
 		if len(got.ManagedFields) != 1 || got.ManagedFields[0].Manager != "operator" {
 			t.Errorf("field managers: %v", got.ManagedFields)
 		}
-		if get[corev1.Secret](w.view(), "secrets", "copy", "release") != nil {
+		if stored.Get[corev1.Secret](w.view(), "secrets", "copy", "release") != nil {
 			t.Error("the copy has the original's Helm release")
 		}
 		if !slices.Contains(w.audited, "create secrets/password") {

@@ -83,6 +83,8 @@ type Service struct {
 	clock  *retention.Clock
 	// reading admits one call at a time, because each holds a backup's state in memory.
 	reading chan struct{}
+	// catalog has the PVCs' data in each backup that SavedClaims has read, by file name. reading guards it.
+	catalog map[string][]SavedClaim
 
 	// started is when Run began.
 	started time.Time

@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -28,7 +29,7 @@ func (e waitError) Error() string { return string(e) }
 // the backup. Only if no node has it may the backup's older data take its place.
 func (s *Service) search(ctx context.Context, view state.View, r request, j *job, at step) error {
 	var found []string
-	for node := range list[corev1.Node](view, "nodes", "") {
+	for node := range stored.List[corev1.Node](view, "nodes", "") {
 		host, own := enrollment.HostOf(view, node.Name)
 		if !own {
 			continue
@@ -133,7 +134,7 @@ func (s *Service) relocate(ctx context.Context, view state.View, at step, host s
 	}
 	localvolume.SetPlacement(pv, next)
 	annotations := fields{localvolume.AnnotationPlacement: pv.Annotations[localvolume.AnnotationPlacement]}
-	metadata := fields{"resourceVersion": revision(view, volumes, pv), "annotations": annotations}
+	metadata := fields{"resourceVersion": stored.Revision(view, volumes, pv), "annotations": annotations}
 	change := s.patch(pv, metadata, fields{"nodeAffinity": localvolume.Affinity(host)})
 	if _, err := s.objects.Transact(ctx, []objects.Change{change}, false); err != nil {
 		return err

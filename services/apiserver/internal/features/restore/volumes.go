@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -18,8 +19,8 @@ import (
 // which would complete the deletion.
 func (c Cluster) undeleteInUse(ctx context.Context, w writer) error {
 	view := w.replica.Store().View()
-	for claim := range list[corev1.PersistentVolumeClaim](view, claims, "") {
-		pv := boundVolume(view, claim)
+	for claim := range stored.List[corev1.PersistentVolumeClaim](view, claims, "") {
+		pv := stored.BoundVolume(view, claim)
 		switch {
 		case pv == nil:
 			continue
@@ -42,10 +43,10 @@ func (c Cluster) undeleteInUse(ctx context.Context, w writer) error {
 
 // held reports whether a pod keeps a deleted PVC in a namespace that stays.
 func held(view state.View, claim *corev1.PersistentVolumeClaim) bool {
-	if ns := get[corev1.Namespace](view, "namespaces", "", claim.Namespace); ns == nil || ns.DeletionTimestamp != nil {
+	if ns := stored.Get[corev1.Namespace](view, "namespaces", "", claim.Namespace); ns == nil || ns.DeletionTimestamp != nil {
 		return false
 	}
-	for pod := range list[corev1.Pod](view, "pods", claim.Namespace) {
+	for pod := range stored.List[corev1.Pod](view, "pods", claim.Namespace) {
 		if volumebinding.Holds(pod, claim) {
 			return true
 		}
@@ -61,7 +62,7 @@ func (c Cluster) requestVolumes(ctx context.Context, w writer, server string, da
 		return nil, err
 	}
 	view := w.replica.Store().View()
-	for pv := range list[corev1.PersistentVolume](view, volumes, "") {
+	for pv := range stored.List[corev1.PersistentVolume](view, volumes, "") {
 		host := volumebinding.LocalHost(pv)
 		if host == "" || pv.DeletionTimestamp != nil {
 			continue
@@ -104,7 +105,7 @@ func excluded(view state.View, r request, pv *corev1.PersistentVolume) bool {
 	if localvolume.PolicyOf(pv.Annotations).SkipBackup {
 		return true
 	}
-	claim := get[corev1.PersistentVolumeClaim](view, claims, r.Claim.Namespace, r.Claim.Name)
+	claim := stored.Get[corev1.PersistentVolumeClaim](view, claims, r.Claim.Namespace, r.Claim.Name)
 	if claim == nil {
 		return false
 	}
@@ -160,7 +161,7 @@ func originalRequest(server string, earlier request, pv *corev1.PersistentVolume
 // snapshot or a clone keeps waiting for that.
 func searchable(view state.View, pv *corev1.PersistentVolume) bool {
 	source, waiting := localvolume.SourceOf(pv)
-	node := nodeOf(view, volumebinding.LocalHost(pv))
+	node := stored.NodeOf(view, volumebinding.LocalHost(pv))
 	awaitsOtherSource := waiting && !source.Backup
 	agentTooOld := node != nil && !handlesData(node)
 	return view.Level() >= level && !awaitsOtherSource && !agentTooOld

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -19,6 +18,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -120,7 +120,7 @@ func unscheduledCopy(pod *corev1.Pod) *corev1.Pod {
 
 // rescheduleUsers reschedules the pods that use a PVC, except those on the node with a hostname label.
 func (w writer) rescheduleUsers(ctx context.Context, view state.View, claim *corev1.PersistentVolumeClaim, except string) error {
-	for pod := range list[corev1.Pod](view, "pods", claim.Namespace) {
+	for pod := range stored.List[corev1.Pod](view, "pods", claim.Namespace) {
 		if access.HostLabel(pod.Spec.NodeName) == except || !slices.Contains(volumebinding.ClaimNames(pod), claim.Name) {
 			continue
 		}
@@ -146,43 +146,19 @@ func (w writer) replace(ctx context.Context, view state.View, r request, s step)
 	next.Original = ref{}
 	next.Claim = ref{Namespace: s.claim.Namespace, Name: s.claim.Name, UID: s.claim.UID}
 	claim := awaiting(view, s.claim, s.volume, r.Data.Snapshot)
-	unbind, err := rewrite(view, claims, claim)
+	unbind, err := stored.Rewrite(view, claims, claim)
 	if err != nil {
 		return err
 	}
-	drop, err := rewrite(view, volumes, s.volume)
+	drop, err := stored.Remove(view, volumes, s.volume)
 	if err != nil {
 		return err
 	}
-	drop.Action = storev1.Action_ACTION_DELETE
-	drop.Value = nil
-	drop.Index = nil
 	operations := append(next.put(), drop, unbind)
 	if next.id() != r.id() {
 		operations = append(operations, r.remove()...)
 	}
 	return w.apply(ctx, operations...)
-}
-
-// revision returns the resource version of an object of a view.
-func revision(view state.View, resource string, obj registry.Object) string {
-	e, _ := view.Get(state.Key{Resource: resource, Namespace: obj.GetNamespace(), Name: obj.GetName()})
-	return strconv.FormatUint(e.ModRevision, 10)
-}
-
-// rewrite returns the operation that stores a changed object of a view, without validation or admission. The
-// object's indexed fields must be unchanged.
-func rewrite(view state.View, resource string, obj registry.Object) (*storev1.Operation, error) {
-	e, _ := view.Get(state.Key{Resource: resource, Namespace: obj.GetNamespace(), Name: obj.GetName()})
-	value, err := obj.Marshal()
-	return &storev1.Operation{
-		Key:          &storev1.Key{Resource: resource, Namespace: obj.GetNamespace(), Name: obj.GetName()},
-		Action:       storev1.Action_ACTION_PUT,
-		Precondition: storev1.Precondition_PRECONDITION_REVISION,
-		Revision:     e.ModRevision,
-		Value:        value,
-		Index:        e.Index(),
-	}, err
 }
 
 // unbound returns a copy of a PVC without the traces of its binding, except for the volume's name.
@@ -214,7 +190,7 @@ func awaiting(view state.View, claim *corev1.PersistentVolumeClaim, was *corev1.
 	if size := *was.Spec.Capacity.Storage(); size.Cmp(*spec.Resources.Requests.Storage()) > 0 {
 		spec.Resources.Requests[corev1.ResourceStorage] = size
 	}
-	class := get[storagev1.StorageClass](view, "storageclasses.storage.k8s.io", "", volumebinding.ClaimClass(claim))
+	class := stored.Get[storagev1.StorageClass](view, "storageclasses.storage.k8s.io", "", volumebinding.ClaimClass(claim))
 	if class == nil || class.Provisioner != volumebinding.LocalProvisioner {
 		delete(claim.Annotations, corev1.BetaStorageClassAnnotation)
 		spec.StorageClassName = new(volumebinding.LocalClass)
@@ -228,14 +204,14 @@ var errChanged = errors.New("the volume or its PVC changed concurrently")
 // store writes the PVC and the volume of a step, which were read from view, in one transaction with other operations.
 func (w writer) store(ctx context.Context, view state.View, s step, operations ...*storev1.Operation) error {
 	if s.claim != nil {
-		put, err := rewrite(view, claims, s.claim)
+		put, err := stored.Rewrite(view, claims, s.claim)
 		if err != nil {
 			return err
 		}
 		operations = append(operations, put)
 	}
 	if s.volume != nil {
-		put, err := rewrite(view, volumes, s.volume)
+		put, err := stored.Rewrite(view, volumes, s.volume)
 		if err != nil {
 			return err
 		}

@@ -34,8 +34,8 @@ const (
 	maxPoll   = 500 * time.Millisecond
 	// rollBackTimeout bounds the cleanup after a failure.
 	rollBackTimeout = 10 * time.Second
-	// manager is the field manager of the import's writes.
-	manager = "muster-volume-import"
+	// Manager is the field manager of the import's writes. Compose adopts the unlabelled PVCs that it has created.
+	Manager = "muster-volume-import"
 )
 
 type claim = corev1.PersistentVolumeClaim
@@ -52,7 +52,7 @@ type importer struct {
 }
 
 func (i *importer) run(ctx context.Context) error {
-	ctx = objects.WithManager(ctx, manager)
+	ctx = objects.WithManager(ctx, Manager)
 	if err := i.awaitPods(ctx); err != nil {
 		return err
 	}

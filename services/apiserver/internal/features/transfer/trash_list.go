@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/fair"
@@ -62,6 +63,30 @@ func (t *Trash) list(ctx context.Context, namespace string) (*trashv1.ListRespon
 	response := t.query(ctx, nodes, &trashv1.EntriesRequest{Namespace: namespace, Expiring: !everything})
 	response.Entries, err = t.visible(ctx, response.GetEntries(), namespace, everything)
 	return response, err
+}
+
+// Retention returns for how many days the trash would keep the data of a local volume. It is 0 if the volume's node
+// does not confirm that it keeps the data.
+func (t *Trash) Retention(ctx context.Context, pv *corev1.PersistentVolume) int {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	nodes, err := list(ctx, t.service, &corev1.Node{}, "", "")
+	if err != nil {
+		return 0
+	}
+	node := access.HostOwner(volumebinding.LocalHost(pv), nodes)
+	if node == nil || !nodestate.Ready(node) {
+		return 0
+	}
+	var response *trashv1.EntriesResponse
+	err = t.call(node, func(agent trashv1.NodeTrashServiceClient) (err error) {
+		response, err = agent.Entries(ctx, &trashv1.EntriesRequest{Namespace: pv.Spec.ClaimRef.Namespace, Expiring: true})
+		return err
+	})
+	if err != nil {
+		return 0
+	}
+	return localvolume.TrashDays(pv.Annotations, int(response.GetDays()))
 }
 
 // arriving reports whether a ready node is about to delete a volume whose PVC is gone.

@@ -56,27 +56,56 @@ type restorer struct {
 	entry   *trashv1.Entry
 	// volume is the name of the new PersistentVolume.
 	volume string
+	// detached skips the wait for the data.
+	detached bool
 }
 
 // Restore implements TrashService.
 func (t *Trash) Restore(ctx context.Context, r *trashv1.RestoreRequest) (*trashv1.RestoreResponse, error) {
 	job := &restorer{Service: t.service, request: r}
-	uri := entryURI(trashv1.TrashService_Restore_FullMethodName, r.GetNode(), r.GetId())
-	err := t.service.serve(ctx, uri, "trash", r.GetNamespace(), r.GetClaim(), func() error {
-		everything, err := t.authorize(ctx, "create", r.GetNamespace())
-		if err != nil {
-			return err
-		}
-		if job.entry, err = t.find(ctx, r.GetNode(), r.GetId(), r.GetNamespace(), everything); err != nil {
-			return err
-		}
-		return job.run(objects.WithManager(ctx, manager)) // As after an import, Compose adopts a PVC without labels.
-	})
+	err := t.restore(ctx, job)
 	return &trashv1.RestoreResponse{Volume: job.volume}, err
 }
 
-func (r *restorer) run(ctx context.Context) error {
+// Begin is Restore for a PVC that does not exist, but does not wait for the node.
+func (t *Trash) Begin(ctx context.Context, r *trashv1.RestoreRequest) error {
+	return t.restore(ctx, &restorer{Service: t.service, request: r, detached: true})
+}
+
+// Preview returns the entry that Begin would restore for the caller, and the PVC that Begin would create.
+func (t *Trash) Preview(ctx context.Context, r *trashv1.RestoreRequest) (*trashv1.Entry, *corev1.PersistentVolumeClaim, error) {
+	job := &restorer{Service: t.service, request: r}
+	if err := t.prepare(ctx, job); err != nil {
+		return nil, nil, err
+	}
+	if _, err := job.chooseVolume(ctx, nil); err != nil {
+		return nil, nil, err
+	}
+	c := job.newClaim(nil)
+	return job.entry, c, job.createVolume(ctx, c, true)
+}
+
+func (t *Trash) restore(ctx context.Context, job *restorer) error {
+	r := job.request
+	uri := entryURI(trashv1.TrashService_Restore_FullMethodName, r.GetNode(), r.GetId())
+	return t.service.serve(ctx, uri, "trash", r.GetNamespace(), r.GetClaim(), func() error {
+		if err := t.prepare(ctx, job); err != nil {
+			return err
+		}
+		return job.run(objects.WithManager(ctx, Manager)) // As after an import, Compose adopts a PVC without labels.
+	})
+}
+
+// prepare finds a job's entry, and checks that it can be restored.
+func (t *Trash) prepare(ctx context.Context, r *restorer) error {
+	everything, err := t.authorize(ctx, "create", r.request.GetNamespace())
+	if err != nil {
+		return err
+	}
+	r.entry, err = t.find(ctx, r.request.GetNode(), r.request.GetId(), r.request.GetNamespace(), everything)
 	switch {
+	case err != nil:
+		return err
 	case r.entry.GetEvicted():
 		return rejection("node %s has deleted the data, because its disk was short of space: restore a backup", r.entry.GetNode())
 	case max(r.entry.GetVolume().GetSize(), r.request.GetSize()) <= 0:
@@ -85,6 +114,10 @@ func (r *restorer) run(ctx context.Context) error {
 		// An expansion checks the StorageClass and the node's capacity.
 		return rejection("a deleted or overwritten volume keeps its size: omit --size, and expand the PVC afterwards")
 	}
+	return nil
+}
+
+func (r *restorer) run(ctx context.Context) error {
 	existing, err := read(ctx, r.Service, &claim{}, r.request.GetNamespace(), r.request.GetClaim())
 	if apierrors.IsNotFound(err) {
 		existing = nil
@@ -99,6 +132,9 @@ func (r *restorer) run(ctx context.Context) error {
 		if err := r.create(ctx, existing); err != nil {
 			return err
 		}
+	}
+	if r.detached {
+		return nil
 	}
 	return r.await(ctx)
 }
@@ -225,7 +261,8 @@ func (r *restorer) checkReplaceable(ctx context.Context, existing *claim) error 
 			continue
 		}
 		if pod.DeletionTimestamp == nil && slices.Contains(volumebinding.ClaimNames(pod), name) {
-			return rejection("pod %s uses PVC %s: scale its workload to zero first, or delete the pod if it has finished", pod.Name, name)
+			return rejection("pod %s uses PVC %s: scale its workload to zero first, or delete the pod if it has finished. "+
+				"`muster volume restore --in-place` restarts the pods for you", pod.Name, name)
 		}
 	}
 	return err

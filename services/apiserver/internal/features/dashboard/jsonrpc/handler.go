@@ -99,6 +99,10 @@ func (h *Handler) interceptUnary(ctx context.Context, request any, info *grpc.Un
 // ServeHTTP serves one call.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &call{w: w, r: r, control: http.NewResponseController(w)}
+	if strings.HasPrefix(r.URL.Path, DownloadPrefix) {
+		h.serveDownload(c)
+		return
+	}
 	if err := h.serve(c); err != nil {
 		c.fail(err)
 	}

@@ -11,7 +11,9 @@ import (
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
+	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
+	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -35,6 +37,8 @@ func Methods() []protoreflect.MethodDescriptor {
 	add(logsv1.File_muster_logs_v1_logs_proto)
 	add(editv1.File_muster_edit_v1_edit_proto)
 	add(projectv1.File_muster_project_v1_project_proto)
+	add(recoveryv1.File_muster_recovery_v1_recovery_proto)
+	add(transferv1.File_muster_transfer_v1_transfer_proto, "Export")
 	add(sessionv1.File_muster_session_v1_session_proto)
 	add(viewv1.File_muster_view_v1_cluster_proto)
 	add(viewv1.File_muster_view_v1_view_proto)
