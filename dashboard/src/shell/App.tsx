@@ -34,6 +34,7 @@ const screens = Object.entries({
   '/resources/:resource': lazy(() => import('../screens/resources/ResourceList')),
   '/resources/:resource/:namespace/:name': lazy(() => import('../screens/resources/ObjectDetails')),
   '/volumes': lazy(() => import('../screens/volumes/Volumes')),
+  '/volumes/:namespace/:name': lazy(() => import('../screens/volumes/Volume')),
 })
 
 const NotFound = () => (

@@ -1,120 +1,27 @@
-import type { PersistentVolume, PersistentVolumeClaim } from 'kubernetes-types/core/v1'
-import { HardDrive } from 'lucide-react'
-import { Link } from 'wouter'
-import type { backup, view } from '../../api/messages'
-import { latest, selector, useMetrics } from '../../api/metrics'
+import type { PersistentVolumeClaim } from 'kubernetes-types/core/v1'
+import { ArchiveRestore, HardDrive } from 'lucide-react'
 import { useObjects } from '../../api/objects'
-import { useAllowed, useUser } from '../../api/permissions'
-import { useRpc } from '../../api/remote'
 import { count, formatBytes, sentence } from '../../lib/format'
-import { objectLink } from '../../lib/links'
 import { useNamespace, useParameter } from '../../lib/url'
 import { SearchField } from '../../ui/Field'
 import { Card, Page, SimpleTable } from '../../ui/Page'
 import { Empty, Loaded, Notice } from '../../ui/States'
-import { Meter, Status } from '../../ui/Status'
-import { Age } from '../../ui/Time'
+import { Backup, Claim, Standby, Usage, VolumeStatus } from './Cells'
+import { DeletedVolumes } from './Deleted'
+import { usePoints, useUsage, useVolumes } from './load'
 import { PromoteButton, useReadyHosts } from './Promote'
-import { describeVolume, type Volume } from './volumes'
-import './volumes.css'
+import { groupByClaim } from './points'
+import { keyOf, maxRows, type Volume } from './volumes'
 
-const maxRows = 200
-
-const standbyStyles: Record<Volume['standby']['state'], view.Health> = {
-  None: 'HEALTH_INACTIVE',
-  Unknown: 'HEALTH_UNSPECIFIED',
-  Missing: 'HEALTH_DEGRADED',
-  Stale: 'HEALTH_DEGRADED',
-  Copying: 'HEALTH_PROGRESSING',
-  Current: 'HEALTH_HEALTHY',
-  Replicated: 'HEALTH_UNSPECIFIED',
-}
-
-const backupStyles: Record<backup.VolumeState, [view.Health, string]> = {
-  VOLUME_STATE_UNSPECIFIED: ['HEALTH_UNSPECIFIED', 'Unknown'],
-  VOLUME_STATE_PROTECTED: ['HEALTH_HEALTHY', 'Backed up'],
-  VOLUME_STATE_PENDING: ['HEALTH_PROGRESSING', 'Pending'],
-  VOLUME_STATE_FAILED: ['HEALTH_FAILING', 'Failed'],
-  VOLUME_STATE_EXCLUDED: ['HEALTH_INACTIVE', 'Excluded'],
-  VOLUME_STATE_UNPROTECTED: ['HEALTH_DEGRADED', 'Not backed up'],
-}
-
-const Claim = ({ namespace, name }: Volume) => (
-  <Link href={objectLink({ resource: 'persistentvolumeclaims', namespace, name })}>
-    <span className="muted">{namespace}/</span>
-    {name}
-  </Link>
-)
-
-function VolumeStatus({ status, lost, deleted, unprotected }: Volume) {
-  if (!lost && !deleted && !unprotected) return status
-  const text = unprotected ? `${status}, unprotected` : status
-  return <Status health={lost ? 'HEALTH_FAILING' : 'HEALTH_DEGRADED'}>{text}</Status>
-}
-
-const Usage = ({ used, size }: { used: number | undefined; size: number }) =>
-  used === undefined ? (
-    '–'
-  ) : (
-    <span className="volume-usage">
-      <Meter label="Used" value={used} total={size} />
-      {formatBytes(used)}
-    </span>
-  )
-
-const Standby = ({ standby: { state, node, time, automatic }, problem }: Volume) => (
-  <>
-    <Status health={standbyStyles[state]}>{state}</Status>
-    <div className="volume-detail muted small">
-      {node && `On ${node}${time ? ', ' : ''}`}
-      <Age time={time} suffix=" old" />
-      {automatic && ', automatic failover'}
-      {problem && <div>{sentence(problem)}</div>}
-    </div>
-  </>
-)
-
-/** The page's notice already shows the reason `common`. */
-function Backup({ backup, common }: { backup: backup.Volume | undefined; common: string | undefined }) {
-  if (!backup) return '–'
-  const [health, word] = backupStyles[backup.state]
-  return (
-    <>
-      <Status health={health}>{word}</Status>
-      <div className="volume-detail muted small">
-        {backup.taken && 'Last backup '}
-        <Age time={backup.taken} suffix=" ago" />
-        {backup.reason && backup.reason !== common && <div>{sentence(backup.reason)}</div>}
-      </div>
-    </>
-  )
-}
-
-function VolumeTable({ claims, namespace }: { claims: PersistentVolumeClaim[]; namespace: string }) {
+function Existing({ claims, namespace }: { claims: PersistentVolumeClaim[]; namespace: string }) {
   const [search, setSearch] = useParameter('q')
-  const mayWatch = useAllowed({ verb: 'watch', resource: 'persistentvolumes' })
-  const admin = useUser().data?.groups?.includes('system:masters')
-  const pvs = useObjects<PersistentVolume>('persistentvolumes', mayWatch ? {} : null)
-  const backups = useRpc('muster.backup.v1.BackupService/GetStatus', admin ? { volumes: true } : null, {
-    refresh: 10_000,
-  })
-  const query = `max by (namespace, persistentvolumeclaim) (kubelet_volume_stats_used_bytes{${selector({ namespace })}})`
-  const usage = useMetrics([query], { seconds: 60 })
-
-  const pvByName = new Map(pvs.data?.map((pv) => [pv.metadata?.name, pv]))
-  const backupByName = new Map<string | undefined, backup.Volume>(backups.data?.volumes.map((v) => [v.name, v]))
-  const used = new Map(
-    usage.data?.results[0]?.map((s) => [`${s.labels.namespace}/${s.labels.persistentvolumeclaim}`, latest(s)]),
-  )
-  const key = (v: Volume) => `${v.namespace}/${v.name}`
-  const volumes = claims.map((claim) =>
-    describeVolume(claim, pvByName.get(claim.spec?.volumeName), backupByName.get(claim.spec?.volumeName), Date.now()),
-  )
+  const { volumes, mayWatch, admin, pvs, backups } = useVolumes(claims)
+  const { usage, used } = useUsage(namespace)
   const unprotected = volumes.filter((v) => v.unprotected).length
   const deleted = volumes.filter((v) => v.deleted && v.pv?.spec?.persistentVolumeReclaimPolicy !== 'Retain').length
   const readyHosts = useReadyHosts(volumes.some((v) => v.standby.node))
   const inactive = backups.data?.volumesInactive
-  const rows = volumes.filter((v) => `${key(v)} ${v.node ?? ''}`.includes(search.trim().toLowerCase()))
+  const rows = volumes.filter((v) => `${keyOf(v)} ${v.node ?? ''}`.includes(search.trim().toLowerCase()))
   const shown = `${rows.length > maxRows ? `The first ${maxRows} of ` : ''}${count(rows.length, 'volume')}`
   return (
     <>
@@ -146,16 +53,16 @@ function VolumeTable({ claims, namespace }: { claims: PersistentVolumeClaim[]; n
         actions={<SearchField label="Filter by name or node" value={search} onChange={setSearch} />}
         flush
       >
-        <SimpleTable
+        <SimpleTable<Volume>
           label="Volumes"
           rows={rows.slice(0, maxRows)}
-          rowKey={key}
+          rowKey={keyOf}
           columns={[
             ['Name', (v) => <Claim {...v} />],
             ['Status', (v) => <VolumeStatus {...v} />],
             ['Node', (v) => v.node ?? '–'],
             ['Size', (v) => (v.size ? formatBytes(v.size) : '–')],
-            ['Used', (v) => <Usage used={used.get(key(v))} size={v.size} />],
+            ['Used', (v) => <Usage used={used.get(keyOf(v))} size={v.size} />],
             [
               'Standby',
               (v) => (
@@ -176,19 +83,33 @@ function VolumeTable({ claims, namespace }: { claims: PersistentVolumeClaim[]; n
 export default function Volumes() {
   const namespace = useNamespace()
   const claims = useObjects<PersistentVolumeClaim>('persistentvolumeclaims', { namespace })
+  const deleted = usePoints(claims.data ? { namespace, deleted: true } : null, claims.data?.length)
+  const recoverable = groupByClaim(deleted.data?.points ?? []).length
   return (
-    <Page title="Volumes" description="Persistent volumes, their usage, and how each is protected">
+    <Page
+      title="Volumes"
+      description="Persistent volumes, their usage, and how each is protected"
+      actions={
+        recoverable > 0 && (
+          <a className="button secondary" href="#deleted">
+            <ArchiveRestore />
+            {count(recoverable, 'deleted volume')}
+          </a>
+        )
+      }
+    >
       <Loaded remote={claims}>
         {(data) =>
           data.length > 0 ? (
-            <VolumeTable claims={data} namespace={namespace} />
+            <Existing claims={data} namespace={namespace} />
           ) : (
-            <Empty icon={HardDrive} title="No volumes yet">
+            <Empty icon={HardDrive} title={recoverable > 0 ? 'No volumes' : 'No volumes yet'}>
               A PersistentVolumeClaim gives a pod storage that outlives the pod.
             </Empty>
           )
         }
       </Loaded>
+      {claims.data && <DeletedVolumes deleted={deleted} />}
     </Page>
   )
 }

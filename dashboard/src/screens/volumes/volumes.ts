@@ -50,9 +50,21 @@ function staleAfter(pv: PersistentVolume) {
   return 2 * (parts.reduce((sum, [, n, unit = '']) => sum + Number(n) * (units[unit] ?? 0), 0) || 60) + 180
 }
 
-export interface Volume {
+/** Names a PVC, which need not exist. */
+export interface ClaimName {
   namespace: string
   name: string
+}
+
+export const keyOf = ({ namespace, name }: ClaimName) => `${namespace}/${name}`
+
+export const volumeLink = ({ namespace, name }: ClaimName) =>
+  `/volumes/${encodeURIComponent(namespace)}/${encodeURIComponent(name)}`
+
+/** Limits the rows of a table of volumes. */
+export const maxRows = 200
+
+export interface Volume extends ClaimName {
   status: string
   node?: string
   size: number
