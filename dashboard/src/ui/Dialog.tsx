@@ -32,7 +32,7 @@ export function Dialog({ title, children, wide, action, confirmText = '' }: Dial
   const [pending, setPending] = useState(false)
   const [error, setError] = useState('')
   const [typed, setTyped] = useState('')
-  const disabled = action?.disabled || typed !== confirmText
+  const disabled = action?.disabled || (confirmText !== '' && typed !== confirmText)
   const submit = async () => {
     if (!action || disabled || pending) return
     const shown = current.get()
