@@ -13,6 +13,7 @@ import { ButtonLink } from '../../ui/Button'
 import { Card, Page, Tabs } from '../../ui/Page'
 import { Empty, Loaded } from '../../ui/States'
 import { Age } from '../../ui/Time'
+import { VolumeTable } from '../volumes/VolumeTable'
 import { ProjectActions } from './actions/ProjectActions'
 import { ProjectLogs } from './ProjectLogs'
 import { isMarked, type Project, type ProjectKind, projectTitles, scopeOf } from './project'
@@ -63,11 +64,16 @@ const Missing = ({ project: { kind, namespace } }: { project: Project }) => (
 )
 
 function Overview({ project, problems }: { project: Project; problems: view.Problem[] | undefined }) {
-  const { kind, namespace, name, exists, git, helm } = project
+  const { kind, namespace, name, exists, volumes, git, helm } = project
   return (
     <>
       <ProblemCard problems={problems} current={{ resource: kind, namespace, name }} />
       {exists ? <Services project={project} problems={problems} /> : <Missing project={project} />}
+      {volumes.length > 0 && (
+        <Card title="Volumes" note={volumes.length} flush>
+          <VolumeTable claims={volumes} />
+        </Card>
+      )}
       {git && <Source git={git} nested={kind !== 'git'} />}
       {helm && <Release helm={helm} />}
     </>
