@@ -109,7 +109,8 @@ fuzz: setup-go ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patc
 
 # With PROFILE=DIR, these four targets measure a build with a profiler, and save the profiles of each case.
 BENCH = $(if $(PROFILE),go build -ldflags '$(LDFLAGS)' -overlay integration/bench/controlplane/testdata/overlay.json -o bin/muster-profiled ./cmd/muster &&) \
-	go run ./integration/cmd/bench $(if $(PROFILE),-muster bin/muster-profiled -profile '$(PROFILE)')
+	go run ./integration/cmd/bench $(if $(PROFILE),-muster bin/muster-profiled -profile '$(PROFILE)') \
+	$(if $(BASELINE),-baseline "$(BASELINE)=$$(scripts/released $(BASELINE) $(BUILD))")
 
 bench: setup-cluster build ## Compare Muster with Kubernetes and Nomad; ARGS='-systems muster -run create -rounds 1', PROFILE=DIR; needs root and micromamba
 	$(BENCH) $(ARGS)

@@ -18,6 +18,8 @@ import (
 type Options struct {
 	// Muster is the absolute path of the binary.
 	Muster string
+	// Baselines are other Muster binaries, by their names in the results.
+	Baselines map[string]string
 	// Logs is the directory for the servers' logs, and Profiles the optional directory for Muster's profiles.
 	Logs, Profiles string
 	// Rounds is how often each case is measured.
@@ -31,6 +33,17 @@ type Options struct {
 	ChurnRate int
 	// Progress receives a line for each step.
 	Progress io.Writer
+}
+
+// resolve returns the system and the options for a name in the results.
+func (o Options) resolve(name string) (string, Options) {
+	binary, ok := o.Baselines[name]
+	if !ok {
+		return name, o
+	}
+	o.Muster = binary
+	o.Profiles = ""
+	return report.Muster, o
 }
 
 // Case is one measurement. Consecutive cases with the same shape share a cluster.
@@ -61,18 +74,19 @@ func Run(ctx context.Context, cases []Case, o Options, results *report.Compariso
 	for round := range o.Rounds {
 		for group := range together(cases) {
 			for i := range results.Systems {
-				system := results.Systems[(i+round)%len(results.Systems)] // Each round starts with another system.
+				name := results.Systems[(i+round)%len(results.Systems)] // Each round starts with another system.
+				system, options := o.resolve(name)
 				supported := slices.DeleteFunc(slices.Clone(group), func(c Case) bool {
-					return c.once && round > 0 || system != report.Muster && !slices.Contains(c.Peers, system)
+					return (c.once && round > 0) || (system != report.Muster && !slices.Contains(c.Peers, system))
 				})
 				if len(supported) == 0 {
 					continue
 				}
-				b := &bed{system: system, shape: group[0].shape, options: o, progress: func(step string) {
-					fmt.Fprintf(o.Progress, "%4.0f s  round %d of %d  %-10s  %s\n", time.Since(begin).Seconds(), round+1, o.Rounds, system, step)
+				b := &bed{system: system, shape: group[0].shape, options: options, progress: func(step string) {
+					fmt.Fprintf(o.Progress, "%4.0f s  round %d of %d  %-10s  %s\n", time.Since(begin).Seconds(), round+1, o.Rounds, name, step)
 				}}
-				if err := b.run(ctx, supported, results); err != nil {
-					return fmt.Errorf("%s: %w", system, err)
+				if err := b.run(ctx, name, supported, results); err != nil {
+					return fmt.Errorf("%s: %w", name, err)
 				}
 			}
 		}
@@ -100,7 +114,7 @@ func together(cases []Case) iter.Seq[[]Case] {
 const clusterTimeout = 30 * time.Minute
 
 // run starts the cluster, measures the cases and removes the cluster.
-func (b *bed) run(ctx context.Context, cases []Case, results *report.Comparison) (err error) {
+func (b *bed) run(ctx context.Context, name string, cases []Case, results *report.Comparison) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 	dir, err := os.MkdirTemp("", "bench-")
@@ -119,7 +133,7 @@ func (b *bed) run(ctx context.Context, cases []Case, results *report.Comparison)
 		}
 		b.progress(fmt.Sprintf("%s%s: %s %s", c.Name, figures[0].Suffix, report.Number(figures[0].Value), figures[0].Unit))
 		for _, f := range figures {
-			results.Add(b.system, c.Name+f.Suffix, f.Unit, f.Value, goals[c.Name+f.Suffix])
+			results.Add(name, c.Name+f.Suffix, f.Unit, f.Value, goals[c.Name+f.Suffix])
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -35,12 +36,20 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	o := api.Options{Progress: os.Stderr}
+	o := api.Options{Progress: os.Stderr, Baselines: map[string]string{}}
 	suite := flag.String("suite", "comparison", "`suite` of cases to measure: comparison, api, growth or overload")
 	pattern := flag.String("run", "", "measure only the cases that match this regular `expression`, such as 'create|list'")
 	systems := flag.String("systems", "muster,kubernetes,nomad", "comma-separated `list` of the systems to measure")
 	out := flag.String("out", filepath.Join(harness.Root(), "build", "bench"), "`directory` for the JSON file, the chart and the servers' logs")
 	flag.StringVar(&o.Muster, "muster", harness.Muster(), "`path` of the muster binary to measure")
+	flag.Func("baseline", "`NAME=PATH` of another muster binary to measure in the same run; repeatable", func(value string) (err error) {
+		name, path, ok := strings.Cut(value, "=")
+		if !ok || slices.Contains([]string{"", report.Muster, report.Kubernetes, report.Nomad}, name) {
+			return errors.New("use a new name and a path, such as before=/tmp/muster")
+		}
+		o.Baselines[name], err = filepath.Abs(path)
+		return err
+	})
 	flag.StringVar(&o.Profiles, "profile", "", "`directory` for Muster's CPU and heap profiles; needs the binary that make bench PROFILE=DIR builds")
 	flag.IntVar(&o.Rounds, "rounds", 3, "number of rounds per case; the median is reported")
 	flag.DurationVar(&o.Duration, "duration", 4*time.Second, "time to measure a request rate")
@@ -64,7 +73,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	results := &report.Comparison{Machine: report.Machine(), Versions: map[string]string{}}
-	if err := prepare(ctx, results, strings.Split(*systems, ","), cases, o.Muster); err != nil {
+	if err := prepare(ctx, results, strings.Split(*systems, ","), cases, o); err != nil {
 		return err
 	}
 	o.Logs = filepath.Join(*out, *suite+"-logs")
@@ -102,9 +111,9 @@ func selectCases(suite, pattern string) (cases []api.Case, err error) {
 
 // prepare installs the systems that support one of the cases, isolates the process, and records the systems
 // and their versions in results.
-func prepare(ctx context.Context, results *report.Comparison, systems []string, cases []api.Case, muster string) error {
+func prepare(ctx context.Context, results *report.Comparison, systems []string, cases []api.Case, o api.Options) error {
 	peers := map[string]controlplane.Peer{report.Kubernetes: controlplane.Kubernetes, report.Nomad: controlplane.Nomad}
-	var programs []string
+	programs := map[string]string{} // paths by name
 	for _, system := range systems {
 		if peer, ok := peers[system]; ok {
 			if !slices.ContainsFunc(cases, func(c api.Case) bool { return slices.Contains(c.Peers, system) }) {
@@ -113,9 +122,11 @@ func prepare(ctx context.Context, results *report.Comparison, systems []string, 
 			if err := peer.Install(); err != nil {
 				return fmt.Errorf("%w\nTo measure only Muster, use -systems muster", err)
 			}
-			programs = append(programs, peer.Programs()...)
+			for _, program := range peer.Programs() {
+				programs[filepath.Base(program)] = program
+			}
 		} else if system == report.Muster {
-			programs = append(programs, muster)
+			programs[system] = o.Muster
 		} else {
 			return fmt.Errorf("unknown system %q in -systems; use muster, kubernetes or nomad", system)
 		}
@@ -124,12 +135,15 @@ func prepare(ctx context.Context, results *report.Comparison, systems []string, 
 	if results.Systems == nil {
 		return errors.New("none of the systems in -systems supports the selected cases")
 	}
+	maps.Copy(programs, o.Baselines)
+	results.Systems = append(results.Systems, slices.Sorted(maps.Keys(o.Baselines))...)
 	// The data must be on a disk, and /tmp may be in memory.
 	if err := errors.Join(os.Setenv("TMPDIR", cmp.Or(os.Getenv("TMPDIR"), "/var/tmp")), harness.Isolate()); err != nil {
 		return err
 	}
 	fmt.Println(results.Machine)
-	for _, program := range programs {
+	for _, name := range slices.Sorted(maps.Keys(programs)) {
+		program := programs[name]
 		if err := process.Evict(program); err != nil {
 			return err
 		}
@@ -138,8 +152,8 @@ func prepare(ctx context.Context, results *report.Comparison, systems []string, 
 			return err
 		}
 		version, _, _ := strings.Cut(out, "\n")
-		results.Versions[filepath.Base(program)] = version
-		fmt.Printf("%-24s %s\n", filepath.Base(program), version)
+		results.Versions[name] = version
+		fmt.Printf("%-24s %s\n", name, version)
 	}
 	return nil
 }
