@@ -19,8 +19,8 @@ var (
 	replicaMask = wire.Mask{
 		// deletionTimestamp, labels, ownerReferences (kind, name, controller)
 		1: {9: {}, 11: {}, 13: {1: {}, 3: {}, 6: {}}},
-		// containers, initContainers, readinessGates, overhead, resources
-		2: {2: containerMask, 20: containerMask, 28: {}, 32: {}, 40: {}},
+		// containers, restartPolicy, initContainers, readinessGates, overhead, resources
+		2: {2: containerMask, 3: {}, 20: containerMask, 28: {}, 32: {}, 40: {}},
 		// phase, conditions (type, status, reason), reason, containerStatuses, initContainerStatuses
 		3: {1: {}, 2: {1: {}, 2: {}, 5: {}}, 4: {}, 8: containerStatusMask, 10: containerStatusMask},
 	}

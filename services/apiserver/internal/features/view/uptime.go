@@ -113,18 +113,17 @@ func workloadState(kind string, e *state.Entry) (uptime.State, *corev1.PodTempla
 	return uptime.State{}, nil
 }
 
-// podState returns the state of a pod that is its own workload. e may be nil.
-func podState(e *state.Entry) uptime.State {
-	var pod corev1.Pod
-	if e == nil || pod.Unmarshal(e.Value()) != nil {
+// podState returns the state of a pod that is its own workload. pod may be nil.
+func podState(pod *corev1.Pod) uptime.State {
+	if pod == nil {
 		return uptime.State{}
 	}
-	if kind, _ := workload.Of(&pod); kind != "Pod" { // A controller has adopted the pod.
+	if kind, _ := workload.Of(pod); kind != "Pod" { // A controller has adopted the pod.
 		return uptime.State{}
 	}
 	return uptime.State{
-		Wanted: podstate.Active(&pod) && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways,
-		Ready:  podstate.Ready(&pod),
+		Wanted: podstate.Active(pod) && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways,
+		Ready:  podstate.Ready(pod),
 	}
 }
 
@@ -140,15 +139,15 @@ func (s *Service) observePod(key uptime.Key, e state.Event) {
 	if kind == "Job" || kind == "CronJob" {
 		return
 	}
+	var after *corev1.Pod
+	if e.Entry != nil {
+		after, _ = outlinePod(e.Entry)
+	}
 	now := time.Now()
 	owner := uptime.Key{Kind: kind, Namespace: key.Namespace, Name: name}
 	if kind == key.Kind {
 		owner = key
-		s.uptime.Observe(key, podState(e.Prev), podState(e.Entry), now)
-	}
-	var after *corev1.Pod
-	if e.Entry != nil {
-		after, _ = outlinePod(e.Entry)
+		s.uptime.Observe(key, podState(before), podState(after), now)
 	}
 	isActive := after != nil && podstate.Active(after)
 	if isActive {
