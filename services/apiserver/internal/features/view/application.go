@@ -6,9 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	batchv1 "k8s.io/api/batch/v1"
-	"k8s.io/utils/ptr"
-
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
@@ -140,8 +137,7 @@ func (a *application) add(snap *snapshot, it *item) {
 func (s *snapshot) serviceOf(it *item) project.Service {
 	c := s.conditionOf(it)
 	isJob := it.entry.Key.Resource == jobs
-	serving := isJob && ptr.Deref(it.object().(*batchv1.Job).Status.Ready, 0) > 0
-	return project.NewService(project.Condition{Health: c.health, Status: c.status}, it.marks, isJob, serving)
+	return project.NewService(project.Condition{Health: c.health, Status: c.status}, it.marks, isJob)
 }
 
 func (a *application) condition(snap *snapshot) condition {

@@ -34,9 +34,11 @@ func runsPods(resource string) bool {
 	return resource == "deployments.apps" || resource == "statefulsets.apps" || resource == "daemonsets.apps"
 }
 
-// ownConditionOf corrects an item's health if the object itself looks healthy, such as between two crashes or outages.
+// ownConditionOf corrects an item's health where the object itself misleads, such as between two crashes or outages.
 func (s *snapshot) ownConditionOf(it *item) condition {
 	switch resource := it.entry.Key.Resource; {
+	case resource == jobs && isRunningService(it):
+		return condition{viewv1.Health_HEALTH_HEALTHY, it.status}
 	case it.health != viewv1.Health_HEALTH_HEALTHY:
 	case resource == "pods" && s.crashLoops(it):
 		return condition{viewv1.Health_HEALTH_FAILING, health.Crashing}
@@ -61,6 +63,15 @@ func (s *snapshot) ownConditionOf(it *item) condition {
 		}
 	}
 	return condition{it.health, it.status}
+}
+
+// isRunningService reports whether a Job is a ready Compose service. With `restart: "no"`, a server is a Job too.
+func isRunningService(it *item) bool {
+	if it.health != viewv1.Health_HEALTH_PROGRESSING || it.marks == nil || it.marks.Compose == "" {
+		return false
+	}
+	job := it.object().(*batchv1.Job)
+	return job.DeletionTimestamp == nil && ptr.Deref(job.Status.Ready, 0) > 0
 }
 
 // isUnstable reports whether a workload keeps losing all its ready pods, or a pod is restarted frequently.

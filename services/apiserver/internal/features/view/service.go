@@ -117,7 +117,7 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 	}
 	caches, releaseCaches := s.holdCaches(slices.Concat(c.resources, c.consults))
 	defer releaseCaches()
-	meter := s.newRequestMeter(ctx, user, c.namespace)
+	meter := s.newRequestMeter(ctx, user, reach(c.namespace))
 	defer meter.close()
 	for credit := firstCredit; ; credit = updateCredit {
 		var snap *snapshot

@@ -32,15 +32,12 @@ type Service struct {
 	Job bool
 }
 
-// NewService returns the state of a workload. serving is true for a Job that has a ready pod.
-func NewService(c Condition, marks *Marks, job, serving bool) Service {
+// NewService returns the state of a workload.
+func NewService(c Condition, marks *Marks, job bool) Service {
 	s := Service{Condition: c, OneOff: marks.OneOff, Job: job}
-	switch {
-	case marks.Stopped && (c.Health == inactive || s.isFailedJob()): // A stop can make a Job fail.
+	if marks.Stopped && (c.Health == inactive || s.isFailedJob()) { // A stop can make a Job fail.
 		s.Condition = Condition{inactive, health.Stopped}
 		s.Stopped = true
-	case marks.Compose != "" && serving && c.Health == progressing: // With `restart: "no"`, a server is a Job too.
-		s.Health = healthy
 	}
 	return s
 }
