@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/netip"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/explain/service"
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
+	"github.com/musterhq/muster/internal/model/published"
 )
 
 func newExplainService() *cobra.Command {
@@ -112,7 +114,11 @@ func printService(out io.Writer, e service.Explanation) error {
 	}
 	for _, p := range e.Ports {
 		for _, a := range p.Addresses {
-			_, _ = fmt.Fprintf(w, "%s/%s\t%s\t%s\t%s\n", a.Address, p.Protocol, orDash(p.Name), p.Target, programmedBackends(e, a))
+			address, target := a.Address+"/"+p.Protocol, p.Target
+			if shown := withoutPlaceholder(p.Name, a.Address); shown != a.Address {
+				address, target = shown, p.Name
+			}
+			_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", address, orDash(p.Name), target, programmedBackends(e, p, a))
 		}
 	}
 	if len(e.Endpoints) > 0 {
@@ -123,7 +129,8 @@ func printService(out io.Writer, e service.Explanation) error {
 		if x.Used {
 			used = "yes"
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", orDash(x.Address), orDash(x.Port), orDash(x.Pod), orDash(x.Node), used, x.Why)
+		address := withoutPlaceholder(x.Port, x.Address)
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", orDash(address), orDash(x.Port), orDash(x.Pod), orDash(x.Node), used, x.Why)
 	}
 	if e.DNS.Name != "" {
 		answer := strings.Join(e.DNS.Answers, ", ")
@@ -147,7 +154,7 @@ func fromNode(prefix string, e service.Explanation) string {
 }
 
 // programmedBackends lists the backends that the node's kernel forwards an address to.
-func programmedBackends(e service.Explanation, a service.Address) string {
+func programmedBackends(e service.Explanation, p service.Port, a service.Address) string {
 	switch {
 	case a.Leads == nil && e.DNS.Name == "":
 		return "unknown"
@@ -156,7 +163,20 @@ func programmedBackends(e service.Explanation, a service.Address) string {
 	case len(a.Leads) == 0:
 		return "nothing"
 	}
-	return firstOf(a.Leads)
+	var backends []string
+	for _, backend := range a.Leads {
+		backends = append(backends, withoutPlaceholder(p.Name, backend))
+	}
+	return firstOf(backends)
+}
+
+// withoutPlaceholder drops the port of an address if it only stands in for all ports.
+func withoutPlaceholder(portName, address string) string {
+	parsed, err := netip.ParseAddrPort(address)
+	if err != nil || !published.IsPlaceholder(portName, int32(parsed.Port())) {
+		return address
+	}
+	return parsed.Addr().String()
 }
 
 // firstOf joins the first few items and counts the rest.
