@@ -35,9 +35,10 @@ func newQuery() *cobra.Command {
 		Long: `Evaluate a PromQL expression, and print a table with a column for each label. The query
 sees all series that you can read, unless you set --namespace.
 
-With --since, the table has each series' minimum, maximum, last value and a sparkline.
-If the output is not a terminal, it has every sample without rounding, unless you set
---width. JSON and YAML have the format of the Prometheus HTTP API.
+In a terminal or with --width, the table omits the labels that all series share, and
+--since shows each series' minimum, maximum, last value and a sparkline. Otherwise, the
+table has every sample without rounding. JSON and YAML have the format of the Prometheus
+HTTP API.
 
 If a node is down, the command prints a warning and the result of the other nodes.`,
 		Example: `  muster query 'topk(5, muster_workload_memory_working_set_bytes)'

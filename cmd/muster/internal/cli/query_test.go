@@ -31,8 +31,8 @@ func respondToQuery(w http.ResponseWriter, r *http.Request) {
 		"url":    fmt.Sprintf(`"string","result":[0,%q]`, r.URL),
 		"scalar": `"scalar","result":[0,"42"]`,
 		"none":   `"vector","result":[]`,
-		"vector": `"vector","result":[{"metric":{"__name__":"up","pod":"b\u001b"},"value":[0,"0.123456"]},
-			{"metric":{"__name__":"up"},"value":[0,"+Inf"]}]`,
+		"vector": `"vector","result":[{"metric":{"__name__":"up","job":"j","pod":"b\u001b"},"value":[0,"0.123456"]},
+			{"metric":{"__name__":"up","job":"j"},"value":[0,"+Inf"]}]`,
 		"matrix": `"matrix","result":[{"metric":{"pod":"a"},"values":[[60,"-2"],[120,"NaN"],[180,"12345.6"]]}]`,
 	}[r.FormValue("query")]
 	if data == "" {
@@ -52,8 +52,8 @@ func TestQuery(t *testing.T) {
 		"scalar":                           "42\n",
 		"none":                             "No series match",
 		"none -o json":                     `"result": []`,
-		"vector":                           "POD     VALUE\nb?   0.123456\n-        +Inf\n",
-		"vector --width 80":                "0.1235\n",
+		"vector":                           "JOB  POD     VALUE\nj    b?   0.123456\nj    -        +Inf\n",
+		"vector --width 80":                "\nb?   0.1235\n",
 		"vector -o yaml":                   "resultType: vector",
 		"matrix" + period:                  "  12345.6\n",
 

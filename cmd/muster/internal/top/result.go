@@ -44,19 +44,22 @@ func (s Screen) resultLines(query Query, result *Result) ([]string, error) {
 	return []string{printable(value.Value)}, err
 }
 
-// labelColumns returns a column for each label. The metric's name has a column only if it distinguishes the rows.
-func labelColumns(rows []model.Metric) (columns []column) {
+// labelColumns returns a column for each label. It omits a metric name that all rows share, and for a screen all labels that
+// several series share.
+func (s Screen) labelColumns(rows []model.Metric) (columns []column) {
 	names := map[model.LabelName]bool{}
 	for _, labels := range rows {
 		for name := range labels {
 			names[name] = true
 		}
 	}
-	otherName := func(labels model.Metric) bool { return labels[model.MetricNameLabel] != rows[0][model.MetricNameLabel] }
-	if !slices.ContainsFunc(rows, otherName) {
-		delete(names, model.MetricNameLabel)
-	}
+	severalSeries := slices.ContainsFunc(rows, func(labels model.Metric) bool { return !labels.Equal(rows[0]) })
 	for _, name := range slices.Sorted(maps.Keys(names)) {
+		differs := slices.ContainsFunc(rows, func(labels model.Metric) bool { return labels[name] != rows[0][name] })
+		optional := name == model.MetricNameLabel || (s.Width > 0 && severalSeries)
+		if optional && !differs {
+			continue
+		}
 		cells := []string{printable(strings.ToUpper(string(name)))}
 		if name == model.MetricNameLabel {
 			cells[0] = "METRIC"
@@ -92,7 +95,7 @@ func (s Screen) vectorColumns(vector []model.Sample) []column {
 		rows = append(rows, sample.Metric)
 		values = append(values, float64(sample.Value))
 	}
-	return append(labelColumns(rows), s.valueColumn("VALUE", values))
+	return append(s.labelColumns(rows), s.valueColumn("VALUE", values))
 }
 
 func (s Screen) sampleColumns(matrix []model.SampleStream) []column {
@@ -106,7 +109,7 @@ func (s Screen) sampleColumns(matrix []model.SampleStream) []column {
 			values = append(values, float64(sample.Value))
 		}
 	}
-	return append(labelColumns(rows), column{cells: times}, s.valueColumn("VALUE", values))
+	return append(s.labelColumns(rows), column{cells: times}, s.valueColumn("VALUE", values))
 }
 
 func (s Screen) seriesColumns(query Query, matrix []model.SampleStream) []column {
@@ -119,7 +122,7 @@ func (s Screen) seriesColumns(query Query, matrix []model.SampleStream) []column
 		peaks = append(peaks, peak)
 		lasts = append(lasts, last)
 	}
-	columns := append(labelColumns(rows), s.valueColumn("MIN", lows), s.valueColumn("MAX", peaks), s.valueColumn("LAST", lasts))
+	columns := append(s.labelColumns(rows), s.valueColumn("MIN", lows), s.valueColumn("MAX", peaks), s.valueColumn("LAST", lasts))
 	free := s.Width
 	for _, c := range columns {
 		free -= c.width() + len(gutter)
