@@ -52,3 +52,16 @@ test('pages, lists and muster status agree about ready pods whose requests fail'
   const { stdout } = spawnSync('muster', ['status', '-n', namespace], { encoding: 'utf8' })
   for (const { name, failEvery } of sites) expect(stdout.includes(`Requests to ${name} fail`)).toBe(failEvery > 0)
 })
+
+test.describe('admin', () => {
+  test.use({ user: 'admin' })
+  test('a badge is not green while its chart is ahead of it', async ({ page }) => {
+    await page.route('**/query_range', (route) => {
+      const { end, step } = route.request().postDataJSON()
+      const result = [{ metric: {}, values: [[Math.floor(end / step) * step, '1']] }]
+      return route.fulfill({ json: { data: { result } } })
+    })
+    await page.goto('/applications/deployments.apps/shop/storefront')
+    await expect(page.locator('.page-header .status')).toHaveText(/errors/)
+  })
+})

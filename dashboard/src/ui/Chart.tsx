@@ -34,6 +34,9 @@ export interface ChartProps {
   clipLimits?: boolean
 }
 
+/** Receives whether a live chart ends with errors. */
+export const ReportErrors = createContext((_shown: boolean) => {})
+
 const ReportWarning = createContext((_warning: string | undefined) => {})
 
 /** Lays out charts below one warning about missing data. */
@@ -103,6 +106,13 @@ export function Chart({
     }))
   const report = use(ReportWarning)
   useEffect(() => data && report(data.warnings[0]), [data, report])
+  const reportErrors = use(ReportErrors)
+  const endsWithErrors = 'seconds' in range && series.some(({ style, values }) => style === 'errors' && values.at(-1))
+  useEffect(() => {
+    if (!endsWithErrors) return
+    reportErrors(true)
+    return () => reportErrors(false)
+  }, [endsWithErrors, reportErrors])
   const [cursor, setCursor] = useState<number | null>(null)
   const used = Math.max(0, ...series.flatMap(({ style, values }) => (style === 'limit' ? [] : values.map(Number))))
   const clipped = (max: number) => clipLimits && used > 0 && max > 3 * used

@@ -1,4 +1,5 @@
 import { Box, SearchX } from 'lucide-react'
+import { useState } from 'react'
 import { Link, Redirect, useParams } from 'wouter'
 import type { ApiError } from '../../api/errors'
 import { query } from '../../api/http'
@@ -11,10 +12,12 @@ import { ObjectTable } from '../../objects/ObjectTable'
 import { ObjectYaml } from '../../objects/ObjectYaml'
 import { ProblemCard, RowStatus } from '../../objects/Problems'
 import { ButtonLink } from '../../ui/Button'
+import { ReportErrors } from '../../ui/Chart'
 import { Card, Page, Tabs } from '../../ui/Page'
 import { Empty, Loaded, Stale } from '../../ui/States'
 import { Age, TimeRangePicker, useRangeSince, useTimeRange } from '../../ui/Time'
 import { LogView } from '../logs/LogView'
+import { projectParents } from '../projects/project'
 import { Actions } from './Actions'
 import { recordedAs } from './charts'
 import { RolloutCard } from './RolloutCard'
@@ -76,7 +79,13 @@ function Present({
   error: ApiError | undefined
 }) {
   const app = useApplication(object, workload)
-  const { row, problems } = app
+  const { problems } = app
+  // A chart can have newer samples than the row.
+  const [chartHasErrors, setChartHasErrors] = useState(false)
+  const row: App['row'] =
+    chartHasErrors && app.row?.health === 'HEALTH_HEALTHY'
+      ? { ...app.row, health: 'HEALTH_PROGRESSING', status: 'Recent errors' }
+      : app.row
   const [tab] = useParameter('tab')
   const cronJob = workload.metadata?.ownerReferences?.find(({ kind }) => kind === 'CronJob')?.name
   const details = (
@@ -90,6 +99,7 @@ function Present({
       title={object.name}
       parents={[
         ...parents(object.namespace),
+        ...projectParents(row),
         ...(cronJob
           ? [[cronJob, objectLink({ ...object, resource: 'cronjobs.batch', name: cronJob })] as [string, string]]
           : []),
@@ -113,7 +123,13 @@ function Present({
       <Stale error={error} />
       <Tabs
         tabs={[
-          ['overview', 'Overview', <Overview key="overview" app={app} />],
+          [
+            'overview',
+            'Overview',
+            <ReportErrors key="overview" value={setChartHasErrors}>
+              <Overview app={app} />
+            </ReportErrors>,
+          ],
           ['pods', 'Pods', <Pods key="pods" app={app} />],
           ['logs', 'Logs', <LogView key="logs" source={{ namespace: object.namespace, ...recordedAs(app) }} fill />],
           [

@@ -57,7 +57,7 @@ export function QueryEditor({ query, onRun }: { query: Query; onRun(text: string
           { key: 'Tab', run: complete },
           ...[closeBracketsKeymap, defaultKeymap, historyKeymap].flat(),
         ]),
-        autocompletion({ icons: false, selectOnOpen: false, interactionDelay: 0 }),
+        autocompletion({ icons: false, selectOnOpen: false, interactionDelay: 0, maxRenderedOptions: 10 }),
         [history(), closeBrackets(), syntaxHighlighting(classHighlighter), language.of([])],
         placeholder('Type a metric, such as memory'),
       ],

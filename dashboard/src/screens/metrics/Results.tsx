@@ -12,7 +12,13 @@ import { SeriesChart } from './SeriesChart'
 
 function Rejection({ text, error }: { text: string; error: ApiError }) {
   const mistake = mistakeOf(error)
-  if (!mistake) return <Notice tone="bad">{sentence(error.message)}</Notice>
+  const isRangeVector = error.code === 400 && text.endsWith(']')
+  if (!mistake)
+    return (
+      <Notice tone="bad">
+        {sentence(error.message)} {isRangeVector && 'To draw a range vector, apply a function such as rate.'}
+      </Notice>
+    )
   const [before, at, after] = splitAt(text, mistake)
   return (
     <Notice tone="bad">

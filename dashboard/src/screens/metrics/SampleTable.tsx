@@ -2,14 +2,17 @@ import { count, formatDateTime } from '../../lib/format'
 import { formatValue, type Unit } from '../../lib/units'
 import { Card, SimpleTable } from '../../ui/Page'
 import { maxSeries, type Sample } from './evaluate'
-import { nameOf } from './series'
+import { commonLabels, nameOf } from './series'
 
 type Column = [heading: string, cell: (sample: Sample) => string]
 
 /** The result of an instant query in the server's order, with a column for each label. Plain numbers are not rounded. */
 export function SampleTable({ samples, unit }: { samples: Sample[]; unit: Unit }) {
   const rows = samples.slice(0, maxSeries)
-  const names = [...new Set(rows.flatMap(({ labels }) => Object.keys(labels)))].sort()
+  const common = commonLabels(rows.map(({ labels }) => labels))
+  const names = [...new Set(rows.flatMap(({ labels }) => Object.keys(labels)))]
+    .filter((name) => !Object.hasOwn(common, name))
+    .sort()
   const firstTime = rows[0]?.time ?? 0
   const severalTimes = rows.some(({ time }) => time !== firstTime)
   const columns: Column[] = [
@@ -35,6 +38,11 @@ export function SampleTable({ samples, unit }: { samples: Sample[]; unit: Unit }
           columns={columns}
         />
       </div>
+      {nameOf(common) && (
+        <p className="sample-labels muted small">
+          All values have <code>{nameOf(common)}</code>
+        </p>
+      )}
     </Card>
   )
 }

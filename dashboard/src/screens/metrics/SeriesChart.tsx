@@ -38,7 +38,7 @@ export function SeriesChart({ times, series, unit, range }: SeriesChartProps) {
     return (
       <button type="button" className="series-name" aria-pressed={pressed} onClick={() => setOnly(pressed ? '' : name)}>
         <i style={line && { borderTop: `3px ${line.dash ? 'dashed' : 'solid'} var(--${line.color})` }} />
-        {nameOf(labels, common) || 'Result'}
+        {nameOf(labels, common) || (ranked.length > 1 ? 'Without labels' : 'Result')}
       </button>
     )
   }
