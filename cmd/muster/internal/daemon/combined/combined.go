@@ -64,7 +64,7 @@ func Run(ctx context.Context, c Config) error {
 	}
 	// An existing member keeps its name when the hostname changes.
 	if member, err := join.IsMember(c.Server.DataDir); err == nil && !member {
-		if err := checkName(c.Server.Name); err != nil {
+		if err := cmp.Or(c.checkNewServer(), checkName(c.Server.Name)); err != nil {
 			return err
 		}
 	}
@@ -108,6 +108,17 @@ func (c *Config) run(ctx context.Context) error {
 		return err
 	}
 	return nil
+}
+
+// checkNewServer keeps a server without data from creating a second cluster, which its node could never join.
+func (c *Config) checkNewServer() error {
+	member, _ := join.IsMember(c.Node.DataDir) // The node reports an error later.
+	if !member || c.Server.Join != "" {
+		return nil
+	}
+	return fmt.Errorf("this machine's node belongs to a cluster, but %s has no server data: join the server with --join and a token "+
+		"from `muster token create`, restore a backup, or run only the node with `muster agent`. "+
+		"To delete the node's pods and create a new cluster, run `muster uninstall` first", c.Server.DataDir)
 }
 
 // checkFamily rejects an address whose IP family does not match the new cluster's.

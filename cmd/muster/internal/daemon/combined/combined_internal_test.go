@@ -123,3 +123,25 @@ func TestServiceStartsAlthoughItsServerKeepsFailing(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeOfAClusterCreatesNoSecondCluster(t *testing.T) {
+	cluster, err := provision.NewCluster("c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var c Config
+	c.Node.DataDir = t.TempDir()
+	if err := c.checkNewServer(); err != nil {
+		t.Errorf("on a new machine: %v", err)
+	}
+	if err := cluster.WriteNode(c.Node.DataDir, "one", []string{"192.0.2.1"}); err != nil {
+		t.Fatal(err)
+	}
+	if c.checkNewServer() == nil {
+		t.Error("a server without a token may start")
+	}
+	c.Server.Join = "token"
+	if err := c.checkNewServer(); err != nil {
+		t.Errorf("with a token: %v", err)
+	}
+}
