@@ -52,7 +52,7 @@ test-hosts: setup setup-vm images debian-docker ## The quick start and a traffic
 
 test-distros: setup setup-vm images ## Test how Ubuntu, RHEL, Alpine, a Raspberry Pi and Tailscale differ, with Debian's packages; needs root
 	@scripts/setup mmdebstrap qemu-system-arm socat && scripts/vm-host amd64-apparmor && scripts/vm-host arm64-16k
-	@scripts/debian-unpack dnf dnf rpm createrepo-c && scripts/debian-unpack needrestart needrestart
+	@scripts/debian-unpack dnf dnf rpm createrepo-c && scripts/debian-unpack needrestart needrestart && scripts/debian-unpack dnsmasq dnsmasq-base
 	@SUITE=sid scripts/debian-unpack rust rust-coreutils sudo-rs
 	@$(TOOL) -n nfpm >/dev/null && GOARCH=arm64 go build -ldflags '$(LDFLAGS)' -o build/hosts/muster-arm64 ./cmd/muster
 	go test -tags e2e,long -count 1 -v -timeout 60m ./integration/e2e/distros $(ARGS)

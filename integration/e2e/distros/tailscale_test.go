@@ -20,7 +20,15 @@ ExecStartPost=ip route add 100.64.0.%[2]d dev tailscale0 table 52
 END
 ip rule add priority 5270 table 52
 nft 'table ip nat-router { chain input { type filter hook input priority 0; iif eth0 udp dport 41641 accept; iif eth0 drop; }; }'
+nft 'table ip tailscale {
+	chain input { type filter hook input priority 0; iifname != { lo, tailscale0 } ip saddr 100.64.0.0/10 drop; }
+	chain forward { type filter hook forward priority 0; oifname tailscale0 ip saddr 100.64.0.0/10 drop; }
+}'
 systemctl start tailscaled`
+
+// magicDNS imitates Tailscale's name server.
+const magicDNS = `ip address add 100.100.100.100/32 dev lo
+systemd-run -p Type=forking dnsmasq --no-resolv --bind-interfaces --listen-address 100.100.100.100 --address /ts.net/web.example/100.64.0.9`
 
 // TestTailscale follows docs/how-to/tailscale.md.
 func TestTailscale(t *testing.T) {
@@ -59,4 +67,18 @@ func TestTailscale(t *testing.T) {
 		check()
 		m.Wait(t, "muster doctor", "The MTU of tailscale0 is 1280")
 	}
+
+	// MagicDNS serves only its domain (tailscale#6651), or replaces the machine's name servers (tailscale#1003).
+	const lookUp = "kubectl exec host -- busybox nslookup -type=a "
+	host.Must(t, machines.Unpack("dnsmasq")+magicDNS)
+	server.Must(t, `kubectl -n kube-system create configmap coredns-custom --from-literal tailnet.server=$'ts.net {\nforward . 100.100.100.100\n}'`)
+	server.Wait(t, lookUp+"nas.example.ts.net.", "100.64.0.9")
+	host.Must(t, "echo nameserver 100.100.100.100 >/etc/resolv.conf")
+	server.Wait(t, lookUp+"web.example.", "100.64.0.9")
+
+	// An exit node's default route takes precedence over the routes to the pods.
+	host.Must(t, "ip route add throw 10.0.0.0/24 table 52; ip route add default dev tailscale0 table 52")
+	host.Must(t, fails("muster doctor | tee advice"), "Routing table 52")
+	host.Must(t, "grep ' ip rule add ' advice | sh")
+	check()
 }

@@ -1,5 +1,7 @@
 package distro
 
+import "strings"
+
 // Install returns the command that installs a package.
 func (f Family) Install(name string) string {
 	switch f {
@@ -47,10 +49,16 @@ func (f Family) UpgradeContainerd() string {
 func (f Family) InstallModules(release string) string {
 	switch f {
 	case Ubuntu:
+		if strings.HasSuffix(release, "-raspi") { // Without the metapackage, the next kernel would lack VXLAN again.
+			return f.Install("linux-modules-extra-raspi linux-modules-extra-" + release)
+		}
 		return f.Install("linux-modules-extra-" + release)
 	case Debian:
 		return f.Install("--reinstall linux-image-" + release)
 	case Fedora, RHEL, CentOS: // Without the release, dnf would install the modules of a newer kernel.
+		if strings.Contains(release, "uek.") { // Oracle's kernel
+			return f.Install("kernel-uek-modules-extra-" + release)
+		}
 		return f.Install("kernel-modules-extra-" + release)
 	case SUSE: // Minimal images have kernel-default-base.
 		return f.Install("kernel-default")

@@ -32,3 +32,14 @@ func TestAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestModulesOfOtherKernels(t *testing.T) {
+	for want, got := range map[string]string{
+		"apt install linux-modules-extra-raspi linux-modules-extra-5.15.0-1-raspi": distro.Ubuntu.InstallModules("5.15.0-1-raspi"),
+		"dnf install kernel-uek-modules-extra-5.15.0-1.el9uek.x86_64":              distro.CentOS.InstallModules("5.15.0-1.el9uek.x86_64"),
+	} {
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -3,14 +3,20 @@ package doctor
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // probe sends the packets of test pods, on this node and to peers.
@@ -29,7 +35,32 @@ func (a access) probe(ctx context.Context, peers []podnetwork.Peer) (connectivit
 
 func (a access) readTraffic(ctx context.Context) ([]connectivity.Fault, error) {
 	result, err := a.probe(ctx, nil)
+	if err == nil && len(result.Faults) > 0 {
+		err = checkPolicyRouting(a.plan.OrDefault())
+	}
 	return result.Faults, err
+}
+
+// checkPolicyRouting returns a Fault if another routing table takes the cluster's traffic before the main table does.
+func checkPolicyRouting(plan clusternetwork.Plan) error {
+	var details, commands []string
+	for _, cidr := range slices.Concat(plan.PodCIDRs(), plan.ServiceCIDRs()) {
+		// The first two addresses may be the node's own. Without a route, no table takes the traffic.
+		routes, _ := netlink.RouteGet(cidr.Addr().Next().Next().AsSlice())
+		if len(routes) == 0 || routes[0].Table == unix.RT_TABLE_MAIN || routes[0].Table == unix.RT_TABLE_LOCAL {
+			continue
+		}
+		ip := "ip"
+		if cidr.Addr().Is6() {
+			ip = "ip -6"
+		}
+		details = append(details, fmt.Sprintf("Routing table %d takes the traffic for %s away from the pod network.", routes[0].Table, cidr))
+		commands = append(commands, fmt.Sprintf("  %s rule add to %s lookup main priority 2500", ip, cidr))
+	}
+	if len(details) == 0 {
+		return nil
+	}
+	return &Fault{lines(details...), lines("The usual cause is a VPN, such as a Tailscale exit node. Exempt the cluster, now and at every boot:", lines(commands...))}
 }
 
 func evaluateTraffic(faults []connectivity.Fault) Finding {
